@@ -42,7 +42,7 @@ help:
 	@echo 'make asan          runs all tests with the address and undefined-behaviour sanitizers'
 	@echo 'make tsan          runs the tests with processes and threads under ThreadSanitizer'
 	@echo 'make jitter        runs the tests with processes, with random pauses; ARGS go to ctest'
-	@echo 'make coverage      measures the line coverage of src/raft/ and src/join/'
+	@echo 'make coverage      measures the line coverage of src/cluster/raft/ and src/cluster/join/'
 	@echo 'make mutants       puts known bugs back in, and checks that the tests find them; ARGS="--sample 6" tries six'
 	@echo 'make model         checks every state of the Spin models of founding, joining and membership'
 	@echo 'make fuzz          runs each fuzz target for MINUTES=10; needs clang'
@@ -130,9 +130,9 @@ demo: build
 everything: $(BUILD)/release/CTestTestfile.cmake
 	cmake --build $(BUILD)/release
 
+MODULES = $(sort $(notdir $(patsubst %/,%,$(dir $(wildcard test/unit/*/test_*.c test/unit/*/*/test_*.c)))))
 check: $(BUILD)/release/CTestTestfile.cmake
-	@test -d 'test/unit/$(MODULE)' -a -n '$(MODULE)' || \
-	  { echo "make check MODULE=NAME, with one of these: $$(cd test/unit && echo */ | tr -d /)"; exit 2; }
+	@test -n '$(filter $(MODULE),$(MODULES))' || { echo 'make check MODULE=NAME, with one of these: $(MODULES)'; exit 2; }
 	cmake --build $(BUILD)/release --target unit_$(MODULE)
 	$(BUILD)/release/test/unit/unit_$(MODULE)
 
@@ -184,7 +184,7 @@ jitter: $(BUILD)/jitter/CTestTestfile.cmake | setup-all
 	PYTHONPATH=$(abspath test/jitter) PYTEST_PLUGINS=pauses $(CTEST) --test-dir $(BUILD)/jitter -L cluster $(ARGS)
 
 # Line coverage, by the tests without processes, of the modules in which a bug could lose data.
-COVERED = --filter src/raft/ --filter src/join/
+COVERED = --filter src/cluster/raft/ --filter src/cluster/join/
 coverage: $(BUILD)/coverage/CTestTestfile.cmake | setup-all
 	cmake --build $(BUILD)/coverage --target unit_tests coracle-scenario coracle-sim
 	find $(BUILD)/coverage -name '*.gcda' -delete

@@ -4,7 +4,7 @@
 # Each module stays a function of its own, so modules may use the same names. FIRST are joined files that are there
 # already, in their order: their modules are imported from them and not taken again, so that there is one of each.
 #
-# It knows what the modules of src/console/ are written with: `import { a } from './b.js';` and `export { a } from './b.js';`
+# It knows what the modules of src/web/console/ are written with: `import { a } from './b.js';` and `export { a } from './b.js';`
 # on one line, and `export` before a function, a class or a const.
 
 set(IMPORT "(import|export) ({[^}\n]*}) from '\\./([a-z_]+)\\.js'")

@@ -1,4 +1,4 @@
-"""Draws the manual's pictures: steps.svg, hosts.svg, and modules.svg from the table in internals/architecture.md.
+"""Draws the manual's pictures: steps.svg, hosts.svg, and layers.svg from the table in internals/architecture.md.
 
     draw.py            (or: make pictures)
 
@@ -6,9 +6,6 @@ The output depends on nothing but this file and that table. test/structure/test_
 picture differs. The colours are the console's, light or dark as the reader's browser prefers.
 """
 
-import graphlib
-import itertools
-import random
 import re
 from html import escape
 from pathlib import Path
@@ -17,8 +14,7 @@ HERE = Path(__file__).resolve().parent
 ARCHITECTURE = HERE.parent / "internals/architecture.md"
 
 Point = tuple[int, int]
-Uses = dict[str, set[str]]  # for each module, the modules that it may use
-Edge = tuple[str, str]
+Layer = tuple[str, str, list[str]]  # its name, its job and its modules
 
 # Each picture has a background of its own: the theme of the page around it need not be the browser's.
 STYLE = """\
@@ -148,106 +144,35 @@ def hosts() -> str:
     return picture.svg()
 
 
-def read_modules(page: str) -> Uses:
-    """Reads the table "module | purpose | may use". Leaves out `base`, which all modules use."""
-    table = re.search(r"^\| module \|.*\n\|[-| ]+\n((?:\|.*\n)+)", page, re.M)
+def read_layers(page: str) -> list[Layer]:
+    """Reads the table "layer | job | modules"."""
+    table = re.search(r"^\| layer \|.*\n\|[-| ]+\n((?:\|.*\n)+)", page, re.M)
     if table is None:
-        raise ValueError('architecture.md has no table whose first column is "module"')
-    uses: Uses = {}
-    for row in table[1].splitlines():
-        cells = row.split("|")
-        uses[cells[1].strip(" `")] = set(re.findall(r"`(\w+)`", cells[-2])) - {"base"}
-    uses.pop("base", None)
-    if unknown := set().union(*uses.values()) - uses.keys():
-        raise ValueError(f"architecture.md has no row for {', '.join(sorted(unknown))}")
-    return uses
+        raise ValueError('architecture.md has no table whose first column is "layer"')
+    rows = [row.split("|") for row in table[1].splitlines()]
+    return [(cells[1].strip(" `/"), cells[2].strip(), re.findall(r"`(\w+)`", cells[3])) for cells in rows]
 
 
-def without_shortcuts(uses: Uses) -> Uses:
-    """Drops each use that a chain of others implies."""
-    below: Uses = {}
-    direct: Uses = {}
-    for module in graphlib.TopologicalSorter(uses).static_order():
-        indirect = set().union(*(below[used] for used in uses[module]))
-        below[module], direct[module] = uses[module] | indirect, uses[module] - indirect
-    return direct
-
-
-def rows_of(uses: Uses) -> dict[str, int]:
-    """Puts each module below all its users, and then as close as can be to the modules that it uses."""
-    upwards = list(graphlib.TopologicalSorter(uses).static_order())
-    row: dict[str, int] = {}
-    for module in reversed(upwards):
-        row[module] = max((row[user] + 1 for user in uses if module in uses[user]), default=0)
-    for module in upwards:
-        row[module] = min((row[used] - 1 for used in uses[module]), default=row[module])
-    return row
-
-
-def columns_of(spans: dict[str, range], edges: list[Edge], width: int) -> dict[str, int]:
-    """Searches for columns with few crossings and short arrows. Each name takes one column in all rows of its span."""
-    names = sorted(spans)
-    rivals = [(a, b) for a, b in itertools.combinations(names, 2) if set(spans[a]) & set(spans[b])]
-    gaps = [(a, b, spans[a][-1]) for a, b in edges] + [(a, a, row) for a in names for row in spans[a][:-1]]
-    pairs = [(a, b, c, d) for (a, b, row), (c, d, other) in itertools.combinations(gaps, 2) if row == other]
-
-    def cost(at: dict[str, int]) -> int:
-        overlaps = sum(at[a] == at[b] for a, b in rivals)
-        crossings = sum((at[a] - at[c]) * (at[b] - at[d]) < 0 for a, b, c, d in pairs)
-        return 200 * overlaps + 8 * crossings + sum((at[a] - at[b]) ** 2 for a, b in edges)
-
-    # Moves a name to another column, swaps it with its rivals there, and accepts ever less of a change for the worse.
-    # Of Python's generator only random() gives the same numbers in every version.
-    draw = random.Random(1).random
-    column = {name: number % width for number, name in enumerate(names)}
-    current = cost(column)
-    for left in reversed(range(12000)):
-        name, target = names[int(draw() * len(names))], int(draw() * width)
-        displaced = {other for pair in rivals if name in pair for other in pair if column[other] == target}
-        trial = column | dict.fromkeys(displaced, column[name]) | {name: target}
-        if (trial_cost := cost(trial)) <= current + left // 600:
-            column, current = trial, trial_cost
-    return column
-
-
-def modules(page: str) -> str:
-    """The modules, each above those that it uses."""
-    uses = without_shortcuts(read_modules(page))
-    row = rows_of(uses)
-    spans = {module: range(row[module], row[module] + 1) for module in uses}
-    routes = []
-    for module in sorted(uses):
-        for used in sorted(uses[module]):
-            passed = range(row[module] + 1, row[used])
-            lanes = {f"{module} {used}": passed} if passed else {}  # a long arrow takes a column, like a module
-            spans |= lanes
-            routes.append([module, *lanes, used])
-    columns = max(sum(number in span for span in spans.values()) for number in row.values())
-    column = columns_of(spans, [edge for route in routes for edge in itertools.pairwise(route)], columns)
-    width, bottom = max(112 * columns + 20, 640), 36 + 72 * (max(row.values()) + 1)
-    margin = (width - 112 * (columns - 1)) // 2
-    x = {name: margin + 112 * column[name] for name in spans}
-    top = {name: 20 + 72 * span[0] for name, span in spans.items()}
-    foot = {name: 52 + 72 * span[-1] for name, span in spans.items()}
-
-    picture = Picture(width, bottom + 70, "The modules of src/, each above those that it uses")
-    for first, *passed_lanes, last in routes:
-        points = [(x[first], foot[first]), *((x[lane], y[lane]) for lane in passed_lanes for y in (top, foot))]
-        aside = max(-36, min(36, (points[-1][0] - x[last]) // 6))  # keeps arrowheads apart
-        picture.line(*points, (x[last] + aside, top[last] - 1))
-    for module in sorted(uses):
-        picture.box(x[module], top[module] + 16, 96, 32, module, "bold")
-    picture.box(width // 2, bottom - 12, width - 54, 32, "base", "bold")
-    legend = "An arrow means: may use. Every module may use base."
-    picture.text(width // 2, bottom + 26, legend, "note")
-    picture.text(width // 2, bottom + 46, "A direct arrow is left out if a chain of arrows leads there.", "note")
+def layers(page: str) -> str:
+    """The layers from the top down, each with its job and its modules."""
+    rows = read_layers(page)
+    picture = Picture(900, 64 * len(rows) + 50, "The six layers of src/, and their modules")
+    for number, (name, job, modules) in enumerate(rows):
+        y = 44 + 64 * number
+        picture.box(450, y, 868, 56)
+        picture.text(30, y - 10, f"{name}/", "left bold mark")
+        picture.text(30, y + 11, job, "left note")
+        width = 616 // max(len(modules), 1)
+        for column, module in enumerate(modules):
+            picture.box(262 + width * column + width // 2, y, width - 8, 34, module, "port")
+    picture.text(450, 64 * len(rows) + 28, "A module uses only modules of its own layer and of those below it.", "note")
     return picture.svg()
 
 
 def pictures() -> dict[str, str]:
     """The text of each file, by its name."""
     page = ARCHITECTURE.read_text(encoding="utf-8")
-    return {"steps.svg": steps(), "hosts.svg": hosts(), "modules.svg": modules(page)}
+    return {"steps.svg": steps(), "hosts.svg": hosts(), "layers.svg": layers(page)}
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-# Completion of coracle(1) for bash. The program itself tells its commands, options and values, as src/cli/manual.h has
+# Completion of coracle(1) for bash. The program itself tells its commands, options and values, as src/tools/terminal/manual.h has
 # it. What it prints is compared and copied, and never evaluated.
 
 # What may stand where "disk|memory" or "PATH" does.

@@ -1,4 +1,4 @@
-# Completion of coracle(1) for fish. The program itself tells its commands, options and values, as src/cli/manual.h has it.
+# Completion of coracle(1) for fish. The program itself tells its commands, options and values, as src/tools/terminal/manual.h has it.
 
 function __coracle_value -d 'What may stand where "disk|memory" or "PATH" does'
     if string match -q '*|*' -- $argv[1]

@@ -19,4 +19,4 @@ function run(tool, ...options) {
 
 test('types', () => run('tsc', '--project', 'test/clients/console'));
 test('ESLint', () =>
-  run('eslint', '--config', 'test/clients/console/eslint.config.js', 'src/console', 'test/clients/console'));
+  run('eslint', '--config', 'test/clients/console/eslint.config.js', 'src/web/console', 'test/clients/console'));

@@ -13,7 +13,7 @@ const cluster = withCluster();
 // Valid JSON that Coracle refuses: a member twice in one object (docs/api.md). Exactly these of the suite.
 const REFUSED = ['y_object_duplicated_key.json', 'y_object_duplicated_key_and_value.json'];
 
-// The package has the suite's files as text, so invalid UTF-8 is lost in it. test/unit/json/test_text.c has such cases.
+// The package has the suite's files as text, so invalid UTF-8 is lost in it. test/unit/data/json/test_text.c has such cases.
 
 const wrapped = (input) =>
   Buffer.concat([Buffer.from('{"id":"x","v":'), Buffer.from(input), Buffer.from('}')]);

@@ -1,5 +1,5 @@
 """Invalid datagrams on every UDP port of a cluster are dropped and never answered. These cases need real sockets;
-test/unit/peers and test/unit/node have each kind of invalid content."""
+test/unit/cluster/peers and test/unit/server/node have each kind of invalid content."""
 
 import random
 import socket

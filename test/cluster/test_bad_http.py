@@ -1,5 +1,5 @@
 """Malformed HTTP on real sockets: the response arrives although the node closes the connection, and nothing changes.
-test/unit/http has the full tables of what the parser rejects."""
+test/unit/web/http has the full tables of what the parser rejects."""
 
 import contextlib
 import itertools

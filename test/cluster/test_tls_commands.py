@@ -1,5 +1,5 @@
 """Commands that speak TLS with a node: what they do there, what they do not send to others, and that a user learns what
-to do where TLS fails (the reasons are in test/unit/client/test_https.c)."""
+to do where TLS fails (the reasons are in test/unit/tools/client/test_https.c)."""
 
 import json
 

@@ -61,7 +61,7 @@ def test_package_and_image_have_that_program(product, unpack, architecture, tmp_
 
 
 def request_encodings():
-    listed = re.search(r"REQUEST_ENCODINGS\[\] =([^;]*);", (SOURCE / "src/csv/questions.c").read_text())[1]
+    listed = re.search(r"REQUEST_ENCODINGS\[\] =([^;]*);", (SOURCE / "src/data/csv/questions.c").read_text())[1]
     return re.findall(r"[\w-]+", listed)
 
 

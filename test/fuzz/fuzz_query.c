@@ -7,8 +7,8 @@
  * fields, and the fields of groups and of their totals. */
 #include "fuzz.h"
 
+#include "filter/order.h"
 #include "query/groups.h"
-#include "json/order.h"
 
 static const uint8_t seed[JSON_SEED_BYTES] = {2, 7, 1};
 

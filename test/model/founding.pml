@@ -4,7 +4,7 @@
  *
  * Time goes in rounds of one heartbeat, in which every node that runs has its turn once. A datagram arrives
  * before anybody's next turn, unless it is one of those that are lost, late or doubled. Names are those of
- * src/join/.
+ * src/cluster/join/.
  *
  *   -DDURABLE      nodes keep their data; a crashed one comes back with it, a wiped one without, under a
  *                  new id. Without it: memory storage, where to end is to be wiped, and CRASHES must be 0.

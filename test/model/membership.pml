@@ -1,6 +1,6 @@
 /* How members come and go over the log: gathering, promotion, one change at a time, taking a change back,
  * removal, replacement. Raft underneath is abstract: an election is one step, and so is sending an entry and
- * hearing that it is there. README.md says what is modelled and what is not. Names are those of src/raft/.
+ * hearing that it is there. README.md says what is modelled and what is not. Names are those of src/cluster/raft/.
  *
  * Servers are 0 to 3, 0 has founded the cluster; 3 is the process that is started in the place of one that
  * ended, with a new id and no data, or a visitor. Whoever is no voter is a learner of every leader. Any leader

@@ -1,6 +1,5 @@
 # Conversations with the consensus core: every *.txt of this folder is one ctest entry, run by coracle-scenario.
 
-set(unit ${PROJECT_SOURCE_DIR}/test/unit/raft)
 add_executable(coracle-scenario
   coracle_scenario.c
   commands.c
@@ -12,14 +11,8 @@ add_executable(coracle-scenario
   script.c
   setting.c
   trace.c
-  words.c
-  ${unit}/raft_cluster.c
-  ${unit}/raft_copy.c
-  ${unit}/raft_history.c
-  ${unit}/raft_machine.c
-  ${unit}/raft_network.c)
-target_include_directories(coracle-scenario PRIVATE ${CMAKE_CURRENT_SOURCE_DIR} ${unit})
-target_link_libraries(coracle-scenario PRIVATE Coracle::raft Coracle::base PkgConfig::cmocka)
+  words.c)
+target_link_libraries(coracle-scenario PRIVATE raft_cluster)
 coracle_compile(coracle-scenario)
 set_target_properties(coracle-scenario PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
 

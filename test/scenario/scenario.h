@@ -1,5 +1,5 @@
-/* Scenarios: conversations with a cluster of consensus cores (test/unit/raft/raft_cluster.h), written down
- * with what the servers said. README.md describes the language.
+/* Scenarios: conversations with a cluster of consensus cores (test/unit/cluster/raft/raft_cluster.h), written
+ * down with what the servers said. README.md describes the language.
  *
  * script.c reads a file and compares; commands.c has the table of the commands, which setting.c, events.c,
  * disks.c, network.c and inject.c carry out; expect.c checks what a script insists on, trace.c puts into

@@ -1,6 +1,6 @@
 #include "node_look.h"
 
-#include "clients/internal.h"
+#include "connections/internal.h"
 #include "node/internal.h"
 #include "peers/internal.h"
 

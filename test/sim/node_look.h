@@ -2,7 +2,7 @@
 #ifndef CORACLE_SIM_NODE_LOOK_H
 #define CORACLE_SIM_NODE_LOOK_H
 
-#include "clients/clients.h"
+#include "connections/connections.h"
 #include "node/node.h"
 #include "peers/peers.h"
 

@@ -23,7 +23,7 @@
  *     any part of what it had sent, in order or reset; so do both ends of one that is cut.
  *   - A listening socket takes connections from the start of its process on; they wait until they are
  *     accepted.
- *   - A process does as the shell in src/net/ does: any of what is ready is told in one turn, then the
+ *   - A process does as the shell in src/server/net/ does: any of what is ready is told in one turn, then the
  *     effects of the turn are carried out, then what they caused is told. A stopped one (SIGSTOP) does
  *     nothing, while its sockets fill.
  *   - A started process has a new token and a new UDP port, and its old HTTP port unless it is given another.

@@ -1,6 +1,6 @@
 /* What a cluster's documents and idempotency keys must be: a second store, small and slow, that shares
- * nothing with the first (src/store) but the layout of commands. That all nodes have the same documents is no
- * proof that they are right: all run the same code.
+ * nothing with the first (src/data/store) but the layout of commands. That all nodes have the same documents
+ * is no proof that they are right: all run the same code.
  *
  *   - Documents are what the committed commands make of them, in log order. A transaction's change together,
  * under one revision, or none of them does.

@@ -1,4 +1,4 @@
-/* Processes: their start and end, and their turns, which are as the shell in src/net/ makes them. */
+/* Processes: their start and end, and their turns, which are as the shell in src/server/net/ makes them. */
 #include "base/commit.h"
 #include "base/memory.h"
 #include "world_core.h"

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 enum {
-  FLUSH_MS = 5000, /* what src/net/stream.c gives a closing stream */
+  FLUSH_MS = 5000, /* what src/server/net/stream.c gives a closing stream */
   LINGER_MS = 2000,
 };
 

@@ -2,7 +2,7 @@
 
     docs.py SOURCE
 
-SOURCE is the project's folder. openapi.json has every route of src/endpoints/routes.c, with its methods and query
+SOURCE is the project's folder. openapi.json has every route of src/web/endpoints/routes.c, with its methods and query
 parameters, and no other. It says of each that needs a right that the answer can be 401. Every code of a problem, with its
 status, is in openapi.json and in the table of docs/api.md, and no other. What "coracle serve --help" prints is in
 docs/options.md; that is looked at when the binary is named as a second argument.
@@ -36,8 +36,8 @@ def paths_of(text):
 def routes_of(source):
     """({path: {method: set of query parameters}}, {(path, method)} that need a right), of the route table. It has
     neither HEAD nor OPTIONS, which openapi.json states as a rule (test/clients/lib/described.js)."""
-    text = (source / "src/endpoints/routes.c").read_text()
-    code = "".join(path.read_text() for path in source.glob("src/*/*.c"))
+    text = (source / "src/web/endpoints/routes.c").read_text()
+    code = "".join(path.read_text() for path in source.glob("src/**/*.c"))
     paths, sets = paths_of(text), {name: set(PARAMETER.findall(rows)) for name, rows in TABLE.findall(code)}
 
     def parameters(expression):
@@ -57,8 +57,8 @@ def routes_of(source):
 def problems_of(source):
     """{(status, code)}"""
     found = set()
-    for name, pattern in (("api/problem.h", PROBLEM), ("http/fault.h", PROBLEM), ("clients/connections.c", TIMEOUT)):
-        text = (source / "src" / name).read_text()
+    for name, pattern in (("api/problem.h", PROBLEM), ("http/fault.h", PROBLEM), ("connections/connections.c", TIMEOUT)):
+        text = (source / "src/web" / name).read_text()
         found |= {(int(status), code) for status, code in pattern.findall(text)}
     return found
 
@@ -124,7 +124,7 @@ def check_options(source, binary):
 
 
 def check(source, binary=None):
-    document = json.loads((source / "src/endpoints/openapi.json").read_text())
+    document = json.loads((source / "src/web/endpoints/openapi.json").read_text())
     yield from check_routes(source, document)
     yield from check_problems(source, document)
     if binary is not None:

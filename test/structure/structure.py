@@ -5,10 +5,11 @@
 SOURCE is the project's folder, BUILD a folder in which everything is built. The rules:
 
 - A module includes and calls only the modules that target_link_libraries() names in its CMakeLists.txt.
-- Modules do not use each other in a circle, and do not include each other's private headers.
+- A module uses no module of a higher layer. Modules do not use each other in a circle, and do not
+  include each other's private headers.
 - A third-party library is used only by the modules that LIBRARIES names for it.
 - Every source file is built, with asserts. No file names a path on one person's machine.
-- No file and no module is too long.
+- No file and no folder is too long.
 
 Exit status: 0 if all rules hold, 1 if there are violations.
 """
@@ -30,6 +31,8 @@ RAFT_H = "coracle/raft.h"  # the only header of raft/ that other modules may inc
 VERSION_H = "coracle/version.h"  # holds only a number, so every module may include it
 PRIVATE_HEADERS = {"internal.h", "core.h"}  # shared by the files of one module, and hidden from other modules
 
+LAYERS = ["base", "data", "cluster", "web", "server", "tools"]  # from the bottom up
+
 # The modules that may include a library's header.
 LIBRARIES = {
     "uv.h": {"net"},
@@ -39,8 +42,7 @@ LIBRARIES = {
 }
 
 FILE_LINES_MAX = 1000  # a longer file has two subjects
-MODULE_LINES_MAX = 6000
-LARGE_MODULES = {"cmd", "console"}  # exempt, because their parts are independent of each other
+FOLDER_LINES_MAX = 6000
 SKIPPED_FOLDERS = {"build", "__pycache__", "node_modules", "CMakeFiles"}  # and hidden folders, except SHOWN_FOLDERS
 SKIPPED_FILES = {".git", "CMakeCache.txt"}  # .git is a file in a work tree; a refused `cmake .` leaves its cache
 SHOWN_FOLDERS = {".ci"}
@@ -50,12 +52,18 @@ LINK = re.compile(r"^target_link_libraries\(([^)]*)\)", re.MULTILINE)
 HOME = re.compile(r"(?<![\w.~-])/home/\w")
 
 
+def module_folders(source: Path) -> dict[str, Path]:
+    """The folder of each module, relative to src/: base, or LAYER/MODULE."""
+    src = source / "src"
+    return {path.parent.name: path.parent.relative_to(src) for path in src.glob("*/**/CMakeLists.txt")}
+
+
 def declared_uses(source: Path) -> Uses:
     """Reads the names Coracle::MODULE that each module links. A module that only a neighbour links does not count."""
     uses = {}
-    for path in source.glob("src/*/CMakeLists.txt"):
-        linked = " ".join(LINK.findall(re.sub(r"#.*", "", path.read_text())))
-        uses[path.parent.name] = set(re.findall(r"Coracle::(\w+)", linked)) - {path.parent.name}
+    for module, folder in module_folders(source).items():
+        linked = " ".join(LINK.findall(re.sub(r"#.*", "", (source / "src" / folder / "CMakeLists.txt").read_text())))
+        uses[module] = set(re.findall(r"Coracle::(\w+)", linked)) - {module}
     return uses
 
 
@@ -63,7 +71,7 @@ def module_of(path: Path) -> str:
     """The module of a path that is relative to the source folder; "public" for include/."""
     if path.parts[0] == "include":
         return "public"
-    return path.parts[1] if len(path.parts) > 2 else path.stem
+    return path.parts[2] if len(path.parts) > 3 else path.parts[1]
 
 
 def library_violation(module: str, header: str) -> str | None:
@@ -101,6 +109,14 @@ def files_of(source: Path) -> Iterator[Path]:
             yield from files_of(path)
         elif path.is_file() and path.name not in SKIPPED_FILES:
             yield path
+
+
+def check_layers(source: Path, uses: Uses) -> Violations:
+    folders = module_folders(source)
+    for module, folder in sorted(folders.items()):
+        for used in sorted(uses[module]):
+            if LAYERS.index(folders[used].parts[0]) > LAYERS.index(folder.parts[0]):
+                yield f"src/{folder}/: must not use {folders[used]}/, which is in a higher layer"
 
 
 def check_include_lines(source: Path, uses: Uses) -> Violations:
@@ -154,9 +170,9 @@ def check_calls(source: Path, build: Path, uses: Uses) -> Violations:
     for module, name in sorted(calls):
         owner = owners.get(name, module)
         if owner != module and owner not in uses[module]:
-            yield f"src/{module}/: calls {name}(), but does not link Coracle::{owner}"
+            yield f"{module}/ calls {name}(), but does not link Coracle::{owner}"
         elif owner == "raft" != module and not name.startswith("coracle_raft_"):
-            yield f"src/{module}/: must not call {name}(), which is private to raft/"
+            yield f"{module}/ must not call {name}(), which is private to raft/"
 
 
 def check_all_is_built(source: Path, build: Path) -> Violations:
@@ -181,10 +197,10 @@ def check_lengths(source: Path) -> Violations:
             lines = path.read_bytes().count(b"\n") if path.suffix in SOURCE_SUFFIXES else 0
             if lines > FILE_LINES_MAX:
                 yield f"{path.relative_to(source)}:{FILE_LINES_MAX + 1}: {lines} lines, at most {FILE_LINES_MAX}"
-    for module in sorted(declared_uses(source).keys() - LARGE_MODULES):
-        lines = sum(path.read_bytes().count(b"\n") for path in (source / "src" / module).rglob("*.[ch]"))
-        if lines > MODULE_LINES_MAX:
-            yield f"src/{module}/: {lines} lines, at most {MODULE_LINES_MAX}"
+    for directory in sorted({path.parent for path in (source / "src").rglob("*.[ch]")}):
+        lines = sum(path.read_bytes().count(b"\n") for path in directory.glob("*.[ch]"))
+        if lines > FOLDER_LINES_MAX:
+            yield f"{directory.relative_to(source)}/: {lines} lines, at most {FOLDER_LINES_MAX}"
 
 
 def check_no_personal_paths(source: Path) -> Violations:
@@ -197,6 +213,7 @@ def check_no_personal_paths(source: Path) -> Violations:
 def check(source: Path, build: Path) -> Violations:
     uses = declared_uses(source)
     graphlib.TopologicalSorter(uses).prepare()  # raises an error if the modules use each other in a circle
+    yield from check_layers(source, uses)
     yield from check_include_lines(source, uses)
     yield from check_calls(source, build, uses)
     yield from check_all_is_built(source, build)

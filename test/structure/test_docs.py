@@ -38,11 +38,11 @@ class Docs(unittest.TestCase):
         folder = tempfile.TemporaryDirectory()
         self.addCleanup(folder.cleanup)
         self.source = pathlib.Path(folder.name)
-        self.write("src/endpoints/routes.c", ROUTES)
-        self.write("src/api/parameters.c", PARAMETERS)
-        self.write("src/api/problem.h", PROBLEMS)
-        self.write("src/http/fault.h", FAULTS)
-        self.write("src/clients/connections.c", CLIENTS)
+        self.write("src/web/endpoints/routes.c", ROUTES)
+        self.write("src/web/api/parameters.c", PARAMETERS)
+        self.write("src/web/api/problem.h", PROBLEMS)
+        self.write("src/web/http/fault.h", FAULTS)
+        self.write("src/web/connections/connections.c", CLIENTS)
         self.page = PAGE.replace("| 404, 408 | `not_found`", "| 404 | `not_found` | | |\n| 408 | `request_timeout`")
         self.document = {
             "info": {"description": "`not_found`, `malformed_request` or `request_timeout`"},
@@ -61,7 +61,7 @@ class Docs(unittest.TestCase):
 
     def expect(self, *expected):
         self.write("docs/api.md", self.page)
-        self.write("src/endpoints/openapi.json", json.dumps(self.document))
+        self.write("src/web/endpoints/openapi.json", json.dumps(self.document))
         self.assertEqual(sorted(docs.check(self.source)), sorted(expected))
 
     def test_what_is_documented_passes(self):
@@ -110,7 +110,7 @@ class Docs(unittest.TestCase):
         self.expect()
 
     def test_a_problem_that_is_nowhere(self):
-        self.write("src/api/problem.h", PROBLEMS + '  X(BUSY, 503, "busy", "Too much")\n')
+        self.write("src/web/api/problem.h", PROBLEMS + '  X(BUSY, 503, "busy", "Too much")\n')
         self.expect(
             "docs/api.md: the table of problems lacks 503 busy",
             "openapi.json: ProblemCode lacks busy",

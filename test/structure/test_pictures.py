@@ -1,6 +1,7 @@
-"""The pictures in docs/pictures/ are what draw.py makes today, and draw.py reads the table of modules correctly."""
+"""The pictures in docs/pictures/ are what draw.py makes today, and the architecture page agrees with the tree."""
 
 import pathlib
+import re
 import runpy
 import unittest
 from xml.etree import ElementTree
@@ -9,13 +10,7 @@ import structure
 
 FOLDER = pathlib.Path(__file__).resolve().parents[2] / "docs/pictures"
 DRAW = runpy.run_path(str(FOLDER / "draw.py"))
-TABLE = """| module | what it is for | what it may use |
-|---|---|---|
-| `base` | bytes | |
-| `low` | unlike `top` | `base` |
-| `middle` | | `low` |
-| `top` | | `middle`, `low` |
-"""
+PAGE = DRAW["ARCHITECTURE"].read_text()
 
 
 class Pictures(unittest.TestCase):
@@ -29,20 +24,25 @@ class Pictures(unittest.TestCase):
 
     def test_the_table_agrees_with_the_modules(self):
         linked = structure.declared_uses(FOLDER.parents[1])
-        expected = {module: used - {"base"} for module, used in linked.items() if module != "base"}
+        expected = {module: used - {"base"} for module, used in linked.items()}
+        rows = re.findall(r"^\| `(\w+)` \|.*\|(.*)\|$", PAGE.split("## Modules\n")[1].split("\n## ")[0], re.M)
+        told = {module: set(re.findall(r"`(\w+)`", used)) for module, used in rows}
         self.maxDiff = None
-        self.assertEqual(DRAW["read_modules"](DRAW["ARCHITECTURE"].read_text()), expected, "correct architecture.md")
+        self.assertEqual(told, expected, "correct architecture.md")
 
-    def test_implied_arrows_are_left_out(self):
-        uses = DRAW["without_shortcuts"](DRAW["read_modules"](TABLE))
-        self.assertEqual(uses, {"low": set(), "middle": {"low"}, "top": {"middle"}})
-        self.assertEqual(DRAW["modules"](TABLE).count("<polyline"), 2)
+    def test_the_layers_agree_with_the_folders(self):
+        layers = DRAW["read_layers"](PAGE)
+        self.assertEqual([name for name, _, _ in reversed(layers)], structure.LAYERS)
+        told = {f"{name}/{module}" for name, _, modules in layers for module in modules} | {"base"}
+        self.assertEqual(told, set(map(str, structure.module_folders(FOLDER.parents[1]).values())))
 
-    def test_a_wrong_table_is_refused(self):
+    def test_every_module_has_unit_tests(self):
+        for folder in structure.module_folders(FOLDER.parents[1]).values():
+            self.assertTrue(any((FOLDER.parents[1] / "test/unit" / folder).glob("test_*.c")), f"{folder} has no tests")
+
+    def test_a_page_without_the_table_is_refused(self):
         with self.assertRaisesRegex(ValueError, "no table"):
-            DRAW["modules"]("# Architecture\n")
-        with self.assertRaisesRegex(ValueError, "no row for attic"):
-            DRAW["modules"](TABLE + "| `roof` | | `attic` |\n")
+            DRAW["layers"]("# Architecture\n")
 
 
 if __name__ == "__main__":

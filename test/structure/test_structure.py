@@ -14,6 +14,10 @@ import unittest
 import structure
 
 CC = os.environ.get("CC", "cc")
+FOLDERS = {
+    folder.split("/")[-1]: folder
+    for folder in "base data/store cluster/raft cluster/replica web/http web/api server/node server/net tools/cmd".split()
+}
 
 
 class Structure(unittest.TestCase):
@@ -29,21 +33,22 @@ class Structure(unittest.TestCase):
         self.write("include/coracle/raft.h", "#include <stdint.h>\n")
         self.write("build/include/coracle/version.h", "")
         self.write("src/base/list.h", "#include <stddef.h>\n")
-        self.write("src/cmd/main.c", '#include "net/serve.h"\n#include "coracle/version.h"\n')
-        self.write("src/net/serve.h", '#include "node/node.h"\n')
-        self.write("src/net/serve.c", '#include "net/serve.h"\n#include <uv.h>\n')
-        self.write("src/node/node.h", '#include "api/api.h"\n#include "coracle/raft.h"\n')
-        self.write("src/api/api.h", '#include "replica/replica.h"\n#include "http/request.h"\n')
-        self.write("src/http/request.h", '#include "base/list.h"\n')
-        self.write("src/replica/replica.h", '#include "store/store.h"\n#include "coracle/raft.h"\n')
-        self.write("src/store/store.h", '#include "base/list.h"\n')
+        self.write("src/tools/cmd/main.c", '#include "net/serve.h"\n#include "coracle/version.h"\n')
+        self.write("src/server/net/serve.h", '#include "node/node.h"\n')
+        self.write("src/server/net/serve.c", '#include "net/serve.h"\n#include <uv.h>\n')
+        self.write("src/server/node/node.h", '#include "api/api.h"\n#include "coracle/raft.h"\n')
+        self.write("src/web/api/api.h", '#include "replica/replica.h"\n#include "http/request.h"\n')
+        self.write("src/web/http/request.h", '#include "base/list.h"\n')
+        self.write("src/cluster/replica/replica.h", '#include "store/store.h"\n#include "coracle/raft.h"\n')
+        self.write("src/data/store/store.h", '#include "base/list.h"\n')
         self.link(base="", raft="", http="base", store="base", replica="store raft", api="replica http")
         self.link(node="api raft", net="node", cmd="net")
 
     def link(self, **uses):
         for module, used in uses.items():
             names = "".join(f"\n  Coracle::{name}" for name in used.split())
-            self.write(f"src/{module}/CMakeLists.txt", f"target_link_libraries(x PUBLIC{names}) # not Coracle::raft\n")
+            text = f"target_link_libraries(x PUBLIC{names}) # not Coracle::raft\n"
+            self.write(f"src/{FOLDERS[module]}/CMakeLists.txt", text)
 
     def write(self, name, text):
         path = self.source / name
@@ -52,7 +57,8 @@ class Structure(unittest.TestCase):
 
     def violations(self, flags="-DNDEBUG -UNDEBUG", left_out=()):
         """Compiles every .c file except those left out, and returns the violations in the tree."""
-        includes = f"-I{self.source}/src -I{self.source}/include -I{self.build}/include -isystem {self.source}/system"
+        folders = ["include", "build/include", "src", *(f"src/{layer}" for layer in structure.LAYERS)]
+        includes = " ".join(f"-I{self.source}/{folder}" for folder in folders) + f" -isystem {self.source}/system"
         sources = [str(p) for p in self.source.rglob("*.c") if p.name not in left_out]
         commands = []
         for number, file in enumerate(sources):
@@ -69,65 +75,70 @@ class Structure(unittest.TestCase):
         self.expect()
 
     def test_raft_has_only_its_public_header(self):
-        self.write("src/replica/replica.c", '#include "store/store.h"\n#include "raft/log.h"\n')
-        self.write("src/raft/log.h", "")
-        self.expect('src/replica/replica.c:2: replica/ must not include "raft/log.h", which is private')
+        self.write("src/cluster/replica/replica.c", '#include "store/store.h"\n#include "raft/log.h"\n')
+        self.write("src/cluster/raft/log.h", "")
+        self.expect('src/cluster/replica/replica.c:2: replica/ must not include "raft/log.h", which is private')
 
     def test_a_module_that_is_not_linked(self):
-        self.write("src/store/store.c", '#include "coracle/raft.h"\n')
-        self.write("src/node/node.c", '#include "coracle/raft.h"\n')
-        self.expect('src/store/store.c:1: store/ includes "coracle/raft.h", but does not link Coracle::raft')
+        self.write("src/data/store/store.c", '#include "coracle/raft.h"\n')
+        self.write("src/server/node/node.c", '#include "coracle/raft.h"\n')
+        self.expect('src/data/store/store.c:1: store/ includes "coracle/raft.h", but does not link Coracle::raft')
 
     def test_a_private_header(self):
-        self.write("src/node/internal.h", "")
-        self.write("src/node/node.c", '#include "node/internal.h"\n')
-        self.write("src/net/loop.c", '#include "node/internal.h"\n')
-        self.expect('src/net/loop.c:1: net/ must not include "node/internal.h", which is private')
+        self.write("src/server/node/internal.h", "")
+        self.write("src/server/node/node.c", '#include "node/internal.h"\n')
+        self.write("src/server/net/loop.c", '#include "node/internal.h"\n')
+        self.expect('src/server/net/loop.c:1: net/ must not include "node/internal.h", which is private')
 
     def test_a_call_through_a_header_that_a_neighbour_brings_along(self):
-        self.write("src/http/request.h", "int request(void);\n")
-        self.write("src/http/request.c", '#include "http/request.h"\nint request(void) { return 1; }\n')
-        self.write("src/api/api.c", '#include "api/api.h"\nint api(void); int api(void) { return request(); }\n')
+        self.write("src/web/http/request.h", "int request(void);\n")
+        self.write("src/web/http/request.c", '#include "http/request.h"\nint request(void) { return 1; }\n')
+        self.write("src/web/api/api.c", '#include "api/api.h"\nint api(void); int api(void) { return request(); }\n')
         self.expect()
-        self.write("src/net/loop.c", '#include "node/node.h"\nint loop(void); int loop(void) { return request(); }\n')
-        self.expect("src/net/: calls request(), but does not link Coracle::http")
+        self.write("src/server/net/loop.c", '#include "node/node.h"\nint loop(void); int loop(void) { return request(); }\n')
+        self.expect("net/ calls request(), but does not link Coracle::http")
 
     def test_modules_that_use_each_other_in_a_circle(self):
         self.link(base="store")
         with self.assertRaises(graphlib.CycleError):
             self.violations()
 
+    def test_a_module_of_a_higher_layer(self):
+        self.link(store="base raft")
+        self.expect("src/data/store/: must not use cluster/raft/, which is in a higher layer")
+
     def test_a_header_named_without_its_module(self):
-        self.write("src/store/store.c", '#include "store.h"\n')
-        self.expect('src/store/store.c:1: "store.h" is neither MODULE/FILE.h nor a public header')
+        self.write("src/data/store/store.c", '#include "store.h"\n')
+        self.expect('src/data/store/store.c:1: "store.h" is neither MODULE/FILE.h nor a public header')
 
     def test_a_public_header_depends_on_no_module(self):
         self.write("include/coracle/raft.h", '#include "base/list.h"\n')
         self.expect('include/coracle/raft.h:1: public/ includes "base/list.h", but does not link Coracle::base')
 
     def test_a_library_outside_its_module(self):
-        self.write("src/store/store.c", "#include <uv.h>\n")
-        self.write("src/cmd/status.c", "#include <jansson.h>\n")
-        self.expect("src/store/store.c:1: store/ must not include <uv.h>: only net may")
+        self.write("src/data/store/store.c", "#include <uv.h>\n")
+        self.write("src/tools/cmd/status.c", "#include <jansson.h>\n")
+        self.expect("src/data/store/store.c:1: store/ must not include <uv.h>: only net may")
 
     def test_a_source_that_nobody_builds(self):
-        self.write("src/store/left_over.c", "")
-        self.expect("src/store/left_over.c:1: no target compiles this file", left_out=["left_over.c"])
+        self.write("src/data/store/left_over.c", "")
+        self.expect("src/data/store/left_over.c:1: no target compiles this file", left_out=["left_over.c"])
 
     def test_a_build_without_asserts(self):
-        self.expect(*(f"src/{c}:1: compiled without asserts" for c in ("cmd/main.c", "net/serve.c")), flags="-DNDEBUG")
+        files = ("tools/cmd/main.c", "server/net/serve.c")
+        self.expect(*(f"src/{file}:1: compiled without asserts" for file in files), flags="-DNDEBUG")
 
     def test_a_long_file(self):
-        self.write("src/store/store.c", "\n" * structure.FILE_LINES_MAX)
+        self.write("src/data/store/store.c", "\n" * structure.FILE_LINES_MAX)
         self.expect()
-        self.write("src/store/store.c", "\n" * (structure.FILE_LINES_MAX + 1))
-        self.expect("src/store/store.c:1001: 1001 lines, at most 1000")
+        self.write("src/data/store/store.c", "\n" * (structure.FILE_LINES_MAX + 1))
+        self.expect("src/data/store/store.c:1001: 1001 lines, at most 1000")
 
     def test_a_large_module(self):
         for number in range(6):
-            self.write(f"src/store/{number}.h", "\n" * 1000)
-            self.write(f"src/cmd/{number}.h", "\n" * 1000)
-        self.expect("src/store/: 6001 lines, at most 6000")
+            self.write(f"src/data/store/{number}.h", "\n" * 1000)
+            self.write(f"src/tools/cmd/{number}/part.h", "\n" * 1000)
+        self.expect("src/data/store/: 6001 lines, at most 6000")
 
     def test_a_path_of_one_machine(self):
         home = "/".join(["", "home", "ann", "coracle"])  # put together here so that this file names none

@@ -2,10 +2,10 @@
 #
 #     coracle_unit(MODULE store USES store base)
 #
-# MODULE   the folder; the program is unit_MODULE, the entries are test_MODULE_GROUP
+# MODULE   the folder, in the same layer as in src/; the program is unit_MODULE, the entries are test_MODULE_GROUP
 # SUPPORT  optional: other sources, relative to the folder
 # USES     the modules of src/ that it calls (what they need in turn comes along)
-# LIBRARIES  optional: further libraries that the tests themselves call, such as PkgConfig::jansson
+# LIBRARIES  optional: further libraries that the tests themselves call, such as PkgConfig::jansson or a coracle_support()
 # GROUPS   optional: groups that need a program of their own, unit_PROGRAM. The module's program takes all others, so it
 #          is declared after them
 # WRAPPED  optional: functions that the tests have calls of go through __wrap_FUNCTION
@@ -15,25 +15,38 @@
 
 add_custom_target(unit_tests) # builds them all
 
+# coracle_support(NAME FILES file... USES target...): helpers that several programs link, and that are compiled once. They
+# come before the modules, so their functions replace those of the same name.
+function(coracle_support name)
+  cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "FILES;USES")
+  list(GET arg_FILES 0 first)
+  cmake_path(GET first PARENT_PATH folder)
+  add_library(${name} OBJECT ${arg_FILES})
+  target_include_directories(${name} PUBLIC ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/${folder})
+  target_link_libraries(${name} PUBLIC ${arg_USES} PkgConfig::cmocka)
+  coracle_compile(${name})
+endfunction()
+
 function(coracle_unit)
   cmake_parse_arguments(PARSE_ARGV 0 arg "" "MODULE;PROGRAM" "GROUPS;SUPPORT;USES;LIBRARIES;WRAPPED")
   if(arg_UNPARSED_ARGUMENTS OR NOT arg_MODULE OR NOT arg_USES)
     message(FATAL_ERROR "coracle_unit(MODULE module USES module... [SUPPORT file...] [LIBRARIES target...] "
       "[PROGRAM name GROUPS group... [WRAPPED function...]])")
   endif()
+  file(GLOB folder ${arg_MODULE} */${arg_MODULE})
   if(arg_PROGRAM)
     set(${arg_MODULE}_taken ${${arg_MODULE}_taken} ${arg_GROUPS} PARENT_SCOPE)
   else()
     set(arg_PROGRAM ${arg_MODULE})
-    file(GLOB arg_GROUPS CONFIGURE_DEPENDS ${arg_MODULE}/test_*.c)
+    file(GLOB arg_GROUPS CONFIGURE_DEPENDS ${folder}/test_*.c)
     list(TRANSFORM arg_GROUPS REPLACE "^.*/test_(.*)\\.c$" "\\1")
     list(REMOVE_ITEM arg_GROUPS "" ${${arg_MODULE}_taken})
   endif()
   set(program unit_${arg_PROGRAM})
-  list(TRANSFORM arg_GROUPS REPLACE "(.+)" "${arg_MODULE}/test_\\1.c" OUTPUT_VARIABLE sources)
-  list(TRANSFORM arg_SUPPORT PREPEND ${arg_MODULE}/)
+  list(TRANSFORM arg_GROUPS REPLACE "(.+)" "${folder}/test_\\1.c" OUTPUT_VARIABLE sources)
+  list(TRANSFORM arg_SUPPORT PREPEND ${folder}/)
   add_executable(${program} unit.c ${sources} ${arg_SUPPORT})
-  target_include_directories(${program} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/${arg_MODULE})
+  target_include_directories(${program} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR} ${folder})
   # What unit.c is to call.
   list(TRANSFORM arg_GROUPS REPLACE "(.+)" "X(\\1)" OUTPUT_VARIABLE groups)
   list(JOIN groups " " groups)
@@ -51,91 +64,64 @@ function(coracle_unit)
   endforeach()
 endfunction()
 
-coracle_unit(MODULE base
-  USES base)
-coracle_unit(MODULE raft PROGRAM raft_memory
-  GROUPS memory
-  SUPPORT raft_cluster.c raft_copy.c raft_history.c raft_machine.c raft_network.c
-  USES raft base
-  WRAPPED malloc calloc realloc coracle_raft_step)
-coracle_unit(MODULE raft
-  SUPPORT raft_cluster.c raft_copy.c raft_history.c raft_machine.c raft_network.c
-  USES raft base)
-coracle_unit(MODULE store
-  USES store json base
-  LIBRARIES PkgConfig::libxxhash)
+coracle_support(api_client FILES web/api/api_client.c USES Coracle::endpoints PkgConfig::jansson)
+target_compile_definitions(api_client PUBLIC OPENAPI_FILE="${PROJECT_SOURCE_DIR}/src/web/endpoints/openapi.json")
+coracle_support(certificates FILES server/tls/certificates.c USES Coracle::tls PkgConfig::libcrypto)
+coracle_support(fake_replica FILES web/api/fake_replica.c USES Coracle::replica)
+coracle_support(offline_scene FILES tools/offline/offline_scene.c USES Coracle::auth Coracle::offline coracle_fake_files)
+file(GLOB files CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} cluster/raft/raft_*.c)
+coracle_support(raft_cluster FILES ${files} USES Coracle::raft Coracle::base)
+coracle_support(world_failed FILES world_failed.c USES coracle_world)
 
 # jansson, and the simplest implementation of patches on its trees, is the judge; of the fuzz targets too.
-add_library(coracle_json_judge STATIC json/json_judge.c)
-target_include_directories(coracle_json_judge PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/json)
+add_library(coracle_json_judge STATIC data/json/json_judge.c)
+target_include_directories(coracle_json_judge PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/data/json)
 target_link_libraries(coracle_json_judge PUBLIC Coracle::base PRIVATE PkgConfig::jansson)
 coracle_compile(coracle_json_judge)
-coracle_unit(MODULE json
-  SUPPORT condition_model.c json_patch_case.c
-  USES json base
-  LIBRARIES coracle_json_judge PkgConfig::jansson)
-coracle_unit(MODULE peers
-  USES peers join raft base)
-coracle_unit(MODULE disk PROGRAM disk_files
-  GROUPS files
-  USES disk base
+
+coracle_unit(MODULE base USES base)
+
+# data/
+coracle_unit(MODULE json SUPPORT json_patch_case.c USES json LIBRARIES coracle_json_judge PkgConfig::jansson)
+coracle_unit(MODULE filter SUPPORT condition_model.c USES filter LIBRARIES PkgConfig::jansson)
+coracle_unit(MODULE csv USES csv)
+coracle_unit(MODULE index USES store LIBRARIES PkgConfig::libxxhash)
+coracle_unit(MODULE store USES store LIBRARIES PkgConfig::libxxhash)
+coracle_unit(MODULE query USES query LIBRARIES api_client fake_replica)
+coracle_unit(MODULE auth USES auth LIBRARIES api_client fake_replica)
+
+# cluster/
+coracle_unit(MODULE raft PROGRAM raft_memory GROUPS memory USES raft LIBRARIES raft_cluster
+  WRAPPED malloc calloc realloc coracle_raft_step)
+coracle_unit(MODULE raft USES raft LIBRARIES raft_cluster)
+coracle_unit(MODULE replica USES replica peers)
+coracle_unit(MODULE join SUPPORT join_scene.c USES join)
+coracle_unit(MODULE peers USES peers)
+coracle_unit(MODULE watch USES watch http LIBRARIES fake_replica)
+
+# web/
+coracle_unit(MODULE http USES http)
+coracle_unit(MODULE api USES api LIBRARIES api_client fake_replica)
+target_include_directories(unit_api PRIVATE web/endpoints) # the cases of patches and transactions
+coracle_unit(MODULE connections USES node connections)
+coracle_unit(MODULE endpoints SUPPORT slice_requests.c transaction_case.c USES endpoints LIBRARIES api_client fake_replica)
+coracle_unit(MODULE console USES console LIBRARIES api_client fake_replica)
+
+# server/. The tests of node run several whole nodes in one process; those of net run serve() with a fake node.
+coracle_unit(MODULE node SUPPORT node_impostor.c node_talk.c USES node LIBRARIES world_failed PkgConfig::jansson)
+coracle_unit(MODULE net PROGRAM net_disk_thread GROUPS disk_thread USES net disk LIBRARIES PkgConfig::libuv)
+coracle_unit(MODULE net SUPPORT net_harness.c fake_node.c USES net disk)
+coracle_unit(MODULE disk PROGRAM disk_files GROUPS files USES disk
   WRAPPED pread pwrite posix_fallocate fdatasync fsync)
-coracle_unit(MODULE disk
-  SUPPORT log_case.c log_fixture.c segment_case.c ../cmd/offline_scene.c
-  USES auth disk store raft base
-  LIBRARIES coracle_fake_files PkgConfig::libxxhash)
-coracle_unit(MODULE http
-  USES http base)
-coracle_unit(MODULE join
-  SUPPORT join_scene.c
-  USES join base)
-coracle_unit(MODULE replica
-  USES replica peers raft store base)
-coracle_unit(MODULE watch
-  SUPPORT ../api/fake_replica.c
-  USES watch http)
-coracle_unit(MODULE api
-  SUPPORT api_client.c fake_replica.c slice_requests.c transaction_case.c
-  USES endpoints console
-  LIBRARIES PkgConfig::jansson)
-target_compile_definitions(unit_api PRIVATE OPENAPI_FILE="${PROJECT_SOURCE_DIR}/src/endpoints/openapi.json")
-coracle_unit(MODULE clients
-  USES node clients base)
+coracle_unit(MODULE disk SUPPORT log_case.c log_fixture.c segment_case.c USES disk
+  LIBRARIES offline_scene PkgConfig::libxxhash)
+coracle_unit(MODULE tls USES tls LIBRARIES certificates)
 
-# Several whole nodes in one process, and a host around them.
-coracle_unit(MODULE node
-  SUPPORT ../world_failed.c node_impostor.c node_talk.c
-  USES node clients endpoints http join replica peers raft store base
-  LIBRARIES coracle_world PkgConfig::jansson)
-
-# serve() in child processes, with a fake node; and the disk's thread over a disk of its own.
-coracle_unit(MODULE tls
-  SUPPORT certificates.c
-  USES tls base
-  LIBRARIES PkgConfig::libcrypto)
-coracle_unit(MODULE net PROGRAM net_disk_thread
-  GROUPS disk_thread
-  USES net disk base
-  LIBRARIES PkgConfig::libuv)
-coracle_unit(MODULE net
-  SUPPORT net_harness.c fake_node.c
-  USES net disk base)
-coracle_unit(MODULE csv
-  USES csv base)
-coracle_unit(MODULE cli
-  USES cli base)
-coracle_unit(MODULE client
-  SUPPORT ../tls/certificates.c
-  USES client tls base
-  LIBRARIES PkgConfig::libcrypto)
-target_include_directories(unit_client PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/tls) # certificates.h
-coracle_unit(MODULE cmd
-  SUPPORT offline_scene.c
-  USES cmd auth disk store raft base
-  LIBRARIES coracle_fake_files PkgConfig::jansson)
+# tools/
+coracle_unit(MODULE cmd USES cmd LIBRARIES offline_scene PkgConfig::jansson)
+coracle_unit(MODULE client USES client LIBRARIES certificates)
+coracle_unit(MODULE terminal USES terminal)
+coracle_unit(MODULE offline USES offline LIBRARIES offline_scene)
 
 # The disk in memory, the model of the store, and the checker of what clients saw: test/sim/.
-coracle_unit(MODULE sim
-  SUPPORT ../world_failed.c
-  USES node store base
-  LIBRARIES coracle_world coracle_fake_files coracle_linearize_check)
+coracle_unit(MODULE sim USES node LIBRARIES world_failed coracle_linearize_check)

@@ -1,2 +1,0 @@
-coracle_module(cli)
-target_link_libraries(coracle_cli PUBLIC Coracle::base)

@@ -1,4 +1,0 @@
-coracle_module(client)
-target_link_libraries(coracle_client
-  PUBLIC Coracle::base Coracle::cli PRIVATE Coracle::disk Coracle::http Coracle::tls PkgConfig::jansson
-    PkgConfig::libsodium)

@@ -1,0 +1,359 @@
+/* The replicated state machine as a whole: the consensus core, the store that it feeds, and the requests that
+ * wait for a log index.
+ *
+ * Commands that were proposed meanwhile enter the log together in replica_flush(): one batch, one frame to
+ * each follower. Committed entries are applied in log order at the end of the step that committed them. Where
+ * there are very many, each turn applies some. Each request gets exactly one result. Results of requests in
+ * the log come in the order of the proposals; refused requests get theirs at once.
+ *
+ * Reads that must not be stale are gathered in the same way. The reads of one turn share one question to the
+ * core (section 6.4 of the dissertation) in replica_flush_reads(). Each gets its result at the moment when
+ * the store may be read for it.
+ *
+ * A function with an argument *effects gives the core an event, as replica_step() does. It sets *effects to
+ * NULL if it gave none, or the core refused. */
+#ifndef CORACLE_REPLICA_REPLICA_H
+#define CORACLE_REPLICA_REPLICA_H
+
+#include "base/error.h"
+#include "base/list.h"
+#include "coracle/raft.h"
+#include "replica/pending.h"
+#include "store/store.h"
+#include "store/view.h"
+
+struct replica;
+
+struct replica_options {
+  struct coracle_raft_options raft;
+  uint8_t store_key[STORE_HASH_KEY_BYTES]; /* random */
+  /* A log with more payload bytes than this, and than an image of the store would have, is compacted to a
+   * quarter of this. 0: 64 MiB; UINT64_MAX: never. */
+  uint64_t compact_bytes;
+  size_t operations_per_turn; /* applied in one turn, to one document each; 0: 512 */
+  size_t deletions_max;       /* remembered for readers of changes; 0: as many as there is room for */
+  bool durable; /* an image goes to storage before the log is compacted: replica_store_image() */
+  /* If durable: so much of the applied log stays in memory, and the rest is on the disk alone; 0: 2 MiB. */
+  uint64_t resident_bytes;
+};
+
+/* The caller owns the replica and releases it with replica_free(). The first event is CORACLE_RAFT_START. */
+struct replica *replica_new(const struct replica_options *);
+void replica_free(struct replica *); /* NULL is fine; waiting requests get no result */
+
+/* ---- Steps and turns ---- */
+
+/* Gives the core an event and carries out the replica's part of its effects: committed entries go to the
+ * store. *effects (never NULL on success) is for the caller's part: data to be made durable, messages,
+ * wake-up, role. It is valid until the next call. Errors are coracle_raft_error codes. */
+CORACLE_RAFT_MUST_CHECK int replica_step(struct replica *, const struct coracle_raft_event *,
+                                         const struct coracle_raft_effects **effects);
+
+/* A source of the image of a snapshot. It is read once, piece by piece, so that the image is never in memory
+ * beside the store that is made of it. */
+struct replica_image {
+  bool (*next)(void *context, struct slice *piece); /* an empty one at the end; false: it cannot be read */
+  void *context;
+  bool lacks_members; /* in storage: another image is taken as soon as the members are known */
+};
+
+/* Gives the core the first event after a restart, with all that was durable. The image is not read if there
+ * is no snapshot. Errors are those of replica_step(). Ends the process over an image that cannot be read, or
+ * not by this version. */
+CORACLE_RAFT_MUST_CHECK int replica_restore(struct replica *, const struct coracle_raft_restored *,
+                                            const struct replica_image *, uint64_t now_ms,
+                                            const struct coracle_raft_effects **effects);
+
+/* To be called once in a turn. Frees some dropped documents. Continues with committed entries
+ * that are not applied yet, and with indexes that are being built. Takes an image of the store if the log has
+ * grown enough, and releases some memory of earlier ones, and of applied entries. */
+void replica_begin_turn(struct replica *);
+/* Returns the units of this turn that the replica has taken (connections/connections.h). */
+size_t replica_turn_units(const struct replica *);
+/* Whether a committed entry can be applied: another turn should begin at once. */
+bool replica_is_behind(const struct replica *);
+/* Whether unused documents or images are still in memory: each turn releases some. */
+bool replica_is_releasing(const struct replica *);
+
+/* ---- Snapshots ---- */
+
+/* Does one thing that is due: gives the core loaded entries or bytes of an image that a peer needs, or
+ * compacts the log up to an image. To be called in each turn until *effects is NULL. */
+void replica_tend(struct replica *, uint64_t now_ms, const struct coracle_raft_effects **effects);
+/* For durable storage: gives the next chunk of an image, which storage takes in as it does chunks from a
+ * leader (without a sequence of the core's). False: there is none. To be called again when the chunk before
+ * is durable. *persist is valid until the next call. */
+bool replica_store_image(struct replica *, struct coracle_raft_persist *);
+/* Storage had no room for that image, and has nothing of it. Another is taken when the log has grown once
+ * more by as much as it has to at least, or when storage has room. False: the image was given up already. */
+bool replica_image_refused(struct replica *);
+void replica_storage_has_room(struct replica *);
+/* A forget makes the replica take a snapshot, which keeps no entry from before the forget. This returns true
+ * once it has that snapshot or a later one, or if there was no forget. */
+bool replica_snapshot_covers_forget(const struct replica *);
+/* Whether storage had no room for that snapshot. The replica tries again every few seconds. */
+bool replica_forget_lacks_space(const struct replica *);
+/* `log_bytes` of memory are for entries that a snapshot would take out of the log, and for outdated documents
+ * that only an image has. Beyond that a snapshot is taken, or the image dropped. `left_bytes` are left: if an
+ * image from a leader needs more, the documents of this node are dropped before it is complete. UINT64_MAX,
+ * as at the start: enough. */
+void replica_limit_memory(struct replica *, uint64_t log_bytes, uint64_t left_bytes);
+/* The tables of unique indexes cannot be given up, and a few bytes of the log may add megabytes to them. They
+ * may grow by `spare_bytes` from now on. After that replica_lacks_memory() is true on a follower: it applies
+ * no entries, and must not be given entries or chunks of an image. */
+void replica_limit_unique_growth(struct replica *, uint64_t spare_bytes);
+bool replica_lacks_memory(const struct replica *);
+/* Estimates what the next chunk of an incoming image adds to those tables. */
+uint64_t replica_next_chunk_bytes(const struct replica *);
+/* Whether the store is clearly smaller than it has been since the start, or since replica_discard_log(). */
+bool replica_has_shrunk(const struct replica *);
+/* Takes a snapshot, and keeps none of the log before it. If the last snapshot has all that is applied, this
+ * waits for the next entry. replica_discarded_index() tells how far such a snapshot has dropped the log, or
+ * 0. */
+void replica_discard_log(struct replica *);
+uint64_t replica_discarded_index(const struct replica *);
+/* As store_set_index_memory_budget(), also for the stores that replace this one. */
+void replica_limit_indexes(struct replica *, struct index_budget);
+/* The memory that a start would need for log entries that are on the disk alone. */
+uint64_t replica_evicted_bytes(const struct replica *);
+/* The same for documents that the snapshot on the disk has beyond those of the store. */
+uint64_t replica_shrunk_bytes(const struct replica *);
+/* Whether the documents were dropped for an image that will not come, since another leader continues without
+ * it. The node still keeps its log, but applies nothing until it starts again. */
+bool replica_is_lost(const struct replica *);
+/* The length of the image that a leader is sending, and how much of it is here; 0: none is on its way. */
+uint64_t replica_incoming_image(const struct replica *, uint64_t *received);
+/* Takes over a view of the store that is no longer needed, and releases a little of it in each turn. */
+void replica_retire_view(struct replica *, struct store_view *);
+
+/* ---- Applied entries that are on the disk alone ---- */
+
+/* Consecutive entries that storage is to read, from `first` on, all of its term. */
+struct replica_load {
+  struct coracle_raft_position first;
+  size_t bytes_max; /* it ends with the entry that reaches this */
+};
+/* Gives the next load. False: none is needed, or the last one is not answered yet. */
+bool replica_next_load(struct replica *, uint64_t now_ms, struct replica_load *);
+/* Answers it, and takes references of its own. No entries: they cannot be read. Then followers get a snapshot
+ * in their place. An answer to a load that this replica did not give is ignored. */
+void replica_loaded(struct replica *, struct coracle_raft_entry *const *entries, size_t n, uint64_t now_ms);
+/* Whether replica_applied_entry() lacks an entry that the disk can bring back soon. */
+bool replica_can_load(const struct replica *, uint64_t index);
+/* A reader of changes needs that entry. Readers get one load at a time: while replica_loads_for_reader() is
+ * true, they wait. Then each looks for its entry, and asks again if it is not there. */
+void replica_want_entry(struct replica *, uint64_t index);
+bool replica_loads_for_reader(const struct replica *);
+
+/* ---- Documents that expire ---- */
+
+/* The count of milliseconds by which documents expire, as this node knows it. */
+uint64_t replica_clock_ms(const struct replica *, uint64_t now_ms);
+/* Whether this node leads, and may write and delete by that count. */
+bool replica_knows_clock(const struct replica *);
+/* The log of this leader is to get its first count, whether or not anything expires: all members can read it,
+ * and from then on new members must. `begins` is false to take that back. */
+void replica_begin_clock(struct replica *, bool begins);
+/* If anything expires, the log is to get the count soon: a node that reads it next may have no other. */
+void replica_want_count(struct replica *);
+/* When to call replica_expire() at the latest. UINT64_MAX: no need to. Only a leader needs it, and only while
+ * something expires. */
+uint64_t replica_expiry_wakeup_ms(const struct replica *);
+/* Queues the deletion of documents whose time has come, or a command that carries the count. If the leader
+ * takes no writes, it is tried again a little later. */
+void replica_expire(struct replica *, uint64_t now_ms, bool takes_writes);
+/* The same for a leader whose disk is full: only tokens may use its reserve. */
+void replica_expire_tokens(struct replica *, uint64_t now_ms);
+
+/* ---- The cluster's protocol version ---- */
+
+/* Returns the oldest protocol version that a member may have. Commands of this version can always be
+ * proposed, even while members are out of contact. */
+uint64_t replica_protocol_version(const struct replica *);
+/* To be called by a leader before it proposes a command of that version. The cluster must have the version
+ * already, or every member must be known to have it. Queues a raise if the log needs one. */
+void replica_raise_protocol_version(struct replica *, uint64_t version);
+bool replica_has_queued_version_raise(const struct replica *);
+/* Makes replica_protocol_version() return at least this version, without a log entry. 0 takes that back. */
+void replica_assume_protocol_version(struct replica *, uint64_t version);
+
+/* ---- Tokens ---- */
+
+/* The log or the images of this node may have tokens. */
+bool replica_has_tokens(const struct replica *);
+/* False: the store lacks changes of tokens that this node had applied before its restart, or all of them,
+ * since an image is coming in. */
+bool replica_knows_tokens(const struct replica *);
+
+/* ---- Proposals ---- */
+
+/* Queues a command for the next replica_flush(). Takes over the entry. With it, store_bytes() may grow by up
+ * to `growth_bytes`. `waiter` comes back in one result; NULL: there is none. */
+void replica_propose(struct replica *, struct coracle_raft_entry *entry, uint64_t growth_bytes, void *waiter);
+/* Returns the document as it will be once all proposals are applied, if they go as predicted. A pending
+ * version's revision may only be used in a COMMAND_IF_BASE, and only before the replica's next step. */
+struct document_version replica_newest_version(struct replica *, struct slice collection, struct slice id);
+/* Returns true if a proposal that is not applied yet is expected to change or delete the document. */
+static inline bool replica_has_pending_write(struct replica *r, struct slice collection, struct slice id) {
+  return replica_newest_version(r, collection, id).is_pending;
+}
+/* The growth of all proposals that are not applied yet. */
+uint64_t replica_pending_bytes(const struct replica *);
+/* When to call replica_flush(); UINT64_MAX: it has nothing to do. A small batch waits a moment for the commit
+ * of the one before it, and grows meanwhile. It would wait for the disks in any case, and each batch costs
+ * every node messages and a sync. */
+uint64_t replica_flush_due_ms(const struct replica *);
+/* Proposes all queued commands. When the core refuses, the result of each says why. */
+void replica_flush(struct replica *, uint64_t now_ms, const struct coracle_raft_effects **effects);
+
+enum replica_verdict {
+  REPLICA_APPLIED,    /* committed and applied: `store` has the outcome */
+  REPLICA_UNKNOWN,    /* proposed, then leadership was lost: it may take effect at any later time, or never */
+  REPLICA_NOT_LEADER, /* not proposed */
+  REPLICA_BUSY,       /* not proposed: too much is uncommitted; or too many reads wait */
+  REPLICA_READABLE,   /* a read: the store can answer it; read before the next call */
+  REPLICA_TOO_LATE,   /* a read: its time was up before that */
+};
+
+struct replica_result {
+  void *waiter;
+  enum replica_verdict verdict;
+  struct store_result store; /* APPLIED only; the receiver closes it */
+  uint64_t index;            /* APPLIED: the revision */
+};
+
+/* Gives the next result that is due, oldest first; false when there is none. */
+bool replica_next_result(struct replica *, struct replica_result *);
+/* The disk takes no more, so queued commands are not proposed. */
+void replica_refuse(struct replica *);
+/* The node stops, or leaves its cluster. Every request gets its result now: UNKNOWN if it was proposed,
+ * NOT_LEADER for reads. */
+void replica_abandon(struct replica *);
+/* The number of proposals, queued or in the log, and of reads, that wait for their result. */
+size_t replica_waiting(const struct replica *);
+
+/* ---- Reads ---- */
+
+enum { REPLICA_READS_MAX = 16 * 1024 }; /* waiting; beyond them REPLICA_BUSY */
+
+/* A read that waits. The caller owns it, and must not move it until its result was taken or it was cancelled.
+ */
+struct replica_read {
+  void *waiter;          /* comes back in the result */
+  bool linearizable;     /* it must see all writes that were acknowledged anywhere before it came */
+  uint64_t min_revision; /* and this log index; 0: none */
+  uint64_t deadline_ms;  /* after that it is too late */
+  /* Private to the replica. */
+  struct list_link link;
+  uint64_t number, index;
+  bool is_done;
+  enum replica_verdict verdict;
+};
+
+/* Queues a read. It gets one result: READABLE, TOO_LATE, BUSY, or NOT_LEADER when it was abandoned. While no
+ * leader can be asked, or when the leader is lost, it is asked again until its time is up. */
+void replica_read(struct replica *, struct replica_read *);
+/* Ends a read without a result. It must be waiting, or its result not yet taken. */
+void replica_cancel_read(struct replica *, struct replica_read *);
+/* Whether replica_flush_reads() has something to do. */
+bool replica_has_reads(const struct replica *, uint64_t now_ms);
+/* Asks the core for all queued reads at once. */
+void replica_flush_reads(struct replica *, uint64_t now_ms, const struct coracle_raft_effects **effects);
+/* Ends the reads whose time is up. */
+void replica_expire_reads(struct replica *, uint64_t now_ms);
+/* When to call the two above at the latest; UINT64_MAX: no need to. */
+uint64_t replica_reads_wakeup_ms(const struct replica *);
+
+/* As of this time, the store had everything that was committed. 0: never, as far as is known. The status is
+ * that of the core now. To be called at least once in each turn, because the time is noted then. */
+uint64_t replica_fresh_ms(struct replica *, const struct coracle_raft_status *);
+/* Whether the store may lack old documents, so that even stale reads must wait. After a restart it lacks some
+ * that it had before. On a node that has just joined it may lack any. *until is the index that it will have
+ * applied when it is complete; 0: not known yet. The status is that of the core now. */
+bool replica_is_incomplete(const struct replica *, const struct coracle_raft_status *, uint64_t *until);
+
+/* ---- States, compared ---- */
+
+/* The state of the store when this index is applied is the same on every node. It is noted at every multiple
+ * of REPLICA_STATE_EVERY, and nodes compare it. That finds a node that applies commands differently, or was
+ * changed by a broken machine. Some states are kept. */
+enum { REPLICA_STATE_EVERY = 1024 };
+struct replica_state {
+  uint64_t index; /* 0: none */
+  struct state_hash hash;
+};
+
+/* States of this node and of its leader. Both are kept by their number modulo STATES_KEPT. So a comparison is
+ * left out when one side comes to it much later than the other, and the next one is made. Where little is
+ * written, these indexes are far apart. There the leader tells its latest state, and it is compared if the
+ * latest state of this node has the same index. */
+enum { STATES_KEPT = 64 };
+struct states {
+  struct replica_state noted[STATES_KEPT];
+  struct replica_state expected[STATES_KEPT]; /* the leader's, of indexes not yet applied here */
+  uint64_t newest;                            /* index of the newest that is noted; 0: none is */
+  struct replica_state latest;                /* of the last index that was applied to its end */
+  struct replica_state latest_expected;       /* the leader's latest, of any index */
+  uint64_t differs_at; /* the first index at which the two differed: this node must serve no more; 0: none */
+  uint64_t agrees_at;  /* the last index at which they were the same; 0: none was compared */
+};
+const struct states *replica_states(const struct replica *);
+/* Gives the oldest state that is kept of those after the index; false: there is none. */
+bool states_after(const struct states *, uint64_t index, struct replica_state *);
+/* Compares the leader's state with that of this node, now or when this node has applied as much. A state that
+ * is no longer kept here is not compared. */
+void replica_expect_state(struct replica *, const struct replica_state *);
+
+/* ---- Handing leadership on ---- */
+
+/* Leadership is to go to that voter; 0: to the one that is given to replica_flush_transfer(). Proposals are
+ * refused after the batch that is queued now. When no request waits for one any more, that function asks the
+ * core, which gives up after an election timeout. */
+void replica_transfer(struct replica *, uint64_t peer);
+/* Takes proposals again, unless the core has been asked already. */
+void replica_give_up_transfer(struct replica *);
+/* Whether a transfer is wanted, and the core is yet to be asked. */
+bool replica_begins_transfer(const struct replica *);
+/* Whether a transfer is under way. */
+bool replica_hands_on(const struct replica *, const struct coracle_raft_status *);
+/* Whether replica_flush_transfer() has something to do. */
+bool replica_has_transfer(const struct replica *);
+void replica_flush_transfer(struct replica *, uint64_t successor, uint64_t now_ms,
+                            const struct coracle_raft_effects **effects);
+
+/* ---- Members ---- */
+
+/* An order is a change of the members that a client has asked for. There is one at a time. The code that
+ * decides about members looks for it here, and sets its state. */
+enum replica_order_state { ORDER_PENDING, ORDER_DONE, ORDER_REFUSED, ORDER_LOST };
+struct replica_order {
+  uint64_t remove; /* this member is to go; 0: `size` applies */
+  uint32_t size;   /* so many members are to vote */
+  enum replica_order_state state;
+  bool too_old;   /* REFUSED: nodes of an older version would not understand it */
+  char why[1024]; /* REFUSED: one sentence, without its full stop */
+};
+/* The caller owns the order, and must not move it until it was taken back. False: there is another. */
+bool replica_give_order(struct replica *, struct replica_order *);
+void replica_take_order_back(struct replica *, const struct replica_order *);
+/* The order, if it is PENDING; else NULL. */
+struct replica_order *replica_order(const struct replica *);
+
+/* ---- The store and the log ---- */
+
+const struct store *replica_store(const struct replica *);
+/* The core takes its steps from the replica only. */
+struct coracle_raft *replica_raft(const struct replica *);
+uint64_t replica_applied(const struct replica *); /* index of the last entry applied */
+/* The last entry that is committed, which may not be applied yet: index (0: none is) and term. */
+uint64_t replica_committed(const struct replica *, uint64_t *term);
+/* An entry that is not applied yet; NULL: there is none of that index. Borrowed until the next call. */
+const struct coracle_raft_entry *replica_entry(const struct replica *, uint64_t index);
+/* An entry that is applied and in memory; NULL: a snapshot has taken its place, or see replica_can_load().
+ * Likewise. */
+const struct coracle_raft_entry *replica_applied_entry(const struct replica *, uint64_t index);
+/* Whether the log holds a client's command or a configuration of two voters or more, or there is a snapshot.
+ */
+bool replica_is_established(const struct replica *);
+
+#endif

@@ -1,0 +1,2 @@
+coracle_module(filter)
+target_link_libraries(coracle_filter PUBLIC Coracle::base Coracle::json PRIVATE PkgConfig::libutf8proc)

@@ -1,0 +1,28 @@
+/* The functions that the files of filter/ share. */
+#ifndef CORACLE_FILTER_INTERNAL_H
+#define CORACLE_FILTER_INTERNAL_H
+
+#include "json/scan.h"
+
+/* ---- Sets of operands: query.c ---- */
+
+/* Compares two struct slice that hold JSON numbers, for qsort() and bsearch(). */
+int number_slices_compare(const void *a, const void *b);
+
+/* ---- Folding for searches: judge.c ---- */
+
+/* Makes ASCII letters lower case. */
+void search_lower(uint8_t *text, size_t n);
+
+/* ---- Looking at bytes: sieve.c ---- */
+
+enum { SIEVE_BYTES_MIN = 16 }; /* of a text */
+
+/* Returns true if the text has no escapes and, with `is_ascii`, nothing but ASCII. */
+bool sieve_needs_no_decoding(struct slice text, bool is_ascii);
+/* Returns the first place from `from` on where `wanted` may stand in any case of its ASCII letters, or NULL.
+ * Each comparison takes one of the *tries; without any left, a place is returned unchecked. `wanted` is not
+ * empty, and at least SIEVE_BYTES_MIN shorter than the text. */
+const char *sieve_find_candidate(struct slice text, const char *from, struct slice wanted, size_t *tries);
+
+#endif

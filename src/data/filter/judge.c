@@ -1,0 +1,602 @@
+/* Decides whether a document meets the conditions of a query. Searches of strings come first. */
+#include "filter/internal.h"
+#include "filter/query.h"
+
+#include <stdlib.h>
+#include <utf8proc.h>
+
+/* ---- Folding ---- */
+
+void search_lower(uint8_t *text, size_t n) {
+  for (size_t i = 0; i < n; i++) text[i] |= (uint8_t)(((uint8_t)(text[i] - 'A') < 26) << 5);
+}
+
+/* Returns the common spelling of a character that Unicode does not decompose, and that keyboards type in
+ * several ways; NULL: there is none. */
+static const char *plain_spelling(utf8proc_int32_t character) {
+  switch (character) {
+  case 0xe6: /* ae */
+    return "ae";
+  case 0xf0: /* eth */
+  case 0x111:
+    return "d";
+  case 0xf8:
+    return "o";
+  case 0x127:
+    return "h";
+  case 0x131: /* without its dot */
+    return "i";
+  case 0x142:
+    return "l";
+  case 0x153: /* oe */
+    return "oe";
+  case 0x167:
+    return "t";
+  case 0x2bb: /* apostrophes and single quotes */
+  case 0x2bc:
+  case 0x2018:
+  case 0x2019:
+  case 0x201a:
+  case 0x2032:
+    return "'";
+  case 0x201c: /* double quotes */
+  case 0x201d:
+  case 0x201e:
+    return "\"";
+  case 0x2010: /* hyphen, dashes and minus */
+  case 0x2012:
+  case 0x2013:
+  case 0x2014:
+  case 0x2212:
+    return "-";
+  case 0x640: /* tatweel only stretches an Arabic word */
+    return "";
+  case 0x649: /* alef maksura and Persian yeh: Arabic yeh */
+  case 0x6cc:
+    return "\xd9\x8a";
+  case 0x6a9: /* Persian kaf: Arabic kaf */
+    return "\xd9\x83";
+  default:
+    return NULL;
+  }
+}
+
+/* True for accents, points and vowel signs that may be left out, and not for marks that make another letter,
+ * as in Japanese and Hindi. The numbers are Unicode's canonical combining classes. */
+static bool is_accent(utf8proc_propval_t class) {
+  return (class >= 10 && class <= 36) || class >= 200;
+}
+
+/* Appends a character. A mark or a part of a Hangul syllable joins the character before it, where Unicode has
+ * one character for both. So a letter is the same however it was written, and differs from the letter without
+ * the mark. */
+static void append_composed(utf8proc_int32_t character, bool may_join, struct bytes *out) {
+  if (may_join && out->n > 0) {
+    size_t last = out->n - 1;
+    while (last > 0 && (out->data[last] & 0xc0) == 0x80) last--;
+    utf8proc_int32_t pair[] = {0, character};
+    if (utf8proc_iterate(out->data + last, (utf8proc_ssize_t)(out->n - last), &pair[0]) > 0 &&
+        utf8proc_normalize_utf32(pair, 2, UTF8PROC_COMPOSE | UTF8PROC_STABLE) == 1) {
+      out->n = last;
+      character = pair[0];
+    }
+  }
+  out->n += (size_t)utf8proc_encode_char(character, bytes_reserve(out, CHARACTER_BYTES_MAX));
+}
+
+/* True for Hangul syllables, which would only be composed again, and for Hangul letters and kana marks that
+ * stand alone, which must not join their neighbours. */
+static bool stays_whole(utf8proc_int32_t c) {
+  return (c >= 0xac00 && c <= 0xd7a3) || (c >= 0x3131 && c <= 0x318e) || (c >= 0xffa0 && c <= 0xffdc) ||
+         c == 0x309b || c == 0x309c;
+}
+
+static void fold_character(utf8proc_int32_t character, struct bytes *out) {
+  enum { PARTS_MAX = 18 }; /* of the longest decomposition */
+  utf8proc_int32_t parts[PARTS_MAX];
+  int boundary = 0;
+  if (character == 0xb4) character = '\''; /* the acute accent is typed for it, and decomposes to a space */
+  const utf8proc_ssize_t n = stays_whole(character)
+                                 ? -1
+                                 : utf8proc_decompose_char(character, parts, PARTS_MAX,
+                                                           UTF8PROC_DECOMPOSE | UTF8PROC_COMPAT |
+                                                               UTF8PROC_CASEFOLD | UTF8PROC_IGNORE,
+                                                           &boundary);
+  if (n < 0 || n > PARTS_MAX) {
+    append_composed(character, false, out);
+    return;
+  }
+  for (utf8proc_ssize_t i = 0; i < n; i++) {
+    const char *plain = plain_spelling(parts[i]);
+    const utf8proc_propval_t class = utf8proc_get_property(parts[i])->combining_class;
+    if (plain != NULL)
+      bytes_append_string(out, plain);
+    else if (parts[i] >= 0x660 && parts[i] <= 0x6f9 && utf8proc_category(parts[i]) == UTF8PROC_CATEGORY_ND)
+      append_composed('0' + parts[i] % 16, false, out); /* Arabic and Persian digits look alike */
+    else if (!is_accent(class))
+      append_composed(parts[i], class != 0 || (parts[i] >= 0x1161 && parts[i] <= 0x11c2), out);
+  }
+}
+
+/* Makes the text lower case as long as it is ASCII. Returns the number of bytes done. */
+static size_t lower_ascii(uint8_t *text, size_t n) {
+  size_t i = 0;
+  /* Compilers use vector instructions for blocks of a fixed size. */
+  for (uint64_t block[4]; n - i >= sizeof block; i += sizeof block) {
+    memcpy(block, text + i, sizeof block);
+    if (((block[0] | block[1] | block[2] | block[3]) & SCAN_HIGHS) != 0) break;
+    search_lower(text + i, sizeof block);
+  }
+  for (; i < n && text[i] < 0x80; i++) search_lower(text + i, 1);
+  return i;
+}
+
+size_t search_fold(struct bytes *text, size_t from) {
+  if (text->n == from) return 0;
+  from += lower_ascii(text->data + from, text->n - from);
+  if (text->n == from) return 0;
+  size_t others = 0;
+  struct bytes rest = {0};
+  bytes_append(&rest, text->data + from, text->n - from);
+  text->n = from;
+  for (uint8_t *at = rest.data, *end = rest.data + rest.n; at < end;) {
+    if (*at < 0x80) {
+      const size_t n = lower_ascii(at, (size_t)(end - at));
+      bytes_append(text, at, n);
+      at += n;
+      continue;
+    }
+    utf8proc_int32_t character;
+    const utf8proc_ssize_t n = utf8proc_iterate(at, end - at, &character);
+    at += n > 0 ? n : 1;
+    others++;
+    if (n > 0) fold_character(character, text);
+  }
+  bytes_close(&rest);
+  return others;
+}
+
+size_t text_space_bytes(struct slice text) {
+  utf8proc_int32_t character;
+  const utf8proc_ssize_t n = utf8proc_iterate((const uint8_t *)text.at, (utf8proc_ssize_t)text.n, &character);
+  if (n <= 0) return 0;
+  const utf8proc_category_t category = utf8proc_category(character);
+  const bool is_space = category == UTF8PROC_CATEGORY_ZS || category == UTF8PROC_CATEGORY_ZL ||
+                        category == UTF8PROC_CATEGORY_ZP || category == UTF8PROC_CATEGORY_CC;
+  return is_space ? (size_t)n : 0;
+}
+
+/* ---- Searching a string ---- */
+
+void search_begin(struct search *s, enum search_place place, struct slice wanted, struct slice string) {
+  s->place = place;
+  s->wanted = wanted;
+  s->rest = (struct slice){string.at + 1, string.n - 2};
+  s->decoded.n = 0;
+}
+
+/* Returns the length of an incomplete character at the end of the text. */
+static size_t broken_bytes(const uint8_t *text, size_t n) {
+  size_t back = 1;
+  while (back < n && back < 4 && (text[n - back] & 0xc0) == 0x80) back++;
+  if (n == 0 || text[n - back] < 0xc0) return 0;
+  const size_t whole = text[n - back] >= 0xf0 ? 4 : text[n - back] >= 0xe0 ? 3 : 2;
+  return back < whole ? back : 0;
+}
+
+/* Decodes and folds the next piece of the string. Returns the number of characters that were not ASCII. */
+static size_t decode_piece(struct search *s) {
+  enum { PIECE_BYTES = 4096 };
+  const size_t before = s->decoded.n;
+  json_decode_some(&s->rest, s->wanted.n + PIECE_BYTES, &s->decoded);
+  if (s->place != SEARCH_ANYWHERE) {
+    search_lower(s->decoded.data + before, s->decoded.n - before);
+    return 0;
+  }
+  if (s->rest.n > 0) { /* a character that the piece cuts goes to the next one; escapes are never cut */
+    const size_t broken = broken_bytes(s->decoded.data + before, s->decoded.n - before);
+    s->decoded.n -= broken;
+    s->rest = (struct slice){s->rest.at - broken, s->rest.n + broken};
+  }
+  return search_fold(&s->decoded, before);
+}
+
+static bool is_there(const struct search *s) {
+  const struct slice decoded = slice_of_bytes(&s->decoded), wanted = s->wanted;
+  if (wanted.n == 0) return true;
+  if (decoded.n < wanted.n) return false;
+  switch (s->place) {
+  case SEARCH_BEGINNING:
+    return memcmp(decoded.at, wanted.at, wanted.n) == 0;
+  case SEARCH_END:
+    return s->rest.n == 0 && memcmp(decoded.at + decoded.n - wanted.n, wanted.at, wanted.n) == 0;
+  case SEARCH_ANYWHERE:
+    break;
+  }
+  /* A mark in the next piece may still change the last character. */
+  const size_t unsettled = s->rest.n > 0 ? CHARACTER_BYTES_MAX : 0;
+  return decoded.n > unsettled && memmem(decoded.at, decoded.n - unsettled, wanted.at, wanted.n) != NULL;
+}
+
+enum searched search_go_on(struct search *s, size_t *budget) {
+  enum { STEP_UNITS = 6, BYTES_PER_UNIT = 4, OTHER_UNITS = 6 /* for a character that is not ASCII */ };
+  for (;;) {
+    if (*budget == 0) return SEARCHED_MORE;
+    /* The end of the last piece stays: the text may begin there. */
+    const size_t kept = s->wanted.n + CHARACTER_BYTES_MAX;
+    if (s->decoded.n > kept) bytes_consume(&s->decoded, s->decoded.n - kept);
+    const size_t before = s->rest.n;
+    const size_t others = decode_piece(s);
+    budget_spend(budget,
+                 STEP_UNITS + (before - s->rest.n + s->wanted.n) / BYTES_PER_UNIT + others * OTHER_UNITS);
+    if (is_there(s)) return SEARCHED_FOUND;
+    if (s->rest.n == 0 || s->place == SEARCH_BEGINNING) return SEARCHED_NOT_FOUND;
+  }
+}
+
+void search_close(struct search *s) {
+  bytes_close(&s->decoded);
+}
+
+/* ---- Comparing a value with an operand ---- */
+
+/* Compares the first `bytes` of a string's meaning with a text, and decodes no more than that. */
+static int compare_beginning(struct slice string, size_t bytes, struct slice text) {
+  struct slice inner = {string.at + 1, string.n - 2};
+  const size_t n = inner.n < bytes ? inner.n : bytes;
+  if (memchr(inner.at, '\\', n) == NULL) return slice_compare((struct slice){inner.at, n}, text);
+  struct bytes decoded = {0};
+  json_decode_some(&inner, bytes, &decoded);
+  if (decoded.n > bytes) decoded.n = bytes;
+  const int difference = slice_compare(slice_of_bytes(&decoded), text);
+  bytes_close(&decoded);
+  return difference;
+}
+
+/* Sets *difference to <0, 0, >0 as the value is less or greater. False: they have different types, or a type
+ * without an order: true, false, null, arrays and objects. */
+static bool compare(const struct operand *o, struct slice value, int *difference) {
+  const enum json_type type = json_type(value);
+  if (type == JSON_NUMBER && o->type == JSON_NUMBER) {
+    *difference = json_numbers_compare(value, o->scalar);
+    return true;
+  }
+  if (type != JSON_STRING) return false;
+  *difference = compare_beginning(value, o->text.n + 1, slice_of_bytes(&o->text));
+  return true;
+}
+
+static int compare_text_with_operand(const void *text, const void *operand) {
+  return slice_compare(*(const struct slice *)text, slice_of_bytes(&((const struct operand *)operand)->text));
+}
+
+static bool set_has(const struct condition *c, struct slice value, enum json_type type) {
+  const struct operand_set *set = c->set;
+  if (type == JSON_NUMBER)
+    return bsearch(&value, set->numbers, set->numbers_n, sizeof *set->numbers, number_slices_compare) != NULL;
+  if (type != JSON_STRING) return (set->types >> type & 1) != 0;
+  /* One byte more than the longest operand has is enough to tell a longer string from all of them. */
+  struct bytes decoded = {0};
+  struct slice inner = {value.at + 1, value.n - 2};
+  struct slice text = {inner.at, (size_t)smaller_of(inner.n, set->text_bytes_max + 1)};
+  if (memchr(text.at, '\\', text.n) != NULL) {
+    json_decode_some(&inner, set->text_bytes_max + 1, &decoded);
+    text = slice_of_bytes(&decoded);
+  }
+  const bool has =
+      bsearch(&text, c->operands, c->operands_n, sizeof *c->operands, compare_text_with_operand) != NULL;
+  bytes_close(&decoded);
+  return has;
+}
+
+/* Returns how many operands condition_has_operand() compares a value with. */
+static size_t comparisons_of(const struct condition *c) {
+  return c->set != NULL ? (size_t)(64 - __builtin_clzll(c->operands_n)) : c->operands_n;
+}
+
+bool condition_has_operand(const struct condition *c, struct slice value) {
+  const enum json_type type = json_type(value);
+  if (c->set != NULL) return set_has(c, value, type);
+  const bool is_word = type == JSON_NULL || type == JSON_TRUE || type == JSON_FALSE;
+  for (size_t i = 0; i < c->operands_n; i++) {
+    const struct operand *o = &c->operands[i];
+    int difference;
+    if (is_word ? type == o->type : compare(o, value, &difference) && difference == 0) return true;
+  }
+  return false;
+}
+
+enum { CONDITION_UNITS = 8, BYTES_PER_UNIT = 4 };
+
+static bool looks_inside(const struct condition *c) {
+  return c->op == OPERATOR_CONTAINS || c->op == OPERATOR_NOT_CONTAINS;
+}
+
+static bool searches(const struct condition *c) {
+  return looks_inside(c) || c->op == OPERATOR_STARTS_WITH || c->op == OPERATOR_ENDS_WITH;
+}
+
+/* A negation holds if no value of the field meets its positive form: ne is the opposite of eq. So it also
+ * holds if the field is missing. */
+static bool is_negation(const struct condition *c) {
+  return c->op == OPERATOR_NE || c->op == OPERATOR_NOT_CONTAINS || (c->op == OPERATOR_EXISTS && !c->exists);
+}
+
+/* Returns true if a value meets the positive form of a condition that does not search. */
+static bool meets(const struct condition *c, struct slice value, size_t *budget) {
+  budget_spend(budget, CONDITION_UNITS * comparisons_of(c));
+  if (c->op == OPERATOR_EXISTS) return true;
+  if (c->op == OPERATOR_EQ || c->op == OPERATOR_IN || c->op == OPERATOR_NE)
+    return condition_has_operand(c, value);
+  if (c->op == OPERATOR_PREFIX) {
+    const struct slice prefix = slice_of_bytes(&c->operands[0].text);
+    return json_type(value) == JSON_STRING && compare_beginning(value, prefix.n, prefix) == 0;
+  }
+  int difference;
+  if (!compare(&c->operands[0], value, &difference)) return false;
+  switch (c->op) {
+  case OPERATOR_LT:
+    return difference < 0;
+  case OPERATOR_LTE:
+    return difference <= 0;
+  case OPERATOR_GT:
+    return difference > 0;
+  default:
+    return difference >= 0;
+  }
+}
+
+/* ---- Sifting ----
+ *
+ * Most documents of a scan fail, and their bytes often show that in a fraction of the time of a walk. These
+ * functions return true only if they are sure. */
+
+enum {
+  SIFTED_BYTES_MAX = 4096,      /* of a document */
+  SIFTED_FIELD_BYTES_MAX = 512, /* the same for a field: in a longer document, a walk may stop much earlier */
+  SIFTED_WANTED_BYTES_MAX = 64,
+  SIFTED_TESTS_MAX = 4, /* words, and conditions */
+  SIFTED_TRIES_MAX = 16,
+  SIFTED_BYTES_PER_UNIT = 16,
+};
+
+static bool can_sift(struct slice document, struct slice wanted) {
+  return wanted.n > 0 && wanted.n <= SIFTED_WANTED_BYTES_MAX && wanted.n + SIEVE_BYTES_MIN <= document.n;
+}
+
+/* Escapes and other scripts can spell a folded text in many ways, but plain ASCII only in two cases. */
+static bool lacks_text(struct slice document, struct slice folded, size_t *budget) {
+  size_t tries = SIFTED_TRIES_MAX;
+  if (!can_sift(document, folded)) return false;
+  budget_spend(budget, document.n / SIFTED_BYTES_PER_UNIT);
+  return sieve_find_candidate(document, document.at, folded, &tries) == NULL &&
+         sieve_needs_no_decoding(document, true);
+}
+
+/* A name that begins so cannot be the text between two strings, as `:` or `,` can. */
+static bool begins_plainly(struct slice name) {
+  const uint8_t first = (uint8_t)name.at[0];
+  return first >= 0x80 || first == '_' || (uint8_t)((first | 0x20) - 'a') < 26;
+}
+
+/* Tests the value of every field that has the last name of the path, at any depth. A name that begins plainly
+ * is no index of an array. */
+static bool lacks_value(struct slice document, const struct json_path *path, const struct condition *c,
+                        size_t *budget) {
+  if (document.n > SIFTED_FIELD_BYTES_MAX || path->n == 0) return false;
+  const struct slice name = path->steps[path->n - 1].name;
+  if (!can_sift(document, name) || !begins_plainly(name)) return false;
+  budget_spend(budget, document.n / SIFTED_BYTES_PER_UNIT);
+  if (!sieve_needs_no_decoding(document, false)) return false;
+  const char *end = document.at + document.n;
+  size_t tries = SIFTED_TRIES_MAX;
+  for (const char *at = document.at; (at = sieve_find_candidate(document, at + 1, name, &tries)) != NULL;) {
+    if (tries == 0) return false;
+    if (at[-1] != '"' || at + name.n == end || at[name.n] != '"') continue;
+    if (scan_unescaped(at, at + name.n) != at + name.n) continue; /* it spans several strings */
+    const char *colon = scan_white(at + name.n + 1, end);
+    if (*colon != ':') continue;
+    const char *value = scan_white(colon + 1, end);
+    if (meets(c, (struct slice){value, (size_t)(scan_value(value, end) - value)}, budget)) return false;
+    at = value - 1;
+  }
+  return true;
+}
+
+/* Returns true if every match has the text of the first operand. A number does not count: 10 equals 1e1. */
+static bool needs_text(const struct condition *c) {
+  if (c->op == OPERATOR_PREFIX || c->op == OPERATOR_STARTS_WITH || c->op == OPERATOR_ENDS_WITH) return true;
+  return (c->op == OPERATOR_EQ || c->op == OPERATOR_IN || c->op == OPERATOR_CONTAINS) && c->operands_n == 1 &&
+         c->operands[0].type == JSON_STRING;
+}
+
+static bool condition_fails_by_bytes(const struct query *q, const struct condition *c, struct slice document,
+                                     size_t *budget) {
+  if (is_negation(c)) return false;
+  if (needs_text(c) && lacks_text(document, slice_of_bytes(&c->operands[0].folded), budget)) return true;
+  return !searches(c) &&
+         lacks_value(document, c->rest.n > 0 ? &c->rest : &q->paths.paths[c->path], c, budget);
+}
+
+static bool fails_by_bytes(const struct query *q, struct slice document, size_t *budget) {
+  if (document.n > SIFTED_BYTES_MAX) return false;
+  for (size_t i = 0; i < q->words_n && i < SIFTED_TESTS_MAX; i++)
+    if (lacks_text(document, q->words[i], budget)) return true;
+  for (size_t i = 0; i < q->conditions_n && i < SIFTED_TESTS_MAX; i++)
+    if (condition_fails_by_bytes(q, &q->conditions[i], document, budget)) return true;
+  if (q->others_n > SIFTED_TESTS_MAX) return false;
+  bool all_alternatives_fail = q->has_alternatives;
+  for (size_t i = 0; i < q->others_n; i++) {
+    const bool fails = condition_fails_by_bytes(q, &q->others[i], document, budget);
+    if (fails && !q->others[i].is_alternative) return true;
+    if (!fails && q->others[i].is_alternative) all_alternatives_fail = false;
+  }
+  return all_alternatives_fail;
+}
+
+/* Returns false if the document fails. Sifting is wasted on documents that pass, so it pauses after some. */
+static bool sift(struct judge *j, size_t *budget) {
+  enum { PASSED_MAX = 8, PAUSE = 56 };
+  if (j->passed < PASSED_MAX && fails_by_bytes(j->query, j->document, budget)) {
+    j->passed = 0;
+    return false;
+  }
+  j->passed = (j->passed + 1) % (PASSED_MAX + PAUSE);
+  return true;
+}
+
+/* ---- Judging ---- */
+
+static enum judgement judgement_of(bool holds) {
+  return holds ? JUDGEMENT_HOLDS : JUDGEMENT_FAILS;
+}
+
+static enum judgement judge_string(struct judge *j, const struct condition *c, struct slice value,
+                                   size_t *budget) {
+  const enum search_place place = c->op == OPERATOR_STARTS_WITH ? SEARCH_BEGINNING
+                                  : c->op == OPERATOR_ENDS_WITH ? SEARCH_END
+                                                                : SEARCH_ANYWHERE;
+  if (!j->is_within) j->operand = 0;
+  for (; j->operand < c->operands_n; j->operand++) {
+    if (!j->is_within)
+      search_begin(&j->search, place, slice_of_bytes(&c->operands[j->operand].folded), value);
+    const enum searched searched = search_go_on(&j->search, budget);
+    j->is_within = searched == SEARCHED_MORE;
+    if (searched != SEARCHED_NOT_FOUND) return j->is_within ? JUDGEMENT_MORE : JUDGEMENT_HOLDS;
+  }
+  return JUDGEMENT_FAILS;
+}
+
+/* An array contains an operand if one of its elements equals it. */
+static enum judgement judge_array(struct judge *j, const struct condition *c, struct slice value,
+                                  size_t *budget) {
+  struct slice element;
+  if (!j->is_within) j->elements = json_open(value);
+  j->is_within = false;
+  while (json_next_element(&j->elements, &element)) {
+    if (condition_has_operand(c, element)) return JUDGEMENT_HOLDS;
+    budget_spend(budget, (CONDITION_UNITS + element.n / BYTES_PER_UNIT) * comparisons_of(c));
+    j->is_within = *budget == 0;
+    if (j->is_within) return JUDGEMENT_MORE;
+  }
+  return JUDGEMENT_FAILS;
+}
+
+/* Tests one value against the positive form of a condition. */
+static enum judgement judge_value(struct judge *j, const struct condition *c, struct slice value,
+                                  size_t *budget) {
+  if (value.at == NULL) return JUDGEMENT_FAILS;
+  if (!searches(c)) return judgement_of(meets(c, value, budget));
+  const enum json_type type = json_type(value);
+  if (type == JSON_STRING) return judge_string(j, c, value, budget);
+  if (type == JSON_ARRAY && looks_inside(c)) return judge_array(j, c, value, budget);
+  return JUDGEMENT_FAILS;
+}
+
+/* Tests the values of a field with * in its path, until one meets the positive form of the condition. */
+static enum judgement judge_any_value(struct judge *j, const struct condition *c, size_t *budget) {
+  enum judgement judgement = JUDGEMENT_FAILS;
+  if (!j->has_values) json_values_begin(&j->values, c->rest, j->finder.found[c->path], false);
+  while (judgement == JUDGEMENT_FAILS) {
+    const enum json_values_result next =
+        j->is_within ? JSON_VALUES_NEXT : json_values_next(&j->values, budget);
+    if (next == JSON_VALUES_END) break;
+    judgement = next == JSON_VALUES_MORE ? JUDGEMENT_MORE : judge_value(j, c, j->values.value, budget);
+  }
+  j->has_values = judgement == JUDGEMENT_MORE;
+  return judgement;
+}
+
+static enum judgement judge_condition(struct judge *j, const struct condition *c, size_t *budget) {
+  const enum judgement positive =
+      c->rest.n > 0 ? judge_any_value(j, c, budget) : judge_value(j, c, j->finder.found[c->path], budget);
+  if (positive == JUDGEMENT_MORE) return positive;
+  return judgement_of((positive == JUDGEMENT_HOLDS) != is_negation(c));
+}
+
+/* Moves j->rest on to the next value of the fields that the search is limited to. */
+static enum json_values_result next_searched_value(struct judge *j, size_t *budget) {
+  for (;;) {
+    const enum json_values_result next =
+        j->searched > 0 ? json_values_next(&j->values, budget) : JSON_VALUES_END;
+    j->rest = next == JSON_VALUES_NEXT ? j->values.value : (struct slice){0};
+    if (next != JSON_VALUES_END || j->searched == j->query->searched_n) return next;
+    const struct query_field *field = &j->query->searched[j->searched++];
+    json_values_begin(&j->values, field->rest, j->finder.found[field->path], false);
+  }
+}
+
+/* Is the current word of the query in a string of the document, or of the searched fields? */
+static enum judgement judge_word(struct judge *j, size_t *budget) {
+  const struct slice word = j->query->words[j->word];
+  if (!j->is_likely) {
+    /* Escapes are in strings only, so the whole document can be searched as if it were one string. Most
+     * documents do not have the word, and need no closer look. */
+    if (!j->is_within) search_begin(&j->search, SEARCH_ANYWHERE, word, j->document);
+    const enum searched searched = search_go_on(&j->search, budget);
+    j->is_within = searched == SEARCHED_MORE;
+    j->is_likely = searched == SEARCHED_FOUND;
+    j->rest = j->query->searched_n == 0 ? j->document : (struct slice){0};
+    j->searched = 0;
+    if (!j->is_likely) return j->is_within ? JUDGEMENT_MORE : JUDGEMENT_FAILS;
+  }
+  for (;;) {
+    if (*budget == 0) return JUDGEMENT_MORE;
+    if (j->is_within) {
+      const enum searched searched = search_go_on(&j->search, budget);
+      if (searched == SEARCHED_FOUND) return JUDGEMENT_HOLDS;
+      j->is_within = searched == SEARCHED_MORE;
+      continue;
+    }
+    const size_t before = j->rest.n;
+    struct slice string;
+    bool is_name;
+    if (!json_next_string(&j->rest, &string, &is_name)) {
+      if (next_searched_value(j, budget) == JSON_VALUES_END) return JUDGEMENT_FAILS;
+      continue;
+    }
+    budget_spend(budget, (before - j->rest.n) / BYTES_PER_UNIT);
+    if (!is_name) search_begin(&j->search, SEARCH_ANYWHERE, word, string);
+    j->is_within = !is_name;
+  }
+}
+
+void judge_begin(struct judge *j, struct slice document) {
+  j->document = document;
+  j->next = j->word = 0;
+  j->is_within = false;
+  j->is_likely = false;
+  j->is_sifted = false;
+  j->has_values = false;
+  j->alternative = NULL;
+}
+
+enum judgement judge_go_on(struct judge *j, size_t *budget) {
+  const struct query *q = j->query;
+  if (!j->is_sifted) {
+    if (!sift(j, budget)) return JUDGEMENT_FAILS;
+    j->is_sifted = true;
+    json_finder_begin(&j->finder, &q->paths, j->document);
+  }
+  if (!json_finder_go_on(&j->finder, budget)) return JUDGEMENT_MORE;
+  for (; j->next < q->conditions_n + q->others_n; j->next++) {
+    const struct condition *c =
+        j->next < q->conditions_n ? &q->conditions[j->next] : &q->others[j->next - q->conditions_n];
+    if (c->is_alternative && j->alternative != NULL) continue;
+    const enum judgement judgement = judge_condition(j, c, budget);
+    if (judgement == JUDGEMENT_MORE || (judgement == JUDGEMENT_FAILS && !c->is_alternative)) return judgement;
+    if (judgement == JUDGEMENT_HOLDS && c->is_alternative) j->alternative = c;
+  }
+  if (q->has_alternatives && j->alternative == NULL) return JUDGEMENT_FAILS;
+  for (; j->word < q->words_n; j->word++) {
+    const enum judgement judgement = judge_word(j, budget);
+    if (judgement != JUDGEMENT_HOLDS) return judgement;
+    j->is_within = j->is_likely = false;
+  }
+  return JUDGEMENT_HOLDS;
+}
+
+void judge_close(struct judge *j) {
+  search_close(&j->search);
+  json_values_close(&j->values);
+}

@@ -1,0 +1,298 @@
+#include "filter/order.h"
+
+#include "base/bytes.h"
+#include "base/memory.h"
+#include "filter/internal.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+/* Returns the meaning of a string, as far as it counts. */
+static struct slice beginning(struct slice string, struct bytes *decoded) {
+  struct slice inner = {string.at + 1, string.n - 2};
+  const size_t n = inner.n < ORDER_STRING_BYTES_MAX ? inner.n : ORDER_STRING_BYTES_MAX;
+  if (memchr(inner.at, '\\', n) == NULL) return (struct slice){inner.at, n};
+  json_decode_some(&inner, ORDER_STRING_BYTES_MAX, decoded);
+  if (decoded->n > ORDER_STRING_BYTES_MAX) decoded->n = ORDER_STRING_BYTES_MAX;
+  return slice_of_bytes(decoded);
+}
+
+static int compare_strings(struct slice a, struct slice b) {
+  struct bytes decoded_a = {0}, decoded_b = {0};
+  const int difference = slice_compare(beginning(a, &decoded_a), beginning(b, &decoded_b));
+  bytes_close(&decoded_a);
+  bytes_close(&decoded_b);
+  return difference;
+}
+
+_Static_assert(JSON_NULL < JSON_FALSE && JSON_FALSE < JSON_TRUE && JSON_TRUE < JSON_NUMBER &&
+                   JSON_NUMBER < JSON_STRING && JSON_STRING < JSON_ARRAY,
+               "the order of types");
+
+static int rank_of(struct slice value) {
+  const enum json_type type = json_type(value);
+  return type == JSON_OBJECT ? JSON_ARRAY : (int)type;
+}
+
+int order_compare_values(struct slice a, struct slice b, bool descends) {
+  if (a.at == NULL || b.at == NULL) return (a.at == NULL) - (b.at == NULL);
+  const int rank = rank_of(a);
+  int difference = rank - rank_of(b);
+  if (difference == 0 && rank == JSON_NUMBER) difference = json_numbers_compare(a, b);
+  if (difference == 0 && rank == JSON_STRING) difference = compare_strings(a, b);
+  return descends ? -difference : difference;
+}
+
+int order_compare(const struct query *q, const struct place *a, const struct place *b) {
+  for (size_t i = 0; i < q->keys_n; i++) {
+    const int difference = order_compare_values(a->values[i], b->values[i], q->keys[i].descends);
+    if (difference != 0) return difference;
+  }
+  return slice_compare(a->id, b->id);
+}
+
+void judge_place(const struct judge *j, struct place *place) {
+  for (size_t i = 0; i < j->query->keys_n; i++) place->values[i] = j->finder.found[j->query->keys[i].path];
+}
+
+/* Appends the part of a long string that counts, up to the end of its last character. */
+static void write_beginning(struct slice string, struct bytes *out) {
+  struct slice inner = {string.at + 1, string.n - 2};
+  struct bytes decoded = {0};
+  json_decode_some(&inner, ORDER_STRING_BYTES_MAX + CHARACTER_BYTES_MAX, &decoded);
+  size_t n = (size_t)smaller_of(decoded.n, ORDER_STRING_BYTES_MAX);
+  while (n < decoded.n && (decoded.data[n] & 0xc0) == 0x80) n++;
+  name_quote((struct slice){(const char *)decoded.data, n}, out);
+  bytes_close(&decoded);
+}
+
+void order_write(const struct query *q, const struct place *place, struct bytes *out) {
+  bytes_append_string(out, "[");
+  for (size_t i = 0; i < q->keys_n; i++) {
+    const struct slice value = place->values[i];
+    if (value.at == NULL)
+      bytes_append_string(out, "{}");
+    else if (rank_of(value) == JSON_ARRAY)
+      bytes_append_string(out, "[]");
+    else if (rank_of(value) == JSON_STRING && value.n > ORDER_STRING_BYTES_MAX)
+      write_beginning(value, out);
+    else
+      bytes_append_slice(out, value);
+    bytes_append_string(out, ",");
+  }
+  name_quote(place->id, out);
+  bytes_append_string(out, "]");
+}
+
+bool order_read(const struct query *q, struct slice text, struct place *place, struct bytes *id) {
+  static const uint8_t no_seed[JSON_SEED_BYTES]; /* the text is short */
+  struct json_error error;
+  struct slice value;
+  if (!json_check(text, no_seed, &error) || json_type(text = json_trim(text)) != JSON_ARRAY) return false;
+  struct json_cursor cursor = json_open(text);
+  for (size_t i = 0; i < q->keys_n; i++) {
+    if (!json_next_element(&cursor, &value)) return false;
+    place->values[i] = json_type(value) == JSON_OBJECT ? (struct slice){0} : value;
+  }
+  if (!json_next_element(&cursor, &value) || json_type(value) != JSON_STRING) return false;
+  id->n = 0;
+  json_decode(value, id);
+  place->id = slice_of_bytes(id);
+  return !json_next_element(&cursor, &value);
+}
+
+/* ---- The first documents ---- */
+
+static bool is_behind(const struct best *b, const struct ranked *one, const struct ranked *other,
+                      size_t *budget) {
+  enum { COMPARISON_UNITS = 16 };
+  budget_spend(budget, COMPARISON_UNITS);
+  return order_compare(b->query, &one->place, &other->place) > 0;
+}
+
+/* Moves a document from the free place on top down to its own place. */
+static void sift_down(struct best *b, struct ranked ranked, size_t *budget) {
+  size_t i = 0;
+  for (size_t child; (child = 2 * i + 1) < b->n; i = child) {
+    if (child + 1 < b->n && is_behind(b, &b->ranked[child + 1], &b->ranked[child], budget)) child++;
+    if (!is_behind(b, &b->ranked[child], &ranked, budget)) break;
+    b->ranked[i] = b->ranked[child];
+  }
+  b->ranked[i] = ranked;
+}
+
+void best_add(struct best *b, const struct ranked *ranked, size_t *budget) {
+  enum { CAPACITY_MIN = 64 };
+  if (b->n == b->max) {
+    if (is_behind(b, &b->ranked[0], ranked, budget)) sift_down(b, *ranked, budget);
+    return;
+  }
+  if (b->n == b->capacity) {
+    b->capacity = b->capacity == 0 ? CAPACITY_MIN : 2 * b->capacity;
+    b->ranked = memory_realloc(b->ranked, b->capacity * sizeof *b->ranked);
+  }
+  size_t i = b->n++;
+  while (i > 0 && is_behind(b, ranked, &b->ranked[(i - 1) / 2], budget)) {
+    b->ranked[i] = b->ranked[(i - 1) / 2];
+    i = (i - 1) / 2;
+  }
+  b->ranked[i] = *ranked;
+}
+
+struct ranked best_take_last(struct best *b, size_t *budget) {
+  assert(b->n > 0);
+  const struct ranked last = b->ranked[0];
+  if (--b->n > 0) sift_down(b, b->ranked[b->n], budget);
+  return last;
+}
+
+void best_close(struct best *b) {
+  free(b->ranked);
+  b->ranked = NULL;
+  b->n = b->capacity = 0;
+}
+
+/* ---- Keys for an index ---- */
+
+void value_key_first(struct value_key *key, enum key_rank rank) {
+  key->n = 1;
+  key->bytes[0] = (uint8_t)rank;
+}
+
+/* Makes the key of a string from its meaning. */
+static void key_of_text(struct value_key *key, struct slice text) {
+  const size_t n = text.n < VALUE_KEY_BYTES_MAX - 1 ? text.n : VALUE_KEY_BYTES_MAX - 1;
+  value_key_first(key, KEY_STRING);
+  if (n > 0) memcpy(key->bytes + 1, text.at, n);
+  key->n = (uint8_t)(1 + n);
+}
+
+void value_key_of(struct value_key *key, struct slice value) {
+  static const enum key_rank ranks[] = {
+      [JSON_NULL] = KEY_NULL,       [JSON_FALSE] = KEY_FALSE,   [JSON_TRUE] = KEY_TRUE,
+      [JSON_NUMBER] = KEY_NUMBER,   [JSON_STRING] = KEY_STRING, [JSON_ARRAY] = KEY_CONTAINER,
+      [JSON_OBJECT] = KEY_CONTAINER};
+  if (value.at == NULL) {
+    value_key_first(key, KEY_MISSING);
+    return;
+  }
+  const enum json_type type = json_type(value);
+  if (type == JSON_STRING) { /* no more of it is decoded than there is room for */
+    struct slice inner = {value.at + 1, value.n - 2};
+    const size_t n = inner.n < VALUE_KEY_BYTES_MAX ? inner.n : VALUE_KEY_BYTES_MAX;
+    if (memchr(inner.at, '\\', n) == NULL) {
+      key_of_text(key, (struct slice){inner.at, n});
+      return;
+    }
+    struct bytes decoded = {0};
+    json_decode_some(&inner, VALUE_KEY_BYTES_MAX, &decoded);
+    key_of_text(key, slice_of_bytes(&decoded));
+    bytes_close(&decoded);
+    return;
+  }
+  value_key_first(key, ranks[type]);
+  if (type == JSON_NUMBER)
+    key->n = (uint8_t)(1 + json_number_key(value, key->bytes + 1, VALUE_KEY_BYTES_MAX - 1));
+}
+
+/* Numbers out of all proportion have a power that no other number has: json_number_key(). */
+bool value_key_is_exact(struct slice key) {
+  const uint8_t *bytes = (const uint8_t *)key.at;
+  if (key.n == VALUE_KEY_BYTES_MAX || bytes[0] == KEY_UNKNOWN) return false;
+  return bytes[0] != KEY_NUMBER || key.n < 4 || bytes[2] != bytes[3] ||
+         (bytes[2] != 0 && bytes[2] != UINT8_MAX);
+}
+
+/* ---- Ranges of keys ---- */
+
+/* Makes it the last key that begins like this one. */
+static void go_to_end(struct value_key *key) {
+  memset(key->bytes + key->n, UINT8_MAX, (size_t)(VALUE_KEY_BYTES_MAX - key->n));
+  key->n = VALUE_KEY_BYTES_MAX;
+}
+
+/* An operand is a text, and may also be a number or word; the key is that of one or the other. */
+static void key_of_operand(const struct operand *o, bool as_text, struct value_key *key) {
+  if (as_text || o->type == JSON_STRING)
+    key_of_text(key, slice_of_bytes(&o->text));
+  else
+    value_key_of(key, o->scalar);
+}
+
+/* Returns the part of a `startsWith` that the ranges use. Each of its letters has two cases and so doubles
+ * the number of ranges, so it has LETTERS_MAX at most. */
+static struct slice beginning_of_condition(const struct condition *c, size_t *letters) {
+  enum { LETTERS_MAX = 4 };
+  const struct bytes *folded = &c->operands[0].folded;
+  size_t n = 0;
+  for (*letters = 0; n < folded->n; n++) {
+    if (folded->data[n] < 'a' || folded->data[n] > 'z') continue;
+    if (*letters == LETTERS_MAX) break;
+    ++*letters;
+  }
+  return (struct slice){(const char *)folded->data, n};
+}
+
+size_t ranges_of_condition(const struct condition *c) {
+  size_t letters;
+  switch (c->op) {
+  case OPERATOR_EQ:
+  case OPERATOR_IN:
+    return 2 * c->operands_n;
+  case OPERATOR_LT:
+  case OPERATOR_LTE:
+  case OPERATOR_GT:
+  case OPERATOR_GTE:
+    return 2;
+  case OPERATOR_STARTS_WITH:
+    beginning_of_condition(c, &letters);
+    return (size_t)1 << letters;
+  case OPERATOR_PREFIX:
+  case OPERATOR_EXISTS:
+    return 1;
+  default:
+    return 0;
+  }
+}
+
+void range_of_condition(const struct condition *c, size_t i, struct key_range *range) {
+  const bool as_text = i % 2 == 0;
+  struct value_key *from = &range->from, *to = &range->to;
+  assert(i < ranges_of_condition(c));
+  if (c->op == OPERATOR_EQ || c->op == OPERATOR_IN) {
+    key_of_operand(&c->operands[i / 2], as_text, from);
+    *to = *from;
+    return;
+  }
+  if (c->op == OPERATOR_EXISTS) {
+    value_key_first(from, c->exists ? KEY_NULL : KEY_MISSING);
+    value_key_first(to, c->exists ? KEY_CONTAINER : KEY_MISSING);
+    return;
+  }
+  if (c->op == OPERATOR_PREFIX) {
+    key_of_operand(&c->operands[0], true, from);
+    *to = *from;
+    go_to_end(to);
+    return;
+  }
+  if (c->op == OPERATOR_STARTS_WITH) { /* a bit of `i` for each letter: it is a capital */
+    size_t letters;
+    key_of_text(from, beginning_of_condition(c, &letters));
+    for (size_t at = 1; at < from->n; at++) {
+      uint8_t *letter = &from->bytes[at];
+      if (*letter < 'a' || *letter > 'z') continue;
+      if (i & 1) *letter = (uint8_t)(*letter - 'a' + 'A');
+      i >>= 1;
+    }
+    *to = *from;
+    go_to_end(to);
+    return;
+  }
+  const struct operand *o = &c->operands[0];
+  const bool is_least = c->op == OPERATOR_GT || c->op == OPERATOR_GTE;
+  const bool is_number = !as_text && o->type == JSON_NUMBER; /* words have no order */
+  value_key_first(from, is_number ? KEY_NUMBER : KEY_STRING);
+  *to = *from;
+  key_of_operand(o, !is_number, is_least ? from : to);
+  if (is_least) go_to_end(to);
+}

@@ -1,0 +1,102 @@
+/* The order of documents: null, false, true, numbers, strings by their bytes, then all arrays and objects.
+ * Documents without the member are last in both directions, and equal ones are in the order of their ids.
+ *
+ * Here are also the first documents of an order (`best`), and keys for indexes, which are bytes in that
+ * order. */
+#ifndef CORACLE_FILTER_ORDER_H
+#define CORACLE_FILTER_ORDER_H
+
+#include "filter/query.h"
+
+enum { ORDER_STRING_BYTES_MAX = 1024 }; /* only so much of a string counts */
+
+/* The place of a document in the order. */
+struct place {
+  struct slice id;
+  struct slice
+      values[QUERY_KEYS_MAX]; /* of the query's keys, as in the text; .at is NULL: the document has none */
+};
+
+/* Both return <0, 0 or >0. A missing value has .at == NULL. */
+int order_compare_values(struct slice a, struct slice b, bool descends);
+int order_compare(const struct query *, const struct place *, const struct place *);
+/* Sets the values of the document that the judge has found to hold. The caller sets the id. */
+void judge_place(const struct judge *, struct place *);
+
+/* Appends the place as a JSON array of the values and the id, so that a list can continue behind it. An array
+ * or object is written as [], a missing value as {}, and a string only as far as it counts. */
+void order_write(const struct query *, const struct place *, struct bytes *out);
+/* Reads such an array. The place points into the text, and for the id to `id`. False: it does not fit these
+ * keys. */
+bool order_read(const struct query *, struct slice text, struct place *, struct bytes *id);
+
+/* ---- The first documents ---- */
+
+struct ranked {
+  struct place place;
+  const void *document; /* the caller's */
+};
+
+/* Keeps the first documents of all that are added, so memory does not grow with their number. It is a heap
+ * with the last of them on top. All zero except for the first two before the first use. */
+struct best {
+  const struct query *query; /* not owned */
+  size_t max;                /* documents to keep, at least one */
+  struct ranked *ranked;     /* owned */
+  size_t n, capacity;
+};
+
+/* Keeps the document if it is among the first. Its work comes off the budget. */
+void best_add(struct best *, const struct ranked *, size_t *budget);
+/* Takes out the last document; there must be one. */
+struct ranked best_take_last(struct best *, size_t *budget);
+void best_close(struct best *);
+
+/* ---- Keys for an index ----
+ *
+ * The keys of two values compare byte by byte as the values do, or are equal. They are short, so values that
+ * differ late have the same key, and the documents that an index finds have still to be judged. */
+
+enum { VALUE_KEY_BYTES_MAX = 128 };
+
+struct value_key {
+  uint8_t n; /* at least one */
+  uint8_t bytes[VALUE_KEY_BYTES_MAX];
+};
+
+/* The first byte of a key. */
+enum key_rank {
+  KEY_UNKNOWN = 1, /* the value has not been looked up, and may be any */
+  KEY_NULL,
+  KEY_FALSE,
+  KEY_TRUE,
+  KEY_NUMBER,
+  KEY_STRING,
+  KEY_CONTAINER, /* an array or object */
+  KEY_MISSING,   /* there is no value */
+};
+
+/* Makes the first key of a rank, which is the only one except for numbers and strings. */
+void value_key_first(struct value_key *, enum key_rank);
+/* Makes the key of a value in a JSON text. With .at == NULL: MISSING. */
+void value_key_of(struct value_key *, struct slice value);
+
+static inline struct slice value_key_slice(const struct value_key *key) {
+  return (struct slice){(const char *)key->bytes, key->n};
+}
+
+/* True if all documents with this key have the same value, as far as their order is concerned. */
+bool value_key_is_exact(struct slice key);
+
+/* All keys between the two, both included. */
+struct key_range {
+  struct value_key from, to;
+};
+
+/* Returns the number of ranges that have the keys of all values for which the condition holds; 0: keys say
+ * nothing about it. */
+size_t ranges_of_condition(const struct condition *);
+/* Makes the i-th range. Ranges are in no order, and may overlap or be the same. */
+void range_of_condition(const struct condition *, size_t i, struct key_range *);
+
+#endif

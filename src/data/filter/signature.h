@@ -1,0 +1,27 @@
+/* A signature is a Bloom filter that shows cheaply that a document lacks the words of a text search.
+ *
+ * A gram is a run of three or four bytes in a case-folded string. (Three bytes alone would distinguish
+ * numbers badly: digits form only a thousand such grams.) Each gram in a document's string values sets one
+ * bit. A document that contains a word has the bits of all that word's grams. Other documents may have these
+ * bits too, so each candidate must still be checked against the query. */
+#ifndef CORACLE_FILTER_SIGNATURE_H
+#define CORACLE_FILTER_SIGNATURE_H
+
+#include "filter/query.h"
+
+enum { SIGNATURE_GRAMS_MAX = 32, SIGNATURE_UNITS_MAX = 512 * 1024 };
+
+static inline uint32_t signature_bit_of_gram(uint32_t gram, uint32_t bits_n) {
+  uint32_t hash = gram * UINT32_C(0x9e3779b1);
+  hash = (hash ^ hash >> 15) * UINT32_C(0x85ebca6b);
+  return (uint32_t)((uint64_t)hash * bits_n >> 32);
+}
+
+/* Sets the bits for a document's grams. Returns the work done, to be charged to the caller's work budget.
+ * A text that takes more than SIGNATURE_UNITS_MAX to fold sets all bits, so every search examines it. */
+size_t signature_add_document(uint64_t *signature, uint32_t bits_n, struct slice document);
+/* Fills `grams` with grams that every match must contain, and returns how many. Words under 3 bytes add
+ * none. */
+size_t signature_query_grams(const struct query *, uint32_t grams[SIGNATURE_GRAMS_MAX]);
+
+#endif

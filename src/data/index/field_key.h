@@ -1,0 +1,42 @@
+/* The keys of field indexes.
+ *
+ * A key has one part per field: the value, encoded as in filter/order.h. The key ends after the first part
+ * that does not identify its value exactly (value_key_is_exact()). So keys, compared as bytes, either sort as
+ * their values do or tie. Documents with the same inexact key may differ, and must still be filtered and
+ * sorted. A range between exact keys holds exactly the documents with such values, so ranks can count them.
+ *
+ * A write scans only the start of a huge document. If the scan stops before an indexed field, the whole key
+ * is the single part KEY_UNKNOWN. Such entries sort first in both trees, and are candidates for any value. */
+#ifndef CORACLE_INDEX_FIELD_KEY_H
+#define CORACLE_INDEX_FIELD_KEY_H
+
+#include "filter/order.h"
+
+enum {
+  INDEX_FIELDS_MAX = 4,
+  FIELD_KEY_BYTES_MAX = INDEX_FIELDS_MAX * (2 * VALUE_KEY_BYTES_MAX + 1),
+};
+
+/* An index key, or its leading parts. Initialise it with field_key_clear(). */
+struct field_key {
+  uint16_t n;
+  bool is_exact; /* every part identifies its value exactly */
+  uint8_t bytes[FIELD_KEY_BYTES_MAX];
+};
+
+static inline void field_key_clear(struct field_key *key) {
+  key->n = 0;
+  key->is_exact = true;
+}
+static inline struct slice field_key_slice(const struct field_key *key) {
+  return (struct slice){(const char *)key->bytes, key->n};
+}
+/* Appends a part: an encoded value, or a bound of a struct key_range. Does nothing if the key is already
+ * inexact. Parts are stored so that none is a prefix of another. */
+void field_key_append(struct field_key *, const struct value_key *);
+/* Returns the length in bytes of a key's first `parts` parts, or of the whole key if it has fewer. */
+size_t field_key_prefix_bytes(struct slice key, size_t parts);
+/* Moves the first part of *rest into *part. Returns false if no part is left. */
+bool field_key_take_part(struct slice *rest, struct value_key *part);
+
+#endif

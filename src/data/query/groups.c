@@ -1,0 +1,393 @@
+#include "query/groups.h"
+
+#include <inttypes.h>
+#include <sodium.h>
+#include <stdlib.h>
+
+#include "base/memory.h"
+#include "filter/order.h"
+
+enum {
+  BUCKETS = 32768, /* enough for GROUPS_MAX, so the table never grows */
+  BLOCK_BYTES = 64 * 1024,
+  VALUE_UNITS = 8,     /* cost of handling one value, apart from its bytes */
+  DECIMAL_UNITS = 256, /* cost of writing a struct decimal as text */
+};
+_Static_assert((int)GROUP_VALUE_BYTES_MAX <= (int)ORDER_STRING_BYTES_MAX, "the order tells all groups apart");
+
+/* The totals are followed by the key: the text of each field and a NUL. A missing field has no text. */
+struct group {
+  struct group *next; /* in its bucket */
+  uint64_t count;
+  uint64_t last_document; /* an array may have a value twice, but its document counts once */
+  uint32_t hash, key_bytes;
+  union group_total totals[];
+};
+
+struct group_block {
+  struct group_block *older;
+  size_t used_bytes;
+  _Alignas(struct group) char bytes[BLOCK_BYTES];
+};
+
+static size_t totals_n(const struct grouping *grouping) {
+  return grouping->columns_n - grouping->fields_n - 1;
+}
+
+static const struct group_column *column_of_total(const struct grouping *grouping, size_t total) {
+  return &grouping->columns[grouping->fields_n + 1 + total];
+}
+
+static bool is_extreme(const struct group_column *column) {
+  return column->kind == COLUMN_MIN || column->kind == COLUMN_MAX;
+}
+
+static struct slice key_of(const struct groups *g, const struct group *group) {
+  return (struct slice){(const char *)&group->totals[totals_n(g->grouping)], group->key_bytes};
+}
+
+/* ---- The table ---- */
+
+/* Returns the group with this key, which is added if it is new. Returns NULL if it has set g->error. */
+static struct group *find_or_add_group(struct groups *g, struct slice key) {
+  uint64_t hash;
+  crypto_shorthash((uint8_t *)&hash, (const uint8_t *)key.at, key.n, g->seed);
+  struct group **bucket = &g->buckets[(hash >> 32) % BUCKETS];
+  for (struct group *group = *bucket; group != NULL; group = group->next)
+    if (group->hash == (uint32_t)hash && slice_equal(key_of(g, group), key)) return group;
+
+  const size_t alignment = _Alignof(struct group), key_at = totals_n(g->grouping) * sizeof(union group_total);
+  const size_t bytes = (sizeof(struct group) + key_at + key.n + alignment - 1) / alignment * alignment;
+  const bool needs_block = g->block == NULL || g->block->used_bytes + bytes > BLOCK_BYTES;
+  if (g->n == GROUPS_MAX || (needs_block && g->blocks_n == GROUPS_BYTES_MAX / BLOCK_BYTES)) {
+    bytes_printf(&g->error,
+                 "The result has more than %s groups, or needs more than %d MiB. Add filters, group by fewer "
+                 "fields, or by the first characters of a field, as in group=created:10.",
+                 GROUPED(GROUPS_MAX), GROUPS_BYTES_MAX / 1024 / 1024);
+    return NULL;
+  }
+  if (needs_block) {
+    struct group_block *block = memory_alloc(sizeof *block);
+    block->older = g->block;
+    block->used_bytes = 0;
+    g->block = block;
+    g->blocks_n++;
+  }
+  if (g->n == g->capacity) {
+    g->capacity = 2 * g->capacity + 16;
+    g->all = memory_realloc(g->all, g->capacity * sizeof(struct group *));
+  }
+  struct group *group = memset(g->block->bytes + g->block->used_bytes, 0, bytes);
+  g->block->used_bytes += bytes;
+  *group = (struct group){.next = *bucket, .hash = (uint32_t)hash, .key_bytes = (uint32_t)key.n};
+  memcpy((char *)group->totals + key_at, key.at, key.n);
+  *bucket = g->all[g->n++] = group;
+  return group;
+}
+
+void groups_open(struct groups *g, const struct grouping *grouping, const uint8_t seed[JSON_SEED_BYTES]) {
+  *g = (struct groups){.grouping = grouping, .buckets = memory_zalloc(BUCKETS * sizeof(struct group *))};
+  memcpy(g->seed, seed, sizeof g->seed);
+  if (grouping->fields_n == 0) find_or_add_group(g, slice_of("")); /* it exists even without documents */
+}
+
+void groups_close(struct groups *g) {
+  while (g->block != NULL) {
+    struct group_block *older = g->block->older;
+    free(g->block);
+    g->block = older;
+  }
+  for (size_t i = 0; i < GROUP_FIELDS_MAX; i++) bytes_close(&g->texts[i]);
+  bytes_close(&g->scratch);
+  bytes_close(&g->error);
+  json_values_close(&g->values);
+  free(g->buckets);
+  free(g->all);
+}
+
+size_t groups_memory_bytes(const struct groups *g) {
+  size_t bytes = (g->blocks_n + 1) * sizeof *g->block + (BUCKETS + 2 * g->capacity) * sizeof(struct group *);
+  for (size_t i = 0; i < GROUP_FIELDS_MAX; i++) bytes += g->texts[i].capacity;
+  return bytes + g->scratch.capacity;
+}
+
+/* ---- Collecting the values of a document ---- */
+
+/* Begins g->error with the current column and document. The caller appends what is wrong. */
+static struct bytes *begin_error(struct groups *g) {
+  const struct group_column *column = &g->grouping->columns[g->column];
+  bytes_printf(&g->error, "%s=%.*s: the document \"%.*s\" has ", column_kind_names[column->kind],
+               (int)column->name.n, column->name.data, (int)g->id.n, g->id.at);
+  return &g->error;
+}
+
+static void add_number(struct groups *g, struct decimal *sum, struct slice number) {
+  if (decimal_add_number(sum, number)) return;
+  bytes_printf(begin_error(g),
+               "a number with more than %d digits before the decimal point. Leave it out with a filter.",
+               DECIMAL_DIGITS_MAX);
+}
+
+static void reject_long_value(struct groups *g) {
+  bytes_printf(begin_error(g), "a value of more than %d bytes. Leave it out with a filter.",
+               GROUP_VALUE_BYTES_MAX);
+}
+
+/* Appends a number that a struct decimal cannot hold, in the form 1.5e-60. Rounding would merge groups. */
+static void append_with_exponent(struct groups *g, struct slice value, struct bytes *out) {
+  static const int64_t exponent_max = 1000000000000000; /* json_number_parts() is exact up to here */
+  const struct json_number number = json_number_parts(value);
+  if (value.n > GROUP_VALUE_BYTES_MAX) {
+    reject_long_value(g);
+    return;
+  }
+  if (number.integers > exponent_max || number.integers < -exponent_max) {
+    bytes_append_string(begin_error(g), "a number with a huge exponent. Leave it out with a filter.");
+    return;
+  }
+  if (number.is_negative) bytes_append_string(out, "-");
+  for (size_t i = 0; i < number.digits.n; i++) {
+    if (i == 1) bytes_append_string(out, ".");
+    if (number.digits.at[i] != '.') bytes_append(out, &number.digits.at[i], 1);
+  }
+  bytes_printf(out, "e%" PRId64, number.integers - 1);
+}
+
+/* Appends the first `characters` of a string, or all, with only the escapes that JSON requires. */
+static void append_string(struct groups *g, struct slice string, size_t characters, struct bytes *out) {
+  struct slice rest = {string.at + 1, string.n - 2};
+  struct slice text = {rest.at, (size_t)smaller_of(rest.n, GROUP_VALUE_BYTES_MAX + 1)};
+  const bool is_escaped = memchr(text.at, '\\', text.n) != NULL;
+  if (is_escaped) {
+    g->scratch.n = 0;
+    json_decode_some(&rest, GROUP_VALUE_BYTES_MAX + 1, &g->scratch);
+    text = slice_of_bytes(&g->scratch);
+  }
+  for (size_t i = 0, seen = 0; characters > 0 && i < text.n; i++)
+    if ((text.at[i] & 0xc0) != 0x80 && seen++ == characters) text.n = i;
+  if (text.n > GROUP_VALUE_BYTES_MAX) {
+    bytes_printf(begin_error(g),
+                 "a string of more than %d bytes. Group by its first characters: add :100 to "
+                 "the field.",
+                 GROUP_VALUE_BYTES_MAX);
+  } else if (is_escaped) {
+    name_quote(text, out);
+  } else {
+    bytes_append(out, string.at, 1 + text.n);
+    bytes_append(out, "\"", 1);
+  }
+}
+
+/* Adds a value to the current field's texts. Equal values get the same text, whatever their spelling. */
+static void collect_field_value(struct groups *g, struct slice value, size_t *budget) {
+  struct bytes *out = &g->texts[g->column];
+  const enum json_type type = json_type(value);
+  if (type == JSON_STRING) {
+    append_string(g, value, g->grouping->columns[g->column].characters, out);
+  } else if (type == JSON_ARRAY || type == JSON_OBJECT) {
+    bytes_append_string(out, "{}");
+  } else if (type != JSON_NUMBER ||
+             (value.n <= DECIMAL_DIGITS_MAX && json_is_integer(value) && !slice_is(value, "-0"))) {
+    bytes_append_slice(out, value);
+  } else if (!decimal_holds_exactly(value)) {
+    append_with_exponent(g, value, out);
+    budget_spend(budget, DECIMAL_UNITS);
+  } else {
+    struct decimal number = {0};
+    char text[DECIMAL_TEXT_BYTES];
+    add_number(g, &number, value);
+    decimal_write_sum(number, text);
+    bytes_append_string(out, text);
+    budget_spend(budget, DECIMAL_UNITS);
+  }
+  bytes_append(out, "", 1);
+  size_t combinations = ++g->texts_n[g->column];
+  for (size_t i = 0; i < g->column; i++) combinations *= g->texts_n[i];
+  if (combinations > GROUPS_OF_DOCUMENT_MAX && g->error.n == 0)
+    bytes_printf(
+        begin_error(g),
+        "more than %s elements, or combinations of elements, in its arrays. Group by other fields, or "
+        "leave the document out with a filter.",
+        GROUPED(GROUPS_OF_DOCUMENT_MAX));
+}
+
+/* Of equal values, such as 1 and 1.0, the least text wins, so the order of the documents does not matter. */
+static void keep_extreme(const struct group_column *column, struct slice *extreme, struct slice value) {
+  const int difference = order_compare_values(value, *extreme, column->kind == COLUMN_MAX);
+  if (difference < 0 || (difference == 0 && slice_compare(value, *extreme) < 0)) *extreme = value;
+}
+
+/* A string counts by its meaning, since some clients escape every character that is not ASCII. */
+static bool is_too_long(struct groups *g, struct slice value) {
+  if (value.n <= GROUP_VALUE_BYTES_MAX || json_type(value) != JSON_STRING)
+    return value.n > GROUP_VALUE_BYTES_MAX;
+  struct slice rest = {value.at + 1, value.n - 2};
+  g->scratch.n = 0;
+  json_decode_some(&rest, GROUP_VALUE_BYTES_MAX + 1, &g->scratch);
+  return g->scratch.n > GROUP_VALUE_BYTES_MAX;
+}
+
+static void collect_total_value(struct groups *g, struct slice value) {
+  const struct group_column *column = &g->grouping->columns[g->column];
+  union group_total *total = &g->totals[g->column - g->grouping->fields_n - 1];
+  const enum json_type type = json_type(value);
+  if (!is_extreme(column)) {
+    if (type == JSON_NUMBER) add_number(g, &total->sum, value);
+  } else if (type == JSON_NUMBER || type == JSON_STRING) {
+    if (is_too_long(g, value))
+      reject_long_value(g);
+    else
+      keep_extreme(column, &total->extreme, value);
+  }
+}
+
+/* Collects the values of g->column. Returns false if the budget ran out. */
+static bool collect_column(struct groups *g, size_t *budget) {
+  const struct group_column *column = &g->grouping->columns[g->column];
+  if (column->kind == COLUMN_COUNT) return true;
+  if (*budget == 0) return false;
+  if (!g->has_values)
+    json_values_begin(&g->values, column->field.rest, g->finder.found[column->field.path], true);
+  g->has_values = true;
+  while (g->error.n == 0) {
+    const enum json_values_result next = json_values_next(&g->values, budget);
+    if (next == JSON_VALUES_MORE) return false;
+    if (next == JSON_VALUES_END) break;
+    const struct slice value = g->values.value;
+    if (column->kind == COLUMN_GROUP)
+      collect_field_value(g, value, budget);
+    else
+      collect_total_value(g, value);
+    const size_t read_bytes = *value.at == '"' ? (size_t)smaller_of(value.n, GROUP_VALUE_BYTES_MAX) : value.n;
+    budget_spend(budget, VALUE_UNITS + read_bytes);
+  }
+  g->has_values = false;
+  if (column->kind == COLUMN_GROUP && g->texts_n[g->column] == 0) {
+    bytes_append(&g->texts[g->column], "", 1);
+    g->texts_n[g->column] = 1;
+  }
+  return true;
+}
+
+/* ---- Adding a document to its groups ---- */
+
+void groups_begin_document(struct groups *g, struct slice id, struct slice document) {
+  g->id = id;
+  g->documents++;
+  g->column = 0;
+  for (size_t i = 0; i < g->grouping->fields_n; i++) g->texts[i].n = g->texts_n[i] = g->at[i] = 0;
+  memset(g->totals, 0, totals_n(g->grouping) * sizeof *g->totals);
+  json_finder_begin(&g->finder, &g->grouping->paths, document);
+}
+
+/* Makes the key of the next combination of values in g->scratch. Returns false if it is the last one. */
+static bool take_combination(struct groups *g) {
+  bool advances = true; /* the fields count like the digits of a number */
+  g->scratch.n = 0;
+  bytes_reserve(&g->scratch, 1);
+  for (size_t i = 0; i < g->grouping->fields_n; i++) {
+    const char *text = (const char *)g->texts[i].data + g->at[i];
+    const size_t n = strlen(text) + 1;
+    bytes_append(&g->scratch, text, n);
+    if (!advances) continue;
+    advances = g->at[i] + n == g->texts[i].n;
+    g->at[i] = advances ? 0 : g->at[i] + n;
+  }
+  return !advances;
+}
+
+static void add_to_group(struct groups *g, struct group *group, size_t *budget) {
+  group->count++;
+  group->last_document = g->documents;
+  for (size_t i = 0; i < totals_n(g->grouping); i++) {
+    const struct group_column *column = column_of_total(g->grouping, i);
+    if (is_extreme(column))
+      keep_extreme(column, &group->totals[i].extreme, g->totals[i].extreme);
+    else
+      decimal_add(&group->totals[i].sum, &g->totals[i].sum);
+    budget_spend(budget, VALUE_UNITS +
+                             (is_extreme(column) ? g->totals[i].extreme.n + group->totals[i].extreme.n : 0));
+  }
+}
+
+bool groups_add_document(struct groups *g, size_t *budget) {
+  if (!json_finder_go_on(&g->finder, budget)) return false;
+  for (; g->column < g->grouping->columns_n && g->error.n == 0; g->column++)
+    if (!collect_column(g, budget)) return false;
+  while (g->error.n == 0) {
+    const bool has_more = take_combination(g);
+    struct group *group = find_or_add_group(g, slice_of_bytes(&g->scratch));
+    if (group != NULL && group->last_document != g->documents) add_to_group(g, group, budget);
+    budget_spend(budget, 3 * (size_t)VALUE_UNITS + g->scratch.n);
+    if (!has_more) break;
+    if (*budget == 0) return false;
+  }
+  return true;
+}
+
+/* ---- Sorting ---- */
+
+struct slice group_value(const struct groups *g, const struct group *group, size_t column,
+                         char storage[U64_DIGITS_MAX]) {
+  const struct grouping *grouping = g->grouping;
+  const char *text = key_of(g, group).at;
+  if (column == grouping->fields_n) return slice_of_u64(group->count, storage);
+  if (column > grouping->fields_n) {
+    const union group_total *total = &group->totals[column - grouping->fields_n - 1];
+    if (is_extreme(&grouping->columns[column])) return total->extreme;
+    text = total->text;
+  } else {
+    for (size_t i = 0; i < column; i++) text += strlen(text) + 1;
+  }
+  return *text != '\0' ? slice_of(text) : (struct slice){0};
+}
+
+/* Compares by the sort keys, and then by the groups' fields. */
+static bool comes_before(const struct groups *g, const struct group *a, const struct group *b,
+                         size_t *budget) {
+  const struct grouping *grouping = g->grouping;
+  int difference = 0;
+  for (size_t i = 0; i < grouping->keys_n + grouping->fields_n && difference == 0; i++) {
+    const struct group_sort_key key =
+        i < grouping->keys_n ? grouping->keys[i] : (struct group_sort_key){i - grouping->keys_n, false};
+    char storage[2][U64_DIGITS_MAX];
+    const struct slice x = group_value(g, a, key.column, storage[0]),
+                       y = group_value(g, b, key.column, storage[1]);
+    difference = order_compare_values(x, y, key.descends);
+    budget_spend(budget, 2 * (size_t)VALUE_UNITS + (x.n + y.n) / 4);
+  }
+  return difference < 0;
+}
+
+bool groups_sort(struct groups *g, size_t *budget) {
+  for (; g->heap_n < g->n; g->heap_n++) {
+    if (*budget == 0) return false;
+    struct group *group = g->all[g->heap_n];
+    for (size_t i = 0; i < totals_n(g->grouping); i++) {
+      const enum column_kind kind = column_of_total(g->grouping, i)->kind;
+      union group_total *total = &group->totals[i];
+      if (kind == COLUMN_SUM) decimal_write_sum(total->sum, total->text);
+      /* Without numbers, an average stays all zero, which is an empty text. */
+      if (kind == COLUMN_AVG && total->sum.count > 0) decimal_write_average(total->sum, total->text);
+      budget_spend(budget, DECIMAL_UNITS);
+    }
+    size_t at = g->heap_n;
+    for (; at > 0 && comes_before(g, group, g->all[(at - 1) / 2], budget); at = (at - 1) / 2)
+      g->all[at] = g->all[(at - 1) / 2];
+    g->all[at] = group;
+  }
+  return true;
+}
+
+const struct group *groups_take_first(struct groups *g, size_t *budget) {
+  if (g->heap_n == 0) return NULL;
+  struct group *first = g->all[0], *last = g->all[--g->heap_n];
+  size_t at = 0;
+  for (size_t child = 1; child < g->heap_n; at = child, child = 2 * at + 1) {
+    if (child + 1 < g->heap_n && comes_before(g, g->all[child + 1], g->all[child], budget)) child++;
+    if (comes_before(g, last, g->all[child], budget)) break;
+    g->all[at] = g->all[child];
+  }
+  g->all[at] = last;
+  return first;
+}

@@ -1,0 +1,12 @@
+/* Finds filters that select more documents than their author can have meant. A list may have them, but a
+ * change by filter must not: most come from a variable that was not set, as in containsAny=$a,$b. */
+#ifndef CORACLE_QUERY_OVERREACH_H
+#define CORACLE_QUERY_OVERREACH_H
+
+#include "filter/query.h"
+
+/* Returns true if the query has such a filter. It then appends the cause, which begins in lower case, and the
+ * remedy to `message`. */
+bool query_overreaches(const struct query *, struct bytes *message);
+
+#endif

@@ -1,0 +1,48 @@
+/* A selection says which documents of a collection are wanted, in which order, and which of their fields.
+ * query/scan.h finds the documents, and selected_row_write() formats each. filter/query.h has the grammar of
+ * filters and evaluates them, and filter/order.h compares documents. */
+#ifndef CORACLE_QUERY_SELECTION_H
+#define CORACLE_QUERY_SELECTION_H
+
+#include "filter/order.h"
+#include "query/grouping.h"
+#include "store/store.h"
+
+enum { SELECTION_SORTED_MAX = 100000 }; /* maximum offset + limit of a list that is sorted in memory */
+
+struct selection {
+  struct query query; /* filters, search words, sort keys and fields */
+  uint64_t offset;    /* number of matching documents to skip */
+  uint64_t limit;     /* maximum number of documents in the result */
+  bool is_uncounted;  /* the total number of matches is not needed */
+  bool with_revision; /* each document is wrapped in an object with its revision */
+  bool with_expiry;   /* likewise, with the seconds until it expires */
+  struct grouping *grouping; /* if not NULL, the result is groups, which offset and limit count; owned */
+
+  struct bytes after;       /* the cursor after which the result starts, as the client gave it; owned */
+  struct bytes after_id;    /* the decoded id in the cursor of a sorted result; owned */
+  struct place after_place; /* the parsed cursor, which points into the two buffers above */
+  bool has_short_cursor;    /* `after_place` has only the id; the document has the sort values */
+};
+
+/* Sets the cursor: an id, or for a sorted selection the sort values and the id, or a short cursor.
+ * The sort keys must be set before this call. Returns false if the cursor does not match the sort keys. */
+bool selection_set_after(struct selection *, struct slice after);
+/* Appends a short cursor, for sort values that are too long for a URL: a digest of them, and the id. It is
+ * valid as long as that document has these values. */
+void selection_write_short_cursor(const struct selection *, const struct place *, struct bytes *out);
+void selection_close(struct selection *);
+
+/* The state for writing one document in steps, since finding fields in a large document takes time. It must
+ * be all zero before the first use. */
+struct selected_row {
+  bool has_begun;
+  struct json_finder finder; /* finds the selected fields */
+};
+
+/* Appends the document, or its selected fields. Returns false if the budget ran out; then call it again,
+ * with any `out`. `expires_in_s` is for with_expiry; 0 means that the document does not expire. */
+bool selected_row_write(struct selected_row *, const struct selection *, const struct store_record *,
+                        uint64_t expires_in_s, struct bytes *out, size_t *budget);
+
+#endif

@@ -1,2 +1,0 @@
-coracle_module(index)
-target_link_libraries(coracle_index PUBLIC Coracle::base Coracle::json)

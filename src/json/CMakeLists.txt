@@ -1,2 +1,0 @@
-coracle_module(json)
-target_link_libraries(coracle_json PUBLIC Coracle::base PRIVATE PkgConfig::libsodium PkgConfig::libutf8proc)

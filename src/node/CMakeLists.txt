@@ -1,5 +1,0 @@
-coracle_module(node)
-target_link_libraries(coracle_node
-  PUBLIC Coracle::api Coracle::base Coracle::outbox
-  PRIVATE Coracle::clients Coracle::endpoints Coracle::join Coracle::peers Coracle::raft Coracle::replica
-    Coracle::store)

@@ -1,4 +1,0 @@
-coracle_module(query)
-target_link_libraries(coracle_query
-  PUBLIC Coracle::base Coracle::index Coracle::json Coracle::store
-  PRIVATE PkgConfig::libsodium)

@@ -1,0 +1,370 @@
+/* The types and functions that the files of node/ share:
+ *
+ *   node.c         the calls of node.h: events in, effects out, the end of a turn, SIGTERM
+ *   consensus.c    drives replica/ and join/, and carries out their wishes
+ *   leadership.c   which node leads, why the one before does not, and when this one hands over
+ *   voters.c       how the other members do, as their leader sees it: lost, back, or not counting
+ *   view.c         the node as the HTTP endpoints see it, with the reasons why it takes no writes
+ *   resources.c    shortages of memory, disk space and processor time
+ *   integrity.c    stops a node whose data differs from the leader's, or is gone
+ *   unique_steps.c the leader advances the check of a unique index
+ *   events.c       the recent cluster events
+ *   commit_latency.c  how long log entries take to commit */
+#ifndef CORACLE_NODE_INTERNAL_H
+#define CORACLE_NODE_INTERNAL_H
+
+#include "base/bytes.h"
+#include "base/random.h"
+#include "connections/connections.h"
+#include "node/node.h"
+#include "outbox/outbox.h"
+#include "peers/peers.h"
+
+enum {
+  SENTENCE_BYTES_MAX = 1536, /* for clients: it may name 16 members, each with a reason */
+  STAYS_BYTES_MAX = 256 + NODE_NAME_BYTES_MAX,
+};
+
+/* ---- Leadership ---- */
+
+enum loss_cause {
+  LOSS_UNKNOWN,
+  LOSS_SILENT, /* nothing came from the leader any more */
+  LOSS_ENDED,  /* its stream ended: the process has ended, or has stepped down */
+  LOSS_SELF,   /* this node led, and its end was logged */
+};
+
+/* The leader as last logged, and how the one before was lost. */
+struct leaders {
+  enum coracle_raft_role role; /* of this node; this and the next two as last logged */
+  uint64_t term, leader;
+  uint64_t lost_ms; /* since when nobody leads, as far as this node knows; 0: there is a leader */
+  enum loss_cause cause;
+  uint64_t silent_ms;                   /* LOSS_SILENT: how long */
+  uint64_t former_id;                   /* the leader before; 0: none that this node knows of */
+  char former[NODE_NAME_BYTES_MAX + 1]; /* its name then */
+  uint64_t handed_term;                 /* for which leadership was handed over; 0: for none */
+  uint64_t handed_to;                   /* the target, if this node handed over */
+  bool missed;                          /* it was logged that there is no leader */
+};
+
+enum handover_reason { HANDOVER_NONE, HANDOVER_DISK, HANDOVER_MEMORY, HANDOVER_PORT };
+
+/* The hand-overs of a leader that cannot serve. */
+struct handover {
+  uint64_t watched_ms;    /* when the voters were last looked at */
+  uint64_t heard_ms;      /* when any leader last handed over, as far as this node knows; 0: never */
+  uint64_t commit;        /* the commit index at watched_ms */
+  uint64_t commit_before; /* the same at the look before; a voter that has this index keeps up */
+  uint64_t waits_ms;      /* since when a hand-over of this leader is under way; 0: none is */
+
+  /* Of this node's own hand-overs. */
+  enum handover_reason reason; /* of the last one */
+  unsigned tries;              /* since that reason came up */
+  uint64_t tried_ms;           /* when the last one began */
+  uint64_t target;             /* of the last one; 0: none was chosen yet */
+  bool is_under_way;           /* the last one waits for entries in the log */
+  bool is_own;                 /* the last one was this node's decision, and nobody's request */
+  char stays[STAYS_BYTES_MAX]; /* why this node leads on all the same; empty: there is nothing to say */
+};
+
+/* ---- The other members, on a leader ---- */
+
+/* Followers without a stream. */
+struct followers {
+  bool led;            /* this node leads */
+  uint64_t watched_ms; /* when they were last looked at */
+  struct absent_follower {
+    uint64_t id;       /* 0: no entry */
+    uint64_t since_ms; /* when its stream was lost, or first missed */
+    uint64_t due_ms;   /* when that is logged */
+    const char *why;   /* static; NULL: not known yet */
+    uint64_t start;    /* of its process */
+    bool led;          /* it led before, and its end was logged as such */
+    bool was_here;     /* it had a stream that this node opened */
+    bool is_expected;  /* its absence is no reason for a warning */
+    bool is_told;      /* its absence was logged */
+  } absent[CORACLE_RAFT_MEMBERS_MAX];
+};
+
+enum { COMMIT_SAMPLES = 5 };
+
+/* Whether the logs of the voters move, and keep up. */
+struct voters {
+  uint64_t term;       /* in which this node leads, and to which the rest belongs; 0: none */
+  uint64_t watched_ms; /* when they were last looked at */
+
+  uint64_t commits[COMMIT_SAMPLES]; /* commit indexes over the last election timeout, oldest first */
+  uint64_t watched_step;            /* watched_ms, in units of the time between two of those */
+  struct voter_progress {
+    uint64_t id;                                    /* 0: no entry */
+    uint64_t match, snapshot_index, snapshot_bytes; /* at watched_ms */
+    uint64_t moved_ms;                              /* when its log last moved, or had everything */
+    bool is_told;                                   /* it was logged that the voter does not count */
+    uint64_t uncounted_ms;                          /* when it last did not count */
+    uint64_t ended_ms;                              /* when it last ended a stream and went on; 0: never */
+    uint64_t has_memory_ms;   /* when it last did not report that its memory is used up */
+    bool is_probed;           /* an entry was written since then, to see whether it takes one */
+    uint64_t discarded_index; /* its stream was renewed for the snapshot that replaced the log up to here */
+  } all[CORACLE_RAFT_MEMBERS_MAX];
+  char fault[SENTENCE_BYTES_MAX]; /* why no majority gets new entries */
+};
+
+/* ---- Hashes, commit latency and events ---- */
+
+/* The store hashes that this node has sent to its followers. */
+struct sent_hashes {
+  uint64_t newest_index;  /* log index of the newest regular hash that was sent; 0: none */
+  uint64_t idle_index;    /* the last applied log index */
+  uint64_t idle_since_ms; /* when idle_index was applied */
+  bool has_idle_hash;     /* all connected followers were sent the hash at idle_index */
+};
+
+/* Log entries that were proposed together. */
+struct proposed_batch {
+  uint64_t last_index, entries_n;
+  uint64_t sequence;    /* the storage sequence number that makes the batch durable */
+  uint64_t proposed_us; /* when the batch was proposed */
+  uint64_t stored_us;   /* when the batch became durable on this node; 0: not yet */
+};
+
+/* The part of the log that GET /metrics shows: how long entries take until a majority has them. */
+struct progress {
+  struct api_raft_log_stats shown;
+  struct queue batches; /* of struct proposed_batch: this leader's uncommitted proposals, oldest first */
+  uint64_t leader, leader_term; /* that were seen last */
+};
+
+/* GET /v1/cluster/events. */
+struct events {
+  struct api_events shown;
+  uint64_t pre_vote_term, candidate_term; /* for which it was logged that this node asks for votes */
+};
+
+/* ---- The node ---- */
+
+/* The texts that view.c prepares of a member, whenever the configuration changes. */
+struct member_text {
+  uint64_t id;
+  char name[NODE_NAME_BYTES_MAX + 1];
+  char http[HOST_TEXT_MAX]; /* as clients are told it */
+  struct address address;   /* the same, for this node */
+  bool has_tls;             /* clients reach it by https */
+  bool memory_storage;
+};
+
+/* The state that was logged last, so that each change is logged once. */
+struct logged {
+  uint64_t configuration; /* its index */
+  enum storage_condition storage;
+};
+
+/* This node's progress with forgets. The first four fields are revisions of forgets, or 0. */
+struct forget {
+  uint64_t deleting; /* the last one that the disk was given */
+  uint64_t done;     /* the last one whose deletions are durable */
+  uint64_t stuck;    /* the last one for which the disk has left files that a person must delete */
+  uint64_t logged;   /* the last one that needs no more line in the log */
+  uint64_t sequence; /* of storage, for `deleting` */
+  uint64_t retry_ms; /* the disk is not asked again before */
+  enum forget_remainder obstacle; /* the kind of the files that `stuck` has left */
+};
+
+struct node {
+  struct node_options options;
+  char name[NODE_NAME_BYTES_MAX + 1];
+  uint64_t wall_ms, started_ms, joined_ms;
+  uint64_t stepped_ms;       /* of the last node_step() */
+  uint64_t ticked_ms;        /* when everything that is due was last done */
+  uint64_t last_awake_ms;    /* when the node last saw that it runs; 0: never */
+  uint64_t reading_until_ms; /* until then nothing is judged by the clock */
+  bool started, http_closed, stopping, exited;
+  int exit_status; /* of the process, when it has stopped */
+  bool in_turn;
+  uint64_t stop_deadline_ms;  /* when the process ends at the latest; 0: no SIGTERM came */
+  uint64_t drain_deadline_ms; /* when connections are closed, even if requests wait */
+  uint64_t deadline_check_ms; /* when the deadlines of streams are looked at next */
+  uint64_t wake_ms;           /* as the shell was last told */
+  struct random random;
+
+  struct outbox outbox;
+  struct storage storage;
+  struct api *api; /* owned, as are the next four */
+  struct clients *clients;
+  struct peers *peers;
+  struct join *join;
+  struct replica *replica;
+
+  bool member;              /* the replica's core was started: this node belongs to a cluster */
+  uint64_t founded_wall_ms; /* when this node founded its cluster; 0: another did */
+  uint64_t raft_wakeup_ms;
+  uint64_t committed_configuration; /* index of the last one known to be committed */
+  uint64_t image_sequence;          /* the node's, of the last chunk of an own image */
+  bool is_loading;                  /* a NODE_LOAD is not answered; it may be of an earlier replica */
+  struct logged logged;
+  struct progress progress;
+  struct leaders leaders;
+  struct followers followers;
+  struct voters voters;
+  struct handover handover;
+  struct sent_hashes sent_hashes;
+  struct events events;
+  struct forget forget;
+  struct {
+    uint64_t applied;  /* store_unique_steps() when the last step was due */
+    uint64_t retry_ms; /* when another is due, even if that number is the same */
+  } unique_steps;
+  enum storage_condition memory; /* FINE, or one of the shortages of memory */
+  uint64_t next_memory_warning_ms; /* earliest time of the next low-memory warning */
+  bool directory_is_gone;          /* the data directory was deleted, moved or unmounted */
+  uint64_t next_directory_log_ms;  /* earliest time of the next log line about that */
+
+  struct api_view view;
+  bool view_is_shared; /* nothing but requests has happened since it was made, so the next one takes it too */
+  struct api_member members[CORACLE_RAFT_MEMBERS_MAX];
+  struct member_text texts[CORACLE_RAFT_MEMBERS_MAX];
+  uint64_t texts_index, texts_term;   /* of the configuration entry that they were made from */
+  char disk_full[SENTENCE_BYTES_MAX]; /* sentences for clients */
+  char memory_short[SENTENCE_BYTES_MAX];
+};
+
+static inline void node_status(const struct node *node, struct coracle_raft_status *status) {
+  coracle_raft_status(replica_raft(node->replica), node->outbox.now_ms, status);
+}
+
+/* node.c */
+/* Lets the node end in order, as SIGTERM does. */
+void node_stop(struct node *);
+/* Whether the cluster can do without this node: it has no vote, or at least one voter may fail. */
+bool node_is_spare(struct node *);
+
+/* consensus.c */
+void consensus_start(struct node *);
+/* Limits the replication windows by the memory that is free. */
+void consensus_limit_windows(struct node *, uint64_t free_bytes);
+/* Makes the node a member from the start, with its durable state. */
+void consensus_restore(struct node *, const struct node_restored *);
+/* Gives the core an event and carries out its effects. False: the core refused it. */
+bool consensus_step(struct node *, struct coracle_raft_event *);
+/* Proposes everything that was queued in the turn. */
+void consensus_flush(struct node *);
+/* Does what storage, results and join/ ask for. False: nothing is left to do or to flush. */
+bool consensus_settle(struct node *);
+/* Answers every request that waits for the log now. */
+void consensus_abandon(struct node *);
+/* Something that join/ judges by has changed: a link, a role, a configuration. */
+void consensus_changed(struct node *);
+/* Everything up to that sequence is durable. */
+void consensus_persisted(struct node *, uint64_t sequence);
+/* Acts on an event of peers/. */
+void consensus_heed(struct node *, struct peers_event *);
+/* Acts on everything that was received over a stream between nodes. */
+void consensus_heed_stream(struct node *, struct node_stream *);
+/* Continues the streams that were paused because storage or memory had no room. */
+void consensus_heed_paused(struct node *);
+/* Takes over the connections that have become replication streams: after each call of connections/. */
+void consensus_take_upgraded(struct node *);
+
+/* leadership.c */
+/* The role, term or leader may have changed. */
+void leaders_changed(struct node *);
+/* The stream from the leader has ended. */
+void leaders_stream_ended(struct node *, const struct peers_event *);
+/* A message that may hand leadership over: received, before the core has it, or sent by the core. */
+void leaders_heed(struct node *, const struct coracle_raft_message *);
+void leaders_heed_sent(struct node *, const struct coracle_raft_message *);
+/* Logs it when there has been no leader for long. */
+void leaders_watch(struct node *);
+/* Hands leadership over if this node leads and cannot serve: after a change of its room. */
+void handover_consider(struct node *);
+/* The same, each heartbeat, since the followers may have reported something. */
+void handover_watch(struct node *);
+/* The best target, when leadership is to be handed over and no entry is waited for; 0: there is none. */
+uint64_t handover_choose(struct node *);
+
+/* voters.c */
+/* This node leads from now on. `former`: the leader before, whose end was logged; 0: nobody. */
+void followers_begin(struct node *, uint64_t former);
+/* The stream to a lasting follower has ended. */
+void followers_lose(struct node *, const struct peers_event *);
+/* Logs the followers that are lost or back. */
+void followers_watch(struct node *);
+/* Notes whether the voters' logs move, and logs the voters that begin or cease to count. */
+void voters_watch(struct node *);
+/* `up`: this leader is in contact with the member. */
+enum api_voter_state voters_judge(const struct node *, const struct coracle_raft_status *,
+                                  const struct coracle_raft_peer_status *, bool up);
+/* How many of the counting voters may fail, while the others still are a majority. */
+uint32_t voters_may_fail(const struct api_view *);
+/* Why no majority gets new entries from this leader, until the next call; NULL: one does. */
+const char *voters_fault(struct node *, const struct api_view *);
+/* True: without that member no majority would get new entries, so its removal could not even be committed.
+ * `why` is a sentence about it then. */
+bool voters_need(const struct api_view *, uint64_t id, char *why, size_t n);
+
+/* view.c */
+/* The node as it is now; valid until the next call. */
+const struct api_view *node_view(struct node *);
+/* The state of this node's own storage. */
+enum storage_condition shortage_of_storage(const struct node *);
+
+/* resources.c */
+/* Handles NODE_MEMORY. Returns true if the memory condition changed, so that paused streams may continue. */
+MUST_CHECK bool resources_update_memory(struct node *, uint64_t max_bytes, uint64_t left_bytes);
+/* Logs a change of the disk's condition, and reports disk and memory to the leader. False: nothing is new. */
+bool resources_report_to_leader(struct node *);
+/* Logs a line if the process did not run for an election timeout or longer. */
+void resources_detect_pause(struct node *);
+/* On the leader, gets a follower going again that has stopped for lack of memory. */
+void resources_watch_follower(struct node *, const struct coracle_raft_peer_status *,
+                              struct voter_progress *);
+/* Returns the memory condition that follows `before` when `left_bytes` of `max_bytes` are free. */
+enum storage_condition classify_free_memory(enum storage_condition before, uint64_t max_bytes,
+                                            uint64_t left_bytes);
+/* Returns how many bytes the log may grow by before the next snapshot. */
+uint64_t log_memory_budget_bytes(uint64_t max_bytes, uint64_t left_bytes);
+
+/* integrity.c */
+/* Sends new store hashes and returns whether it did. Ends the process if this node's hash was wrong. */
+bool integrity_check_hashes(struct node *);
+void integrity_on_follower_connected(struct node *, uint64_t follower);
+void integrity_set_directory_gone(struct node *, bool is_gone);
+/* Returns true if this leader's data directory is gone and no other voter would store a new write. */
+bool integrity_blocks_writes(const struct node *);
+void integrity_restart_if_documents_dropped(struct node *);
+void integrity_exit_if_directory_gone(struct node *);
+
+/* unique_steps.c */
+/* Returns when unique_steps_propose() has something to do; UINT64_MAX: never. */
+uint64_t unique_steps_wakeup_ms(const struct node *);
+void unique_steps_propose(struct node *);
+/* Proposes an entry that changes nothing, if the cluster's protocol version has unique indexes. */
+void unique_steps_propose_empty(struct node *);
+
+/* forget.c */
+/* The store was loaded from the data directory. A start repeats its last forget, without a line in the log.
+ */
+void forget_on_restore(struct node *);
+/* The disk has left something undone. To be called before its sequence counts as durable. */
+void forget_on_remainder(struct node *, enum forget_remainder);
+/* Returns when forget_continue() will ask the disk again; UINT64_MAX: it does not wait for a time. */
+uint64_t forget_wakeup_ms(const struct node *);
+/* Returns the kind of files that a person must delete to finish the last forget, or FORGET_REMAINDER_NONE. */
+enum forget_remainder forget_obstacle(const struct node *);
+/* Takes the next step of a forget. Returns true if it has given the disk something to do. */
+bool forget_continue(struct node *);
+
+/* events.c */
+void events_close(struct events *);
+/* Copies a log line that has an event kind into the ring buffer. */
+void events_record_log_line(struct node *, const struct node_effect *);
+/* These log an election event if the Raft message requests, grants or denies a vote. */
+void events_on_receive(struct node *, const struct coracle_raft_message *);
+void events_on_send(struct node *, const struct coracle_raft_message *);
+
+/* commit_latency.c */
+void commit_latency_on_step(struct node *, const struct coracle_raft_effects *);
+void commit_latency_on_persisted(struct node *, uint64_t sequence);
+void commit_latency_on_log_discarded(struct node *);
+
+#endif

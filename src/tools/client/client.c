@@ -1,0 +1,375 @@
+#include "client/client.h"
+
+#include "terminal/terminal.h"
+
+#include <errno.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <unistd.h>
+
+enum {
+  READ_TIMEOUT_MS = 5000,
+  WRITE_TIMEOUT_MS = 30000, /* a node may wait for the next leader before it answers */
+  REDIRECTS_MAX = 5,
+};
+
+static const char CLUSTER_PATH[] = "/v1/cluster";
+
+/* Parses addresses with commas between them. Returns their number, or 0 if the list is not valid. */
+static size_t parse_nodes(const char *list, char nodes[CLIENT_NODES_MAX][HTTP_NODE_MAX]) {
+  for (size_t n = 0; n < CLIENT_NODES_MAX; list++) {
+    char one[HTTP_NODE_MAX];
+    const size_t length = strcspn(list, ",");
+    snprintf(one, sizeof one, "%.*s", (int)length, list);
+    if (length >= sizeof one || !http_node_read(one, nodes[n++])) return 0;
+    list += length;
+    if (*list == '\0') return n;
+  }
+  return 0;
+}
+
+const char *client_validate_node_option(const void *field) {
+  char nodes[CLIENT_NODES_MAX][HTTP_NODE_MAX];
+  const char *list = *(const char *const *)field;
+  if (strchr(list, ',') != NULL && parse_nodes(list, nodes) == 0)
+    return "is not a list of up to 16 hosts with ports, such as db1:8001,db2:8001";
+  return parse_nodes(list, nodes) > 0
+             ? NULL
+             : "is not a host and a port, such as 127.0.0.1:8001, [::1]:8001 or https://a.example:8001";
+}
+
+static void use_node(struct client *client, size_t at) {
+  client->node_at = at;
+  memcpy(client->node, client->nodes[at], sizeof client->node);
+  memcpy(client->current, client->node, sizeof client->current);
+}
+
+void client_next_node(struct client *client) {
+  use_node(client, (client->node_at + 1) % client->nodes_n);
+}
+
+void client_choose_node(struct client *client) {
+  const struct http_client_call call = {.method = "GET", .url = CLUSTER_PATH, .timeout_ms = READ_TIMEOUT_MS};
+  for (size_t i = 0; client->nodes_n > 1 && i < client->nodes_n; i++) {
+    if (client_send(client, call) || client->reply.status != 0) break;
+    client_next_node(client);
+  }
+  client->error[0] = '\0';
+}
+
+void client_open(struct client *client, const char *command, const struct client_options *options) {
+  *client = (struct client){.command = command, .options = options, .http = http_client_new(options->ca)};
+  client->nodes_n = parse_nodes(options->node, client->nodes); /* not 0: the option was validated */
+  use_node(client, 0);
+  credentials_open(&client->credentials, options->secret_file);
+}
+
+void client_close(struct client *client) {
+  http_client_free(client->http);
+  http_client_reply_close(&client->reply);
+}
+
+int client_run_subcommand(const struct option_command *command, int argc, char **argv, void *options,
+                          bool (*run)(struct client *, const void *options)) {
+  struct client client;
+  const int status = options_read(command, argc, argv, options);
+  if (status != OPTIONS_GO_ON) return status;
+  client_open(&client, command->name, options);
+  client_choose_node(&client);
+  const bool is_done = run(&client, options) && client_flush_stdout(&client);
+  if (!is_done) client_print_error(&client);
+  client_close(&client);
+  return is_done ? 0 : 1;
+}
+
+/* ---- Errors ---- */
+
+bool client_fail(struct client *client, const char *format, ...) {
+  char text[HTTP_CLIENT_TEXT_MAX];
+  va_list arguments;
+  va_start(arguments, format);
+  vsnprintf(text, sizeof text, format, arguments);
+  va_end(arguments);
+  options_hide_tokens(text);
+  char *printable = printable_copy(text);
+  snprintf(client->error, sizeof client->error, "%s", printable);
+  free(printable);
+  return false;
+}
+
+bool client_fail_on_file(struct client *client, const char *name, const char *text, int error) {
+  struct bytes shown = {0};
+  options_show(name, &shown);
+  client_fail(client, "%s %s%s%s", bytes_text(&shown), text, error != 0 ? ": " : "",
+              error != 0 ? strerror(error) : "");
+  bytes_close(&shown);
+  return false;
+}
+
+bool client_fail_node_too_old(struct client *client, const char *feature) {
+  return client_fail(client, "the node at %s runs a version that is too old for %s", client->current,
+                     feature);
+}
+
+void client_print_error(struct client *client) {
+  if (client->error[0] != '\0') fprintf(stderr, "coracle %s: %s\n", client->command, client->error);
+  client->error[0] = '\0';
+}
+
+bool reply_has_error_code(const struct http_client_reply *reply, const char *code) {
+  json_t *problem = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
+  const bool has_code = strcmp(string_field(problem, "code"), code) == 0;
+  json_decref(problem);
+  return has_code;
+}
+
+char *reply_error_message(const char *node, const struct http_client_reply *reply,
+                          const struct credentials *credentials) {
+  json_t *problem = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
+  const char *detail = json_string_value(json_object_get(problem, "detail"));
+  const bool lacks_right =
+      reply_has_error_code(reply, "token_needed") || reply_has_error_code(reply, "not_allowed");
+  /* Suggest HTTPS only if the node's error names an https:// URL; otherwise a proxy terminated the TLS. */
+  const bool needs_tls =
+      reply_has_error_code(reply, "https_required") && detail != NULL && strstr(detail, "https://") != NULL;
+  char status[HTTP_CLIENT_TEXT_MAX];
+  struct bytes text = {0};
+  if (detail == NULL) detail = json_string_value(json_object_get(problem, "title"));
+  snprintf(status, sizeof status, "%s responded with status %d %s", node, reply->status, reply->reason);
+  /* A user without a token needs advice on getting one, not the node's text about HTTP headers. */
+  const bool has_token = credentials->authorization[0] != '\0';
+  if (needs_tls)
+    bytes_printf(&text, "%s requires HTTPS for requests from other hosts: use --node https://%s", node, node);
+  else if (has_token || !lacks_right)
+    printable_append(&text, detail != NULL ? detail : status);
+  if (has_token && lacks_right) bytes_append_string(&text, " ");
+  if (lacks_right) printable_append(&text, credentials->advice);
+  json_decref(problem);
+  return bytes_text(&text);
+}
+
+/* ---- Requests ---- */
+
+/* Parses a node's address in any form that http_node_read() accepts. */
+static bool parse_node_address(const char *text, struct http_url *parsed) {
+  char node[HTTP_NODE_MAX];
+  struct bytes url = {0};
+  if (!http_node_read(text, node)) return false;
+  http_node_url(node, "", &url);
+  const bool is_parsed = http_url_parse((const char *)url.data, parsed) == 0;
+  bytes_close(&url);
+  parsed->target = (struct slice){0}; /* the target pointed into `url`, which is now freed */
+  return is_parsed;
+}
+
+static bool is_same_host_and_port(const char *node, const struct http_url *url) {
+  struct http_url parsed;
+  return parse_node_address(node, &parsed) && strcasecmp(parsed.authority, url->authority) == 0;
+}
+
+/* Returns true if credentials may be sent to the redirect target: a member of the same cluster, or the same
+ * host over TLS. A proxy in front of the cluster may redirect elsewhere, such as to a login page. */
+static bool may_send_credentials(struct client *client, const struct http_url *next, long timeout_ms) {
+  struct http_url previous;
+  if (!credentials_exist(&client->credentials) || is_same_host_and_port(client->current, next)) return true;
+  if (next->is_encrypted && parse_node_address(client->current, &previous) &&
+      strcasecmp(previous.host, next->host) == 0)
+    return true;
+
+  struct bytes url = {0};
+  struct http_client_reply reply = {0};
+  struct cluster_view view = {0};
+  http_node_url(client->current, CLUSTER_PATH, &url);
+  const struct http_client_call call = {.method = "GET",
+                                        .url = (const char *)url.data,
+                                        .timeout_ms =
+                                            timeout_ms < READ_TIMEOUT_MS ? timeout_ms : READ_TIMEOUT_MS};
+  credentials_ask(&client->credentials, client->http, &call, &reply);
+  const bool has_view = reply.status == 200 && cluster_view_parse(&view, slice_of_bytes(&reply.body)) == 0;
+  bool is_member = has_view && is_same_host_and_port(view.leader_url, next);
+  for (size_t i = 0; has_view && i < view.members_n; i++)
+    is_member = is_member || is_same_host_and_port(view.members[i].http, next);
+  cluster_view_close(&view);
+  http_client_reply_close(&reply);
+  bytes_close(&url);
+  return is_member;
+}
+
+bool client_send(struct client *client, struct http_client_call call) {
+  struct http_client_reply *reply = &client->reply;
+  bool is_final = false;
+  struct bytes url = {0};
+  http_node_url(client->current, call.url, &url);
+  for (int redirects = 0; !is_final; redirects++) {
+    call.url = (const char *)url.data;
+    credentials_ask(&client->credentials, client->http, &call, reply);
+
+    /* Only 307 and 308 preserve the method and the body (RFC 9110, 15.4). */
+    is_final = (reply->status != 307 && reply->status != 308) || reply->location[0] == '\0';
+    if (is_final) break;
+    struct http_url next;
+    char node[HTTP_NODE_MAX];
+    if (redirects == REDIRECTS_MAX) {
+      client_fail(client, "%s redirected the request again after %d redirects", client->current, redirects);
+      break;
+    }
+    if (strlen(reply->location) == sizeof reply->location - 1) { /* a cut URL would name another document */
+      client_fail(client, "%s redirected the request to a URL that is too long", client->current);
+      break;
+    }
+    if (reply->location[0] == '/') {
+      http_node_url(client->current, reply->location, &url);
+      continue;
+    }
+    if (http_url_parse(reply->location, &next) != 0) {
+      client_fail(client, "%s redirected the request to %s, which is not an http:// or https:// URL",
+                  client->current, reply->location);
+      break;
+    }
+    http_node_of(&next, node);
+    if (!http_node_may_lead_to(client->current, node)) {
+      client_fail(
+          client,
+          "%s redirected the request to %s, which does not use TLS, so the redirect was not followed. Give "
+          "the second node a TLS certificate too, or connect to that node directly with --node %s",
+          client->current, node, node);
+      break;
+    }
+    if (!may_send_credentials(client, &next, call.timeout_ms)) {
+      client_fail(
+          client,
+          "%s redirected the request to %s, which is not a member of its cluster, so your credentials were "
+          "not sent there. If you trust that address, connect to it directly with --node %s",
+          client->current, node, node);
+      break;
+    }
+    memcpy(client->current, node, sizeof client->current);
+    url.n = 0;
+    bytes_append(&url, reply->location, strlen(reply->location) + 1);
+  }
+  bytes_close(&url);
+  if (!is_final) return false;
+  if (reply->status == 0) return client_fail(client, "%s", reply->error);
+  if (reply->status / 100 == 2) return true;
+
+  if (reply_has_error_code(reply, "not_found")) return client_fail_node_too_old(client, "this command");
+  char *text = reply_error_message(client->current, reply, &client->credentials);
+  client_fail(client, "%s", text);
+  free(text);
+  return false;
+}
+
+bool client_request(struct client *client, const char *method, const char *path, const char *json) {
+  const long timeout_ms = strcmp(method, "GET") == 0 ? READ_TIMEOUT_MS : WRITE_TIMEOUT_MS;
+  return client_send(client, (struct http_client_call){
+                                 .method = method, .url = path, .json = json, .timeout_ms = timeout_ms});
+}
+
+bool client_request_streamed(struct client *client, const char *method, const char *path,
+                             const struct http_client_stream *stream) {
+  return client_send(client,
+                     (struct http_client_call){
+                         .method = method, .url = path, .timeout_ms = WRITE_TIMEOUT_MS, .stream = stream});
+}
+
+bool client_request_cluster_view(struct client *client, const char *method, const char *path,
+                                 const char *json, struct cluster_view *view) {
+  *view = (struct cluster_view){0};
+  if (!client_request(client, method, path, json)) return false;
+  return cluster_view_parse(view, slice_of_bytes(&client->reply.body)) == 0 ||
+         client_fail(client, "the server at %s does not respond like a Coracle node; check --node",
+                     client->current);
+}
+
+static bool find_leader(struct client *client, struct cluster_view *view) {
+  struct cluster_view leader_view;
+  char leader[HTTP_NODE_MAX], previous[HTTP_NODE_MAX];
+  bool has_view = client_request_cluster_view(client, "GET", CLUSTER_PATH, NULL, view);
+  if (!has_view && strcmp(client->current, client->node) != 0) {
+    memcpy(client->current, client->node, sizeof client->current);
+    has_view = client_request_cluster_view(client, "GET", CLUSTER_PATH, NULL, view);
+  }
+  if (!has_view) return false;
+  if (cluster_view_is_leaders(view) || !http_node_read(view->leader_url, leader)) return true;
+  if (strcmp(leader, client->unreachable) == 0 || !http_node_may_lead_to(client->current, leader))
+    return true;
+
+  memcpy(previous, client->current, sizeof previous);
+  memcpy(client->current, leader, sizeof client->current);
+  /* Compare the cluster id and the node id, because the leader's address may lead to a different cluster from
+   * here. For example, 127.0.0.1 means another host when the user connects through a tunnel. */
+  if (client_request_cluster_view(client, "GET", CLUSTER_PATH, NULL, &leader_view) &&
+      strcmp(view->cluster_id, leader_view.cluster_id) == 0 && strcmp(view->leader, leader_view.self) == 0) {
+    cluster_view_close(view);
+    *view = leader_view;
+    return true;
+  }
+  cluster_view_close(&leader_view);
+  memcpy(client->unreachable, leader, sizeof client->unreachable);
+  memcpy(client->current, previous, sizeof previous);
+  return true;
+}
+
+bool client_find_leader(struct client *client, struct cluster_view *view) {
+  struct cluster_view unused = {0};
+  const bool is_found = find_leader(client, view != NULL ? view : &unused);
+  cluster_view_close(&unused);
+  return is_found;
+}
+
+const struct cluster_member *client_find_member(struct client *client, const struct cluster_view *view,
+                                                const char *name) {
+  struct bytes names = {0};
+  for (size_t i = 0; i < view->members_n; i++)
+    if (strcmp(view->members[i].name, name) == 0) return &view->members[i];
+  const struct cluster_member *member = cluster_view_member(view, name);
+  if (member != NULL) return member;
+  for (size_t i = 0; i < view->members_n; i++)
+    bytes_printf(&names, "%s%s", i > 0 ? ", " : "", view->members[i].name);
+  client_fail(client, "the cluster has no member %s; its members are %s", name, bytes_text(&names));
+  bytes_close(&names);
+  return NULL;
+}
+
+uint64_t reply_etag_revision(const struct http_client_reply *reply) {
+  const char *digits = reply->etag + strspn(reply->etag, "W/\""); /* a proxy may have made the ETag weak */
+  uint64_t revision;
+  return slice_to_u64((struct slice){digits, strcspn(digits, "\"")}, &revision) ? revision : 0;
+}
+
+bool client_is_json(struct slice text) {
+  json_t *parsed = json_loadb(text.at, text.n, JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL, NULL);
+  const bool is_valid = parsed != NULL;
+  json_decref(parsed);
+  return is_valid;
+}
+
+/* ---- The terminal ---- */
+
+bool client_confirm(struct client *client, const char *warning) {
+  char answer[16];
+  if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) return true;
+  fprintf(stderr, "%sContinue? [y/N] ", warning);
+  if (fgets(answer, sizeof answer, stdin) != NULL && (answer[0] == 'y' || answer[0] == 'Y')) return true;
+  return client_fail(client, "nothing was changed");
+}
+
+void client_print(const struct bytes *text) {
+  if (text->n == 0) return;
+  fwrite(text->data, 1, text->n, stdout);
+  fflush(stdout);
+}
+
+void client_print_json(struct slice body) {
+  json_t *object = json_loadb(body.at, body.n, 0, NULL);
+  json_dumpf(object, stdout, JSON_COMPACT | JSON_ENSURE_ASCII);
+  json_decref(object);
+  fputs("\n", stdout);
+}
+
+bool client_flush_stdout(struct client *client) {
+  if (fflush(stdout) == 0 && !ferror(stdout)) return true;
+  return client_fail(client, "cannot write to standard output: %s", strerror(errno));
+}

@@ -1,0 +1,107 @@
+#include "client/retry.h"
+
+#include "terminal/clock.h"
+
+#include <sodium.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum {
+  PAUSE_STEP_MS = 50, /* the pause grows by this much each time that all addresses have failed */
+  PAUSE_MAX_MS = 500,
+  NOTICE_ROUND = 6, /* a user at a terminal is told of the delay after this many rounds */
+};
+
+void retry_make_key(char key[RETRY_KEY_BYTES]) {
+  uint8_t random[RETRY_KEY_BYTES / 2];
+  randombytes_buf(random, sizeof random);
+  sodium_bin2hex(key, RETRY_KEY_BYTES, random, sizeof random);
+}
+
+static enum outcome outcome_of(const struct http_client_reply *reply) {
+  switch (reply->status) {
+  case 0:
+  case 408:
+  case 502:
+  case 503:
+  case 504:
+    return OUTCOME_UNAVAILABLE;
+  case 400:
+    return OUTCOME_INVALID;
+  case 401:
+  case 429:
+    return OUTCOME_DENIED;
+  case 403:
+    return reply_has_error_code(reply, "not_leader") ? OUTCOME_UNAVAILABLE : OUTCOME_DENIED;
+  case 404:
+    return reply_has_error_code(reply, "document_not_found") ? OUTCOME_MISSING : OUTCOME_FAILED;
+  case 409:
+    if (reply_has_error_code(reply, "write_conflict") ||
+        reply_has_error_code(reply, "idempotency_key_in_flight"))
+      return OUTCOME_UNAVAILABLE;
+    return reply_has_error_code(reply, "not_unique") ? OUTCOME_CONFLICT : OUTCOME_FAILED;
+  case 412:
+    return OUTCOME_CONFLICT;
+  default:
+    return OUTCOME_FAILED;
+  }
+}
+
+/* Reads the token's file again, since a command may run longer than one token lasts. Returns true if the file
+ * has a new token. */
+static bool reload_token(struct client *client) {
+  struct credentials fresh;
+  const char *file = getenv("CORACLE_TOKEN_FILE");
+  struct stat status;
+  if (file == NULL || stat(file, &status) != 0 || !S_ISREG(status.st_mode)) return false;
+  credentials_open(&fresh, client->options->secret_file);
+  if (fresh.fault[0] != '\0' || strcmp(fresh.authorization, client->credentials.authorization) == 0)
+    return false;
+  client->credentials = fresh;
+  return true;
+}
+
+bool retry_after_failure(struct client *client, struct retry *retry, enum outcome *outcome) {
+  const bool is_unusable = client->reply.says_remedy || client->credentials.fault[0] != '\0';
+  retry->unusable_n = is_unusable ? retry->unusable_n + 1 : 0;
+  *outcome = retry->unusable_n == client->nodes_n ? OUTCOME_FAILED : outcome_of(&client->reply);
+  if (*outcome == OUTCOME_DENIED) return reload_token(client) && clock_now_ms() < retry->until_ms;
+  if (*outcome != OUTCOME_UNAVAILABLE) return false;
+
+  client_next_node(client);
+  const uint64_t now_ms = clock_now_ms();
+  if (++retry->failures_n % client->nodes_n == 0 && now_ms < retry->until_ms) {
+    const size_t round = retry->failures_n / client->nodes_n;
+    if (round == NOTICE_ROUND && isatty(STDERR_FILENO))
+      fprintf(stderr, "coracle %s: still trying: %s\n", client->command, client->error);
+    clock_pause_ms(
+        (long)smaller_of(smaller_of(round * PAUSE_STEP_MS, PAUSE_MAX_MS), retry->until_ms - now_ms));
+  }
+  return clock_now_ms() < retry->until_ms;
+}
+
+enum outcome retry_request(struct client *client, struct http_client_call call, uint64_t total_ms) {
+  struct retry retry = {.until_ms = clock_now_ms() + total_ms};
+  const struct http_client_reply *reply = &client->reply;
+  /* A node that hangs must leave time for the other addresses. */
+  const uint64_t attempt_ms =
+      smaller_of((uint64_t)call.timeout_ms, total_ms / smaller_of(client->nodes_n, 3) + 1);
+  enum outcome outcome;
+  bool is_in_doubt = false;
+  do {
+    const uint64_t now_ms = clock_now_ms();
+    call.timeout_ms = (long)smaller_of(attempt_ms, retry.until_ms > now_ms ? retry.until_ms - now_ms : 1);
+    if (client_send(client, call)) {
+      client->error[0] = '\0';
+      return OUTCOME_DONE;
+    }
+    is_in_doubt |= (reply->status == 0 && !reply->is_unsent) || reply->status == 502 || reply->status == 504;
+  } while (retry_after_failure(client, &retry, &outcome));
+
+  const bool has_key = call.headers != NULL && strstr(call.headers, "Idempotency-Key") != NULL;
+  if (is_in_doubt && has_key && (outcome == OUTCOME_UNAVAILABLE || outcome == OUTCOME_DENIED))
+    client_fail(client, "the write may have taken effect: %s", client->error);
+  return outcome;
+}

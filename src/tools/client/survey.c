@@ -1,0 +1,516 @@
+#include "client/survey.h"
+
+#include "base/memory.h"
+#include "client/client.h"
+#include "terminal/clock.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <jansson.h>
+#include <poll.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+enum {
+  CONNECT_MS = 1500,      /* for the first answer; then the host is taken for dead */
+  NODE_MS = 3000,         /* for the others of one node: /readyz alone may wait 800 ms for the leader */
+  ROUND_MS = 7000,        /* for all: resolvers wait 5 s for a name server before they try the next */
+  NOTE_BYTES_MAX = 2048,  /* a longer note is truncated */
+  COLLECTIONS_MAX = 1000, /* counted; it is the largest page */
+};
+
+/* A round asks several nodes at once, each by a thread of its own. A thread may hang for long in looking up a
+ * name, and is then left behind. The last holder that lets go releases the round. */
+struct round {
+  struct credentials credentials; /* each thread begins with a copy */
+  const char *ca;
+  pthread_mutex_t lock;
+  size_t holders; /* threads that have not ended, and the caller */
+  size_t asked;   /* nodes that have not answered yet */
+  int done_fd;    /* readable when all have */
+  size_t n;
+  struct task {
+    struct round *round;
+    bool is_done;
+    struct survey_node node; /* the thread's until it is done */
+  } tasks[SURVEY_NODES_MAX];
+};
+
+static void close_node(struct survey_node *node) {
+  free(node->fault);
+  free(node->version);
+  free(node->commit);
+  free(node->unready);
+  cluster_view_close(&node->view);
+}
+
+/* The caller holds the lock; this function releases it. */
+static void let_go(struct round *round) {
+  const bool is_last = --round->holders == 0;
+  pthread_mutex_unlock(&round->lock);
+  if (!is_last) return;
+  for (size_t i = 0; i < round->n; i++) close_node(&round->tasks[i].node);
+  pthread_mutex_destroy(&round->lock);
+  if (round->done_fd >= 0) close(round->done_fd);
+  free(round);
+}
+
+static void finish(struct task *task) {
+  struct round *round = task->round;
+  pthread_mutex_lock(&round->lock);
+  task->is_done = true;
+  if (--round->asked == 0) eventfd_write(round->done_fd, 1);
+  let_go(round);
+}
+
+/* ---- One node ---- */
+
+struct inquiry {
+  struct credentials credentials;
+  struct http_client *http;
+  struct http_client_reply reply;
+  struct survey_node *node;
+  uint64_t deadline_ms;
+};
+
+/* True when there is an answer, of whatever status. */
+static bool ask(struct inquiry *inquiry, const char *path, long limit_ms) {
+  struct bytes url = {0};
+  const uint64_t now = clock_now_ms();
+  const long left_ms = inquiry->deadline_ms > now ? (long)(inquiry->deadline_ms - now) : 1;
+  http_node_url(inquiry->node->address.text, path, &url);
+  const struct http_client_call call = {
+      .method = "GET", .url = (const char *)url.data, .timeout_ms = left_ms < limit_ms ? left_ms : limit_ms};
+  credentials_ask(&inquiry->credentials, inquiry->http, &call, &inquiry->reply);
+  bytes_close(&url);
+  return inquiry->reply.status != 0;
+}
+
+/* Asks one node, in a thread of its own. */
+static void *ask_node(void *argument) {
+  struct task *task = argument;
+  struct survey_node *node = &task->node;
+  struct inquiry inquiry = {.credentials = task->round->credentials,
+                            .http = http_client_new(task->round->ca),
+                            .node = node,
+                            .deadline_ms = clock_now_ms() + NODE_MS};
+  const struct http_client_reply *reply = &inquiry.reply;
+  if (!ask(&inquiry, "/v1/cluster", CONNECT_MS))
+    node->fault = printable_copy(reply->error);
+  else if (reply->status != 200)
+    node->fault = reply_error_message(node->address.text, reply, &inquiry.credentials);
+  else if (cluster_view_parse(&node->view, slice_of_bytes(&reply->body)) != 0)
+    node->fault = printable_copy("the response is not from a Coracle node");
+  node->is_unresolved = reply->unresolved;
+  node->says_remedy = reply->says_remedy || reply_has_error_code(reply, "https_required");
+  node->is_refused = reply->nonce[0] != '\0' || inquiry.credentials.fault[0] != '\0';
+  if (node->fault != NULL) goto done;
+
+  inquiry.deadline_ms = clock_now_ms() + NODE_MS; /* its name may have taken long */
+  if (ask(&inquiry, "/", NODE_MS) && reply->status == 200) {
+    json_t *about = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
+    const char *version = json_string_value(json_object_get(about, "version"));
+    const char *commit = json_string_value(json_object_get(about, "commit"));
+    const json_int_t protocol = json_integer_value(json_object_get(about, "protocol_version"));
+    if (version != NULL) node->version = printable_copy(version);
+    if (commit != NULL) node->commit = printable_copy(commit);
+    if (protocol > 0) node->protocol = (struct cluster_number){true, (uint64_t)protocol};
+    json_decref(about);
+  }
+
+  if (!ask(&inquiry, "/readyz", NODE_MS))
+    node->unready = printable_copy(reply->error);
+  else if (reply->status != 200)
+    node->unready = reply_error_message(node->address.text, reply, &inquiry.credentials);
+
+  /* A node hides its size from a client that sees only some collections. The secret shows all of them. */
+  if (!node->view.data_bytes.known) inquiry.credentials.is_needed = true;
+  if (ask(&inquiry, "/v1/collections?consistency=stale&limit=1000", NODE_MS) && reply->status == 200) {
+    json_t *collections = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
+    const json_t *collection;
+    uint64_t documents = 0;
+    size_t i;
+    json_array_foreach(collections, i, collection) {
+      const json_int_t count = json_integer_value(json_object_get(collection, "count"));
+      if (count > 0) documents += (uint64_t)count;
+    }
+    /* A full page may be followed by another, so the sum is unknown then. */
+    if (json_is_array(collections) && json_array_size(collections) < COLLECTIONS_MAX)
+      node->documents = (struct cluster_number){true, documents};
+    json_decref(collections);
+  }
+
+done:
+  http_client_free(inquiry.http);
+  http_client_reply_close(&inquiry.reply);
+  finish(task);
+  return NULL;
+}
+
+/* ---- Many at once ---- */
+
+/* Asks all of these nodes, and adds their answers to the survey. False when it was interrupted. */
+static bool ask_all(struct survey *survey, const struct survey_address *addresses, size_t n,
+                    int interrupt_fd) {
+  const size_t room = SURVEY_NODES_MAX - survey->n;
+  const char *first = survey->n > 0 ? survey->nodes[0].address.text : addresses[0].text;
+  bool is_complete = true;
+  if (n > room) n = room;
+  if (n == 0) return true;
+
+  /* All are counted before the first can be done. */
+  struct round *round = memory_zalloc(sizeof *round);
+  round->credentials = *survey->credentials;
+  round->ca = survey->ca;
+  pthread_mutex_init(&round->lock, NULL);
+  round->holders = n + 1;
+  round->n = round->asked = n;
+  round->done_fd = eventfd(0, EFD_CLOEXEC);
+  for (size_t i = 0; i < n; i++)
+    round->tasks[i] = (struct task){.round = round, .node = {.address = addresses[i]}};
+  for (size_t i = 0; i < n; i++) {
+    struct task *task = &round->tasks[i];
+    pthread_t thread;
+    task->node.says_remedy = !http_node_may_lead_to(first, task->node.address.text);
+    const int error = task->node.says_remedy ? EPERM : pthread_create(&thread, NULL, ask_node, task);
+    if (error == 0) {
+      pthread_detach(thread);
+    } else {
+      task->node.fault =
+          printable_copy(task->node.says_remedy ? "the node was not contacted, because it has no TLS, unlike "
+                                                  "the other nodes. Give it a certificate."
+                                                : strerror(error));
+      finish(task);
+    }
+  }
+
+  struct pollfd polled[] = {{.fd = round->done_fd, .events = POLLIN}, {.fd = interrupt_fd, .events = POLLIN}};
+  const uint64_t until_ms = clock_now_ms() + ROUND_MS;
+  for (uint64_t now = clock_now_ms(); now < until_ms; now = clock_now_ms()) {
+    const int ready = poll(polled, 2, (int)(until_ms - now));
+    is_complete = ready <= 0 || polled[1].revents == 0;
+    if (ready > 0 || (ready < 0 && errno != EINTR)) break;
+  }
+
+  pthread_mutex_lock(&round->lock);
+  for (size_t i = 0; i < n; i++) {
+    struct task *task = &round->tasks[i];
+    struct survey_node *node = &survey->nodes[survey->n++];
+    if (task->is_done) {
+      *node = task->node;
+      task->node = (struct survey_node){0};
+    } else {
+      *node = (struct survey_node){.address = task->node.address,
+                                   .fault = printable_copy("the DNS lookup of the host name timed out"),
+                                   .is_unresolved = true};
+    }
+    if (node->version == NULL) node->version = printable_copy("");
+  }
+  let_go(round);
+  return is_complete;
+}
+
+/* ---- The survey ---- */
+
+const struct survey_node *survey_at(const struct survey *survey, const char *address) {
+  for (size_t i = 0; i < survey->n; i++)
+    if (strcmp(survey->nodes[i].address.text, address) == 0) return &survey->nodes[i];
+  return NULL;
+}
+
+/* Whether the node has answered, and is of this cluster. */
+static bool has_member(const struct survey *survey, const struct survey_node *node) {
+  const char *cluster_id = node->fault == NULL ? node->view.cluster_id : NULL;
+  return cluster_id != NULL && strcmp(cluster_id, survey->cluster_id) == 0;
+}
+
+const struct survey_node *survey_find(const struct survey *survey, const char *id) {
+  for (size_t i = 0; i < survey->n; i++)
+    if (has_member(survey, &survey->nodes[i]) && strcmp(survey->nodes[i].view.self, id) == 0)
+      return &survey->nodes[i];
+  return NULL;
+}
+
+struct cluster_number survey_protocol(const struct survey *survey, const char *id) {
+  const struct survey_node *node = survey_find(survey, id);
+  if (node != NULL && node->protocol.known) return node->protocol;
+  for (size_t i = 0; i < survey->n; i++) {
+    const struct cluster_member *member = cluster_view_member(&survey->nodes[i].view, id);
+    if (member != NULL && member->protocol.known) return member->protocol;
+  }
+  return (struct cluster_number){0};
+}
+
+const char *survey_version(const struct survey *survey, const struct survey_node *node,
+                           char text[SURVEY_VERSION_MAX]) {
+  const struct cluster_number protocol = survey_protocol(survey, node->view.self);
+  const char *number = node->version[0] != '\0' ? node->version : "?";
+  if (!protocol.known)
+    snprintf(text, SURVEY_VERSION_MAX, "%s", number);
+  else if (node->commit == NULL)
+    snprintf(text, SURVEY_VERSION_MAX, "%s (protocol %" PRIu64 ")", number, protocol.n);
+  else
+    snprintf(text, SURVEY_VERSION_MAX, "%s (commit %s, protocol %" PRIu64 ")", number, node->commit,
+             protocol.n);
+  return text;
+}
+
+bool survey_take(struct survey *survey, const struct survey_address *addresses, size_t n, int interrupt_fd) {
+  struct survey_address others[SURVEY_NODES_MAX];
+  size_t others_n = 0;
+  if (!ask_all(survey, addresses, n, interrupt_fd)) return false;
+  for (size_t i = 0; i < survey->n && survey->cluster_id[0] == '\0'; i++)
+    if (survey->nodes[i].fault == NULL)
+      snprintf(survey->cluster_id, sizeof survey->cluster_id, "%s", survey->nodes[i].view.cluster_id);
+
+  for (size_t i = 0; i < survey->n; i++) {
+    const struct cluster_view *view = &survey->nodes[i].view;
+    if (!has_member(survey, &survey->nodes[i])) continue;
+    for (size_t m = 0; m < view->members_n && others_n < SURVEY_NODES_MAX; m++) {
+      const struct cluster_member *member = &view->members[m];
+      bool is_known = member->http[0] == '\0' || strlen(member->http) >= sizeof others->text;
+      /* A node may have answered at another address than its own. */
+      is_known =
+          is_known || survey_find(survey, member->id) != NULL || survey_at(survey, member->http) != NULL;
+      for (size_t o = 0; o < others_n && !is_known; o++) is_known = strcmp(others[o].text, member->http) == 0;
+      if (!is_known) snprintf(others[others_n++].text, sizeof others->text, "%s", member->http);
+    }
+  }
+  return ask_all(survey, others, others_n, interrupt_fd);
+}
+
+void survey_close(struct survey *survey) {
+  for (size_t i = 0; i < survey->n; i++) close_node(&survey->nodes[i]);
+  *survey = (struct survey){0};
+}
+
+/* ---- Health: whether writes are taken ---- */
+
+const char *health_verdict_text(enum health_verdict verdict) {
+  static const char *const texts[] = {
+      [HEALTH_WELL] = "healthy", [HEALTH_ATTENTION] = "attention", [HEALTH_NO_WRITES] = "no writes"};
+  return texts[verdict];
+}
+
+static bool knows_more(const struct cluster_view *view, const struct cluster_view *other) {
+  if (other == NULL) return true;
+  if (view->term.n != other->term.n) return view->term.n > other->term.n;
+  if (cluster_view_is_leaders(view) != cluster_view_is_leaders(other)) return cluster_view_is_leaders(view);
+  return view->commit.n > other->commit.n;
+}
+
+/* A node without a leader may have raised its term in vain, so the newest leader's view is preferred. */
+static const struct cluster_view *choose_view(const struct survey *survey) {
+  const struct cluster_view *best = NULL, *leaders = NULL;
+  for (size_t i = 0; i < survey->n; i++) {
+    const struct cluster_view *view = &survey->nodes[i].view;
+    if (!has_member(survey, &survey->nodes[i])) continue;
+    if (knows_more(view, best)) best = view;
+    if (cluster_view_is_leaders(view) && knows_more(view, leaders)) leaders = view;
+  }
+  return leaders != NULL ? leaders : best;
+}
+
+static size_t count_reached(const struct survey *survey, const struct cluster_view *view) {
+  size_t n = 0;
+  for (size_t i = 0; i < view->members_n; i++)
+    n += view->members[i].votes && survey_find(survey, view->members[i].id) != NULL;
+  return n;
+}
+
+/* Returns whether writes succeed. If they do not, the summary gets the reason. */
+static bool takes_writes(const struct survey *survey, struct health *health) {
+  const struct survey_node *leader = survey_find(survey, health->view->leader);
+  if (leader == NULL || !cluster_view_is_leaders(&leader->view)) {
+    /* A ready follower proves that the leader works, even if this host cannot reach the leader. */
+    for (size_t i = 0; i < survey->n; i++)
+      if (has_member(survey, &survey->nodes[i]) && survey->nodes[i].unready == NULL) return true;
+  } else if (leader->view.writes == CLUSTER_WRITES_REFUSED) {
+    bytes_append_string(&health->summary, leader->view.writes_refused);
+    health->may_pass = leader->unready != NULL;
+    return false;
+  } else if (leader->unready == NULL) {
+    return true;
+  }
+
+  const struct cluster_view *view = health->view;
+  const struct survey_node *node = survey_find(survey, view->self);
+  const size_t reached = count_reached(survey, view), majority = view->voters_n / 2 + 1;
+  health->may_pass = view->members_n > 0 && reached >= majority;
+  if (view->members_n > 0 && !health->may_pass)
+    bytes_printf(&health->summary, "only %zu of %zu voters can be reached from here, and writes need %zu",
+                 reached, view->voters_n, majority);
+  else if (node != NULL && node->unready != NULL)
+    bytes_append_string(&health->summary, node->unready);
+  else
+    bytes_append_string(&health->summary, "there is no leader");
+  return false;
+}
+
+/* ---- Health: the notes ---- */
+
+/* Adds a line to the notes, unless they have that line already. */
+__attribute__((format(printf, 3, 4))) static void note(struct health *health, bool is_warning,
+                                                       const char *format, ...) {
+  char text[NOTE_BYTES_MAX];
+  va_list arguments;
+  va_start(arguments, format);
+  vsnprintf(text, sizeof text, format, arguments);
+  va_end(arguments);
+  if (health->notes.n == 0 || memmem(health->notes.data, health->notes.n, text, strlen(text)) == NULL)
+    bytes_printf(&health->notes, "%s\n", text);
+  if (is_warning && health->verdict == HEALTH_WELL) health->verdict = HEALTH_ATTENTION;
+}
+
+/* Notes the findings of `view`: those about the node `name`, or all if `name` is NULL. */
+static void note_findings(struct health *health, const struct cluster_view *view, const char *name) {
+  for (size_t i = 0; i < view->findings_n; i++)
+    if (name == NULL || strcmp(view->findings[i].node, name) == 0)
+      note(health, view->findings[i].is_warning, "%s", view->findings[i].text);
+}
+
+/* Notes that this host cannot reach the member, with the reason and advice. */
+static void note_unreached(const struct survey *survey, struct health *health,
+                           const struct cluster_member *member) {
+  const struct survey_node *there = survey_at(survey, member->http);
+  const char *reason = there == NULL          ? "no connection to the node was attempted"
+                       : there->fault != NULL ? there->fault
+                                              : "a different node answers at this node's address";
+  const char *advice = ". Start the node, or check its log.";
+  if (member->contact == CLUSTER_CONTACT_SILENT || (there != NULL && there->says_remedy))
+    advice = ""; /* the leader's finding, or the reason, has the advice */
+  else if (there != NULL && there->is_unresolved)
+    advice = ". Check DNS and /etc/hosts on this host.";
+  else if (member->contact == CLUSTER_CONTACT_UP)
+    advice = ". The leader can reach the node, so a firewall may block this host, or the node's --advertise "
+             "address may be internal to the cluster.";
+  note(health, true, "Node %s cannot be reached from here: %s%s", member->name, reason, advice);
+}
+
+static void note_member(const struct survey *survey, struct health *health,
+                        const struct cluster_member *member) {
+  const struct survey_node *node = survey_find(survey, member->id);
+  if (node == NULL) {
+    note_unreached(survey, health, member);
+    return;
+  }
+  note_findings(health, &node->view, member->name);
+  /* Without writes most nodes are not ready, for the reason that the summary gives. */
+  if (node->unready != NULL &&
+      (health->verdict != HEALTH_NO_WRITES || member->contact == CLUSTER_CONTACT_SILENT))
+    note(health, true, "Node %s is running, but is not ready: %s", member->name, node->unready);
+}
+
+/* Returns the member's value of the option, or NULL if the member has not reported it. */
+static const char *option_of(const struct survey *survey, const struct cluster_member *member,
+                             const char *name) {
+  const struct survey_node *node = survey_find(survey, member->id);
+  for (size_t i = 0; node != NULL && i < node->view.options_n; i++)
+    if (strcmp(node->view.options[i].name, name) == 0) return node->view.options[i].value;
+  return NULL;
+}
+
+/* "--heartbeat-ms differs: 50 on a, c; 2000 on b". Older nodes do not tell their options. */
+static void note_option(const struct survey *survey, struct health *health, const char *name) {
+  const struct cluster_member *members = health->view->members;
+  const size_t n = health->view->members_n;
+  struct bytes text = {0};
+  size_t values = 0;
+  for (size_t i = 0; i < n; i++) {
+    const char *value = option_of(survey, &members[i], name);
+    bool is_told = value == NULL;
+    for (size_t before = 0; before < i && !is_told; before++) {
+      const char *other = option_of(survey, &members[before], name);
+      is_told = other != NULL && strcmp(other, value) == 0;
+    }
+    if (is_told) continue;
+    bytes_printf(&text, "%s%s on %s", values++ > 0 ? "; " : "", value, members[i].name);
+    for (size_t next = i + 1; next < n; next++) {
+      const char *other = option_of(survey, &members[next], name);
+      if (other != NULL && strcmp(other, value) == 0) bytes_printf(&text, ", %s", members[next].name);
+    }
+  }
+  if (values > 1)
+    note(health, true,
+         "--%s differs: %s. Set the same value on all nodes, and restart the nodes that you changed.", name,
+         bytes_text(&text));
+  bytes_close(&text);
+}
+
+static void note_options(const struct survey *survey, struct health *health) {
+  /* Newer nodes may report more options, so every node's list is used. note() drops the repetitions. */
+  for (size_t i = 0; i < survey->n; i++)
+    for (size_t o = 0; o < survey->nodes[i].view.options_n; o++)
+      note_option(survey, health, survey->nodes[i].view.options[o].name);
+}
+
+/* Two nodes run different programs, as far as is known. A build without git does not know its commit. */
+static bool versions_differ(const struct survey *survey, const struct survey_node *a,
+                            const struct survey_node *b) {
+  const struct cluster_number one = survey_protocol(survey, a->view.self);
+  const struct cluster_number other = survey_protocol(survey, b->view.self);
+  return strcmp(a->version, b->version) != 0 || (one.known && other.known && one.n != other.n) ||
+         (a->commit != NULL && b->commit != NULL && strcmp(a->commit, b->commit) != 0);
+}
+
+static void note_versions(const struct survey *survey, struct health *health) {
+  const struct survey_node *nodes[SURVEY_NODES_MAX];
+  size_t n = 0;
+  bool differ = false;
+  struct bytes text = {0};
+  for (size_t i = 0; i < health->view->members_n && n < SURVEY_NODES_MAX; i++) {
+    const struct cluster_member *member = &health->view->members[i];
+    const struct survey_node *node = survey_find(survey, member->id);
+    char version[SURVEY_VERSION_MAX];
+    if (node == NULL || node->version[0] == '\0') continue;
+    for (size_t before = 0; before < n; before++) differ |= versions_differ(survey, nodes[before], node);
+    bytes_printf(&text, "%s%s has %s", n > 0 ? ", " : "", member->name,
+                 survey_version(survey, node, version));
+    nodes[n++] = node;
+  }
+  if (differ)
+    bytes_printf(&health->notes, "versions differ: %s; upgrade the older nodes\n", bytes_text(&text));
+  bytes_close(&text);
+}
+
+void health_merge(const struct survey *survey, struct health *health) {
+  *health = (struct health){.view = choose_view(survey)};
+  const struct cluster_view *view = health->view;
+  if (view == NULL) {
+    health->verdict = HEALTH_NO_WRITES;
+    bytes_append_string(&health->summary, "no node can be reached from here");
+    for (size_t i = 0; i < survey->n; i++)
+      if (survey->nodes[i].fault != NULL) bytes_printf(&health->notes, "%s\n", survey->nodes[i].fault);
+    return;
+  }
+  if (!takes_writes(survey, health)) health->verdict = HEALTH_NO_WRITES;
+  note_findings(health, view, NULL);
+  for (size_t i = 0; i < view->members_n; i++) note_member(survey, health, &view->members[i]);
+  if (health->verdict != HEALTH_NO_WRITES) {
+    const struct cluster_member *leader = cluster_view_member(view, view->leader);
+    bytes_append_string(&health->summary, "writes are taken");
+    if (leader != NULL) bytes_printf(&health->summary, ", %s leads", leader->name);
+    if (leader != NULL && survey_find(survey, leader->id) == NULL)
+      bytes_append_string(&health->summary, " but cannot be reached from here");
+    bytes_append_string(&health->summary, "; ");
+    cluster_text_summary(view, &health->summary);
+    health->summary.n--; /* removes the newline */
+    if (view->summary[0] == '\0' &&
+        view->voters_n < view->size.n) /* a node before 0.2.0 has no such finding */
+      note(health, true, "The cluster has too few voters. Run 'coracle members' for details.");
+  } else if (view->members_n > 0 && count_reached(survey, view) <= view->voters_n / 2) {
+    note(health, false,
+         "Writes resume automatically when a majority of the voters is running. If that majority is "
+         "permanently lost, see 'coracle recover --help'.");
+  }
+  note_options(survey, health);
+  note_versions(survey, health);
+}
+
+void health_close(struct health *health) {
+  bytes_close(&health->summary);
+  bytes_close(&health->notes);
+}

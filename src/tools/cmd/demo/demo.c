@@ -1,0 +1,377 @@
+#include "cmd/demo/demo.h"
+
+#include "base/memory.h"
+#include "cmd/commands.h"
+#include "terminal/clock.h"
+#include "terminal/options.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <ftw.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/signalfd.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum {
+  EXIT_BY_SIGNAL = 128,  /* plus the signal's number, as shells have it */
+  START_RETRIES_MAX = 2, /* when a node finds its port taken */
+  STOP_GRACE_MS = 5000,  /* from SIGTERM to SIGKILL */
+  REAP_POLL_MS = 10,     /* a process closes its pipe a little before it can be reaped */
+  TRANSFER_POLL_MS = 100,
+  READ_BYTES = 16384,
+  WATCHED_MAX = DEMO_NODES_MAX + 1,
+  REMOVE_DESCRIPTORS = 16, /* that nftw(3) may hold open */
+};
+
+bool demo_cluster_is_stopped(const struct demo_cluster *cluster) {
+  return cluster->stop_signal != 0 || cluster->narrator->gone;
+}
+
+/* ---- Starting nodes ---- */
+
+bool demo_cluster_start(struct demo_cluster *cluster, struct demo_node *node) {
+  const char *http = node->url + strlen("http://");
+  char expect[24];
+  const char *argv[] = {cluster->program,
+                        "serve",
+                        "--log-format=json",
+                        "--election",
+                        cluster->election,
+                        "--http",
+                        http,
+                        "--name",
+                        node->name,
+                        "--data-dir",
+                        node->data_dir,
+                        cluster->nodes_n != 3 ? "--expect" : NULL, /* three are the default */
+                        expect,
+                        NULL};
+  snprintf(node->url, sizeof node->url, "http://127.0.0.1:%u", node->port);
+  snprintf(expect, sizeof expect, "%zu", cluster->nodes_n);
+  process_close(&node->process);
+  node->answered = false;
+  node->wanted = process_start(&node->process, argv, cluster->environment) == 0;
+  if (!node->wanted)
+    narrator_print(cluster->narrator, NARRATOR_PROBLEM, "cannot start %s: %s", node->name, strerror(errno));
+  return node->wanted;
+}
+
+static void node_ended(struct demo_cluster *cluster, struct demo_node *node) {
+  char how[PROCESS_END_TEXT_MAX];
+  uint16_t port;
+  if (!node->wanted) return;
+  /* Another program can take a port after it was found free and before the node binds it. A node that has
+   * answered at its port has to keep it. */
+  const bool is_taken =
+      !node->answered && WIFEXITED(node->process.status) && !free_port_is_free(FREE_PORT_TCP, node->port);
+  if (is_taken && node->retries < START_RETRIES_MAX && free_ports_pick(FREE_PORT_TCP, &port, 1) == 0) {
+    node->retries++;
+    narrator_print(cluster->narrator, NARRATOR_TEXT,
+                   "node %s found its port %u taken by another program; restarting the node on port %u",
+                   node->name, node->port, port);
+    node->port = port;
+    if (demo_cluster_start(cluster, node)) return;
+  }
+  node->wanted = false;
+  cluster->surprises++;
+  process_describe_end(&node->process, how, sizeof how);
+  narrator_print(cluster->narrator, NARRATOR_PROBLEM, "%s (pid %d) ended unexpectedly: %s", node->name,
+                 (int)node->process.pid, how);
+}
+
+/* ---- Waiting ---- */
+
+/* Takes in everything that has happened: signals, the nodes' output, and the end of nodes. */
+static void collect(struct demo_cluster *cluster) {
+  struct signalfd_siginfo info;
+  char data[READ_BYTES];
+  while (read(cluster->stop_fd, &info, sizeof info) == sizeof info) {
+    cluster->stop_signal = (int)info.ssi_signo;
+    cluster->stop_requests++;
+    cluster->narrator->hurried = true;
+  }
+  for (size_t i = 0; i < cluster->nodes_n; i++) {
+    struct demo_node *node = &cluster->nodes[i];
+    const bool has_ended = node->process.running && process_reap(&node->process);
+    /* The output is read after reaping: then the last lines of a dead node are all there. */
+    for (size_t n; (n = process_read(&node->process, data, sizeof data)) > 0;)
+      demo_log_feed(&cluster->log, i, data, n, clock_now_ms());
+    if (has_ended) node_ended(cluster, node);
+  }
+}
+
+static size_t watched(const struct demo_cluster *cluster, int fds[WATCHED_MAX]) {
+  size_t n = 0;
+  fds[n++] = cluster->stop_fd;
+  for (size_t i = 0; i < cluster->nodes_n; i++)
+    if (cluster->nodes[i].process.output >= 0) fds[n++] = cluster->nodes[i].process.output;
+  return n;
+}
+
+/* Waits for anything to happen, at most `wait_ms` (-1: for ever). */
+static void wait_for_news(struct demo_cluster *cluster, int wait_ms) {
+  int fds[WATCHED_MAX];
+  struct pollfd polled[WATCHED_MAX + 1];
+  const size_t n = watched(cluster, fds);
+  for (size_t i = 0; i < n; i++) polled[i] = (struct pollfd){.fd = fds[i], .events = POLLIN};
+  /* Without any events poll(2) still reports that the reader has gone. */
+  polled[n] = (struct pollfd){.fd = cluster->narrator->gone ? -1 : cluster->narrator->fd};
+  for (size_t i = 0; i < cluster->nodes_n; i++) {
+    const struct process *process = &cluster->nodes[i].process;
+    const bool awaits_reaping = process->running && process->output < 0;
+    if (awaits_reaping && (wait_ms < 0 || wait_ms > REAP_POLL_MS)) wait_ms = REAP_POLL_MS;
+  }
+  if (poll(polled, n + 1, wait_ms) > 0 && polled[n].revents != 0) cluster->narrator->gone = true;
+  collect(cluster);
+}
+
+void demo_cluster_pause(struct demo_cluster *cluster, int pause_ms) {
+  uint64_t end_ms = clock_now_ms() + (uint64_t)pause_ms;
+  for (uint64_t now = clock_now_ms(); now < end_ms && !demo_cluster_is_stopped(cluster); now = clock_now_ms())
+    wait_for_news(cluster, (int)(end_ms - now));
+}
+
+bool demo_cluster_request(struct demo_cluster *cluster, size_t i, const struct http_client_call *call,
+                          struct http_client_reply *reply) {
+  int fds[WATCHED_MAX];
+  bool done = false;
+
+  http_client_start(cluster->http, call, reply);
+  while (!done) {
+    if (demo_cluster_is_stopped(cluster)) return false;
+    size_t n = watched(cluster, fds);
+    done = http_client_turn(cluster->http, fds, n, TRANSFER_POLL_MS);
+    collect(cluster);
+  }
+  if (reply->status != 0) cluster->nodes[i].answered = true;
+  return true;
+}
+
+/* ---- The nodes' news ---- */
+
+static void show(struct demo_cluster *cluster, struct demo_line *line) {
+  narrator_node_line(cluster->narrator, cluster->nodes[line->node].name, line);
+  demo_line_free(line);
+}
+
+static void show_due(struct demo_cluster *cluster, uint64_t now) {
+  for (struct demo_line *line; (line = demo_log_next(&cluster->log, now)) != NULL;) show(cluster, line);
+  if (cluster->log.dropped > 0)
+    narrator_print(cluster->narrator, NARRATOR_TEXT, "... %" PRIu64 " earlier log lines were skipped",
+                   cluster->log.dropped);
+  cluster->log.dropped = 0;
+}
+
+void demo_cluster_relay(struct demo_cluster *cluster) {
+  demo_cluster_pause(cluster, DEMO_NEWS_HOLD_MS);
+  show_due(cluster, clock_now_ms());
+}
+
+size_t demo_cluster_show_step(struct demo_cluster *cluster, int step) {
+  size_t n = 0;
+  for (struct demo_line *line; (line = demo_log_take_step(&cluster->log, step)) != NULL; n++)
+    show(cluster, line);
+  return n;
+}
+
+/* ---- Setting up ---- */
+
+static bool cannot(struct demo_cluster *cluster, const char *what) {
+  narrator_print(cluster->narrator, NARRATOR_PROBLEM, "cannot %s: %s", what, strerror(errno));
+  return false;
+}
+
+/* The user's CORACLE_... variables and cluster secret are for other servers. The demo's nodes get neither,
+ * and make themselves a secret in the demo's directory, as nodes do in the user's by default. */
+static void set_environment(struct demo_cluster *cluster) {
+  size_t n = 0, kept = 0;
+  while (environ[n] != NULL) n++;
+  char **copy = memory_alloc((n + 2) * sizeof *copy);
+  for (size_t i = 0; i < n; i++)
+    if (strncmp(environ[i], "CORACLE_", strlen("CORACLE_")) != 0 &&
+        strncmp(environ[i], "XDG_CONFIG_HOME=", strlen("XDG_CONFIG_HOME=")) != 0)
+      copy[kept++] = environ[i];
+  snprintf(cluster->config_home, sizeof cluster->config_home, "XDG_CONFIG_HOME=%s", cluster->directory);
+  snprintf(cluster->secret_file, sizeof cluster->secret_file, "%s/coracle/secret", cluster->directory);
+  copy[kept++] = cluster->config_home;
+  copy[kept] = NULL;
+  cluster->environment = copy;
+}
+
+/* Makes the directory and starts all nodes at once. False when that fails; the reason was printed. To be
+ * closed either way. */
+static bool open_cluster(struct demo_cluster *cluster, size_t nodes_n, struct narrator *narrator,
+                         int stop_fd) {
+  assert(nodes_n >= DEMO_NODES_MIN && nodes_n <= DEMO_NODES_MAX);
+  *cluster = (struct demo_cluster){.nodes_n = nodes_n, .narrator = narrator, .stop_fd = stop_fd};
+  for (size_t i = 0; i < nodes_n; i++) cluster->nodes[i].process.output = -1;
+  cluster->http = http_client_new(NULL);
+
+  const ssize_t program_n = readlink("/proc/self/exe", cluster->program, sizeof cluster->program - 1);
+  if (program_n < 0 || (size_t)program_n == sizeof cluster->program - 1)
+    return cannot(cluster, "find the path of this program in /proc, which must be mounted");
+
+  uint16_t election, ports[DEMO_NODES_MAX];
+  if (free_ports_pick(FREE_PORT_UDP, &election, 1) != 0 ||
+      free_ports_pick(FREE_PORT_TCP, ports, cluster->nodes_n) != 0)
+    return cannot(cluster, "find free ports on 127.0.0.1");
+  snprintf(cluster->election, sizeof cluster->election, "127.0.0.1:%u", election);
+
+  /* A relative path would not do for XDG_CONFIG_HOME. */
+  const char *base = getenv("TMPDIR");
+  char path[DEMO_PATH_MAX];
+  const int path_n =
+      snprintf(path, sizeof path, "%s/coracle-demo-XXXXXX", base != NULL && *base == '/' ? base : "/tmp");
+  if ((size_t)path_n >= sizeof path) errno = ENAMETOOLONG;
+  if ((size_t)path_n >= sizeof path || mkdtemp(path) == NULL)
+    return cannot(cluster, "create a directory for the nodes' data");
+  memcpy(cluster->directory, path, (size_t)path_n + 1);
+
+  set_environment(cluster);
+  cluster->opened_us = clock_now_us();
+  for (size_t i = 0; i < cluster->nodes_n; i++) {
+    struct demo_node *node = &cluster->nodes[i];
+    node->port = ports[i];
+    node->name[0] = (char)('a' + i);
+    snprintf(node->data_dir, sizeof node->data_dir, "%s/%s", cluster->directory, node->name);
+    if (!demo_cluster_start(cluster, node)) return false;
+  }
+  return true;
+}
+
+/* ---- Clearing away ---- */
+
+/* Asks all nodes to end and waits for them. Nodes that take too long are killed, and all of them when the
+ * user asks once more. False when some had to be killed or ended badly; they were named. */
+static bool end_nodes(struct demo_cluster *cluster) {
+  const unsigned requests = cluster->stop_requests;
+  const uint64_t end_ms = clock_now_ms() + STOP_GRACE_MS;
+  char how[PROCESS_END_TEXT_MAX];
+  bool asked[DEMO_NODES_MAX] = {false}, is_fine = true;
+  for (size_t i = 0; i < cluster->nodes_n; i++) {
+    struct demo_node *node = &cluster->nodes[i];
+    asked[i] = node->process.running && node->wanted;
+    node->wanted = false;
+    process_signal(&node->process, SIGTERM);
+  }
+  while (cluster->stop_requests == requests) {
+    const uint64_t now = clock_now_ms();
+    bool any_runs = false;
+    for (size_t i = 0; i < cluster->nodes_n; i++) any_runs = any_runs || cluster->nodes[i].process.running;
+    if (!any_runs || now >= end_ms) break;
+    wait_for_news(cluster, (int)(end_ms - now));
+  }
+  for (size_t i = 0; i < cluster->nodes_n; i++) {
+    struct process *process = &cluster->nodes[i].process;
+    const bool hangs = process->running;
+    process_close(process);
+    /* A node that has only just started dies of SIGTERM itself. */
+    const int status = process->status;
+    const bool is_well = WIFSIGNALED(status) ? WTERMSIG(status) == SIGTERM : WEXITSTATUS(status) == 0;
+    if (!asked[i] || is_well) continue;
+    process_describe_end(process, how, sizeof how);
+    narrator_print(cluster->narrator, NARRATOR_PROBLEM, "node %s did not exit cleanly after SIGTERM%s: %s",
+                   cluster->nodes[i].name, hangs ? " (timed out)" : "", how);
+    is_fine = false;
+  }
+  /* The news may have a sanitizer's report. When all went well, they only say that the others are leaving. */
+  if (!is_fine) show_due(cluster, UINT64_MAX);
+  return is_fine;
+}
+
+/* Removes one file or folder for nftw(3). A file that has gone already is fine. */
+static int remove_one(const char *path, const struct stat *about, int type, struct FTW *where) {
+  (void)about;
+  (void)type;
+  (void)where;
+  return remove(path) == 0 || errno == ENOENT ? 0 : -1;
+}
+
+/* ---- The command ---- */
+
+struct demo_options {
+  uint64_t nodes;
+  bool once;
+};
+
+static const struct option OPTIONS[] = {
+    {
+        NUMBER_OPTION("nodes", "N", offsetof(struct demo_options, nodes)),
+        .initial = "3",
+        .min = DEMO_NODES_MIN,
+        .max = DEMO_NODES_MAX,
+        .help = "How many nodes to start.",
+    },
+    {
+        FLAG_OPTION("once", offsetof(struct demo_options, once)),
+        .help = "Exit after the demonstration instead of keeping the cluster running. The exit status is 1 "
+                "if a step failed, otherwise 0.",
+    },
+};
+
+static const struct option_command COMMAND = {
+    .name = "demo",
+    .summary = "Starts a cluster on free ports of this machine, and shows how it elects a leader, replicates "
+               "documents and survives the loss of its leader. The cluster then keeps running for you to "
+               "try. Ctrl-C stops it and removes its data.",
+    OPTION_TABLE(OPTIONS),
+};
+
+int demo_command(int argc, char **argv) {
+  struct demo_options options = {0};
+  struct narrator narrator;
+  struct demo_cluster cluster;
+  struct sigaction hangup;
+  sigset_t set;
+  int stop_fd = -1;
+  int status = options_read(&COMMAND, argc, argv, &options);
+  if (status != OPTIONS_GO_ON) return status;
+
+  /* Signals to stop are read from a descriptor, so that nothing is interrupted half-way. */
+  sigemptyset(&set);
+  sigaddset(&set, SIGINT);
+  sigaddset(&set, SIGTERM);
+  /* nohup(1) makes its command ignore the hangup, and so it stays. */
+  if (sigaction(SIGHUP, NULL, &hangup) == 0 && hangup.sa_handler != SIG_IGN) sigaddset(&set, SIGHUP);
+  if (sigprocmask(SIG_BLOCK, &set, NULL) == 0) {
+    signal(SIGPIPE, SIG_IGN); /* nodes and data are removed also when the reader has gone */
+    signal(SIGCHLD, SIG_DFL); /* the parent may have left it ignored, and waitpid(2) would fail then */
+    stop_fd = signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC);
+  }
+  if (stop_fd < 0) {
+    perror("coracle demo: cannot catch signals");
+    return 1;
+  }
+
+  narrator_init(&narrator, STDOUT_FILENO, stop_fd);
+  const bool is_fine =
+      open_cluster(&cluster, options.nodes, &narrator, stop_fd) && demo_tour(&cluster, !options.once);
+  while (is_fine && !options.once && !demo_cluster_is_stopped(&cluster)) {
+    wait_for_news(&cluster, demo_log_wait_ms(&cluster.log, clock_now_ms()));
+    show_due(&cluster, clock_now_ms());
+  }
+  status = is_fine ? 0 : cluster.stop_signal != 0 ? EXIT_BY_SIGNAL + cluster.stop_signal : 1;
+
+  if (cluster.stop_signal != 0) narrator_print(&narrator, NARRATOR_TEXT, "Stopping ...");
+  const bool has_ended = end_nodes(&cluster);
+  const bool is_removed =
+      cluster.directory[0] == '\0' ||
+      nftw(cluster.directory, remove_one, REMOVE_DESCRIPTORS, FTW_DEPTH | FTW_PHYS) == 0 ||
+      cannot(&cluster, "remove the nodes' data");
+  if (!has_ended || !is_removed)
+    status = 1;
+  else if (cluster.directory[0] != '\0')
+    narrator_print(&narrator, NARRATOR_TEXT, "All nodes have stopped, and %s was removed.",
+                   cluster.directory);
+  http_client_free(cluster.http);
+  demo_log_close(&cluster.log);
+  free(cluster.environment);
+  close(stop_fd);
+  return status;
+}

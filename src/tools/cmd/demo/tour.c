@@ -1,0 +1,516 @@
+#include "cmd/demo/demo.h"
+
+#include "terminal/clock.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <time.h>
+
+enum {
+  FORM_DEADLINE_MS = 15000,     /* until all nodes are voters under one leader */
+  CATCH_UP_DEADLINE_MS = 5000,  /* until a follower has applied the last write through the leader */
+  FAILOVER_DEADLINE_MS = 15000, /* from the leader's death to the next accepted write */
+  REQUEST_TIMEOUT_MS = 5000,
+  POLL_TIMEOUT_MS = 1000, /* of a request that is made again and again */
+  POLL_PAUSE_MS = 10,
+  FAILOVER_PAUSE_NS = 200000, /* between attempts to write while there is no leader */
+  DOCUMENTS_KEPT = 20,        /* written before the leader is killed */
+  ACHIEVEMENTS_MAX = 16,      /* lines of the summary */
+  TEXT_MAX = 200,             /* bytes of a line of the summary, a path, a body; with the NUL */
+};
+
+/* A document as the leader acknowledged it. */
+struct kept {
+  char path[HTTP_CLIENT_LOCATION_MAX];
+  char etag[HTTP_CLIENT_TEXT_MAX];
+  struct bytes body; /* owned */
+};
+
+struct tour {
+  struct demo_cluster *cluster;
+  struct narrator *narrator; /* the cluster's */
+  struct demo_node *nodes;   /* the cluster's */
+  size_t nodes_n;
+  size_t leader; /* index of the node that leads */
+  size_t killed; /* index of the leader before */
+  bool has_killed;
+  struct cluster_view views[DEMO_NODES_MAX]; /* the last response of each node to GET /v1/cluster */
+  char ids[DEMO_NODES_MAX][TEXT_MAX];        /* of the nodes, as they formed the cluster */
+  struct http_client_reply reply;        /* to the last request */
+  struct kept document;                  /* that is written, changed and deleted */
+  struct kept kept[DOCUMENTS_KEPT];      /* that must survive the leader */
+  size_t kept_n;
+  uint64_t revision; /* of the last write: a node that has applied it has all documents */
+  char achievements[ACHIEVEMENTS_MAX][TEXT_MAX];
+  size_t achievements_n;
+  bool failed;
+};
+
+/* ---- Results ---- */
+
+static bool is_stopped(const struct tour *tour) {
+  return demo_cluster_is_stopped(tour->cluster);
+}
+
+static double ms_since(uint64_t start_us) {
+  return (double)(clock_now_us() - start_us) / 1000;
+}
+
+/* Notes a result that was checked, for now and for the summary. */
+__attribute__((format(printf, 2, 3))) static void achieved(struct tour *tour, const char *format, ...) {
+  va_list arguments;
+  assert(tour->achievements_n < ACHIEVEMENTS_MAX);
+  char *line = tour->achievements[tour->achievements_n++];
+  va_start(arguments, format);
+  vsnprintf(line, TEXT_MAX, format, arguments);
+  va_end(arguments);
+  narrator_print(tour->narrator, NARRATOR_CHECK, "%s", line);
+}
+
+/* Prints the difference and each node's last lines. Says nothing when the user has stopped the demo: then
+ * nothing can be as expected. Always false. */
+static bool failed(struct tour *tour, const char *expected, const char *seen) {
+  const char *line;
+  if (is_stopped(tour)) return false;
+  tour->failed = true;
+  demo_cluster_relay(tour->cluster);
+  narrator_print(tour->narrator, NARRATOR_PROBLEM, "expected: %s\nseen:     %s", expected, seen);
+  for (size_t i = 0; i < tour->nodes_n; i++) {
+    narrator_print(tour->narrator, NARRATOR_TEXT, "the last log lines of node %s:", tour->nodes[i].name);
+    for (size_t j = 0; (line = demo_log_tail(&tour->cluster->log, i, j)) != NULL; j++)
+      narrator_print(tour->narrator, NARRATOR_TEXT, "   %s", line);
+  }
+  return false;
+}
+
+/* The same, about the last reply. */
+static bool failed_reply(struct tour *tour, size_t node, const char *what, const char *expected) {
+  const struct http_client_reply *reply = &tour->reply;
+  char wanted[2 * TEXT_MAX];
+  struct bytes seen = {0};
+  snprintf(wanted, sizeof wanted, "%s at %s: %s", what, tour->nodes[node].name, expected);
+  if (reply->status == 0)
+    bytes_printf(&seen, "no answer: %s", reply->error);
+  else
+    bytes_printf(&seen, "%d %s, ETag %s, Coracle-Revision %" PRIu64 ", %.*s", reply->status, reply->reason,
+                 reply->etag[0] != '\0' ? reply->etag : "none", reply->revision,
+                 (int)(reply->body.n < NARRATOR_BODY_BYTES_MAX ? reply->body.n : NARRATOR_BODY_BYTES_MAX),
+                 (const char *)reply->body.data);
+  (void)failed(tour, wanted, bytes_text(&seen));
+  bytes_close(&seen);
+  return false;
+}
+
+/* ---- Requests ---- */
+
+struct request {
+  char url[ADDRESS_TEXT_MAX + HTTP_CLIENT_LOCATION_MAX];
+  struct http_client_call call;
+};
+
+static void prepare(const struct tour *tour, struct request *request, size_t node, const char *method,
+                    const char *path, const char *json) {
+  snprintf(request->url, sizeof request->url, "%s%s", tour->nodes[node].url, path);
+  request->call = (struct http_client_call){
+      .method = method, .url = request->url, .json = json, .timeout_ms = REQUEST_TIMEOUT_MS};
+}
+
+/* Makes a request, shows it, and compares the answer's status with the expected one. */
+static bool exchange(struct tour *tour, size_t node, const char *method, const char *path, const char *json,
+                     int status) {
+  struct request request;
+  char expected[TEXT_MAX];
+  prepare(tour, &request, node, method, path, json);
+  if (!demo_cluster_request(tour->cluster, node, &request.call, &tour->reply)) return false;
+  narrator_exchange(tour->narrator, &request.call, &tour->reply);
+  if (tour->reply.status == status) return true;
+  snprintf(expected, sizeof expected, "status %d", status);
+  return failed_reply(tour, node, method, expected);
+}
+
+/* Reads from a node that may lag, until it has applied the last write. */
+static bool read_current(struct tour *tour, size_t node, const char *path, struct request *request) {
+  const struct http_client_reply *reply = &tour->reply;
+  char expected[TEXT_MAX];
+  const uint64_t start_us = clock_now_us();
+  prepare(tour, request, node, "GET", path, NULL);
+  request->call.timeout_ms = POLL_TIMEOUT_MS;
+  for (;;) {
+    if (!demo_cluster_request(tour->cluster, node, &request->call, &tour->reply)) return false;
+    if (reply->status != 0 && reply->revision >= tour->revision) return true;
+    if (ms_since(start_us) > CATCH_UP_DEADLINE_MS) break;
+    demo_cluster_pause(tour->cluster, POLL_PAUSE_MS);
+  }
+  snprintf(expected, sizeof expected, "revision %" PRIu64 " applied within %d ms", tour->revision,
+           CATCH_UP_DEADLINE_MS);
+  return failed_reply(tour, node, path, expected);
+}
+
+/* Keeps the document that the last reply has acknowledged, and takes over its body. */
+static void keep(struct tour *tour, struct kept *kept, const char *path) {
+  bytes_close(&kept->body);
+  snprintf(kept->path, sizeof kept->path, "%s", path);
+  snprintf(kept->etag, sizeof kept->etag, "%s", tour->reply.etag);
+  kept->body = tour->reply.body;
+  tour->reply.body = (struct bytes){0};
+}
+
+static bool is_same(const struct http_client_reply *reply, const struct kept *kept) {
+  return reply->status == 200 && strcmp(reply->etag, kept->etag) == 0 &&
+         slice_equal(slice_of_bytes(&reply->body), slice_of_bytes(&kept->body));
+}
+
+/* ---- Forming ---- */
+
+bool demo_views_agree(const struct cluster_view *views, size_t n) {
+  for (size_t i = 0; i < n; i++)
+    if (views[i].voters_n != n) return false;
+  for (size_t i = 0; i < n; i++) {
+    const struct cluster_view *view = &views[i];
+    if (view->cluster_id[0] == '\0' || view->leader[0] == '\0') return false;
+    if (strcmp(view->cluster_id, views[0].cluster_id) != 0 || strcmp(view->leader, views[0].leader) != 0)
+      return false;
+    for (size_t j = 0; j < n; j++) {
+      const struct cluster_member *member = cluster_view_member(view, views[j].self);
+      if (member == NULL || !member->votes) return false;
+    }
+  }
+  return true;
+}
+
+/* Waits until every node says that all of them are voters and which one leads. */
+static bool wait_until_formed(struct tour *tour) {
+  struct cluster_view *views = tour->views;
+  const uint64_t start_us = clock_now_us();
+  const unsigned surprises = tour->cluster->surprises;
+  for (;;) {
+    for (size_t i = 0; i < tour->nodes_n; i++) {
+      struct request request;
+      prepare(tour, &request, i, "GET", "/v1/cluster", NULL);
+      request.call.timeout_ms = POLL_TIMEOUT_MS;
+      cluster_view_close(&views[i]);
+      if (demo_cluster_request(tour->cluster, i, &request.call, &tour->reply) && tour->reply.status == 200)
+        (void)!cluster_view_parse(&views[i], slice_of_bytes(&tour->reply.body)); /* stays empty on failure */
+    }
+    if (is_stopped(tour)) return false;
+    if (demo_views_agree(views, tour->nodes_n)) break;
+    /* A node that is gone will not come back by itself. */
+    if (tour->cluster->surprises > surprises || ms_since(start_us) > FORM_DEADLINE_MS) return false;
+    demo_cluster_pause(tour->cluster, POLL_PAUSE_MS);
+  }
+  for (size_t i = 0; i < tour->nodes_n; i++)
+    if (cluster_view_is_leaders(&views[i])) tour->leader = i;
+  return true;
+}
+
+static bool failed_to_form(struct tour *tour) {
+  char expected[TEXT_MAX];
+  struct bytes seen = {0};
+  snprintf(expected, sizeof expected, "all %zu nodes are voters with the same leader within %d s",
+           tour->nodes_n, FORM_DEADLINE_MS / 1000);
+  for (size_t i = 0; i < tour->nodes_n; i++) {
+    const struct cluster_view *view = &tour->views[i];
+    bytes_printf(&seen, "%s%s: ", i > 0 ? "; " : "", tour->nodes[i].name);
+    if (view->self == NULL)
+      bytes_append_string(&seen, "no response");
+    else
+      bytes_printf(&seen, "%zu voters, leader %s", view->voters_n,
+                   view->leader[0] != '\0' ? view->leader : "unknown");
+  }
+  (void)failed(tour, expected, bytes_text(&seen));
+  bytes_close(&seen);
+  return false;
+}
+
+static bool show_election(struct tour *tour) {
+  static const char *const headings[DEMO_STEPS] = {
+      "every node tries to bind the same UDP port (the election address)",
+      "the node that binds the UDP port becomes the leader",
+      "the others become followers",
+      "each follower offers to follow the leader (ACCEPT message)",
+      "the leader sends its HTTP address to each follower",
+      "each follower sends its own HTTP address to the leader",
+      "the leader stores the followers' addresses",
+      "the HTTP servers open",
+  };
+  char missing[TEXT_MAX] = "";
+  size_t missing_n = 0;
+  narrator_print(tour->narrator, NARRATOR_HEADING, "%zu nodes, started at the same moment, elect a leader",
+                 tour->nodes_n);
+  for (size_t i = 0; i < tour->nodes_n; i++)
+    narrator_print(tour->narrator, NARRATOR_TEXT, "%s: %s, process %d", tour->nodes[i].name,
+                   tour->nodes[i].url, (int)tour->nodes[i].process.pid);
+  narrator_print(tour->narrator, NARRATOR_TEXT, "election address: %s (UDP)\ndata: %s",
+                 tour->cluster->election, tour->cluster->directory);
+  const bool is_formed = wait_until_formed(tour);
+  const double took_ms = ms_since(tour->cluster->opened_us);
+  if (is_stopped(tour)) return false;
+
+  /* The nodes' lines from the first moment on, gathered step by step; then the lines that belong to no step.
+   */
+  demo_cluster_pause(tour->cluster, DEMO_NEWS_HOLD_MS);
+  for (int step = 1; step <= DEMO_STEPS; step++) {
+    narrator_print(tour->narrator, NARRATOR_STEP, "Step %d of %d: %s", step, DEMO_STEPS, headings[step - 1]);
+    if (demo_cluster_show_step(tour->cluster, step) == 0)
+      missing_n += (size_t)snprintf(missing + missing_n, sizeof missing - missing_n, "%sstep %d",
+                                    missing_n > 0 ? ", " : "", step);
+  }
+  narrator_print(tour->narrator, NARRATOR_STEP,
+                 "Meanwhile the leader adds the followers to the cluster, one at a time");
+  (void)demo_cluster_show_step(tour->cluster, 0);
+
+  if (!is_formed) return failed_to_form(tour);
+  if (missing_n > 0)
+    (void)failed(tour, "each of the eight steps of the election appears in the log", missing);
+  for (size_t i = 0; i < tour->nodes_n; i++) snprintf(tour->ids[i], TEXT_MAX, "%s", tour->views[i].self);
+  /* All nodes agree, so one follower is enough to show the leader. */
+  (void)exchange(tour, (tour->leader + 1) % tour->nodes_n, "GET", "/", NULL, 200);
+  achieved(tour, "%zu voters, all following %s, %.0f ms after the start", tour->nodes_n,
+           tour->nodes[tour->leader].name, took_ms);
+  return true;
+}
+
+/* ---- Documents ---- */
+
+/* Every follower must have the document as it was acknowledged, or (NULL) answer 404. */
+static bool read_at_followers(struct tour *tour, const char *path, const struct kept *kept) {
+  struct request request;
+  for (size_t i = 0; i < tour->nodes_n; i++) {
+    if (i == tour->leader) continue;
+    if (!read_current(tour, i, path, &request)) return false;
+    narrator_exchange(tour->narrator, &request.call, &tour->reply);
+    if (kept != NULL && !is_same(&tour->reply, kept))
+      return failed_reply(tour, i, path,
+                          "the node returns the document and ETag that the leader acknowledged");
+    if (kept == NULL && tour->reply.status != 404) return failed_reply(tour, i, path, "status 404");
+  }
+  return true;
+}
+
+static void show_document(struct tour *tour) {
+  static const char collection[] = "/v1/collections/boats";
+  static const struct {
+    const char *method, *json;
+    int status;
+  } writes[] = {
+      {"POST", "{\"name\":\"Annie\",\"seats\":1}", 201},
+      {"PUT", "{\"name\":\"Annie\",\"seats\":2}", 200},
+      {"DELETE", NULL, 204},
+  };
+  const char *leader = tour->nodes[tour->leader].name;
+  char path[HTTP_CLIENT_LOCATION_MAX];
+  snprintf(path, sizeof path, "%s", collection);
+  narrator_print(tour->narrator, NARRATOR_HEADING,
+                 "A document is written to the leader %s and read from each follower", leader);
+  for (size_t i = 0; i < sizeof writes / sizeof writes[0]; i++) {
+    if (!exchange(tour, tour->leader, writes[i].method, path, writes[i].json, writes[i].status)) return;
+    tour->revision = tour->reply.revision;
+    if (i == 0) { /* the Location may be a path or a whole URL */
+      const char *location = tour->reply.location, *host = strstr(location, "://");
+      const char *target = host != NULL ? strchr(host + 3, '/') : location;
+      snprintf(path, sizeof path, "%s", target != NULL ? target : "/");
+      if (strncmp(path, collection, strlen(collection)) != 0) {
+        (void)failed_reply(tour, tour->leader, "POST",
+                           "the Location header points to a document in the collection");
+        return;
+      }
+    }
+    const bool is_deleted = writes[i].json == NULL;
+    if (!is_deleted) keep(tour, &tour->document, path);
+    if (!read_at_followers(tour, path, is_deleted ? NULL : &tour->document)) return;
+  }
+  achieved(tour, "a document was created, updated and deleted through %s, and every node showed each change",
+           leader);
+}
+
+static void show_refusal(struct tour *tour) {
+  const char *path = "/v1/collections/boats/refused", *leader_url = tour->nodes[tour->leader].url;
+  const size_t follower = (tour->leader + 1) % tour->nodes_n;
+  narrator_print(tour->narrator, NARRATOR_HEADING, "A follower redirects writes to the leader");
+  if (!exchange(tour, follower, "PUT", path, "{\"name\":\"Nobody\"}", 307)) return;
+  if (strncmp(tour->reply.location, leader_url, strlen(leader_url)) != 0) {
+    (void)failed_reply(tour, follower, "PUT", "the Location header points to the leader");
+    return;
+  }
+  if (exchange(tour, tour->leader, "GET", path, NULL, 404))
+    achieved(tour, "the follower %s redirects writes to the leader (curl -L follows the redirect)",
+             tour->nodes[follower].name);
+}
+
+/* ---- Losing the leader ---- */
+
+/* Writes the documents that must survive the leader. */
+static bool keep_documents(struct tour *tour) {
+  char path[TEXT_MAX], json[TEXT_MAX];
+  for (size_t i = 0; i < DOCUMENTS_KEPT; i++) {
+    struct request request;
+    snprintf(path, sizeof path, "/v1/collections/boats/boat-%02zu", i + 1);
+    snprintf(json, sizeof json, "{\"name\":\"Boat %zu\",\"length_m\":%zu.50}", i + 1, i + 2);
+    prepare(tour, &request, tour->leader, "PUT", path, json);
+    if (!demo_cluster_request(tour->cluster, tour->leader, &request.call, &tour->reply)) return false;
+    if (i == 0) narrator_exchange(tour->narrator, &request.call, &tour->reply);
+    if (tour->reply.status != 201) return failed_reply(tour, tour->leader, path, "status 201");
+    tour->revision = tour->reply.revision;
+    keep(tour, &tour->kept[i], path);
+    tour->kept_n = i + 1;
+  }
+  narrator_print(tour->narrator, NARRATOR_TEXT, "... and %d more like it.", DOCUMENTS_KEPT - 1);
+  return true;
+}
+
+/* Tries one survivor after the other until one accepts a write, which makes it the leader. */
+static bool write_to_successor(struct tour *tour, uint64_t start_us) {
+  const struct timespec pause = {.tv_nsec = FAILOVER_PAUSE_NS};
+  struct request request = {0};
+  size_t node = tour->killed;
+  while (ms_since(start_us) < FAILOVER_DEADLINE_MS) {
+    node = (node + 1) % tour->nodes_n;
+    if (node == tour->killed) {
+      nanosleep(&pause, NULL);
+      continue;
+    }
+    prepare(tour, &request, node, "PUT", "/v1/collections/boats/after-the-kill", "{\"name\":\"Phoenix\"}");
+    request.call.timeout_ms = POLL_TIMEOUT_MS;
+    if (!demo_cluster_request(tour->cluster, node, &request.call, &tour->reply)) return false;
+    if (tour->reply.status / 100 != 2) continue;
+
+    const double took_ms = ms_since(start_us);
+    tour->leader = node;
+    tour->revision = tour->reply.revision;
+    demo_cluster_relay(tour->cluster);
+    narrator_exchange(tour->narrator, &request.call, &tour->reply);
+    achieved(tour,
+             "%s leads; it accepted a write %.1f ms after the old leader was killed (a single measurement)",
+             tour->nodes[node].name, took_ms);
+    return true;
+  }
+  return failed_reply(tour, node, "PUT", "a survivor accepts a write");
+}
+
+/* Compares every kept document with the node's, byte for byte. */
+static void check_documents(struct tour *tour, size_t node) {
+  for (size_t i = 0; i < tour->kept_n; i++) {
+    const struct kept *kept = &tour->kept[i];
+    struct request request;
+    if (!read_current(tour, node, kept->path, &request)) return;
+    if (i == 0) narrator_exchange(tour->narrator, &request.call, &tour->reply);
+    if (!is_same(&tour->reply, kept)) {
+      (void)failed_reply(
+          tour, node, kept->path,
+          "the node returns the document and ETag that were acknowledged before the leader was killed");
+      return;
+    }
+  }
+  achieved(tour, "%s has %zu of %zu documents, byte for byte, with the same ETags", tour->nodes[node].name,
+           tour->kept_n, tour->kept_n);
+}
+
+static void show_failover(struct tour *tour) {
+  demo_cluster_relay(tour->cluster);
+  narrator_print(tour->narrator, NARRATOR_HEADING, "The leader %s crashes", tour->nodes[tour->leader].name);
+  if (!keep_documents(tour)) return;
+  tour->killed = tour->leader;
+  struct demo_node *killed = &tour->nodes[tour->killed];
+  narrator_print(tour->narrator, NARRATOR_TEXT, "kill -9 %d (node %s)", (int)killed->process.pid,
+                 killed->name);
+  const uint64_t start_us = clock_now_us();
+  killed->wanted = false;
+  process_signal(&killed->process, SIGKILL);
+  tour->has_killed = true;
+  if (!write_to_successor(tour, start_us)) return;
+  for (size_t i = 0; i < tour->nodes_n && !is_stopped(tour); i++)
+    if (i != tour->killed) check_documents(tour, i);
+}
+
+static void show_return(struct tour *tour) {
+  const size_t back = tour->killed;
+  struct demo_node *node = &tour->nodes[back];
+  demo_cluster_relay(tour->cluster);
+  narrator_print(tour->narrator, NARRATOR_HEADING, "The old leader %s comes back, with the data on its disk",
+                 node->name);
+  const uint64_t start_us = clock_now_us();
+  node->retries = 0;
+  if (!demo_cluster_start(tour->cluster, node)) {
+    (void)failed(tour, "the node's process starts again", "none");
+    return;
+  }
+  narrator_print(tour->narrator, NARRATOR_TEXT, "%s restarted: %s, process %d", node->name, node->url,
+                 (int)node->process.pid);
+  const bool is_formed = wait_until_formed(tour);
+  const double took_ms = ms_since(start_us);
+  demo_cluster_relay(tour->cluster);
+  if (!is_formed) {
+    (void)failed_to_form(tour);
+  } else if (tour->leader == back) {
+    (void)failed(tour, "the restarted node rejoins as a follower", "the restarted node is the leader");
+  } else if (strcmp(tour->views[back].self, tour->ids[back]) != 0) {
+    (void)failed(tour, tour->ids[back], tour->views[back].self);
+  } else {
+    achieved(tour, "%s has rejoined with its old id and follows %s, %.0f ms after its start", node->name,
+             tour->nodes[tour->leader].name, took_ms);
+    check_documents(tour, back);
+  }
+}
+
+/* ---- The tour ---- */
+
+static void show_summary(struct tour *tour) {
+  demo_cluster_relay(tour->cluster);
+  if (tour->cluster->surprises > 0)
+    (void)failed(tour, "no node exits unexpectedly", "a node exited, see above");
+  narrator_print(tour->narrator, NARRATOR_HEADING, "Summary");
+  for (size_t i = 0; i < tour->achievements_n; i++)
+    narrator_print(tour->narrator, NARRATOR_CHECK, "%s", tour->achievements[i]);
+  if (tour->failed)
+    narrator_print(tour->narrator, NARRATOR_PROBLEM, "not everything went as expected: see above");
+}
+
+/* Tells the user what to try on the running cluster. */
+static void invite(struct tour *tour) {
+  struct demo_cluster *cluster = tour->cluster;
+  const struct demo_node *leader = &tour->nodes[tour->leader];
+  const char *url = tour->nodes[(tour->leader + 1) % tour->nodes_n].url;
+
+  narrator_print(tour->narrator, NARRATOR_HEADING, "The cluster keeps running");
+  for (size_t i = 0; i < tour->nodes_n; i++)
+    narrator_print(tour->narrator, NARRATOR_TEXT, "%s: %s, process %d%s", tour->nodes[i].name,
+                   tour->nodes[i].url, (int)tour->nodes[i].process.pid, i == tour->leader ? ", leader" : "");
+  narrator_print(tour->narrator, NARRATOR_TEXT,
+                 "Try these on any node; -L follows a redirect to the leader:\n  curl %s/v1/cluster\n  curl "
+                 "-L --json '{\"name\":\"Mary\",\"seats\":3}' %s/v1/collections/boats\n  curl -L -X PUT "
+                 "--json '{\"name\":\"Mary\",\"seats\":4}' %s/v1/collections/boats/mary\n"
+                 "  curl %s/v1/collections/boats\n  curl -L -X DELETE %s/v1/collections/boats/mary",
+                 url, url, url, url, url);
+  narrator_print(
+      tour->narrator, NARRATOR_TEXT,
+      "From another terminal, kill the leader and start it again, and watch the other nodes react here:");
+  narrator_print(tour->narrator, NARRATOR_TEXT, "  kill -9 %d", (int)leader->process.pid);
+  narrator_print(tour->narrator, NARRATOR_TEXT,
+                 "  %s serve --election %s --http %s --name %s --data-dir %s --secret-file %s",
+                 cluster->program, cluster->election, leader->url + strlen("http://"), leader->name,
+                 leader->data_dir, cluster->secret_file);
+  narrator_print(tour->narrator, NARRATOR_TEXT, "Ctrl-C stops all nodes and removes %s.", cluster->directory);
+  /* This is a follower's address, so the page stays there when the user kills the leader. */
+  narrator_print(tour->narrator, NARRATOR_TEXT, "See the cluster in a browser: %s/", url);
+}
+
+bool demo_tour(struct demo_cluster *cluster, bool goes_on) {
+  static void (*const parts[])(struct tour *) = {show_document, show_refusal, show_failover, show_return,
+                                                 show_summary};
+  struct tour tour = {.cluster = cluster,
+                      .narrator = cluster->narrator,
+                      .nodes = cluster->nodes,
+                      .nodes_n = cluster->nodes_n};
+  const bool has_leader = show_election(&tour);
+  for (size_t i = 0; has_leader && i < sizeof parts / sizeof parts[0] && !is_stopped(&tour); i++)
+    if (parts[i] != show_return || tour.has_killed) parts[i](&tour);
+  const bool is_fine = !tour.failed && !is_stopped(&tour);
+  if (is_fine && goes_on) invite(&tour);
+  http_client_reply_close(&tour.reply);
+  bytes_close(&tour.document.body);
+  for (size_t i = 0; i < tour.nodes_n; i++) cluster_view_close(&tour.views[i]);
+  for (size_t i = 0; i < tour.kept_n; i++) bytes_close(&tour.kept[i].body);
+  return is_fine;
+}

@@ -1,0 +1,377 @@
+/* `coracle history`: lists the changes of a collection or the versions of a document, from the files of a
+ * node on this host. Many changes become few rows, and drops and bulk changes stand out among ordinary
+ * writes. */
+#include "api/response.h"
+#include "base/memory.h"
+#include "client/client.h"
+#include "cmd/commands.h"
+#include "cmd/local_node.h"
+#include "terminal/clock.h"
+#include "terminal/terminal.h"
+
+#include <inttypes.h>
+#include <locale.h>
+#include <stdlib.h>
+
+struct history_options {
+  struct option_arguments arguments;
+  struct local_node_options local;
+  const char *since, *until;
+  uint64_t limit;
+  enum client_output output;
+};
+
+/* ---- Rows ---- */
+
+enum row_kind { ROW_WRITES, ROW_BULK, ROW_DROP, ROW_STATE, ROW_UNKNOWN };
+static const char *const ROW_KINDS[] = {"writes", "bulk", "drop", "state", "unknown"};
+
+enum { WRITE_KINDS = PAST_EXPIRED + 1 };
+static const char *const WRITE_NAMES[WRITE_KINDS] = {"created", "replaced", "deleted", "expired"};
+
+struct row {
+  enum row_kind kind;
+  uint64_t first, last;         /* revisions */
+  uint64_t documents;           /* that were written or dropped, or that existed */
+  uint64_t counts[WRITE_KINDS]; /* of the writes, by enum past_change_kind */
+  struct bytes id;              /* if the row is a single write */
+  struct bytes body;            /* if it is a version of the one document that was asked for */
+  bool expires;                 /* that version has a time to live */
+};
+
+struct listing {
+  const struct past *past;
+  struct past_subject subject;
+  size_t limit;
+  struct row *rows; /* in the order of their first revisions; room for twice the limit */
+  size_t n;
+  size_t current;   /* the row that took the last change */
+  uint64_t omitted; /* the number of older rows that were removed */
+  size_t body_bytes;
+};
+
+static void row_close(struct listing *listing, struct row *row) {
+  listing->body_bytes -= row->body.n;
+  bytes_close(&row->id);
+  bytes_close(&row->body);
+}
+
+enum { BODY_BYTES_MAX = 16 * 1024 * 1024 }; /* of all versions that are shown */
+
+/* Makes the rows fit the limit. It first sums up the oldest ordinary writes of a collection, so that they do
+ * not push drops and bulk changes out. Only then does it remove the oldest rows. */
+static void shorten(struct listing *listing) {
+  struct row *rows = listing->rows;
+  size_t kept = 0, removed = 0;
+  for (size_t i = 0; i < listing->n; i++) {
+    const bool is_too_long = listing->n - (i - kept) > listing->limit;
+    if (!is_too_long || listing->subject.id.n > 0 || kept == 0 || rows[kept - 1].kind != ROW_WRITES ||
+        rows[i].kind != ROW_WRITES) {
+      rows[kept++] = rows[i];
+      continue;
+    }
+    struct row *sum = &rows[kept - 1];
+    sum->last = rows[i].last;
+    sum->documents += rows[i].documents;
+    for (size_t k = 0; k < WRITE_KINDS; k++) sum->counts[k] += rows[i].counts[k];
+    row_close(listing, &rows[i]);
+  }
+  while (kept - removed > listing->limit || listing->body_bytes > BODY_BYTES_MAX)
+    row_close(listing, &rows[removed++]);
+  listing->omitted += removed;
+  listing->n = kept - removed;
+  memmove(rows, rows + removed, listing->n * sizeof *rows);
+}
+
+/* Returns the row that the change belongs to, or NULL. A bulk change is many entries of one kind in quick
+ * succession, and other writes may pass in between. */
+static struct row *find_row(struct listing *listing, const struct past_change *change) {
+  enum { BULK_PAUSE_MS_MAX = 2500 };
+  if (listing->subject.id.n > 0 || change->kind > PAST_EXPIRED || listing->n == 0) return NULL;
+  if (listing->rows[listing->current].last == change->revision) return &listing->rows[listing->current];
+  if (!change->is_bulk) return NULL;
+  struct row *row = &listing->rows[listing->n - 1];
+  while (row > listing->rows && row->kind == ROW_WRITES) row--;
+  if (row->kind != ROW_BULK || row->counts[change->kind] == 0) return NULL;
+  const uint64_t wall_ms = past_time_of(listing->past, change->revision, NULL);
+  return wall_ms <= past_time_of(listing->past, row->last, NULL) + BULK_PAUSE_MS_MAX ? row : NULL;
+}
+
+static enum row_kind kind_of_row(const struct listing *listing, const struct past_change *change) {
+  if (change->kind == PAST_DROPPED) return ROW_DROP;
+  if (change->kind == PAST_EXISTED) return ROW_STATE;
+  if (change->kind == PAST_UNKNOWN) return ROW_UNKNOWN;
+  return change->is_bulk && listing->subject.id.n == 0 ? ROW_BULK : ROW_WRITES;
+}
+
+static void add_change(void *argument, const struct past_change *change) {
+  struct listing *listing = argument;
+  struct row *row = find_row(listing, change);
+  if (row == NULL) {
+    if (listing->n == 2 * listing->limit || listing->body_bytes > BODY_BYTES_MAX) shorten(listing);
+    row = &listing->rows[listing->n++];
+    *row = (struct row){.kind = kind_of_row(listing, change), .first = change->revision};
+    bytes_append_slice(&row->id, change->id);
+  }
+  if (change->record != NULL) {
+    bytes_append_slice(&row->body, store_record_body(change->record));
+    row->expires = change->record->expires;
+    listing->body_bytes += row->body.n;
+  }
+  listing->current = (size_t)(row - listing->rows);
+  row->last = change->revision;
+  row->documents += change->documents;
+  if (change->kind <= PAST_EXPIRED) row->counts[change->kind]++;
+}
+
+/* Returns the row that the user most likely wants to undo: the last drop or bulk change that lost something,
+ * or else the last change. Returns NULL if nothing has changed. */
+static const struct row *likely_mistake(const struct listing *listing) {
+  const struct row *last = NULL;
+  for (size_t i = listing->n; i-- > 0;) {
+    const struct row *row = &listing->rows[i];
+    if (row->kind == ROW_STATE || row->kind == ROW_UNKNOWN || row->counts[PAST_EXPIRED] == row->documents)
+      continue;
+    if (listing->subject.id.n > 0 || (row->kind != ROW_WRITES && row->counts[PAST_CREATED] < row->documents))
+      return row;
+    if (last == NULL) last = row;
+  }
+  return last;
+}
+
+/* ---- Text ---- */
+
+static void append_change(const struct listing *listing, const struct row *row, struct bytes *out) {
+  enum { TEXT_COLUMNS = 60 };
+  const bool is_document = listing->subject.id.n > 0;
+  const char *plural = row->documents == 1 ? "" : "s";
+  if (row->kind == ROW_UNKNOWN)
+    bytes_append_string(out, "unknown from here on: this part of the history is missing or damaged");
+  else if (row->kind == ROW_STATE && is_document)
+    bytes_append_string(out, row->documents > 0 ? "was" : "did not exist");
+  else if (row->kind == ROW_STATE)
+    bytes_printf(out, "had %s document%s", GROUPED(row->documents), plural);
+  else if (row->kind == ROW_DROP && is_document)
+    bytes_append_string(out, "dropped with its collection");
+  else if (row->kind == ROW_DROP)
+    bytes_printf(out, "DROPPED with %s document%s", GROUPED(row->documents), plural);
+  else if (row->kind == ROW_BULK)
+    bytes_append_string(out, "IN BULK: ");
+
+  const bool is_single = row->kind == ROW_WRITES && row->documents == 1;
+  const char *separator = "";
+  for (size_t k = 0; k < WRITE_KINDS; k++) {
+    if (row->counts[k] == 0) continue;
+    if (!is_single) bytes_printf(out, "%s%s ", separator, GROUPED(row->counts[k]));
+    bytes_append_string(out, WRITE_NAMES[k]);
+    separator = ", ";
+  }
+  if (row->expires) bytes_append_string(out, " (expiring)");
+  if (row->body.n == 0 && (!is_single || is_document)) return;
+  bytes_append_string(out, " ");
+  terminal_show(slice_of_bytes(is_document ? &row->body : &row->id), TEXT_COLUMNS, out);
+}
+
+static void append_undo_command(const struct history_options *options, uint64_t revision, struct bytes *out) {
+  const struct option_arguments *arguments = &options->arguments;
+  struct bytes words = {0};
+  bool looks_like_option = false;
+  for (size_t i = 0; i < arguments->n; i++) {
+    append_shell_word(&words, slice_of(arguments->at[i]));
+    looks_like_option = looks_like_option || arguments->at[i][0] == '-';
+  }
+  bytes_printf(out, "coracle undo%s --to %" PRIu64, looks_like_option ? "" : bytes_text(&words), revision);
+  if (options->local.data_dir != NULL) {
+    bytes_append_string(out, " --data-dir");
+    append_shell_word(out, slice_of(options->local.data_dir));
+  }
+  if (looks_like_option) bytes_printf(out, " --%s", bytes_text(&words));
+  bytes_close(&words);
+}
+
+static void append_text(const struct history_options *options, const struct local_node *node,
+                        const struct listing *listing, struct bytes *out) {
+  struct table table = {.columns = 3, .right = "110"};
+  struct bytes change = {0};
+  bytes_append_string(out, "From the history in ");
+  terminal_show(slice_of(node->path), SIZE_MAX, out);
+  bytes_printf(out, "%s:\n\n", node->owner.in_use ? "" : ", whose node is not running");
+  table_cell(&table, "TIME"), table_cell(&table, "REVISION"), table_cell(&table, "CHANGE");
+  for (const struct row *row = listing->rows; row < listing->rows + listing->n; row++) {
+    bool was_away;
+    const uint64_t wall_ms = past_time_of(listing->past, row->first, &was_away);
+    table_cell(&table, "%s%s", wall_ms != 0 && was_away ? "by " : "",
+               wall_ms != 0 ? TIME_TEXT(wall_ms) : "-");
+    if (row->first == row->last)
+      table_cell(&table, "%" PRIu64, row->first);
+    else
+      table_cell(&table, "%" PRIu64 "-%" PRIu64, row->first, row->last);
+    change.n = 0;
+    append_change(listing, row, &change);
+    table_text(&table, slice_of_bytes(&change), SIZE_MAX);
+  }
+  table_end(&table, out);
+  bytes_close(&change);
+
+  if (listing->omitted > 0)
+    bytes_printf(out, "\nOlder changes are left out. To see them, pass --until %" PRIu64 ".\n",
+                 listing->rows[0].first - (listing->rows[0].kind != ROW_STATE));
+  const struct row *mistake = likely_mistake(listing);
+  if (mistake == NULL) {
+    bytes_append_string(out, "\nThere is no change to undo in this part of the history.\n");
+    return;
+  }
+  bytes_printf(
+      out,
+      "\nTo undo a change and all later ones, go back to the revision before it. For revision %" PRIu64
+      ":\n  ",
+      mistake->first);
+  append_undo_command(options, mistake->first - 1, out);
+  bytes_append_string(out, "\n");
+}
+
+/* ---- JSON ---- */
+
+static void append_json_row(const struct listing *listing, const struct row *row, struct bytes *out) {
+  bool was_away;
+  const uint64_t wall_ms = past_time_of(listing->past, row->first, &was_away);
+  array_begin_object(out);
+  field_text(out, "kind", ROW_KINDS[row->kind]);
+  field_u64(out, "revision", row->first);
+  field_u64(out, "last_revision", row->last);
+  if (wall_ms != 0) field_u64(out, was_away ? "by_unix_ms" : "unix_ms", wall_ms);
+  if (row->kind == ROW_DROP || row->kind == ROW_STATE) field_u64(out, "documents", row->documents);
+  for (size_t k = 0; k < WRITE_KINDS; k++)
+    if (row->counts[k] > 0) field_u64(out, WRITE_NAMES[k], row->counts[k]);
+  if (row->documents == 1 && row->id.n > 0) field_string(out, "id", slice_of_bytes(&row->id));
+  if (row->body.n > 0) {
+    field_bool(out, "expires", row->expires);
+    field_name(out, "document");
+    /* A bug in version 0.1.0 could store documents that are not valid JSON. */
+    const struct slice body = slice_of_bytes(&row->body);
+    bytes_append_slice(out, client_is_json(body) ? body : slice_of("null"));
+  }
+  bytes_append_string(out, "}");
+}
+
+static void append_json(const struct listing *listing, struct bytes *out) {
+  struct bytes json = {0};
+  bytes_append_string(&json, "{");
+  field_u64(&json, "omitted", listing->omitted);
+  field_open_nested(&json, "changes", "[");
+  for (size_t i = 0; i < listing->n; i++) append_json_row(listing, &listing->rows[i], &json);
+  bytes_append_string(&json, "]}");
+  terminal_show_json(slice_of_bytes(&json), out);
+  bytes_append_string(out, "\n");
+  bytes_close(&json);
+}
+
+/* ---- The command ---- */
+
+static int find_revision(struct past *past, const char *text, const struct past_subject *subject,
+                         uint64_t *revision, struct disk_fault *fault) {
+  struct moment moment;
+  const int error = moment_parse(text, clock_wall_ms(), &moment, fault);
+  return error != 0 ? error : past_find_revision(past, &moment, subject, revision, fault);
+}
+
+/* On success the fault names damage in the history, or is empty. */
+static int list_changes(const struct history_options *options, struct past *past, struct listing *listing,
+                        struct disk_fault *fault) {
+  uint64_t since = options->since == NULL ? past_oldest(past) : 0, until = past_newest(past);
+  int error =
+      options->since != NULL ? find_revision(past, options->since, &listing->subject, &since, fault) : 0;
+  if (error == 0 && options->until != NULL)
+    error = find_revision(past, options->until, &listing->subject, &until, fault);
+  if (error != 0) return error;
+  if (options->until == NULL) until = past_newest(past); /* the search may have seen more */
+  if (since > until) {
+    disk_fault_set(fault,
+                   "--since means revision %" PRIu64 ", which is after the revision of --until, %" PRIu64,
+                   since, until);
+    return CORACLE_ENOTFOUND;
+  }
+  error = past_visit_changes(past, &listing->subject, since, until,
+                             &(struct past_visitor){add_change, listing}, fault);
+  shorten(listing);
+  return error;
+}
+
+static int show_history(const struct history_options *options) {
+  struct disk_fault fault = {0};
+  struct local_node node;
+  struct bytes out = {0};
+  int error = local_node_open(&node, &options->local, NULL, &fault);
+  if (error == 0) {
+    struct listing listing = {.past = node.past,
+                              .limit = options->limit,
+                              .rows = memory_alloc(2 * options->limit * sizeof(struct row))};
+    /* check_options() has accepted the arguments. */
+    (void)local_node_read_subject(&options->arguments, &listing.subject, NULL);
+    error = list_changes(options, node.past, &listing, &fault);
+    if (error == 0 && options->output == CLIENT_JSON)
+      append_json(&listing, &out);
+    else if (error == 0)
+      append_text(options, &node, &listing, &out);
+    for (size_t i = 0; i < listing.n; i++) row_close(&listing, &listing.rows[i]);
+    free(listing.rows);
+    local_node_close(&node);
+  }
+  client_print(&out);
+  bytes_close(&out);
+  if (error == 0 && ferror(stdout)) {
+    disk_fault_set(&fault, "cannot write to standard output");
+    error = CORACLE_EIO;
+  }
+  if (*fault.text != '\0')
+    fprintf(stderr, "coracle history: %s%s\n", error == 0 ? "warning: " : "", fault.text);
+  return error == 0 ? 0 : 1;
+}
+
+static bool check_options(const void *values, struct bytes *why) {
+  const struct history_options *options = values;
+  struct past_subject subject;
+  return local_node_read_subject(&options->arguments, &subject, why);
+}
+
+int history_command(int argc, char **argv) {
+  static const struct option table[] = {
+      {
+          MOMENT_OPTION("since", offsetof(struct history_options, since)),
+          .initial_help = "the oldest revision in the history",
+          .help = "Show only changes after this revision or time. That is faster if the history is long.",
+          .has_no_variable = true,
+      },
+      {
+          MOMENT_OPTION("until", offsetof(struct history_options, until)),
+          .initial_help = "the newest revision",
+          .help = "Show only changes up to this revision or time.",
+          .has_no_variable = true,
+      },
+      {
+          NUMBER_OPTION("limit", "ROWS", offsetof(struct history_options, limit)),
+          .initial = "20",
+          .min = 1,
+          .max = 100000,
+          .help = "The most rows to show. Older ordinary writes are summed up before any row is left out.",
+          .has_no_variable = true,
+      },
+      LOCAL_NODE_OPTIONS(struct history_options),
+      CLIENT_OPTION_OUTPUT(struct history_options, output),
+  };
+  static const struct option_command command = {
+      .name = "history",
+      .summary = "Shows the changes of a collection, or the versions of one document, with their times and "
+                 "revisions. It reads the files of a node on this host, and changes nothing. Writes that "
+                 "were rejected are not shown.",
+      OPTION_TABLE(table),
+      .argument = "COLLECTION [ID]",
+      .argument_offset = offsetof(struct history_options, arguments),
+      .arguments_max = 2,
+      .check = check_options,
+  };
+  struct history_options options = {0};
+  setlocale(LC_CTYPE, "C.UTF-8"); /* for the width of letters in the table */
+  const int status = options_read(&command, argc, argv, &options);
+  return status == OPTIONS_GO_ON ? show_history(&options) : status;
+}

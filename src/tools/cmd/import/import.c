@@ -1,0 +1,599 @@
+/* `coracle import` stores the documents of a file. */
+#include "cmd/import/import.h"
+
+#include "cmd/commands.h"
+#include "cmd/table_options.h"
+#include "terminal/clock.h"
+
+#include <inttypes.h>
+#include <locale.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+enum {
+  BATCH_DOCUMENTS = 10000,
+  BATCH_BYTES = 4 << 20,
+  REASONS_SHOWN = 10,
+  PROGRESS_AFTER_MS = 300,
+  COLLECTION_BYTES_MAX = 128,
+};
+
+/* ---- Options ---- */
+
+struct import_options {
+  struct client_options client;
+  const char *collection;
+  enum import_existing existing;
+  struct csv_options csv; /* its id is that of all files */
+  const char *documents;
+  bool new_ids;
+  const char *first_id;
+  bool yes;
+  const char *file;
+};
+
+static const char *refuse_collection(const void *field) {
+  const char *name = *(const char *const *)field;
+  return strcmp(name, ".") == 0 || strcmp(name, "..") == 0 ? "is not a valid collection name" : NULL;
+}
+
+static const char *refuse_first_id(const void *field) {
+  const char *id = *(const char *const *)field;
+  uint64_t ms;
+  return ulid_read_ms(id, strlen(id), &ms) ? NULL : "is not a 26-character id printed by an earlier import";
+}
+
+static bool check(const void *values, struct bytes *why) {
+  const struct import_options *options = values;
+  if (options->existing != IMPORT_MERGE || (!options->new_ids && options->first_id == NULL)) return true;
+  bytes_append_string(
+      why,
+      "--existing=merge finds documents by their ids, so it cannot be combined with --new-ids or --first-id");
+  return false;
+}
+
+static const struct option OPTIONS[] = {
+    CLIENT_OPTIONS(struct import_options),
+    {
+        NAME_OPTION("collection", "NAME", offsetof(struct import_options, collection)),
+        .initial_help = "the name of the imported file, without its extension",
+        .max = COLLECTION_BYTES_MAX,
+        .refuse = refuse_collection,
+        .help = "The collection to import into.",
+    },
+    {
+        CHOICE_OPTION("existing", offsetof(struct import_options, existing)),
+        .choices = "fail|replace|merge",
+        .initial = "fail",
+        .help = "What to do with a document whose id already exists: reject it (fail), replace the existing "
+                "document, or merge its fields into the existing document.",
+    },
+    {
+        TEXT_OPTION("id", "COLUMN", offsetof(struct import_options, csv.id)),
+        .initial_help = "the column or field named id",
+        .max = 1024,
+        .help = "The column or JSON field that holds the document ids, such as an article number. With "
+                "stable ids, importing the file again creates no duplicates.",
+    },
+    {
+        FLAG_OPTION("new-ids", offsetof(struct import_options, new_ids)),
+        .help = "Generate ids for documents that have none.",
+    },
+    {
+        TEXT_OPTION("first-id", "ID", offsetof(struct import_options, first_id)),
+        .initial_help = "a new id based on the current time",
+        .max = 64,
+        .allowed = "an id printed by an earlier import",
+        .refuse = refuse_first_id,
+        .help = "Resume an interrupted import that generated ids. Pass the first generated id, which that "
+                "import printed, so that stored documents are not duplicated.",
+    },
+    {
+        TEXT_OPTION("documents", "FIELD", offsetof(struct import_options, documents)),
+        .initial_help = "the documents are at the top level of the JSON file",
+        .max = 1024,
+        .help = "The field of a JSON file that contains the documents, such as features or hits/hits. A "
+                "single dot means the whole file. The field must be an array, or an object whose keys serve "
+                "as ids for documents without an id.",
+    },
+    TABLE_OPTIONS(struct import_options),
+    {
+        FLAG_OPTION("yes", offsetof(struct import_options, yes)),
+        .help = "Do not ask questions. Without a terminal the command never asks; pass the answers as "
+                "options instead.",
+    },
+};
+
+static const struct option_command COMMAND = {
+    .name = "import",
+    .summary = "Imports the documents of a file into a collection. FILE is CSV or TSV, JSON (an array of "
+               "documents, or one document) or NDJSON (one document per line); - is standard input. Existing "
+               "documents stay unchanged by default, so an interrupted import can be repeated. Rejected "
+               "documents are written to a new file next to FILE, which you can correct and import. Exit "
+               "status: 0 if all documents are stored, otherwise 1.",
+    OPTION_TABLE(OPTIONS),
+    .argument = "FILE",
+    .argument_offset = offsetof(struct import_options, file),
+    .takes_dash = true,
+    .check = check,
+};
+
+/* ---- The import ---- */
+
+struct import {
+  struct import_options options;
+  struct import_reading reading;
+  struct import_source source;
+  struct import_ids ids;
+  struct import_target target;
+  struct import_batch batch;
+  struct import_refused refused;
+  bool keeps_refused; /* its files are complete */
+  struct client client;
+  bool asks;               /* there is a user who can answer */
+  char *id;                /* owned; what the user has answered */
+  struct bytes collection; /* owned; with a NUL */
+  char first_id[ULID_CHARACTERS + 1];
+  uint64_t outcomes[IMPORT_OUTCOMES]; /* documents that had each */
+  struct bytes reasons;               /* owned; the first lines that were not taken */
+};
+
+static bool refuse_file(const struct import *import, const char *why) {
+  struct bytes name = {0};
+  terminal_show(slice_of(strcmp(import->options.file, "-") == 0 ? "standard input" : import->options.file),
+                SIZE_MAX, &name);
+  fprintf(stderr, "coracle import: %s: %s\n", bytes_text(&name), why);
+  bytes_close(&name);
+  return false;
+}
+
+/* Opens the file, and asks how it is to be read until that is clear. */
+static bool open_file(struct import *import) {
+  struct bytes why = {0};
+  bool is_open = false, is_answered = true;
+  while (!is_open && is_answered) {
+    why.n = 0;
+    is_open = import_open(&import->source, import->options.file, &import->reading, &why);
+    if (is_open) break;
+    is_answered =
+        import->asks && import->source.is_file && import_ask_reading(&import->source.csv, &import->reading);
+    if (!is_answered) refuse_file(import, bytes_text(&why));
+    import_close(&import->source);
+  }
+  bytes_close(&why);
+  return is_open;
+}
+
+/* Refuses options that would do nothing. */
+static bool check_form(const struct import *import) {
+  const struct csv_options *csv = &import->options.csv;
+  const bool has_other = csv->text != NULL || csv->numbers != NULL || csv->encoding != NULL ||
+                         csv->header > 0 || csv->last > 0 || csv->decimal != CSV_DECIMAL_AUTO ||
+                         csv->separator != CSV_SEPARATOR_AUTO || csv->missing != NULL ||
+                         csv->short_rows != CSV_SHORT_REFUSE || csv->exported ||
+                         csv->quotes != CSV_QUOTES_AUTO;
+  if (import->source.form == IMPORT_TABLE)
+    return import->options.documents == NULL ||
+           refuse_file(import, "this file is CSV, but --documents applies only to JSON");
+  return !has_other ||
+         refuse_file(import,
+                     "this file is JSON, but --text, --numbers, --missing, --decimal, --separator, --quotes, "
+                     "--header, --last, --short, --exported and --encoding apply only to CSV");
+}
+
+/* Refuses a file that is one object without an id, and has documents within it. With new ids it only warns.
+ */
+static bool check_wrapper(struct import *import, struct slice first) {
+  struct import_source *source = &import->source;
+  const struct import_options *options = &import->options;
+  struct import_document second;
+  struct slice name, value;
+  struct bytes id = {0}, text = {0}, ignored = {0};
+  const bool makes_new = options->new_ids || options->first_id != NULL;
+  name_quote(slice_of(options->csv.id != NULL ? options->csv.id : "id"), &id);
+  bytes_append_string(
+      &text,
+      makes_new
+          ? "the whole file is stored as one document. To import the documents inside the file instead, pass "
+            "one of:"
+          : "the file is a single object without an id. To import the documents inside it, pass one of:");
+  const size_t sentence_n = text.n;
+  if (source->form != IMPORT_TABLE && options->documents == NULL && source->elements.rest.at == NULL &&
+      !import_member(first, slice_of_bytes(&id), &name, &value))
+    import_offer_documents(first, &text);
+  const bool is_wrapper = text.n > sentence_n && !import_next(source, &second, &ignored);
+  if (!makes_new)
+    bytes_append_string(&text, "\n"
+                               "To import the whole file as one document, pass --id=FIELD or --new-ids.");
+  if (is_wrapper) refuse_file(import, bytes_text(&text));
+  bytes_close(&id);
+  bytes_close(&text);
+  bytes_close(&ignored);
+  return !is_wrapper || makes_new;
+}
+
+/* Looks at the first document: it may be the first line of a backup, or have no id. */
+static bool look_at_first(struct import *import, bool *has_id) {
+  struct import_document document;
+  struct slice name, value;
+  struct bytes why = {0};
+  const struct csv_columns *columns = &import->source.csv.columns;
+  *has_id = false;
+  for (size_t i = 0; i < columns->n; i++)
+    *has_id = *has_id || slice_is(slice_of_bytes(&columns->all[i].member), "\"id\"");
+  import_rewind(&import->source);
+  const bool has_first = import_next(&import->source, &document, &why) && document.object.n > 0;
+  const bool is_backup =
+      has_first && import_member(document.object, slice_of("\"coracle_backup\""), &name, &value);
+  *has_id = *has_id || (has_first && import_member(document.object, slice_of("\"id\""), &name, &value));
+  const bool is_right = !has_first || is_backup || check_wrapper(import, document.object);
+  import_rewind(&import->source);
+  import->source.keeps_begin = false;
+  bytes_close(&why);
+  return is_backup
+             ? refuse_file(import, "this file is a backup of a whole cluster: use 'coracle restore FILE'")
+             : is_right;
+}
+
+static bool is_collection(struct slice name) {
+  static const char allowed[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.";
+  for (size_t i = 0; i < name.n; i++)
+    if (memchr(allowed, name.at[i], sizeof allowed - 1) == NULL) return false;
+  return name.n > 0 && name.n <= COLLECTION_BYTES_MAX && !slice_is(name, ".") && !slice_is(name, "..");
+}
+
+/* Takes the collection from the option or from the file's name. */
+static bool choose_collection(struct import *import) {
+  const struct import_options *options = &import->options;
+  struct bytes stem = {0};
+  if (options->collection != NULL) {
+    bytes_append_string(&import->collection, options->collection);
+  } else if (import->source.is_file) {
+    import_stem(options->file, &stem);
+    const char *slash = memrchr(stem.data, '/', stem.n);
+    const size_t begin = slash != NULL ? (size_t)(slash + 1 - (const char *)stem.data) : 0;
+    bytes_append(&import->collection, stem.data + begin, stem.n - begin);
+    bytes_close(&stem);
+  }
+  const bool is_right = is_collection(slice_of_bytes(&import->collection));
+  import->target.collection = bytes_text(&import->collection);
+  return is_right || refuse_file(import, "the file's name is not a valid collection name. Pass "
+                                         "--collection=NAME, with letters, digits, '-', '_' and '.'");
+}
+
+/* Settles which member has the ids, or that new ones are made. False: the user has no answer, or the file
+ * cannot be read again. */
+static bool choose_ids(struct import *import, bool has_id) {
+  const struct import_options *options = &import->options;
+  const char *id = options->csv.id;
+  bool makes_new = options->new_ids || options->first_id != NULL;
+  if (import->asks && id == NULL && !has_id && !makes_new) {
+    bool is_answered;
+    import->id = import_ask_id(&import->source, &is_answered);
+    if (!is_answered) return false;
+    import->reading.csv.id = id = import->id;
+    makes_new = id == NULL;
+    if (id != NULL && import->source.form == IMPORT_TABLE) { /* its cells stay text */
+      import_close(&import->source);
+      if (!open_file(import)) return false;
+    }
+  }
+  /* A table's column has become the member "id". */
+  import_ids_open(&import->ids, import->source.form == IMPORT_TABLE ? NULL : id, options->first_id);
+  import->ids.makes_new = makes_new;
+  import->ids.may_repeat = options->existing == IMPORT_MERGE;
+  memcpy(import->first_id, import->ids.next, sizeof import->first_id);
+  return true;
+}
+
+/* Tells what will be stored where, and asks at a terminal. */
+static bool is_wanted(struct import *import) {
+  struct import_source *source = &import->source;
+  struct import_document document;
+  struct bytes text = {0};
+  if (source->form == IMPORT_TABLE) {
+    import->target.total = source->csv.documents;
+    csv_describe(&source->csv, &text);
+  } else if (import->asks) {
+    for (; import_next(source, &document, &text); text.n = 0) import->target.total++;
+    import_rewind(source);
+    bytes_printf(&text, "%s documents", GROUPED(import->target.total));
+  }
+  if (text.n > 0) bytes_append_string(&text, "\n");
+  bytes_printf(&text, "Importing into the collection %s at %s\n", import->target.collection,
+               import->client.current);
+  if (import->options.existing != IMPORT_FAIL)
+    bytes_printf(&text, "Existing documents with the same ids will be %s\n",
+                 import->options.existing == IMPORT_MERGE ? "changed" : "replaced");
+  if (import->ids.makes_new) bytes_printf(&text, "The first generated id is %s\n", import->first_id);
+  fwrite(text.data, 1, text.n, stderr);
+  bytes_close(&text);
+  if (!import->asks) return true;
+  import_preview(source);
+  if (import_ask("Store them? [Y/n] ")) return true;
+  fputs("coracle import: nothing was stored\n", stderr);
+  return false;
+}
+
+/* Fills the batch with the next documents. Those that have no id of their own are refused at once. */
+static void fill(struct import *import) {
+  struct import_batch *batch = &import->batch;
+  struct import_document document;
+  struct bytes why = {0}, id = {0}, json = {0};
+  batch->n = batch->text.n = 0;
+  while (batch->n < BATCH_DOCUMENTS && batch->text.n < BATCH_BYTES &&
+         import_next(&import->source, &document, &why)) {
+    struct import_item *item = import_batch_add(batch);
+    item->line = document.line;
+    item->is_unknown = document.object.n > 0 && !import_identify(&import->ids, &document, &id, &json, &why);
+    if (document.object.n == 0 || item->is_unknown) {
+      item->outcome = IMPORT_REFUSED;
+      import->target.done++;
+    }
+    const struct {
+      struct import_span *span;
+      struct slice text;
+    } parts[] = {{&item->source, document.source},
+                 {&item->id, slice_of_bytes(&id)},
+                 {&item->text, slice_of_bytes(&json)},
+                 {&item->why, slice_of_bytes(&why)}};
+    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
+      *parts[i].span = (struct import_span){batch->text.n, parts[i].text.n};
+      bytes_append_slice(&batch->text, parts[i].text);
+    }
+    why.n = id.n = json.n = 0;
+  }
+  bytes_close(&why);
+  bytes_close(&id);
+  bytes_close(&json);
+}
+
+/* Counts the outcomes, and writes down what was refused. */
+static void count(struct import *import) {
+  const struct import_batch *batch = &import->batch;
+  for (size_t i = 0; i < batch->n; i++) {
+    const struct import_item *item = &batch->items[i];
+    import->outcomes[item->outcome]++;
+    if (item->outcome != IMPORT_REFUSED) continue;
+    import_refuse(&import->refused, &import->source, import->target.collection, item->line,
+                  import_slice(batch, item->source), import_slice(batch, item->why));
+    if (import->refused.n > REASONS_SHOWN) continue;
+    bytes_printf(&import->reasons, "  line %" PRIu64 ": ", item->line);
+    terminal_show(import_slice(batch, item->why), SIZE_MAX, &import->reasons);
+    bytes_append_string(&import->reasons, "\n");
+  }
+}
+
+/* Refuses the file if most of its first documents have no id of their own, since another member has the ids
+ * then, or if it has no documents. */
+static bool is_plausible(const struct import *import) {
+  const struct import_batch *batch = &import->batch;
+  const struct import_item *first = NULL;
+  struct bytes why = {0};
+  size_t refused = 0, unknown = 0;
+  for (size_t i = 0; i < batch->n; i++) {
+    if (batch->items[i].outcome != IMPORT_REFUSED) continue;
+    if (refused++ == 0) first = &batch->items[i];
+    unknown += batch->items[i].is_unknown;
+  }
+  if (first == NULL || (2 * unknown <= batch->n && (refused < batch->n || refused <= REASONS_SHOWN)))
+    return true;
+  bytes_printf(&why, "nothing was stored. Line %" PRIu64 ": ", first->line);
+  terminal_show(import_slice(batch, first->why), SIZE_MAX, &why);
+  refuse_file(import, bytes_text(&why));
+  bytes_close(&why);
+  return false;
+}
+
+/* ---- The end ---- */
+
+/* Appends the command with all options that are not as they are by default. */
+static void append_command(const struct import_options *options, struct bytes *out) {
+  struct bytes line = {0};
+  bytes_append_string(&line, "  coracle import ");
+  csv_shell_word(slice_of(options->file), &line);
+  for (size_t i = 0; i < COMMAND.options_n; i++) {
+    const struct option *option = &OPTIONS[i];
+    const void *field = (const char *)options + option->offset;
+    struct bytes value = {0};
+    bool is_set = false;
+    if (option->kind == OPTION_FLAG) {
+      is_set = *(const bool *)field;
+    } else if (option->kind == OPTION_NUMBER) {
+      is_set = *(const uint64_t *)field > 0;
+      bytes_append_u64(&value, *(const uint64_t *)field);
+    } else if (option->kind == OPTION_CHOICE) {
+      const char *choice = option->choices;
+      for (unsigned c = *(const unsigned *)field; c > 0; c--) choice = strchr(choice, '|') + 1;
+      is_set = choice != option->choices;
+      bytes_append(&value, choice, strcspn(choice, "|"));
+    } else {
+      const char *text = *(const char *const *)field;
+      is_set = text != NULL && (option->initial == NULL || strcmp(text, option->initial) != 0);
+      if (is_set) bytes_append_string(&value, text);
+    }
+    if (is_set) bytes_printf(&line, " --%s%s", option->name, value.n > 0 ? "=" : "");
+    if (is_set && value.n > 0) csv_shell_word(slice_of_bytes(&value), &line);
+    bytes_close(&value);
+  }
+  terminal_show(slice_of_bytes(&line), SIZE_MAX, out); /* names may have characters that move the cursor */
+  bytes_append_string(out, "\n");
+  bytes_close(&line);
+}
+
+/* Adds the column to a list that ends with a NUL: by its name, or by its place if a list cannot have that. */
+static void append_column(const struct csv_column *column, size_t place, struct bytes *list) {
+  bool is_plain = column->name.n > 0;
+  for (size_t i = 0; i < column->name.n; i++)
+    is_plain = is_plain && column->name.data[i] != ',' && column->name.data[i] >= ' ';
+  if (list->n > 0) list->data[list->n - 1] = ',';
+  if (is_plain)
+    bytes_append_slice(list, slice_of_bytes(&column->name));
+  else
+    bytes_printf(list, "#%zu", place);
+  bytes_append(list, "", 1);
+}
+
+/* Appends the command for the refused documents. It reads a few rows as all of the table was read. */
+static void append_command_for_refused(const struct import *import, struct bytes *out) {
+  const struct csv_columns *columns = &import->source.csv.columns;
+  struct import_options options = import->options;
+  struct bytes text = {0}; /* columns that could be taken for numbers */
+  options.file = import->refused.documents.name;
+  options.collection = import->target.collection;
+  options.new_ids = import->ids.makes_new;
+  options.first_id = options.documents = NULL;
+  const struct csv_options *reading = &import->reading.csv;
+  struct bytes numbers = {0}, id = {0};
+  options.csv = (struct csv_options){.missing = reading->missing, .exported = reading->exported};
+  options.csv.header = reading->header > 0;
+  if (reading->quotes != CSV_QUOTES_AUTO) options.csv.quotes = CSV_QUOTES_DOUBLE;
+  for (size_t i = 0, place = 1; i < columns->n; i++) {
+    const struct csv_column *column = &columns->all[i];
+    if (column->is_left_out) continue;
+    place++; /* the reasons are the first column there */
+    if (column->kind == CSV_NUMBERS) options.csv.decimal = columns->decimal;
+    if (column->is_id && reading->id != NULL) append_column(column, place, &id);
+    if (column->has_numbers) append_column(column, place, &numbers);
+    if (column->stays_text || column->could_be_values) append_column(column, place, &text);
+  }
+  options.csv.id = (const char *)id.data;
+  options.csv.numbers = (const char *)numbers.data;
+  options.csv.text = (const char *)text.data;
+  if (import->source.form != IMPORT_TABLE) options.csv.id = reading->id;
+  append_command(&options, out);
+  bytes_close(&text);
+  bytes_close(&numbers);
+  bytes_close(&id);
+}
+
+/* Says what was not taken, why, and where it is. */
+static void tell_refused(struct import *import) {
+  struct import_refused *refused = &import->refused;
+  struct bytes text = {0};
+  if (refused->n == 0) return;
+  bytes_printf(&text, "coracle import: %s document%s refused:\n", GROUPED(refused->n),
+               refused->n == 1 ? " was" : "s were");
+  bytes_append_slice(&text, slice_of_bytes(&import->reasons));
+  if (refused->n > REASONS_SHOWN) bytes_append_string(&text, "  …\n");
+  import->keeps_refused = import_refused_finish(refused);
+  if (import->keeps_refused) {
+    bytes_append_string(&text, "The refused documents are in ");
+    terminal_show(slice_of(refused->documents.name), SIZE_MAX, &text);
+    if (refused->reasons.name != NULL) {
+      bytes_append_string(&text, ", the reasons in ");
+      terminal_show(slice_of(refused->reasons.name), SIZE_MAX, &text);
+    }
+    bytes_append_string(&text, ". Correct the documents in that file, and import it with:\n");
+    append_command_for_refused(import, &text);
+  } else {
+    terminal_show(slice_of(refused->documents.name), SIZE_MAX, &text);
+    bytes_printf(&text,
+                 " cannot be written: %s. Free some disk space, or copy the input file to another directory, "
+                 "and import it again: stored documents stay unchanged\n",
+                 strerror(refused->error));
+  }
+  fwrite(text.data, 1, text.n, stderr);
+  bytes_close(&text);
+}
+
+/* Says how to go on with an import that has stopped. */
+static void tell_rest(const struct import *import) {
+  struct import_options options = import->options;
+  struct bytes text = {0};
+  options.collection = import->target.collection;
+  options.csv = import->reading.csv;
+  options.new_ids = false;
+  options.first_id = import->ids.makes_new ? import->first_id : NULL;
+  bytes_append_string(
+      &text, "The import is not complete. This command resumes it, and leaves stored documents unchanged:\n");
+  append_command(&options, &text);
+  fwrite(text.data, 1, text.n, stderr);
+  bytes_close(&text);
+}
+
+static void print_summary(const struct import *import) {
+  const bool is_json = import->options.client.output == CLIENT_JSON;
+  const char *replaced = import->options.existing == IMPORT_MERGE && !is_json ? "merged" : "replaced";
+  const char *const names[] = {[IMPORT_CREATED] = "created",
+                               [IMPORT_REPLACED] = replaced,
+                               [IMPORT_UNCHANGED] = "unchanged",
+                               [IMPORT_REFUSED] = "refused"};
+  struct bytes line = {0};
+  for (size_t i = IMPORT_CREATED; i < IMPORT_OUTCOMES; i++) {
+    const bool is_first = i == IMPORT_CREATED;
+    if (is_json)
+      bytes_printf(&line, "%s\"%s\":%" PRIu64, is_first ? "{" : ",", names[i], import->outcomes[i]);
+    else
+      bytes_printf(&line, "%s%s %s", is_first ? "" : ", ", GROUPED(import->outcomes[i]), names[i]);
+  }
+  bytes_append_string(&line, is_json ? "}\n" : "\n");
+  client_print(&line);
+  bytes_close(&line);
+}
+
+/* Stores the documents. Returns the exit status. */
+static int store(struct import *import) {
+  bool is_stored = true;
+  import_catch_signals();
+  import->target.progress.next_ms = clock_now_ms() + PROGRESS_AFTER_MS;
+  for (bool is_first = true; is_stored; is_first = false) {
+    fill(import);
+    if (import->batch.n == 0 || import_is_ended()) break;
+    if (is_first && !is_plausible(import)) return 1;
+    is_stored = import_store(&import->target, &import->batch);
+    count(import);
+  }
+  progress_end(&import->target.progress);
+  const bool is_whole = is_stored && import->batch.n == 0 && import->source.error == 0;
+  if (!is_stored && !import_is_ended()) client_print_error(&import->client);
+  if (import->source.error != 0) refuse_file(import, strerror(import->source.error));
+  if (is_whole) tell_refused(import); /* else they are refused again */
+  print_summary(import);
+  if (!is_whole) tell_rest(import);
+  const bool is_written = client_flush_stdout(&import->client);
+  if (!is_written) client_print_error(&import->client);
+  return is_written && is_whole && import->refused.n == 0 ? 0 : 1;
+}
+
+int import_command(int argc, char **argv) {
+  struct import import = {.reading.answers = QUEUE_OF(char *)};
+  bool has_id;
+  int status = options_read(&COMMAND, argc, argv, &import.options);
+  if (status != OPTIONS_GO_ON) return status;
+  status = 1;
+  setlocale(LC_CTYPE, "C.UTF-8"); /* for the width of letters in the preview */
+  client_open(&import.client, COMMAND.name, &import.options.client);
+  client_choose_node(&import.client);
+  import.reading.csv = import.options.csv;
+  import.reading.documents = import.options.documents;
+  import.asks = !import.options.yes && strcmp(import.options.file, "-") != 0 && isatty(STDIN_FILENO) &&
+                isatty(STDERR_FILENO);
+  if (!open_file(&import)) goto done;
+  import.asks = import.asks && import.source.is_file;
+  import.target.client = &import.client;
+  import.target.existing = import.options.existing;
+  memcpy(import.target.seed, import.source.seed, sizeof import.target.seed);
+  if (!check_form(&import) || !look_at_first(&import, &has_id) || !choose_collection(&import)) goto done;
+  if (!import_find_cluster(&import.target)) {
+    client_print_error(&import.client);
+    goto done;
+  }
+  if (choose_ids(&import, has_id) && is_wanted(&import)) status = store(&import);
+done:
+  import_close(&import.source);
+  import_ids_close(&import.ids);
+  import_batch_close(&import.batch);
+  import_target_close(&import.target);
+  import_refused_close(&import.refused, import.keeps_refused);
+  client_close(&import.client);
+  bytes_close(&import.collection);
+  bytes_close(&import.reasons);
+  free(import.id);
+  for (size_t i = 0; i < import.reading.answers.n; i++) free(*(char **)queue_at(&import.reading.answers, i));
+  queue_close(&import.reading.answers);
+  import_end_by_signal();
+  return status;
+}

@@ -1,0 +1,207 @@
+#include "cmd/local_node.h"
+
+#include "base/memory.h"
+#include "csv/csv.h"
+#include "net/net.h"
+#include "terminal/clock.h"
+#include "terminal/terminal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sodium.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+/* ---- Finding the data directory ---- */
+
+#define SERVICE_FOLDER "/var/lib/coracle" /* where the package's services keep their data directories */
+
+struct search {
+  const uint8_t *cluster; /* the wanted one, or NULL */
+  const char *folder;     /* that is being listed */
+  struct local_node *best;
+  bool is_unclear;    /* a directory of another cluster is as good as the best */
+  struct bytes paths; /* of all that were found, for a message */
+};
+
+static int consider_directory(void *argument, const char *name) {
+  struct search *search = argument;
+  struct local_node *best = search->best;
+  struct data_dir_owner owner;
+  struct bytes path = {0};
+  bytes_printf(&path, "%s/%s", search->folder, name);
+  if (data_dir_owner(bytes_text(&path), &owner) != 0 || cluster_id_is_none(owner.cluster) ||
+      (search->cluster != NULL && memcmp(owner.cluster, search->cluster, CLUSTER_ID_BYTES) != 0)) {
+    bytes_close(&path);
+    return 0;
+  }
+  bytes_append_string(&search->paths, search->paths.n > 0 ? ", " : "");
+  printable_append(&search->paths, bytes_text(&path));
+
+  const bool is_better = best->path == NULL || owner.in_use > best->owner.in_use;
+  const bool is_as_good = !is_better && owner.in_use == best->owner.in_use;
+  if (is_better) search->is_unclear = false;
+  if (is_as_good && memcmp(owner.cluster, best->owner.cluster, CLUSTER_ID_BYTES) != 0)
+    search->is_unclear = true;
+  if (is_better || (is_as_good && strcmp(bytes_text(&path), best->path) < 0)) {
+    free(best->path);
+    best->path = memory_strndup(bytes_text(&path), path.n);
+    best->owner = owner;
+  }
+  bytes_close(&path);
+  return 0;
+}
+
+/* Returns 0 or a negative errno value. */
+static int search_folder(struct search *search, const char *folder) {
+  struct files files;
+  int error = files_open(folder, &files);
+  if (error != 0) return error;
+  search->folder = folder;
+  error = files.list(files.context, "", consider_directory, search);
+  files_close(&files);
+  return error;
+}
+
+static int find_directory(struct local_node *node, const uint8_t *cluster, struct disk_fault *fault) {
+  struct search search = {.cluster = cluster, .best = node};
+  char *own_folder = files_default_path("XDG_DATA_HOME", "/.local/share", "");
+  if (own_folder != NULL) search_folder(&search, own_folder);
+  const bool needs_root = search_folder(&search, SERVICE_FOLDER) == -EACCES;
+  if (node->path == NULL)
+    disk_fault_set(fault,
+                   "found no data directory%s in %s%s" SERVICE_FOLDER
+                   "%s: run this on a node's host%s, or pass --data-dir",
+                   cluster != NULL ? " of this cluster" : "", own_folder != NULL ? own_folder : "",
+                   own_folder != NULL ? " or " : "", needs_root ? ", which this user may not read" : "",
+                   needs_root ? " with sudo" : "");
+  else if (search.is_unclear)
+    disk_fault_set(fault,
+                   "this host has data directories of several clusters: pass --data-dir with one of %s",
+                   bytes_text(&search.paths));
+  free(own_folder);
+  bytes_close(&search.paths);
+  return node->path == NULL || search.is_unclear ? CORACLE_ENOTFOUND : 0;
+}
+
+static int check_directory(struct local_node *node, const uint8_t *cluster, struct disk_fault *fault) {
+  char found[CLUSTER_ID_TEXT_BYTES], wanted[CLUSTER_ID_TEXT_BYTES];
+  if (data_dir_look(node->path, &node->owner.in_use, fault->text, sizeof fault->text) != 0)
+    return CORACLE_EIO;
+  if (data_dir_owner(node->path, &node->owner) != 0 || node->owner.id == 0)
+    disk_fault_set(
+        fault,
+        "%s is not a data directory that this user can read. A node with --storage memory keeps no history",
+        node->path);
+  else if (cluster_id_is_none(node->owner.cluster))
+    disk_fault_set(fault, "the node of %s belongs to no cluster, so it has no documents", node->path);
+  else if (cluster != NULL && memcmp(node->owner.cluster, cluster, CLUSTER_ID_BYTES) != 0)
+    disk_fault_set(fault,
+                   "%s belongs to cluster %s, but the node that was asked belongs to cluster %s: check "
+                   "--data-dir and --node",
+                   node->path, cluster_id_to_hex(node->owner.cluster, found),
+                   cluster_id_to_hex(cluster, wanted));
+  else
+    return 0;
+  return CORACLE_ENOTFOUND;
+}
+
+/* ---- Opening it ---- */
+
+/* Lets a node on this host go first for the processor and the disk. If memory runs out after all, the kernel
+ * ends this process and not the node. A sandbox may forbid each of these calls, and the command works without
+ * them. */
+static void lower_priority(void) {
+  enum { NICENESS = 10, IOPRIO_OF_PROCESS = 1, IOPRIO_LOWEST_BEST_EFFORT = 2 << 13 | 7 }; /* ioprio_set(2) */
+  if (getpriority(PRIO_PROCESS, 0) < NICENESS) setpriority(PRIO_PROCESS, 0, NICENESS);
+  syscall(SYS_ioprio_set, IOPRIO_OF_PROCESS, 0, IOPRIO_LOWEST_BEST_EFFORT);
+  const int score = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+  if (score < 0) return;
+  files_write_all(score, "1000", strlen("1000"));
+  close(score);
+}
+
+int local_node_open(struct local_node *node, const struct local_node_options *options, const uint8_t *cluster,
+                    struct disk_fault *fault) {
+  *node = (struct local_node){0};
+  if (sodium_init() < 0) {
+    disk_fault_set(fault, "cannot initialize libsodium");
+    return CORACLE_EIO;
+  }
+  memory_detect_limits();
+  lower_priority();
+
+  if (options->data_dir != NULL) node->path = memory_strndup(options->data_dir, strlen(options->data_dir));
+  int error =
+      node->path != NULL ? check_directory(node, cluster, fault) : find_directory(node, cluster, fault);
+  if (error != 0) goto free_path;
+  error = files_open(node->path, &node->files);
+  if (error != 0) {
+    disk_fault_set(fault, "cannot open %s: %s", node->path, strerror(-error));
+    error = CORACLE_EIO;
+    goto free_path;
+  }
+  struct past_options past_options = {.memory_bytes = options->memory_mib != 0 ? options->memory_mib << 20
+                                                                               : memory_left_bytes() / 2,
+                                      .in_use = node->owner.in_use};
+  randombytes_buf(past_options.key, sizeof past_options.key);
+  error = past_open(&node->files, &past_options, &node->past, fault);
+  if (error == 0) return 0;
+  files_close(&node->files);
+free_path:
+  free(node->path);
+  *node = (struct local_node){0};
+  return error;
+}
+
+void local_node_close(struct local_node *node) {
+  if (node->path == NULL) return;
+  past_free(node->past);
+  files_close(&node->files);
+  free(node->path);
+  *node = (struct local_node){0};
+}
+
+/* ---- The command line ---- */
+
+const char *local_node_refuse_moment(const void *field) {
+  static struct disk_fault fault;
+  struct moment moment;
+  return moment_parse(*(const char *const *)field, clock_wall_ms(), &moment, &fault) != 0 ? fault.text : NULL;
+}
+
+bool local_node_read_subject(const struct option_arguments *arguments, struct past_subject *subject,
+                             struct bytes *why) {
+  if (arguments->n == 0) {
+    bytes_append_string(why, "name a collection, and optionally the id of a document");
+    return false;
+  }
+  *subject =
+      (struct past_subject){slice_of(arguments->at[0]), slice_of(arguments->n > 1 ? arguments->at[1] : "")};
+  const bool has_collection = collection_name_is_valid(subject->collection);
+  if (has_collection && (arguments->n == 1 || document_id_is_valid(subject->id))) return true;
+  options_show(arguments->at[has_collection], why);
+  if (has_collection)
+    bytes_printf(why, " is not an id: an id has up to %d bytes of UTF-8 without control characters",
+                 DOCUMENT_ID_BYTES_MAX);
+  else
+    bytes_printf(why, " is not a collection's name: a name has up to %d letters, digits, '-', '_' and '.'",
+                 COLLECTION_BYTES_MAX);
+  return false;
+}
+
+void append_shell_word(struct bytes *out, struct slice text) {
+  struct bytes shown = {0};
+  terminal_show(text, SIZE_MAX, &shown);
+  bytes_append_string(out, " ");
+  if (slice_equal(text, slice_of_bytes(&shown))) {
+    csv_shell_word(text, out);
+  } else {
+    bytes_append_string(out, "$'");
+    for (size_t i = 0; i < text.n; i++) bytes_printf(out, "\\x%02x", (unsigned char)text.at[i]);
+    bytes_append_string(out, "'");
+  }
+  bytes_close(&shown);
+}

@@ -1,0 +1,55 @@
+/* Code that `coracle history` and `coracle undo` share: they find the data directory of a node on this host,
+ * and read its past without slowing the node. */
+#ifndef CORACLE_CMD_LOCAL_NODE_H
+#define CORACLE_CMD_LOCAL_NODE_H
+
+#include "disk/disk.h"
+#include "offline/past.h"
+#include "terminal/options.h"
+
+struct local_node_options {
+  const char *data_dir; /* NULL: look for it */
+  uint64_t memory_mib;  /* 0: half of the free memory */
+};
+
+/* Rows for the option table of a command whose `type` has a struct local_node_options named `local`. */
+#define LOCAL_NODE_OPTIONS(type)                                                                             \
+  {                                                                                                          \
+      PATH_OPTION("data-dir", "PATH", offsetof(type, local.data_dir)),                                       \
+      .initial_help = "a node's directory in ~/.local/share/coracle or /var/lib/coracle",                    \
+      .help = "The data directory of a node on this host. It is only read, and the node may be running.",    \
+  },                                                                                                         \
+  {                                                                                                          \
+    NUMBER_OPTION("replay-mib", "MIB", offsetof(type, local.memory_mib)),                                    \
+        .initial_help = "half of the free memory", .min = 1, .max = UINT32_MAX,                              \
+        .help = "The most memory for rebuilding earlier documents. The command stops if it needs more.",     \
+  }
+
+/* Begins the row of an option whose text is for moment_parse(). */
+#define MOMENT_OPTION(name, offset)                                                                          \
+  TEXT_OPTION(name, "WHEN", offset), .max = 100, .allowed = MOMENT_FORMS, .refuse = local_node_refuse_moment
+const char *local_node_refuse_moment(const void *field);
+
+struct local_node {
+  char *path;                  /* of the data directory; owned */
+  struct data_dir_owner owner; /* its node and cluster */
+  struct files files;
+  struct past *past;
+};
+
+/* Finds and opens the data directory. If the host has several, this takes one of `cluster`, and prefers one
+ * that is in use. `cluster` has CLUSTER_ID_BYTES, and a directory of another cluster is an error. If it is
+ * NULL, the choice must be clear without it. This also lowers the process's priority for processor, disk and
+ * memory. After an error there is nothing to close. */
+MUST_CHECK int local_node_open(struct local_node *, const struct local_node_options *, const uint8_t *cluster,
+                               struct disk_fault *);
+void local_node_close(struct local_node *);
+
+/* Checks the arguments COLLECTION [ID]. Returns false, and appends the reason, if they are not valid. */
+bool local_node_read_subject(const struct option_arguments *, struct past_subject *, struct bytes *why);
+
+/* Appends a space and the text as one word of a shell command. It is quoted if necessary, and characters that
+ * could control a terminal are escaped. */
+void append_shell_word(struct bytes *out, struct slice text);
+
+#endif

@@ -1,0 +1,646 @@
+/* `coracle recover`: reads a data directory, shows what will be lost, asks for confirmation, and creates a
+ * new single-voter cluster in the same or another directory. */
+#include "cmd/recover.h"
+
+#include "base/memory.h"
+#include "client/client.h"
+#include "cmd/commands.h"
+#include "cmd/local_node.h"
+#include "join/join.h"
+#include "offline/past.h"
+#include "store/image.h"
+#include "terminal/clock.h"
+#include "terminal/options.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <linux/securebits.h>
+#include <sodium.h>
+#include <stdlib.h>
+#include <sys/fsuid.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+/* ---- Reading the old data ---- */
+
+/* Fails if there is nothing to recover, or if the requested revision is not available. An empty configuration
+ * without a snapshot means that the node never received data from its cluster. */
+static int check_recoverable(const struct disk_found *found, const struct recovery_request *request,
+                             const struct coracle_raft_configuration *configuration,
+                             struct disk_fault *fault) {
+  const struct coracle_raft_member *self = coracle_raft_configuration_find(configuration, found->id);
+  const bool is_alone = self != NULL && self->voter && coracle_raft_configuration_voters(configuration) == 1;
+  const uint64_t until = request->until;
+  if (cluster_id_is_none(found->cluster)) {
+    disk_fault_set(fault,
+                   "this node belongs to no cluster, so there is nothing to recover: start it normally");
+  } else if (configuration->members_n == 0 && found->snapshot.index == 0) {
+    disk_fault_set(fault, "this node has not yet received any data from the cluster that it joined, so there "
+                          "is nothing to recover");
+  } else if (is_alone && until == UINT64_MAX && !request->uses_new_directory) {
+    disk_fault_set(
+        fault, "this node is already the only voter of its cluster and needs no recovery: start it normally");
+  } else if (until != UINT64_MAX && until > found->last_index) {
+    disk_fault_set(fault, "there is no revision %" PRIu64 " yet: the newest in this directory is %" PRIu64,
+                   until, found->last_index);
+  } else {
+    return 0;
+  }
+  return CORACLE_ENOTFOUND;
+}
+
+struct loaded_data {
+  struct disk *disk;
+  struct store *store;
+  struct store_view *view; /* the documents at the requested revision */
+};
+
+static void free_loaded_data(struct loaded_data *loaded_data) {
+  store_view_free(loaded_data->view);
+  store_free(loaded_data->store);
+  disk_free(loaded_data->disk);
+}
+
+static int open_past(const struct files *files, bool in_use, const uint8_t key[STORE_HASH_KEY_BYTES],
+                     struct past **past, struct disk_fault *fault) {
+  struct past_options options = {.memory_bytes = UINT64_MAX, .in_use = in_use};
+  memcpy(options.key, key, sizeof options.key);
+  return past_open(files, &options, past, fault);
+}
+
+/* Builds the documents at a revision that is older than the node's snapshot. */
+static int build_from_history(const struct files *files, const struct disk_found *found, uint64_t until,
+                              const uint8_t key[STORE_HASH_KEY_BYTES], struct store **store,
+                              struct disk_fault *fault) {
+  const uint64_t first = state_first_revision(found);
+  struct past *past;
+  int error = open_past(files, false, key, &past, fault);
+  if (error != 0) return error;
+  error = past_build_store(past, until, store, fault);
+  if (error == CORACLE_ENOTFOUND && past_oldest(past) >= first)
+    disk_fault_set(fault,
+                   "revision %" PRIu64
+                   " has been compacted into a snapshot; this directory has revisions %" PRIu64 " to %" PRIu64
+                   ". Each node compacts at its own time, so another node may have older revisions",
+                   until, first, found->last_index);
+  past_free(past);
+  return error;
+}
+
+/* Builds the documents at the requested revision. Then builds the newest ones, to find the changes that the
+ * recovery will undo. */
+static int replay_log_for_recovery(const struct files *files, const struct disk_found *found,
+                                   const uint8_t key[STORE_HASH_KEY_BYTES], struct recovery *recovery,
+                                   struct loaded_data *loaded_data, struct disk_fault *fault) {
+  const bool is_in_log = recovery->until >= state_first_revision(found);
+  int error = is_in_log ? state_build(found, recovery->until, key, &loaded_data->store, fault)
+                        : build_from_history(files, found, recovery->until, key, &loaded_data->store, fault);
+  if (error != 0) return error;
+  loaded_data->view = store_view_take(loaded_data->store);
+  const struct store_numbers *numbers = store_view_numbers(loaded_data->view);
+  recovery->documents = store_view_total(loaded_data->view);
+  recovery->document_bytes = numbers->bytes;
+  recovery->keys = numbers->keys;
+  recovery->revision = numbers->revision;
+  recovery->corrupt = state_count_corrupt(loaded_data->view, key, recovery->first_corrupt);
+  recovery->rights = state_rights(loaded_data->store);
+  if (recovery->until == recovery->last_index) return 0;
+  const struct state_hash tokens = store_tokens_hash(loaded_data->store);
+  if (is_in_log) {
+    error = state_replay(found, loaded_data->store, recovery->until, recovery->last_index, fault);
+  } else {
+    store_free(loaded_data->store);
+    loaded_data->store = NULL;
+    error = state_build(found, recovery->last_index, key, &loaded_data->store, fault);
+  }
+  if (error != 0) return error;
+  recovery->reverts_rights = !state_hash_equal(tokens, store_tokens_hash(loaded_data->store));
+  struct store_view *newest = store_view_take(loaded_data->store);
+  differences_find(loaded_data->view, newest, &recovery->differences);
+  store_view_free(newest);
+  return 0;
+}
+
+/* Reads the directory and builds the store at the requested revision. On success, free *loaded_data after. */
+static int try_load_data(const struct files *files, const struct recovery_request *request,
+                         const struct disk_options *options, const uint8_t key[STORE_HASH_KEY_BYTES],
+                         struct recovery *recovery, struct loaded_data *loaded_data,
+                         struct disk_fault *fault) {
+  struct disk_found found;
+  *loaded_data = (struct loaded_data){0};
+  int error = disk_read(files, options, &loaded_data->disk, &found, fault);
+  if (error != 0) return error;
+  *recovery = (struct recovery){.id = found.id,
+                                .term = found.raft.term,
+                                .last_index = found.last_index,
+                                .snapshot_index = found.snapshot.index,
+                                .until = request->until == UINT64_MAX ? found.last_index : request->until,
+                                .configuration = found.snapshot.configuration};
+  memcpy(recovery->cluster, found.cluster, sizeof recovery->cluster);
+  memcpy(recovery->cut, found.cut, sizeof recovery->cut);
+  for (size_t i = found.entries_n; i-- > 0 && found.entries[i]->index > found.snapshot.index;) {
+    const struct coracle_raft_entry *entry = found.entries[i];
+    if (entry->type == CORACLE_RAFT_CONFIGURATION &&
+        coracle_raft_configuration_decode(entry->data, entry->bytes, &recovery->configuration) == 0)
+      break;
+  }
+  error = check_recoverable(&found, request, &recovery->configuration, fault);
+  if (error == 0) error = replay_log_for_recovery(files, &found, key, recovery, loaded_data, fault);
+  disk_found_close(&found);
+  if (error != 0) free_loaded_data(loaded_data);
+  return error;
+}
+
+/* Like try_load_data(), but retries if a node is running, because that node may delete segments and snapshots
+ * while they are read. */
+static int load_data(const struct files *files, const struct recovery_request *request,
+                     const struct disk_options *options, const uint8_t key[STORE_HASH_KEY_BYTES],
+                     struct recovery *recovery, struct loaded_data *loaded_data, struct disk_fault *fault) {
+  enum { TRIES = 5 };
+  int error = CORACLE_EIO;
+  for (int i = 0; i < (request->in_use ? TRIES : 1); i++) {
+    error = try_load_data(files, request, options, key, recovery, loaded_data, fault);
+    if (error != CORACLE_EIO && error != CORACLE_EDAMAGED) break;
+  }
+  return error;
+}
+
+int recovery_plan(const struct files *files, const struct recovery_request *request,
+                  const uint8_t key[STORE_HASH_KEY_BYTES], struct recovery *recovery,
+                  struct disk_fault *fault) {
+  const struct disk_options options = {.fresh_id = 1};
+  struct loaded_data loaded_data;
+  const int error = load_data(files, request, &options, key, recovery, &loaded_data, fault);
+  if (error == 0) free_loaded_data(&loaded_data);
+  return error;
+}
+
+/* ---- The new cluster ---- */
+
+struct snapshot_source {
+  struct image_encoder *encoder;
+  uint64_t offset;
+};
+
+static size_t read_snapshot_bytes(void *argument, uint8_t *out, size_t n) {
+  struct snapshot_source *image = argument;
+  const size_t got = image_encoder_read(image->encoder, image->offset, out, n);
+  image->offset += got;
+  return got;
+}
+
+/* Returns the metadata of the new cluster's snapshot, as if the node had led the next term and made itself
+ * the only voter. Its index follows the old log's last one, so that revisions that were rolled back, which
+ * clients may remember, are never reused. */
+static struct coracle_raft_snapshot make_snapshot_metadata(const struct recovery *recovery, uint64_t id,
+                                                           const struct snapshot_source *image) {
+  const struct coracle_raft_configuration *configuration = &recovery->configuration;
+  struct coracle_raft_snapshot snapshot = {.index = recovery->last_index + 1,
+                                           .term = recovery->term + 1,
+                                           .bytes = image_encoder_bytes(image->encoder),
+                                           .tag = image_encoder_tag(image->encoder),
+                                           .configuration_index = recovery->last_index + 1};
+  /* A node that is missing from the configuration takes the first member's name and addresses, or zeros if
+   * there is none. That is harmless, because the node corrects them when it becomes leader. */
+  const struct coracle_raft_member *self = coracle_raft_configuration_find(configuration, recovery->id);
+  struct coracle_raft_member *member = &snapshot.configuration.members[0];
+  snapshot.configuration.members_n = 1;
+  *member = self != NULL ? *self : configuration->members[0];
+  member->id = id;
+  member->voter = true;
+  return snapshot;
+}
+
+/* Writes the new cluster to an empty directory, the same way a follower installs a received snapshot. */
+static int create_in_new_directory(const struct files *into, const struct disk_options *options,
+                                   const struct coracle_raft_snapshot *snapshot,
+                                   const struct recovered_node_identity *identity,
+                                   struct snapshot_source *image, struct disk_fault *fault) {
+  enum { PIECE_BYTES = 256 * 1024 }; /* bytes of the snapshot per write */
+  struct coracle_raft_persist persist = {
+      .vote_changed = true, .term = snapshot->term, .voted_for = identity->id};
+  struct disk_found found;
+  struct disk *disk;
+  int error = disk_open(into, options, &disk, &found, fault);
+  if (error != 0) return error;
+  assert(found.made);
+  disk_found_close(&found);
+
+  struct batch *batch = batch_new();
+  uint8_t *piece = memory_alloc(PIECE_BYTES);
+  uint64_t sequence = 1;
+  batch_add_identity(batch, identity->id, identity->cluster);
+  batch_add(batch, sequence, &persist, false);
+  error = disk_write(disk, batch, fault);
+  persist = (struct coracle_raft_persist){.chunk = {.snapshot = snapshot, .data = piece}};
+  while (error == 0 && !persist.chunk.installs) {
+    batch_clear(batch);
+    persist.chunk.offset = image->offset;
+    persist.chunk.n = read_snapshot_bytes(image, piece, PIECE_BYTES);
+    persist.chunk.installs = image->offset == snapshot->bytes;
+    batch_add(batch, ++sequence, &persist, false);
+    error = disk_write(disk, batch, fault);
+  }
+  free(piece);
+  batch_free(batch);
+  disk_free(disk);
+  return error;
+}
+
+int recovery_execute(const struct files *files, const struct recovery_request *request,
+                     const struct recovered_node_identity *identity, const uint8_t key[STORE_HASH_KEY_BYTES],
+                     struct disk_fault *fault) {
+  const struct disk_options options = {
+      .fresh_id = identity->id, .salt_seed = identity->salt_seed, .start_min = identity->start_min};
+  struct recovery recovery;
+  struct loaded_data loaded_data;
+  int error = load_data(files, request, &options, key, &recovery, &loaded_data, fault);
+  if (error != 0) return error;
+  struct snapshot_source image = {.encoder = image_encoder_new(loaded_data.view)};
+  const struct coracle_raft_snapshot snapshot = make_snapshot_metadata(&recovery, identity->id, &image);
+  if (request->uses_new_directory) {
+    error = create_in_new_directory(request->into, &options, &snapshot, identity, &image, fault);
+  } else {
+    struct disk_replacement replacement = {.id = identity->id,
+                                           .term = snapshot.term,
+                                           .voted_for = identity->id,
+                                           .snapshot = &snapshot,
+                                           .read_image = read_snapshot_bytes,
+                                           .image = &image};
+    memcpy(replacement.cluster, identity->cluster, sizeof replacement.cluster);
+    error = disk_mend(loaded_data.disk, fault);
+    if (error == 0) error = disk_replace(loaded_data.disk, &replacement, fault);
+  }
+  image_encoder_free(image.encoder);
+  free_loaded_data(&loaded_data);
+  if (error != 0) return error;
+
+  /* Open the result once, as a starting node would: that removes leftovers and verifies the files. */
+  struct disk *disk;
+  struct disk_found found;
+  error = disk_open(request->uses_new_directory ? request->into : files, &options, &disk, &found, fault);
+  if (error != 0) return error;
+  assert(found.id == identity->id && found.image != NULL && found.entries_n == 0);
+  disk_found_close(&found);
+  disk_free(disk);
+  return 0;
+}
+
+/* ---- The description for the user ---- */
+
+static void append_data_summary(const struct recover_options *options, const struct recovery *recovery,
+                                struct bytes *out) {
+  const struct coracle_raft_configuration *configuration = &recovery->configuration;
+  const struct coracle_raft_member *self = coracle_raft_configuration_find(configuration, recovery->id);
+  char cluster[CLUSTER_ID_TEXT_BYTES];
+  bytes_printf(out, "%s contains\n  node       %016" PRIx64 " of cluster %s\n", options->path, recovery->id,
+               cluster_id_to_hex(recovery->cluster, cluster));
+  for (uint32_t i = 0; i < configuration->members_n; i++) {
+    const struct coracle_raft_member *member = &configuration->members[i];
+    bytes_append_string(out, i == 0 ? "  members    " : "             ");
+    struct join_member info;
+    if (join_member_decode(member, &info) == 0) bytes_printf(out, "%s ", info.name);
+    bytes_printf(out, "(%016" PRIx64 ")%s%s\n", member->id, member->voter ? "" : ", learner",
+                 member->id == recovery->id ? ", this node" : "");
+  }
+  bytes_printf(out, "  log        up to entry %" PRIu64 ", term %" PRIu64 "\n", recovery->last_index,
+               recovery->term);
+  if (recovery->until < recovery->last_index)
+    bytes_printf(out, "and as of revision %" PRIu64 "\n", recovery->until);
+  bytes_printf(out,
+               "  documents  %" PRIu64 " (%" PRIu64 " bytes in total), last changed at revision %" PRIu64 "\n"
+               "  keys       %" PRIu64 " idempotency keys\n",
+               recovery->documents, recovery->document_bytes, recovery->revision, recovery->keys);
+  if (recovery->rights.anyone != NULL) {
+    bytes_append_string(out, "  tokens     ");
+    state_rights_text(&recovery->rights, out);
+    bytes_append_string(out, "\n");
+  }
+  if (recovery->corrupt > 0)
+    bytes_printf(out,
+                 "  %" PRIu64 " documents are corrupt (not valid JSON), because of a bug in version 0.1.0; "
+                              "the first is %s. Write them again, or recover from another node.\n",
+                 recovery->corrupt, recovery->first_corrupt);
+  if (*recovery->cut != '\0') bytes_printf(out, "  %s\n", recovery->cut);
+  if (configuration->members_n == 0)
+    bytes_append_string(out, "  The list of members is lost. Recovery does not need it.\n");
+  else if (self == NULL)
+    bytes_append_string(out, "  This node is not a member: it was removed, or was still being added. Its "
+                             "data may be out of date.\n");
+  else if (!self->voter)
+    bytes_append_string(out, "  This node is a learner: it may not have caught up with the voters.\n");
+}
+
+static void append_rolled_back_changes(const struct recovery *recovery, struct bytes *out) {
+  const struct differences *differences = &recovery->differences;
+  if (recovery->until == recovery->last_index) return;
+  if (recovery->reverts_rights)
+    bytes_append_string(
+        out, "\n"
+             "Tokens or their rights have changed since the chosen revision.\n"
+             "These changes will be reverted too, so a revoked\n"
+             "token becomes valid again. Afterwards, check the tokens with 'coracle token list'.\n");
+  if (differences->n == 0) {
+    bytes_printf(out, "\nNo document has changed since revision %" PRIu64 ".\n", recovery->until);
+    return;
+  }
+  bytes_printf(out, "\nDocuments changed since revision %" PRIu64 ":\n", recovery->until);
+  for (size_t i = 0; i < differences->n; i++) {
+    const struct difference *difference = &differences->all[i];
+    bytes_printf(out, "  %-24s %" PRIu64 " deleted, %" PRIu64 " changed, %" PRIu64 " created\n",
+                 difference->collection, difference->deleted, difference->changed, difference->created);
+  }
+  if (differences->others_n > 0)
+    bytes_printf(out, "  and more in %" PRIu64 " other collections\n", differences->others_n);
+  bytes_append_string(out, "Deleted and changed documents will be restored to the chosen revision; documents "
+                           "created later will be absent.\n");
+}
+
+static void append_recovery_consequences(const struct recovery *recovery, struct bytes *out) {
+  bytes_append_string(out,
+                      "\n"
+                      "This node will become the only voter of a new cluster, with the data listed above.");
+  if (coracle_raft_configuration_voters(&recovery->configuration) != 1)
+    bytes_append_string(
+        out, " Do this only if a\n"
+             "majority of the voters is permanently lost, and on one node only: the one with the most "
+             "up-to-date log.\n"
+             "  - Acknowledged writes that never reached this node are lost, and cannot be identified.\n"
+             "  - Writes at the end of the log that were never acknowledged to a client may be kept.\n"
+             "  - Other nodes of the old cluster cannot join the new one as they are: empty their data\n    "
+             "directories, and start them as new nodes.\n");
+  else
+    bytes_append_string(out, "\n");
+  if (recovery->until < recovery->last_index)
+    bytes_printf(out, "  - All writes after revision %" PRIu64 " will be removed from this directory.\n",
+                 recovery->until);
+  bytes_append_string(
+      out,
+      "  - This cannot be undone, except from a copy of this directory. With --into DIR the directory stays\n"
+      "    unchanged, and the new cluster is created in DIR.\n");
+}
+
+void recovery_append_description(const struct recover_options *options, const struct recovery *recovery,
+                                 struct bytes *out) {
+  append_data_summary(options, recovery, out);
+  append_rolled_back_changes(recovery, out);
+  if (options->into == NULL)
+    append_recovery_consequences(recovery, out);
+  else
+    bytes_printf(out,
+                 "\n"
+                 "%s stays unchanged. The data listed above will be written to %s.\n",
+                 options->path, options->into);
+}
+
+/* ---- The command ---- */
+
+enum { MESSAGE_BYTES_MAX = 8 * 1024 };
+
+static bool ask_confirmation(const struct recover_options *options) {
+  char answer[16];
+  if (options->yes || options->into != NULL) return true; /* --into overwrites nothing, so do not ask */
+  if (!isatty(STDIN_FILENO)) {
+    fputs("coracle recover: cannot ask for confirmation, because standard input is not a terminal: pass "
+          "--yes. Nothing was changed\n",
+          stderr);
+    return false;
+  }
+  fputs("\nType yes to continue: ", stdout);
+  fflush(stdout);
+  if (fgets(answer, sizeof answer, stdin) == NULL) {
+    fputs("\n", stdout);
+  } else if (strcmp(answer, "yes\n") == 0) {
+    return true;
+  }
+  fputs("Nothing was changed.\n", stdout);
+  return false;
+}
+
+static struct recovered_node_identity generate_recovery_identity(void) {
+  struct recovered_node_identity identity;
+  do randombytes_buf(&identity.id, sizeof identity.id);
+  while (identity.id == 0);
+  randombytes_buf(identity.cluster, sizeof identity.cluster);
+  /* A current timestamp in the cluster id makes the node treat the cluster as new and wait for others. */
+  cluster_id_set_created_ms(identity.cluster, (uint64_t)time(NULL) * 1000);
+  randombytes_buf(&identity.salt_seed, sizeof identity.salt_seed);
+  identity.start_min = clock_wall_ms();
+  return identity;
+}
+
+/* Creates the new cluster in options->into. After a failure that directory may be incomplete. */
+static int recover_into_directory(const struct files *files, struct recovery_request *request,
+                                  const struct recover_options *options,
+                                  const struct recovered_node_identity *identity,
+                                  const uint8_t key[STORE_HASH_KEY_BYTES], struct disk_fault *fault) {
+  char message[MESSAGE_BYTES_MAX];
+  struct files into;
+  const int lock = data_dir_open(options->into, message, sizeof message);
+  if (lock < 0) {
+    disk_fault_set(fault, "%s", message);
+    return lock;
+  }
+  int error = files_open(options->into, &into);
+  if (error == 0) {
+    request->into = &into;
+    error = recovery_execute(files, request, identity, key, fault);
+    files_close(&into);
+  } else {
+    disk_fault_set(fault, "cannot open %s: %s", options->into, strerror(-error));
+  }
+  data_dir_close(lock);
+  if (error != 0) {
+    const struct disk_fault cause = *fault;
+    disk_fault_set(fault, "%s. The directory %s is not complete: remove it", cause.text, options->into);
+  }
+  return error;
+}
+
+/* Sets request->until from the option. For a time, this appends to `out` which revision it means. */
+static int find_revision(const struct files *files, const char *until,
+                         const uint8_t key[STORE_HASH_KEY_BYTES], struct recovery_request *request,
+                         struct bytes *out, struct disk_fault *fault) {
+  struct moment moment;
+  struct past *past;
+  int error = moment_parse(until, clock_wall_ms(), &moment, fault);
+  request->until = moment.revision;
+  if (error != 0 || !moment.is_time) return error;
+  error = open_past(files, request->in_use, key, &past, fault);
+  if (error != 0) return error;
+  error = past_find_revision(past, &moment, NULL, &request->until, fault);
+  bytes_printf(out, "%s is revision %" PRIu64 ".\n", TIME_TEXT(moment.wall_ms), request->until);
+  /* A hung node has the same files as an idle one, and this command does not ask the cluster. */
+  const uint64_t noted_ms = past_time_of(past, request->until, NULL);
+  if (request->in_use && request->until == past_newest(past))
+    bytes_printf(
+        out, "This node has stored no write since %s. Check with 'coracle status' that it is up to date.\n",
+        TIME_TEXT(noted_ms));
+  bytes_append_string(out, "\n");
+  past_free(past);
+  return error;
+}
+
+/* Describes the recovery, asks for confirmation, and performs it. Returns the exit status. */
+static int confirm_and_run_recovery(const struct files *files, const struct recover_options *options) {
+  struct recovery_request request = {.until = UINT64_MAX, .uses_new_directory = options->into != NULL};
+  uint8_t key[STORE_HASH_KEY_BYTES];
+  char cluster[CLUSTER_ID_TEXT_BYTES], message[MESSAGE_BYTES_MAX];
+  struct disk_fault fault = {0};
+  struct bytes text = {0};
+  struct recovery recovery;
+  int status = 1;
+  randombytes_buf(key, sizeof key);
+  if (request.uses_new_directory &&
+      data_dir_look(options->path, &request.in_use, message, sizeof message) != 0)
+    request.in_use = false;
+  int error = options->until != NULL ? find_revision(files, options->until, key, &request, &text, &fault) : 0;
+  if (error == 0) error = recovery_plan(files, &request, key, &recovery, &fault);
+  if (error != 0) goto done;
+  recovery_append_description(options, &recovery, &text);
+  client_print(&text);
+  text.n = 0;
+  if (!ask_confirmation(options)) goto done; /* ask_confirmation() has printed the reason */
+
+  const struct recovered_node_identity identity = generate_recovery_identity();
+  error = request.uses_new_directory
+              ? recover_into_directory(files, &request, options, &identity, key, &fault)
+              : recovery_execute(files, &request, &identity, key, &fault);
+  if (error != 0) goto done;
+  bytes_printf(&text, "\nNode %016" PRIx64 " is the only voter of cluster %s.\n", identity.id,
+               cluster_id_to_hex(identity.cluster, cluster));
+  if (options->into == NULL)
+    bytes_printf(&text, "Start the node with its previous options: coracle serve --data-dir %s\n",
+                 options->path);
+  else
+    bytes_printf(&text,
+                 "To run the new cluster next to the old cluster, start the node with different addresses:\n"
+                 "  coracle serve --data-dir %s --election 127.0.0.1:9000 --http 127.0.0.1:9001\n",
+                 options->into);
+  client_print(&text);
+  status = 0;
+done:
+  if (error != 0 && *fault.text != '\0') fprintf(stderr, "coracle recover: %s\n", fault.text);
+  bytes_close(&text);
+  return status;
+}
+
+static int is_unexpected_file(void *argument, const char *name) {
+  (void)argument;
+  return !files_is_system_name(name);
+}
+
+/* Returns true if --into is empty or missing, so no other files get mixed in. Else prints an error. */
+static bool check_directory_is_empty(const char *path) {
+  struct files files;
+  int error = files_open(path, &files);
+  if (error == -ENOENT) return true;
+  if (error == 0) {
+    error = files.list(files.context, "", is_unexpected_file, NULL);
+    files_close(&files);
+  }
+  if (error == 0) return true;
+  if (error > 0)
+    fprintf(stderr, "coracle recover: --into %s is not empty: give an empty or new directory\n", path);
+  else
+    fprintf(stderr, "coracle recover: cannot use --into %s: %s\n", path, strerror(-error));
+  return false;
+}
+
+/* Locks the data directory and recovers it. With --into the directory is only read, so no lock is taken and
+ * its node may keep running. */
+static int lock_and_recover(const struct files *files, const struct recover_options *options) {
+  char message[MESSAGE_BYTES_MAX];
+  bool has_meta = false;
+  for (int i = 0; i < 2 && !has_meta; i++) {
+    const int file = files->open(files->context, meta_name(i), FILES_READ);
+    if (file >= 0) files->close(files->context, file);
+    has_meta = file != -ENOENT;
+  }
+  if (!has_meta) { /* check this first, so that no lock file is created in an unrelated directory */
+    fprintf(stderr, "coracle recover: %s is not a data directory: it has neither meta-1 nor meta-2\n",
+            options->path);
+    return 1;
+  }
+  if (options->into != NULL)
+    return check_directory_is_empty(options->into) ? confirm_and_run_recovery(files, options) : 1;
+  const int lock = data_dir_open(options->path, message, sizeof message);
+  if (lock < 0) {
+    fprintf(stderr, "coracle recover: %s%s\n", message,
+            lock == CORACLE_EBUSY
+                ? ": stop the node, or pass --into DIR, which leaves this directory unchanged"
+                : "");
+    return 1;
+  }
+  const int status = confirm_and_run_recovery(files, options);
+  data_dir_close(lock);
+  return status;
+}
+
+/* When run as root, creates new files as the owner of the --into directory if it exists, or else of the data
+ * directory, so that the node can read them. SECBIT_NO_SETUID_FIXUP keeps root's capabilities. */
+static void switch_to_directory_owner(const struct recover_options *options) {
+  struct stat about;
+  const int bits = prctl(PR_GET_SECUREBITS);
+  if (geteuid() != 0 || bits < 0) return;
+  if ((options->into == NULL || stat(options->into, &about) != 0) && stat(options->path, &about) != 0) return;
+  if (prctl(PR_SET_SECUREBITS, (unsigned long)bits | SECBIT_NO_SETUID_FIXUP) != 0) return;
+  setfsgid(about.st_gid);
+  setfsuid(about.st_uid);
+}
+
+static int recover(const struct recover_options *options) {
+  struct files files;
+  if (sodium_init() < 0) {
+    fputs("coracle recover: cannot initialize libsodium\n", stderr);
+    return 1;
+  }
+  const int error = files_open(options->path, &files);
+  if (error != 0) {
+    fprintf(stderr, "coracle recover: cannot open %s: %s\n", options->path, strerror(-error));
+    return 1;
+  }
+  switch_to_directory_owner(options);
+  const int status = lock_and_recover(&files, options);
+  files_close(&files);
+  return status;
+}
+
+int recover_command(int argc, char **argv) {
+  static const struct option table[] = {
+      {
+          MOMENT_OPTION("until", offsetof(struct recover_options, until)),
+          .initial_help = "the newest revision",
+          .help =
+              "Recover the documents as of this revision or time, for example from before a collection was "
+              "dropped. 'coracle history COLLECTION' shows what has changed when.",
+      },
+      {
+          PATH_OPTION("into", "DIR", offsetof(struct recover_options, into)),
+          .initial_help = "the new cluster overwrites the given data directory",
+          .help = "Create the new cluster in this directory, which must be empty or missing. The original "
+                  "data directory (DATA) then stays unchanged, and its node may keep running.",
+      },
+      {
+          FLAG_OPTION("yes", offsetof(struct recover_options, yes)),
+          .help = "Do not ask for confirmation.",
+      },
+  };
+  static const struct option_command command = {
+      .name = "recover",
+      .summary =
+          "Makes a node the only voter of a new cluster, after its cluster has permanently lost its "
+          "majority. The new cluster has the node's documents, as they are now or at an earlier revision. "
+          "The node must be stopped, unless --into is given. The command shows what will be kept and lost, "
+          "and asks before it changes anything. Exit status: 0 recovered, 1 not recovered.",
+      OPTION_TABLE(table),
+      .argument = "DATA",
+      .argument_offset = offsetof(struct recover_options, path),
+  };
+  struct recover_options options = {0};
+  int status = options_read(&command, argc, argv, &options);
+  return status == OPTIONS_GO_ON ? recover(&options) : status;
+}

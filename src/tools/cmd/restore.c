@@ -1,0 +1,320 @@
+/* `coracle restore` puts all documents of a backup into a cluster, or only checks the backup. */
+#include "client/client.h"
+#include "cmd/backup_text.h"
+#include "cmd/commands.h"
+#include "terminal/clock.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum {
+  ATTEMPTS_MAX = 10,     /* maximum number of uploads if the leader keeps failing */
+  NEXT_LEADER_MS = 1000, /* pause before the next attempt, so that a leader can be elected */
+};
+
+enum existing_document_policy { EXISTING_FAIL, EXISTING_REPLACE };
+
+struct restore_options {
+  struct client_options client;
+  enum existing_document_policy existing;
+  bool without_tokens;
+  bool check;
+  bool edited;
+  bool yes;
+  const char *file;
+};
+
+static const struct option OPTIONS[] = {
+    CLIENT_OPTIONS(struct restore_options),
+    {
+        CHOICE_OPTION("existing", offsetof(struct restore_options, existing)),
+        .choices = "fail|replace",
+        .initial = "fail",
+        .help = "What to do if the cluster already has documents: fail, or replace those with the same ids "
+                "as in the backup and keep the others.",
+    },
+    {
+        FLAG_OPTION("without-tokens", offsetof(struct restore_options, without_tokens)),
+        .help = "Leave the cluster's tokens as they are, even if the backup has tokens.",
+    },
+    {
+        FLAG_OPTION("check", offsetof(struct restore_options, check)),
+        .has_no_variable = true,
+        .help = "Only check that the backup is complete and has the right checksum, and print its time. This "
+                "needs no cluster.",
+    },
+    {
+        FLAG_OPTION("edited", offsetof(struct restore_options, edited)),
+        .has_no_variable = true,
+        .help = "Accept a backup that you have changed on purpose: ignore its checksum and its number of "
+                "documents. It still needs its first and last lines.",
+    },
+    {
+        FLAG_OPTION("yes", offsetof(struct restore_options, yes)),
+        .help =
+            "Replace documents without asking for confirmation. Without a terminal the command never asks.",
+    },
+};
+
+static const struct option_command COMMAND = {
+    .name = "restore",
+    .summary = "Restores all documents of a backup into an empty cluster. It reads FILE, or standard input "
+               "if FILE is -. A truncated or changed file is rejected before anything is stored. A pipe is "
+               "checked when it ends.",
+    OPTION_TABLE(OPTIONS),
+    .argument = "FILE",
+    .argument_offset = offsetof(struct restore_options, file),
+    .takes_dash = true,
+};
+
+/* ---- Reading the backup ---- */
+
+/* The file or pipe from which the backup is read while it is uploaded. */
+struct backup_source {
+  int fd;
+  int error; /* errno of a failed read, or 0 */
+  bool is_file;
+  struct backup_text text;
+  struct progress progress;
+};
+
+static bool rewind_backup_source(void *context) {
+  struct backup_source *source = context;
+  const bool is_at_begin =
+      source->text.bytes == 0 || (source->is_file && lseek(source->fd, 0, SEEK_SET) == 0);
+  backup_text_end(&source->text);
+  source->text = (struct backup_text){0};
+  return is_at_begin;
+}
+
+static ssize_t read_backup_source(void *context, void *to, size_t n) {
+  struct backup_source *source = context;
+  ssize_t got;
+  do got = read(source->fd, to, n);
+  while (got < 0 && errno == EINTR);
+  if (got < 0) source->error = errno;
+  if (got > 0) backup_text_feed(&source->text, (struct slice){to, (size_t)got});
+  progress_show(&source->progress, source->text.counted, source->text.documents);
+  return got;
+}
+
+static bool open_backup_source(struct client *client, const char *file, struct backup_source *source) {
+  struct stat status;
+  *source = (struct backup_source){.fd = STDIN_FILENO};
+  if (strcmp(file, "-") == 0)
+    return !isatty(STDIN_FILENO) ||
+           client_fail(client, "standard input is a terminal; give a file name, or pipe a backup in");
+  source->fd = open(file, O_RDONLY | O_CLOEXEC);
+  if (source->fd < 0 || fstat(source->fd, &status) != 0)
+    return client_fail_on_file(client, file, "cannot be read", errno);
+  if (S_ISDIR(status.st_mode))
+    return client_fail_on_file(client, file, "is a directory, not a backup file", 0);
+  source->is_file = S_ISREG(status.st_mode);
+  return true;
+}
+
+/* Returns what is wrong with the backup, as a text that follows its name, or NULL. */
+static const char *fault_of(const struct backup_text *text, const struct restore_options *options) {
+  return options->edited && text->verdict > BACKUP_TRUNCATED ? NULL : backup_verdict_text(text->verdict);
+}
+
+static bool fail_on_source(struct client *client, const char *file, const char *text, int error) {
+  return client_fail_on_file(client, strcmp(file, "-") == 0 ? "standard input" : file, text, error);
+}
+
+/* Reads a file once before it is sent, so that nothing of a damaged one is stored. A pipe cannot be read
+ * twice. A truncated file is accepted on standard input, which is the way to rescue its documents. */
+static bool check_in_advance(struct client *client, const struct backup_source *source,
+                             const struct restore_options *options) {
+  struct backup_text text = {0};
+  struct stat status;
+  if (fstat(source->fd, &status) != 0 || !S_ISREG(status.st_mode)) return true;
+  const off_t start = lseek(source->fd, 0, SEEK_CUR);
+  int error = backup_text_read(&text, source->fd, UINT64_MAX);
+  if (error == 0 && lseek(source->fd, start, SEEK_SET) < 0) error = errno;
+  if (error != 0) return fail_on_source(client, options->file, "cannot be read", error);
+  const char *fault = fault_of(&text, options);
+  if (fault == NULL || (!source->is_file && text.verdict == BACKUP_TRUNCATED)) return true;
+  return fail_on_source(client, options->file, fault, 0);
+}
+
+/* --check */
+static bool check_only(struct client *client, struct backup_source *source,
+                       const struct restore_options *options) {
+  const struct backup_text *text = &source->text;
+  const int error = backup_text_read(&source->text, source->fd, UINT64_MAX);
+  const char *fault = error != 0 ? "cannot be read" : fault_of(text, options);
+  if (fault != NULL) return fail_on_source(client, options->file, fault, error);
+  if (text->version > BACKUP_VERSION)
+    return fail_on_source(client, options->file,
+                          "was made by a newer version of Coracle; check it with that version", 0);
+  const bool is_verified = text->verifier.has_checksum && text->verdict == BACKUP_INTACT;
+  const bool has_time = text->time[0] != '\0';
+  if (options->client.output == CLIENT_JSON) {
+    const char *quote = has_time ? "\"" : "";
+    printf("{\"documents\":%" PRIu64 ",\"revision\":%" PRIu64
+           ",\"time\":%s%s%s,\"tokens\":%s,\"partial\":%s,\"checksum_verified\":%s}\n",
+           text->counted, text->revision, quote, has_time ? text->time : "null", quote,
+           text->has_tokens ? "true" : "false", text->is_partial ? "true" : "false",
+           is_verified ? "true" : "false");
+    return true;
+  }
+  printf("The %sbackup has %s documents as of revision %" PRIu64 "%s%s, %s tokens. %s\n",
+         text->is_partial ? "partial " : "", GROUPED(text->counted), text->revision, has_time ? " at " : "",
+         text->time, text->has_tokens ? "and the" : "but no",
+         is_verified                      ? "Its checksum is right."
+         : text->verdict == BACKUP_INTACT ? "It has no checksum, so only the number of documents was checked."
+                                          : "It was edited.");
+  return true;
+}
+
+/* ---- Sending the backup to the cluster ---- */
+
+/* Asks the user before documents are overwritten. */
+static bool confirm_overwrite(const struct restore_options *options, struct client *client) {
+  struct bytes text = {0};
+  if (options->existing != EXISTING_REPLACE || options->yes || strcmp(options->file, "-") == 0) return true;
+  bytes_printf(
+      &text, "Documents in the cluster at %s will be overwritten by those with the same ids in the backup.\n",
+      client->current);
+  if (!options->without_tokens && backup_file_peek(options->file).has_tokens)
+    bytes_append_string(
+        &text, "Tokens and their rights will be overwritten too, unless you pass --without-tokens.\n");
+  const bool confirm_overwrite = client_confirm(client, bytes_text(&text));
+  bytes_close(&text);
+  return confirm_overwrite;
+}
+
+static bool send_backup(struct client *client, struct backup_source *source, const char *path) {
+  const struct http_client_stream stream = {.context = source,
+                                            .type = "application/x-ndjson",
+                                            .rewind = rewind_backup_source,
+                                            .read = read_backup_source};
+  const bool is_stored = client_request_streamed(client, "POST", path, &stream);
+  progress_end(&source->progress);
+  backup_text_end(&source->text);
+  return is_stored;
+}
+
+/* Sends the backup. If a leader failure interrupts the upload, sends it again where that is safe. */
+static bool send_backup_with_retries(struct client *client, struct backup_source *source,
+                                     const struct restore_options *options, bool is_leader_old) {
+  /* A leader of 0.1.0 rejects the parameter edited, but ignores checksums anyway. */
+  char path[80];
+  snprintf(path, sizeof path, "/v1/collections?existing=%s%s%s",
+           options->existing == EXISTING_REPLACE ? "replace" : "fail",
+           options->without_tokens ? "&tokens=false" : "",
+           options->edited && !is_leader_old ? "&edited=true" : "");
+  /* A retry overwrites what the failed attempt stored, so it needs --existing replace and a seekable file. */
+  const bool may_repeat = source->is_file && options->existing == EXISTING_REPLACE;
+  bool is_stored = send_backup(client, source, path);
+  for (int i = 1; !is_stored && may_repeat && source->error == 0 && i < ATTEMPTS_MAX; i++) {
+    const int status = client->reply.status;
+    const bool is_interrupted = status == 0 || status == 503 || status == 504;
+    if (!is_interrupted) break;
+    fprintf(stderr, "coracle restore: %s\nSending the backup again.\n", client->error);
+    clock_pause_ms(NEXT_LEADER_MS);
+    if (client_find_leader(client, NULL)) is_stored = send_backup(client, source, path);
+  }
+  if (is_stored) return true;
+  if (source->error != 0)
+    return client_fail(client, "cannot read the backup: %s; some documents may already be stored",
+                       strerror(source->error));
+  if (client->reply.status == 405) return client_fail_node_too_old(client, "this command");
+  if (options->without_tokens && reply_has_error_code(&client->reply, "invalid_parameter"))
+    return client_fail(client, "the leader is too old for --without-tokens; filter the tokens out of the "
+                               "backup instead: grep -v '^{\"token\"' FILE | coracle restore --edited -");
+  client_print_error(client);
+  const bool is_changed =
+      source->text.verdict == BACKUP_MISMATCH || source->text.verdict == BACKUP_MISCOUNTED;
+  if (is_changed && client->reply.status == 400 && !options->edited)
+    fputs("To restore a backup that you edited on purpose, pass --edited.\n", stderr);
+  if (client->reply.status == 0 && source->text.bytes > 0)
+    fputs("Some documents may be stored. Restore the backup again with --existing replace.\n", stderr);
+  return false;
+}
+
+/* Appends one line per outcome of restoring tokens (added, replaced, ...), listing the tokens' names. */
+static void append_token_outcomes(json_t *outcomes, struct bytes *out) {
+  static const struct {
+    const char *outcome, *heading, *advice;
+  } kinds[] = {
+      {"added", "Tokens added",
+       "If you removed one of these since the backup, it works again; run 'coracle token remove NAME'.\n"},
+      {"replaced", "Tokens replaced by those of the backup", ""},
+      {"renewed", "Tokens kept, because they are newer than the backup", ""},
+      {"expired", "Tokens skipped, because they have expired", ""},
+  };
+  for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+    const size_t begin = out->n;
+    const char *name;
+    json_t *value;
+    json_object_foreach(outcomes, name, value) {
+      if (!json_is_string(value) || strcmp(json_string_value(value), kinds[i].outcome) != 0) continue;
+      if (out->n == begin)
+        bytes_printf(out, "%s: ", kinds[i].heading);
+      else
+        bytes_append_string(out, ", ");
+      printable_append(out, name);
+    }
+    if (out->n > begin) bytes_printf(out, "\n%s", kinds[i].advice);
+  }
+}
+
+static void print_summary(const struct client *client, enum client_output output) {
+  const struct slice body = slice_of_bytes(&client->reply.body);
+  if (output == CLIENT_JSON) {
+    client_print_json(body);
+    return;
+  }
+  struct bytes line = {0};
+  json_t *answer = json_loadb(body.at, body.n, 0, NULL);
+  const json_int_t replaced = json_integer_value(json_object_get(answer, "replaced"));
+  const json_int_t documents = json_integer_value(json_object_get(answer, "documents"));
+  bytes_printf(&line, "%s documents are restored", GROUPED((uint64_t)documents));
+  if (replaced > 0)
+    bytes_printf(&line, "; %s of them replaced existing documents", GROUPED((uint64_t)replaced));
+  bytes_append_string(&line, ".");
+  json_t *outcomes = json_object_get(answer, "token_outcomes");
+  if (json_object_get(answer, "tokens") != NULL && outcomes == NULL) /* older leaders omit this field */
+    bytes_append_string(&line, " Tokens and rights are restored too: 'coracle token list' shows them.");
+  bytes_append_string(&line, "\n");
+  append_token_outcomes(outcomes, &line);
+  client_print(&line);
+  bytes_close(&line);
+  json_decref(answer);
+}
+
+static bool restore(struct client *client, const void *values) {
+  const struct restore_options *options = values;
+  struct backup_source source;
+  struct cluster_view view;
+  if (!open_backup_source(client, options->file, &source)) return false;
+  if (options->check) return check_only(client, &source, options);
+  if (!check_in_advance(client, &source, options)) return false;
+  const bool has_leader = client_find_leader(client, &view);
+  const bool is_leader_old = has_leader && view.summary[0] == '\0';
+  cluster_view_close(&view);
+  if (!has_leader || !confirm_overwrite(options, client) ||
+      !send_backup_with_retries(client, &source, options, is_leader_old))
+    return false;
+  if (fault_of(&source.text, options) != NULL) { /* a leader of 0.1.0 has accepted a wrong checksum */
+    print_summary(client, options->client.output);
+    return fail_on_source(client, options->file, fault_of(&source.text, options), 0);
+  }
+  if (source.text.is_partial)
+    fputs("coracle restore: this backup is partial: it has only the collections that the token used for the "
+          "backup could read\n",
+          stderr);
+  print_summary(client, options->client.output);
+  return true;
+}
+
+int restore_command(int argc, char **argv) {
+  return client_run_subcommand(&COMMAND, argc, argv, &(struct restore_options){0}, restore);
+}

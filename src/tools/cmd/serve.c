@@ -1,0 +1,369 @@
+/* `coracle serve`: its options and their validation, which `coracle doctor` also uses. */
+#include "cmd/commands.h"
+#include "net/net.h"
+#include "terminal/options.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+/* Returns an error message for an address that can be bound but not used by other hosts, or else NULL. */
+static const char *validate_bind_address(const void *field) {
+  if (address_is_link_local6(field))
+    return "is a link-local address, which other hosts cannot use: give another address";
+  if (address_is_mapped4(field)) return "is an IPv4-mapped IPv6 address: write it as a plain IPv4 address";
+  return NULL;
+}
+
+static const char *validate_reachable_address(const void *field) {
+  if (address_is_wildcard(field))
+    return "is a wildcard address, which others cannot connect to: give a specific address";
+  return validate_bind_address(field);
+}
+
+/* Returns an error message if the --peers addresses cannot all reach each other, or else NULL. Each node has
+ * one UDP socket, so they must be of one kind. Host names are not resolved yet and are skipped. */
+static const char *validate_peer_addresses(const void *field) {
+  const struct address_list *peers = field;
+  const struct address *first = NULL;
+  bool any_name = false;
+  for (size_t i = 0; i < peers->n; i++) any_name = any_name || address_is_name(&peers->at[i]);
+  for (size_t i = 0; i < peers->n; i++) {
+    const struct address *peer = &peers->at[i];
+    if (address_is_name(peer)) continue;
+    if (first == NULL) first = peer;
+    if (address_is_wildcard(peer)) return "contains a wildcard address, which other nodes cannot connect to";
+    if (validate_bind_address(peer) != NULL)
+      return "contains a link-local or IPv4-mapped IPv6 address, which other nodes cannot use";
+    if (peer->family != first->family) return "mixes IPv4 and IPv6 addresses: use only one kind";
+    if (address_is_loopback(peer) && any_name)
+      return "mixes a loopback address with host names: use only names";
+    if (address_is_loopback(peer) != address_is_loopback(first))
+      return "mixes loopback addresses with addresses of other hosts, which cannot reach them";
+  }
+  return NULL;
+}
+
+static const char *validate_cors_origins(const void *field) {
+  return api_origins_validate(*(const char *const *)field);
+}
+
+/* Reads a duration such as "24h". Both "off" and "0" give 0. */
+static bool read_history_ms(const char *text, uint64_t *ms) {
+  static const char units[] = "smhd";
+  static const uint64_t units_s[] = {1, 60, 3600, 86400}, seconds_max = 3650ull * 86400;
+  const size_t n = strspn(text, "0123456789");
+  const char *unit = strlen(text) == n + 1 ? strchr(units, text[n]) : NULL;
+  uint64_t count;
+  *ms = 0;
+  if (strcmp(text, "off") == 0 || strcmp(text, "0") == 0) return true;
+  if (unit == NULL || !slice_to_u64((struct slice){text, n}, &count)) return false;
+  *ms = count * units_s[unit - units] * 1000;
+  return count <= seconds_max / units_s[unit - units];
+}
+
+#define HISTORY_VALUES "a duration with a unit, such as 90s, 30m, 24h or 7d, up to 3650d; or off"
+
+static const char *validate_history(const void *field) {
+  uint64_t ms;
+  return read_history_ms(*(const char *const *)field, &ms) ? NULL : "is not " HISTORY_VALUES;
+}
+
+#define FIELD(name) offsetof(struct serve_options, name)
+
+static const struct option serve_table[] = {
+    {
+        ADDRESS_OPTION("election", "HOST:PORT", FIELD(settings.election)),
+        .names = FIELD(settings.names),
+        .initial = "127.0.0.1:8000",
+        .min = 1,
+        .refuse = validate_reachable_address,
+        .help = "The UDP address that nodes use to find each other and to elect a leader. Without --peers, "
+                "give all nodes the same address: the node that binds it may stand for election. With "
+                "--peers, give this node's own address from that list.",
+    },
+    {
+        ADDRESSES_OPTION("peers", "HOST:PORT,...", FIELD(settings.peers)),
+        .names = FIELD(settings.names),
+        .initial_help = "no list, which means that all nodes run on one host",
+        .min = 1,
+        .refuse = validate_peer_addresses,
+        .help = "The --election addresses of all nodes, including this node. Needed when the nodes run on "
+                "different hosts. The list must be identical on all nodes. Host names are resolved "
+                "repeatedly, so a host may appear later or change its IP address.",
+    },
+    {
+        NUMBER_OPTION("expect", "N", FIELD(settings.expect)),
+        .initial_help = "the number of addresses in --peers, or 1 without --peers",
+        .min = 1,
+        .max = CORACLE_RAFT_MEMBERS_MAX,
+        .help = "A new cluster accepts no writes until this many voters have joined. Must be the same on all "
+                "nodes.",
+    },
+    {
+        ADDRESS_OPTION("http", "HOST:PORT", FIELD(http)),
+        .names = FIELD(settings.names),
+        .initial_help = "127.0.0.1 and the first free port from 8001",
+        .refuse = validate_bind_address,
+        .help = "The TCP address on which the node listens for HTTP clients and for replication from the "
+                "leader. Port 0 picks any free port. A wildcard address (0.0.0.0, or [::] for IPv4 and IPv6) "
+                "needs --advertise.",
+    },
+    {
+        HOST_OPTION("advertise", "HOST[:PORT]", FIELD(advertise)),
+        .names = FIELD(settings.names),
+        .initial_help = "the address of --http",
+        .refuse = validate_reachable_address,
+        .help = "The address at which clients and other nodes reach this node's HTTP port.",
+    },
+    {
+        NAME_OPTION("name", "NAME", FIELD(name)),
+        .initial_help = "HOSTNAME-PORT, with the HTTP port",
+        .max = NODE_NAME_BYTES_MAX,
+        .help = "The node's name in responses and in the log. It must be unique in the cluster.",
+    },
+    {
+        PATH_OPTION("data-dir", "PATH", FIELD(data_dir)),
+        .initial_help = "$XDG_DATA_HOME/coracle/NAME, or ~/.local/share/coracle/NAME",
+        .help = "The node's data directory, created if it is missing. Only one process can use it at a time. "
+                "If neither this option nor --name is given, the node finds its previous default directory "
+                "even if its hostname or port has changed.",
+    },
+    {
+        CHOICE_OPTION("storage", FIELD(storage)),
+        .choices = "disk|memory", /* in the order of enum serve_storage */
+        .initial = "disk",
+        .help = "Whether the node stores its data on disk or only in memory. With memory, every start "
+                "creates a new, empty member, and data is lost if a majority of the nodes stops at once.",
+    },
+    {
+        PATH_OPTION("secret-file", "PATH", FIELD(secret_file)),
+        .initial_help =
+            "$XDG_CONFIG_HOME/coracle/secret, or ~/.config/coracle/secret, created if it is missing",
+        .help =
+            "The file with the cluster secret, which encrypts and authenticates the traffic between nodes. "
+            "It must be the same on all nodes, with mode 0600. 'coracle secret generate PATH' creates one.",
+    },
+    {
+        PATH_OPTION("tls-cert", "PATH", FIELD(tls_cert)),
+        .initial_help = "no certificate, so the HTTP port does not use TLS",
+        .help = "The node's certificate in PEM, followed by any intermediate certificates. The HTTP port "
+                "then also accepts HTTPS, and requires HTTPS for requests from other hosts. The file is "
+                "reloaded every minute and on SIGHUP, so a renewed certificate needs no restart.",
+    },
+    {
+        PATH_OPTION("tls-key", "PATH", FIELD(tls_key)),
+        .initial_help = "the private key is read from the --tls-cert file",
+        .help = "The file with the private key for --tls-cert, in PEM and without a passphrase. Other users "
+                "must not be able to read the file.",
+    },
+    {
+        NUMBER_OPTION("heartbeat-ms", "MS", FIELD(settings.heartbeat_ms)),
+        .initial = "50",
+        .min = 1,
+        .max = 10000,
+        .help = "The interval between the leader's heartbeats, in milliseconds.",
+    },
+    {
+        NUMBER_OPTION("election-timeout-ms", "MS", FIELD(settings.election_timeout_ms)),
+        .initial = "500",
+        .min = 10,
+        .max = 600000,
+        .help = "How long a follower waits for a heartbeat before it starts an election, in milliseconds. "
+                "Must be greater than --heartbeat-ms. Each wait is a random time between this value and "
+                "twice this value.",
+    },
+    {
+        NUMBER_OPTION("max-document-bytes", "BYTES", FIELD(settings.document_bytes_max)),
+        .initial = "1048576",
+        .min = 1024,
+        .max = 4000000, /* a document and its metadata must fit in CORACLE_RAFT_ENTRY_BYTES_MAX */
+        .help = "The maximum size of a document. Must be the same on all nodes.",
+    },
+    {
+        NUMBER_OPTION("max-data-bytes", "BYTES", FIELD(settings.data_bytes_max)),
+        .initial_help = "0, which sets the limit to three quarters of the memory that the process may use",
+        .max = 1ull << 50,
+        .help = "The maximum total size of all documents, including their collection names and ids. At this "
+                "limit the leader accepts only writes that reduce the size.",
+    },
+    {
+        NUMBER_OPTION("compact-bytes", "BYTES", FIELD(settings.compact_bytes)),
+        .initial = "67108864",
+        .min = 4096,
+        .max = 1ull << 40,
+        .help = "The log size that triggers compaction into a snapshot. If the previous snapshot is larger "
+                "than this value, compaction waits until the log exceeds the snapshot's size.",
+    },
+    {
+        TEXT_OPTION("history", "DURATION", FIELD(history)),
+        .initial = "24h",
+        .max = 20,
+        .allowed = HISTORY_VALUES,
+        .refuse = validate_history,
+        .help = "How far back 'coracle undo' can go on this node. The node keeps its old log and snapshots "
+                "for at least this long, unless they exceed --history-bytes or disk space is low. With off, "
+                "it deletes them.",
+    },
+    {
+        NUMBER_OPTION("history-bytes", "BYTES", FIELD(history_bytes)),
+        .initial_help = "a tenth of the disk, up to 4 GiB",
+        .min = 1 << 20,
+        .max = 1ull << 50,
+        .help = "The most disk space that the history may take. Beyond it, the oldest part is deleted.",
+    },
+    {
+        NUMBER_OPTION("max-connections", "N", FIELD(settings.connections_max)),
+        .initial = "4096",
+        .min = 1,
+        .max = 100000,
+        .help = "The maximum number of client connections, if the limit on open files allows that many. At "
+                "the maximum, a new connection replaces the one that has been idle longest; if none is idle, "
+                "the new connection is rejected.",
+    },
+    {
+        CHOICE_OPTION("follower-writes", FIELD(settings.follower_writes)),
+        .choices = "redirect|reject|forward|auto", /* in the order of enum api_follower_writes */
+        .initial = "auto",
+        .help = "How a follower handles a write: redirect responds 307 with the leader's address, reject "
+                "responds 403, and forward passes the write to the leader. auto redirects, but forwards when "
+                "the client may be unable to follow a redirect: for requests with a token, from web pages, "
+                "through proxies or published container ports, or in HTTP/1.0.",
+    },
+    {
+        TEXT_OPTION("cors-origin", "ORIGIN,...", FIELD(settings.cors_origins)),
+        .initial_help = "none",
+        .max = 4000,
+        .allowed = "origins such as https://app.example or http://localhost:3000, or * for any origin",
+        .refuse = validate_cors_origins,
+        .help = "The origins of web pages that may call this node from a browser (CORS). Must be the same on "
+                "all nodes.",
+    },
+    {
+        CHOICE_OPTION("log-level", FIELD(log_level)),
+        .choices = "error|warn|info|debug", /* in the order of enum node_log_level */
+        .initial = "info",
+        .help = "The least severe level that is logged to stderr.",
+    },
+    {
+        CHOICE_OPTION("log-format", FIELD(log_format)),
+        .choices = "text|logfmt|json", /* in the order of enum log_format */
+        .initial = "text",
+        .help = "The format of log lines: text for people, KEY=VALUE pairs, or JSON objects.",
+    },
+};
+
+static bool check_heartbeat_vs_timeout(const void *values, struct bytes *why) {
+  const struct node_settings *settings = &((const struct serve_options *)values)->settings;
+  if (settings->heartbeat_ms < settings->election_timeout_ms) return true;
+  bytes_printf(why, "--heartbeat-ms %" PRIu64 " must be less than --election-timeout-ms %" PRIu64,
+               settings->heartbeat_ms, settings->election_timeout_ms);
+  return false;
+}
+
+/* Checks that the options are consistent with each other. */
+static bool check_option_combinations(const void *values, struct bytes *why) {
+  const struct serve_options *options = values;
+  const struct node_settings *settings = &options->settings;
+  const struct address *http = &options->http, *advertised = &options->advertise;
+  const struct address *reached = advertised->family != ADDRESS_NONE ? advertised : http;
+  const bool is_remote = !address_is_loopback(&settings->election);
+  const bool is_reachable = reached->family != ADDRESS_NONE && !address_is_loopback(reached);
+  const char *fault = NULL;
+  if (is_remote && options->secret_file == NULL)
+    fault = "--election is not a loopback address, so the nodes need a shared secret: pass --secret-file, "
+            "with the same file on each host (see 'coracle secret generate')";
+  else if (settings->peers.n > 0 && !address_list_has(&settings->peers, &settings->election))
+    fault = "--peers must include this node's own --election address";
+  else if (http->family != ADDRESS_NONE && address_is_wildcard(http) && advertised->family == ADDRESS_NONE)
+    fault = "--http is a wildcard address, which clients and other nodes cannot connect to: pass --advertise "
+            "HOST too";
+  else if (is_remote && settings->peers.n > 1 && !is_reachable)
+    fault = "--http is a loopback address, which the other hosts of --peers cannot reach: give another "
+            "address, or pass --advertise";
+  if (options->tls_key != NULL && options->tls_cert == NULL)
+    fault = "--tls-key needs a certificate: pass --tls-cert too";
+  if (fault != NULL) {
+    bytes_append_string(why, fault);
+    return false;
+  }
+  return check_heartbeat_vs_timeout(values, why);
+}
+
+static void report_startup_error(int argc, char **argv, const char *why);
+
+static const struct option_command command = {
+    .name = "serve",
+    .summary = "Runs one node until SIGTERM or SIGINT. Nodes with the same --election address form one "
+               "cluster, so running this command three times on one host, without options, gives a "
+               "three-node cluster. Nodes on several hosts need the same --peers and the same --secret-file.",
+    OPTION_TABLE(serve_table),
+    .check = check_option_combinations,
+    .report = report_startup_error,
+};
+
+/* Prints a startup error in the format that --log-format selects. */
+static void report_startup_error(int argc, char **argv, const char *why) {
+  struct serve_options options = {.log_format = LOG_TEXT};
+  options_read_choice(&command, "log-format", argc, argv, &options);
+  log_failure(options.log_format, "", why);
+}
+
+static const char *const others[] = {"log", "node", "token", "token-file", NULL}; /* not typos: CLI options */
+
+/* Opens /dev/null on any closed standard descriptor. Otherwise a data file could become descriptor 2, and log
+ * lines would be written into it. */
+static void open_missing_stdio_as_null(void) {
+  int fd;
+  do fd = open("/dev/null", O_RDWR);
+  while (fd >= 0 && fd <= STDERR_FILENO);
+  if (fd >= 0) close(fd);
+}
+
+/* The limit is checked early because libuv aborts silently if it cannot open its first descriptors. */
+static bool is_open_file_limit_too_low(void) {
+  enum { DESCRIPTORS_MIN = 20 };
+  struct rlimit limit;
+  return getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < DESCRIPTORS_MIN;
+}
+
+int serve_command(int argc, char **argv) {
+  struct serve_options options = {0};
+  struct bytes warnings = {0};
+  int status = options_read(&command, argc, argv, &options);
+  if (status != OPTIONS_GO_ON) return status;
+  read_history_ms(options.history, &options.history_ms);
+  options_find_misspelled(&command, others, &warnings);
+  options.warnings = bytes_text(&warnings);
+  /* Log rotation scripts send SIGUSR1 and SIGUSR2, which would otherwise kill the node. */
+  signal(SIGUSR1, SIG_IGN);
+  signal(SIGUSR2, SIG_IGN);
+  signal(SIGXFSZ, SIG_IGN); /* survive if stderr is a file that reaches the file size limit */
+  open_missing_stdio_as_null();
+  if (is_open_file_limit_too_low()) {
+    report_startup_error(
+        argc, argv, "the limit on open files is too low to start: raise it with ulimit -n, or LimitNOFILE=");
+    status = 1;
+  } else {
+    status = serve(&options);
+  }
+  bytes_close(&warnings);
+  return status;
+}
+
+/* Skips the checks that combine addresses and files: `coracle doctor` may get those as its own options. */
+void serve_check_environment(struct bytes *refusal, struct bytes *warnings) {
+  struct option_command variables = command;
+  struct serve_options options = {0};
+  struct bytes error = {0};
+  const size_t prefix_n = strlen("coracle : ") + strlen(command.name);
+  variables.check = check_heartbeat_vs_timeout;
+  if (options_parse(&variables, 1, (char *[]){NULL}, &options, &error) == OPTIONS_BAD) {
+    bytes_append(refusal, error.data + prefix_n, error.n - prefix_n);
+    bytes_append(refusal, "", 1);
+  }
+  bytes_close(&error);
+  options_find_misspelled(&command, others, warnings);
+}

@@ -1,0 +1,84 @@
+/* CSV options of `coracle csv` and `coracle import`. `type` must have the field `struct csv_options csv`. */
+#ifndef CORACLE_CMD_TABLE_OPTIONS_H
+#define CORACLE_CMD_TABLE_OPTIONS_H
+
+#include "csv/csv.h"
+#include "terminal/options.h"
+
+#define TABLE_OPTIONS(type)                                                                                  \
+  {                                                                                                          \
+      TEXT_OPTION("text", "COLUMN,...", offsetof(type, csv.text)),                                           \
+      .initial_help = "none",                                                                                \
+      .max = 64 * 1024,                                                                                      \
+      .help = "Columns to keep as text although they contain numbers. A column with leading zeros, like "    \
+              "01067, stays text anyway. #3 means the third column.",                                        \
+  },                                                                                                         \
+      {                                                                                                      \
+          TEXT_OPTION("numbers", "COLUMN,...", offsetof(type, csv.numbers)),                                 \
+          .initial_help = "the columns that contain only numbers are read as numbers",                       \
+          .max = 64 * 1024,                                                                                  \
+          .help = "Columns to read as numbers although they contain symbols, as in $9.50 or 12%, or "        \
+                  "occasional words, such as n/a. The symbols and words are dropped.",                       \
+      },                                                                                                     \
+      {                                                                                                      \
+          TEXT_OPTION("missing", "WORD,...", offsetof(type, csv.missing)),                                   \
+          .initial_help = "none",                                                                            \
+          .max = 256,                                                                                        \
+          .help = "Words that mean \"no value\" in columns of numbers or booleans, such as N/A. Such cells " \
+                  "are omitted from the documents.",                                                         \
+      },                                                                                                     \
+      {                                                                                                      \
+          NUMBER_OPTION("last", "LINE", offsetof(type, csv.last)),                                           \
+          .initial_help = "the last line of the file",                                                       \
+          .min = 1,                                                                                          \
+          .max = UINT32_MAX,                                                                                 \
+          .help = "The number of the last line to read from the CSV file. Lines below it, such as totals, "  \
+                  "are ignored.",                                                                            \
+      },                                                                                                     \
+      {                                                                                                      \
+          CHOICE_OPTION("decimal", offsetof(type, csv.decimal)),                                             \
+          .choices = CSV_DECIMALS,                                                                           \
+          .initial = "auto",                                                                                 \
+          .help = "The decimal separator: a comma as in 1.234,50, or a point as in 1,234.50.",               \
+      },                                                                                                     \
+      {                                                                                                      \
+          CHOICE_OPTION("separator", offsetof(type, csv.separator)),                                         \
+          .choices = CSV_SEPARATORS,                                                                         \
+          .initial = "auto",                                                                                 \
+          .help = "The character that separates columns.",                                                   \
+      },                                                                                                     \
+      {                                                                                                      \
+          CHOICE_OPTION("quotes", offsetof(type, csv.quotes)),                                               \
+          .choices = CSV_QUOTES,                                                                             \
+          .initial = "auto",                                                                                 \
+          .help = "How cells are quoted. With double, a cell may be enclosed in double quotes. With none, "  \
+                  "quotes are ordinary characters, and each line is a row. auto means double, but asks if "  \
+                  "stray quotes might swallow rows.",                                                        \
+      },                                                                                                     \
+      {                                                                                                      \
+          FLAG_OPTION("exported", offsetof(type, csv.exported)),                                             \
+          .help = "Read the file as a CSV export from Coracle: restore each cell's original JSON type, and " \
+                  "remove the leading apostrophe that the export adds to keep spreadsheets from changing a " \
+                  "value.",                                                                                  \
+      },                                                                                                     \
+      {                                                                                                      \
+          CHOICE_OPTION("short", offsetof(type, csv.short_rows)),                                            \
+          .choices = CSV_SHORTS,                                                                             \
+          .initial = "refuse",                                                                               \
+          .help = "Whether a row may have fewer cells than there are columns. The missing cells at the end " \
+                  "of the row count as empty.",                                                              \
+      },                                                                                                     \
+      {                                                                                                      \
+          NUMBER_OPTION("header", "LINE", offsetof(type, csv.header)),                                       \
+          .initial_help = "the first line of the file, after any title lines",                               \
+          .min = 1,                                                                                          \
+          .max = UINT32_MAX,                                                                                 \
+          .help = "The number of the line with the column names. Lines above it are ignored.",               \
+      },                                                                                                     \
+  {                                                                                                          \
+    TEXT_OPTION("encoding", "NAME", offsetof(type, csv.encoding)),                                           \
+        .initial_help = "detected, or asked for", .max = 64,                                                 \
+        .help = "The file's character encoding, named as in iconv(1), such as windows-1252.",                \
+  }
+
+#endif

@@ -1,0 +1,394 @@
+/* Several threads send transactions side by side, until a unique index rejects a document whose value is
+ * still held by another document of the plan. From then on the order matters, and one thread continues. */
+#include "cmd/undo/writer.h"
+
+#include "api/response.h"
+#include "base/memory.h"
+#include "http/response.h"
+#include "terminal/clock.h"
+#include "terminal/signals.h"
+#include "terminal/terminal.h"
+
+#include <inttypes.h>
+#include <jansson.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+
+enum {
+  WORKERS_N = 4,
+  TRANSACTION_BYTES = 256 * 1024, /* larger transactions would delay other clients */
+  OPERATION_BYTES = 160,          /* of an operation and its transaction, without names and document */
+};
+
+static atomic_bool is_interrupted;
+
+struct writer {
+  const struct undo_target *target;
+  const struct undo_plan *plan;
+  struct client *client;  /* the command's own, which gets the error */
+  bool is_ordered;        /* one thread is left */
+  atomic_size_t next;     /* the first write of plan->order that no thread has taken */
+  atomic_size_t finished; /* number of writes that have their result */
+  atomic_bool is_stopped; /* an error has occurred, or the threads must end because the order matters */
+  struct progress progress;
+
+  pthread_mutex_t mutex; /* guards the rest, and client->error */
+  struct undo_report *report;
+  enum outcome outcome;
+};
+
+struct worker {
+  struct writer *writer;
+  pthread_t thread;
+  bool is_main; /* it runs in the command's own thread */
+  struct client client;
+  struct bytes body;
+  size_t batch_max; /* operations of the next transaction; it shrinks while the cluster rejects some */
+};
+
+/* The writes of one request. */
+struct batch {
+  struct undo_write *writes[COMMAND_TRANSACTION_MAX];
+  size_t n, bytes;
+};
+
+/* Why the cluster has rejected a batch. */
+struct rejection {
+  struct undo_write *write;   /* the write that is to blame, or else the first one */
+  bool is_of_batch;           /* the transaction as a whole is too large or too deeply nested */
+  struct undo_write *blocker; /* an unfinished write whose document holds a unique value of `write` */
+  enum undo_result result;
+  char reason[HTTP_CLIENT_TEXT_MAX];
+};
+
+uint64_t undo_target_clock_ms(const struct undo_target *target) {
+  return target->clock_ms + (clock_now_ms() - target->clock_read_ms);
+}
+
+void undo_report_close(struct undo_report *report) {
+  for (size_t i = 0; i < report->failures_n; i++) free(report->failures[i].reason);
+}
+
+static bool must_stop(const struct writer *writer) {
+  return writer->is_stopped || is_interrupted;
+}
+
+/* `reason` is NULL unless the result is a failure. */
+static void finish(struct writer *writer, struct undo_write *write, enum undo_result result,
+                   const char *reason) {
+  struct undo_report *report = writer->report;
+  write->state = UNDO_FINISHED;
+  writer->finished++;
+  pthread_mutex_lock(&writer->mutex);
+  report->counts[result]++;
+  if (reason != NULL && report->failures_n < UNDO_FAILURES_MAX)
+    report->failures[report->failures_n++] =
+        (struct undo_failure){undo_write_id(write), memory_strndup(reason, strlen(reason))};
+  pthread_mutex_unlock(&writer->mutex);
+}
+
+/* ---- Requests ---- */
+
+/* Adds a write, unless it is finished or has expired. Returns false if the batch has no space for it. */
+static bool batch_add(struct writer *writer, struct batch *batch, struct undo_write *write,
+                      uint64_t bytes_max) {
+  if (write->state == UNDO_FINISHED) return true;
+  if (write->then != NULL && write->then->expires &&
+      undo_is_expired(write->then, undo_target_clock_ms(writer->target))) {
+    finish(writer, write, UNDO_TOO_LATE, NULL);
+    return true;
+  }
+  const size_t bytes = OPERATION_BYTES + writer->target->collection.n + 3 * undo_write_id(write).n +
+                       (write->then != NULL ? write->then->body_bytes : 0);
+  if (batch->n == COMMAND_TRANSACTION_MAX || (batch->n > 0 && batch->bytes + bytes > bytes_max)) return false;
+  batch->writes[batch->n++] = write;
+  batch->bytes += bytes;
+  return true;
+}
+
+static void append_path(struct bytes *out, const struct undo_target *target, const struct undo_write *write) {
+  bytes_append_slice(out, target->collection);
+  bytes_append_string(out, "/");
+  percent_encode(out, undo_write_id(write));
+}
+
+static void append_operation(struct bytes *out, const struct undo_target *target,
+                             const struct undo_write *write, uint64_t clock_ms) {
+  bytes_append_string(out, write->then != NULL ? "{\"method\":\"put\"" : "{\"method\":\"delete\"");
+  bytes_append_string(out, ",\"path\":\"");
+  append_path(out, target, write);
+  if (write->now != NULL)
+    bytes_printf(out, "\",\"if_match\":\"%" PRIu64 "\"", write->now->revision);
+  else
+    bytes_append_string(out, "\",\"if_none_match\":\"*\"");
+  if (write->then != NULL) {
+    if (write->then->expires)
+      bytes_printf(out, ",\"expires_in\":%" PRIu64, seconds_until_expiry(write->then, clock_ms));
+    bytes_append_string(out, ",\"body\":");
+    bytes_append_slice(out, store_record_body(write->then));
+  }
+  bytes_append_string(out, "}");
+}
+
+/* A single write is a plain request. So a document may be as large and as deeply nested as any, which leaves
+ * no space for a transaction around it. */
+static enum outcome request_batch(struct worker *worker, const struct batch *batch) {
+  const struct undo_target *target = worker->writer->target;
+  const struct undo_write *first = batch->writes[0];
+  const uint64_t clock_ms = undo_target_clock_ms(target);
+  struct http_client_call call = {.timeout_ms = RETRY_ATTEMPT_MS};
+  struct bytes path = {0}, headers = {0}, *body = &worker->body;
+  char key[RETRY_KEY_BYTES];
+  retry_make_key(key);
+  bytes_printf(&headers, "Idempotency-Key: %s\r\nPrefer: return=minimal\r\n", key);
+  body->n = 0;
+  if (batch->n > 1) {
+    call.method = "POST";
+    bytes_append_string(&path, "/v1/transactions");
+    for (size_t i = 0; i < batch->n; i++) {
+      bytes_append_string(body, i == 0 ? "{\"operations\":[" : ",");
+      append_operation(body, target, batch->writes[i], clock_ms);
+    }
+    bytes_append_string(body, "]}");
+  } else {
+    call.method = first->then != NULL ? "PUT" : "DELETE";
+    bytes_append_string(&path, "/v1/collections/");
+    append_path(&path, target, first);
+    if (first->then != NULL && first->then->expires)
+      bytes_printf(&path, "?expires_in=%" PRIu64, seconds_until_expiry(first->then, clock_ms));
+    if (first->then != NULL) bytes_append_slice(body, store_record_body(first->then));
+    if (first->now != NULL)
+      bytes_printf(&headers, "If-Match: \"%" PRIu64 "\"\r\n", first->now->revision);
+    else
+      bytes_append_string(&headers, "If-None-Match: *\r\n");
+  }
+  call.url = bytes_text(&path);
+  call.headers = bytes_text(&headers);
+  call.json = body->n > 0 ? bytes_text(body) : NULL;
+  const enum outcome outcome = retry_request(&worker->client, call, target->timeout_ms);
+  bytes_close(&path);
+  bytes_close(&headers);
+  return outcome;
+}
+
+/* ---- Responses ---- */
+
+/* Parses a problem up to its field "current". That is a user's document, whose numbers jansson may reject. */
+static json_t *parse_problem(struct bytes *body) {
+  const char *text = bytes_text(body), *current = strstr(text, ",\"current\":");
+  if (current != NULL) {
+    body->n = (size_t)(current - text);
+    bytes_append_string(body, "}}");
+  }
+  return json_loads(bytes_text(body), JSON_DISABLE_EOF_CHECK, NULL);
+}
+
+static bool batch_has(const struct batch *batch, const struct undo_write *write) {
+  for (size_t i = 0; i < batch->n; i++)
+    if (batch->writes[i] == write) return true;
+  return false;
+}
+
+enum batch_outcome { BATCH_WRITTEN, BATCH_REJECTED, BATCH_REPEAT, BATCH_FAILED };
+
+static enum batch_outcome read_rejection(struct worker *worker, const struct batch *batch,
+                                         struct rejection *rejection) {
+  const int status = worker->client.reply.status;
+  json_t *root = parse_problem(&worker->client.reply.body);
+  const json_t *inner = json_object_get(root, "problem"), *problem = inner != NULL ? inner : root;
+  const char *code = string_field(problem, "code"), *other_id = string_field(problem, "other_id");
+  const size_t at = (size_t)json_integer_value(json_object_get(root, "operation"));
+  enum batch_outcome outcome = BATCH_REJECTED;
+  *rejection = (struct rejection){.result = UNDO_REJECTED};
+  rejection->write = batch->writes[at < batch->n ? at : 0];
+  rejection->is_of_batch = batch->n > 1 && inner == NULL;
+
+  if (strcmp(code, "precondition_failed") == 0 || strcmp(code, "document_not_found") == 0) {
+    rejection->result = UNDO_CHANGED;
+    snprintf(rejection->reason, sizeof rejection->reason, "it was written or deleted after the count");
+  } else if (strcmp(code, "not_unique") == 0) {
+    struct undo_write *other = undo_plan_find(worker->writer->plan, slice_of(other_id));
+    rejection->result = UNDO_NOT_UNIQUE;
+    rejection->blocker = batch_has(batch, other) ? NULL : other;
+    snprintf(rejection->reason, sizeof rejection->reason,
+             "the document %s has the same value in the unique index %s", other_id,
+             string_field(problem, "index"));
+    if (other_id[0] == '\0') outcome = BATCH_REPEAT; /* the response to a retry lacks the names */
+  } else if (status == 400 || status == 413 || strcmp(code, "too_many_values") == 0) {
+    const char *detail = string_field(problem, "detail");
+    snprintf(rejection->reason, sizeof rejection->reason, "%s",
+             detail[0] != '\0' ? detail : worker->client.error);
+  } else {
+    outcome = BATCH_FAILED;
+  }
+  json_decref(root);
+  return outcome;
+}
+
+/* Sends a batch. Returns false if the cluster has rejected it; an error stops the writer instead. */
+static bool send_batch(struct worker *worker, const struct batch *batch, struct rejection *rejection) {
+  struct writer *writer = worker->writer;
+  enum batch_outcome result = BATCH_REPEAT;
+  enum outcome outcome = OUTCOME_DONE;
+  if (batch->n == 0) return true;
+  while (result == BATCH_REPEAT && !must_stop(writer)) {
+    outcome = request_batch(worker, batch);
+    result = outcome == OUTCOME_DONE ? BATCH_WRITTEN : read_rejection(worker, batch, rejection);
+  }
+  for (size_t i = 0; result == BATCH_WRITTEN && i < batch->n; i++)
+    finish(writer, batch->writes[i], UNDO_WRITTEN, NULL);
+  if (result == BATCH_FAILED) {
+    pthread_mutex_lock(&writer->mutex);
+    writer->outcome = outcome;
+    writer->is_stopped = true;
+    client_fail(writer->client, "%s", worker->client.error);
+    pthread_mutex_unlock(&writer->mutex);
+  }
+  if (worker->is_main) progress_show(&writer->progress, writer->finished, writer->plan->writes_n);
+  return result != BATCH_REJECTED;
+}
+
+/* ---- Unique values ---- */
+
+/* A write that waits for the one above it on the stack. */
+struct blocked_write {
+  struct undo_write *write;
+  bool joins_previous; /* it must be in one transaction with the write below it */
+};
+
+static struct blocked_write *blocked_at(const struct queue *stack, size_t i) {
+  return queue_at(stack, i);
+}
+
+static void push_blocked(struct queue *stack, struct undo_write *write) {
+  write->state = UNDO_BLOCKED;
+  *(struct blocked_write *)queue_push(stack) = (struct blocked_write){.write = write};
+}
+
+/* Adds the writes from stack[from] to the top to a batch, with those that are joined to stack[from]. Returns
+ * the position of the lowest of them, or SIZE_MAX if they do not fit into one transaction. */
+static size_t batch_from_stack(struct writer *writer, const struct queue *stack, size_t from,
+                               struct batch *batch) {
+  *batch = (struct batch){0};
+  for (size_t i = stack->n - 1;; i--) {
+    const struct blocked_write *blocked = blocked_at(stack, i);
+    if (!batch_add(writer, batch, blocked->write, writer->target->request_bytes_max)) return SIZE_MAX;
+    if (i <= from && !blocked->joins_previous) return i;
+  }
+}
+
+/* Joins the top of the stack with all writes down to `blocker`: they exchange values in a circle. Returns
+ * false if that circle does not fit into one transaction. */
+static bool join_circle(struct writer *writer, const struct queue *stack, const struct undo_write *blocker) {
+  struct batch batch;
+  size_t at = stack->n - 1;
+  while (blocked_at(stack, at)->write != blocker)
+    if (stack->n - at-- == COMMAND_TRANSACTION_MAX) return false;
+  if (batch_from_stack(writer, stack, at, &batch) == SIZE_MAX) return false;
+  while (++at < stack->n) blocked_at(stack, at)->joins_previous = true;
+  return true;
+}
+
+/* Finishes a write whose unique value is held by the document of `blocker`. This is a depth-first search: the
+ * blocker is written first, and may be blocked in turn. */
+static void write_blocked(struct worker *worker, struct undo_write *write, struct undo_write *blocker) {
+  struct writer *writer = worker->writer;
+  struct queue stack = QUEUE_OF(struct blocked_write);
+  struct rejection rejection;
+  struct batch batch;
+  push_blocked(&stack, write);
+  push_blocked(&stack, blocker);
+  while (stack.n > 0 && !must_stop(writer)) {
+    const size_t lowest = batch_from_stack(writer, &stack, stack.n - 1, &batch);
+    if (send_batch(worker, &batch, &rejection)) {
+      while (stack.n > lowest) queue_pop_last(&stack);
+      continue;
+    }
+    const enum undo_state state = rejection.blocker != NULL ? rejection.blocker->state : UNDO_FINISHED;
+    if (state == UNDO_PENDING)
+      push_blocked(&stack, rejection.blocker);
+    else if (state == UNDO_FINISHED || !join_circle(writer, &stack, rejection.blocker))
+      finish(writer, rejection.write, rejection.result, rejection.reason);
+  }
+  queue_close(&stack);
+}
+
+/* ---- The workers ---- */
+
+/* Finishes the writes from plan->order[at] up to plan->order[end]. */
+static void write_range(struct worker *worker, size_t at, size_t end) {
+  struct writer *writer = worker->writer;
+  struct undo_write *const *order = writer->plan->order;
+  const uint64_t bytes_max = smaller_of(TRANSACTION_BYTES, writer->target->request_bytes_max);
+  struct rejection rejection;
+  while (at < end && !must_stop(writer)) {
+    struct batch batch = {0};
+    for (size_t i = at; i < end && batch.n < worker->batch_max; i++)
+      if (!batch_add(writer, &batch, order[i], bytes_max)) break;
+    if (send_batch(worker, &batch, &rejection)) {
+      worker->batch_max = smaller_of(2 * worker->batch_max, COMMAND_TRANSACTION_MAX);
+    } else {
+      /* A response names only one rejected write, so large batches would be sent many times. */
+      worker->batch_max = (batch.n + 1) / 2;
+      if (rejection.blocker != NULL && !writer->is_ordered)
+        writer->is_stopped = true;
+      else if (rejection.blocker != NULL && rejection.blocker->state == UNDO_PENDING)
+        write_blocked(worker, rejection.write, rejection.blocker);
+      else if (!rejection.is_of_batch)
+        finish(writer, rejection.write, rejection.result, rejection.reason);
+    }
+    while (at < end && order[at]->state == UNDO_FINISHED) at++;
+  }
+}
+
+static void *run_worker(void *argument) {
+  struct worker *worker = argument;
+  struct writer *writer = worker->writer;
+  const size_t n = writer->plan->writes_n;
+  while (!must_stop(writer)) {
+    const size_t at = atomic_fetch_add(&writer->next, COMMAND_TRANSACTION_MAX);
+    if (at >= n) break;
+    write_range(worker, at, smaller_of(at + COMMAND_TRANSACTION_MAX, n));
+  }
+  return NULL;
+}
+
+static void on_interrupt(int number) {
+  (void)number;
+  is_interrupted = true;
+}
+
+enum outcome undo_write_plan(struct client *client, const struct undo_target *target,
+                             const struct undo_plan *plan, struct undo_report *report) {
+  struct writer writer = {
+      .target = target, .plan = plan, .client = client, .mutex = PTHREAD_MUTEX_INITIALIZER, .report = report};
+  struct worker *workers = memory_zalloc(WORKERS_N * sizeof *workers);
+  size_t started_n = 1;
+  signals_catch_interrupt_once(on_interrupt);
+  for (size_t i = 0; i < WORKERS_N; i++) {
+    workers[i] = (struct worker){
+        .writer = &writer, .is_main = i == 0, .client = *client, .batch_max = COMMAND_TRANSACTION_MAX};
+    workers[i].client.http = http_client_new(client->options->ca);
+    workers[i].client.reply = (struct http_client_reply){0};
+  }
+  while (started_n < WORKERS_N &&
+         pthread_create(&workers[started_n].thread, NULL, run_worker, &workers[started_n]) == 0)
+    started_n++;
+  run_worker(&workers[0]);
+  for (size_t i = 1; i < started_n; i++) pthread_join(workers[i].thread, NULL);
+
+  writer.is_ordered = true;
+  writer.is_stopped = writer.outcome != OUTCOME_DONE;
+  write_range(&workers[0], 0, plan->writes_n);
+
+  progress_end(&writer.progress);
+  for (size_t i = 0; i < WORKERS_N; i++) {
+    client_close(&workers[i].client);
+    bytes_close(&workers[i].body);
+  }
+  free(workers);
+  if (writer.outcome != OUTCOME_DONE || writer.finished == plan->writes_n) return writer.outcome;
+  client_fail(client, "interrupted");
+  return OUTCOME_FAILED;
+}

@@ -1,0 +1,319 @@
+/* Accounts count the connections and the memory of each token's clients.
+ *
+ * The memory is that of requests that are coming in or under way, and of answers that have not left. A
+ * connection's first kilobytes are not counted: they go with its slot (connection_slots.c). All accounts
+ * together have one bound, which shrinks when the node's memory runs short. Three rules keep them below it:
+ *
+ * - An account that holds more than a small part of the bound waits for room: with a large body when half of
+ *   the bound is used, and with any other request or answer at three quarters. So uploads never hold up
+ *   reads, and one token never holds up another.
+ * - While clients wait, the stalled clients of such accounts are closed.
+ * - When the bound is exceeded all the same, clients of the largest account are closed at once.
+ *
+ * The connection over which a follower forwards the writes of all its clients neither waits nor is closed.
+ * The follower has applied the same rules, and PIPELINE_BYTES_MAX bounds the rest. */
+#include "base/memory.h"
+#include "connections/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+  UNCOUNTED_BYTES = 4 * 1024,       /* of a connection's buffers, and of its only call */
+  SMALL_ACCOUNT_PART = 16,          /* of the bound */
+  END_BYTES_MAX = 64 * 1024 * 1024, /* of the node's memory, which clients leave alone */
+  UNREAD_BYTES_PER_MS = 1024,       /* a client that reads slower has stalled */
+};
+
+static const char no_memory[] =
+    "This node has too little memory to accept more requests from this token now; try again.";
+
+/* ---- Accounts ---- */
+
+/* Returns a reference. */
+static struct account *account_of(struct clients *c, const char *name) {
+  for (struct list_link *at = list_first(&c->accounts); at != NULL; at = list_next(&c->accounts, at)) {
+    struct account *account = CONTAINER_OF(at, struct account, link);
+    if (strcmp(account->name, name) != 0) continue;
+    account->references++;
+    return account;
+  }
+  struct account *account = memory_zalloc(sizeof *account);
+  snprintf(account->name, sizeof account->name, "%s", name);
+  account->references = 1;
+  list_init(&account->clients);
+  list_init(&account->waiting[0]);
+  list_init(&account->waiting[1]);
+  list_append(&c->accounts, &account->link);
+  return account;
+}
+
+static void account_unref(struct account *account) {
+  if (--account->references > 0) return;
+  list_remove(&account->link);
+  free(account);
+}
+
+/* Changes *counted, which is a part of the account, to `bytes`. */
+static void set_bytes(struct clients *c, struct account *account, size_t *counted, size_t bytes) {
+  if (bytes < *counted && c->waiting_n > 0) c->may_resume = true;
+  account->bytes += bytes - *counted;
+  c->numbers.bytes += bytes - *counted;
+  *counted = bytes;
+}
+
+static void stop_waiting(struct clients *c, struct client *client) {
+  if (!list_is_linked(&client->waiting_link)) return;
+  list_remove(&client->waiting_link);
+  client->account->waiting_bytes -= client->waiting_bytes;
+  c->waiting_n--;
+}
+
+/* Returns the memory that the client cannot free without getting more. An unread answer is not of that kind.
+ */
+static size_t waiting_bytes_of(const struct client *client) {
+  const struct call *first = client_first_call(client);
+  if (client_has_output(client)) return 0;
+  return client->bytes + client->calls_bytes - (first != NULL ? first->stream_bytes : 0);
+}
+
+static void count_waiting(struct client *client) {
+  if (!list_is_linked(&client->waiting_link)) return;
+  const size_t bytes = waiting_bytes_of(client);
+  client->account->waiting_bytes += bytes - client->waiting_bytes;
+  client->waiting_bytes = bytes;
+}
+
+void accounts_leave(struct clients *c, struct client *client) {
+  struct account *account = client->account;
+  if (account == NULL) return;
+  stop_waiting(c, client);
+  set_bytes(c, account, &client->bytes, 0);
+  list_remove(&client->of_account);
+  account->clients_n--;
+  account_unref(account);
+  client->account = NULL;
+}
+
+void accounts_enter(struct clients *c, struct client *client, const char *name) {
+  if (client->account != NULL && strcmp(client->account->name, name) == 0) return;
+  accounts_leave(c, client);
+  struct account *account = client->account = account_of(c, name);
+  list_append(&account->clients, &client->of_account);
+  account->clients_n++;
+}
+
+void accounts_begin_call(struct clients *c, struct call *call) {
+  const struct api_sender sender = api_sender_of(&call->api);
+  struct client *client = call->client;
+  accounts_enter(c, client, sender.name);
+  client->account->manages = sender.manages;
+  call->account = client->account;
+  call->account->references++;
+  call->account->pipelined_n += call->is_pipelined;
+  c->pipelined_n += call->is_pipelined;
+}
+
+void accounts_end_call(struct clients *c, struct call *call) {
+  if (call->account == NULL) return;
+  set_bytes(c, call->account, &call->bytes, 0);
+  call->account->stream_bytes -= call->stream_bytes;
+  call->account->pipelined_n -= call->is_pipelined;
+  c->pipelined_n -= call->is_pipelined;
+  account_unref(call->account);
+}
+
+bool accounts_may_pipeline(const struct clients *c, const struct client *client) {
+  return c->pipelined_n < ALL_PIPELINES_MAX || client->is_shared ||
+         client->account->pipelined_n < PIPELINE_MAX;
+}
+
+/* ---- Counting ---- */
+
+void accounts_count_call(struct clients *c, struct call *call) {
+  const size_t kept_bytes = sizeof *call + call->request_bytes + api_call_bytes(&call->api);
+  size_t bytes = kept_bytes + call->answer.capacity;
+  if (bytes <= UNCOUNTED_BYTES && !call->is_pipelined && call->client != NULL) bytes = 0;
+  if (bytes == call->bytes || call->account == NULL) return;
+  if (call->client != NULL) call->client->calls_bytes += bytes - call->bytes;
+  set_bytes(c, call->account, &call->bytes, bytes);
+  const size_t stream_bytes = call->api.is_watching && bytes > 0 ? kept_bytes : 0;
+  call->account->stream_bytes += stream_bytes - call->stream_bytes;
+  call->stream_bytes = stream_bytes;
+}
+
+static size_t buffer_bytes(const struct client *client) {
+  const struct node_stream *stream = client->stream;
+  const size_t bytes = stream->in.capacity + stream->out.capacity + stream->undrained_bytes +
+                       (client->parser != NULL ? http_parser_bytes(client->parser) : 0);
+  return bytes > UNCOUNTED_BYTES ? bytes - UNCOUNTED_BYTES : 0;
+}
+
+/* Releases the buffers that a connection keeps only to be faster next time. */
+static void trim(struct client *client) {
+  struct node_stream *stream = client->stream;
+  const struct call *first = client_first_call(client);
+  if (stream->in.n == 0) bytes_close(&stream->in);
+  if (stream->out.n == 0) bytes_close(&stream->out);
+  if (client->parser == NULL || client->deferred || (first != NULL && !first->api.is_watching)) return;
+  if (http_parser_waiting(client->parser) != HTTP_WAITING_IDLE) return;
+  http_parser_trim(client->parser);
+  client->request->body.n = 0;
+  client->has_request = false;
+}
+
+void accounts_count(struct clients *c, struct client *client) {
+  size_t bytes = buffer_bytes(client);
+  if ((bytes == 0 && client->bytes == 0) || client->account == NULL) return;
+  const bool trims = c->numbers.bytes > c->numbers.bytes_max / 4;
+  if (trims) {
+    trim(client);
+    bytes = buffer_bytes(client);
+  }
+  client->awaits_drain = bytes > (trims ? 0 : CLIENT_BYTES_SPARED);
+  set_bytes(c, client->account, &client->bytes, bytes);
+  count_waiting(client);
+}
+
+/* ---- The bound ---- */
+
+void clients_limit_memory(struct clients *c, uint64_t max_bytes, uint64_t left_bytes) {
+  /* The rest of the node needs what is left too, so clients take half of it, and nothing of its end. */
+  const uint64_t end_bytes = max_bytes / 16 < END_BYTES_MAX ? max_bytes / 16 : END_BYTES_MAX;
+  const uint64_t spare_bytes = left_bytes > end_bytes ? (left_bytes - end_bytes) / 2 : 0;
+  const uint64_t least = api_clients_bytes_min(c->document_bytes_max);
+  uint64_t bound = c->numbers.bytes + spare_bytes;
+  if (bound > max_bytes / API_CLIENTS_MEMORY_PART) bound = max_bytes / API_CLIENTS_MEMORY_PART;
+  c->numbers.bytes_max = bound > least ? bound : least;
+  c->may_resume = c->waiting_n > 0;
+  slots_limit_memory(c, spare_bytes);
+}
+
+bool accounts_are_tight(const struct clients *c) {
+  return c->numbers.bytes > c->numbers.bytes_max / 2;
+}
+
+/* Only memory that will be freed counts here: not that of streams, nor of clients that wait, which would wait
+ * for themselves. `own_bytes` are of one more such client. */
+static bool is_small(const struct clients *c, const struct account *account, size_t own_bytes) {
+  return account->bytes <= account->stream_bytes + account->waiting_bytes + own_bytes +
+                               c->numbers.bytes_max / SMALL_ACCOUNT_PART;
+}
+
+static bool has_room(const struct clients *c, const struct client *client, bool for_body) {
+  return c->numbers.bytes <= c->numbers.bytes_max / 4 * (for_body ? 2 : 3) ||
+         is_small(c, client->account, list_is_linked(&client->waiting_link) ? 0 : waiting_bytes_of(client));
+}
+
+bool accounts_must_wait(struct clients *c, struct client *client, bool for_body) {
+  struct account *account = client->account;
+  if (account == NULL) return false;
+  if (client->is_shared || c->abandoning || has_room(c, client, for_body)) {
+    stop_waiting(c, client);
+    return false;
+  }
+  if (list_is_linked(&client->waiting_link)) return true;
+  list_append(&account->waiting[for_body], &client->waiting_link);
+  c->waiting_n++;
+  client->waiting_bytes = 0;
+  client->waiting_since_ms = c->outbox->now_ms;
+  count_waiting(client);
+  return true;
+}
+
+void accounts_resume(struct clients *c) {
+  if (!c->may_resume) return;
+  c->may_resume = false;
+  for (struct list_link *at = list_first(&c->accounts); at != NULL;) {
+    struct account *account = CONTAINER_OF(at, struct account, link);
+    account->references++;
+    for (int for_body = 0; for_body <= 1; for_body++) {
+      struct list *waiting = &account->waiting[for_body];
+      while (!list_is_empty(waiting)) {
+        struct client *client = CONTAINER_OF(list_first(waiting), struct client, waiting_link);
+        if (!has_room(c, client, for_body)) break;
+        if (c->numbers.turn_units >= NODE_TURN_UNITS) {
+          c->may_resume = true;
+          break;
+        }
+        c->numbers.turn_units += CALL_UNITS;
+        stop_waiting(c, client);
+        client_continue(c, client);
+      }
+    }
+    at = list_next(&c->accounts, at);
+    account_unref(account);
+  }
+}
+
+/* ---- Closing clients ---- */
+
+static void evict(struct clients *c, struct client *client) {
+  const uint64_t now_ms = c->outbox->now_ms;
+  if (c->cut_off_told_ms == 0 || now_ms >= c->cut_off_told_ms + REFUSALS_LOG_MS) {
+    const char *name = client->account->name;
+    c->cut_off_told_ms = now_ms;
+    outbox_log(c->outbox, NODE_LOG_WARN,
+               "disconnecting clients of %s: pending requests and unread responses have reached the memory "
+               "limit of %zu MiB",
+               name[0] != '\0' ? name : "this host", c->numbers.bytes_max / 1024 / 1024);
+  }
+  client_evict(c, client, no_memory);
+}
+
+bool accounts_evict_stalled(struct clients *c, struct client *client) {
+  const struct node_stream *stream = client->stream;
+  const uint64_t now_ms = c->outbox->now_ms;
+  if (client->account == NULL || client->is_shared) return false;
+  const bool has_given_up = list_is_linked(&client->waiting_link) &&
+                            (now_ms - client->waiting_since_ms >= BODY_DEADLINE_MS ||
+                             (client->body == BODY_WAITS && now_ms >= stream->deadline_ms));
+  const bool is_in_the_way =
+      c->waiting_n > 0 && client->bytes + client->calls_bytes > 0 && !is_small(c, client->account, 0);
+  const bool reads_slowly =
+      stream->undrained_bytes > 0 &&
+      now_ms - stream->undrained_since_ms >= GUEST_MS + stream->undrained_bytes / UNREAD_BYTES_PER_MS;
+  const bool is_sending = client->receiving != NULL || client->waiting != HTTP_WAITING_IDLE;
+  const bool sends_slowly = is_sending && !stream->paused && now_ms - client->progress_ms >= GUEST_MS;
+  /* Reads may wait a minute for a revision that never comes. */
+  const struct call *first = client_first_call(client);
+  const bool reads_ahead = first != NULL && !first->is_write && first->state == CALL_WAITS &&
+                           timing_now_us(c) - first->begun_us >= (uint64_t)GUEST_MS * 1000;
+  if (!has_given_up && !(is_in_the_way && (reads_slowly || sends_slowly || reads_ahead))) return false;
+  evict(c, client);
+  return true;
+}
+
+/* Returns the client that is closed first: one of the largest account. NULL: that has none to close. */
+static struct client *find_largest(const struct clients *c) {
+  const struct account *largest = NULL;
+  for (struct list_link *at = list_first(&c->accounts); at != NULL; at = list_next(&c->accounts, at)) {
+    const struct account *account = CONTAINER_OF(at, struct account, link);
+    if (largest == NULL || account->bytes > largest->bytes) largest = account;
+  }
+  if (largest == NULL) return NULL;
+  /* Where the queue takes much, it is shortened, so that requests under way come to their end. */
+  const bool of_waiting = largest->waiting_bytes > largest->bytes / 4;
+  struct client *found = NULL;
+  size_t found_bytes = 1;
+  for (struct list_link *at = list_first(&largest->clients); at != NULL;
+       at = list_next(&largest->clients, at)) {
+    struct client *client = CONTAINER_OF(at, struct client, of_account);
+    const size_t bytes = client->bytes + client->calls_bytes;
+    if (bytes < found_bytes || client->is_shared || client->stream->closing || client->upgraded) continue;
+    if (of_waiting && !list_is_linked(&client->waiting_link)) continue;
+    found = client;
+    found_bytes = bytes;
+  }
+  return found;
+}
+
+void accounts_enforce(struct clients *c) {
+  for (struct call *call; (call = api_next_displaced(c->api)) != NULL;)
+    if (call->client != NULL)
+      client_evict(c, call->client,
+                   "This request was cancelled to let another token's request run: your token was using most "
+                   "of this node's capacity for long-running requests. Try again.");
+  for (struct client *client; c->numbers.bytes > c->numbers.bytes_max && (client = find_largest(c)) != NULL;)
+    evict(c, client);
+}

@@ -1,0 +1,593 @@
+/* Requests under way, from api_request() to the last byte of the answer: results, long requests in slices,
+ * answers in the order of their requests, and how long all that took.
+ *
+ * All requests together may take NODE_TURN_UNITS of a turn. The others wait for the next turn, which comes
+ * at once, and between two turns the shell reads its sockets. Probes come first, and where tokens are needed,
+ * requests without one get a part of the turn only. A request that takes longer than a turn
+ * (api/job.h) is worked at in slices. These requests take turns, with the units that short ones leave,
+ * but get one slice in any case. Only the first call of a connection is worked at, and only while the
+ * connection's output has room. So an answer that streams takes no more memory than its client has left
+ * unread. The independent jobs of a follower's connection are worked at side by side, within
+ * PIPELINE_BYTES_MAX.
+ *
+ * A short request needs several turns, and would wait for the long ones in each. So long requests give way
+ * for a while after each short one: a turn then has one slice for them, about as large as its other work.
+ *
+ * Requests that follow changes sleep most of the time, thousands of them. Each is woken only when api/ says
+ * that something concerns it. */
+#include "base/memory.h"
+#include "connections/internal.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdlib.h>
+
+/* Requests that take very long are named in the log. A healthy node never gets there, however slow its
+ * machine is. Where nodes are far from each other, the heartbeat interval says so. */
+enum {
+  SLOW_MS = 2000,
+  SLOW_HEARTBEATS = 40, /* if that is longer */
+  TOLD_MAX = 5,         /* so many are named in each SLOW_SPAN_MS, and the others counted */
+  SLOW_SPAN_MS = 60000,
+};
+
+/* ---- Timing ---- */
+
+/* Nothing here looks at a clock. The shell does so for every event, which is exact enough. */
+uint64_t timing_now_us(const struct clients *c) {
+  return measures_now_us(c->view->measures, c->outbox->now_ms);
+}
+
+static uint64_t slow_ms(const struct clients *c) {
+  const uint64_t ms = SLOW_HEARTBEATS * c->view->heartbeat_ms;
+  return ms > SLOW_MS ? ms : SLOW_MS;
+}
+
+/* Logs how many slow requests were not named, when their minute is over. */
+static void log_slow_rest(struct clients *c) {
+  if (c->slow_told == 0 || c->outbox->now_ms < c->slow_until_ms) return;
+  if (c->slow_untold > 0)
+    outbox_log(c->outbox, NODE_LOG_WARN, "%u more requests took longer than %" PRIu64 " ms within a minute",
+               c->slow_untold, slow_ms(c));
+  c->slow_told = c->slow_untold = 0;
+}
+
+/* Counts a request once: when it was answered, or when the answer of one that follows changes has begun. A
+ * read ends with its result: afterwards it may wait until its client has taken the answers before. A slow
+ * request is named in the log, with where its time went. */
+static void timing_end(struct clients *c, struct call *call) {
+  if (call->is_counted) return;
+  call->is_counted = true;
+  if (!call->was_long) c->yielding_units = YIELDING_UNITS;
+  const bool has_scanned = call->api.advice.n > 0; /* a long list does its work after the read's result */
+  const uint64_t end_us = call->due_us != 0 && !has_scanned ? call->due_us : timing_now_us(c);
+  const uint64_t took_us = call->read_us != 0 ? end_us - call->read_us : 0; /* 0: it was malformed */
+  const char *method, *pattern;
+  api_record_response_metrics(c->numbers.requests, &call->api, call->status, took_us);
+  if (took_us < SLOW_MS * 1000 || took_us < slow_ms(c) * 1000) return;
+  if (!api_call_should_be_fast(&call->api) || call->body_streams) return;
+  log_slow_rest(c);
+  if (c->slow_told == 0) c->slow_until_ms = c->outbox->now_ms + SLOW_SPAN_MS;
+  if (c->slow_told == TOLD_MAX) {
+    c->slow_untold++;
+    return;
+  }
+  c->slow_told++;
+
+  const uint64_t waited_us = call->begun_us - call->read_us;
+  const struct api_raft_log_stats *progress = c->view->report.progress;
+  struct bytes why = {0};
+  if (waited_us > took_us / 2) {
+    bytes_printf(&why, ": it waited %" PRIu64 " ms for %s", waited_us / 1000,
+                 call->was_leaderless ? "a leader" : "earlier requests");
+  } else if (call->is_forwarded) {
+    bytes_append_string(&why, ": the request waited for the leader's response");
+  } else if (has_scanned && (call->due_us == 0 || end_us - call->due_us > took_us / 2)) {
+    bytes_append_string(&why, ": ");
+    bytes_append_slice(&why, slice_of_bytes(&call->api.advice));
+  } else if (call->due_us != 0) {
+    bytes_append_string(&why, ": the read waited for the leader to confirm the commit index");
+  } else if (call->is_write && call->status < 300 && progress != NULL && progress->commit_us >= took_us / 2) {
+    /* The last commit took as long as this write, so the write was part of it. */
+    bytes_printf(&why, ": a majority of the voters had stored the write after %" PRIu64 " ms, ",
+                 progress->commit_us / 1000);
+    if (progress->commit_stored_us > 0)
+      bytes_printf(&why, "and this node's own disk had stored it after %" PRIu64 " ms",
+                   progress->commit_stored_us / 1000);
+    else
+      bytes_append_string(&why, "but this node's own disk has not stored the write yet");
+  }
+  api_call_get_route(&call->api, &method, &pattern);
+  outbox_log(c->outbox, NODE_LOG_WARN, "%s %s took %" PRIu64 " ms, with status %d%.*s", method, pattern,
+             took_us / 1000, call->status, (int)why.n, why.n > 0 ? (const char *)why.data : "");
+  bytes_close(&why);
+}
+
+/* ---- Requests without a token ---- */
+
+enum { TOKENLESS_SPAN_MS = 60000 };
+
+/* Appends what a client has sent. It may be any bytes, and goes to a terminal. */
+static void append_plain(struct bytes *out, struct slice text, size_t n_max) {
+  for (size_t i = 0; i < text.n && i < n_max; i++)
+    bytes_append(out, text.at[i] >= ' ' && text.at[i] <= '~' ? &text.at[i] : "?", 1);
+  if (text.n > n_max) bytes_append_string(out, "...");
+}
+
+uint64_t tokenless_due_ms(const struct clients *c) {
+  if (c->tokenless.n == 0) return UINT64_MAX;
+  return c->tokenless.told_ms == 0 ? 0 : c->tokenless.told_ms + TOKENLESS_SPAN_MS;
+}
+
+static void log_tokenless(struct clients *c) {
+  const struct bytes *last = &c->tokenless.last;
+  if (c->outbox->now_ms < tokenless_due_ms(c)) return;
+  if (c->tokenless.n == 1)
+    outbox_log(c->outbox, NODE_LOG_INFO, "received a request without a token from %.*s", (int)last->n,
+               (const char *)last->data);
+  else
+    outbox_log(c->outbox, NODE_LOG_INFO,
+               "%" PRIu64 " requests in the last minute had no token; the latest came from %.*s",
+               c->tokenless.n, (int)last->n, (const char *)last->data);
+  c->tokenless.n = 0;
+  c->tokenless.told_ms = c->outbox->now_ms;
+}
+
+void tokenless_note(struct clients *c, const struct client *client) {
+  enum { PATH_BYTES = 160, HEADER_BYTES = 80 };
+  const struct http_request *request = client->request;
+  const struct address *address = &client->stream->client;
+  const struct slice behind = http_request_header(request, HTTP_X_FORWARDED_FOR),
+                     program = http_request_header(request, HTTP_USER_AGENT);
+  char text[ADDRESS_TEXT_MAX] = "an unknown address";
+  struct bytes *last = &c->tokenless.last;
+  if (address->family != ADDRESS_NONE) *strrchr(address_format(address, text), ':') = '\0'; /* no port */
+  last->n = 0;
+  bytes_append_string(last, text);
+  if (behind.n > 0) bytes_append_string(last, ", a proxy, for ");
+  append_plain(last, behind, HEADER_BYTES);
+  bytes_append_string(last, ": ");
+  append_plain(last, request->method_name, HEADER_BYTES);
+  bytes_append_string(last, " ");
+  append_plain(last, request->path, PATH_BYTES); /* the query may have secrets */
+  if (program.n > 0) bytes_append_string(last, " (");
+  append_plain(last, program, HEADER_BYTES);
+  if (program.n > 0) bytes_append_string(last, ")");
+  c->tokenless.n++;
+  log_tokenless(c);
+}
+
+/* ---- The room in a turn ---- */
+
+void turn_spend(struct clients *c, struct call *call, size_t units, size_t answer_bytes) {
+  c->numbers.turn_units += units + call->api.units + answer_bytes / COPIED_PER_UNIT;
+  call->api.units = 0;
+  accounts_count_call(c, call);
+}
+
+bool turn_is_spent(struct clients *c, struct client *client) {
+  const size_t units_max = client->rank == RANK_UNAUTHENTICATED ? UNAUTHENTICATED_UNITS : NODE_TURN_UNITS;
+  if (c->numbers.turn_units < units_max) return false;
+  if (!list_is_linked(&client->put_off)) list_append(&c->put_off[client->rank], &client->put_off);
+  return true;
+}
+
+/* ---- The life of a call ---- */
+
+struct call *call_new(struct client *client) {
+  struct call *call = memory_zalloc(sizeof *call);
+  call->client = client;
+  list_append(&client->calls, &call->link);
+  client->calls_n++;
+  return call;
+}
+
+/* Takes the call off its connection. */
+static void detach(struct call *call) {
+  struct client *client = call->client;
+  unlink_if_linked(&call->runnable);
+  if (client == NULL) return;
+  if (client->receiving == call) client->receiving = NULL;
+  list_remove(&call->link);
+  client->calls_n--;
+  client->jobs_n -= call->is_job;
+  client->calls_bytes -= call->bytes;
+  call->client = NULL;
+}
+
+void call_free(struct clients *c, struct call *call) {
+  resend_forget(c, call);
+  relay_end(c, call);
+  detach(call);
+  accounts_end_call(c, call);
+  api_call_close(&call->api);
+  bytes_close(&call->answer);
+  free(call);
+}
+
+static bool has_room(const struct call *call) {
+  /* A client may send a whole streamed body before it reads the answers. */
+  const bool takes_body = call->body_streams && call->api.body_bytes_max > 0;
+  const size_t undrained_bytes_max = takes_body ? IMPORT_UNDRAINED_BYTES_MAX : UNDRAINED_BYTES_MAX;
+  return call->client->stream->undrained_bytes + call->client->stream->out.n < undrained_bytes_max;
+}
+
+static bool is_runnable(const struct call *call) {
+  struct client *client = call->client;
+  if (call->state != CALL_WORKS && call->state != CALL_STARVES) return false;
+  if (call->api.blocks_others) return true; /* it has counted the memory of its answer already */
+  if (client->stream->closing || client->stream->close_when_flushed) return false;
+  if (call->is_independent && list_first(&client->calls) != &call->link) {
+    if (client->calls_bytes < PIPELINE_BYTES_MAX) return true;
+    client->has_held_jobs = true;
+  }
+  if (list_first(&client->calls) != &call->link || !has_room(call)) return false;
+  return call->state == CALL_WORKS || call->api.body_ended || call->api.body.n > call->starved_bytes;
+}
+
+void call_wake(struct clients *c, struct call *call) {
+  if (is_runnable(call) && !list_is_linked(&call->runnable)) list_append(&c->runnable, &call->runnable);
+}
+
+/* A work that holds much memory continues in any case, since that is the way to free it. */
+static bool lacks_memory(struct clients *c, const struct call *call) {
+  return call->request_bytes + api_call_bytes(&call->api) <= HTTP_SMALL_BODY_BYTES && !call->body_streams &&
+         !call->api.blocks_others && accounts_must_wait(c, call->client, false);
+}
+
+void call_done(struct call *call) {
+  struct client *client = call->client;
+  call->state = CALL_IS_DONE;
+  if (client == NULL) return;
+  if (!call->api.keep_alive || client->receiving == call) client->last_request = true;
+  if (client->receiving == call) client->receiving = NULL; /* the rest of the body is not read */
+}
+
+void call_went_on(struct call *call, enum api_action action) {
+  switch (action) {
+  case API_RESPONDED:
+    call_done(call);
+    return;
+  case API_WAITING:
+    call->state = CALL_WAITS;
+    return;
+  case API_WORKING:
+    call->state = CALL_WORKS;
+    return;
+  case API_NEEDS_BODY: /* there has to be more to come, and room for it */
+    assert(!call->api.body_ended && call->api.body.n < call->api.body_bytes_max);
+    call->state = CALL_STARVES;
+    call->starved_bytes = call->api.body.n;
+    return;
+  case API_SLEEPING:
+    call->state = CALL_SLEEPS;
+    return;
+  case API_FORWARD:
+  case API_UPGRADE:
+  case API_LEADERLESS:
+    assert(false && "only at the beginning");
+  }
+}
+
+void call_hurry(struct clients *c, struct client *client) {
+  struct call *call = client_first_call(client);
+  if (call == NULL || !call->api.is_watching) return;
+  if (call->api.must_finish) return; /* if it sleeps all the same, it waits for the disk */
+  call->api.must_finish = true;
+  if (call->state != CALL_SLEEPS) return;
+  call->state = CALL_WORKS;
+  call_wake(c, call);
+}
+
+bool call_stop(struct clients *c, struct call *call) {
+  struct client *client = call->client;
+  if (call->relay != NULL) {
+    relay_end(c, call);
+  } else if (!api_cancel(c->replica, &call->api)) { /* its result is still to come */
+    outbox_stream_close_after_flush(c->outbox, client->stream);
+    return false;
+  }
+  call_done(call);
+  client->last_request = true;
+  if (call->begun || (call->waits_for_body && call->answer.n > 0)) return false;
+  call->answer.n = 0;
+  return true;
+}
+
+void calls_close(struct clients *c, struct client *client) {
+  for (struct call *call; (call = client_first_call(client)) != NULL;) {
+    if (call->state == CALL_IS_DONE || call->state == CALL_IS_DUE || list_is_linked(&call->unsent) ||
+        call->relay != NULL || api_cancel(c->replica, &call->api)) {
+      call_free(c, call);
+    } else {
+      detach(call); /* its result is still to come, and releases it */
+      accounts_count_call(c, call);
+    }
+  }
+}
+
+/* ---- Results ---- */
+
+void call_tell(struct clients *c, struct call *call) {
+  if (call->api.warning != NULL) outbox_log(c->outbox, NODE_LOG_WARN, "%s", call->api.warning);
+  if (call->api.notice != NULL) outbox_log(c->outbox, NODE_LOG_INFO, "%s", call->api.notice);
+  call->api.warning = call->api.notice = NULL;
+}
+
+static void complete(struct clients *c, struct call *call, struct replica_result *result) {
+  const size_t before = call->answer.n;
+  call_went_on(call, api_complete(c->api, c->view, c->replica, &call->api, call, result, &call->answer));
+  call_tell(c, call);
+  turn_spend(c, call, CALL_UNITS, call->answer.n - before);
+  if (call->client != NULL) call_wake(c, call);
+}
+
+static void complete_due(struct clients *c, struct call *call) {
+  struct replica_result result = call->api.result;
+  call->api.result = (struct replica_result){0};
+  complete(c, call, &result);
+}
+
+/* Begins a write again that was refused because leadership was lost, or is being handed over, after the
+ * request came: nothing of it was proposed. It then waits for the next leader. False: the request is not
+ * there any more, or was refused for another reason. */
+static bool take_back(struct clients *c, struct call *call, const struct replica_result *result) {
+  struct client *client = call->client;
+  const bool is_refused =
+      result->verdict == REPLICA_NOT_LEADER || (result->verdict == REPLICA_BUSY && c->view->is_transferring);
+  if (client == NULL || !call->is_write || !is_refused || call->body_streams || call->begun) return false;
+  if (call->api.changed_n > 0) return false;
+  if (call->request != NULL) return resend_later(c, call);
+  if (!client->has_request || client->taken_back || list_last(&client->calls) != &call->link) return false;
+  client->is_proven = call->api.is_proven; /* the nonce of its proof is used up */
+  call_free(c, call);
+  client->taken_back = client->deferred = true;
+  client_continue(c, client);
+  return true;
+}
+
+void clients_result(struct clients *c, const struct api_view *view, struct replica_result *result) {
+  struct call *call = result->waiter;
+  struct client *client = call->client;
+  c->view = view;
+  if (take_back(c, call, result)) return;
+  /* The answer to a small write may have a large document, such as the one that a 412 shows. */
+  const struct store_record *record = result->verdict == REPLICA_APPLIED ? result->store.record : NULL;
+  const bool is_large = record != NULL && call->api.job == NULL &&
+                        store_record_body(record).n > call->request_bytes + HTTP_SMALL_BODY_BYTES;
+  if (client == NULL || call->is_head || (call->is_write && !is_large)) {
+    complete(c, call, result);
+    if (client != NULL && call->is_head) client_head_answered(c, call);
+  } else { /* calls_release() makes the answer */
+    call->state = CALL_IS_DUE;
+    if (!call->is_write) call->due_us = timing_now_us(c);
+    call->api.result = *result;
+  }
+  if (client == NULL) {
+    if (call->state == CALL_IS_DONE) call_free(c, call); /* else more results are to come */
+  } else if (!client->stream->closing) {
+    client_continue(c, client);
+  }
+  accounts_enforce(c);
+}
+
+void call_complete(struct clients *c, struct call *call) {
+  struct client *client = call->client;
+  accounts_count_call(c, call);
+  call_done(call);
+  if (client == NULL)
+    call_free(c, call);
+  else if (!client->stream->closing)
+    client_continue(c, client);
+}
+
+/* ---- Answers ---- */
+
+int call_status(const struct call *call) {
+  const uint8_t *digits = call->answer.data + strlen("HTTP/1.1 ");
+  return (digits[0] - '0') * 100 + (digits[1] - '0') * 10 + (digits[2] - '0');
+}
+
+/* Moves call->answer to the output of its connection. */
+static void put_out(struct clients *c, struct call *call) {
+  struct bytes *out = &call->client->stream->out;
+  if (call->answer.n == 0) return;
+  if (!call->begun) {
+    call->status = call_status(call);
+    call->begun = true;
+    unauthenticated_note(c, call->client, call);
+  }
+  if (out->n == 0 && call->answer.n > ANSWER_KEPT_BYTES) { /* too much to copy */
+    bytes_close(out);
+    *out = call->answer;
+    call->answer = (struct bytes){0};
+    return;
+  }
+  bytes_append(out, call->answer.data, call->answer.n);
+  call->answer.n = 0;
+  if (call->answer.capacity > ANSWER_KEPT_BYTES) bytes_close(&call->answer);
+}
+
+void calls_release(struct clients *c, struct client *client) {
+  bool any = false;
+  for (struct call *call; (call = client_first_call(client)) != NULL;) {
+    /* A read is answered only when it is first. So many reads, on a connection that takes its time, cost the
+     * memory of one answer; the state only becomes newer meanwhile. */
+    if (call->state == CALL_IS_DUE && has_room(call) && !turn_is_spent(c, client) &&
+        !accounts_must_wait(c, client, false))
+      complete_due(c, call);
+    const bool is_done = call->state == CALL_IS_DONE;
+    /* The answer of a second leader need not hold for the first attempt. */
+    if (is_done && call->in_doubt && !call->begun && call->request != NULL && call->answer.n > 0 &&
+        !api_forward_outcome_is_known(&call->api, slice_of_bytes(&call->answer))) {
+      call->answer.n = 0;
+      forward_fail(c, call);
+    }
+    if (is_done || (call->api.streams && !call_is_held(call))) put_out(c, call);
+    if (is_done || (call->api.is_watching && call->begun)) timing_end(c, call);
+    if (!is_done) {
+      accounts_count_call(c, call);
+      call_wake(c, call);
+      break;
+    }
+    call_free(c, call);
+    any = true;
+  }
+  if (client->has_held_jobs && client->calls_bytes < PIPELINE_BYTES_MAX) {
+    client->has_held_jobs = false;
+    for (struct list_link *at = list_first(&client->calls); at != NULL; at = list_next(&client->calls, at))
+      call_wake(c, CONTAINER_OF(at, struct call, link));
+  }
+  client_answered(c, client, any && client->calls_n == 0);
+}
+
+/* ---- Turns ---- */
+
+static void log_openness(struct clients *c) {
+  struct bytes line = {0};
+  api_look_at_openness(c->api, c->view, c->replica, &line);
+  if (line.n > 0) outbox_log(c->outbox, NODE_LOG_WARN, "%.*s", (int)line.n, (const char *)line.data);
+  bytes_close(&line);
+}
+
+/* Continues clients of that rank until so much of the turn is taken. */
+static void continue_put_off(struct clients *c, enum rank rank, size_t units_max) {
+  struct list *put_off = &c->put_off[rank];
+  while (c->numbers.turn_units < units_max && !list_is_empty(put_off)) {
+    struct client *client = CONTAINER_OF(list_first(put_off), struct client, put_off);
+    list_remove(&client->put_off);
+    client_continue(c, client);
+  }
+}
+
+void clients_begin_turn(struct clients *c, const struct api_view *view) {
+  c->view = view;
+  c->numbers.turn_units = 0;
+  c->turn_worked = c->turn_worked_long = false;
+  log_slow_rest(c);
+  log_tokenless(c);
+  api_poll_leader(c->api, view);
+  log_openness(c);
+  continue_put_off(c, RANK_FIRST, NODE_TURN_UNITS);
+  continue_put_off(c, RANK_UNAUTHENTICATED, UNAUTHENTICATED_UNITS);
+  accounts_resume(c);
+  continue_put_off(c, RANK_USUAL, NODE_TURN_UNITS);
+  waiting_try(c);
+  accounts_enforce(c);
+}
+
+static bool gives_way(const struct clients *c, const struct call *call) {
+  return c->yielding_units > 0 && call->worked_units >= SLICE_UNITS;
+}
+
+/* Returns the call to work at next in this turn, or NULL. Calls that are passed over keep their place. */
+static struct call *next_runnable(const struct clients *c) {
+  enum { PASSED_MAX = 128 }; /* more than the lists, exports and imports that may be under way */
+  if (c->numbers.turn_units >= NODE_TURN_UNITS && c->turn_worked) return NULL;
+  struct list_link *at = list_first(&c->runnable);
+  for (size_t i = 0; at != NULL && i < PASSED_MAX; i++, at = list_next(&c->runnable, at)) {
+    struct call *call = CONTAINER_OF(at, struct call, runnable);
+    if (!c->turn_worked_long || !gives_way(c, call)) return call;
+  }
+  return NULL;
+}
+
+static size_t slice_units(const struct clients *c, const struct call *call) {
+  const size_t others = c->numbers.turn_units;
+  if (!gives_way(c, call)) return SLICE_UNITS;
+  return others < YIELDING_SLICE_UNITS ? YIELDING_SLICE_UNITS : others < SLICE_UNITS ? others : SLICE_UNITS;
+}
+
+static void count_slice(struct clients *c, struct call *call, size_t units) {
+  c->turn_worked = true;
+  if (call->worked_units < SLICE_UNITS) {
+    call->worked_units += units;
+  } else {
+    c->turn_worked_long = call->was_long = true;
+    budget_spend(&c->yielding_units, units);
+  }
+  if (call->state != CALL_WORKS) call->worked_units = 0;
+}
+
+static void wake_sleepers(struct clients *c) {
+  for (struct call *call; (call = api_next_woken_job(c->api)) != NULL;) {
+    call->state = CALL_WORKS;
+    call_wake(c, call);
+  }
+}
+
+bool clients_work(struct clients *c, const struct api_view *view) {
+  c->view = view;
+  bool any = waiting_try(c);
+  accounts_resume(c);
+  accounts_enforce(c);
+  if (api_watchers_are_due(c->api, c->replica, c->outbox->now_ms))
+    api_poll_watchers(c->api, view, c->replica);
+  wake_sleepers(c);
+  for (struct call *call; (call = next_runnable(c)) != NULL;) {
+    struct client *client = call->client;
+    const size_t units = slice_units(c, call), before = call->answer.n;
+    size_t left = units;
+    list_remove(&call->runnable);
+    if (!is_runnable(call) || lacks_memory(c, call)) continue;
+    call_went_on(call, api_step_job(c->api, view, c->replica, &call->api, call, &left, &call->answer));
+    call_tell(c, call);
+    turn_spend(c, call, CALL_UNITS + units - left, call->answer.n - before);
+    count_slice(c, call, CALL_UNITS + units - left);
+    if (call->state == CALL_SLEEPS && !call->api.blocks_others) {
+      if (call->due_us == 0) call->due_us = timing_now_us(c);
+      if (client->ended || c->draining) call_hurry(c, client);
+    }
+    call_wake(c, call);
+    client_continue(c, client); /* may free the call */
+    accounts_enforce(c);
+    wake_sleepers(c);
+    any = true;
+  }
+  connection_slots_end_turn(c);
+  return any;
+}
+
+bool clients_have_work(const struct clients *c) {
+  for (size_t i = 0; i < RANKS_N; i++)
+    if (!list_is_empty(&c->put_off[i])) return true;
+  return c->may_resume || !list_is_empty(&c->runnable) || !list_is_empty(&c->newcomers) ||
+         api_has_woken_jobs(c->api) || api_watchers_are_due(c->api, c->replica, c->outbox->now_ms);
+}
+
+/* ---- The end ---- */
+
+/* Answers all calls of the client that wait for nothing but this node. */
+static void abandon(struct clients *c, struct client *client) {
+  for (struct list_link *at = list_first(&client->calls); at != NULL; at = list_next(&client->calls, at)) {
+    struct call *call = CONTAINER_OF(at, struct call, link);
+    if (call->state == CALL_IS_DUE && !call->is_write) call->api.result.verdict = REPLICA_NOT_LEADER;
+    if (call->state == CALL_IS_DUE) complete_due(c, call);
+    const bool can_go_on = call->state == CALL_WORKS || call->state == CALL_SLEEPS;
+    if (can_go_on && call->api.is_watching && c->view->is_stopping) { /* it gets a proper end */
+      size_t left = SLICE_UNITS;
+      call->api.must_finish = true;
+      call_went_on(call, api_step_job(c->api, c->view, c->replica, &call->api, call, &left, &call->answer));
+    }
+    /* An answer of which some has left can only be cut off, which its client sees. */
+    if ((call->state == CALL_WORKS || call->state == CALL_STARVES || call->state == CALL_SLEEPS) &&
+        call_stop(c, call))
+      api_abandoned(c->api, c->view, &call->api, &call->answer);
+  }
+  calls_release(c, client);
+  waiting_end(c, client);
+}
+
+void clients_abandon(struct clients *c, const struct api_view *view) {
+  struct list_link *next;
+  c->view = view;
+  c->abandoning = true;
+  forwards_leader_is(c, 0);
+  resend_try(c, true);
+  for (struct list_link *at = list_first(&c->outbox->streams); at != NULL; at = next) {
+    struct node_stream *stream = CONTAINER_OF(at, struct node_stream, link);
+    next = list_next(&c->outbox->streams, at);
+    if (stream->kind == STREAM_CLIENT && !stream->closing) abandon(c, client_of(stream));
+  }
+  c->abandoning = false;
+}

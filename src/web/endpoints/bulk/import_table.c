@@ -1,0 +1,308 @@
+#include "endpoints/bulk/import.h"
+
+#include <stdlib.h>
+
+#include "api/content.h"
+#include "api/parameters.h"
+#include "base/memory.h"
+#include "base/protocol.h"
+#include "csv/csv.h"
+#include "endpoints/bulk/bulk.h"
+
+enum { DRY_RUN_ROWS = 10 };
+
+enum table_state { TABLE_RECEIVING, TABLE_CHECKING, TABLE_SHOWING, TABLE_STORING };
+
+struct import_table {
+  enum table_state state;
+  struct csv_options options;
+  struct bytes values; /* the texts of the options, each with a NUL behind; owned */
+  struct csv csv;
+  bool is_dry_run;
+  uint64_t rows_left;    /* that a dry run still shows */
+  struct bytes document; /* of the row that was found, with a line end; owned; empty: it was taken */
+};
+
+/* ---- The request ---- */
+
+#define ONLY_FOR_TABLES                                                                                      \
+  .body_types = API_TABLE_TYPE,                                                                              \
+  .wrong_type = "is only valid for a CSV import (Content-Type: text/csv). Nothing was stored."
+
+/* The rows of kind PARAMETER_TEXT are the options of csv/csv.h, which validates their values. */
+const struct parameter csv_parameters[] = {
+    {"dry_run", PARAMETER_BOOLEAN, ONLY_FOR_TABLES},
+    {"rows", PARAMETER_NUMBER, 0, UINT64_MAX, .allowed = "a number from 0 on", ONLY_FOR_TABLES},
+    {"id", ONLY_FOR_TABLES},
+    {"text", ONLY_FOR_TABLES},
+    {"numbers", ONLY_FOR_TABLES},
+    {"missing", ONLY_FOR_TABLES},
+    {"decimal", ONLY_FOR_TABLES},
+    {"separator", ONLY_FOR_TABLES},
+    {"quotes", ONLY_FOR_TABLES},
+    {"short", ONLY_FOR_TABLES},
+    {"header", ONLY_FOR_TABLES},
+    {"last", ONLY_FOR_TABLES},
+    {"encoding", ONLY_FOR_TABLES},
+    {"exported", ONLY_FOR_TABLES},
+    {0},
+};
+
+/* Returns the value of a parameter in Content-Type (RFC 4180, 3); empty: there is none. */
+static struct slice type_parameter(const struct http_request *request, const char *name) {
+  struct slice rest = http_request_header(request, HTTP_CONTENT_TYPE);
+  while (rest.n > 0) {
+    struct slice value = header_split_off(&rest, ';');
+    if (!slice_is_caseless(header_split_off(&value, '='), name)) continue;
+    return value.n >= 2 && value.at[0] == '"' ? (struct slice){value.at + 1, value.n - 2} : value;
+  }
+  return (struct slice){0};
+}
+
+static void reject_size(const struct response *a) {
+  struct error error;
+  error_set(&error, PROBLEM_TABLE_TOO_LARGE,
+            "A CSV request can have at most %d MiB, so nothing was stored. Use 'coracle import FILE' for "
+            "larger tables.",
+            API_TABLE_BYTES_MAX / 1024 / 1024);
+  error.limit = API_TABLE_BYTES_MAX;
+  respond_error(a, &error);
+}
+
+bool csv_import_validate_request(struct exchange *x) {
+  const struct api_member *leader = x->view->leader;
+  uint64_t bytes;
+  if (parameter_is_given(x, "rows") && !parameter_equals(x, "dry_run", "true"))
+    return reject_request(x, PROBLEM_INVALID_PARAMETER,
+                          "The parameter rows requires dry_run=true. To import only the beginning of the "
+                          "file, give the last line number as last=LINE.");
+  if (slice_is_caseless(type_parameter(x->request, "header"), "absent") && !parameter_is_given(x, "header"))
+    return reject_request(x, PROBLEM_UNSUPPORTED_MEDIA_TYPE,
+                          "Content-Type says header=absent, but a table needs column names, which become the "
+                          "documents' fields. Add a first line with the names. Nothing was stored.");
+  if (slice_to_u64(http_request_header(x->request, HTTP_CONTENT_LENGTH), &bytes) &&
+      bytes > API_TABLE_BYTES_MAX) {
+    reject_size(&x->response);
+    return false;
+  }
+  /* An older follower forwards a table like a document, over the connection that all its clients share. */
+  const bool follower_is_old = x->call->is_shared && x->request->body.n > 0;
+  if (!follower_is_old && (leader == NULL || leader->level == 0 || leader->level >= PROTOCOL_CSV_IMPORT))
+    return true;
+  return reject_request(
+      x, PROBLEM_CLUSTER_TOO_OLD,
+      "%s runs an older version, which cannot import CSV. Upgrade that node, or use 'coracle import FILE'.",
+      follower_is_old ? "The node that forwarded this request" : "The leader");
+}
+
+static bool set_option(struct exchange *x, struct import_table *t, const char *name, struct slice value) {
+  struct bytes allowed = {0};
+  const char *text = (const char *)t->values.data + t->values.n;
+  bytes_append_slice(&t->values, value);
+  bytes_append(&t->values, "", 1);
+  const bool is_right = csv_set_option(&t->options, name, text, &allowed);
+  if (!is_right) parameter_reject_value(x, slice_of(name), value, bytes_text(&allowed));
+  bytes_close(&allowed);
+  return is_right;
+}
+
+struct import_table *import_table_new(struct exchange *x) {
+  struct slice charset = type_parameter(x->request, "charset");
+  if (slice_is_caseless(charset, "us-ascii")) charset.n = 0; /* every detected encoding reads ASCII too */
+  struct import_table *t = memory_zalloc(sizeof *t);
+  t->options.is_request = true;
+  memcpy(t->options.seed, x->api->secret, sizeof t->options.seed);
+  t->is_dry_run = parameter_equals(x, "dry_run", "true");
+  t->rows_left = parameter_number(x, "rows", DRY_RUN_ROWS);
+  /* The options point into the values, which therefore must not move. */
+  bytes_reserve(&t->values, x->request->target.n + charset.n + 1);
+  bool is_right = charset.n == 0 || http_request_parameter(x->request, "encoding").at != NULL ||
+                  set_option(x, t, "encoding", charset);
+  for (size_t i = 0; is_right && i < x->request->parameters_n; i++) {
+    const struct parameter *option = parameter_find(csv_parameters, x->request->parameters[i].name);
+    if (option != NULL && option->kind == PARAMETER_TEXT)
+      is_right = set_option(x, t, option->name, x->request->parameters[i].value);
+  }
+  if (is_right) return t;
+  import_table_free(t);
+  return NULL;
+}
+
+void import_table_free(struct import_table *t) {
+  if (t == NULL) return;
+  csv_close(&t->csv);
+  bytes_close(&t->values);
+  bytes_close(&t->document);
+  free(t);
+}
+
+size_t import_table_memory_bytes(const struct import_table *t) {
+  return t->values.capacity + csv_bytes(&t->csv) + t->document.capacity;
+}
+
+/* ---- Questions, and how the table was read ---- */
+
+/* A choice has the whole new value of its parameter, so a client need not know which ones are lists. */
+static void append_choice(const struct csv *csv, const struct csv_answer *answer, struct bytes *out) {
+  const struct csv_options *given = &csv->options;
+  const char *list = strcmp(answer->option, "text") == 0      ? given->text
+                     : strcmp(answer->option, "numbers") == 0 ? given->numbers
+                                                              : given->missing;
+  struct bytes value = {0};
+  if (answer->kind == CSV_ADDS && list != NULL) bytes_printf(&value, "%s,", list);
+  bytes_append_slice(&value, slice_of_bytes(&answer->value));
+  field_string(out, "label", slice_of_bytes(&answer->effect));
+  field_text(out, "parameter", answer->option);
+  if (answer->kind != CSV_ASKS) field_string(out, "value", slice_of_bytes(&value));
+  bytes_close(&value);
+}
+
+static void field_questions(struct bytes *out, const struct csv *csv) {
+  field_open_nested(out, "questions", "[");
+  for (size_t q = 0; q < csv->questions_n; q++) {
+    const struct csv_question *question = &csv->questions[q];
+    struct bytes detail = {0};
+    bytes_append_slice(&detail, slice_of_bytes(&question->sentence));
+    bytes_append_string(&detail, ".");
+    if (detail.data[0] >= 'a' && detail.data[0] <= 'z') detail.data[0] -= 'a' - 'A';
+    array_begin_object(out);
+    if (question->line > 0) field_u64(out, "line", question->line);
+    field_string(out, "detail", slice_of_bytes(&detail));
+    field_open_nested(out, "choices", "[");
+    for (size_t a = 0; a < question->answers_n; a++) {
+      array_begin_object(out);
+      append_choice(csv, &question->answers[a], out);
+      bytes_append_string(out, "}");
+    }
+    bytes_append_string(out, "]}");
+    bytes_close(&detail);
+  }
+  bytes_append_string(out, "]");
+}
+
+static void reject_questions(const struct response *a, const struct csv *csv) {
+  struct bytes body = {0}, all = {0};
+  csv_explain(csv, &all);
+  problem_begin_body(&body, PROBLEM_INVALID_TABLE, "Nothing was stored: %.*s", (int)all.n,
+                     (const char *)all.data);
+  field_questions(&body, csv);
+  respond_problem_body(a, PROBLEM_INVALID_TABLE, &body);
+  bytes_close(&all);
+}
+
+/* The names or a row as the file has them, for a client that collects refused rows. */
+static void field_cells(struct bytes *out, const struct csv *csv,
+                        void (*append)(const struct csv *, struct bytes *)) {
+  struct bytes cells = {0};
+  append(csv, &cells);
+  field_string(out, "cells", slice_of_bytes(&cells));
+  bytes_close(&cells);
+}
+
+static void append_report(const struct csv *csv, struct bytes *out) {
+  static const char *const types[] = {
+      [CSV_TEXT] = "string", [CSV_NUMBERS] = "number", [CSV_BOOLEANS] = "boolean"};
+  bytes_append_string(out, "{\"table\":{");
+  field_u64(out, "rows", csv->documents);
+  if (csv->encoding.n > 0) field_string(out, "encoding", slice_of_bytes(&csv->encoding));
+  if (csv->columns.n > 0) {
+    field_text(out, "separator", csv_separator_name(csv));
+    field_text(out, "decimal", csv->columns.decimal == CSV_DECIMAL_COMMA ? "comma" : "point");
+    field_u64(out, "header", csv->columns.line);
+    if (csv->has_apostrophes) field_bool(out, "looks_exported", true);
+    field_cells(out, csv, csv_append_names);
+    field_name(out, "columns");
+    for (size_t i = 0; i < csv->columns.n; i++) {
+      const struct csv_column *column = &csv->columns.all[i];
+      bytes_append_string(out, i == 0 ? "[{" : ",{");
+      field_string(out, "name", slice_of_bytes(&column->name));
+      field_text(out, "type", types[column->kind]);
+      if (column->has_signs) field_bool(out, "has_signs", true);
+      bytes_append_string(out, "}");
+    }
+    bytes_append_string(out, "]");
+  }
+  bytes_append_string(out, "}");
+  field_questions(out, csv);
+  bytes_append_string(out, "}\n");
+}
+
+/* ---- Rows ---- */
+
+enum import_found import_table_peek_row(struct import_table *t, size_t bytes_max, size_t *budget,
+                                        struct slice *text) {
+  const enum csv_step step = t->document.n > 0 ? CSV_DOCUMENT : csv_next(&t->csv, &t->document, budget);
+  *text = (struct slice){0};
+  if (step != CSV_DOCUMENT) return step == CSV_END ? IMPORT_END : IMPORT_MORE;
+  *text = (struct slice){(const char *)t->document.data, t->document.n - 1};
+  return text->n > bytes_max ? IMPORT_LONG : IMPORT_DOCUMENT;
+}
+
+uint64_t import_table_consume_row(struct import_table *t) {
+  t->document.n = 0;
+  return t->csv.row.line;
+}
+
+/* Answers a dry run in parts, since the documents can be far larger than the table. */
+static enum api_action show(struct exchange *x, struct import_table *t, size_t *budget) {
+  struct bytes text = {0};
+  enum import_found found = IMPORT_MORE;
+  if (t->state != TABLE_SHOWING) {
+    t->state = TABLE_SHOWING;
+    x->call->streams = true;
+    response_begin(&x->response, 200, CACHE_NO_STORE);
+    response_begin_stream(&x->response, media_name(MEDIA_NDJSON));
+    append_report(&t->csv, &text);
+  }
+  while (t->rows_left > 0 && *budget > 0 && text.n < API_STREAM_BYTES) {
+    struct slice document;
+    found = import_table_peek_row(t, SIZE_MAX, budget, &document);
+    if (found != IMPORT_DOCUMENT) break;
+    t->rows_left--;
+    bytes_append_string(&text, "{\"line\":");
+    bytes_append_u64(&text, import_table_consume_row(t));
+    field_cells(&text, &t->csv, csv_append_row);
+    field_name(&text, "document");
+    bytes_append_slice(&text, document);
+    bytes_append_string(&text, "}\n");
+  }
+  budget_spend(budget, text.n);
+  response_write_chunk(&x->response, &text);
+  if (t->rows_left > 0 && found != IMPORT_END) return API_WORKING;
+  return response_end_stream(&x->response);
+}
+
+bool import_table_check_body(struct exchange *x, struct import_table *t, size_t *budget,
+                             enum api_action *action) {
+  struct api_call *call = x->call;
+  *action = API_RESPONDED;
+  if (t->state == TABLE_STORING) return true;
+  if (call->body.n > API_TABLE_BYTES_MAX) {
+    call->keep_alive = x->response.keep_alive = false; /* the rest of the body is not waited for */
+    reject_size(&x->response);
+    return false;
+  }
+  if (t->state == TABLE_RECEIVING && call->body_ended) {
+    t->state = TABLE_CHECKING;
+    /* The node's bound counts the capacity, which may be twice the length. */
+    if (call->body.n > 0) {
+      call->body.data = memory_realloc(call->body.data, call->body.n);
+      call->body.capacity = call->body.n;
+    }
+    csv_open(&t->csv, slice_of_bytes(&call->body), &t->options);
+  }
+  if (t->state == TABLE_RECEIVING) {
+    *action = API_NEEDS_BODY;
+  } else if (t->state == TABLE_CHECKING && csv_check(&t->csv, budget) == CSV_MORE) {
+    *action = API_WORKING;
+  } else if (t->is_dry_run) {
+    *action = show(x, t, budget);
+  } else if (t->csv.questions_n > 0) {
+    reject_questions(&x->response, &t->csv);
+  } else {
+    t->state = TABLE_STORING;
+    call->has_no_effect = false;
+    call->streams = true;
+  }
+  return t->state == TABLE_STORING;
+}

@@ -1,0 +1,148 @@
+/* Checks and proposes the declaration of an index, and waits until a unique one is enforced. */
+#include "endpoints/write/index.h"
+
+#include <inttypes.h>
+
+#include "api/access.h"
+#include "api/writes.h"
+#include "store/unique.h"
+
+/* The number of indexes is limited, and an index cannot be taken away when another client needs one. So an
+ * access token that is limited to some collections may create only a share of them. */
+enum { INDEXES_RESERVED = 4 }; /* indexes kept free for tokens with access to all collections */
+
+/* Counts the index declarations that are proposed to Raft but not yet applied. */
+static const struct concurrency_limit pending_indexes = {STORE_INDEXES_MAX, "index declarations"};
+
+bool index_admit_declaration(const struct exchange *x, struct slice collection, struct slice field,
+                             struct error *error) {
+  size_t own_n = concurrency_running_count(x->api, &pending_indexes, x->call->grant->name);
+  size_t all_n = concurrency_running_count(x->api, &pending_indexes, NULL);
+  struct store_index index;
+  if (store_find_index(replica_store(x->replica), collection, field, &index)) return true;
+  if (!require_protocol_version(x, PROTOCOL_INDEXES, error)) return false;
+  if (x->call->grant->collections.n == 0) return true;
+  for (size_t i = 0; store_index_at(replica_store(x->replica), i, &index); i++, all_n++)
+    own_n += access_sees(x, index.collection);
+  if (all_n + own_n >= STORE_INDEXES_MAX || all_n + INDEXES_RESERVED >= STORE_INDEXES_MAX)
+    return error_set(
+        error, PROBLEM_TOO_MANY_INDEXES,
+        "This token is limited to some collections, and may create no more indexes: its collections have "
+        "%zu. Delete an index that you do not need, or use a token that is not limited to some collections.",
+        own_n);
+  if (x->call->slot == NULL) concurrency_force_acquire(x, &pending_indexes);
+  return true;
+}
+
+/* Checks that the index fits in the leader's memory. A follower that runs low stops building its own copy. */
+static bool index_fits_in_memory(const struct exchange *x, const struct index_declaration *d,
+                                 struct error *error) {
+  enum { MIB = 1024 * 1024 };
+  const struct store *store = replica_store(x->replica);
+  uint64_t bytes;
+  if (x->view->memory_short != NULL) return error_set(error, PROBLEM_STORE_FULL, "%s", x->view->memory_short);
+  const bool fits = d->unique != UNIQUE_NONE
+                        ? store_unique_fits_in_memory(store, d->collection, d->name, &bytes)
+                        : store_index_fits_in_memory(store, d->collection, d->name, &bytes);
+  return fits ||
+         error_set(error, PROBLEM_STORE_FULL,
+                   "There is not enough memory for this index, which needs about %" PRIu64
+                   " MiB; delete another index or documents, or add memory.%s",
+                   bytes / MIB + 1, d->unique != UNIQUE_NONE ? "" : " Queries also work without an index.");
+}
+
+static bool propose(struct exchange *x, struct job *job, struct index_declaration *d, struct error *error) {
+  const bool is_unique = d->unique != UNIQUE_NONE;
+  const struct command command = {.type = is_unique ? COMMAND_DECLARE_UNIQUE : COMMAND_DECLARE_INDEX,
+                                  .collection = d->collection,
+                                  .id = d->name,
+                                  .unique = d->unique};
+  d->is_proposed = leader_can_write(x->view, error) &&
+                   require_protocol_version(x, command_protocol(&command), error) &&
+                   index_admit_declaration(x, d->collection, d->name, error) &&
+                   (!(is_unique || d->must_fit) || index_fits_in_memory(x, d, error)) &&
+                   job_try_propose(x, job, &command, 0, error);
+  return d->is_proposed;
+}
+
+/* The check has ended, but the index is not unique. */
+static void explain_failure(const struct exchange *x, struct index_declaration *d, struct error *error) {
+  const struct unique_failure *failure = store_unique_failure(replica_store(x->replica));
+  const struct store_record *first = failure->violations[0];
+  d->has_failed = failure->revision >= d->check_at &&
+                  slice_equal(store_record_collection(first), d->collection) &&
+                  slice_equal(store_record_violation(first).index, d->name);
+  if (!d->has_failed) {
+    error_set(error, PROBLEM_WRITE_CONFLICT,
+              "The index is not unique: it was deleted while its documents were checked, or the check has "
+              "failed. Repeat the request to check them again.");
+    return;
+  }
+  const struct slice id = store_record_id(first), other_id = store_record_violation(first).other_id;
+  if (failure->outcome == STORE_NOT_UNIQUE)
+    error_set(
+        error, PROBLEM_NOT_UNIQUE,
+        "The index %.*s cannot be unique: the documents \"%.*s\" and \"%.*s\" have the same value. Change "
+        "or delete one of them, and repeat the request.",
+        (int)d->name.n, d->name.at, (int)other_id.n, other_id.at, (int)id.n, id.at);
+  else
+    error_set(
+        error, PROBLEM_TOO_MANY_VALUES,
+        "The index %.*s cannot be unique: the document \"%.*s\" has more than %d values in it. Change or "
+        "delete that document, and repeat the request.",
+        (int)d->name.n, d->name.at, (int)id.n, id.at, UNIQUE_VALUES_MAX);
+}
+
+/* Waits for the next log entry, unless the check makes no progress. */
+static bool await_check(struct exchange *x, struct job *job, bool is_stalled, struct error *error) {
+  if (x->view->role == CORACLE_RAFT_LEADER && x->view->memory_short != NULL)
+    return error_set(error, PROBLEM_STORE_FULL,
+                     "The index is not unique yet: its check is paused, because memory is short. Delete "
+                     "documents or add memory, and repeat the request; or delete the index.");
+  if (is_stalled)
+    return error_set(
+        error, PROBLEM_OUTCOME_UNKNOWN,
+        "The index is not unique yet: its check continues when the cluster accepts writes again. "
+        "Repeat the request to wait for the result.");
+  job_await_next_entry(x, job, WAIT_DEFAULT_MS);
+  return true;
+}
+
+enum declaration_progress index_declaration_continue(struct exchange *x, struct job *job,
+                                                     struct index_declaration *d,
+                                                     const struct replica_result *result,
+                                                     struct error *error) {
+  const struct store *store = replica_store(x->replica);
+  const bool is_stalled = result != NULL && !d->is_proposed && result->verdict != REPLICA_READABLE;
+  if (result != NULL && d->is_proposed) {
+    if (result->store.outcome == STORE_FULL) {
+      outcome_to_error(STORE_FULL, NULL, error);
+      return DECLARATION_FAILED;
+    }
+    d->is_created = result->store.outcome == STORE_CREATED;
+    if (d->unique == UNIQUE_NONE) return DECLARATION_DONE;
+    if (d->is_created) d->check_at = result->index;
+  }
+  d->is_proposed = false;
+
+  struct store_index index;
+  const struct store_unique state = store_find_unique(store, d->collection, d->name);
+  if (d->unique == UNIQUE_NONE) {
+    if (store_find_index(store, d->collection, d->name, &index) && !state.is_provisional)
+      return DECLARATION_DONE;
+  } else if (state.checking != UNIQUE_NONE) {
+    if (state.checking == d->unique && d->check_at == 0) d->check_at = replica_applied(x->replica);
+    return await_check(x, job, is_stalled, error) ? DECLARATION_WAITS : DECLARATION_FAILED;
+  } else if (state.enforced == d->unique) {
+    return DECLARATION_DONE;
+  } else if (d->check_at != 0) {
+    explain_failure(x, d, error);
+    return DECLARATION_FAILED;
+  }
+  return propose(x, job, d, error) ? DECLARATION_WAITS : DECLARATION_FAILED;
+}
+
+void field_uniqueness(struct bytes *out, enum uniqueness unique) {
+  if (unique == UNIQUE_EXACT) field_bool(out, "unique", true);
+  if (unique == UNIQUE_CASELESS) field_text(out, "unique", "caseless");
+}

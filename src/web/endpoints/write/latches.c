@@ -1,0 +1,79 @@
+/* A hash table of the documents whose latch is held, each with its queue of waiters. latches.h explains their
+ * use. */
+#include "endpoints/write/latches.h"
+
+#include <stdlib.h>
+
+#include "base/memory.h"
+
+struct latch {
+  struct list_link in_bucket;
+  struct list waiters; /* of struct latch_waiter; never empty; the first holds the latch */
+};
+
+struct latch_waiter {
+  struct list_link in_queue;
+  struct latch *latch;
+  struct latches *owner;
+  struct latch_waiter *next; /* of the same request */
+  struct slice collection, id;
+};
+
+enum { BUCKETS = 1024 };
+
+static void buckets_init(const struct api *api, void *state) {
+  (void)api;
+  for (size_t i = 0; i < BUCKETS; i++) list_init((struct list *)state + i);
+}
+
+static struct latch_waiter *holder(const struct latch *latch) {
+  return CONTAINER_OF(list_first(&latch->waiters), struct latch_waiter, in_queue);
+}
+
+static struct latch *find_or_add_latch(struct api *api, struct slice collection, struct slice id) {
+  static const struct endpoint_state_type type = {BUCKETS * sizeof(struct list), buckets_init};
+  const uint64_t hash =
+      3 * api_keyed_hash(api, collection.at, collection.n) + api_keyed_hash(api, id.at, id.n);
+  struct list *bucket = (struct list *)api_endpoint_state(api, &type) + hash % BUCKETS;
+  for (struct list_link *link = list_first(bucket); link != NULL; link = list_next(bucket, link)) {
+    struct latch *latch = CONTAINER_OF(link, struct latch, in_bucket);
+    const struct latch_waiter *first = holder(latch);
+    if (slice_equal(first->id, id) && slice_equal(first->collection, collection)) return latch;
+  }
+  struct latch *latch = memory_zalloc(sizeof *latch);
+  list_init(&latch->waiters);
+  list_append(bucket, &latch->in_bucket);
+  return latch;
+}
+
+void latches_request(struct latches *owner, struct exchange *x, struct slice collection, struct slice id) {
+  struct latch *latch = find_or_add_latch(x->api, collection, id);
+  struct latch_waiter *waiter = memory_alloc(sizeof *waiter);
+  *waiter = (struct latch_waiter){
+      .latch = latch, .owner = owner, .next = owner->waiters, .collection = collection, .id = id};
+  owner->api = x->api;
+  owner->call = x->call;
+  owner->waiters = waiter;
+  owner->behind_n += !list_is_empty(&latch->waiters);
+  list_append(&latch->waiters, &waiter->in_queue);
+  x->call->blocks_others = true;
+}
+
+void latches_release(struct latches *owner) {
+  if (!latches_are_requested(owner)) return;
+  for (struct latch_waiter *waiter; (waiter = owner->waiters) != NULL; free(waiter)) {
+    struct latch *latch = waiter->latch;
+    const bool was_holder = holder(latch) == waiter;
+    owner->waiters = waiter->next;
+    list_remove(&waiter->in_queue);
+    if (list_is_empty(&latch->waiters)) {
+      list_remove(&latch->in_bucket);
+      free(latch);
+    } else if (was_holder) {
+      struct latches *next = holder(latch)->owner;
+      if (--next->behind_n == 0) job_wake(owner->api, next->call->job);
+    }
+  }
+  owner->behind_n = 0;
+  owner->call->blocks_others = false;
+}

@@ -1,0 +1,197 @@
+/* Reads the patch in a request, limits the number of concurrent patches, and turns a failed patch into an
+ * error for the client. */
+#include "endpoints/write/patch.h"
+
+#include <stdio.h>
+
+#include "api/content.h"
+#include "endpoints/write/document.h"
+
+/* ---- The request ---- */
+
+bool patch_check_is_merge(struct slice patch, bool is_by_filter, const char *override_hint,
+                          struct error *error) {
+  enum { INSPECTED_MAX = 8 }; /* number of fields to inspect; other kinds of patches have few */
+  static const char *const operations[] = {"\"add\"",  "\"remove\"", "\"replace\"",  "\"move\"",
+                                           "\"copy\"", "\"test\"",   "\"increment\""};
+  static const struct {
+    const char *name, *equivalent;
+  } updates[] = {
+      /* MongoDB's update operators, and their equivalents here */
+      {"\"$set\"", "the fields directly: {\"name\":\"New\"}"},
+      {"\"$unset\"", "null for the field: {\"name\":null}"},
+      {"\"$inc\"", "[{\"op\":\"increment\",\"path\":\"/count\",\"value\":1}]"},
+      {"\"$push\"", "[{\"op\":\"add\",\"path\":\"/list/-\",\"value\":\"New\"}]"},
+      {"\"$addToSet\"", "[{\"op\":\"include\",\"path\":\"/list\",\"value\":\"New\"}]"},
+      {"\"$pop\"", "[{\"op\":\"remove\",\"path\":\"/list/0\"}]"},
+      {"\"$pull\"", "[{\"op\":\"exclude\",\"path\":\"/list\",\"value\":\"Old\"}]"},
+      {"\"$rename\"", "[{\"op\":\"move\",\"from\":\"/old\",\"path\":\"/new\"}]"},
+  };
+  struct json_cursor cursor = json_open(patch);
+  struct slice name, value;
+  bool has_op = false, has_path = false;
+  for (int i = 0; i < INSPECTED_MAX && json_next_member(&cursor, &name, &value); i++) {
+    const bool is_op = slice_is(name, "\"op\"");
+    for (size_t o = 0; is_op && o < sizeof operations / sizeof *operations; o++)
+      has_op = has_op || slice_is(value, operations[o]);
+    /* For a single document, 0.1.0 took these two as values of a field "op", and that stays so. */
+    if (is_op && is_by_filter)
+      has_op = has_op || slice_is(value, "\"include\"") || slice_is(value, "\"exclude\"");
+    has_path = has_path || (slice_is(name, "\"path\"") && value.n > 1 && value.at[1] == '/');
+    for (size_t u = 0; u < sizeof updates / sizeof *updates; u++)
+      if (slice_is(name, updates[u].name))
+        return error_set(error, PROBLEM_INVALID_PATCH,
+                         "%s is not an operator in a merge patch, and would become a field of the document. "
+                         "Send %s. If you do mean a field of that name, %s.",
+                         updates[u].name, updates[u].equivalent, override_hint);
+  }
+  if (!has_op || !has_path) return true;
+  return error_set(
+      error, PROBLEM_INVALID_PATCH,
+      "A JSON patch operation must be inside an array: send [%.*s%s]. PowerShell drops the brackets of an "
+      "array with one element. If \"op\" and \"path\" are fields of the document, %s.",
+      (int)(patch.n < 200 ? patch.n : 0), patch.at, patch.n < 200 ? "" : "{...}", override_hint);
+}
+
+/* Most clients send plain application/json for either kind of patch. An array is then taken as a JSON patch,
+ * and an object as a merge patch, unless it is obviously something else. */
+bool patch_read_body(struct exchange *x, enum json_patch_kind *kind, bool *is_plain) {
+  struct error error;
+  if (!body_require_json(x)) return false;
+  const struct slice patch = json_trim(x->body);
+  *is_plain = content_type_is_one_of(x->request, "application/json");
+  const bool is_json_patch = content_type_is_one_of(x->request, "application/json-patch+json") ||
+                             (*is_plain && json_type(patch) == JSON_ARRAY);
+  *kind = is_json_patch ? JSON_PATCH : JSON_MERGE_PATCH;
+  if (!*is_plain || json_type(patch) != JSON_OBJECT ||
+      patch_check_is_merge(patch, x->id.n == 0, "send Content-Type: application/merge-patch+json", &error))
+    return true;
+  respond_error(&x->response, &error);
+  return false;
+}
+
+/* ---- Applying a patch ---- */
+
+enum {
+  PATCHERS_MAX = 16,             /* number of patches that a node applies at a time */
+  PATCH_SMALL_BYTES = 32 * 1024, /* only one running patch may be larger, counting its document too */
+};
+
+struct running_patches {
+  size_t open_n;  /* number of patches that are being applied */
+  bool has_large; /* one of those patches, with its document, exceeds PATCH_SMALL_BYTES */
+};
+static const struct endpoint_state_type patch_load_type = {.bytes = sizeof(struct running_patches)};
+
+/* The two multipliers come from measurements. */
+static bool fits_in_memory(const struct exchange *x, struct slice document, struct slice patch) {
+  enum { DOCUMENT_TIMES = 8, PATCH_TIMES = 32 };
+  const struct measures *measures = x->view->measures;
+  if (measures == NULL || measures->memory_max_bytes == 0) return true;
+  /* Count only half of the free memory, to allow for fragmentation. */
+  return DOCUMENT_TIMES * (uint64_t)document.n + PATCH_TIMES * (uint64_t)patch.n <=
+         measures->memory_left_bytes / 2;
+}
+
+bool patcher_is_open(const struct patcher *p) {
+  return p->patch != NULL;
+}
+
+/* Returns false if the node is already applying as many patches as it may. */
+static bool patcher_open(struct patcher *p, struct api *api, const struct patch_input *input,
+                         size_t *budget) {
+  struct running_patches *load = api_endpoint_state(api, &patch_load_type);
+  const size_t text_bytes = input->document.n + input->patch.n;
+  const bool is_large = text_bytes > PATCH_SMALL_BYTES;
+  if (load->open_n == PATCHERS_MAX || (is_large && load->has_large)) {
+    *budget = 0; /* leave the rest of this event loop turn to the running patches */
+    return false;
+  }
+  load->open_n++;
+  if (is_large) load->has_large = true;
+  p->text_bytes = text_bytes;
+  p->api = api;
+  p->patch = json_patch_new(input->kind, input->document, input->patch, api->document_bytes_max, api->secret);
+  if (input->is_plain) json_patch_reject_mistakes(p->patch);
+  return true;
+}
+
+void patcher_close(struct patcher *p) {
+  if (!patcher_is_open(p)) return;
+  struct running_patches *load = api_endpoint_state(p->api, &patch_load_type);
+  load->open_n--;
+  if (p->text_bytes > PATCH_SMALL_BYTES) load->has_large = false;
+  json_patch_free(p->patch);
+  *p = (struct patcher){0};
+}
+
+static void explain_fault(const struct patcher *p, enum json_patch_kind kind, struct error *error) {
+  const struct json_patch_fault found = json_patch_fault(p->patch);
+  if (found.kind == JSON_PATCH_TOO_LARGE) {
+    error_set_too_large(error, p->api);
+    return;
+  }
+  enum problem problem = PROBLEM_PATCH_NOT_APPLICABLE; /* RFC 5789, 2.2: "unprocessable request" */
+  if (found.kind == JSON_PATCH_INVALID) problem = PROBLEM_INVALID_PATCH; /* RFC 5789, 2.2: malformed patch */
+  if (found.kind == JSON_PATCH_TEST_FAILED) problem = PROBLEM_PATCH_TEST_FAILED;
+  if (found.kind == JSON_PATCH_OUT_OF_RANGE) problem = PROBLEM_INCREMENT_OUT_OF_RANGE;
+  /* The client's text is truncated to these lengths, so that the rest of the message fits. */
+  enum { PATH_BYTES_MAX = 512, NUMBER_BYTES_MAX = 100 };
+  char limit[2 * NUMBER_BYTES_MAX + 100] = "";
+  if (found.limit.n > 0) {
+    const struct slice value = found.number.n > 0 ? found.number : slice_of("not set");
+    snprintf(limit, sizeof limit, " The current value is %.*s%s, and the limit is %.*s%s.",
+             (int)(value.n < NUMBER_BYTES_MAX ? value.n : NUMBER_BYTES_MAX), value.at,
+             value.n > NUMBER_BYTES_MAX ? "..." : "",
+             (int)(found.limit.n < NUMBER_BYTES_MAX ? found.limit.n : NUMBER_BYTES_MAX), found.limit.at,
+             found.limit.n > NUMBER_BYTES_MAX ? "..." : "");
+  }
+  if (found.path.n > 0 && found.path.n <= PATH_BYTES_MAX)
+    error_set(error, problem, "At %.*s: %s%s", (int)found.path.n, found.path.at, found.detail, limit);
+  else
+    error_set(error, problem, "%s%s", found.detail, limit);
+  error->has_operation = kind == JSON_PATCH;
+  error->operation = found.operation;
+  error->is_valid_elsewhere = found.is_valid_elsewhere;
+}
+
+/* Fails if the result is not an object, is too large, or has a different id. */
+static bool copy_result(const struct patcher *p, const struct patch_input *input, struct bytes *document,
+                        struct error *error) {
+  struct parsed_document parsed;
+  const struct slice result = json_patch_result(p->patch);
+  if (!document_parse(result, document_find_id(result), &parsed, error))
+    return error_set(error, PROBLEM_PATCH_NOT_APPLICABLE,
+                     "The result of the patch is not a JSON object, so it cannot be stored as a document.");
+  const bool keeps_id = !parsed.has_id || slice_equal(slice_of_bytes(&parsed.id), input->id);
+  document->n = 0;
+  if (keeps_id) {
+    const struct slice text = document_with_id(&parsed, input->id, input->document, document);
+    if (document->n == 0) bytes_append_slice(document, text); /* `text` belongs to the patch, so copy it */
+  }
+  bytes_close(&parsed.id);
+  if (!keeps_id)
+    return error_set(error, PROBLEM_PATCH_NOT_APPLICABLE,
+                     "The patch would change the document's id; to change an id, store a new document and "
+                     "delete the old document.");
+  return document->n <= p->api->document_bytes_max || error_set_too_large(error, p->api);
+}
+
+enum json_patch_progress patcher_step(struct patcher *p, const struct exchange *x,
+                                      const struct patch_input *input, struct bytes *result, size_t *budget,
+                                      struct error *error) {
+  if (!patcher_is_open(p) && !fits_in_memory(x, input->document, input->patch)) {
+    error_set(error, PROBLEM_BUSY,
+              "There is not enough memory for so large a patch now; try again, or PUT the document.");
+    return JSON_PATCH_FAILED;
+  }
+  if (!patcher_is_open(p) && !patcher_open(p, x->api, input, budget)) return JSON_PATCH_MORE;
+  enum json_patch_progress progress = json_patch_go_on(p->patch, budget);
+  if (progress == JSON_PATCH_MORE) return progress;
+  if (progress == JSON_PATCH_FAILED)
+    explain_fault(p, input->kind, error);
+  else if (!copy_result(p, input, result, error))
+    progress = JSON_PATCH_FAILED;
+  patcher_close(p);
+  return progress;
+}

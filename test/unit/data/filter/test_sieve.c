@@ -1,0 +1,92 @@
+/* Goal: the look at a document's bytes never rejects a match, wherever in the document it stands, and saves
+ * work on documents that fail. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "filter/query.h"
+#include "unit.h"
+
+/* Returns the units that the judge took. */
+static size_t expect(const struct query *query, struct slice document, bool holds) {
+  struct judge judge = {.query = query};
+  size_t budget = SIZE_MAX;
+  judge_begin(&judge, document);
+  if ((judge_go_on(&judge, &budget) == JUDGEMENT_HOLDS) != holds)
+    fail_msg("wrong judgement of %.*s", (int)document.n, document.at);
+  judge_close(&judge);
+  return SIZE_MAX - budget;
+}
+
+static void set_query(struct query *query, const char *name, const char *value) {
+  struct bytes fault = {0};
+  assert_true(strcmp(name, "q") == 0 ? query_set_search(query, slice_of(value), &fault)
+                                     : query_add_condition(query, slice_of(name), slice_of(value), &fault));
+}
+
+static void other_spellings_still_match(void **state) {
+  (void)state;
+  static const struct {
+    const char *name, *value, *fields;
+    bool holds;
+  } rows[] = {
+      {"q", "lamp", "\"a\":\"LaMp\"", true},
+      {"q", "lamp", "\"a\":\"l\\u0061mp\"", true},
+      {"q", "lamp", "\"a\":\"l\xc3\xa4mp\"", true},
+      {"q", "lamp", "\"lamp\":1", false},
+      {"q", "aab", "\"a\":\"axbaxbaxbaxbaxbaxbaxbaxbaxbaxbaxbaxbaxbaxbaxbaxbaxbaxbaab\"", true},
+      {"a:contains", "10", "\"a\":[1e1]", true},
+      {"a:contains", " true", "\"a\":[true]", true},
+      {"a:startsWith", "LA", "\"a\":\"lamp\"", true},
+      {"a:eq", "10", "\"a\" : 1e1", true},
+      {"a:eq", "10", "\"\\u0061\":10", true},
+      {"a:eq", "10", "\"A\":1,\"b\":{\"a\":2},\"c\":\"a\",\"a\":10", true},
+      {"a:eq", "10", "\"A\":10,\"b\":{\"a\":10}", false},
+      {"a:ne", "10", "\"b\":1", true},
+      {"a:exists", "false", "\"b\":{\"a\":1}", true},
+      {"a.b:lt", "5", "\"b\":7,\"a\":{\"b\":4}", true},
+      {"a.0:eq", "5", "\"a\":[5]", true},
+      {"/::eq", "5", "\"a\":\":\"", false},
+  };
+  for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+    struct query query = {0};
+    set_query(&query, rows[i].name, rows[i].value);
+    for (int before = 0; before < 40; before++) {
+      for (int behind = 0; behind < 20; behind++) {
+        struct bytes document = {0};
+        bytes_printf(&document, "{%*s%s%*s}", before, "", rows[i].fields, behind, "");
+        expect(&query, slice_of_bytes(&document), rows[i].holds);
+        bytes_close(&document);
+      }
+    }
+    query_close(&query);
+  }
+}
+
+static void a_plain_document_fails_without_a_walk(void **state) {
+  (void)state;
+  static const char *const filters[][2] = {{"q", "lamp"}, {"last:lt", "0"}, {"last:contains", "lamp"}};
+  struct bytes plain = {0}, escaped = {0};
+  bytes_printf(&plain, "{\"text\":\"%300s\",\"last\":1}", "n");
+  bytes_printf(&escaped, "{\"text\":\"%300s\",\"last\":1}", "\\n");
+  for (size_t i = 0; i < sizeof filters / sizeof filters[0]; i++) {
+    struct query query = {0};
+    set_query(&query, filters[i][0], filters[i][1]);
+    assert_true(2 * expect(&query, slice_of_bytes(&plain), false) <
+                expect(&query, slice_of_bytes(&escaped), false));
+    query_close(&query);
+  }
+  bytes_close(&plain);
+  bytes_close(&escaped);
+}
+
+UNIT(sieve) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(other_spellings_still_match),
+      cmocka_unit_test(a_plain_document_fails_without_a_walk),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}

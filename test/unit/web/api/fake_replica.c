@@ -1,0 +1,254 @@
+#include "fake_replica.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "base/memory.h"
+
+enum { PROPOSALS_MAX = 128, FIRST_INDEX = 17 };
+
+struct replica {
+  struct store *store;
+  uint64_t applied;
+  struct coracle_raft_entry **log; /* [i]: that of index FIRST_INDEX + i, once it is applied; owned */
+  size_t log_begin;                /* those before were dropped */
+  struct {
+    struct coracle_raft_entry *entry; /* owned */
+    void *waiter;
+  } proposals[PROPOSALS_MAX]; /* oldest first */
+  size_t proposals_n;
+  uint64_t pending_bytes; /* of all that were proposed since nothing waited */
+  struct pending pending;
+  const struct command *overtaker;
+  unsigned overtakes_n;
+  struct list reads;
+  struct replica_order *order;
+  uint64_t transfer_to, protocol;
+};
+
+struct replica *fake_replica_new(void) {
+  static const uint8_t key[STORE_HASH_KEY_BYTES] = {7};
+  struct replica *replica = memory_zalloc(sizeof *replica);
+  replica->store = store_new(key);
+  replica->applied = FIRST_INDEX - 1;
+  replica->transfer_to = UINT64_MAX;
+  replica->protocol = PROTOCOL_OF_NEW_CLUSTERS;
+  pending_init(&replica->pending, key);
+  list_init(&replica->reads);
+  return replica;
+}
+
+/* Takes over a reference. */
+static void append(struct replica *replica, struct coracle_raft_entry *entry) {
+  const size_t n = replica->applied + 1 - FIRST_INDEX;
+  if ((n & (n - 1)) == 0) /* it is full, as often as it has doubled */
+    replica->log = memory_realloc(replica->log, (n > 0 ? 2 * n : 1) * sizeof(struct coracle_raft_entry *));
+  replica->log[n] = entry;
+  entry->index = ++replica->applied;
+}
+
+const struct coracle_raft_entry *replica_applied_entry(const struct replica *replica, uint64_t index) {
+  const bool is_there = index >= FIRST_INDEX + replica->log_begin && index <= replica->applied;
+  return is_there ? replica->log[index - FIRST_INDEX] : NULL;
+}
+
+void fake_replica_compact(struct replica *replica) {
+  while (replica->log_begin < replica->applied + 1 - FIRST_INDEX)
+    coracle_raft_entry_unref(replica->log[replica->log_begin++]);
+}
+
+void fake_replica_restart(struct replica *replica) {
+  fake_replica_compact(replica);
+  store_restart_deletion_history(replica->store, replica->applied);
+}
+
+void fake_replica_free(struct replica *replica) {
+  fake_replica_compact(replica);
+  free(replica->log);
+  pending_clear(&replica->pending);
+  for (size_t i = 0; i < replica->proposals_n; i++) coracle_raft_entry_unref(replica->proposals[i].entry);
+  store_free(replica->store);
+  free(replica);
+}
+
+static struct coracle_raft_entry *entry_of(const struct command *command) {
+  struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, command_size(command));
+  command_encode(command, entry->data);
+  return entry;
+}
+
+bool fake_replica_finish(struct replica *replica, enum replica_verdict verdict,
+                         struct replica_result *result) {
+  if (replica->proposals_n == 0) return false;
+  struct coracle_raft_entry *entry = replica->proposals[0].entry;
+  *result = (struct replica_result){.waiter = replica->proposals[0].waiter, .verdict = verdict};
+  if (--replica->proposals_n == 0) replica->pending_bytes = 0;
+  memmove(replica->proposals, replica->proposals + 1, replica->proposals_n * sizeof *replica->proposals);
+  if (verdict == REPLICA_APPLIED && replica->overtakes_n > 0) {
+    struct coracle_raft_entry *other = entry_of(replica->overtaker);
+    replica->overtakes_n--;
+    append(replica, other);
+    const int error = store_apply(replica->store, other->index, other->data, other->bytes, &result->store);
+    assert(error == 0);
+    store_result_close(&result->store);
+  }
+  if (verdict == REPLICA_APPLIED) {
+    append(replica, coracle_raft_entry_ref(entry));
+    result->index = replica->applied;
+    int error = store_apply(replica->store, result->index, entry->data, entry->bytes, &result->store);
+    assert(error == 0);
+    while (store_is_busy(replica->store)) store_go_on(replica->store, 1);
+    while (!store_index_work_is_done(replica->store)) store_build_indexes_step(replica->store, 1);
+  }
+  coracle_raft_entry_unref(entry);
+  return true;
+}
+
+void fake_replica_propose(struct replica *replica, const struct command *command) {
+  replica_propose(replica, entry_of(command), 0, replica);
+}
+
+void fake_replica_overtake(struct replica *replica, const struct command *command, unsigned times) {
+  replica->overtaker = command;
+  replica->overtakes_n = times;
+}
+
+void fake_replica_write(struct replica *replica, const struct command *command) {
+  struct replica_result result;
+  assert(replica->proposals_n == 0);
+  fake_replica_propose(replica, command);
+  fake_replica_finish(replica, REPLICA_APPLIED, &result);
+  store_result_close(&result.store);
+}
+
+size_t fake_replica_waiting(const struct replica *replica) {
+  return replica->proposals_n;
+}
+
+void fake_replica_burden(struct replica *replica, uint64_t growth_bytes) {
+  replica->pending_bytes += growth_bytes;
+}
+
+const struct replica_read *fake_replica_read(const struct replica *replica) {
+  struct list_link *first = list_first(&replica->reads);
+  return first != NULL ? CONTAINER_OF(first, struct replica_read, link) : NULL;
+}
+
+bool fake_replica_finish_read(struct replica *replica, enum replica_verdict verdict,
+                              struct replica_result *result) {
+  struct list_link *first = list_first(&replica->reads);
+  if (first == NULL) return false;
+  list_remove(first);
+  *result = (struct replica_result){.waiter = CONTAINER_OF(first, struct replica_read, link)->waiter,
+                                    .verdict = verdict};
+  return true;
+}
+
+void fake_replica_advance(struct replica *replica, uint64_t entries) {
+  for (; entries > 0; entries--) append(replica, coracle_raft_entry_new(CORACLE_RAFT_NOOP, 0));
+}
+
+uint64_t fake_replica_transfer(const struct replica *replica) {
+  return replica->transfer_to;
+}
+
+void replica_transfer(struct replica *replica, uint64_t peer) {
+  replica->transfer_to = peer;
+}
+
+struct replica_order *fake_replica_order(const struct replica *replica) {
+  return replica->order;
+}
+
+bool replica_give_order(struct replica *replica, struct replica_order *order) {
+  if (replica->order != NULL) return false;
+  return (replica->order = order) != NULL;
+}
+
+void replica_take_order_back(struct replica *replica, const struct replica_order *order) {
+  assert(replica->order == order);
+  replica->order = NULL;
+}
+
+uint64_t replica_clock_ms(const struct replica *replica, uint64_t now_ms) {
+  (void)replica;
+  return 1000 + now_ms; /* never 0 */
+}
+
+void replica_read(struct replica *replica, struct replica_read *read) {
+  assert(read->waiter != NULL);
+  list_append(&replica->reads, &read->link);
+}
+
+void replica_cancel_read(struct replica *replica, struct replica_read *read) {
+  (void)replica;
+  list_remove(&read->link);
+}
+
+void replica_propose(struct replica *replica, struct coracle_raft_entry *entry, uint64_t growth_bytes,
+                     void *waiter) {
+  replica->pending_bytes += growth_bytes;
+  assert(replica->proposals_n < PROPOSALS_MAX && waiter != NULL);
+  replica->proposals[replica->proposals_n].entry = entry;
+  replica->proposals[replica->proposals_n++].waiter = waiter;
+}
+
+struct document_version replica_newest_version(struct replica *replica, struct slice collection,
+                                               struct slice id) {
+  pending_clear(&replica->pending);
+  for (size_t i = 0; i < replica->proposals_n; i++) {
+    replica->proposals[i].entry->index = replica->applied + 1 + i;
+    pending_add(&replica->pending, replica->store, replica->proposals[i].entry);
+  }
+  return pending_find(&replica->pending, replica->store, collection, id);
+}
+
+uint64_t replica_protocol_version(const struct replica *replica) {
+  return replica->protocol;
+}
+
+void replica_raise_protocol_version(struct replica *replica, uint64_t version) {
+  if (version > replica->protocol) replica->protocol = version;
+}
+
+void fake_replica_downgrade(struct replica *replica) {
+  replica->protocol = PROTOCOL_FIRST;
+}
+
+uint64_t replica_pending_bytes(const struct replica *replica) {
+  return replica->pending_bytes;
+}
+
+void replica_retire_view(struct replica *replica, struct store_view *view) {
+  (void)replica;
+  store_view_free(view);
+}
+
+const struct store *replica_store(const struct replica *replica) {
+  return replica->store;
+}
+
+uint64_t replica_applied(const struct replica *replica) {
+  return replica->applied;
+}
+
+const struct coracle_raft_entry *replica_entry(const struct replica *replica, uint64_t index) {
+  const uint64_t ahead = index - replica->applied;
+  return ahead >= 1 && ahead <= replica->proposals_n ? replica->proposals[ahead - 1].entry : NULL;
+}
+
+/* This log has no disk. test/unit/server/node/test_evicted.c has readers that wait for one. */
+bool replica_can_load(const struct replica *replica, uint64_t index) {
+  (void)replica;
+  (void)index;
+  return false;
+}
+
+void replica_want_entry(struct replica *replica, uint64_t index) {
+  assert(replica_can_load(replica, index));
+}
+
+bool replica_loads_for_reader(const struct replica *replica) {
+  (void)replica;
+  return false;
+}
