@@ -5,12 +5,9 @@
 #define CORACLE_TEST_GOLDEN_H
 
 #include "base/bytes.h"
+#include "unit.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 /* Fails unless the n bytes at data are those in hex, in which blanks are for the reader. Shows both if not.
  */

@@ -1,11 +1,7 @@
 /* A failure in the world of nodes is one of the test. */
+#include "unit.h"
 #include "world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 #include <stdlib.h>
 
 void world_failed(struct world *w) {

@@ -8,8 +8,7 @@
 
 #include <string.h>
 
-static void texts_and_back(void **state) {
-  (void)state;
+TEST(texts_and_back) {
   static const struct {
     const char *text;
     const char *printed;
@@ -43,8 +42,7 @@ static void texts_and_back(void **state) {
   }
 }
 
-static void bad_texts(void **state) {
-  (void)state;
+TEST(bad_texts) {
   static const char *const bad[] = {
       "",
       ":",
@@ -104,8 +102,7 @@ static void bad_texts(void **state) {
   }
 }
 
-static void hosts_of_every_length(void **state) {
-  (void)state;
+TEST(hosts_of_every_length) {
   for (size_t n = 0; n < 3 * ADDRESS_TEXT_MAX; n++) {
     struct bytes text = {0};
     struct address address;
@@ -122,8 +119,7 @@ static struct address parsed(const char *text) {
   return address;
 }
 
-static void equality(void **state) {
-  (void)state;
+TEST(equality) {
   struct address all[] = {{0},
                           parsed("127.0.0.1:80"),
                           parsed("127.0.0.1:81"),
@@ -134,16 +130,14 @@ static void equality(void **state) {
     for (size_t j = 0; j < 6; j++) assert_int_equal(address_equal(&all[i], &all[j]), i == j);
 }
 
-static void the_unknown_address_prints(void **state) {
-  (void)state;
+TEST(the_unknown_address_prints) {
   struct address unknown = {0};
   char text[ADDRESS_TEXT_MAX];
   assert_string_equal(address_format(&unknown, text), "unknown:0");
   assert_false(address_is_loopback(&unknown));
 }
 
-static void layout_is_pinned(void **state) {
-  (void)state;
+TEST(layout_is_pinned) {
   struct bytes b = {0};
   struct address ip4 = parsed("127.0.0.1:8000"), ip6 = parsed("[2001:db8::1]:65535"), unknown = {0};
   put_address(&b, &ip4);
@@ -171,8 +165,7 @@ static bool is_read(const uint8_t *bytes, size_t n) {
   return reader_ok(&r);
 }
 
-static void bad_bytes(void **state) {
-  (void)state;
+TEST(bad_bytes) {
   for (int family = 0; family < 256; family++) {
     uint8_t bytes[19] = {(uint8_t)family};
     bool known = family == ADDRESS_NONE || family == ADDRESS_IP4 || family == ADDRESS_IP6;
@@ -188,8 +181,7 @@ static void bad_bytes(void **state) {
 }
 
 /* The lowest of a list is the same for everybody who has it, however it was written down. */
-static void order(void **state) {
-  (void)state;
+TEST(order) {
   static const char *const ascending[] = {"9.0.0.1:9",    "10.0.0.1:1", "10.0.0.1:2",   "10.0.0.2:1",
                                           "200.0.0.1:80", "[::1]:1",    "[2001::]:256", "[2001::1]:1"};
   enum { N = sizeof ascending / sizeof *ascending };
@@ -213,8 +205,7 @@ static void order(void **state) {
   assert_false(address_list_has(&list, &stranger));
 }
 
-static void kinds(void **state) {
-  (void)state;
+TEST(kinds) {
   static const struct {
     const char *text;
     bool link_local6, mapped4;
@@ -257,8 +248,7 @@ static void expect(const char *text, const char *expected) {
   assert_string_equal(host_name_format(&names, &key, shown), expected);
 }
 
-static void names_that_are_taken(void **state) {
-  (void)state;
+TEST(names_that_are_taken) {
   expect("coracle-0.coracle:8000", "coracle-0.coracle:8000");
   expect("Coracle-0:0", "coracle-0:0");
   expect("my_service:65535", "my_service:65535");
@@ -269,8 +259,7 @@ static void names_that_are_taken(void **state) {
   expect(SIXTY SIXTY SIXTY SIXTY TEN "abc.:1", SIXTY SIXTY SIXTY SIXTY TEN "abc:1");
 }
 
-static void names_that_are_not(void **state) {
-  (void)state;
+TEST(names_that_are_not) {
   static const struct {
     const char *text, *fault; /* its beginning; NULL: it is no name at all */
   } rows[] = {
@@ -312,8 +301,7 @@ static void names_that_are_not(void **state) {
 }
 
 /* Its layout is the same on all nodes, whatever their version: docs/internals/wire-format.md. */
-static void keys(void **state) {
-  (void)state;
+TEST(keys) {
   struct host_names names = {0};
   struct address a, same, other_port, b, ip = {.family = ADDRESS_IP6, .ip = {0xfe}, .port = 1};
   const char *fault;
@@ -339,16 +327,14 @@ static void keys(void **state) {
 
 /* Goal: a cluster's id is told as 32 hexadecimal digits, and none from one with a single bit. */
 
-static void ids_print_in_hexadecimal(void **state) {
-  (void)state;
+TEST(ids_print_in_hexadecimal) {
   const uint8_t id[CLUSTER_ID_BYTES] = {0x00, 0x0f, 0xf0, 0xff, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 0xab, 0xcd};
   char text[CLUSTER_ID_TEXT_BYTES];
   assert_ptr_equal(cluster_id_to_hex(id, text), text);
   assert_string_equal(text, "000ff0ff0102030405060708090aabcd");
 }
 
-static void one_bit_makes_an_id(void **state) {
-  (void)state;
+TEST(one_bit_makes_an_id) {
   uint8_t id[CLUSTER_ID_BYTES] = {0};
   assert_true(cluster_id_is_none(id));
   for (int i = 0; i < CLUSTER_ID_BYTES; i++) {
@@ -360,8 +346,7 @@ static void one_bit_makes_an_id(void **state) {
 
 /* Goal: an id says when and by which version the cluster was founded, and older versions read the time where
  * it always was. */
-static void an_id_names_its_founder(void **state) {
-  (void)state;
+TEST(an_id_names_its_founder) {
   enum { WALL_MS = 1789000000123, PROTOCOL = 7 };
   uint8_t id[CLUSTER_ID_BYTES];
   memset(id, 0xab, sizeof id);
@@ -371,25 +356,4 @@ static void an_id_names_its_founder(void **state) {
   assert_int_equal(cluster_id_protocol_version(id), PROTOCOL);
   assert_int_equal(cluster_id_created_ms(id), WALL_MS);
   for (int i = 10; i < CLUSTER_ID_BYTES; i++) assert_int_equal(id[i], 0xab); /* as random as they were */
-}
-
-UNIT(address) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(texts_and_back),
-      cmocka_unit_test(bad_texts),
-      cmocka_unit_test(hosts_of_every_length),
-      cmocka_unit_test(equality),
-      cmocka_unit_test(the_unknown_address_prints),
-      cmocka_unit_test(layout_is_pinned),
-      cmocka_unit_test(bad_bytes),
-      cmocka_unit_test(order),
-      cmocka_unit_test(kinds),
-      cmocka_unit_test(names_that_are_taken),
-      cmocka_unit_test(names_that_are_not),
-      cmocka_unit_test(keys),
-      cmocka_unit_test(ids_print_in_hexadecimal),
-      cmocka_unit_test(one_bit_makes_an_id),
-      cmocka_unit_test(an_id_names_its_founder),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

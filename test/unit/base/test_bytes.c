@@ -10,8 +10,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-static void all_zero_is_empty(void **state) {
-  (void)state;
+TEST(all_zero_is_empty) {
   struct bytes b = {0};
   bytes_append(&b, NULL, 0);
   bytes_append_slice(&b, (struct slice){NULL, 0});
@@ -25,8 +24,7 @@ static void all_zero_is_empty(void **state) {
 }
 
 /* Appended in pieces of every size: each byte is a known function of its place. */
-static void grows(void **state) {
-  (void)state;
+TEST(grows) {
   struct bytes b = {0};
   uint8_t piece[300];
   for (size_t n = 0; n < sizeof piece; n++) {
@@ -41,8 +39,7 @@ static void grows(void **state) {
   bytes_close(&b);
 }
 
-static void reserved_bytes_count_once_raised(void **state) {
-  (void)state;
+TEST(reserved_bytes_count_once_raised) {
   struct bytes b = {0};
   bytes_append_string(&b, "ab");
   uint8_t *at = bytes_reserve(&b, 1000);
@@ -54,8 +51,7 @@ static void reserved_bytes_count_once_raised(void **state) {
   bytes_close(&b);
 }
 
-static void consumes_from_the_front(void **state) {
-  (void)state;
+TEST(consumes_from_the_front) {
   struct bytes b = {0};
   bytes_append_string(&b, "0123456789");
   bytes_consume(&b, 3);
@@ -68,8 +64,7 @@ static void consumes_from_the_front(void **state) {
   bytes_close(&b);
 }
 
-static void prints(void **state) {
-  (void)state;
+TEST(prints) {
   struct bytes b = {0};
   char expected[400];
   for (int width = 1; width < 140; width++) { /* over the first two capacities, with nothing to spare */
@@ -84,8 +79,7 @@ static void prints(void **state) {
   bytes_close(&b);
 }
 
-static void prints_numbers(void **state) {
-  (void)state;
+TEST(prints_numbers) {
   static const uint64_t numbers[] = {0, 1, 9, 10, 99, 100, 12345678901234567890u, UINT64_MAX - 1, UINT64_MAX};
   for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
     struct bytes b = {0};
@@ -99,8 +93,7 @@ static void prints_numbers(void **state) {
   }
 }
 
-static void slices_compare_as_unsigned_bytes(void **state) {
-  (void)state;
+TEST(slices_compare_as_unsigned_bytes) {
   static const struct slice ascending[] = {{NULL, 0},   {"\0", 1},   {"\0\0", 2}, {"A", 1},       {"Z", 1},
                                            {"a", 1},    {"a\0b", 3}, {"ab", 2},   {"ab\0", 3},    {"b", 1},
                                            {"\x7f", 1}, {"\x80", 1}, {"\xff", 1}, {"\xff\xff", 2}};
@@ -115,8 +108,7 @@ static void slices_compare_as_unsigned_bytes(void **state) {
   assert_false(slice_is((struct slice){"ab", 1}, "ab"));
 }
 
-static void caseless(void **state) {
-  (void)state;
+TEST(caseless) {
   assert_true(slice_is_caseless(slice_of("Content-LENGTH"), "content-length"));
   assert_true(slice_is_caseless((struct slice){NULL, 0}, ""));
   assert_false(slice_is_caseless(slice_of("content-lengt"), "content-length"));
@@ -126,8 +118,7 @@ static void caseless(void **state) {
   assert_false(slice_is_caseless(slice_of("\xc3\x84"), "\xc3\xa4")); /* ASCII only */
 }
 
-static void decimals(void **state) {
-  (void)state;
+TEST(decimals) {
   static const char *const bad[] = {"",
                                     "-1",
                                     "+1",
@@ -159,8 +150,7 @@ static void decimals(void **state) {
   assert_true(slice_to_u64((struct slice){"123", 2}, &value) && value == 12);
 }
 
-static void copies_of_strings(void **state) {
-  (void)state;
+TEST(copies_of_strings) {
   char *copy = memory_strndup("abc", 2);
   assert_string_equal(copy, "ab");
   free(copy);
@@ -205,8 +195,7 @@ static void push(struct queue *q, uint64_t number) {
   item->rest[8] = (uint8_t)number;
 }
 
-static void first_in_first_out(void **state) {
-  (void)state;
+TEST(first_in_first_out) {
   for (uint64_t seed = 1; seed <= 20; seed++) {
     struct queue q = QUEUE_OF(struct item);
     struct random random = {.state = seed};
@@ -231,8 +220,7 @@ static void first_in_first_out(void **state) {
   }
 }
 
-static void never_empty_and_never_growing(void **state) {
-  (void)state;
+TEST(never_empty_and_never_growing) {
   struct queue q = QUEUE_OF(struct item);
   uint64_t pushed = 0, popped = 0;
   while (pushed < 10) push(&q, pushed++);
@@ -250,8 +238,7 @@ static void never_empty_and_never_growing(void **state) {
 
 /* What is suggested for a word that is not known. */
 
-static void misspelled_words_are_recognised(void **state) {
-  (void)state;
+TEST(misspelled_words_are_recognised) {
   static const char *const words[] = {"serve", "demo", "version", "help"};
   assert_string_equal(nearest_word("sevre", words, 4), "serve");
   assert_string_equal(nearest_word("ver", words, 4), "version");
@@ -259,23 +246,4 @@ static void misspelled_words_are_recognised(void **state) {
   assert_null(nearest_word("", words, 4));
   assert_null(nearest_word("x", words, 4));
   assert_null(nearest_word("members", words, 4));
-}
-
-UNIT(bytes) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(all_zero_is_empty),
-      cmocka_unit_test(grows),
-      cmocka_unit_test(reserved_bytes_count_once_raised),
-      cmocka_unit_test(consumes_from_the_front),
-      cmocka_unit_test(prints),
-      cmocka_unit_test(prints_numbers),
-      cmocka_unit_test(slices_compare_as_unsigned_bytes),
-      cmocka_unit_test(caseless),
-      cmocka_unit_test(decimals),
-      cmocka_unit_test(copies_of_strings),
-      cmocka_unit_test(first_in_first_out),
-      cmocka_unit_test(never_empty_and_never_growing),
-      cmocka_unit_test(misspelled_words_are_recognised),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,8 +5,7 @@
 #include "golden.h"
 #include "unit.h"
 
-static void layout_is_pinned(void **state) {
-  (void)state;
+TEST(layout_is_pinned) {
   struct bytes b = {0};
   put_u8(&b, 0xfe);
   put_u16(&b, 0x1122);
@@ -19,8 +18,7 @@ static void layout_is_pinned(void **state) {
 }
 
 /* Writing takes place in memory that is grown for it, byte by byte of the capacity. */
-static void writing_grows_the_buffer(void **state) {
-  (void)state;
+TEST(writing_grows_the_buffer) {
   struct bytes b = {0};
   for (uint64_t i = 0; i < 1000; i++) put_uint(&b, i, i % 9);
   struct reader r = reader_of(b.data, b.n);
@@ -33,8 +31,7 @@ static void writing_grows_the_buffer(void **state) {
   bytes_close(&b);
 }
 
-static void values_come_back(void **state) {
-  (void)state;
+TEST(values_come_back) {
   static const uint64_t values[] = {0,      1,      0x7f,       0x80,       0xff,
                                     0x7fff, 0xffff, 0x80000000, UINT32_MAX, UINT64_MAX};
   for (size_t i = 0; i < sizeof values / sizeof *values; i++) {
@@ -57,8 +54,7 @@ static void values_come_back(void **state) {
 }
 
 /* From n bytes a read of each width: all there, or zero and failed from then on. */
-static void nothing_is_read_past_the_end(void **state) {
-  (void)state;
+TEST(nothing_is_read_past_the_end) {
   static const uint8_t ones[16] = {1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1};
   for (size_t n = 0; n < sizeof ones; n++)
     for (size_t width = 1; width <= 8; width++) {
@@ -77,8 +73,7 @@ static void nothing_is_read_past_the_end(void **state) {
     }
 }
 
-static void an_empty_reader(void **state) {
-  (void)state;
+TEST(an_empty_reader) {
   struct reader r = reader_of(NULL, 0);
   assert_int_equal(reader_left(&r), 0);
   assert_true(reader_done(&r));
@@ -86,8 +81,7 @@ static void an_empty_reader(void **state) {
   assert_false(reader_ok(&r));
 }
 
-static void raw_bytes_stay_in_place(void **state) {
-  (void)state;
+TEST(raw_bytes_stay_in_place) {
   uint8_t data[5] = {1, 2, 3, 4, 5};
   struct reader r = reader_of(data, sizeof data);
   assert_ptr_equal(get_raw(&r, 2), data);
@@ -96,8 +90,7 @@ static void raw_bytes_stay_in_place(void **state) {
   assert_null(get_raw(&r, 1));
 }
 
-static void strings_behind_their_length(void **state) {
-  (void)state;
+TEST(strings_behind_their_length) {
   uint8_t longest[1 + 255 + 1] = {255};
   struct reader r = reader_of("\2ab\0\1c", 6);
   assert_true(slice_is(get_string8(&r), "ab"));
@@ -116,17 +109,4 @@ static void strings_behind_their_length(void **state) {
     assert_true(!reader_ok(&r) && s.n == 0 && s.at == NULL);
     free(copy);
   }
-}
-
-UNIT(codec) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(layout_is_pinned),
-      cmocka_unit_test(writing_grows_the_buffer),
-      cmocka_unit_test(values_come_back),
-      cmocka_unit_test(nothing_is_read_past_the_end),
-      cmocka_unit_test(an_empty_reader),
-      cmocka_unit_test(raw_bytes_stay_in_place),
-      cmocka_unit_test(strings_behind_their_length),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,8 +5,7 @@
 #include "golden.h"
 #include "unit.h"
 
-static void a_duration_has_one_bucket(void **state) {
-  (void)state;
+TEST(a_duration_has_one_bucket) {
   static const struct {
     uint64_t us;
     size_t bucket;
@@ -28,9 +27,4 @@ static void a_duration_has_one_bucket(void **state) {
     assert_int_equal(h.sum_us, 3 * cases[i].us);
     if (cases[i].bucket < HISTOGRAM_BUCKETS) assert_true(histogram_bound_us(cases[i].bucket) >= cases[i].us);
   }
-}
-
-UNIT(histogram) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(a_duration_has_one_bucket)};
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

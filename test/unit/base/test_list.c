@@ -25,8 +25,7 @@ static void assert_holds(const struct list *list, unsigned bits) {
   assert_int_equal(list_is_empty(list), bits == 0);
 }
 
-static void every_subset_can_leave(void **state) {
-  (void)state;
+TEST(every_subset_can_leave) {
   for (unsigned leaving = 0; leaving < 1u << N; leaving++) {
     struct list list;
     struct element elements[N] = {0};
@@ -50,8 +49,7 @@ static void every_subset_can_leave(void **state) {
 }
 
 /* The odd ones at the end, then the even ones in front of these. */
-static void an_element_can_come_in_front_of_any(void **state) {
-  (void)state;
+TEST(an_element_can_come_in_front_of_any) {
   struct list list;
   struct element elements[N] = {0};
   list_init(&list);
@@ -60,12 +58,4 @@ static void an_element_can_come_in_front_of_any(void **state) {
   for (int i = N - 1; i >= 0; i -= 2)
     list_insert_before(i + 1 < N ? &elements[i + 1].link : &list.ends, &elements[i].link);
   assert_holds(&list, (1u << N) - 1);
-}
-
-UNIT(list) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(every_subset_can_leave),
-      cmocka_unit_test(an_element_can_come_in_front_of_any),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

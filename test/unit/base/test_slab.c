@@ -35,11 +35,10 @@ static void check_and_free(struct piece *piece) {
   piece->at = NULL;
 }
 
-static void in_any_order(void **state) {
+TEST(in_any_order) {
   static struct piece pieces[PIECES];
   struct random random = {.state = 1};
   const uint64_t before = slab_used_bytes();
-  (void)state;
   for (int i = 0; i < 200000; i++) {
     struct piece *piece = &pieces[random_next(&random) % PIECES];
     if (piece->at != NULL) {
@@ -57,8 +56,7 @@ static void in_any_order(void **state) {
   assert_true(slab_used_bytes() == before);
 }
 
-static void sizes_up_to_the_greatest(void **state) {
-  (void)state;
+TEST(sizes_up_to_the_greatest) {
   for (size_t bytes = 1; bytes <= SLAB_SLOT_BYTES_MAX + 1; bytes++) {
     uint8_t *a = slab_alloc(SLAB_DOCUMENTS, bytes), *b = slab_alloc(SLAB_DOCUMENTS, bytes);
     assert_true(a + bytes <= b || b + bytes <= a);
@@ -88,10 +86,9 @@ static bool is_watched(void) {
 }
 
 /* 64 MiB in pieces of a kibibyte, released as they came, but for a few that stay. */
-static void goes_back(void **state) {
+TEST(goes_back) {
   enum { N = 65536, BYTES = 1024, KEPT_EVERY = 4096, PAGES = N / 4 };
   static uint8_t *pieces[N];
-  (void)state;
   const uint64_t used = slab_used_bytes();
   if (is_watched()) SKIP("sanitizers switch the allocator off");
   const unsigned long before = resident();
@@ -108,11 +105,10 @@ static void goes_back(void **state) {
 }
 
 /* In a process of its own, since the pace stays. The exit status is the number of turns. */
-static void goes_back_a_little_in_each_turn(void **state) {
+TEST(goes_back_a_little_in_each_turn) {
   enum { N = 16384, BYTES = 1024 };
   static void *pieces[N];
   int status, turns = 0;
-  (void)state;
   if (is_watched()) SKIP("sanitizers switch the allocator off");
   const pid_t child = fork();
   if (child == 0) {
@@ -177,8 +173,7 @@ static void check_count(uint64_t counted_before, uint64_t own_before) {
 
 /* This runs first: spans that other tests have given back would be used again, with small pages. Whether huge
  * pages come at all is up to the machine. */
-static void huge_pages_are_for_many_documents(void **state) {
-  (void)state;
+TEST(huge_pages_are_for_many_documents) {
   if (is_watched()) SKIP("sanitizers switch the allocator off");
   const struct mappings before = read_mappings();
   const uint64_t counted = slab_used_bytes() + slab_resident_free_bytes();
@@ -208,13 +203,12 @@ static void huge_pages_are_for_many_documents(void **state) {
   assert_true(slab_resident_free_bytes() < counted + 3 * (uint64_t)MIB);
 }
 
-static void free_huge_pages_are_counted(void **state) {
+TEST(free_huge_pages_are_counted) {
   static const char text[] = "Node 0, zone      DMA   0   0   0   0   0   0   0   0   1   1   3 \n"
                              "Node 0, zone   Normal 900 800 700 600 500 400 300 200 100   0   0 \n"
                              "something else 1 1 1 1 1 1 1 1 1 1 1\n"
                              "Node 1, zone   Normal   9   9   9   9   9   9   9   9   9  20 100 \n";
   char path[] = "/tmp/coracle-buddyinfo-XXXXXX";
-  (void)state;
   const int file = mkstemp(path);
   assert_int_equal(write(file, text, sizeof text - 1), sizeof text - 1);
   close(file);
@@ -231,8 +225,7 @@ static void *allocate(void *argument) {
 }
 
 /* The lists have no lock: what two threads did there showed as damage elsewhere, and much later. */
-static void another_thread_ends_the_process(void **state) {
-  (void)state;
+TEST(another_thread_ends_the_process) {
   slab_free(SLAB_LOG, slab_alloc(SLAB_LOG, 1), 1); /* they are this thread's */
   const pid_t child = fork();
   if (child == 0) {
@@ -245,17 +238,4 @@ static void another_thread_ends_the_process(void **state) {
   int status;
   assert_int_equal(waitpid(child, &status, 0), child);
   assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT);
-}
-
-UNIT(slab) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(huge_pages_are_for_many_documents),
-      cmocka_unit_test(free_huge_pages_are_counted),
-      cmocka_unit_test(in_any_order),
-      cmocka_unit_test(sizes_up_to_the_greatest),
-      cmocka_unit_test(goes_back),
-      cmocka_unit_test(goes_back_a_little_in_each_turn),
-      cmocka_unit_test(another_thread_ends_the_process),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -18,8 +18,7 @@ static void check_move(size_t to, size_t from, size_t n) {
   assert_int_equal(memcmp(ours, theirs, AREA_BYTES), 0);
 }
 
-static void moves_with_any_overlap(void **state) {
-  (void)state;
+TEST(moves_with_any_overlap) {
   for (size_t n = 0; n <= LONG_BYTES + 16; n = n == SHORT_BYTES ? LONG_BYTES - 1 : n + 1) {
     for (size_t distance = 0; distance <= DISTANCE_MAX; distance++) {
       check_move(1, 1 + distance, n);
@@ -30,8 +29,7 @@ static void moves_with_any_overlap(void **state) {
   }
 }
 
-static void the_first_difference_decides(void **state) {
-  (void)state;
+TEST(the_first_difference_decides) {
   for (size_t at = 0; at < SHORT_BYTES; at++) {
     uint8_t low[SHORT_BYTES + 1] = {0}, high[SHORT_BYTES + 1] = {0};
     high[at] = 0x80;
@@ -42,12 +40,4 @@ static void the_first_difference_decides(void **state) {
       assert_int_equal(__wrap_memcmp(low, high, n) == 0, n <= at);
     }
   }
-}
-
-UNIT(static_strings) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(moves_with_any_overlap),
-      cmocka_unit_test(the_first_difference_decides),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,11 +6,7 @@
 #include "base/random.h"
 
 #include <errno.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -36,8 +32,7 @@ static bool holds(struct fake_files *f, const char *name, const char *text) {
   return equal;
 }
 
-static void test_table(void **state) {
-  (void)state;
+TEST(test_table) {
   struct fake_files *f = fake_files_new(1);
   const struct files *t = fake_files_table(f);
   char data[32];
@@ -71,8 +66,7 @@ static void test_table(void **state) {
 }
 
 /* Whatever is drawn: what was synced, with the directories that it is in, is there. */
-static void test_synced_stays(void **state) {
-  (void)state;
+TEST(test_synced_stays) {
   for (uint64_t seed = 0; seed < SEEDS; seed++) {
     struct fake_files *f = fake_files_new(seed);
     const struct files *t = fake_files_table(f);
@@ -94,8 +88,7 @@ static void test_synced_stays(void **state) {
 }
 
 /* Each of the ways in which an unsynced thing can end does happen, and no other. */
-static void test_unsynced_may_go(void **state) {
-  (void)state;
+TEST(test_unsynced_may_go) {
   int vanished = 0, renamed = 0, both = 0, neither = 0, empty = 0;
   for (uint64_t seed = 0; seed < SEEDS; seed++) {
     struct fake_files *f = fake_files_new(seed);
@@ -121,8 +114,7 @@ static void test_unsynced_may_go(void **state) {
   assert_true(vanished > 0 && renamed > 0 && both > 0 && neither > 0 && empty > 0);
 }
 
-static void test_loses_all_or_nothing(void **state) {
-  (void)state;
+TEST(test_loses_all_or_nothing) {
   struct fake_files *f = fake_files_new(7);
   const struct files *t = fake_files_table(f);
   fake_files_put(f, "a", "old", 3);
@@ -142,8 +134,7 @@ static void test_loses_all_or_nothing(void **state) {
 }
 
 /* Sectors are old or new, each as a whole, in any combination. */
-static void test_tears_at_sectors(void **state) {
-  (void)state;
+TEST(test_tears_at_sectors) {
   enum { SECTORS = 24 };
   static char old[SECTORS * FILES_SECTOR_BYTES], fresh[sizeof old];
   int reordered = 0;
@@ -173,8 +164,7 @@ static void test_tears_at_sectors(void **state) {
 
 /* A failed sync marks its pages clean: another that succeeds makes nothing of them durable, though they read
  * well. */
-static void test_failed_sync_is_final(void **state) {
-  (void)state;
+TEST(test_failed_sync_is_final) {
   int lost = 0;
   for (uint64_t seed = 0; seed < SEEDS; seed++) {
     struct fake_files *f = fake_files_new(seed);
@@ -194,8 +184,7 @@ static void test_failed_sync_is_final(void **state) {
 }
 
 /* What is written again after that is written: a sync is good for it. */
-static void test_rewriting_helps(void **state) {
-  (void)state;
+TEST(test_rewriting_helps) {
   for (uint64_t seed = 0; seed < SEEDS; seed++) {
     struct fake_files *f = fake_files_new(seed);
     const struct files *t = fake_files_table(f);
@@ -211,8 +200,7 @@ static void test_rewriting_helps(void **state) {
   }
 }
 
-static void test_crash_at_each_change(void **state) {
-  (void)state;
+TEST(test_crash_at_each_change) {
   uint64_t n = 0;
   bool ended = false;
   for (; !ended; n++) {
@@ -236,8 +224,7 @@ static void test_crash_at_each_change(void **state) {
   assert_int_equal(n, 5); /* create, write, sync, sync_directory, and once without */
 }
 
-static void test_room(void **state) {
-  (void)state;
+TEST(test_room) {
   struct fake_files *f = fake_files_new(1);
   const struct files *t = fake_files_table(f);
   fake_files_set_room(f, (uint64_t)3 * FAKE_BLOCK_BYTES);
@@ -258,8 +245,7 @@ static void test_room(void **state) {
   fake_files_free(f);
 }
 
-static void test_room_not_promised(void **state) {
-  (void)state;
+TEST(test_room_not_promised) {
   struct fake_files *f = fake_files_new(1);
   const struct files *t = fake_files_table(f);
   static const char big[2 * FAKE_BLOCK_BYTES];
@@ -274,8 +260,7 @@ static void test_room_not_promised(void **state) {
   fake_files_free(f);
 }
 
-static void test_damage(void **state) {
-  (void)state;
+TEST(test_damage) {
   char text[FAKE_BLOCK_BYTES * 2], what[160];
   memset(text, 't', sizeof text);
   for (uint64_t seed = 0; seed < SEEDS; seed++) {
@@ -292,8 +277,7 @@ static void test_damage(void **state) {
 }
 
 /* Same seed, same disk. */
-static void test_repeats(void **state) {
-  (void)state;
+TEST(test_repeats) {
   struct bytes contents[2] = {{0}, {0}};
   for (int i = 0; i < 2; i++) {
     struct fake_files *f = fake_files_new(99);
@@ -319,22 +303,4 @@ static void test_repeats(void **state) {
   assert_true(contents[0].n > 0 && slice_equal(slice_of_bytes(&contents[0]), slice_of_bytes(&contents[1])));
   bytes_close(&contents[0]);
   bytes_close(&contents[1]);
-}
-
-UNIT(fake_files) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_table),
-      cmocka_unit_test(test_synced_stays),
-      cmocka_unit_test(test_unsynced_may_go),
-      cmocka_unit_test(test_loses_all_or_nothing),
-      cmocka_unit_test(test_tears_at_sectors),
-      cmocka_unit_test(test_failed_sync_is_final),
-      cmocka_unit_test(test_rewriting_helps),
-      cmocka_unit_test(test_crash_at_each_change),
-      cmocka_unit_test(test_room),
-      cmocka_unit_test(test_room_not_promised),
-      cmocka_unit_test(test_damage),
-      cmocka_unit_test(test_repeats),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

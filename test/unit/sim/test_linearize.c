@@ -11,14 +11,9 @@
 #include "base/bytes.h"
 #include "linearize.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -137,8 +132,7 @@ static void check_examples(const struct example *examples, size_t n, enum client
 
 /* ---- Good ones ---- */
 
-static void test_known_good(void **state) {
-  (void)state;
+TEST(test_known_good) {
   static const struct example good[] = {
       {"nothing", ""},
       {"one after the other", "a put 1; a ok 5; b get; b read 1 5; a put 2; a ok 6; b get; b read 2 6"},
@@ -211,8 +205,7 @@ static void test_known_good(void **state) {
 
 /* ---- Bad ones ---- */
 
-static void test_known_bad(void **state) {
-  (void)state;
+TEST(test_known_bad) {
   static const struct example bad[] = {
       {"stale read", "a put 1; a ok 5; a put 2; a ok 6; b get; b read 1 5"},
       {"stale read after another client's write", "a put 1; a ok 5; b put 2; b ok 6; a get; a read 1 5"},
@@ -301,8 +294,7 @@ static void assert_says(const char *history, const char *expected) {
   client_history_free(h);
 }
 
-static void test_only_what_shows_it_is_told(void **state) {
-  (void)state;
+TEST(test_only_what_shows_it_is_told) {
   assert_says("c put 3; c ok 3; a put 1; a ok 5; c get; c read 1 5; d get; a put 2; a ok 6; d read 2 6;"
               "b get; b read 1 5; c put 7; c ok 8; c get; c read 7 8",
               "No order of the operations explains their answers:\n"
@@ -324,8 +316,7 @@ static void test_only_what_shows_it_is_told(void **state) {
               "  0.004000 to 0.006000 s, client 1: DELETE d if-match 5 -> ok\n");
 }
 
-static void test_report_counts(void **state) {
-  (void)state;
+TEST(test_report_counts) {
   struct client_report report;
   struct client_history *h =
       history_of("a@x put 1; a unknown; b@y put 1; b ok 5; b@y get; b unknown; c@y delete;"
@@ -344,8 +335,7 @@ static void test_report_counts(void **state) {
 
 /* ---- The limit ---- */
 
-static void test_beyond_the_limit_is_undecided(void **state) {
-  (void)state;
+TEST(test_beyond_the_limit_is_undecided) {
   struct client_report report;
   struct client_history *h = history_of("a@x put 1; a ok 1; a@x get; a read 1 1;"
                                         "a put 1; a ok 5; a put 2; a ok 6; a put 3; a ok 7");
@@ -382,8 +372,7 @@ static void assert_decided(struct bytes *text, uint64_t configurations_max, enum
 }
 
 /* Hundreds of lost writes and deletions must not make the search explode, good or bad. */
-static void test_many_unknown_are_cheap(void **state) {
-  (void)state;
+TEST(test_many_unknown_are_cheap) {
   for (int bad = 0; bad < 2; bad++) {
     struct bytes text = {0};
     for (int i = 0; i < 300; i++) {
@@ -397,8 +386,7 @@ static void test_many_unknown_are_cheap(void **state) {
 }
 
 /* Neither must answers that were all under way at once: which of them came first says nothing. */
-static void test_many_answers_at_once_are_cheap(void **state) {
-  (void)state;
+TEST(test_many_answers_at_once_are_cheap) {
   for (int bad = 0; bad < 2; bad++) {
     struct bytes text = {0};
     for (char client = 'a'; client <= 'x'; client++) bytes_printf(&text, "%c get;", client);
@@ -407,17 +395,4 @@ static void test_many_answers_at_once_are_cheap(void **state) {
     bytes_append_string(&text, bad ? "y get; y 404" : "y get; y read 1 1");
     assert_decided(&text, 10, bad ? CLIENT_VIOLATION : CLIENT_LINEARIZABLE);
   }
-}
-
-UNIT(linearize) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_known_good),
-      cmocka_unit_test(test_known_bad),
-      cmocka_unit_test(test_only_what_shows_it_is_told),
-      cmocka_unit_test(test_report_counts),
-      cmocka_unit_test(test_beyond_the_limit_is_undecided),
-      cmocka_unit_test(test_many_unknown_are_cheap),
-      cmocka_unit_test(test_many_answers_at_once_are_cheap),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

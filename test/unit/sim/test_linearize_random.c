@@ -6,14 +6,9 @@
 #include "base/random.h"
 #include "linearize.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -344,8 +339,7 @@ static void print_run(const struct run *run) {
 /* ---- The tests ---- */
 
 /* The more operations overlap, the fewer there are: the search takes longer with the product of both. */
-static void test_real_runs_pass(void **state) {
-  (void)state;
+TEST(test_real_runs_pass) {
   static struct run run;
   for (uint64_t seed = 1; seed <= 300; seed++) {
     struct random random = {seed};
@@ -358,8 +352,7 @@ static void test_real_runs_pass(void **state) {
   }
 }
 
-static void test_small_runs_get_the_verdict_of_all_orders(void **state) {
-  (void)state;
+TEST(test_small_runs_get_the_verdict_of_all_orders) {
   enum { RUNS = 10000 };
   static struct run run;
   size_t bad = 0;
@@ -381,8 +374,7 @@ static void test_small_runs_get_the_verdict_of_all_orders(void **state) {
 }
 
 /* One answer of a long run is exchanged for one that cannot be, so it must be found among hundreds. */
-static void test_one_wrong_answer_among_hundreds_is_found(void **state) {
-  (void)state;
+TEST(test_one_wrong_answer_among_hundreds_is_found) {
   static struct run run;
   size_t found = 0;
   for (uint64_t seed = 1; seed <= 200; seed++) {
@@ -409,13 +401,4 @@ static void test_one_wrong_answer_among_hundreds_is_found(void **state) {
     }
   }
   assert_true(found > 150);
-}
-
-UNIT(linearize_random) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_real_runs_pass),
-      cmocka_unit_test(test_small_runs_get_the_verdict_of_all_orders),
-      cmocka_unit_test(test_one_wrong_answer_among_hundreds_is_found),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -105,8 +105,7 @@ static void apply_to_both(struct scene *s) {
   coracle_raft_entry_unref(entry);
 }
 
-static void the_store_and_the_model_agree(void **state) {
-  (void)state;
+TEST(the_store_and_the_model_agree) {
   struct scene s = {.world = world_new(&(struct world_options){.seed = 1, .nodes = 1})};
   for (uint64_t seed = 1; seed <= RUNS; seed++) {
     s.random.state = seed;
@@ -120,9 +119,4 @@ static void the_store_and_the_model_agree(void **state) {
   for (size_t i = 0; i < sizeof s.seen / sizeof s.seen[0]; i++) assert_true(s.seen[i] > RUNS);
   assert_true(s.replayed > RUNS);
   world_free(s.world);
-}
-
-UNIT(model) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(the_store_and_the_model_agree)};
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -21,13 +21,7 @@
 #define CORACLE_TEST_JOIN_SCENE_H
 
 #include "join/join.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
+#include "unit.h"
 
 enum { HEARTBEAT_MS = 50, ELECTION_TIMEOUT_MS = 500 };
 

@@ -6,8 +6,7 @@
 
 /* ---- Fresh nodes ---- */
 
-static void a_fresh_winner_listens_then_founds(void **state) {
-  (void)state;
+TEST(a_fresh_winner_listens_then_founds) {
   struct scene s;
   scene_open(&s);
   scene_run(&s, 4 * HEARTBEAT_MS - 1);
@@ -24,8 +23,7 @@ static void a_fresh_winner_listens_then_founds(void **state) {
   scene_close(&s);
 }
 
-static void the_address_taken_means_accept_at_once(void **state) {
-  (void)state;
+TEST(the_address_taken_means_accept_at_once) {
   struct scene s;
   scene_open(&s);
   s.address = ADDRESS_TAKEN;
@@ -40,8 +38,7 @@ static void the_address_taken_means_accept_at_once(void **state) {
 }
 
 /* The holder may end before it founds. */
-static void the_next_in_line_wins_and_founds(void **state) {
-  (void)state;
+TEST(the_next_in_line_wins_and_founds) {
   struct scene s;
   scene_open(&s);
   s.address = ADDRESS_TAKEN;
@@ -55,8 +52,7 @@ static void the_next_in_line_wins_and_founds(void **state) {
   scene_close(&s);
 }
 
-static void a_fresh_winner_that_hears_a_leader_joins_it(void **state) {
-  (void)state;
+TEST(a_fresh_winner_that_hears_a_leader_joins_it) {
   struct scene s;
   scene_open(&s);
   scene_run(&s, 120);
@@ -76,8 +72,7 @@ static void a_fresh_winner_that_hears_a_leader_joins_it(void **state) {
 }
 
 /* A cluster that nobody leads just now will come back to life. */
-static void a_fresh_winner_founds_nothing_beside_an_established_cluster(void **state) {
-  (void)state;
+TEST(a_fresh_winner_founds_nothing_beside_an_established_cluster) {
   static const struct voice voter = {.node = 'b', .cluster = 'x', .established = true};
   struct scene s;
   scene_open(&s);
@@ -105,8 +100,7 @@ static void a_fresh_winner_founds_nothing_beside_an_established_cluster(void **s
 }
 
 /* Whoever has no cluster, or one that will itself yield, keeps nobody from founding. */
-static void the_unestablished_keep_nobody_from_founding(void **state) {
-  (void)state;
+TEST(the_unestablished_keep_nobody_from_founding) {
   struct scene s;
   scene_open(&s);
   scene_run(&s, 100);
@@ -123,8 +117,7 @@ static void the_unestablished_keep_nobody_from_founding(void **state) {
 
 /* With a disk it may be the founder, just come back, or a learner that waits for it and may have a vote by an
  * entry that it has not got. Found by the model (test/model/, WAITING_MEMBERS_GO_UNHEEDED). */
-static void an_unestablished_member_with_a_disk_keeps_others_from_founding(void **state) {
-  (void)state;
+TEST(an_unestablished_member_with_a_disk_keeps_others_from_founding) {
   struct scene s;
   scene_open(&s);
   scene_run(&s, 100);
@@ -142,8 +135,7 @@ static void an_unestablished_member_with_a_disk_keeps_others_from_founding(void 
 }
 
 /* What it missed is still in its socket. */
-static void a_stopped_process_has_not_listened(void **state) {
-  (void)state;
+TEST(a_stopped_process_has_not_listened) {
   for (uint64_t before = 0; before < 4 * HEARTBEAT_MS; before += 10) {
     struct scene s;
     scene_open(&s);
@@ -161,8 +153,7 @@ static void a_stopped_process_has_not_listened(void **state) {
   }
 }
 
-static void clusters_and_new_ids_come_from_the_seed(void **state) {
-  (void)state;
+TEST(clusters_and_new_ids_come_from_the_seed) {
   struct scene s;
   uint8_t cluster[CLUSTER_ID_BYTES];
   scene_open(&s);
@@ -192,8 +183,7 @@ static void open_voter(struct scene *s) {
   scene_mark(s);
 }
 
-static void who_follows_leaves_the_address_alone(void **state) {
-  (void)state;
+TEST(who_follows_leaves_the_address_alone) {
   struct scene s;
   open_voter(&s);
   scene_run(&s, 2000);
@@ -203,8 +193,7 @@ static void who_follows_leaves_the_address_alone(void **state) {
 
 /* A leader that is stopped just when it has not got the address: a fresh node that has it must not take the
  * silence for an empty house. */
-static void who_follows_a_late_leader_lets_the_address_know(void **state) {
-  (void)state;
+TEST(who_follows_a_late_leader_lets_the_address_know) {
   struct scene s;
   open_voter(&s);
   scene_run(&s, 1000);
@@ -220,8 +209,7 @@ static void who_follows_a_late_leader_lets_the_address_know(void **state) {
   scene_close(&s);
 }
 
-static void a_learner_never_binds(void **state) {
-  (void)state;
+TEST(a_learner_never_binds) {
   struct scene s;
   open_voter(&s);
   scene_configure(&s, "bc", "a");
@@ -239,8 +227,7 @@ static void a_learner_never_binds(void **state) {
 }
 
 /* A dying process may free its port a little after its connections. */
-static void the_end_of_the_stream_makes_eager(void **state) {
-  (void)state;
+TEST(the_end_of_the_stream_makes_eager) {
   struct scene s;
   unsigned attempts = 0;
   open_voter(&s);
@@ -261,8 +248,7 @@ static void the_end_of_the_stream_makes_eager(void **state) {
   scene_close(&s);
 }
 
-static void the_address_won_means_campaign(void **state) {
-  (void)state;
+TEST(the_address_won_means_campaign) {
   struct scene s;
   open_voter(&s);
   scene_lose_leader(&s);
@@ -281,8 +267,7 @@ static void the_address_won_means_campaign(void **state) {
 }
 
 /* Others that have room are to lead, if they can. */
-static void without_room_it_tries_an_election_timeout_later(void **state) {
-  (void)state;
+TEST(without_room_it_tries_an_election_timeout_later) {
   struct scene s;
   open_voter(&s);
   scene_run(&s, 1);
@@ -298,8 +283,7 @@ static void without_room_it_tries_an_election_timeout_later(void **state) {
 }
 
 /* Another may do better where a candidate could not win: it lets go at once, for a while drawn anew. */
-static void a_candidate_that_cannot_win_rests(void **state) {
-  (void)state;
+TEST(a_candidate_that_cannot_win_rests) {
   struct scene s;
   open_voter(&s);
   scene_lose_leader(&s);
@@ -325,8 +309,7 @@ static void a_candidate_that_cannot_win_rests(void **state) {
 
 /* It asks and asks, and its log is not new enough. Where all have come back at other addresses only the
  * holder of this one hears where they are, so it must be another's turn. */
-static void a_candidate_that_asks_for_long_lets_another_ask(void **state) {
-  (void)state;
+TEST(a_candidate_that_asks_for_long_lets_another_ask) {
   struct scene s;
   open_voter(&s);
   scene_lose_leader(&s);
@@ -346,8 +329,7 @@ static void a_candidate_that_asks_for_long_lets_another_ask(void **state) {
 }
 
 /* The end of another stream is news: there is no reason left to rest. */
-static void a_new_end_of_stream_wakes_the_resting(void **state) {
-  (void)state;
+TEST(a_new_end_of_stream_wakes_the_resting) {
   struct scene s;
   open_voter(&s);
   scene_lose_leader(&s);
@@ -366,8 +348,7 @@ static void a_new_end_of_stream_wakes_the_resting(void **state) {
 }
 
 /* It was asking already, without the address: there is nothing to begin. */
-static void the_address_won_while_asking(void **state) {
-  (void)state;
+TEST(the_address_won_while_asking) {
   struct scene s;
   open_voter(&s);
   scene_ask(&s, 3);
@@ -378,8 +359,7 @@ static void the_address_won_while_asking(void **state) {
   scene_close(&s);
 }
 
-static void who_comes_to_follow_lets_go(void **state) {
-  (void)state;
+TEST(who_comes_to_follow_lets_go) {
   struct scene s;
   open_voter(&s);
   scene_ask(&s, 3);
@@ -394,8 +374,7 @@ static void who_comes_to_follow_lets_go(void **state) {
 
 /* ---- Leaders ---- */
 
-static void a_leader_without_the_address_announces_itself(void **state) {
-  (void)state;
+TEST(a_leader_without_the_address_announces_itself) {
   struct scene s;
   open_voter(&s);
   s.address = ADDRESS_TAKEN;
@@ -413,8 +392,7 @@ static void a_leader_without_the_address_announces_itself(void **state) {
   scene_close(&s);
 }
 
-static void a_leader_that_steps_down_lets_go(void **state) {
-  (void)state;
+TEST(a_leader_that_steps_down_lets_go) {
   struct scene s;
   scene_open(&s);
   scene_run(&s, 200);
@@ -428,32 +406,4 @@ static void a_leader_that_steps_down_lets_go(void **state) {
                     "0 ACCEPT to b\n"
                     "0 ACCEPT to c\n");
   scene_close(&s);
-}
-
-UNIT(bind) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_fresh_winner_listens_then_founds),
-      cmocka_unit_test(the_address_taken_means_accept_at_once),
-      cmocka_unit_test(the_next_in_line_wins_and_founds),
-      cmocka_unit_test(a_fresh_winner_that_hears_a_leader_joins_it),
-      cmocka_unit_test(a_fresh_winner_founds_nothing_beside_an_established_cluster),
-      cmocka_unit_test(the_unestablished_keep_nobody_from_founding),
-      cmocka_unit_test(an_unestablished_member_with_a_disk_keeps_others_from_founding),
-      cmocka_unit_test(a_stopped_process_has_not_listened),
-      cmocka_unit_test(clusters_and_new_ids_come_from_the_seed),
-      cmocka_unit_test(who_follows_leaves_the_address_alone),
-      cmocka_unit_test(who_follows_a_late_leader_lets_the_address_know),
-      cmocka_unit_test(a_learner_never_binds),
-      cmocka_unit_test(the_end_of_the_stream_makes_eager),
-      cmocka_unit_test(the_address_won_means_campaign),
-      cmocka_unit_test(without_room_it_tries_an_election_timeout_later),
-      cmocka_unit_test(a_candidate_that_cannot_win_rests),
-      cmocka_unit_test(a_candidate_that_asks_for_long_lets_another_ask),
-      cmocka_unit_test(a_new_end_of_stream_wakes_the_resting),
-      cmocka_unit_test(the_address_won_while_asking),
-      cmocka_unit_test(who_comes_to_follow_lets_go),
-      cmocka_unit_test(a_leader_without_the_address_announces_itself),
-      cmocka_unit_test(a_leader_that_steps_down_lets_go),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -18,8 +18,7 @@ static unsigned port_of(struct scene *s, uint64_t id) {
   return address.port;
 }
 
-static void only_a_newer_datagram_moves_an_id(void **state) {
-  (void)state;
+TEST(only_a_newer_datagram_moves_an_id) {
   static const struct {
     uint64_t start, counter;
     bool moves;
@@ -42,8 +41,7 @@ static void only_a_newer_datagram_moves_an_id(void **state) {
   scene_close(&s);
 }
 
-static void who_was_never_heard_is_where_the_configuration_says(void **state) {
-  (void)state;
+TEST(who_was_never_heard_is_where_the_configuration_says) {
   struct scene s;
   scene_open(&s);
   scene_adopt(&s, 'x', 'b', 3);
@@ -57,8 +55,7 @@ static void who_was_never_heard_is_where_the_configuration_says(void **state) {
 
 /* A member that was started anew is where the leader has heard it, even for those who heard it before; until
  * they hear it again. */
-static void what_is_newly_configured_is_newer_than_what_was_heard(void **state) {
-  (void)state;
+TEST(what_is_newly_configured_is_newer_than_what_was_heard) {
   struct scene s;
   struct join_member info;
   scene_open(&s);
@@ -87,8 +84,7 @@ static void what_is_newly_configured_is_newer_than_what_was_heard(void **state) 
 }
 
 /* The one silent for longest makes room. */
-static void a_flood_of_ids_is_bounded(void **state) {
-  (void)state;
+TEST(a_flood_of_ids_is_bounded) {
   struct scene s;
   scene_open(&s);
   scene_adopt(&s, 'x', 'b', 3);
@@ -107,8 +103,7 @@ static void a_flood_of_ids_is_bounded(void **state) {
   scene_close(&s);
 }
 
-static void a_replay_is_no_sign_of_life(void **state) {
-  (void)state;
+TEST(a_replay_is_no_sign_of_life) {
   struct scene s;
   scene_open(&s);
   scene_run(&s, 200);
@@ -125,8 +120,7 @@ static void a_replay_is_no_sign_of_life(void **state) {
 }
 
 /* The same for an orphan, which waits while its cluster is heard. */
-static void a_replay_holds_up_no_orphan(void **state) {
-  (void)state;
+TEST(a_replay_holds_up_no_orphan) {
   const struct address source = scene_udp('c');
   struct scene s;
   scene_open(&s);
@@ -143,8 +137,7 @@ static void a_replay_holds_up_no_orphan(void **state) {
 
 /* A copy of the handshake sent from elsewhere comes too late to give its sender's address in the
  * configuration. */
-static void a_replayed_handshake_moves_nobody(void **state) {
-  (void)state;
+TEST(a_replayed_handshake_moves_nobody) {
   struct join_member info;
   struct scene s;
   scene_open(&s);
@@ -169,17 +162,4 @@ static void a_replayed_handshake_moves_nobody(void **state) {
   assert_int_equal(join_member_decode(member, &info), 0);
   assert_true(address_equal(&info.udp, &udp));
   scene_close(&s);
-}
-
-UNIT(book) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(only_a_newer_datagram_moves_an_id),
-      cmocka_unit_test(who_was_never_heard_is_where_the_configuration_says),
-      cmocka_unit_test(what_is_newly_configured_is_newer_than_what_was_heard),
-      cmocka_unit_test(a_flood_of_ids_is_bounded),
-      cmocka_unit_test(a_replay_is_no_sign_of_life),
-      cmocka_unit_test(a_replay_holds_up_no_orphan),
-      cmocka_unit_test(a_replayed_handshake_moves_nobody),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -32,8 +32,7 @@ static void commit(struct scene *s) {
   scene_mark(s);
 }
 
-static void a_founder_waits_for_as_many_voters_as_peers(void **state) {
-  (void)state;
+TEST(a_founder_waits_for_as_many_voters_as_peers) {
   static const struct voice newcomer = {.node = 'b', .memory_storage = true};
   struct scene s;
   open_peer(&s, 'a', "abc");
@@ -59,8 +58,7 @@ static void a_founder_waits_for_as_many_voters_as_peers(void **state) {
 }
 
 /* It is in the log then: a voter that goes, or a new leader, changes nothing any more. */
-static void once_they_have_come_writes_are_taken_for_good(void **state) {
-  (void)state;
+TEST(once_they_have_come_writes_are_taken_for_good) {
   struct scene s;
   struct join_member info;
   open_member(&s);
@@ -96,8 +94,7 @@ static void once_they_have_come_writes_are_taken_for_good(void **state) {
 }
 
 /* It was founded without --peers, so its log does not say that it waits. */
-static void an_empty_founder_waits_once_it_has_peers(void **state) {
-  (void)state;
+TEST(an_empty_founder_waits_once_it_has_peers) {
   struct scene s;
   open_member(&s);
   scene_configure(&s, "a", "");
@@ -113,8 +110,7 @@ static void an_empty_founder_waits_once_it_has_peers(void **state) {
   scene_close(&s);
 }
 
-static void another_number_may_be_expected(void **state) {
-  (void)state;
+TEST(another_number_may_be_expected) {
   for (uint32_t expect = 1; expect <= 2; expect++) {
     struct join_options options = scene_peers_options('a', "ab");
     struct scene s;
@@ -132,14 +128,4 @@ static void another_number_may_be_expected(void **state) {
   assert_false(first_member(&s.configuration).waiting);
   assert_null(join_writes_stopped(s.join, &s.situation));
   scene_close(&s);
-}
-
-UNIT(expect) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_founder_waits_for_as_many_voters_as_peers),
-      cmocka_unit_test(once_they_have_come_writes_are_taken_for_good),
-      cmocka_unit_test(an_empty_founder_waits_once_it_has_peers),
-      cmocka_unit_test(another_number_may_be_expected),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,8 +15,7 @@ static void open_fresh_follower(struct scene *s) {
   scene_mark(s);
 }
 
-static void the_handshake_of_a_fresh_follower(void **state) {
-  (void)state;
+TEST(the_handshake_of_a_fresh_follower) {
   struct scene s;
   scene_open(&s);
   s.address = ADDRESS_TAKEN;
@@ -45,8 +44,7 @@ static void the_handshake_of_a_fresh_follower(void **state) {
   scene_close(&s);
 }
 
-static void accept_is_resent_until_credentials_come(void **state) {
-  (void)state;
+TEST(accept_is_resent_until_credentials_come) {
   struct scene s;
   open_fresh_follower(&s);
   scene_run(&s, 20 * HEARTBEAT_MS);
@@ -58,8 +56,7 @@ static void accept_is_resent_until_credentials_come(void **state) {
   scene_close(&s);
 }
 
-static void credentials_are_resent_until_saved(void **state) {
-  (void)state;
+TEST(credentials_are_resent_until_saved) {
   struct scene s;
   open_fresh_follower(&s);
   scene_hear(&s, JOIN_CREDENTIALS, leader);
@@ -76,8 +73,7 @@ static void credentials_are_resent_until_saved(void **state) {
 }
 
 /* Before it is a member it hears no heartbeats, so it asks on, in case the leader has forgotten it. */
-static void who_is_saved_but_hears_no_leader_asks_on(void **state) {
-  (void)state;
+TEST(who_is_saved_but_hears_no_leader_asks_on) {
   struct scene s;
   open_fresh_follower(&s);
   scene_hear(&s, JOIN_CREDENTIALS, leader);
@@ -92,8 +88,7 @@ static void who_is_saved_but_hears_no_leader_asks_on(void **state) {
 }
 
 /* Twice the same, as datagrams may. */
-static void duplicates_do_no_harm(void **state) {
-  (void)state;
+TEST(duplicates_do_no_harm) {
   struct scene s;
   open_fresh_follower(&s);
   scene_hear(&s, JOIN_CREDENTIALS, leader);
@@ -107,8 +102,7 @@ static void duplicates_do_no_harm(void **state) {
   scene_close(&s);
 }
 
-static void saved_by_somebody_else_is_not_saved(void **state) {
-  (void)state;
+TEST(saved_by_somebody_else_is_not_saved) {
   struct scene s;
   open_fresh_follower(&s);
   scene_hear(&s, JOIN_SAVED, leader); /* before any credentials */
@@ -124,8 +118,7 @@ static void saved_by_somebody_else_is_not_saved(void **state) {
 /* It was started again with its disk, under its old id, while the answers to its former self were still on
  * their way: they are no answers to what it says now, with another token. Found by a storm in
  * test_node_peers.c. */
-static void what_was_saved_of_an_earlier_start_is_not_saved(void **state) {
-  (void)state;
+TEST(what_was_saved_of_an_earlier_start_is_not_saved) {
   struct scene s;
   struct voice late = leader;
   open_fresh_follower(&s);
@@ -151,8 +144,7 @@ static void open_member(struct scene *s) {
   scene_mark(s);
 }
 
-static void it_runs_again_with_every_new_leader(void **state) {
-  (void)state;
+TEST(it_runs_again_with_every_new_leader) {
   static const struct voice new_leader = {
       .node = 'c', .cluster = 'x', .term = 4, .established = true, .leader = true};
   struct scene s;
@@ -176,8 +168,7 @@ static void it_runs_again_with_every_new_leader(void **state) {
 }
 
 /* The same leader, elected again. */
-static void it_runs_again_with_a_new_term(void **state) {
-  (void)state;
+TEST(it_runs_again_with_a_new_term) {
   struct scene s;
   open_member(&s);
   scene_follow(&s, 'b', 5);
@@ -187,8 +178,7 @@ static void it_runs_again_with_a_new_term(void **state) {
 }
 
 /* A stream that was cut, and a leader that lives on: it may have lost the token with the stream. */
-static void it_runs_again_after_the_stream_ended(void **state) {
-  (void)state;
+TEST(it_runs_again_after_the_stream_ended) {
   struct scene s;
   open_member(&s);
   join_stream_ended(s.join, &s.situation, s.now_ms); /* and a heartbeat came right after */
@@ -197,8 +187,7 @@ static void it_runs_again_after_the_stream_ended(void **state) {
   scene_close(&s);
 }
 
-static void leaders_of_the_past_and_of_other_clusters_are_no_leaders(void **state) {
-  (void)state;
+TEST(leaders_of_the_past_and_of_other_clusters_are_no_leaders) {
   struct scene s;
   open_member(&s);
   scene_hear(&s, JOIN_CREDENTIALS, (struct voice){.node = 'c', .cluster = 'x', .term = 2, .leader = true});
@@ -211,8 +200,7 @@ static void leaders_of_the_past_and_of_other_clusters_are_no_leaders(void **stat
 }
 
 /* Its memory storage was given up for lost while it was cut off, with others who voted in a newer term. */
-static void who_hears_no_leader_for_long_answers_one_of_an_older_term(void **state) {
-  (void)state;
+TEST(who_hears_no_leader_for_long_answers_one_of_an_older_term) {
   const struct voice older = {.node = 'b', .cluster = 'x', .term = 4, .leader = true};
   const struct voice newer = {.node = 'c', .cluster = 'x', .term = 6, .leader = true};
   struct scene s;
@@ -235,8 +223,7 @@ static void who_hears_no_leader_for_long_answers_one_of_an_older_term(void **sta
   scene_close(&s);
 }
 
-static void a_refusal_is_logged_once_and_asked_again(void **state) {
-  (void)state;
+TEST(a_refusal_is_logged_once_and_asked_again) {
   struct scene s;
   open_fresh_follower(&s);
   scene_hear(&s, JOIN_REFUSED, leader);
@@ -267,8 +254,7 @@ static void open_leader(struct scene *s) {
   scene_mark(s);
 }
 
-static void the_handshake_of_a_leader(void **state) {
-  (void)state;
+TEST(the_handshake_of_a_leader) {
   struct scene s;
   open_leader(&s);
   scene_hear(&s, JOIN_ACCEPT, newcomer);
@@ -289,8 +275,7 @@ static void the_handshake_of_a_leader(void **state) {
 }
 
 /* What was lost is sent again: the leader answers each time, and logs it once. */
-static void every_copy_is_answered(void **state) {
-  (void)state;
+TEST(every_copy_is_answered) {
   struct scene s;
   open_leader(&s);
   s.situation.raft.configuration_committed = false; /* no change meanwhile */
@@ -307,8 +292,7 @@ static void every_copy_is_answered(void **state) {
 }
 
 /* Step 7: the token that a member gave opens the stream to it, and only one stream. */
-static void a_members_token_opens_its_stream(void **state) {
-  (void)state;
+TEST(a_members_token_opens_its_stream) {
   struct scene s;
   open_leader(&s);
   scene_link(&s, 'c', false);
@@ -328,8 +312,7 @@ static void a_members_token_opens_its_stream(void **state) {
   scene_close(&s);
 }
 
-static void a_refused_token_is_not_shown_again(void **state) {
-  (void)state;
+TEST(a_refused_token_is_not_shown_again) {
   struct scene s;
   open_leader(&s);
   scene_link(&s, 'c', false);
@@ -347,8 +330,7 @@ static void a_refused_token_is_not_shown_again(void **state) {
 }
 
 /* The stream was asked for with the token of the process before; this one's has come meanwhile. */
-static void a_new_token_is_not_refused_with_the_old_one(void **state) {
-  (void)state;
+TEST(a_new_token_is_not_refused_with_the_old_one) {
   struct scene s;
   const uint8_t old[WRITE_TOKEN_BYTES] = {7};
   open_leader(&s);
@@ -362,8 +344,7 @@ static void a_new_token_is_not_refused_with_the_old_one(void **state) {
 }
 
 /* Tokens belong to the term whose handshake brought them. */
-static void a_new_term_begins_with_no_tokens(void **state) {
-  (void)state;
+TEST(a_new_term_begins_with_no_tokens) {
   struct scene s;
   open_leader(&s);
   scene_hear(&s, JOIN_CREDENTIALS, (struct voice){.node = 'c', .cluster = '='});
@@ -377,8 +358,7 @@ static void a_new_term_begins_with_no_tokens(void **state) {
 }
 
 /* Who was told "not yet" need not ask again: all who wait for a founder join it at the same moment. */
-static void who_asked_before_there_was_a_leader_is_answered_now(void **state) {
-  (void)state;
+TEST(who_asked_before_there_was_a_leader_is_answered_now) {
   struct scene s;
   scene_open(&s);
   scene_run(&s, 100);
@@ -408,8 +388,7 @@ static void who_asked_before_there_was_a_leader_is_answered_now(void **state) {
 }
 
 /* A node of another cluster gets no token, but hears that this one exists. */
-static void an_accept_from_another_cluster_is_told_of_this_one(void **state) {
-  (void)state;
+TEST(an_accept_from_another_cluster_is_told_of_this_one) {
   struct scene s;
   open_leader(&s);
   scene_hear(&s, JOIN_ACCEPT, (struct voice){.node = 'd', .cluster = 'x'});
@@ -421,8 +400,7 @@ static void an_accept_from_another_cluster_is_told_of_this_one(void **state) {
   scene_close(&s);
 }
 
-static void who_does_not_lead_saves_nothing(void **state) {
-  (void)state;
+TEST(who_does_not_lead_saves_nothing) {
   struct scene s;
   open_member(&s);
   scene_hear(&s, JOIN_ACCEPT, newcomer);
@@ -432,8 +410,7 @@ static void who_does_not_lead_saves_nothing(void **state) {
 }
 
 /* A flood of strangers' ACCEPTs must not push out the members' tokens: they do not send them again. */
-static void a_flood_of_strangers_costs_no_member_its_token(void **state) {
-  (void)state;
+TEST(a_flood_of_strangers_costs_no_member_its_token) {
   struct scene s;
   open_leader(&s);
   scene_hear(&s, JOIN_CREDENTIALS, (struct voice){.node = 'b', .cluster = '='});
@@ -447,33 +424,4 @@ static void a_flood_of_strangers_costs_no_member_its_token(void **state) {
   assert_script(&s, "0 link b at 8002\n"
                     "0 link c at 8003\n");
   scene_close(&s);
-}
-
-UNIT(handshake) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(the_handshake_of_a_fresh_follower),
-      cmocka_unit_test(accept_is_resent_until_credentials_come),
-      cmocka_unit_test(credentials_are_resent_until_saved),
-      cmocka_unit_test(who_is_saved_but_hears_no_leader_asks_on),
-      cmocka_unit_test(duplicates_do_no_harm),
-      cmocka_unit_test(saved_by_somebody_else_is_not_saved),
-      cmocka_unit_test(what_was_saved_of_an_earlier_start_is_not_saved),
-      cmocka_unit_test(it_runs_again_with_every_new_leader),
-      cmocka_unit_test(it_runs_again_with_a_new_term),
-      cmocka_unit_test(it_runs_again_after_the_stream_ended),
-      cmocka_unit_test(leaders_of_the_past_and_of_other_clusters_are_no_leaders),
-      cmocka_unit_test(who_hears_no_leader_for_long_answers_one_of_an_older_term),
-      cmocka_unit_test(a_refusal_is_logged_once_and_asked_again),
-      cmocka_unit_test(the_handshake_of_a_leader),
-      cmocka_unit_test(every_copy_is_answered),
-      cmocka_unit_test(a_members_token_opens_its_stream),
-      cmocka_unit_test(a_refused_token_is_not_shown_again),
-      cmocka_unit_test(a_new_token_is_not_refused_with_the_old_one),
-      cmocka_unit_test(a_new_term_begins_with_no_tokens),
-      cmocka_unit_test(who_asked_before_there_was_a_leader_is_answered_now),
-      cmocka_unit_test(an_accept_from_another_cluster_is_told_of_this_one),
-      cmocka_unit_test(who_does_not_lead_saves_nothing),
-      cmocka_unit_test(a_flood_of_strangers_costs_no_member_its_token),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

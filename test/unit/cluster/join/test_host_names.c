@@ -42,8 +42,7 @@ static void assert_reason(struct scene *s, const char *expected) {
 
 /* ---- Founding ---- */
 
-static void a_name_without_an_address_is_waited_for_and_named(void **state) {
-  (void)state;
+TEST(a_name_without_an_address_is_waited_for_and_named) {
   struct scene s;
   open_named(&s, 'a', "cba");
   resolve(&s, 'b', 'b');
@@ -63,8 +62,7 @@ static void a_name_without_an_address_is_waited_for_and_named(void **state) {
   scene_close(&s);
 }
 
-static void the_others_name_the_founder(void **state) {
-  (void)state;
+TEST(the_others_name_the_founder) {
   struct scene s;
   open_named(&s, 'b', "abc");
   scene_run(&s, 0);
@@ -85,8 +83,7 @@ static void the_others_name_the_founder(void **state) {
 }
 
 /* The node that c's name should lead to may belong to a cluster. */
-static void two_names_of_one_node_found_nothing(void **state) {
-  (void)state;
+TEST(two_names_of_one_node_found_nothing) {
   struct scene s;
   open_named(&s, 'a', "abc");
   resolve(&s, 'b', 'b');
@@ -102,8 +99,7 @@ static void two_names_of_one_node_found_nothing(void **state) {
   scene_close(&s);
 }
 
-static void lists_that_differ_are_told_by_name(void **state) {
-  (void)state;
+TEST(lists_that_differ_are_told_by_name) {
   struct scene s;
   struct host_names names = {0};
   const struct address_list other = {
@@ -120,8 +116,7 @@ static void lists_that_differ_are_told_by_name(void **state) {
 /* ---- Members ---- */
 
 /* After a restart of all, a new node may have the address that a member had. */
-static void who_has_a_members_address_is_not_its_successor(void **state) {
-  (void)state;
+TEST(who_has_a_members_address_is_not_its_successor) {
   struct scene s;
   open_named(&s, 'a', "abc");
   scene_adopt(&s, 'x', 'b', 1);
@@ -139,8 +134,7 @@ static void who_has_a_members_address_is_not_its_successor(void **state) {
   scene_close(&s);
 }
 
-static void a_follower_tells_its_name_until_it_is_in_the_log(void **state) {
-  (void)state;
+TEST(a_follower_tells_its_name_until_it_is_in_the_log) {
   struct scene s;
   open_named(&s, 'a', "abc");
   scene_adopt(&s, 'x', 'b', 1);
@@ -160,8 +154,7 @@ static const char *host_of(const struct scene *s, char node, struct join_member 
   return member != NULL && join_member_decode(member, info) == 0 ? info->host.name : "?";
 }
 
-static void the_leader_notes_names_when_all_can_read_them(void **state) {
-  (void)state;
+TEST(the_leader_notes_names_when_all_can_read_them) {
   struct scene s;
   struct join_member info;
   open_named(&s, 'a', "abc");
@@ -201,8 +194,7 @@ static void open_with_tls(struct scene *s) {
   scene_configure(s, "abc", "");
 }
 
-static void a_follower_says_https_to_leaders_that_know_it(void **state) {
-  (void)state;
+TEST(a_follower_says_https_to_leaders_that_know_it) {
   struct scene s;
   open_with_tls(&s);
   scene_follow(&s, 'b', 1);
@@ -217,8 +209,7 @@ static void a_follower_says_https_to_leaders_that_know_it(void **state) {
 }
 
 /* A node of an older version cannot read the data of members with TLS. */
-static void the_log_says_https_while_all_can_read_it(void **state) {
-  (void)state;
+TEST(the_log_says_https_while_all_can_read_it) {
   struct scene s;
   open_with_tls(&s);
   scene_lead(&s, 2);
@@ -256,8 +247,7 @@ static void the_log_says_https_while_all_can_read_it(void **state) {
 }
 
 /* The log must not send clients to a port that no longer speaks TLS, whoever is away. */
-static void a_member_without_its_certificate_says_so(void **state) {
-  (void)state;
+TEST(a_member_without_its_certificate_says_so) {
   struct scene s;
   open_with_tls(&s);
   scene_lead(&s, 2);
@@ -275,20 +265,4 @@ static void a_member_without_its_certificate_says_so(void **state) {
   scene_run(&s, 0);
   assert_true(has_tls(&s, 'a') && !has_tls(&s, 'b'));
   scene_close(&s);
-}
-
-UNIT(host_names) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_name_without_an_address_is_waited_for_and_named),
-      cmocka_unit_test(the_others_name_the_founder),
-      cmocka_unit_test(two_names_of_one_node_found_nothing),
-      cmocka_unit_test(lists_that_differ_are_told_by_name),
-      cmocka_unit_test(who_has_a_members_address_is_not_its_successor),
-      cmocka_unit_test(a_follower_tells_its_name_until_it_is_in_the_log),
-      cmocka_unit_test(the_leader_notes_names_when_all_can_read_them),
-      cmocka_unit_test(a_follower_says_https_to_leaders_that_know_it),
-      cmocka_unit_test(the_log_says_https_while_all_can_read_it),
-      cmocka_unit_test(a_member_without_its_certificate_says_so),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

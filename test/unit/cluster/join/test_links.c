@@ -27,8 +27,7 @@ static void run_hearing(struct scene *s, char node, uint64_t ms) {
   }
 }
 
-static void new_credentials_ask_for_a_new_stream(void **state) {
-  (void)state;
+TEST(new_credentials_ask_for_a_new_stream) {
   struct scene s;
   open_leader(&s, true);
   scene_hear(&s, JOIN_CREDENTIALS, (struct voice){.node = 'b', .cluster = '='});
@@ -41,8 +40,7 @@ static void new_credentials_ask_for_a_new_stream(void **state) {
   scene_close(&s);
 }
 
-static void who_cannot_be_reached_is_named_once_for_each_fault(void **state) {
-  (void)state;
+TEST(who_cannot_be_reached_is_named_once_for_each_fault) {
   struct scene s;
   open_leader(&s, true);
   scene_link(&s, 'b', false);
@@ -73,8 +71,7 @@ static void who_cannot_be_reached_is_named_once_for_each_fault(void **state) {
 }
 
 /* Its memory may be there yet; a process that has ended has none. */
-static void a_memory_member_that_fell_silent_keeps_its_place(void **state) {
-  (void)state;
+TEST(a_memory_member_that_fell_silent_keeps_its_place) {
   for (int silent = 0; silent < 2; silent++) {
     struct scene s;
     open_leader(&s, false);
@@ -86,13 +83,4 @@ static void a_memory_member_that_fell_silent_keeps_its_place(void **state) {
     assert_non_null(memmem(s.script.data, s.script.n, "change -b\n", 10));
     scene_close(&s);
   }
-}
-
-UNIT(links) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(new_credentials_ask_for_a_new_stream),
-      cmocka_unit_test(who_cannot_be_reached_is_named_once_for_each_fault),
-      cmocka_unit_test(a_memory_member_that_fell_silent_keeps_its_place),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

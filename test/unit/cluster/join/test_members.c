@@ -29,8 +29,7 @@ static void join_as(struct scene *s, struct voice voice) {
 
 /* ---- In ---- */
 
-static void a_learner_is_added_when_its_credentials_are_kept(void **state) {
-  (void)state;
+TEST(a_learner_is_added_when_its_credentials_are_kept) {
   struct scene s;
   struct join_member info;
   open_leader(&s, false);
@@ -51,8 +50,7 @@ static void a_learner_is_added_when_its_credentials_are_kept(void **state) {
   scene_close(&s);
 }
 
-static void several_that_wait_are_added_in_one_change(void **state) {
-  (void)state;
+TEST(several_that_wait_are_added_in_one_change) {
   struct scene s;
   open_leader(&s, false);
   s.situation.raft.configuration_committed = false;
@@ -67,8 +65,7 @@ static void several_that_wait_are_added_in_one_change(void **state) {
 
 /* One at a time, and none before the leader has committed an entry of its own term (section 4.1, and Ongaro's
  * correction of 2015). */
-static void nothing_changes_while_a_change_is_pending_or_the_term_is_new(void **state) {
-  (void)state;
+TEST(nothing_changes_while_a_change_is_pending_or_the_term_is_new) {
   struct scene s;
   open_leader(&s, false);
   s.situation.raft.configuration_committed = false;
@@ -87,8 +84,7 @@ static void nothing_changes_while_a_change_is_pending_or_the_term_is_new(void **
 }
 
 /* It would only be removed again. */
-static void who_has_gone_meanwhile_is_not_added(void **state) {
-  (void)state;
+TEST(who_has_gone_meanwhile_is_not_added) {
   struct scene s;
   open_leader(&s, false);
   s.situation.raft.configuration_committed = false;
@@ -101,8 +97,7 @@ static void who_has_gone_meanwhile_is_not_added(void **state) {
   scene_close(&s);
 }
 
-static void no_more_are_added_than_there_is_room(void **state) {
-  (void)state;
+TEST(no_more_are_added_than_there_is_room) {
   struct scene s;
   open_leader(&s, false);
   s.situation.raft.configuration_committed = false;
@@ -115,8 +110,7 @@ static void no_more_are_added_than_there_is_room(void **state) {
 
 /* ---- Names ---- */
 
-static void a_living_members_name_or_address_is_taken(void **state) {
-  (void)state;
+TEST(a_living_members_name_or_address_is_taken) {
   struct scene s;
   open_leader(&s, false);
   scene_link(&s, 'c', false); /* that alone is no death: it was heard a moment ago */
@@ -136,8 +130,7 @@ static void a_living_members_name_or_address_is_taken(void **state) {
 }
 
 /* The member itself, which asks again with every new leader. */
-static void a_members_own_name_is_not_taken(void **state) {
-  (void)state;
+TEST(a_members_own_name_is_not_taken) {
   struct scene s;
   open_leader(&s, false);
   scene_hear(&s, JOIN_ACCEPT, (struct voice){.node = 'b', .cluster = '='});
@@ -146,8 +139,7 @@ static void a_members_own_name_is_not_taken(void **state) {
 }
 
 /* Two newcomers under one name: the first is taken in, the second then finds the name taken. */
-static void of_two_newcomers_with_one_name_one_is_added(void **state) {
-  (void)state;
+TEST(of_two_newcomers_with_one_name_one_is_added) {
   struct scene s;
   open_leader(&s, false);
   s.situation.raft.configuration_committed = false;
@@ -163,8 +155,7 @@ static void of_two_newcomers_with_one_name_one_is_added(void **state) {
 
 /* ---- Out ---- */
 
-static void a_dead_memory_member_is_removed(void **state) {
-  (void)state;
+TEST(a_dead_memory_member_is_removed) {
   struct scene s;
   open_leader(&s, false);
   scene_link(&s, 'c', false);
@@ -179,8 +170,7 @@ static void a_dead_memory_member_is_removed(void **state) {
 
 /* Dead is: no stream, and nothing heard. A stopped process keeps its connections; one whose stream is broken
  * still speaks. */
-static void neither_silence_nor_a_broken_stream_alone_is_death(void **state) {
-  (void)state;
+TEST(neither_silence_nor_a_broken_stream_alone_is_death) {
   struct scene s;
   open_leader(&s, false);
   s.silent = "c";
@@ -200,8 +190,7 @@ static void neither_silence_nor_a_broken_stream_alone_is_death(void **state) {
 }
 
 /* Who has just come to lead has heard nobody yet. */
-static void a_new_leader_waits_an_election_timeout(void **state) {
-  (void)state;
+TEST(a_new_leader_waits_an_election_timeout) {
   struct scene s;
   open_leader(&s, false);
   scene_link(&s, 'b', false);
@@ -217,8 +206,7 @@ static void a_new_leader_waits_an_election_timeout(void **state) {
 }
 
 /* It is not the others who were silent. */
-static void a_leader_that_was_stopped_listens_first(void **state) {
-  (void)state;
+TEST(a_leader_that_was_stopped_listens_first) {
   struct scene s;
   open_leader(&s, false);
   scene_link(&s, 'c', false);
@@ -231,8 +219,7 @@ static void a_leader_that_was_stopped_listens_first(void **state) {
 }
 
 /* A durable member may come back any time, so it stays unless another comes in its place. */
-static void a_dead_durable_member_is_removed_for_a_successor_only(void **state) {
-  (void)state;
+TEST(a_dead_durable_member_is_removed_for_a_successor_only) {
   struct scene s;
   open_leader(&s, true);
   scene_link(&s, 'c', false);
@@ -269,8 +256,7 @@ static void a_dead_durable_member_is_removed_for_a_successor_only(void **state) 
 /* Another voter is out of contact, so for now the dead one cannot be done without. Were its successor taken
  * in beside it, nobody would wait for its place any more, it would never be removed, and the successor never
  * get its vote. */
-static void a_successor_comes_in_when_its_predecessor_is_out(void **state) {
-  (void)state;
+TEST(a_successor_comes_in_when_its_predecessor_is_out) {
   struct scene s;
   open_leader(&s, true);
   scene_link(&s, 'b', false);
@@ -292,8 +278,7 @@ static void a_successor_comes_in_when_its_predecessor_is_out(void **state) {
 }
 
 /* A successor that has gone itself replaces nobody. */
-static void a_successor_that_has_gone_replaces_nobody(void **state) {
-  (void)state;
+TEST(a_successor_that_has_gone_replaces_nobody) {
   struct scene s;
   open_leader(&s, true);
   s.situation.raft.configuration_committed = false;
@@ -310,8 +295,7 @@ static void a_successor_that_has_gone_replaces_nobody(void **state) {
 
 /* Datagrams may come seconds after their node has ended. Were that node taken for the successor, the member
  * would find itself removed when it comes back. */
-static void late_datagrams_replace_nobody(void **state) {
-  (void)state;
+TEST(late_datagrams_replace_nobody) {
   struct scene s;
   open_leader(&s, true);
   scene_link(&s, 'c', false);
@@ -333,8 +317,7 @@ static void late_datagrams_replace_nobody(void **state) {
 }
 
 /* c had lost the list of members, and then its data, before the list had come. */
-static void a_member_of_a_makeshift_name_is_replaced(void **state) {
-  (void)state;
+TEST(a_member_of_a_makeshift_name_is_replaced) {
   struct scene s;
   struct join_member info;
   open_leader(&s, true);
@@ -352,8 +335,7 @@ static void a_member_of_a_makeshift_name_is_replaced(void **state) {
 
 /* Its last datagrams came out of order and long after it had ended. Taken in for the one that came late, it
  * would be found dead and removed, and taken in again, for as long as that is fresh in memory. */
-static void a_late_datagram_of_a_dead_member_brings_nobody_back(void **state) {
-  (void)state;
+TEST(a_late_datagram_of_a_dead_member_brings_nobody_back) {
   static const struct voice late = {.node = 'c', .cluster = '=', .memory_storage = true};
   struct scene s;
   open_leader(&s, false);
@@ -372,8 +354,7 @@ static void a_late_datagram_of_a_dead_member_brings_nobody_back(void **state) {
 }
 
 /* The same for memory storage: the new process on the old port waits until the old one is removed. */
-static void a_restart_is_a_removal_and_an_addition(void **state) {
-  (void)state;
+TEST(a_restart_is_a_removal_and_an_addition) {
   struct scene s;
   static const struct voice again = {.node = 'd', .name = "c", .http_port = 8003, .memory_storage = true};
   open_leader(&s, false);
@@ -397,8 +378,7 @@ static void a_restart_is_a_removal_and_an_addition(void **state) {
 
 /* Two of three are out of contact. Were the dead one removed, the other, which may only have been stopped,
  * would be needed for every vote from then on, and the dead one's return would help nobody. */
-static void nobody_is_removed_whom_the_rest_cannot_do_without(void **state) {
-  (void)state;
+TEST(nobody_is_removed_whom_the_rest_cannot_do_without) {
   struct scene s;
   open_leader(&s, false);
   scene_link(&s, 'b', false);
@@ -427,8 +407,7 @@ static void nobody_is_removed_whom_the_rest_cannot_do_without(void **state) {
 }
 
 /* A leader that is cut off loses all members, one a moment before the other. The first is not dead. */
-static void a_leader_that_is_cut_off_removes_nobody(void **state) {
-  (void)state;
+TEST(a_leader_that_is_cut_off_removes_nobody) {
   struct scene s;
   open_leader(&s, false);
   scene_link(&s, 'c', false);
@@ -442,8 +421,7 @@ static void a_leader_that_is_cut_off_removes_nobody(void **state) {
   scene_close(&s);
 }
 
-static void one_dead_member_goes_at_a_time(void **state) {
-  (void)state;
+TEST(one_dead_member_goes_at_a_time) {
   struct scene s;
   open_leader(&s, false);
   scene_configure(&s, "abcde", "");
@@ -458,8 +436,7 @@ static void one_dead_member_goes_at_a_time(void **state) {
 }
 
 /* To a dead member no stream is opened, to a living one again and again. */
-static void streams_are_opened_to_the_living(void **state) {
-  (void)state;
+TEST(streams_are_opened_to_the_living) {
   struct scene s;
   open_leader(&s, true);
   scene_hear(&s, JOIN_CREDENTIALS, (struct voice){.node = 'b', .cluster = '='});
@@ -477,8 +454,7 @@ static void streams_are_opened_to_the_living(void **state) {
   scene_close(&s);
 }
 
-static void a_blocked_promotion_is_named_once(void **state) {
-  (void)state;
+TEST(a_blocked_promotion_is_named_once) {
   struct scene s;
   open_leader(&s, false);
   scene_configure(&s, "abc", "d");
@@ -496,8 +472,7 @@ static void a_blocked_promotion_is_named_once(void **state) {
   scene_close(&s);
 }
 
-static void who_does_not_lead_changes_nothing(void **state) {
-  (void)state;
+TEST(who_does_not_lead_changes_nothing) {
   struct scene s;
   open_leader(&s, false);
   scene_link(&s, 'c', false);
@@ -506,35 +481,4 @@ static void who_does_not_lead_changes_nothing(void **state) {
   assert_null(memmem(s.script.data, s.script.n, "change", 6));
   assert_null(memmem(s.script.data, s.script.n, "link", 4));
   scene_close(&s);
-}
-
-UNIT(members) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_learner_is_added_when_its_credentials_are_kept),
-      cmocka_unit_test(several_that_wait_are_added_in_one_change),
-      cmocka_unit_test(nothing_changes_while_a_change_is_pending_or_the_term_is_new),
-      cmocka_unit_test(who_has_gone_meanwhile_is_not_added),
-      cmocka_unit_test(no_more_are_added_than_there_is_room),
-      cmocka_unit_test(a_living_members_name_or_address_is_taken),
-      cmocka_unit_test(a_members_own_name_is_not_taken),
-      cmocka_unit_test(of_two_newcomers_with_one_name_one_is_added),
-      cmocka_unit_test(a_dead_memory_member_is_removed),
-      cmocka_unit_test(neither_silence_nor_a_broken_stream_alone_is_death),
-      cmocka_unit_test(a_new_leader_waits_an_election_timeout),
-      cmocka_unit_test(a_leader_that_was_stopped_listens_first),
-      cmocka_unit_test(a_dead_durable_member_is_removed_for_a_successor_only),
-      cmocka_unit_test(a_successor_comes_in_when_its_predecessor_is_out),
-      cmocka_unit_test(a_successor_that_has_gone_replaces_nobody),
-      cmocka_unit_test(late_datagrams_replace_nobody),
-      cmocka_unit_test(a_member_of_a_makeshift_name_is_replaced),
-      cmocka_unit_test(a_late_datagram_of_a_dead_member_brings_nobody_back),
-      cmocka_unit_test(a_restart_is_a_removal_and_an_addition),
-      cmocka_unit_test(nobody_is_removed_whom_the_rest_cannot_do_without),
-      cmocka_unit_test(a_leader_that_is_cut_off_removes_nobody),
-      cmocka_unit_test(one_dead_member_goes_at_a_time),
-      cmocka_unit_test(streams_are_opened_to_the_living),
-      cmocka_unit_test(a_blocked_promotion_is_named_once),
-      cmocka_unit_test(who_does_not_lead_changes_nothing),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -74,8 +74,7 @@ static void assert_layout(const struct join_message *message, const char *hex) {
   bytes_close(&body);
 }
 
-static void layouts_are_pinned(void **state) {
-  (void)state;
+TEST(layouts_are_pinned) {
   struct join_message message = sample(JOIN_ACCEPT);
   assert_layout(&message, CARD_HEX);
   message.card.established = message.card.memory_storage = false;
@@ -115,8 +114,7 @@ static void layouts_are_pinned(void **state) {
   assert_layout(&message, "06 00000000000000000000000000000001 409c");
 }
 
-static void members_layout_is_pinned(void **state) {
-  (void)state;
+TEST(members_layout_is_pinned) {
   struct join_member member = {.memory_storage = true, .name = "n-1", .http = http, .udp = udp}, decoded;
   struct coracle_raft_member data = {.id = 7};
   join_member_encode(&member, &data);
@@ -131,8 +129,7 @@ static void members_layout_is_pinned(void **state) {
 }
 
 /* The name by which clients reach a member, with the size of the cluster and without. */
-static void members_with_a_host_name(void **state) {
-  (void)state;
+TEST(members_with_a_host_name) {
   struct join_member member = {.name = "n-1",
                                .http = http,
                                .udp = udp,
@@ -162,8 +159,7 @@ static void members_with_a_host_name(void **state) {
 
 /* Clients reach it by https, with a name and without. Older versions refuse all of such data, so nothing else
  * is written in this form. */
-static void members_with_tls(void **state) {
-  (void)state;
+TEST(members_with_tls) {
   struct join_member member = {.name = "n-1", .http = http, .udp = udp, .host.has_tls = true}, decoded;
   struct coracle_raft_member data = {.id = 7};
   join_member_encode(&member, &data);
@@ -193,8 +189,7 @@ static void members_with_tls(void **state) {
 }
 
 /* A HOST of an older node ends behind the port. */
-static void a_scheme_is_said_in_one_way(void **state) {
-  (void)state;
+TEST(a_scheme_is_said_in_one_way) {
   static const uint8_t no[] = {0, 0, 0, 0}, other[] = {0, 0, 0, 2}, more[] = {0, 0, 0, 1, 1};
   struct join_message decoded;
   assert_int_equal(decode(JOIN_HOST, no, sizeof no, &decoded), CORACLE_EMALFORMED);
@@ -204,8 +199,7 @@ static void a_scheme_is_said_in_one_way(void **state) {
 }
 
 /* The longest name and text there are fit, in a body and in a member's data. */
-static void the_longest_fits(void **state) {
-  (void)state;
+TEST(the_longest_fits) {
   struct join_message message = sample(JOIN_NOT_YET), decoded;
   struct join_member member = {.http = http, .udp = udp}, member_decoded;
   struct coracle_raft_member data = {.id = 7};
@@ -225,8 +219,7 @@ static void the_longest_fits(void **state) {
 }
 
 /* A body that ends early or goes on too long is none, wherever that is. */
-static void every_other_length_is_refused(void **state) {
-  (void)state;
+TEST(every_other_length_is_refused) {
   for (uint8_t type = JOIN_ACCEPT; type <= JOIN_REMOVED; type++) {
     struct join_message message = sample((enum join_message_type)type), decoded;
     struct bytes body = {0};
@@ -241,8 +234,7 @@ static void every_other_length_is_refused(void **state) {
 
 /* Each changed bit is refused, or read as just that change: encoding what was read gives the changed bytes
  * again. */
-static void every_bit_means_something(void **state) {
-  (void)state;
+TEST(every_bit_means_something) {
   size_t read = 0, refused = 0;
   for (uint8_t type = JOIN_ACCEPT; type <= JOIN_REMOVED; type++) {
     struct join_message message = sample((enum join_message_type)type), decoded;
@@ -267,8 +259,7 @@ static void every_bit_means_something(void **state) {
   assert_true(read > 0 && refused > 0);
 }
 
-static void unknown_types_are_refused(void **state) {
-  (void)state;
+TEST(unknown_types_are_refused) {
   static const uint8_t bytes[64];
   struct join_message decoded;
   for (unsigned type = 0; type <= UINT8_MAX; type++) {
@@ -279,8 +270,7 @@ static void unknown_types_are_refused(void **state) {
 }
 
 /* Names and texts end up in logs and answers: a line of its own, or an escape sequence, would be believed. */
-static void control_bytes_are_refused(void **state) {
-  (void)state;
+TEST(control_bytes_are_refused) {
   for (unsigned c = 0; c <= UINT8_MAX; c++) {
     const bool control = c < 0x20 || c == 0x7f;
     struct join_message message = sample(JOIN_NOT_YET), decoded;
@@ -302,8 +292,7 @@ static void control_bytes_are_refused(void **state) {
 }
 
 /* What no node says of itself: no name, one too long, no address, flags of no meaning, half a token. */
-static void impossible_values_are_refused(void **state) {
-  (void)state;
+TEST(impossible_values_are_refused) {
   static const struct {
     uint8_t type;
     const char *bytes;
@@ -331,8 +320,7 @@ static void impossible_values_are_refused(void **state) {
 }
 
 /* A list of peers has one form: in ascending order, each once, and only what can be sent to. */
-static void impossible_lists_are_refused(void **state) {
-  (void)state;
+TEST(impossible_lists_are_refused) {
   struct join_message message = sample(JOIN_PROBE), decoded;
   struct address_list longest = {.n = ADDRESS_LIST_MAX};
   struct address no_port = http, no_host = {.port = 8000};
@@ -370,8 +358,7 @@ static void impossible_lists_are_refused(void **state) {
 }
 
 /* A member's data is as strict: another version's is not guessed at. */
-static void member_data_is_exact(void **state) {
-  (void)state;
+TEST(member_data_is_exact) {
   struct join_member member = {.memory_storage = true, .name = "n-1", .http = http, .udp = udp}, decoded;
   struct coracle_raft_member data = {.id = 7};
   join_member_encode(&member, &data);
@@ -395,23 +382,4 @@ static void member_data_is_exact(void **state) {
     assert_int_equal(decoded.memory_storage, (flags & 4u) != 0);
     assert_int_equal(decoded.waiting, (flags & 16u) != 0);
   }
-}
-
-UNIT(message) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(members_with_tls),
-      cmocka_unit_test(a_scheme_is_said_in_one_way),
-      cmocka_unit_test(members_with_a_host_name),
-      cmocka_unit_test(layouts_are_pinned),
-      cmocka_unit_test(members_layout_is_pinned),
-      cmocka_unit_test(the_longest_fits),
-      cmocka_unit_test(every_other_length_is_refused),
-      cmocka_unit_test(every_bit_means_something),
-      cmocka_unit_test(unknown_types_are_refused),
-      cmocka_unit_test(control_bytes_are_refused),
-      cmocka_unit_test(impossible_values_are_refused),
-      cmocka_unit_test(member_data_is_exact),
-      cmocka_unit_test(impossible_lists_are_refused),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

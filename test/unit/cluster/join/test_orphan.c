@@ -35,8 +35,7 @@ static const struct voice fellow = {.node = 'c', .cluster = 'x'}; /* knows no mo
 static const struct voice instead[] = {
     {.node = 'd', .name = "b"}, {.node = 'd', .http_port = 8002}, {.node = 'd', .name = "b", .cluster = 'y'}};
 
-static void it_waits_for_its_founder_and_asks_about(void **state) {
-  (void)state;
+TEST(it_waits_for_its_founder_and_asks_about) {
   for (int peers = 0; peers <= 1; peers++) {
     struct scene s;
     open_orphan(&s, peers == 1, "ac");
@@ -58,8 +57,7 @@ static void it_waits_for_its_founder_and_asks_about(void **state) {
   }
 }
 
-static void alone_with_a_founder_that_is_gone_it_starts_afresh(void **state) {
-  (void)state;
+TEST(alone_with_a_founder_that_is_gone_it_starts_afresh) {
   for (size_t i = 0; i < sizeof instead / sizeof *instead; i++) {
     struct scene s;
     open_orphan(&s, false, "a");
@@ -70,8 +68,7 @@ static void alone_with_a_founder_that_is_gone_it_starts_afresh(void **state) {
   }
 }
 
-static void with_others_it_waits_for_their_word_too(void **state) {
-  (void)state;
+TEST(with_others_it_waits_for_their_word_too) {
   static const struct voice replaced = {.node = 'e', .name = "c"};
   const struct voice *words[] = {&fellow, &replaced};
   for (size_t i = 0; i < 2; i++) {
@@ -89,8 +86,7 @@ static void with_others_it_waits_for_their_word_too(void **state) {
 }
 
 /* Who is asked again in the same round is who has not answered. */
-static void it_asks_again_whom_it_has_not_heard(void **state) {
-  (void)state;
+TEST(it_asks_again_whom_it_has_not_heard) {
   struct scene s;
   open_orphan(&s, true, "ac");
   scene_hear(&s, JOIN_PROBED, fellow);
@@ -105,8 +101,7 @@ static void it_asks_again_whom_it_has_not_heard(void **state) {
 
 /* Found by a storm in test_node_peers.c: the founder had made all of them voters and c knows it, while a was
  * stopped. Then the founder lost its disk. Had a started afresh, c's majority would have forgotten. */
-static void while_somebody_knows_more_it_keeps_its_vote(void **state) {
-  (void)state;
+TEST(while_somebody_knows_more_it_keeps_its_vote) {
   static const struct voice knows = {.node = 'c', .cluster = 'x', .established = true};
   static const struct voice leads = {.node = 'c', .cluster = 'x', .leader = true};
   struct scene s;
@@ -122,8 +117,7 @@ static void while_somebody_knows_more_it_keeps_its_vote(void **state) {
   scene_close(&s);
 }
 
-static void what_was_said_in_different_rounds_does_not_count_together(void **state) {
-  (void)state;
+TEST(what_was_said_in_different_rounds_does_not_count_together) {
   struct scene s;
   open_orphan(&s, true, "ac");
   const uint64_t first = s.round;
@@ -144,8 +138,7 @@ static void what_was_said_in_different_rounds_does_not_count_together(void **sta
 }
 
 /* ... or when the leader was there meanwhile: it may have changed everything. */
-static void a_leader_in_between_ends_the_round(void **state) {
-  (void)state;
+TEST(a_leader_in_between_ends_the_round) {
   struct scene s;
   open_orphan(&s, true, "ac");
   scene_hear(&s, JOIN_PROBED, fellow);
@@ -158,8 +151,7 @@ static void a_leader_in_between_ends_the_round(void **state) {
 }
 
 /* Somebody else's word about itself, the founder's own, another member's in the founder's place. */
-static void others_have_no_say(void **state) {
-  (void)state;
+TEST(others_have_no_say) {
   static const struct voice others[] = {
       {.node = 'd'},
       {.node = 'b', .cluster = 'x'},
@@ -174,8 +166,7 @@ static void others_have_no_say(void **state) {
 }
 
 /* What ends with a process cannot be asked for, and is not there. */
-static void members_with_memory_storage_are_not_asked(void **state) {
-  (void)state;
+TEST(members_with_memory_storage_are_not_asked) {
   struct scene s;
   struct join_member info;
   open_orphan(&s, false, "ac");
@@ -189,8 +180,7 @@ static void members_with_memory_storage_are_not_asked(void **state) {
 
 /* Across hosts silence may be a partition. There is nothing to be gained from starting afresh before
  * everybody can be asked: nobody could found before that. */
-static void across_hosts_members_with_memory_storage_are_waited_for(void **state) {
-  (void)state;
+TEST(across_hosts_members_with_memory_storage_are_waited_for) {
   struct scene s;
   open_orphan(&s, true, "ac");
   s.durable = false;
@@ -207,8 +197,7 @@ static void across_hosts_members_with_memory_storage_are_waited_for(void **state
 }
 
 /* It has never told the founder that it knows of the cluster, so it has no vote. */
-static void who_is_not_named_has_nothing_to_wait_for(void **state) {
-  (void)state;
+TEST(who_is_not_named_has_nothing_to_wait_for) {
   struct scene s;
   open_orphan(&s, false, "c");
   assert_false(did(&s, "PROBE"));
@@ -218,8 +207,7 @@ static void who_is_not_named_has_nothing_to_wait_for(void **state) {
 }
 
 /* Its founder may have made it a voter, in an entry that a power cut took. */
-static void it_yields_for_no_other_cluster(void **state) {
-  (void)state;
+TEST(it_yields_for_no_other_cluster) {
   static const struct voice established = {.node = 'e', .cluster = 'y', .established = true, .leader = true};
   static const struct voice unestablished = {.node = 'e', .cluster = 'y', .leader = true};
   for (int peers = 0; peers <= 1; peers++) {
@@ -242,8 +230,7 @@ static void assert_answers(struct scene *s, bool counts) {
 }
 
 /* There may be bytes in the stream that it has not read: what it says could be wrong the next moment. */
-static void a_learner_with_a_stream_does_not_know_what_it_knows(void **state) {
-  (void)state;
+TEST(a_learner_with_a_stream_does_not_know_what_it_knows) {
   struct scene s;
   open_orphan(&s, true, "ac");
   assert_answers(&s, true);
@@ -256,8 +243,7 @@ static void a_learner_with_a_stream_does_not_know_what_it_knows(void **state) {
 }
 
 /* The founder has joined another cluster, at a port where the orphan does not look: its leader tells. */
-static void a_leader_answers_for_its_members(void **state) {
-  (void)state;
+TEST(a_leader_answers_for_its_members) {
   struct scene s;
   scene_open(&s);
   scene_run(&s, 200);
@@ -277,8 +263,7 @@ static void a_leader_answers_for_its_members(void **state) {
 
 /* Both were started again where other ports were free. They know each other's former ones, and ask at the
  * election address. */
-static void who_is_asked_by_two_tells_each_where_the_other_is(void **state) {
-  (void)state;
+TEST(who_is_asked_by_two_tells_each_where_the_other_is) {
   struct scene s;
   scene_open(&s);
   scene_run(&s, 200);
@@ -302,8 +287,7 @@ static void who_is_asked_by_two_tells_each_where_the_other_is(void **state) {
   scene_close(&s);
 }
 
-static void it_asks_where_another_of_its_cluster_is_said_to_be(void **state) {
-  (void)state;
+TEST(it_asks_where_another_of_its_cluster_is_said_to_be) {
   struct scene s;
   open_orphan(&s, false, "ac");
   scene_mark(&s);
@@ -315,26 +299,4 @@ static void it_asks_where_another_of_its_cluster_is_said_to_be(void **state) {
   scene_hear(&s, JOIN_LEADER, (struct voice){.node = 'd', .cluster = 'y', .leads = 'f'});
   assert_false(did(&s, "PROBE"));
   scene_close(&s);
-}
-
-UNIT(orphan) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(it_waits_for_its_founder_and_asks_about),
-      cmocka_unit_test(alone_with_a_founder_that_is_gone_it_starts_afresh),
-      cmocka_unit_test(with_others_it_waits_for_their_word_too),
-      cmocka_unit_test(it_asks_again_whom_it_has_not_heard),
-      cmocka_unit_test(while_somebody_knows_more_it_keeps_its_vote),
-      cmocka_unit_test(what_was_said_in_different_rounds_does_not_count_together),
-      cmocka_unit_test(a_leader_in_between_ends_the_round),
-      cmocka_unit_test(others_have_no_say),
-      cmocka_unit_test(members_with_memory_storage_are_not_asked),
-      cmocka_unit_test(across_hosts_members_with_memory_storage_are_waited_for),
-      cmocka_unit_test(who_is_not_named_has_nothing_to_wait_for),
-      cmocka_unit_test(it_yields_for_no_other_cluster),
-      cmocka_unit_test(a_learner_with_a_stream_does_not_know_what_it_knows),
-      cmocka_unit_test(a_leader_answers_for_its_members),
-      cmocka_unit_test(who_is_asked_by_two_tells_each_where_the_other_is),
-      cmocka_unit_test(it_asks_where_another_of_its_cluster_is_said_to_be),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

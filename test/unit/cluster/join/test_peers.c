@@ -21,8 +21,7 @@ static void assert_reason(struct scene *s, const char *expected) {
 
 /* ---- Founding ---- */
 
-static void the_lowest_founds_when_all_others_are_fresh(void **state) {
-  (void)state;
+TEST(the_lowest_founds_when_all_others_are_fresh) {
   struct scene s;
   open_peer(&s, 'a', "cab"); /* the order of the list is no matter */
   scene_run(&s, 0);
@@ -45,8 +44,7 @@ static void the_lowest_founds_when_all_others_are_fresh(void **state) {
   scene_close(&s);
 }
 
-static void a_list_of_one_founds_at_once(void **state) {
-  (void)state;
+TEST(a_list_of_one_founds_at_once) {
   struct scene s;
   open_peer(&s, 'a', "a");
   scene_run(&s, 1000);
@@ -56,8 +54,7 @@ static void a_list_of_one_founds_at_once(void **state) {
 }
 
 /* It may be the one that knows of a cluster. */
-static void while_one_is_missing_nobody_founds(void **state) {
-  (void)state;
+TEST(while_one_is_missing_nobody_founds) {
   struct scene s;
   open_peer(&s, 'a', "abc");
   scene_run(&s, 0);
@@ -81,8 +78,7 @@ static void while_one_is_missing_nobody_founds(void **state) {
 }
 
 /* b may have come to know a cluster since it answered. */
-static void answers_of_different_rounds_do_not_add_up(void **state) {
-  (void)state;
+TEST(answers_of_different_rounds_do_not_add_up) {
   struct scene s;
   uint64_t first;
   open_peer(&s, 'a', "abc");
@@ -100,8 +96,7 @@ static void answers_of_different_rounds_do_not_add_up(void **state) {
 }
 
 /* A late answer to the round before takes nothing back. */
-static void a_late_answer_is_none(void **state) {
-  (void)state;
+TEST(a_late_answer_is_none) {
   struct scene s;
   open_peer(&s, 'a', "abc");
   scene_run(&s, 0);
@@ -115,8 +110,7 @@ static void a_late_answer_is_none(void **state) {
 }
 
 /* What let it found once tells nothing of what is now. */
-static void a_founder_that_yields_asks_again(void **state) {
-  (void)state;
+TEST(a_founder_that_yields_asks_again) {
   struct scene s;
   open_peer(&s, 'a', "ab");
   scene_run(&s, 0);
@@ -134,8 +128,7 @@ static void a_founder_that_yields_asks_again(void **state) {
 }
 
 /* An answer that waited in the socket of a stopped process tells of the past. */
-static void a_stopped_process_begins_a_new_round(void **state) {
-  (void)state;
+TEST(a_stopped_process_begins_a_new_round) {
   struct scene s;
   open_peer(&s, 'a', "abc");
   scene_run(&s, 0);
@@ -150,8 +143,7 @@ static void a_stopped_process_begins_a_new_round(void **state) {
 }
 
 /* Answers count by the address they come from, and only those of the others. */
-static void who_is_not_on_the_list_has_no_say(void **state) {
-  (void)state;
+TEST(who_is_not_on_the_list_has_no_say) {
   struct scene s;
   open_peer(&s, 'a', "ab");
   scene_run(&s, 0);
@@ -162,8 +154,7 @@ static void who_is_not_on_the_list_has_no_say(void **state) {
 }
 
 /* The others may start later: the one that does is asked at once, not with the next heartbeat. */
-static void a_peer_that_comes_is_asked_at_once(void **state) {
-  (void)state;
+TEST(a_peer_that_comes_is_asked_at_once) {
   struct scene s;
   open_peer(&s, 'a', "ab");
   scene_run(&s, 20);
@@ -180,8 +171,7 @@ static void a_peer_that_comes_is_asked_at_once(void **state) {
   scene_close(&s);
 }
 
-static void only_the_lowest_founds(void **state) {
-  (void)state;
+TEST(only_the_lowest_founds) {
   struct scene s;
   open_peer(&s, 'b', "abc");
   scene_run(&s, 60);
@@ -210,8 +200,7 @@ static void only_the_lowest_founds(void **state) {
 /* ---- Those that are not fresh ---- */
 
 /* Consul's #8376: the lowest was wiped, or is new; the others are a cluster, led or not. */
-static void beside_a_cluster_nobody_founds(void **state) {
-  (void)state;
+TEST(beside_a_cluster_nobody_founds) {
   for (int leader = 0; leader <= 1; leader++) {
     struct scene s;
     const struct voice member = {
@@ -237,8 +226,7 @@ static void beside_a_cluster_nobody_founds(void **state) {
 
 /* Neither does it beside one that has not got anywhere: that one yields first, or is led and can be joined.
  */
-static void beside_an_unestablished_cluster_nobody_founds_either(void **state) {
-  (void)state;
+TEST(beside_an_unestablished_cluster_nobody_founds_either) {
   struct scene s;
   open_peer(&s, 'a', "abc");
   for (int i = 0; i < 20; i++) {
@@ -258,8 +246,7 @@ static void beside_an_unestablished_cluster_nobody_founds_either(void **state) {
 }
 
 /* A cluster that is not on the list, which has this node on its own. */
-static void a_cluster_from_elsewhere_is_no_reason_to_found_either(void **state) {
-  (void)state;
+TEST(a_cluster_from_elsewhere_is_no_reason_to_found_either) {
   struct scene s;
   open_peer(&s, 'a', "ab");
   scene_run(&s, 0);
@@ -274,8 +261,7 @@ static void a_cluster_from_elsewhere_is_no_reason_to_found_either(void **state) 
 
 /* ---- Lists that differ ---- */
 
-static void lists_that_differ_found_nothing_and_say_so(void **state) {
-  (void)state;
+TEST(lists_that_differ_found_nothing_and_say_so) {
   struct address_list other = {.n = 3, .at = {scene_udp('a'), scene_udp('c'), scene_udp('e')}};
   struct scene s;
   open_peer(&s, 'a', "abc");
@@ -299,8 +285,7 @@ static void lists_that_differ_found_nothing_and_say_so(void **state) {
 }
 
 /* Whoever is asked with another list finds out as well, on the list or not, with a list or without. */
-static void who_is_probed_with_another_list_says_so(void **state) {
-  (void)state;
+TEST(who_is_probed_with_another_list_says_so) {
   struct address_list other = {.n = 2, .at = {scene_udp('a'), scene_udp('c')}}, none = {0};
   struct scene s;
   open_peer(&s, 'b', "abc");
@@ -347,8 +332,7 @@ static void open_member(struct scene *s, char self, uint64_t seed) {
 }
 
 /* Each voter after a random part of a heartbeat, so that seldom two ask at once; a learner never. */
-static void after_the_streams_end_every_voter_asks_for_votes(void **state) {
-  (void)state;
+TEST(after_the_streams_end_every_voter_asks_for_votes) {
   uint64_t least = UINT64_MAX, most = 0;
   for (uint64_t seed = 1; seed <= 100; seed++) {
     struct scene s;
@@ -374,8 +358,7 @@ static void after_the_streams_end_every_voter_asks_for_votes(void **state) {
 }
 
 /* ... and who has no room for writes an election timeout later: others are to lead if they can. */
-static void without_room_it_asks_later(void **state) {
-  (void)state;
+TEST(without_room_it_asks_later) {
   struct scene s;
   open_member(&s, 'b', 7);
   scene_follow(&s, 'c', 3);
@@ -390,8 +373,7 @@ static void without_room_it_asks_later(void **state) {
   scene_close(&s);
 }
 
-static void who_hears_a_leader_by_then_or_has_no_vote_does_not(void **state) {
-  (void)state;
+TEST(who_hears_a_leader_by_then_or_has_no_vote_does_not) {
   for (int vote = 0; vote <= 1; vote++) {
     struct scene s;
     open_member(&s, 'b', 7);
@@ -410,8 +392,7 @@ static void who_hears_a_leader_by_then_or_has_no_vote_does_not(void **state) {
 }
 
 /* There may be no leader that could tell it so by ending a stream. */
-static void a_voter_that_starts_again_asks_for_votes(void **state) {
-  (void)state;
+TEST(a_voter_that_starts_again_asks_for_votes) {
   struct scene s;
   open_member(&s, 'b', 7);
   scene_run(&s, HEARTBEAT_MS);
@@ -422,8 +403,7 @@ static void a_voter_that_starts_again_asks_for_votes(void **state) {
 }
 
 /* Its data directory may be an old copy, in which it is the only voter and needs nobody's vote. */
-static void a_voter_that_finds_a_leader_does_not(void **state) {
-  (void)state;
+TEST(a_voter_that_finds_a_leader_does_not) {
   struct scene s;
   open_member(&s, 'b', 7);
   scene_configure(&s, "b", "ac");
@@ -442,8 +422,7 @@ static void open_follower_of_c(struct scene *s) {
 }
 
 /* Its leader finds whoever is in the list. Without one it says why there is none. */
-static void a_follower_leaves_the_answer_to_its_leader(void **state) {
-  (void)state;
+TEST(a_follower_leaves_the_answer_to_its_leader) {
   struct scene s;
   open_follower_of_c(&s);
   scene_hear(&s, JOIN_ACCEPT, (struct voice){.node = 'a'});
@@ -455,8 +434,7 @@ static void a_follower_leaves_the_answer_to_its_leader(void **state) {
 }
 
 /* A list may name followers alone. Who founds nothing, and who might, then ask whom these name. */
-static void who_knows_only_a_follower_is_shown_its_leader(void **state) {
-  (void)state;
+TEST(who_knows_only_a_follower_is_shown_its_leader) {
   struct scene s;
   open_follower_of_c(&s);
   scene_hear(&s, JOIN_ACCEPT, (struct voice){.node = 'f'});
@@ -479,8 +457,7 @@ static void who_knows_only_a_follower_is_shown_its_leader(void **state) {
 }
 
 /* At every address from which no member is with it there may be one that does not know it. */
-static void a_leader_announces_itself_where_nobody_is_with_it(void **state) {
-  (void)state;
+TEST(a_leader_announces_itself_where_nobody_is_with_it) {
   struct scene s;
   open_member(&s, 'b', 7);
   scene_lead(&s, 3);
@@ -492,8 +469,7 @@ static void a_leader_announces_itself_where_nobody_is_with_it(void **state) {
 }
 
 /* Of two clusters that have got nowhere the one with the higher leader yields, and that is the end of it. */
-static void of_two_unestablished_leaders_the_higher_yields(void **state) {
-  (void)state;
+TEST(of_two_unestablished_leaders_the_higher_yields) {
   for (char self = 'a'; self <= 'c'; self = (char)(self + 2)) {
     const struct voice other = {.node = 'b', .cluster = 'y', .term = 9, .leader = true, .announces = true};
     struct scene s;
@@ -510,8 +486,7 @@ static void of_two_unestablished_leaders_the_higher_yields(void **state) {
 }
 
 /* ... and whoever only follows leaves that to its leader. */
-static void a_learner_does_not_yield_for_a_rival_of_its_leader(void **state) {
-  (void)state;
+TEST(a_learner_does_not_yield_for_a_rival_of_its_leader) {
   static const struct voice rival = {.node = 'a', .cluster = 'y', .term = 9, .leader = true};
   struct scene s;
   open_member(&s, 'c', 7);
@@ -546,8 +521,7 @@ static bool replaces(const struct voice *voice, struct address udp) {
 }
 
 /* Every host has 127.0.0.1:8003, so that says nothing across hosts; the election address says it all. */
-static void a_loopback_address_is_nobodys_across_hosts(void **state) {
-  (void)state;
+TEST(a_loopback_address_is_nobodys_across_hosts) {
   const struct voice same_http = {.node = 'd', .cluster = '=', .http_port = 8003};
   const struct voice same_name = {.node = 'd', .cluster = '=', .name = "c"};
   const struct voice another = {.node = 'd', .cluster = '='};
@@ -555,36 +529,4 @@ static void a_loopback_address_is_nobodys_across_hosts(void **state) {
   assert_false(replaces(&another, scene_udp('d')));
   assert_true(replaces(&same_name, scene_udp('d')));
   assert_true(replaces(&another, scene_udp('c')));
-}
-
-UNIT(peers) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(the_lowest_founds_when_all_others_are_fresh),
-      cmocka_unit_test(a_list_of_one_founds_at_once),
-      cmocka_unit_test(while_one_is_missing_nobody_founds),
-      cmocka_unit_test(answers_of_different_rounds_do_not_add_up),
-      cmocka_unit_test(a_late_answer_is_none),
-      cmocka_unit_test(a_founder_that_yields_asks_again),
-      cmocka_unit_test(a_stopped_process_begins_a_new_round),
-      cmocka_unit_test(who_is_not_on_the_list_has_no_say),
-      cmocka_unit_test(a_peer_that_comes_is_asked_at_once),
-      cmocka_unit_test(only_the_lowest_founds),
-      cmocka_unit_test(beside_a_cluster_nobody_founds),
-      cmocka_unit_test(beside_an_unestablished_cluster_nobody_founds_either),
-      cmocka_unit_test(a_cluster_from_elsewhere_is_no_reason_to_found_either),
-      cmocka_unit_test(lists_that_differ_found_nothing_and_say_so),
-      cmocka_unit_test(who_is_probed_with_another_list_says_so),
-      cmocka_unit_test(after_the_streams_end_every_voter_asks_for_votes),
-      cmocka_unit_test(without_room_it_asks_later),
-      cmocka_unit_test(who_hears_a_leader_by_then_or_has_no_vote_does_not),
-      cmocka_unit_test(a_voter_that_starts_again_asks_for_votes),
-      cmocka_unit_test(a_voter_that_finds_a_leader_does_not),
-      cmocka_unit_test(a_follower_leaves_the_answer_to_its_leader),
-      cmocka_unit_test(who_knows_only_a_follower_is_shown_its_leader),
-      cmocka_unit_test(a_leader_announces_itself_where_nobody_is_with_it),
-      cmocka_unit_test(of_two_unestablished_leaders_the_higher_yields),
-      cmocka_unit_test(a_learner_does_not_yield_for_a_rival_of_its_leader),
-      cmocka_unit_test(a_loopback_address_is_nobodys_across_hosts),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -20,8 +20,7 @@ static void assert_reason_has(struct scene *s, const char *expected) {
 
 /* ---- Fresh ---- */
 
-static void the_holder_that_listens(void **state) {
-  (void)state;
+TEST(the_holder_that_listens) {
   struct scene s;
   scene_open(&s);
   scene_run(&s, 100);
@@ -30,8 +29,7 @@ static void the_holder_that_listens(void **state) {
   scene_close(&s);
 }
 
-static void the_address_is_held_but_silent(void **state) {
-  (void)state;
+TEST(the_address_is_held_but_silent) {
   struct scene s;
   scene_open(&s);
   s.address = ADDRESS_TAKEN;
@@ -45,8 +43,7 @@ static void the_address_is_held_but_silent(void **state) {
   scene_close(&s);
 }
 
-static void a_cluster_without_a_leader_is_waited_for(void **state) {
-  (void)state;
+TEST(a_cluster_without_a_leader_is_waited_for) {
   struct scene s;
   scene_open(&s);
   s.address = ADDRESS_TAKEN;
@@ -57,8 +54,7 @@ static void a_cluster_without_a_leader_is_waited_for(void **state) {
   scene_close(&s);
 }
 
-static void the_refused(void **state) {
-  (void)state;
+TEST(the_refused) {
   struct scene s;
   scene_open(&s);
   s.address = ADDRESS_TAKEN;
@@ -80,8 +76,7 @@ static void open_member(struct scene *s, const char *voters, const char *learner
   scene_lose_leader(s);
 }
 
-static void a_voter_counts_whom_it_reaches(void **state) {
-  (void)state;
+TEST(a_voter_counts_whom_it_reaches) {
   struct scene s;
   open_member(&s, "abc", "");
   scene_run(&s, 100);
@@ -100,8 +95,7 @@ static void a_voter_counts_whom_it_reaches(void **state) {
 }
 
 /* A node that has just been started has not heard for that long, whatever the clock says. */
-static void nobody_is_silent_for_longer_than_this_node_lives(void **state) {
-  (void)state;
+TEST(nobody_is_silent_for_longer_than_this_node_lives) {
   struct scene s;
   open_member(&s, "abc", "");
   scene_peer(&s, 'b')->last_contact_ms = scene_peer(&s, 'c')->last_contact_ms = 0;
@@ -111,9 +105,8 @@ static void nobody_is_silent_for_longer_than_this_node_lives(void **state) {
 }
 
 /* The others run, so 'coracle recover' would split the cluster. */
-static void another_secret_is_named(void **state) {
+TEST(another_secret_is_named) {
   static const struct address from = {.family = ADDRESS_IP4, .ip = {10, 0, 0, 2}, .port = 8000};
-  (void)state;
   for (int votes = 0; votes < 2; votes++) {
     struct scene s;
     open_member(&s, votes ? "abc" : "bc", votes ? "" : "a");
@@ -127,8 +120,7 @@ static void another_secret_is_named(void **state) {
 }
 
 /* Learners do not count. */
-static void a_learner_says_it_is_one(void **state) {
-  (void)state;
+TEST(a_learner_says_it_is_one) {
   struct scene s;
   open_member(&s, "bc", "a");
   scene_run(&s, 100);
@@ -141,8 +133,7 @@ static void a_learner_says_it_is_one(void **state) {
 }
 
 /* Long names do not push out the remedy. */
-static void the_remedy_is_there_with_long_names_too(void **state) {
-  (void)state;
+TEST(the_remedy_is_there_with_long_names_too) {
   struct scene s;
   open_member(&s, "abcdefghijklmnop", "");
   for (uint32_t i = 0; i < s.configuration.members_n; i++) {
@@ -165,8 +156,7 @@ static void the_remedy_is_there_with_long_names_too(void **state) {
 
 /* ---- Step 8 ---- */
 
-static void http_opens_after_two_election_timeouts(void **state) {
-  (void)state;
+TEST(http_opens_after_two_election_timeouts) {
   struct scene s;
   scene_open(&s);
   s.address = ADDRESS_TAKEN;
@@ -178,20 +168,4 @@ static void http_opens_after_two_election_timeouts(void **state) {
   scene_run(&s, 5000); /* once */
   assert_null(memmem(s.script.data, s.script.n, "open http", 9));
   scene_close(&s);
-}
-
-UNIT(reasons) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(the_holder_that_listens),
-      cmocka_unit_test(the_address_is_held_but_silent),
-      cmocka_unit_test(a_cluster_without_a_leader_is_waited_for),
-      cmocka_unit_test(the_refused),
-      cmocka_unit_test(a_voter_counts_whom_it_reaches),
-      cmocka_unit_test(nobody_is_silent_for_longer_than_this_node_lives),
-      cmocka_unit_test(another_secret_is_named),
-      cmocka_unit_test(a_learner_says_it_is_one),
-      cmocka_unit_test(the_remedy_is_there_with_long_names_too),
-      cmocka_unit_test(http_opens_after_two_election_timeouts),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

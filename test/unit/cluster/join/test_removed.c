@@ -27,8 +27,7 @@ static void open_leader(struct scene *s) {
   scene_mark(s);
 }
 
-static void who_was_a_member_and_is_none_was_removed(void **state) {
-  (void)state;
+TEST(who_was_a_member_and_is_none_was_removed) {
   struct scene s;
   open_leader(&s);
   scene_hear(&s, JOIN_ACCEPT, (struct voice){.node = 'd', .cluster = '=', .was_member = true});
@@ -40,8 +39,7 @@ static void who_was_a_member_and_is_none_was_removed(void **state) {
 
 /* It was told of the cluster, and perhaps added, when the leader fell: no configuration that lasted had it.
  */
-static void who_never_was_a_member_is_taken_in(void **state) {
-  (void)state;
+TEST(who_never_was_a_member_is_taken_in) {
   struct scene s;
   open_leader(&s);
   scene_hear(&s, JOIN_ACCEPT, (struct voice){.node = 'd', .cluster = '='});
@@ -50,8 +48,7 @@ static void who_never_was_a_member_is_taken_in(void **state) {
 }
 
 /* Silent is not dead, and a log in memory is as good as any while its process lives. */
-static void a_memory_member_is_taken_back(void **state) {
-  (void)state;
+TEST(a_memory_member_is_taken_back) {
   struct scene s;
   open_leader(&s);
   scene_hear(&s, JOIN_ACCEPT,
@@ -61,8 +58,7 @@ static void a_memory_member_is_taken_back(void **state) {
 }
 
 /* A removal that is not committed may yet be undone, and so may what a new leader finds in its log. */
-static void nobody_is_told_before_it_is_certain(void **state) {
-  (void)state;
+TEST(nobody_is_told_before_it_is_certain) {
   static const struct voice removed = {.node = 'd', .cluster = '=', .was_member = true};
   struct scene s;
   open_leader(&s);
@@ -86,8 +82,7 @@ static bool says_it_was_member(struct scene *s) {
   return s->sent.card.was_member;
 }
 
-static void a_node_says_what_it_was(void **state) {
-  (void)state;
+TEST(a_node_says_what_it_was) {
   struct scene s;
   open_durable(&s, "abc", "");
   s.address = ADDRESS_TAKEN;
@@ -110,8 +105,7 @@ static void a_node_says_what_it_was(void **state) {
   scene_close(&s);
 }
 
-static void a_removed_node_stays_out(void **state) {
-  (void)state;
+TEST(a_removed_node_stays_out) {
   struct scene s;
   open_durable(&s, "abc", "");
   scene_run(&s, 0);
@@ -138,8 +132,7 @@ static void a_removed_node_stays_out(void **state) {
 }
 
 /* It slept while this node was taken in. And whatever it was told, who hears a leader is a member. */
-static void a_leader_of_the_past_removes_nobody(void **state) {
-  (void)state;
+TEST(a_leader_of_the_past_removes_nobody) {
   struct scene s;
   open_durable(&s, "abc", "");
   scene_run(&s, 0);
@@ -154,8 +147,7 @@ static void a_leader_of_the_past_removes_nobody(void **state) {
   scene_close(&s);
 }
 
-static void others_removals_are_no_affair_of_this_node(void **state) {
-  (void)state;
+TEST(others_removals_are_no_affair_of_this_node) {
   struct scene s;
   open_durable(&s, "abc", "");
   scene_run(&s, 0);
@@ -170,18 +162,4 @@ static void others_removals_are_no_affair_of_this_node(void **state) {
   scene_hear(&s, JOIN_REMOVED, (struct voice){.node = 'b'});
   assert_false(join_is_removed(s.join));
   scene_close(&s);
-}
-
-UNIT(removed) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(who_was_a_member_and_is_none_was_removed),
-      cmocka_unit_test(who_never_was_a_member_is_taken_in),
-      cmocka_unit_test(a_memory_member_is_taken_back),
-      cmocka_unit_test(nobody_is_told_before_it_is_certain),
-      cmocka_unit_test(a_node_says_what_it_was),
-      cmocka_unit_test(a_removed_node_stays_out),
-      cmocka_unit_test(a_leader_of_the_past_removes_nobody),
-      cmocka_unit_test(others_removals_are_no_affair_of_this_node),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

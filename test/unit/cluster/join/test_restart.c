@@ -21,8 +21,7 @@ static void open_restored(struct scene *s, const char *voters, const char *learn
 
 /* ---- The node itself ---- */
 
-static void a_voter_that_wins_the_address_asks_for_votes(void **state) {
-  (void)state;
+TEST(a_voter_that_wins_the_address_asks_for_votes) {
   struct scene s;
   open_restored(&s, "abc", "");
   scene_run(&s, 0);
@@ -32,8 +31,7 @@ static void a_voter_that_wins_the_address_asks_for_votes(void **state) {
   scene_close(&s);
 }
 
-static void a_voter_that_does_not_win_it_looks_for_the_leader(void **state) {
-  (void)state;
+TEST(a_voter_that_does_not_win_it_looks_for_the_leader) {
   static const struct voice leader = {
       .node = 'b', .cluster = 'x', .term = 3, .established = true, .leader = true};
   struct scene s;
@@ -60,8 +58,7 @@ static void a_voter_that_does_not_win_it_looks_for_the_leader(void **state) {
 }
 
 /* Only voters may ask for votes. */
-static void a_learner_leaves_the_address_alone(void **state) {
-  (void)state;
+TEST(a_learner_leaves_the_address_alone) {
   struct scene s;
   open_restored(&s, "bc", "a");
   scene_run(&s, 60);
@@ -76,8 +73,7 @@ static void a_learner_leaves_the_address_alone(void **state) {
 
 /* Everybody has come back at new ports: the leader's heartbeats go astray, and its announcement finds this
  * node at the address alone. */
-static void a_member_at_the_address_answers_its_leaders_announcement(void **state) {
-  (void)state;
+TEST(a_member_at_the_address_answers_its_leaders_announcement) {
   static const struct voice announcement = {
       .node = 'b', .cluster = 'x', .term = 3, .established = true, .leader = true, .announces = true};
   struct scene s;
@@ -94,8 +90,7 @@ static void a_member_at_the_address_answers_its_leaders_announcement(void **stat
   scene_close(&s);
 }
 
-static void without_a_leader_http_opens_all_the_same_and_says_why(void **state) {
-  (void)state;
+TEST(without_a_leader_http_opens_all_the_same_and_says_why) {
   struct scene s;
   open_restored(&s, "abc", "");
   s.address = ADDRESS_TAKEN;
@@ -111,8 +106,7 @@ static void without_a_leader_http_opens_all_the_same_and_says_why(void **state) 
 }
 
 /* It had founded a cluster that nobody joined, and meanwhile there is another. */
-static void a_founder_that_was_left_alone_yields_to_an_established_cluster(void **state) {
-  (void)state;
+TEST(a_founder_that_was_left_alone_yields_to_an_established_cluster) {
   struct scene s;
   open_restored(&s, "a", "");
   scene_run(&s, 0);
@@ -156,8 +150,7 @@ static void commit(struct scene *s) {
   scene_tick(s);
 }
 
-static void a_members_new_http_address_is_logged(void **state) {
-  (void)state;
+TEST(a_members_new_http_address_is_logged) {
   struct scene s;
   open_leader(&s);
   scene_hear(&s, JOIN_ACCEPT, (struct voice){.node = 'b', .cluster = '=', .http_port = 8102});
@@ -175,8 +168,7 @@ static void a_members_new_http_address_is_logged(void **state) {
 }
 
 /* Any datagram tells where its sender is, and the newest counts. */
-static void a_members_new_udp_address_is_logged(void **state) {
-  (void)state;
+TEST(a_members_new_udp_address_is_logged) {
   struct scene s;
   const struct address moved = scene_udp('m');
   struct address found;
@@ -193,8 +185,7 @@ static void a_members_new_udp_address_is_logged(void **state) {
   scene_close(&s);
 }
 
-static void a_leader_logs_where_it_is_itself(void **state) {
-  (void)state;
+TEST(a_leader_logs_where_it_is_itself) {
   struct scene s;
   struct join_options options = scene_options();
   memset(options.cluster, 'x', sizeof options.cluster);
@@ -212,8 +203,7 @@ static void a_leader_logs_where_it_is_itself(void **state) {
 }
 
 /* Before it has committed an entry of its term, and while another change is pending, it waits. */
-static void a_move_waits_its_turn(void **state) {
-  (void)state;
+TEST(a_move_waits_its_turn) {
   struct scene s;
   open_leader(&s);
   s.situation.raft.committed_own_term = false;
@@ -231,8 +221,7 @@ static void a_move_waits_its_turn(void **state) {
 
 /* All three were started again without options, and the race for the ports went another way this time. Each
  * is where the log has another: were they refused for that, nobody would ever be let in. */
-static void members_that_changed_places_are_let_in(void **state) {
-  (void)state;
+TEST(members_that_changed_places_are_let_in) {
   struct scene s;
   open_leader(&s);
   scene_hear(&s, JOIN_ACCEPT, (struct voice){.node = 'b', .cluster = '=', .name = "c", .http_port = 8003});
@@ -253,8 +242,7 @@ static void members_that_changed_places_are_let_in(void **state) {
 }
 
 /* It keeps the name that the log has for it, for good. */
-static void a_member_cannot_take_anothers_name(void **state) {
-  (void)state;
+TEST(a_member_cannot_take_anothers_name) {
   struct scene s;
   open_leader(&s);
   for (int i = 0; i < 3; i++)
@@ -266,8 +254,7 @@ static void a_member_cannot_take_anothers_name(void **state) {
 }
 
 /* The stream goes where the newest handshake says. */
-static void the_stream_goes_to_the_new_address(void **state) {
-  (void)state;
+TEST(the_stream_goes_to_the_new_address) {
   static const struct voice moved = {.node = 'b', .cluster = '=', .http_port = 8102};
   struct scene s;
   open_leader(&s);
@@ -279,23 +266,4 @@ static void the_stream_goes_to_the_new_address(void **state) {
                     "0 SAVED to b\n"
                     "0 link b at 8102\n");
   scene_close(&s);
-}
-
-UNIT(restart) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_voter_that_wins_the_address_asks_for_votes),
-      cmocka_unit_test(a_voter_that_does_not_win_it_looks_for_the_leader),
-      cmocka_unit_test(a_learner_leaves_the_address_alone),
-      cmocka_unit_test(a_member_at_the_address_answers_its_leaders_announcement),
-      cmocka_unit_test(without_a_leader_http_opens_all_the_same_and_says_why),
-      cmocka_unit_test(a_founder_that_was_left_alone_yields_to_an_established_cluster),
-      cmocka_unit_test(a_members_new_http_address_is_logged),
-      cmocka_unit_test(a_members_new_udp_address_is_logged),
-      cmocka_unit_test(a_leader_logs_where_it_is_itself),
-      cmocka_unit_test(a_move_waits_its_turn),
-      cmocka_unit_test(members_that_changed_places_are_let_in),
-      cmocka_unit_test(a_member_cannot_take_anothers_name),
-      cmocka_unit_test(the_stream_goes_to_the_new_address),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

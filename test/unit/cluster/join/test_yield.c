@@ -47,8 +47,7 @@ static void yields(bool established, bool holding, bool other_established, bool 
   scene_close(&s);
 }
 
-static void who_yields_when_two_clusters_meet(void **state) {
-  (void)state;
+TEST(who_yields_when_two_clusters_meet) {
   yields(false, true, true, true);
   yields(false, false, true, true);
   yields(false, false, false, true);
@@ -61,8 +60,7 @@ static void who_yields_when_two_clusters_meet(void **state) {
 
 /* The holder of the address hears the other; the other hears of it by the answer. Neither goes on for long.
  */
-static void the_holder_tells_a_foreign_leader_who_it_is(void **state) {
-  (void)state;
+TEST(the_holder_tells_a_foreign_leader_who_it_is) {
   for (int established = 0; established <= 1; established++) {
     struct scene s;
     open_founder(&s, established == 1, true);
@@ -87,8 +85,7 @@ static void the_holder_tells_a_foreign_leader_who_it_is(void **state) {
 }
 
 /* To yield is to be another node: new id, no cluster, and the address is let go of. */
-static void to_yield_is_to_start_afresh(void **state) {
-  (void)state;
+TEST(to_yield_is_to_start_afresh) {
   struct scene s;
   open_founder(&s, false, true);
   scene_hear(&s, JOIN_ACCEPT, (struct voice){.node = 'c', .cluster = 'x', .established = true});
@@ -100,8 +97,7 @@ static void to_yield_is_to_start_afresh(void **state) {
   scene_close(&s);
 }
 
-static void two_established_clusters_say_so_and_stay(void **state) {
-  (void)state;
+TEST(two_established_clusters_say_so_and_stay) {
   static const struct voice rival = {
       .node = 'c', .cluster = 'x', .term = 9, .established = true, .leader = true, .announces = true};
   struct scene s;
@@ -139,8 +135,7 @@ static void two_established_clusters_say_so_and_stay(void **state) {
 
 /* A learner that hears its leader leaves it to that one, which may just have made it a voter, in an entry
  * that it has not got. Found by the model (test/model/, LED_LEARNERS_YIELD). */
-static void a_learner_that_is_led_yields_for_nobody(void **state) {
-  (void)state;
+TEST(a_learner_that_is_led_yields_for_nobody) {
   for (int led = 0; led <= 1; led++) {
     struct scene s;
     scene_open(&s);
@@ -172,8 +167,7 @@ static void open_orphan(struct scene *s, bool established) {
   scene_mark(s);
 }
 
-static void an_orphan_starts_afresh(void **state) {
-  (void)state;
+TEST(an_orphan_starts_afresh) {
   struct scene s;
   open_orphan(&s, false);
   scene_run(&s, ELECTION_TIMEOUT_MS - 1);
@@ -184,8 +178,7 @@ static void an_orphan_starts_afresh(void **state) {
   scene_close(&s);
 }
 
-static void an_orphan_of_an_established_cluster_waits(void **state) {
-  (void)state;
+TEST(an_orphan_of_an_established_cluster_waits) {
   struct scene s;
   open_orphan(&s, true);
   scene_run(&s, 20 * ELECTION_TIMEOUT_MS);
@@ -194,8 +187,7 @@ static void an_orphan_of_an_established_cluster_waits(void **state) {
 }
 
 /* Somebody of its cluster is alive, and may come to lead it. */
-static void an_orphan_waits_while_its_cluster_is_heard(void **state) {
-  (void)state;
+TEST(an_orphan_waits_while_its_cluster_is_heard) {
   struct scene s;
   open_orphan(&s, false);
   for (int i = 0; i < 20; i++) {
@@ -214,8 +206,7 @@ static void an_orphan_waits_while_its_cluster_is_heard(void **state) {
 }
 
 /* Two learners who ask each other for their leader would otherwise wait for it for ever. */
-static void orphans_do_not_wait_for_each_other(void **state) {
-  (void)state;
+TEST(orphans_do_not_wait_for_each_other) {
   struct scene s;
   open_orphan(&s, false);
   for (int i = 0; i < 11; i++) {
@@ -228,8 +219,7 @@ static void orphans_do_not_wait_for_each_other(void **state) {
 }
 
 /* The leader may have spoken all the time. */
-static void an_orphan_that_was_stopped_listens_first(void **state) {
-  (void)state;
+TEST(an_orphan_that_was_stopped_listens_first) {
   struct scene s;
   open_orphan(&s, false);
   scene_run(&s, 100);
@@ -244,8 +234,7 @@ static void an_orphan_that_was_stopped_listens_first(void **state) {
 }
 
 /* A foreign cluster's chatter is no sign of life. */
-static void an_orphan_does_not_wait_for_strangers(void **state) {
-  (void)state;
+TEST(an_orphan_does_not_wait_for_strangers) {
   struct scene s;
   open_orphan(&s, false);
   for (int i = 0; i < 11; i++) {
@@ -254,21 +243,4 @@ static void an_orphan_does_not_wait_for_strangers(void **state) {
   }
   assert_int_not_equal(join_id(s.join), 1);
   scene_close(&s);
-}
-
-UNIT(yield) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(who_yields_when_two_clusters_meet),
-      cmocka_unit_test(the_holder_tells_a_foreign_leader_who_it_is),
-      cmocka_unit_test(to_yield_is_to_start_afresh),
-      cmocka_unit_test(two_established_clusters_say_so_and_stay),
-      cmocka_unit_test(a_learner_that_is_led_yields_for_nobody),
-      cmocka_unit_test(an_orphan_starts_afresh),
-      cmocka_unit_test(an_orphan_of_an_established_cluster_waits),
-      cmocka_unit_test(an_orphan_waits_while_its_cluster_is_heard),
-      cmocka_unit_test(orphans_do_not_wait_for_each_other),
-      cmocka_unit_test(an_orphan_that_was_stopped_listens_first),
-      cmocka_unit_test(an_orphan_does_not_wait_for_strangers),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -81,8 +81,7 @@ static void reseal(struct bytes *datagram) {
                 datagram->n - SEALED_OFFSET, datagram->data + TAG_OFFSET);
 }
 
-static void layout_is_pinned(void **state) {
-  (void)state;
+TEST(layout_is_pinned) {
   struct bytes out = sealed_sample();
   assert_golden(out.data, CLEAR_BYTES, "4352434c 01 01 0000");
   assert_memory_equal(out.data + CLEAR_BYTES, nonce, sizeof nonce);
@@ -91,8 +90,7 @@ static void layout_is_pinned(void **state) {
   bytes_close(&out);
 }
 
-static void round_trips_with_every_size_of_body(void **state) {
-  (void)state;
+TEST(round_trips_with_every_size_of_body) {
   struct bytes out = {0};
   char body[DATAGRAM_BYTES_MAX];
   for (size_t i = 0; i < sizeof body; i++) body[i] = (char)i;
@@ -109,8 +107,7 @@ static void round_trips_with_every_size_of_body(void **state) {
   bytes_close(&out);
 }
 
-static void too_short_and_too_long_are_dropped(void **state) {
-  (void)state;
+TEST(too_short_and_too_long_are_dropped) {
   struct bytes out = sealed_sample();
   assert_int_equal(fault_of(NULL, 0), DATAGRAM_SHORT);
   for (size_t n = 0; n < DATAGRAM_HEADER_BYTES; n++) assert_int_equal(fault_of(out.data, n), DATAGRAM_SHORT);
@@ -126,8 +123,7 @@ static void too_short_and_too_long_are_dropped(void **state) {
 }
 
 /* Any bit of it: nothing is believed of a datagram that is not all there as it was sealed. */
-static void every_flipped_bit_breaks_the_seal(void **state) {
-  (void)state;
+TEST(every_flipped_bit_breaks_the_seal) {
   struct bytes sent = sealed_sample();
   for (size_t bit = 0; bit < 8 * sent.n; bit++) {
     size_t offset = bit / 8;
@@ -141,8 +137,7 @@ static void every_flipped_bit_breaks_the_seal(void **state) {
   bytes_close(&sent);
 }
 
-static void another_key_opens_nothing(void **state) {
-  (void)state;
+TEST(another_key_opens_nothing) {
   struct bytes sent = sealed_sample();
   struct datagram opened;
   uint8_t plain[DATAGRAM_BYTES_MAX], other[SEAL_KEY_BYTES];
@@ -155,8 +150,7 @@ static void another_key_opens_nothing(void **state) {
 }
 
 /* Not even one whose bytes are all right but for the seal, as versions before had them. */
-static void nothing_goes_without_a_seal(void **state) {
-  (void)state;
+TEST(nothing_goes_without_a_seal) {
   struct bytes sent = sealed_sample();
   unseal(&sent);
   assert_int_equal(fault_of(sent.data, sent.n), DATAGRAM_SEAL);
@@ -182,8 +176,7 @@ static enum datagram_fault fault_at(size_t offset) {
 
 /* Each bit that is sealed is refused, or read as just that change: sealing what was read gives the changed
  * bytes again. */
-static void every_bit_means_something(void **state) {
-  (void)state;
+TEST(every_bit_means_something) {
   struct bytes again = {0};
   for (size_t bit = 0; bit < 8 * (DATAGRAM_HEADER_BYTES + 3); bit++) {
     size_t offset = bit / 8;
@@ -211,8 +204,7 @@ static void every_bit_means_something(void **state) {
 
 /* With everything wrong at once and one thing after the other put right, the faults come in the order of the
  * list. */
-static void the_first_fault_in_the_list_is_told(void **state) {
-  (void)state;
+TEST(the_first_fault_in_the_list_is_told) {
   uint8_t data[DATAGRAM_BYTES_MAX + 1];
   struct bytes sealed = {.data = data, .n = 200};
   memset(data, 0xff, sizeof data);
@@ -248,24 +240,8 @@ static void the_first_fault_in_the_list_is_told(void **state) {
   assert_int_equal(fault_of(data, 200), DATAGRAM_NONE);
 }
 
-static void every_fault_has_its_text(void **state) {
-  (void)state;
+TEST(every_fault_has_its_text) {
   assert_string_equal(datagram_fault_text(DATAGRAM_BODY), "its body is malformed");
   for (int fault = 0; fault < DATAGRAM_FAULTS_N; fault++)
     assert_non_null(datagram_fault_text((enum datagram_fault)fault));
-}
-
-UNIT(datagram) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(layout_is_pinned),
-      cmocka_unit_test(round_trips_with_every_size_of_body),
-      cmocka_unit_test(too_short_and_too_long_are_dropped),
-      cmocka_unit_test(every_flipped_bit_breaks_the_seal),
-      cmocka_unit_test(another_key_opens_nothing),
-      cmocka_unit_test(nothing_goes_without_a_seal),
-      cmocka_unit_test(every_bit_means_something),
-      cmocka_unit_test(the_first_fault_in_the_list_is_told),
-      cmocka_unit_test(every_fault_has_its_text),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

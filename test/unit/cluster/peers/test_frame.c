@@ -54,8 +54,7 @@ static int next_exactly(const void *data, size_t n) {
   return result;
 }
 
-static void plain_layout_is_pinned(void **state) {
-  (void)state;
+TEST(plain_layout_is_pinned) {
   struct bytes out = {0};
   put_frame(&out, FRAME_APPEND, "abc", 3);
   put_frame(&out, FRAME_APPEND_REPLY, "abc", 3);
@@ -67,8 +66,7 @@ static void plain_layout_is_pinned(void **state) {
   bytes_close(&out);
 }
 
-static void a_stream_is_cut_into_its_frames(void **state) {
-  (void)state;
+TEST(a_stream_is_cut_into_its_frames) {
   static const struct {
     enum frame_type type;
     size_t payload_bytes;
@@ -96,8 +94,7 @@ static void a_stream_is_cut_into_its_frames(void **state) {
 }
 
 /* Sealed one at a time behind what leaves as it is, they are the same bytes. */
-static void frames_are_sealed_where_they_stand(void **state) {
-  (void)state;
+TEST(frames_are_sealed_where_they_stand) {
   struct bytes all = sealed_frames(), plain = three_frames(), out = {0};
   struct seal_stream seal = fresh;
   const size_t first = FRAME_HEADER_BYTES + 42;
@@ -117,8 +114,7 @@ static void frames_are_sealed_where_they_stand(void **state) {
 }
 
 /* Every proper beginning of a frame asks for more, and says how much. */
-static void a_frame_may_come_in_pieces(void **state) {
-  (void)state;
+TEST(a_frame_may_come_in_pieces) {
   struct seal_stream seal = fresh;
   struct bytes out = {0};
   put_frame(&out, FRAME_APPEND, "0123456789", 10);
@@ -157,8 +153,7 @@ static int expected_of_damage(const uint8_t *stream, size_t n) {
 
 /* No single flipped bit leaves a frame, neither alone nor with more of the stream behind it, which a greater
  * length takes in. */
-static void every_flipped_bit_is_noticed(void **state) {
-  (void)state;
+TEST(every_flipped_bit_is_noticed) {
   struct bytes stream = sealed_frames();
   size_t first_bytes = FRAME_HEADER_BYTES + 42;
   for (size_t bit = 0; bit < 8 * first_bytes; bit++) {
@@ -173,8 +168,7 @@ static void every_flipped_bit_is_noticed(void **state) {
 
 /* A frame opens in its place and nowhere else: not twice, not earlier, not later, not the other way, not on
  * another stream. */
-static void a_frame_has_its_place(void **state) {
-  (void)state;
+TEST(a_frame_has_its_place) {
   enum { FRAMES = 5, BYTES = FRAME_HEADER_BYTES + 7 };
   struct bytes stream = {0};
   struct seal_stream seal = fresh;
@@ -202,8 +196,7 @@ static void a_frame_has_its_place(void **state) {
 
 /* What a plain header alone shows is refused before any payload is waited for; of a sealed one only the
  * length shows. */
-static void a_wrong_header_is_refused_at_once(void **state) {
-  (void)state;
+TEST(a_wrong_header_is_refused_at_once) {
   enum { TYPE = 20 };
   uint8_t header[FRAME_HEADER_BYTES] = {0xff, 0xff, 0xff, 0xff, [TYPE] = FRAME_APPEND};
   assert_int_equal(next_exactly(header, sizeof header), CORACLE_ELIMIT);
@@ -227,8 +220,7 @@ static void a_wrong_header_is_refused_at_once(void **state) {
   assert_int_equal(next_exactly(header, sizeof header), 0);
 }
 
-static void the_largest_frame_passes(void **state) {
-  (void)state;
+TEST(the_largest_frame_passes) {
   struct bytes out = {0};
   struct seal_stream sealing = fresh, opening = fresh;
   size_t consumed;
@@ -244,18 +236,4 @@ static void the_largest_frame_passes(void **state) {
   assert_int_equal(frame.payload.n, FRAME_BYTES_MAX);
   for (size_t i = 0; i < FRAME_BYTES_MAX; i++) assert_int_equal(frame.payload.at[i], 'x');
   bytes_close(&out);
-}
-
-UNIT(frame) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(plain_layout_is_pinned),
-      cmocka_unit_test(a_stream_is_cut_into_its_frames),
-      cmocka_unit_test(frames_are_sealed_where_they_stand),
-      cmocka_unit_test(a_frame_may_come_in_pieces),
-      cmocka_unit_test(every_flipped_bit_is_noticed),
-      cmocka_unit_test(a_frame_has_its_place),
-      cmocka_unit_test(a_wrong_header_is_refused_at_once),
-      cmocka_unit_test(the_largest_frame_passes),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

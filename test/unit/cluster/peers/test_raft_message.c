@@ -84,8 +84,7 @@ static void assert_same_body(const struct coracle_raft_message *a, const struct 
   }
 }
 
-static void bodies_are_pinned_and_round_trip(void **state) {
-  (void)state;
+TEST(bodies_are_pinned_and_round_trip) {
   for (size_t i = 0; i < DATAGRAM_MESSAGES_N; i++) {
     const struct coracle_raft_message *sent = &datagram_messages[i].message;
     struct coracle_raft_message received;
@@ -102,8 +101,7 @@ static void bodies_are_pinned_and_round_trip(void **state) {
   }
 }
 
-static void bodies_of_another_size_are_refused(void **state) {
-  (void)state;
+TEST(bodies_of_another_size_are_refused) {
   for (size_t i = 0; i < DATAGRAM_MESSAGES_N; i++) {
     uint8_t type = datagram_messages[i].message.type;
     struct coracle_raft_message received;
@@ -119,8 +117,7 @@ static void bodies_of_another_size_are_refused(void **state) {
 
 /* A flipped bit in a body is refused, or read as just that change: what was read is spelled with the flipped
  * bit. */
-static void every_bit_of_a_body_means_something(void **state) {
-  (void)state;
+TEST(every_bit_of_a_body_means_something) {
   for (size_t i = 0; i < DATAGRAM_MESSAGES_N; i++) {
     uint8_t type = datagram_messages[i].message.type;
     struct bytes body = {0};
@@ -142,8 +139,7 @@ static void every_bit_of_a_body_means_something(void **state) {
 }
 
 /* No two messages' bodies may be taken for each other by their size alone, nor a type be made up. */
-static void other_types_are_refused(void **state) {
-  (void)state;
+TEST(other_types_are_refused) {
   static const uint8_t body[64];
   struct coracle_raft_message message;
   for (unsigned type = 0; type <= UINT8_MAX; type++) {
@@ -186,8 +182,7 @@ static int hello_exactly(uint8_t type, const void *payload, size_t n, struct hel
   return result;
 }
 
-static void hello_is_pinned_and_round_trips(void **state) {
-  (void)state;
+TEST(hello_is_pinned_and_round_trips) {
   struct bytes out = {0};
   struct hello received;
   hello_encode(&hello_sample, &out);
@@ -201,8 +196,7 @@ static void hello_is_pinned_and_round_trips(void **state) {
   bytes_close(&out);
 }
 
-static void what_is_no_hello_is_refused(void **state) {
-  (void)state;
+TEST(what_is_no_hello_is_refused) {
   struct bytes out = {0};
   struct bytes payload = {0};
   struct hello hello;
@@ -304,8 +298,7 @@ static bool refused_or_exact(uint8_t frame_type, const struct bytes *payload) {
   return exact;
 }
 
-static void append_is_pinned_and_round_trips(void **state) {
-  (void)state;
+TEST(append_is_pinned_and_round_trips) {
   struct coracle_raft_message sent = append_sample();
   struct coracle_raft_message received;
   struct bytes payload = payload_of(&sent);
@@ -330,8 +323,7 @@ static void append_is_pinned_and_round_trips(void **state) {
   raft_message_close(&received); /* harmless */
 }
 
-static void append_without_entries_round_trips(void **state) {
-  (void)state;
+TEST(append_without_entries_round_trips) {
   struct coracle_raft_message sent = {
       .type = CORACLE_RAFT_APPEND, .term = 1, .append = {.previous_index = UINT64_MAX, .previous_term = 1}};
   struct coracle_raft_message received;
@@ -344,8 +336,7 @@ static void append_without_entries_round_trips(void **state) {
   bytes_close(&payload);
 }
 
-static void append_reply_is_pinned_and_round_trips(void **state) {
-  (void)state;
+TEST(append_reply_is_pinned_and_round_trips) {
   struct coracle_raft_message received;
   struct bytes payload = payload_of(&append_reply_sample);
   assert_golden(payload.data, payload.n, append_reply_hex);
@@ -395,8 +386,7 @@ static const struct {
      "0600000000000000 0807060504030201 0500000000000000 0900000000000000"},
 };
 
-static void short_frames_are_pinned_and_round_trip(void **state) {
-  (void)state;
+TEST(short_frames_are_pinned_and_round_trip) {
   for (size_t i = 0; i < sizeof short_frames / sizeof short_frames[0]; i++) {
     const uint8_t type = short_frames[i].frame_type;
     struct coracle_raft_message received;
@@ -422,8 +412,7 @@ static void short_frames_are_pinned_and_round_trip(void **state) {
   assert_true(raft_frame_is_leaders(FRAME_APPEND) && !raft_frame_is_leaders(FRAME_APPEND_REPLY));
 }
 
-static void the_largest_entry_round_trips_and_one_byte_more_does_not(void **state) {
-  (void)state;
+TEST(the_largest_entry_round_trips_and_one_byte_more_does_not) {
   struct coracle_raft_entry *largest =
       coracle_raft_entry_new(CORACLE_RAFT_COMMAND, CORACLE_RAFT_ENTRY_BYTES_MAX);
   struct coracle_raft_message sent = {.type = CORACLE_RAFT_APPEND,
@@ -444,8 +433,7 @@ static void the_largest_entry_round_trips_and_one_byte_more_does_not(void **stat
   coracle_raft_entry_unref(largest);
 }
 
-static void every_truncation_and_trailing_byte_is_refused(void **state) {
-  (void)state;
+TEST(every_truncation_and_trailing_byte_is_refused) {
   struct bytes append = append_payload();
   struct bytes reply = payload_of(&append_reply_sample);
   for (size_t n = 0; n < append.n; n++) assert_refused(FRAME_APPEND, append.data, n);
@@ -458,8 +446,7 @@ static void every_truncation_and_trailing_byte_is_refused(void **state) {
   bytes_close(&reply);
 }
 
-static void every_bit_of_a_payload_means_something(void **state) {
-  (void)state;
+TEST(every_bit_of_a_payload_means_something) {
   struct bytes payloads[] = {append_payload(), payload_of(&append_reply_sample)};
   static const uint8_t types[] = {FRAME_APPEND, FRAME_APPEND_REPLY};
   for (size_t i = 0; i < 2; i++) {
@@ -473,8 +460,7 @@ static void every_bit_of_a_payload_means_something(void **state) {
 }
 
 /* The same for damage of many kinds at once: random bytes over a valid payload, cut at a random length. */
-static void random_damage_is_refused_or_exact(void **state) {
-  (void)state;
+TEST(random_damage_is_refused_or_exact) {
   struct random random = {20140808};
   struct bytes append = append_payload();
   for (int run = 0; run < 50000; run++) {
@@ -507,8 +493,7 @@ static struct bytes claiming(uint32_t claimed, uint32_t held) {
 }
 
 /* With the address space closed to anything large, so that reserving on the claim's word ends the process. */
-static void a_claimed_number_reserves_nothing(void **state) {
-  (void)state;
+TEST(a_claimed_number_reserves_nothing) {
   enum { ROOM_BYTES = 64 * 1024 };
   static const uint32_t claims[] = {101, 102, 1u << 16, 1u << 27, 1u << 31, UINT32_MAX};
   struct rlimit before;
@@ -529,8 +514,7 @@ static void a_claimed_number_reserves_nothing(void **state) {
   bytes_close(&fewer);
 }
 
-static void an_index_that_overflows_is_refused(void **state) {
-  (void)state;
+TEST(an_index_that_overflows_is_refused) {
   enum { PREVIOUS_INDEX = 8 };
   struct bytes payload = append_payload(); /* three entries */
   struct coracle_raft_message message;
@@ -545,8 +529,7 @@ static void an_index_that_overflows_is_refused(void **state) {
   bytes_close(&payload);
 }
 
-static void impossible_entries_are_refused(void **state) {
-  (void)state;
+TEST(impossible_entries_are_refused) {
   enum { LAST_TYPE = 36 + 13 + 18 + 8, LAST_BYTES = LAST_TYPE + 1, SUCCESS = 8 };
   static const uint8_t types[] = {0, 4, 5, 0x80, 255};
   struct bytes payload = append_payload();
@@ -570,27 +553,4 @@ static void impossible_entries_are_refused(void **state) {
   reply.data[SUCCESS] = 2;
   assert_refused(FRAME_APPEND_REPLY, reply.data, reply.n);
   bytes_close(&reply);
-}
-
-UNIT(raft_message) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(bodies_are_pinned_and_round_trip),
-      cmocka_unit_test(bodies_of_another_size_are_refused),
-      cmocka_unit_test(every_bit_of_a_body_means_something),
-      cmocka_unit_test(other_types_are_refused),
-      cmocka_unit_test(hello_is_pinned_and_round_trips),
-      cmocka_unit_test(what_is_no_hello_is_refused),
-      cmocka_unit_test(append_is_pinned_and_round_trips),
-      cmocka_unit_test(append_without_entries_round_trips),
-      cmocka_unit_test(append_reply_is_pinned_and_round_trips),
-      cmocka_unit_test(short_frames_are_pinned_and_round_trip),
-      cmocka_unit_test(the_largest_entry_round_trips_and_one_byte_more_does_not),
-      cmocka_unit_test(every_truncation_and_trailing_byte_is_refused),
-      cmocka_unit_test(every_bit_of_a_payload_means_something),
-      cmocka_unit_test(random_damage_is_refused_or_exact),
-      cmocka_unit_test(a_claimed_number_reserves_nothing),
-      cmocka_unit_test(an_index_that_overflows_is_refused),
-      cmocka_unit_test(impossible_entries_are_refused),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

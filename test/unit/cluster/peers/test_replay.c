@@ -4,16 +4,9 @@
 
 #include "base/random.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 #include "unit.h"
 
-static void each_is_taken_once(void **state) {
-  (void)state;
+TEST(each_is_taken_once) {
   struct replay_window window = {0};
   for (uint64_t counter = 1; counter <= 200; counter++) {
     assert_true(replay_window_take(&window, 7, counter));
@@ -21,8 +14,7 @@ static void each_is_taken_once(void **state) {
   }
 }
 
-static void the_edges_of_the_window(void **state) {
-  (void)state;
+TEST(the_edges_of_the_window) {
   for (uint64_t behind = 1; behind <= 130; behind++) {
     struct replay_window window = {0};
     assert_true(replay_window_take(&window, 1, 1000));
@@ -34,8 +26,7 @@ static void the_edges_of_the_window(void **state) {
 }
 
 /* A jump ahead keeps what is still in reach, and only that. */
-static void a_jump_ahead(void **state) {
-  (void)state;
+TEST(a_jump_ahead) {
   static const uint64_t jumps[] = {1, 2, 62, 63, 64, 65, 1000, UINT64_MAX / 2};
   for (size_t i = 0; i < sizeof jumps / sizeof *jumps; i++) {
     struct replay_window window = {0};
@@ -49,8 +40,7 @@ static void a_jump_ahead(void **state) {
   }
 }
 
-static void another_start(void **state) {
-  (void)state;
+TEST(another_start) {
   struct replay_window window = {0};
   assert_true(replay_window_take(&window, 5, 1000));
   assert_false(replay_window_take(&window, 4, 1001));
@@ -61,8 +51,7 @@ static void another_start(void **state) {
   assert_true(replay_window_take(&window, 6, 2));
 }
 
-static void the_ends_of_the_numbers(void **state) {
-  (void)state;
+TEST(the_ends_of_the_numbers) {
   struct replay_window window = {0};
   assert_true(replay_window_take(&window, 0, 0));
   assert_false(replay_window_take(&window, 0, 0));
@@ -76,8 +65,7 @@ static void the_ends_of_the_numbers(void **state) {
 }
 
 /* Against a list of all that was taken. */
-static void by_lot(void **state) {
-  (void)state;
+TEST(by_lot) {
   enum { COUNTERS = 2000 };
   for (uint64_t seed = 1; seed <= 20; seed++) {
     struct random random = {seed};
@@ -106,8 +94,7 @@ static enum sender_verdict take(struct senders *senders, uint64_t start, uint64_
 }
 
 /* The one started last is heard; when it has fallen silent for good the other is. */
-static void the_newest_start_silences_the_others_while_it_lasts(void **state) {
-  (void)state;
+TEST(the_newest_start_silences_the_others_while_it_lasts) {
   struct senders senders = {0};
   uint64_t counter = 0;
   assert_int_equal(take(&senders, FIRST_START, ++counter, 1000), SENDER_FIRST);
@@ -120,8 +107,7 @@ static void the_newest_start_silences_the_others_while_it_lasts(void **state) {
 }
 
 /* Late datagrams are few. */
-static void two_that_go_on_are_noticed(void **state) {
-  (void)state;
+TEST(two_that_go_on_are_noticed) {
   struct senders senders = {0};
   uint64_t now_ms = 1000, doubled_ms = 0;
   for (uint64_t counter = 1; doubled_ms == 0; counter++, now_ms += 50) {
@@ -130,18 +116,4 @@ static void two_that_go_on_are_noticed(void **state) {
     if (take(&senders, FIRST_START, counter, now_ms) == SENDER_DOUBLED) doubled_ms = now_ms;
   }
   assert_true(doubled_ms >= 3000);
-}
-
-UNIT(replay) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(each_is_taken_once),
-      cmocka_unit_test(the_edges_of_the_window),
-      cmocka_unit_test(a_jump_ahead),
-      cmocka_unit_test(another_start),
-      cmocka_unit_test(the_ends_of_the_numbers),
-      cmocka_unit_test(by_lot),
-      cmocka_unit_test(the_newest_start_silences_the_others_while_it_lasts),
-      cmocka_unit_test(two_that_go_on_are_noticed),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

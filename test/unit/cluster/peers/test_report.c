@@ -2,12 +2,6 @@
  * exactly such a payload is refused. */
 #include "peers/internal.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 #include "unit.h"
 
 static struct frame frame_of(const struct bytes *out) {
@@ -18,8 +12,7 @@ static struct frame frame_of(const struct bytes *out) {
   return frame;
 }
 
-static void storage_comes_back(void **state) {
-  (void)state;
+TEST(storage_comes_back) {
   for (enum storage_condition is = STORAGE_FINE; is <= STORAGE_HANGS; is++) {
     struct bytes out = {0};
     enum storage_condition read;
@@ -32,8 +25,7 @@ static void storage_comes_back(void **state) {
   }
 }
 
-static void reached_comes_back(void **state) {
-  (void)state;
+TEST(reached_comes_back) {
   for (int is = 0; is <= 1; is++) {
     struct bytes out = {0};
     bool read = is == 0;
@@ -46,8 +38,7 @@ static void reached_comes_back(void **state) {
   }
 }
 
-static void states_come_back(void **state) {
-  (void)state;
+TEST(states_come_back) {
   const struct state_report is = {UINT64_MAX, 1, UINT64_MAX - 1};
   struct state_report read;
   struct bytes out = {0};
@@ -60,8 +51,7 @@ static void states_come_back(void **state) {
 }
 
 /* Of every length but the right one, and with values that there are none of. */
-static void anything_else_is_refused(void **state) {
-  (void)state;
+TEST(anything_else_is_refused) {
   static const char zeros[40], unknown[] = {STORAGE_MEMORY_FULL + 1};
   enum storage_condition condition = STORAGE_HANGS;
   struct state_report report = {7, 8, 9};
@@ -78,14 +68,4 @@ static void anything_else_is_refused(void **state) {
   assert_int_equal(storage_report_decode(&frame, &condition), CORACLE_EMALFORMED);
   assert_int_equal(condition, STORAGE_HANGS);
   assert_int_equal(report.index, 7);
-}
-
-UNIT(report) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(storage_comes_back),
-      cmocka_unit_test(reached_comes_back),
-      cmocka_unit_test(states_come_back),
-      cmocka_unit_test(anything_else_is_refused),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -22,8 +22,7 @@ static struct seal_keys keys_of(uint8_t first) {
 }
 
 /* As hashlib.blake2b(data, key=..., person=..., digest_size=...) in Python has them. */
-static void derived_keys_are_pinned(void **state) {
-  (void)state;
+TEST(derived_keys_are_pinned) {
   const struct seal_keys keys = keys_of(0);
   uint8_t leader[32], follower[32];
   struct seal_stream to_follower, to_leader;
@@ -36,8 +35,7 @@ static void derived_keys_are_pinned(void **state) {
   assert_true(to_follower.frames == 0 && to_leader.frames == 0);
 }
 
-static void numbers_used_once_are_pinned(void **state) {
-  (void)state;
+TEST(numbers_used_once_are_pinned) {
   uint8_t bytes[32];
   struct seal_source source;
   seal_source_init(&source, counting(bytes, 0xe0));
@@ -52,8 +50,7 @@ static void numbers_used_once_are_pinned(void **state) {
 }
 
 /* Another secret, another random number of either side, or the same two the other way round: other keys. */
-static void no_two_streams_have_a_key_in_common(void **state) {
-  (void)state;
+TEST(no_two_streams_have_a_key_in_common) {
   enum { STREAMS = 6 };
   struct seal_stream made[2 * STREAMS];
   uint8_t a[32], b[32], c[32];
@@ -71,8 +68,7 @@ static void no_two_streams_have_a_key_in_common(void **state) {
     for (size_t j = 0; j < i; j++) assert_memory_not_equal(made[i].key, made[j].key, SEAL_KEY_BYTES);
 }
 
-static void every_nonce_is_another(void **state) {
-  (void)state;
+TEST(every_nonce_is_another) {
   enum { SOURCES = 3, EACH = 400 };
   static uint8_t nonces[SOURCES * EACH][SEAL_NONCE_BYTES], randoms[SOURCES * EACH][SEAL_RANDOM_BYTES];
   for (size_t i = 0; i < SOURCES; i++) {
@@ -93,8 +89,7 @@ static void every_nonce_is_another(void **state) {
 }
 
 /* One bit of anything, and nothing opens. */
-static void what_was_sealed_opens_whole_or_not_at_all(void **state) {
-  (void)state;
+TEST(what_was_sealed_opens_whole_or_not_at_all) {
   enum { CLEAR = 5, DATA = 70 };
   struct {
     uint8_t key[SEAL_KEY_BYTES], nonce[SEAL_NONCE_BYTES], clear[CLEAR], data[DATA], tag[SEAL_TAG_BYTES];
@@ -122,23 +117,10 @@ static void what_was_sealed_opens_whole_or_not_at_all(void **state) {
 }
 
 /* Nothing to encrypt is sealed as well. */
-static void an_empty_seal(void **state) {
-  (void)state;
+TEST(an_empty_seal) {
   uint8_t key[32], nonce[32], tag[SEAL_TAG_BYTES], data[1] = {0};
   counting(key, 9), counting(nonce, 10);
   seal_in_place(key, nonce, "clear", 5, data, 0, tag);
   assert_true(seal_open_in_place(key, nonce, "clear", 5, data, 0, tag));
   assert_false(seal_open_in_place(key, nonce, "cleer", 5, data, 0, tag));
-}
-
-UNIT(seal) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(derived_keys_are_pinned),
-      cmocka_unit_test(numbers_used_once_are_pinned),
-      cmocka_unit_test(no_two_streams_have_a_key_in_common),
-      cmocka_unit_test(every_nonce_is_another),
-      cmocka_unit_test(what_was_sealed_opens_whole_or_not_at_all),
-      cmocka_unit_test(an_empty_seal),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

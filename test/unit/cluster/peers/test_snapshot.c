@@ -73,8 +73,7 @@ static const char snapshot_hex[] = "0500000000000000"              /* term */
                                    "0300000000000000"              /* offset */
                                    "6368756e6b";
 
-static void snapshot_is_pinned_and_round_trips(void **state) {
-  (void)state;
+TEST(snapshot_is_pinned_and_round_trips) {
   struct coracle_raft_message received;
   struct bytes payload = payload_of(&snapshot_message_sample);
   assert_golden(payload.data, payload.n, snapshot_hex);
@@ -98,8 +97,7 @@ static void snapshot_is_pinned_and_round_trips(void **state) {
   bytes_close(&payload);
 }
 
-static void every_bit_of_a_snapshot_means_something(void **state) {
-  (void)state;
+TEST(every_bit_of_a_snapshot_means_something) {
   struct bytes payload = payload_of(&snapshot_message_sample);
   for (size_t bit = 0; bit < 8 * payload.n; bit++) {
     payload.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
@@ -109,8 +107,7 @@ static void every_bit_of_a_snapshot_means_something(void **state) {
   bytes_close(&payload);
 }
 
-static void a_snapshot_without_a_voter_is_refused(void **state) {
-  (void)state;
+TEST(a_snapshot_without_a_voter_is_refused) {
   enum { CONFIGURATION_BYTES = 7 * 8, VOTER = CONFIGURATION_BYTES + 4 + 2 + 8 };
   static const uint32_t lengths[] = {0, 1, 25, 27, 1u << 20, UINT32_MAX};
   struct bytes payload = payload_of(&snapshot_message_sample);
@@ -122,13 +119,4 @@ static void a_snapshot_without_a_voter_is_refused(void **state) {
     assert_refused(payload.data, payload.n);
   }
   bytes_close(&payload);
-}
-
-UNIT(snapshot) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(snapshot_is_pinned_and_round_trips),
-      cmocka_unit_test(every_bit_of_a_snapshot_means_something),
-      cmocka_unit_test(a_snapshot_without_a_voter_is_refused),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

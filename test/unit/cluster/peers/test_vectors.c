@@ -94,8 +94,7 @@ static void check_join(const char *name, const struct join_message *message) {
   bytes_close(&again);
 }
 
-static void messages_of_the_handshake(void **state) {
-  (void)state;
+TEST(messages_of_the_handshake) {
   const struct address ip6 = {.family = ADDRESS_IP6, .ip = {[15] = 1}, .port = 8002};
   struct join_message message = join_message(JOIN_ACCEPT, "b", ip4(127, 1, 8001));
   message.card.memory_storage = true;
@@ -143,8 +142,7 @@ static void check_raft_datagram(const char *name, const struct coracle_raft_mess
   bytes_close(&body);
 }
 
-static void rafts_datagrams(void **state) {
-  (void)state;
+TEST(rafts_datagrams) {
   struct coracle_raft_message message = {.type = CORACLE_RAFT_VOTE_REQUEST};
   message.vote_request.pre = true;
   message.vote_request.last_index = 12;
@@ -235,8 +233,7 @@ static void put_snapshot(struct bytes *out) {
   raft_message_put_frame(out, &message);
 }
 
-static void frames_of_a_stream(void **state) {
-  (void)state;
+TEST(frames_of_a_stream) {
   struct stream s = stream(SEAL_REPLICATION);
   struct bytes out = {0};
   struct hello hello = {.protocol = HELLO_PROTOCOL, .from = to, .term = 2};
@@ -293,8 +290,7 @@ static void frames_of_a_stream(void **state) {
 }
 
 /* The follower has said HELLO before. */
-static void a_write_that_is_passed_on(void **state) {
-  (void)state;
+TEST(a_write_that_is_passed_on) {
   static const char request[] = "DELETE /v1/collections/c/x HTTP/1.1\r\n";
   struct stream s = stream(SEAL_WRITES);
   struct bytes out = {0};
@@ -304,14 +300,4 @@ static void a_write_that_is_passed_on(void **state) {
   s.to_leader.frames = 1;
   check_frame("DATA", &s.to_leader, &out);
   bytes_close(&out);
-}
-
-UNIT(vectors) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(messages_of_the_handshake),
-      cmocka_unit_test(rafts_datagrams),
-      cmocka_unit_test(frames_of_a_stream),
-      cmocka_unit_test(a_write_that_is_passed_on),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

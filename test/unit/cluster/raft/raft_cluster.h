@@ -22,13 +22,7 @@
 #include "base/random.h"
 #include "coracle/raft.h"
 #include "raft_machine.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
+#include "unit.h"
 
 enum { SERVERS_MAX = 48, HEARTBEAT_MS = 50, ELECTION_TIMEOUT_MS = 500 };
 

@@ -36,8 +36,7 @@ static const struct coracle_raft_message *link(struct cluster *c) {
   return cluster_find(c, 1, 2, CORACLE_RAFT_APPEND);
 }
 
-static void appends_are_full_to_the_byte(void **state) {
-  (void)state;
+TEST(appends_are_full_to_the_byte) {
   const struct {
     size_t sizes[3];
     size_t first; /* entries of the first append */
@@ -55,8 +54,7 @@ static void appends_are_full_to_the_byte(void **state) {
 
 /* Entries of every size around the limit: each append goes on where the one before ended, fits, and is as
  * full as it could be (LogCabin#160). */
-static void no_entry_is_skipped(void **state) {
-  (void)state;
+TEST(no_entry_is_skipped) {
   const size_t sizes[] = {0, 0, 1, 2, 49, 50, 51, 98, 99, 100, 101, 102, 300};
   struct random random = {.state = 5};
   for (int run = 0; run < 50; run++) {
@@ -86,8 +84,7 @@ static void no_entry_is_skipped(void **state) {
 }
 
 /* Entries without a byte fill no append by bytes: their number is bounded too. */
-static void empty_entries_are_bounded_by_number(void **state) {
-  (void)state;
+TEST(empty_entries_are_bounded_by_number) {
   enum { ENTRIES = 40000 };
   struct cluster *c = unlinked(&(struct cluster_options){.seed = 1});
   struct coracle_raft_entry **entries = calloc(ENTRIES, sizeof(struct coracle_raft_entry *));
@@ -104,8 +101,7 @@ static void empty_entries_are_bounded_by_number(void **state) {
 /* ---- Limits ---- */
 
 /* A follower that acknowledges nothing gets the window and at most one append more; then it waits. */
-static void the_window_bounds_what_is_underway(void **state) {
-  (void)state;
+TEST(the_window_bounds_what_is_underway) {
   enum { WINDOW = 1000, APPEND = 400, ENTRY = 100, ENTRIES = 60 };
   struct cluster *c = cluster_with(
       2, &(struct cluster_options){.seed = 1, .append_bytes_max = APPEND, .inflight_bytes_max = WINDOW});
@@ -133,8 +129,7 @@ static void the_window_bounds_what_is_underway(void **state) {
 }
 
 /* The cap holds to the byte, for a batch as for one, and a refusal leaves the entries with their owner. */
-static void uncommitted_bytes_are_capped(void **state) {
-  (void)state;
+TEST(uncommitted_bytes_are_capped) {
   struct cluster *c = cluster_with(1, &(struct cluster_options){.seed = 1, .uncommitted_bytes_max = 1000});
   struct coracle_raft_entry *batch[] = {coracle_raft_entry_new(CORACLE_RAFT_COMMAND, 500),
                                         coracle_raft_entry_new(CORACLE_RAFT_COMMAND, 501)};
@@ -155,8 +150,7 @@ static void uncommitted_bytes_are_capped(void **state) {
 }
 
 /* Without a quorum nothing is committed, and no more is taken in (etcd#10167, scylla#31402). */
-static void a_leader_that_lost_its_followers_fills_up_to_the_cap(void **state) {
-  (void)state;
+TEST(a_leader_that_lost_its_followers_fills_up_to_the_cap) {
   struct cluster *c = cluster_with(3, &(struct cluster_options){.seed = 1, .uncommitted_bytes_max = 1000});
   cluster_isolate(c, 1);
   int error = 0, accepted = 0;
@@ -167,8 +161,7 @@ static void a_leader_that_lost_its_followers_fills_up_to_the_cap(void **state) {
 }
 
 /* An idle follower hears of the commit over its stream, long before the next heartbeat. */
-static void idle_followers_soon_hear_of_the_commit(void **state) {
-  (void)state;
+TEST(idle_followers_soon_hear_of_the_commit) {
   struct cluster *c = cluster_of(3, 1);
   c->no_datagrams = true;
   assert_int_equal(cluster_propose(c, 1, 10), 0);
@@ -215,8 +208,7 @@ static void assert_dropped(struct cluster *c, struct made_up_append *append) {
   made_up_close(append);
 }
 
-static void impossible_previous_entries_are_dropped(void **state) {
-  (void)state;
+TEST(impossible_previous_entries_are_dropped) {
   const struct {
     uint64_t index, term;
   } cases[] = {{0, 1}, {1, 0}, {4, 0}, {4, 5}, {UINT64_MAX, 0}, {2, UINT64_MAX}};
@@ -230,8 +222,7 @@ static void impossible_previous_entries_are_dropped(void **state) {
   cluster_free(c);
 }
 
-static void impossible_entries_are_dropped(void **state) {
-  (void)state;
+TEST(impossible_entries_are_dropped) {
   struct cluster *c = follower_of_9();
   const struct {
     uint64_t index, term;
@@ -262,8 +253,7 @@ static void impossible_entries_are_dropped(void **state) {
 }
 
 /* Whoever says that another entry stands where one is committed is no leader. */
-static void committed_entries_are_never_replaced(void **state) {
-  (void)state;
+TEST(committed_entries_are_never_replaced) {
   struct cluster *c = follower_of_9();
   for (uint64_t previous = 0; previous <= 1; previous++) {
     struct made_up_append append = {0};
@@ -275,8 +265,7 @@ static void committed_entries_are_never_replaced(void **state) {
   cluster_free(c);
 }
 
-static void entries_that_hold_no_configuration_are_dropped(void **state) {
-  (void)state;
+TEST(entries_that_hold_no_configuration_are_dropped) {
   struct cluster *c = follower_of_9();
   for (size_t bytes = 0; bytes <= 12; bytes += 4) {
     struct made_up_append append = {0};
@@ -295,8 +284,7 @@ static void entries_that_hold_no_configuration_are_dropped(void **state) {
 /* A leader that does not know where the logs agree is told where to look: past the end of a log too short,
  * else where the term in the way begins, but not in what is committed. Here the log is 1 1 1 1 2 2, with two
  * committed. */
-static void a_refusal_says_where_to_look(void **state) {
-  (void)state;
+TEST(a_refusal_says_where_to_look) {
   struct cluster *c = cluster_new(&(struct cluster_options){.seed = 1});
   const uint64_t id = cluster_add(c), leader = cluster_add(c);
   const struct {
@@ -326,22 +314,4 @@ static void a_refusal_says_where_to_look(void **state) {
   assert_int_equal(status_of(c, id)->last_index, 6);
   made_up_close(&append);
   cluster_free(c);
-}
-
-UNIT(append) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(appends_are_full_to_the_byte),
-      cmocka_unit_test(no_entry_is_skipped),
-      cmocka_unit_test(empty_entries_are_bounded_by_number),
-      cmocka_unit_test(the_window_bounds_what_is_underway),
-      cmocka_unit_test(uncommitted_bytes_are_capped),
-      cmocka_unit_test(a_leader_that_lost_its_followers_fills_up_to_the_cap),
-      cmocka_unit_test(idle_followers_soon_hear_of_the_commit),
-      cmocka_unit_test(impossible_previous_entries_are_dropped),
-      cmocka_unit_test(impossible_entries_are_dropped),
-      cmocka_unit_test(committed_entries_are_never_replaced),
-      cmocka_unit_test(entries_that_hold_no_configuration_are_dropped),
-      cmocka_unit_test(a_refusal_says_where_to_look),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -33,8 +33,7 @@ static struct cluster *promoting(void) {
 }
 
 /* The node that was being added is gone, and with it perhaps the majority of four: back to three. */
-static void a_change_is_cancelled_when_its_node_vanishes(void **state) {
-  (void)state;
+TEST(a_change_is_cancelled_when_its_node_vanishes) {
   struct cluster *c = promoting();
   const uint64_t index = status_of(c, 1)->configuration_index;
   cluster_cut(c, 1, 4);
@@ -57,8 +56,7 @@ static void a_change_is_cancelled_when_its_node_vanishes(void **state) {
 
 /* The node is back before the cancelling is committed, and the leader dies: what only that node and the
  * leader could have known must not make its log the newest, while the others still need its vote. */
-static void a_cancelled_voter_does_not_stand_in_the_way(void **state) {
-  (void)state;
+TEST(a_cancelled_voter_does_not_stand_in_the_way) {
   struct cluster *c = promoting();
   cluster_cut(c, 1, 2); /* the leader is not told */
   cluster_cut(c, 1, 3);
@@ -84,8 +82,7 @@ static void a_cancelled_voter_does_not_stand_in_the_way(void **state) {
 
 /* Where the old configuration has no majority in contact, there is no way back to it: but with the new one
  * the node may come back. */
-static void a_change_is_not_cancelled_into_a_lost_majority(void **state) {
-  (void)state;
+TEST(a_change_is_not_cancelled_into_a_lost_majority) {
   for (int lost = 0; lost <= 1; lost++) {
     struct cluster *c = cluster_of(2, 1);
     c->links_by_hand = true;
@@ -115,8 +112,7 @@ static void a_change_is_not_cancelled_into_a_lost_majority(void **state) {
 }
 
 /* Committed is committed; and somebody else's stream is not a reason. */
-static void no_other_end_of_a_stream_cancels(void **state) {
-  (void)state;
+TEST(no_other_end_of_a_stream_cancels) {
   struct cluster *c = promoting();
   const uint64_t index = status_of(c, 1)->configuration_index;
   cluster_cut(c, 1, 3);
@@ -133,8 +129,7 @@ static void no_other_end_of_a_stream_cancels(void **state) {
 }
 
 /* Where a sole voter took in two, its old majority and the new one need not meet: no way back but forward. */
-static void a_change_that_added_two_is_not_cancelled(void **state) {
-  (void)state;
+TEST(a_change_that_added_two_is_not_cancelled) {
   struct cluster *c = cluster_new(&(struct cluster_options){.seed = 1});
   cluster_found(c);
   cluster_add(c);
@@ -163,8 +158,7 @@ static void a_change_that_added_two_is_not_cancelled(void **state) {
 }
 
 /* Another leader's change is not this one's to take back: it may be committed already for all it knows. */
-static void only_the_leader_that_appended_a_change_cancels_it(void **state) {
-  (void)state;
+TEST(only_the_leader_that_appended_a_change_cancels_it) {
   struct cluster *c = promoting();
   cluster_hold_disk(c, 2, false);
   cluster_settle(c); /* committed by 1, 2 and 4; 2 has not heard of that, nor has 3 the change */
@@ -194,8 +188,7 @@ static void only_the_leader_that_appended_a_change_cancels_it(void **state) {
 /* ---- In force when appended, and only while it is in the log ---- */
 
 /* A change counts from the moment it is in the log (etcd#11284): 1 and 2 are no majority of four. */
-static void a_configuration_is_in_force_when_appended(void **state) {
-  (void)state;
+TEST(a_configuration_is_in_force_when_appended) {
   struct cluster *c = promoting();
   assert_int_equal(cluster_propose(c, 1, 10), 0);
   cluster_settle(c);
@@ -210,8 +203,7 @@ static void a_configuration_is_in_force_when_appended(void **state) {
 
 /* An isolated leader's change is overwritten by the next leader's log: whoever had it goes back to the
  * configuration before (canonical/raft#250, #323). */
-static void a_configuration_goes_with_its_entry(void **state) {
-  (void)state;
+TEST(a_configuration_goes_with_its_entry) {
   struct cluster *c = cluster_of(5, 1);
   const uint64_t before = status_of(c, 1)->configuration_index;
   cluster_isolate(c, 1);
@@ -236,8 +228,7 @@ static void a_configuration_goes_with_its_entry(void **state) {
 }
 
 /* Even the only configuration that a server had: it is nobody's member again. */
-static void the_first_configuration_goes_too(void **state) {
-  (void)state;
+TEST(the_first_configuration_goes_too) {
   struct cluster *c = cluster_new(&(struct cluster_options){.seed = 1});
   const uint64_t id = cluster_add(c);
   struct coracle_raft_configuration configuration = {.members_n = 1, .members = {{.id = id, .voter = true}}};
@@ -259,19 +250,4 @@ static void the_first_configuration_goes_too(void **state) {
   made_up_close(&append);
   made_up_close(&other);
   cluster_free(c);
-}
-
-UNIT(changes) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_change_is_cancelled_when_its_node_vanishes),
-      cmocka_unit_test(a_cancelled_voter_does_not_stand_in_the_way),
-      cmocka_unit_test(a_change_is_not_cancelled_into_a_lost_majority),
-      cmocka_unit_test(no_other_end_of_a_stream_cancels),
-      cmocka_unit_test(a_change_that_added_two_is_not_cancelled),
-      cmocka_unit_test(only_the_leader_that_appended_a_change_cancels_it),
-      cmocka_unit_test(a_configuration_is_in_force_when_appended),
-      cmocka_unit_test(a_configuration_goes_with_its_entry),
-      cmocka_unit_test(the_first_configuration_goes_too),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

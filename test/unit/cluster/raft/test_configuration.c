@@ -60,8 +60,7 @@ static void assert_refused_with(const struct coracle_raft_configuration *configu
   coracle_raft_entry_unref(entry);
 }
 
-static void layout_is_pinned(void **state) {
-  (void)state;
+TEST(layout_is_pinned) {
   struct coracle_raft_configuration configuration = three_members();
   struct coracle_raft_entry *entry = coracle_raft_configuration_entry(&configuration);
   assert_int_equal(entry->type, CORACLE_RAFT_CONFIGURATION);
@@ -69,8 +68,7 @@ static void layout_is_pinned(void **state) {
   coracle_raft_entry_unref(entry);
 }
 
-static void round_trips(void **state) {
-  (void)state;
+TEST(round_trips) {
   for (uint32_t members_n = 1; members_n <= CORACLE_RAFT_MEMBERS_MAX; members_n++) {
     struct coracle_raft_configuration configuration = {.members_n = members_n};
     struct coracle_raft_configuration decoded;
@@ -87,8 +85,7 @@ static void round_trips(void **state) {
   }
 }
 
-static void every_truncation_and_trailing_byte_is_refused(void **state) {
-  (void)state;
+TEST(every_truncation_and_trailing_byte_is_refused) {
   struct coracle_raft_configuration configuration = three_members();
   struct coracle_raft_entry *entry = coracle_raft_configuration_entry(&configuration);
   for (size_t n = 0; n < entry->bytes; n++) assert_refused(entry->data, n);
@@ -103,8 +100,7 @@ static void every_truncation_and_trailing_byte_is_refused(void **state) {
 
 /* A changed bit is refused, or read as just that change: encoding what was read gives the changed bytes
  * again. */
-static void every_bit_means_something(void **state) {
-  (void)state;
+TEST(every_bit_means_something) {
   struct coracle_raft_configuration configuration = three_members();
   struct coracle_raft_entry *entry = coracle_raft_configuration_entry(&configuration);
   for (size_t bit = 0; bit < 8 * (size_t)entry->bytes; bit++) {
@@ -121,8 +117,7 @@ static void every_bit_means_something(void **state) {
   coracle_raft_entry_unref(entry);
 }
 
-static void impossible_configurations_are_refused(void **state) {
-  (void)state;
+TEST(impossible_configurations_are_refused) {
   enum { VERSION = 0, COUNT = 1, ID = 2, VOTER = 10, DATA_BYTES = 11, SECOND_ID = 13 };
   struct coracle_raft_configuration two = {.members_n = 2,
                                            .members = {member(1, true, ""), member(2, true, "")}};
@@ -148,8 +143,7 @@ static void impossible_configurations_are_refused(void **state) {
 }
 
 /* All the bytes are there, but there is one member or one byte of data more than a configuration can hold. */
-static void more_than_the_limits_is_refused(void **state) {
-  (void)state;
+TEST(more_than_the_limits_is_refused) {
   struct bytes crowd = {0};
   bytes_append(&crowd, "\x01\x11", 2);
   for (uint8_t id = 1; id <= CORACLE_RAFT_MEMBERS_MAX + 1; id++) {
@@ -170,8 +164,7 @@ static void more_than_the_limits_is_refused(void **state) {
   assert_refused(large, sizeof large);
 }
 
-static void members_are_found_and_voters_counted(void **state) {
-  (void)state;
+TEST(members_are_found_and_voters_counted) {
   struct coracle_raft_configuration configuration = three_members();
   assert_ptr_equal(coracle_raft_configuration_find(&configuration, 2), &configuration.members[1]);
   assert_ptr_equal(coracle_raft_configuration_find(&configuration, UINT64_MAX), &configuration.members[2]);
@@ -183,8 +176,7 @@ static void members_are_found_and_voters_counted(void **state) {
 }
 
 /* The leak and address sanitizers see a reference too few or too many. */
-static void an_entry_lives_as_long_as_its_references(void **state) {
-  (void)state;
+TEST(an_entry_lives_as_long_as_its_references) {
   struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, 5);
   memcpy(entry->data, "hello", 5);
   assert_int_equal(entry->type, CORACLE_RAFT_COMMAND);
@@ -203,26 +195,10 @@ static void an_entry_lives_as_long_as_its_references(void **state) {
   coracle_raft_entry_unref(largest);
 }
 
-static void every_code_has_its_text(void **state) {
-  (void)state;
+TEST(every_code_has_its_text) {
   assert_string_equal(coracle_raft_strerror(0), "success");
   assert_string_equal(coracle_raft_strerror(CORACLE_RAFT_ENOTLEADER), "not the leader");
   assert_string_equal(coracle_raft_strerror(CORACLE_RAFT_ENOMEM), "out of memory");
   assert_string_equal(coracle_raft_strerror(-1000), "unknown error");
   assert_string_equal(coracle_raft_strerror(1), "unknown error");
-}
-
-UNIT(configuration) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(layout_is_pinned),
-      cmocka_unit_test(round_trips),
-      cmocka_unit_test(every_truncation_and_trailing_byte_is_refused),
-      cmocka_unit_test(every_bit_means_something),
-      cmocka_unit_test(impossible_configurations_are_refused),
-      cmocka_unit_test(more_than_the_limits_is_refused),
-      cmocka_unit_test(members_are_found_and_voters_counted),
-      cmocka_unit_test(an_entry_lives_as_long_as_its_references),
-      cmocka_unit_test(every_code_has_its_text),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -33,8 +33,7 @@ static struct cluster *leaderless(size_t servers, uint64_t seed) {
 /* ---- Electing ---- */
 
 /* A founder leads term 1 at once, but nothing is committed before its disk has it (etcd#14370). */
-static void a_founder_leads_and_commits_when_durable(void **state) {
-  (void)state;
+TEST(a_founder_leads_and_commits_when_durable) {
   struct cluster *c = cluster_new(&(struct cluster_options){.seed = 1});
   uint64_t id = cluster_found(c);
   const struct coracle_raft_status *status = status_of(c, id);
@@ -54,8 +53,7 @@ static void a_founder_leads_and_commits_when_durable(void **state) {
 
 /* Where the stream's end tells of the leader's death, its successor leads and commits before any time has
  * passed. */
-static void the_end_of_the_stream_is_enough_to_elect(void **state) {
-  (void)state;
+TEST(the_end_of_the_stream_is_enough_to_elect) {
   struct cluster *c = cluster_of(3, 1);
   for (int i = 0; i < 5; i++) assert_int_equal(cluster_propose(c, 1, 10), 0);
   cluster_converge(c, 1);
@@ -77,8 +75,7 @@ static void the_end_of_the_stream_is_enough_to_elect(void **state) {
 
 /* A leader that falls silent without a word is missed after its election timeout, by whoever waits
  * shortest. */
-static void silence_elects_too(void **state) {
-  (void)state;
+TEST(silence_elects_too) {
   for (uint64_t seed = 1; seed <= 20; seed++) {
     struct cluster *c = cluster_of(3, seed);
     const uint64_t heard_ms = c->now_ms;
@@ -93,8 +90,7 @@ static void silence_elects_too(void **state) {
 }
 
 /* Two candidates of one term, one vote each. They wait anew, each its own time, and one of them wins. */
-static void a_split_vote_resolves(void **state) {
-  (void)state;
+TEST(a_split_vote_resolves) {
   for (uint64_t seed = 1; seed <= 50; seed++) {
     struct cluster *c = leaderless(3, seed);
     assert_int_equal(cluster_campaign(c, 2), 0);
@@ -111,8 +107,7 @@ static void a_split_vote_resolves(void **state) {
 }
 
 /* Requests that got lost are sent again a heartbeat later, to those who have not granted. */
-static void lost_requests_are_repeated(void **state) {
-  (void)state;
+TEST(lost_requests_are_repeated) {
   struct cluster *c = leaderless(5, 1);
   assert_int_equal(cluster_campaign(c, 2), 0);
   cluster_deliver(c, 2, 3, CORACLE_RAFT_VOTE_REQUEST);
@@ -132,8 +127,7 @@ static void lost_requests_are_repeated(void **state) {
 
 /* Ten election timeouts alone neither raise a server's term nor make it a danger to the leader when it is
  * back. */
-static void pre_vote_does_not_disturb_a_healthy_leader(void **state) {
-  (void)state;
+TEST(pre_vote_does_not_disturb_a_healthy_leader) {
   struct cluster *c = cluster_of(3, 2);
   cluster_isolate(c, 3);
   cluster_run(c, 10 * ELECTION_TIMEOUT_MS);
@@ -146,8 +140,7 @@ static void pre_vote_does_not_disturb_a_healthy_leader(void **state) {
   cluster_free(c);
 }
 
-static void nobody_campaigns_while_the_leader_is_heard(void **state) {
-  (void)state;
+TEST(nobody_campaigns_while_the_leader_is_heard) {
   struct cluster *c = cluster_of(3, 1);
   assert_int_equal(cluster_campaign(c, 2), 0);
   assert_int_equal(status_of(c, 2)->role, CORACLE_RAFT_FOLLOWER);
@@ -158,8 +151,7 @@ static void nobody_campaigns_while_the_leader_is_heard(void **state) {
 
 /* The asker saw the dead leader's stream end a moment earlier than the asked: the refusal is taken back as
  * soon as the asked has seen it too. */
-static void a_premature_pre_vote_is_answered_again(void **state) {
-  (void)state;
+TEST(a_premature_pre_vote_is_answered_again) {
   struct cluster *c = cluster_of(3, 1);
   const uint64_t died_ms = c->now_ms;
   cluster_crash(c, 1);
@@ -179,8 +171,7 @@ static void a_premature_pre_vote_is_answered_again(void **state) {
 
 /* A heartbeat later the asker has asked again or given up: old questions get no answer. */
 /* Also of one who has given up meanwhile, since too many had refused. */
-static void a_pre_candidate_that_gave_up_goes_on(void **state) {
-  (void)state;
+TEST(a_pre_candidate_that_gave_up_goes_on) {
   struct cluster *c = cluster_of(5, 1);
   c->links_by_hand = true;
   cluster_crash(c, 1);
@@ -204,8 +195,7 @@ static void a_pre_candidate_that_gave_up_goes_on(void **state) {
   cluster_free(c);
 }
 
-static void an_old_premature_pre_vote_is_forgotten(void **state) {
-  (void)state;
+TEST(an_old_premature_pre_vote_is_forgotten) {
   struct cluster *c = cluster_of(3, 1);
   cluster_crash(c, 1);
   cluster_tell(c, 1, 2, AT_FOLLOWER);
@@ -220,8 +210,7 @@ static void an_old_premature_pre_vote_is_forgotten(void **state) {
 
 /* Server 3 may ask first, but server 2 has an entry that it lacks: refusing, 2 asks itself, and leads at
  * once. */
-static void a_voter_with_the_newer_log_campaigns_itself(void **state) {
-  (void)state;
+TEST(a_voter_with_the_newer_log_campaigns_itself) {
   struct cluster *c = cluster_of(3, 1);
   assert_int_equal(cluster_propose(c, 1, 10), 0);
   cluster_deliver(c, 1, 2, CORACLE_RAFT_APPEND);
@@ -241,8 +230,7 @@ static void a_voter_with_the_newer_log_campaigns_itself(void **state) {
 
 /* It is no promise: the term, the vote and the time-out stay as they were, and others are granted too
  * (hashicorp/raft#609, canonical/raft 98d8f51). */
-static void granting_a_pre_vote_changes_nothing(void **state) {
-  (void)state;
+TEST(granting_a_pre_vote_changes_nothing) {
   struct cluster *c = leaderless(3, 1);
   const uint64_t wakeup_ms = cluster_server(c, 3)->wakeup_ms, last = status_of(c, 3)->last_index;
   c->now_ms += 10;
@@ -260,8 +248,7 @@ static void granting_a_pre_vote_changes_nothing(void **state) {
 
 /* A candidate cut off right after its pre-vote was won has raised its term once; it asks for pre-votes again,
  * and goes no further however long it is alone (canonical/raft#196). */
-static void a_lonely_candidate_keeps_its_term(void **state) {
-  (void)state;
+TEST(a_lonely_candidate_keeps_its_term) {
   struct cluster *c = leaderless(3, 1);
   assert_int_equal(cluster_campaign(c, 2), 0);
   cluster_deliver(c, 2, 3, CORACLE_RAFT_VOTE_REQUEST);
@@ -277,8 +264,7 @@ static void a_lonely_candidate_keeps_its_term(void **state) {
 }
 
 /* A majority that refuses ends the asking at once: the election address is for somebody else. */
-static void who_cannot_win_stops_asking(void **state) {
-  (void)state;
+TEST(who_cannot_win_stops_asking) {
   struct cluster *c = cluster_of(5, 1);
   cluster_block(c, 1, 2, true); /* the others hear their leader */
   cluster_tell(c, 1, 2, AT_FOLLOWER);
@@ -299,8 +285,7 @@ static void who_cannot_win_stops_asking(void **state) {
 /* ---- Votes ---- */
 
 /* The request waits for the candidate's own vote, and the grant for the voter's (robustmq#2039). */
-static void no_vote_leaves_before_it_is_durable(void **state) {
-  (void)state;
+TEST(no_vote_leaves_before_it_is_durable) {
   struct cluster *c = leaderless(3, 1);
   cluster_hold_disk(c, 2, true);
   cluster_hold_disk(c, 3, true);
@@ -322,8 +307,7 @@ static void no_vote_leaves_before_it_is_durable(void **state) {
 
 /* Should grants come all the same, from an earlier life of the request, the own vote is no part of the
  * majority yet. */
-static void the_own_vote_counts_when_it_is_durable(void **state) {
-  (void)state;
+TEST(the_own_vote_counts_when_it_is_durable) {
   struct cluster *c = leaderless(3, 1);
   cluster_hold_disk(c, 2, true);
   assert_int_equal(cluster_campaign(c, 2), 0);
@@ -340,8 +324,7 @@ static void the_own_vote_counts_when_it_is_durable(void **state) {
 }
 
 /* A sole voter needs nobody else, but its disk. */
-static void a_sole_voter_leads_when_its_vote_is_durable(void **state) {
-  (void)state;
+TEST(a_sole_voter_leads_when_its_vote_is_durable) {
   struct cluster *c = cluster_of(1, 1);
   struct coracle_raft_message newer = message(CORACLE_RAFT_APPEND, 9, 1, 7);
   assert_int_equal(cluster_receive(c, 1, &newer), 0);
@@ -357,8 +340,7 @@ static void a_sole_voter_leads_when_its_vote_is_durable(void **state) {
 }
 
 /* The datagram may come thrice, it is one server's vote (xraft#27); of five, three are needed. */
-static void a_doubled_reply_counts_once(void **state) {
-  (void)state;
+TEST(a_doubled_reply_counts_once) {
   struct cluster *c = leaderless(5, 1);
   struct coracle_raft_message reply;
   assert_int_equal(cluster_campaign(c, 2), 0);
@@ -384,8 +366,7 @@ static void a_doubled_reply_counts_once(void **state) {
 
 /* Grants of the pre-vote that come when the vote is underway, of an earlier round, or refusals turned about:
  * none of them is a vote (canonical/raft 0ed4553). */
-static void a_late_pre_vote_grant_is_no_vote(void **state) {
-  (void)state;
+TEST(a_late_pre_vote_grant_is_no_vote) {
   struct cluster *c = leaderless(5, 1);
   assert_int_equal(cluster_campaign(c, 2), 0);
   for (uint64_t id = 3; id <= 5; id++) cluster_deliver(c, 2, id, CORACLE_RAFT_VOTE_REQUEST);
@@ -415,8 +396,7 @@ static void a_late_pre_vote_grant_is_no_vote(void **state) {
 }
 
 /* A learner's vote may be given, and is not counted. */
-static void a_learners_vote_does_not_count(void **state) {
-  (void)state;
+TEST(a_learners_vote_does_not_count) {
   struct cluster *c = cluster_of(3, 1);
   const uint64_t learner = cluster_add(c);
   cluster_isolate(c, 3); /* so that the learner stays one */
@@ -449,8 +429,7 @@ static void a_learners_vote_does_not_count(void **state) {
 }
 
 /* The restriction of section 3.6.1, spelled out: the last terms decide, then the lengths. */
-static void votes_go_to_logs_as_up_to_date(void **state) {
-  (void)state;
+TEST(votes_go_to_logs_as_up_to_date) {
   struct cluster *c = leaderless(3, 1);
   assert_int_equal(cluster_campaign(c, 2), 0);
   cluster_settle(c);
@@ -483,8 +462,7 @@ static void votes_go_to_logs_as_up_to_date(void **state) {
 
 /* One vote per term: not a second for another, the same again for a doubled request, and the vote outlives
  * the leadership it was cast for (CCF#8094, akka-raft#56). */
-static void a_vote_is_cast_once(void **state) {
-  (void)state;
+TEST(a_vote_is_cast_once) {
   struct cluster *c = leaderless(3, 1);
   const uint64_t last = status_of(c, 3)->last_index;
   for (int i = 0; i < 2; i++) {
@@ -514,8 +492,7 @@ static void a_vote_is_cast_once(void **state) {
 }
 
 /* Whoever has voted gives the candidate its time (jgroups-raft#45). */
-static void granting_a_vote_renews_the_timeout(void **state) {
-  (void)state;
+TEST(granting_a_vote_renews_the_timeout) {
   struct cluster *c = leaderless(3, 1);
   const uint64_t last = status_of(c, 3)->last_index;
   struct coracle_raft_message shorter = vote_request(1, 3, 2, false, 1, last - 1);
@@ -535,8 +512,7 @@ static void granting_a_vote_renews_the_timeout(void **state) {
 
 /* Section 4.2.3: a rival's term and request leave a follower and a leader cold while the leader is heard; but
  * one of an older term is told so. */
-static void rivals_of_a_leader_that_is_heard_get_no_answer(void **state) {
-  (void)state;
+TEST(rivals_of_a_leader_that_is_heard_get_no_answer) {
   struct cluster *c = cluster_of(3, 1);
   for (uint64_t id = 1; id <= 2; id++) {
     struct coracle_raft_message request = vote_request(3, id, 5, false, 9, 99);
@@ -555,34 +531,4 @@ static void rivals_of_a_leader_that_is_heard_get_no_answer(void **state) {
   assert_false(reply->vote_reply.granted);
   assert_int_equal(reply->term, 2);
   cluster_free(c);
-}
-
-UNIT(election) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_founder_leads_and_commits_when_durable),
-      cmocka_unit_test(the_end_of_the_stream_is_enough_to_elect),
-      cmocka_unit_test(silence_elects_too),
-      cmocka_unit_test(a_split_vote_resolves),
-      cmocka_unit_test(lost_requests_are_repeated),
-      cmocka_unit_test(pre_vote_does_not_disturb_a_healthy_leader),
-      cmocka_unit_test(nobody_campaigns_while_the_leader_is_heard),
-      cmocka_unit_test(a_premature_pre_vote_is_answered_again),
-      cmocka_unit_test(a_pre_candidate_that_gave_up_goes_on),
-      cmocka_unit_test(an_old_premature_pre_vote_is_forgotten),
-      cmocka_unit_test(a_voter_with_the_newer_log_campaigns_itself),
-      cmocka_unit_test(granting_a_pre_vote_changes_nothing),
-      cmocka_unit_test(a_lonely_candidate_keeps_its_term),
-      cmocka_unit_test(who_cannot_win_stops_asking),
-      cmocka_unit_test(no_vote_leaves_before_it_is_durable),
-      cmocka_unit_test(the_own_vote_counts_when_it_is_durable),
-      cmocka_unit_test(a_sole_voter_leads_when_its_vote_is_durable),
-      cmocka_unit_test(a_doubled_reply_counts_once),
-      cmocka_unit_test(a_late_pre_vote_grant_is_no_vote),
-      cmocka_unit_test(a_learners_vote_does_not_count),
-      cmocka_unit_test(votes_go_to_logs_as_up_to_date),
-      cmocka_unit_test(a_vote_is_cast_once),
-      cmocka_unit_test(granting_a_vote_renews_the_timeout),
-      cmocka_unit_test(rivals_of_a_leader_that_is_heard_get_no_answer),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,12 +5,6 @@
  * disk: it has a reference to every entry. */
 #include "coracle/raft.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 #include "unit.h"
 
 enum { LEADER = 1, PEER = 2, ENTRY_BYTES = 100, APPEND_ENTRIES = 5, FIRST = 4, LAST = 103 };
@@ -105,8 +99,7 @@ static size_t sent(enum coracle_raft_message_type type) {
   return n;
 }
 
-static void only_the_data_of_old_commands_leaves(void **state) {
-  (void)state;
+TEST_WITH(only_the_data_of_old_commands_leaves, make_leader, free_leader) {
   const struct coracle_raft_status before = status();
   assert_int_equal(coracle_raft_evicted_bytes(raft), 0);
   coracle_raft_evict(raft, LAST - 10, 20 * ENTRY_BYTES);
@@ -122,16 +115,14 @@ static void only_the_data_of_old_commands_leaves(void **state) {
   assert_int_equal(coracle_raft_evicted_bytes(raft), before.log_bytes - 30 * ENTRY_BYTES);
 }
 
-static void an_entry_that_is_not_durable_stays(void **state) {
-  (void)state;
+TEST_WITH(an_entry_that_is_not_durable_stays, make_leader, free_leader) {
   propose();
   coracle_raft_evict(raft, UINT64_MAX, 0);
   assert_null(coracle_raft_entry_at(raft, LAST));
   assert_non_null(coracle_raft_entry_at(raft, LAST + 1));
 }
 
-static void a_peer_gets_every_entry_once(void **state) {
-  (void)state;
+TEST_WITH(a_peer_gets_every_entry_once, make_leader, free_leader) {
   uint64_t next = 11, loads = 0;
   coracle_raft_evict(raft, LAST, 10 * ENTRY_BYTES);
   connect_peer(next - 1);
@@ -152,8 +143,7 @@ static void a_peer_gets_every_entry_once(void **state) {
   assert_int_equal(next, LAST + 1);
 }
 
-static void a_late_or_wrong_answer_sends_nothing(void **state) {
-  (void)state;
+TEST_WITH(a_late_or_wrong_answer_sends_nothing, make_leader, free_leader) {
   coracle_raft_evict(raft, LAST, 0);
   connect_peer(10);
   struct coracle_raft_event wrong = loaded(11, 2);
@@ -175,8 +165,7 @@ static void take_snapshot(uint64_t index) {
                                    .snapshot_taken = {index, 1000, index}});
 }
 
-static void an_unreadable_entry_is_replaced_by_a_snapshot_that_has_it(void **state) {
-  (void)state;
+TEST_WITH(an_unreadable_entry_is_replaced_by_a_snapshot_that_has_it, make_leader, free_leader) {
   coracle_raft_evict(raft, LAST, 0);
   connect_peer(10);
   step(loaded(11, 0));
@@ -187,8 +176,7 @@ static void an_unreadable_entry_is_replaced_by_a_snapshot_that_has_it(void **sta
   assert_int_equal(sent(CORACLE_RAFT_SNAPSHOT), 1);
 }
 
-static void evicted_entries_are_compacted_like_others(void **state) {
-  (void)state;
+TEST_WITH(evicted_entries_are_compacted_like_others, make_leader, free_leader) {
   coracle_raft_evict(raft, LAST, 0);
   take_snapshot(LAST);
   assert_int_equal(coracle_raft_snapshot(raft)->configuration_index, FIRST - 1);
@@ -199,17 +187,4 @@ static void evicted_entries_are_compacted_like_others(void **state) {
   assert_int_equal(disk[FIRST - 1]->references, 1);
   connect_peer(status().first_index - 1);
   assert_int_equal(requests_n, 1);
-}
-
-UNIT(evict) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, make_leader, free_leader)
-  const struct CMUnitTest tests[] = {
-      TEST(only_the_data_of_old_commands_leaves),
-      TEST(an_entry_that_is_not_durable_stays),
-      TEST(a_peer_gets_every_entry_once),
-      TEST(a_late_or_wrong_answer_sends_nothing),
-      TEST(an_unreadable_entry_is_replaced_by_a_snapshot_that_has_it),
-      TEST(evicted_entries_are_compacted_like_others),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -21,16 +21,14 @@ static void heartbeat(struct cluster *c, uint64_t from, uint64_t to, uint64_t te
   assert_int_equal(cluster_receive(c, to, &message), 0);
 }
 
-static void nothing_is_known_before_the_first_heartbeat(void **state) {
-  (void)state;
+TEST(nothing_is_known_before_the_first_heartbeat) {
   struct cluster *c = cluster_new(&(struct cluster_options){.seed = 1});
   cluster_add(c);
   assert_int_equal(fresh_ms(c, 1), 0);
   cluster_free(c);
 }
 
-static void a_follower_is_as_fresh_as_the_last_heartbeat(void **state) {
-  (void)state;
+TEST(a_follower_is_as_fresh_as_the_last_heartbeat) {
   struct cluster *c = cluster_of(3, 1);
   cluster_run(c, 500);
   assert_in_range(fresh_ms(c, 2), c->now_ms - HEARTBEAT_MS, c->now_ms);
@@ -43,8 +41,7 @@ static void a_follower_is_as_fresh_as_the_last_heartbeat(void **state) {
 }
 
 /* One that hears of what it has not got yet is as fresh as before, and when it has got it, as of then. */
-static void what_is_missing_counts_from_when_it_was_heard_of(void **state) {
-  (void)state;
+TEST(what_is_missing_counts_from_when_it_was_heard_of) {
   struct cluster *c = cluster_of(3, 1);
   cluster_run(c, 500);
   const uint64_t commit = status_of(c, 2)->commit_index, term = status_of(c, 2)->term;
@@ -73,8 +70,7 @@ static void what_is_missing_counts_from_when_it_was_heard_of(void **state) {
 
 /* A new server refuses the leader's first append, and then gets a snapshot, which may be old. If no heartbeat
  * comes between, that append alone has told how much is missing. */
-static void a_refused_append_tells_the_leaders_commit_index(void **state) {
-  (void)state;
+TEST(a_refused_append_tells_the_leaders_commit_index) {
   struct cluster *c = cluster_of(3, 1);
   cluster_run(c, 500);
   const uint64_t commit = status_of(c, 2)->commit_index, term = status_of(c, 2)->term;
@@ -91,8 +87,7 @@ static void a_refused_append_tells_the_leaders_commit_index(void **state) {
 }
 
 /* A new leader may not know yet all that was committed before it. */
-static void a_leader_counts_once_it_has_committed_in_its_term(void **state) {
-  (void)state;
+TEST(a_leader_counts_once_it_has_committed_in_its_term) {
   struct cluster *c = cluster_of(3, 1);
   cluster_run(c, 500);
   const uint64_t before_ms = fresh_ms(c, 3), commit = status_of(c, 3)->commit_index;
@@ -103,8 +98,7 @@ static void a_leader_counts_once_it_has_committed_in_its_term(void **state) {
   cluster_free(c);
 }
 
-static void a_leader_is_as_fresh_as_its_majority(void **state) {
-  (void)state;
+TEST(a_leader_is_as_fresh_as_its_majority) {
   struct cluster *c = cluster_of(5, 1);
   cluster_run(c, 500);
   assert_int_equal(fresh_ms(c, 1), c->now_ms);
@@ -126,23 +120,9 @@ static void a_leader_is_as_fresh_as_its_majority(void **state) {
   cluster_free(c);
 }
 
-static void a_sole_voter_is_fresh(void **state) {
-  (void)state;
+TEST(a_sole_voter_is_fresh) {
   struct cluster *c = cluster_of(1, 1);
   cluster_run(c, 5000);
   assert_int_equal(fresh_ms(c, 1), c->now_ms);
   cluster_free(c);
-}
-
-UNIT(fresh) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(nothing_is_known_before_the_first_heartbeat),
-      cmocka_unit_test(a_follower_is_as_fresh_as_the_last_heartbeat),
-      cmocka_unit_test(what_is_missing_counts_from_when_it_was_heard_of),
-      cmocka_unit_test(a_refused_append_tells_the_leaders_commit_index),
-      cmocka_unit_test(a_leader_counts_once_it_has_committed_in_its_term),
-      cmocka_unit_test(a_leader_is_as_fresh_as_its_majority),
-      cmocka_unit_test(a_sole_voter_is_fresh),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

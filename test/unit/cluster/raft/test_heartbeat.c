@@ -16,8 +16,7 @@ static struct coracle_raft_message message(enum coracle_raft_message_type type, 
 
 /* ---- Check-quorum ---- */
 
-static void a_leader_without_a_majority_steps_down(void **state) {
-  (void)state;
+TEST(a_leader_without_a_majority_steps_down) {
   struct cluster *c = cluster_of(3, 1);
   cluster_isolate(c, 1);
   cluster_run(c, ELECTION_TIMEOUT_MS);
@@ -30,8 +29,7 @@ static void a_leader_without_a_majority_steps_down(void **state) {
   cluster_free(c);
 }
 
-static void a_leader_with_a_majority_stays(void **state) {
-  (void)state;
+TEST(a_leader_with_a_majority_stays) {
   struct cluster *c = cluster_of(5, 1);
   cluster_isolate(c, 4);
   cluster_isolate(c, 5);
@@ -45,8 +43,7 @@ static void a_leader_with_a_majority_stays(void **state) {
 }
 
 /* Learners that answer make no majority. */
-static void learners_keep_no_leader(void **state) {
-  (void)state;
+TEST(learners_keep_no_leader) {
   struct cluster *c = cluster_of(2, 1);
   uint64_t learners[3];
   cluster_isolate(c, 2);
@@ -67,8 +64,7 @@ static void learners_keep_no_leader(void **state) {
 }
 
 /* Slow disks alone cause no election: heartbeats rest on the term and vote only (etcd#7617, #7312). */
-static void slow_disks_depose_nobody(void **state) {
-  (void)state;
+TEST(slow_disks_depose_nobody) {
   struct cluster *c = cluster_of(3, 1);
   for (uint64_t id = 1; id <= 3; id++) cluster_hold_disk(c, id, true);
   for (int i = 0; i < 20; i++) {
@@ -88,8 +84,7 @@ static void slow_disks_depose_nobody(void **state) {
 }
 
 /* Frames are contact too, in both directions: with all datagrams lost a busy leader stays. */
-static void a_busy_stream_is_contact(void **state) {
-  (void)state;
+TEST(a_busy_stream_is_contact) {
   struct cluster *c = cluster_of(3, 1);
   c->no_datagrams = true;
   for (int i = 0; i < 50; i++) {
@@ -102,8 +97,7 @@ static void a_busy_stream_is_contact(void **state) {
 }
 
 /* A connection that fails again and again makes its follower ask, but those who hear the leader refuse. */
-static void a_flapping_stream_deposes_nobody(void **state) {
-  (void)state;
+TEST(a_flapping_stream_deposes_nobody) {
   struct cluster *c = cluster_of(3, 1);
   for (int i = 0; i < 20; i++) {
     cluster_cut(c, 1, 2);
@@ -122,8 +116,7 @@ static void a_flapping_stream_deposes_nobody(void **state) {
 
 /* The old leader has entries that nobody else got, the new one has others: it follows and gives its own
  * up. */
-static void a_deposed_leader_follows(void **state) {
-  (void)state;
+TEST(a_deposed_leader_follows) {
   struct cluster *c = cluster_of(3, 3);
   const uint64_t common = status_of(c, 1)->last_index;
   cluster_isolate(c, 1);
@@ -143,8 +136,7 @@ static void a_deposed_leader_follows(void **state) {
 
 /* A server alone in a newer term neither votes for the present leader nor follows it: its replies end that
  * term, and all meet in a newer one (etcd#8243, hashicorp/raft#605). */
-static void a_server_of_a_newer_term_does_not_block(void **state) {
-  (void)state;
+TEST(a_server_of_a_newer_term_does_not_block) {
   for (uint64_t id = 2; id <= 3; id++) {
     struct cluster *c = cluster_of(3, id);
     cluster_isolate(c, id);
@@ -178,8 +170,7 @@ static void settle_without(struct cluster *c, uint64_t leader, uint64_t without)
 
 /* The same, where the leader came when the server was cut off: in that server's eyes it is no member, but it
  * must hear of the newer term all the same, for it can open no stream in an older one. */
-static void a_leader_that_is_not_known_hears_of_the_newer_term(void **state) {
-  (void)state;
+TEST(a_leader_that_is_not_known_hears_of_the_newer_term) {
   struct cluster *c = cluster_of(5, 1);
   c->links_by_hand = true;
   cluster_cut(c, 1, 3); /* the leader is not told: it takes 3 for in contact */
@@ -210,8 +201,7 @@ static void a_leader_that_is_not_known_hears_of_the_newer_term(void **state) {
 }
 
 /* An old leader's messages are answered with the newer term. */
-static void an_old_leader_hears_of_the_newer_term(void **state) {
-  (void)state;
+TEST(an_old_leader_hears_of_the_newer_term) {
   struct cluster *c = cluster_of(3, 1);
   struct coracle_raft_message refusal = message(CORACLE_RAFT_VOTE_REPLY, 1, 2, 4);
   assert_int_equal(cluster_receive(c, 2, &refusal), 0);
@@ -227,8 +217,7 @@ static void an_old_leader_hears_of_the_newer_term(void **state) {
 }
 
 /* Replies to heartbeats that this leadership never sent are no contact. */
-static void replies_to_nothing_are_dropped(void **state) {
-  (void)state;
+TEST(replies_to_nothing_are_dropped) {
   struct cluster *c = cluster_of(3, 1);
   c->now_ms = cluster_server(c, 1)->wakeup_ms;
   assert_int_equal(cluster_timeout(c, 1), 0);
@@ -251,8 +240,7 @@ static void replies_to_nothing_are_dropped(void **state) {
 /* ---- What a heartbeat commits ---- */
 
 /* min(match of that peer, commit): and the leader's own, to tell how old one is. */
-static void a_heartbeat_commits_what_is_known_to_match(void **state) {
-  (void)state;
+TEST(a_heartbeat_commits_what_is_known_to_match) {
   struct cluster *c = cluster_of(3, 1);
   const uint64_t common = status_of(c, 1)->last_index;
   cluster_hold_disk(c, 3, true);
@@ -273,8 +261,7 @@ static void a_heartbeat_commits_what_is_known_to_match(void **state) {
 
 /* With the streams cut the heartbeats of a new leader reach a server whose log went another way, and commit
  * none of it (copycat#265, scylla#9965). */
-static void a_heartbeat_commits_no_divergent_suffix(void **state) {
-  (void)state;
+TEST(a_heartbeat_commits_no_divergent_suffix) {
   struct cluster *c = cluster_of(3, 1);
   const uint64_t common = status_of(c, 1)->last_index;
   cluster_isolate(c, 1);
@@ -298,8 +285,7 @@ static void a_heartbeat_commits_no_divergent_suffix(void **state) {
 
 /* A commit index beyond the log is that of a newer log, whose place an older copy has taken: its leader is followed, and
  * nothing is committed by that index (etcd#13066, #16220). */
-static void a_commit_beyond_the_log_commits_nothing(void **state) {
-  (void)state;
+TEST(a_commit_beyond_the_log_commits_nothing) {
   struct cluster *c = cluster_of(3, 1);
   const uint64_t last = status_of(c, 2)->last_index, commits[] = {last + 1, UINT64_MAX};
   for (size_t i = 0; i < 2; i++) {
@@ -317,8 +303,7 @@ static void a_commit_beyond_the_log_commits_nothing(void **state) {
 
 /* A term that no cluster reaches by elections would be the last one for ever: never taken over from
  * anybody. */
-static void terms_near_the_end_are_dropped(void **state) {
-  (void)state;
+TEST(terms_near_the_end_are_dropped) {
   struct cluster *c = cluster_of(3, 1);
   const uint64_t terms[] = {UINT64_MAX, UINT64_MAX - 1, UINT64_MAX / 2 + 1};
   uint64_t dropped = 0;
@@ -337,8 +322,7 @@ static void terms_near_the_end_are_dropped(void **state) {
   cluster_free(c);
 }
 
-static void messages_of_strangers_are_dropped(void **state) {
-  (void)state;
+TEST(messages_of_strangers_are_dropped) {
   struct cluster *c = cluster_of(3, 1);
   for (int type = CORACLE_RAFT_VOTE_REQUEST; type <= CORACLE_RAFT_APPEND_REPLY; type++) {
     const uint64_t before = status_of(c, 1)->counters.dropped_stranger;
@@ -361,8 +345,7 @@ static void messages_of_strangers_are_dropped(void **state) {
   cluster_free(c);
 }
 
-static void unknown_messages_are_dropped(void **state) {
-  (void)state;
+TEST(unknown_messages_are_dropped) {
   struct cluster *c = cluster_of(2, 1);
   const uint8_t types[] = {0, CORACLE_RAFT_ACKNOWLEDGED + 1, UINT8_MAX};
   for (size_t i = 0; i < sizeof types; i++) {
@@ -376,8 +359,7 @@ static void unknown_messages_are_dropped(void **state) {
 
 /* A heartbeat still on its way when the leader's process ended says nothing of its life: the followers go on.
  * One that comes a heartbeat later does, and so does a new stream. */
-static void a_late_heartbeat_brings_no_leader_back(void **state) {
-  (void)state;
+TEST(a_late_heartbeat_brings_no_leader_back) {
   struct cluster *c = cluster_of(3, 1);
   struct coracle_raft_message late = message(CORACLE_RAFT_HEARTBEAT, 1, 2, 1);
   struct coracle_raft_event ended = {.type = CORACLE_RAFT_LINK_DOWN, .peer = 1};
@@ -395,8 +377,7 @@ static void a_late_heartbeat_brings_no_leader_back(void **state) {
 
 /* Datagrams of no member raise nobody's term, whatever they claim: replies, because only members are asked;
  * heartbeats, because a leader not known here comes by stream. */
-static void a_strangers_datagrams_raise_no_term(void **state) {
-  (void)state;
+TEST(a_strangers_datagrams_raise_no_term) {
   struct cluster *c = cluster_of(3, 1);
   const enum coracle_raft_message_type types[] = {CORACLE_RAFT_HEARTBEAT, CORACLE_RAFT_HEARTBEAT_REPLY,
                                                   CORACLE_RAFT_VOTE_REPLY, CORACLE_RAFT_APPEND_REPLY};
@@ -413,8 +394,7 @@ static void a_strangers_datagrams_raise_no_term(void **state) {
 }
 
 /* A term has one leader: another's messages in it, or any in term 0, are nobody's. */
-static void a_second_leader_of_a_term_is_dropped(void **state) {
-  (void)state;
+TEST(a_second_leader_of_a_term_is_dropped) {
   struct cluster *c = cluster_of(3, 1);
   for (uint64_t id = 1; id <= 2; id++) {
     struct coracle_raft_message heartbeat = message(CORACLE_RAFT_HEARTBEAT, 3, id, 1);
@@ -432,30 +412,4 @@ static void a_second_leader_of_a_term_is_dropped(void **state) {
   assert_int_equal(status_of(c, fresh)->counters.dropped_invalid, 2);
   assert_int_equal(status_of(c, fresh)->leader, 0);
   cluster_free(c);
-}
-
-UNIT(heartbeat) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_leader_without_a_majority_steps_down),
-      cmocka_unit_test(a_leader_with_a_majority_stays),
-      cmocka_unit_test(learners_keep_no_leader),
-      cmocka_unit_test(slow_disks_depose_nobody),
-      cmocka_unit_test(a_busy_stream_is_contact),
-      cmocka_unit_test(a_flapping_stream_deposes_nobody),
-      cmocka_unit_test(a_deposed_leader_follows),
-      cmocka_unit_test(a_server_of_a_newer_term_does_not_block),
-      cmocka_unit_test(a_leader_that_is_not_known_hears_of_the_newer_term),
-      cmocka_unit_test(an_old_leader_hears_of_the_newer_term),
-      cmocka_unit_test(replies_to_nothing_are_dropped),
-      cmocka_unit_test(a_heartbeat_commits_what_is_known_to_match),
-      cmocka_unit_test(a_heartbeat_commits_no_divergent_suffix),
-      cmocka_unit_test(a_commit_beyond_the_log_commits_nothing),
-      cmocka_unit_test(terms_near_the_end_are_dropped),
-      cmocka_unit_test(messages_of_strangers_are_dropped),
-      cmocka_unit_test(unknown_messages_are_dropped),
-      cmocka_unit_test(a_second_leader_of_a_term_is_dropped),
-      cmocka_unit_test(a_strangers_datagrams_raise_no_term),
-      cmocka_unit_test(a_late_heartbeat_brings_no_leader_back),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

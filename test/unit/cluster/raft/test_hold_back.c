@@ -5,8 +5,7 @@
 #include "unit.h"
 
 /* It has no room for entries, say. Another one can lead here, and does so before it asks. */
-static void who_holds_back_leaves_leading_to_others(void **state) {
-  (void)state;
+TEST(who_holds_back_leaves_leading_to_others) {
   for (uint64_t seed = 1; seed <= 20; seed++) {
     struct cluster *c = cluster_of(3, seed);
     coracle_raft_hold_back(cluster_server(c, 2)->raft, true);
@@ -19,8 +18,7 @@ static void who_holds_back_leaves_leading_to_others(void **state) {
 }
 
 /* Nobody else has the whole log, so it leads in the end, though not at once. */
-static void who_holds_back_leads_where_nobody_else_can(void **state) {
-  (void)state;
+TEST(who_holds_back_leads_where_nobody_else_can) {
   struct cluster *c = cluster_of(3, 1);
   assert_int_equal(cluster_propose(c, 1, 10), 0);
   cluster_deliver(c, 1, 2, CORACLE_RAFT_APPEND);
@@ -34,12 +32,4 @@ static void who_holds_back_leads_where_nobody_else_can(void **state) {
   assert_false(leads(c, 2) || leads(c, 3));
   assert_int_equal(cluster_converge(c, 10), 2);
   cluster_free(c);
-}
-
-UNIT(hold_back) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(who_holds_back_leaves_leading_to_others),
-      cmocka_unit_test(who_holds_back_leads_where_nobody_else_can),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -88,8 +88,7 @@ static struct cluster *cluster_with_laggard(void) {
 
 /* ---- What becomes of the log ---- */
 
-static void an_old_snapshot_changes_nothing(void **state) {
-  (void)state;
+TEST(an_old_snapshot_changes_nothing) {
   struct cluster *c = cluster_with(3, &small_chunks);
   assert_int_equal(cluster_propose(c, 1, 50), 0);
   cluster_converge(c, 1);
@@ -112,8 +111,7 @@ static void an_old_snapshot_changes_nothing(void **state) {
 }
 
 /* The follower has the entries already, and more, but has not heard that they are committed. */
-static void a_log_that_goes_on_from_it_is_kept(void **state) {
-  (void)state;
+TEST(a_log_that_goes_on_from_it_is_kept) {
   struct cluster *c = cluster_with(3, &small_chunks);
   const uint64_t old = status_of(c, 3)->commit_index;
   for (int i = 0; i < 4; i++) assert_int_equal(cluster_propose(c, 1, 50), 0);
@@ -137,8 +135,7 @@ static void a_log_that_goes_on_from_it_is_kept(void **state) {
 }
 
 /* A configuration after it is in force on and on, committed or not. */
-static void a_configuration_that_is_kept_stays_in_force(void **state) {
-  (void)state;
+TEST(a_configuration_that_is_kept_stays_in_force) {
   struct cluster *c = cluster_with(3, &small_chunks);
   const uint64_t old = status_of(c, 3)->commit_index;
   assert_int_equal(cluster_propose(c, 1, 50), 0);
@@ -160,8 +157,7 @@ static void a_configuration_that_is_kept_stays_in_force(void **state) {
 
 /* A deposed leader with entries that nobody else has: more than the snapshot includes, or fewer. That those
  * were durable says nothing of what comes in their place: raft_history.c looks at what it counts. */
-static void any_other_log_goes(void **state) {
-  (void)state;
+TEST(any_other_log_goes) {
   for (int entries = 1; entries <= 9; entries += 4) {
     struct cluster *c = cluster_with(3, &small_chunks);
     cluster_isolate(c, 1);
@@ -197,8 +193,7 @@ static void any_other_log_goes(void **state) {
 }
 
 /* An acknowledgement of what comes after the image rests on the image. */
-static void nothing_is_acknowledged_before_the_image_is_durable(void **state) {
-  (void)state;
+TEST(nothing_is_acknowledged_before_the_image_is_durable) {
   struct cluster *c = cluster_with_laggard();
   struct image image = image_of(c, 1, 3);
   cluster_hold_disk(c, 3, true);
@@ -226,8 +221,7 @@ static void nothing_is_acknowledged_before_the_image_is_durable(void **state) {
 
 /* ---- What is taken ---- */
 
-static void chunks_are_taken_in_their_order_only(void **state) {
-  (void)state;
+TEST(chunks_are_taken_in_their_order_only) {
   struct cluster *c = cluster_with_laggard();
   const struct machine *machine = &cluster_server(c, 3)->machine;
   struct image image = image_of(c, 1, 3);
@@ -273,8 +267,7 @@ static void drop_is_counted(struct cluster *c, const struct image *image, uint64
   assert_null(cluster_find(c, 3, 1, CORACLE_RAFT_SNAPSHOT_REPLY));
 }
 
-static void impossible_snapshots_are_dropped(void **state) {
-  (void)state;
+TEST(impossible_snapshots_are_dropped) {
   struct cluster *c = cluster_with_laggard();
   const struct image image = image_of(c, 1, 3);
   const uint64_t bytes = image.snapshot.bytes;
@@ -305,8 +298,7 @@ static void impossible_snapshots_are_dropped(void **state) {
   cluster_free(c);
 }
 
-static void an_old_leaders_snapshot_is_not_taken(void **state) {
-  (void)state;
+TEST(an_old_leaders_snapshot_is_not_taken) {
   struct cluster *c = cluster_with_laggard();
   struct image image = image_of(c, 1, 3);
   struct coracle_raft_message heartbeat = {
@@ -325,8 +317,7 @@ static void an_old_leaders_snapshot_is_not_taken(void **state) {
   cluster_free(c);
 }
 
-static void chunks_count_as_hearing_the_leader(void **state) {
-  (void)state;
+TEST(chunks_count_as_hearing_the_leader) {
   struct cluster *c = cluster_with_laggard();
   struct image image = image_of(c, 1, 3);
   struct coracle_raft_status later;
@@ -341,8 +332,7 @@ static void chunks_count_as_hearing_the_leader(void **state) {
 }
 
 /* Its offer is all there is of it. (The servers of raft_cluster.h have no empty images.) */
-static void an_empty_image_is_installed_with_its_offer(void **state) {
-  (void)state;
+TEST(an_empty_image_is_installed_with_its_offer) {
   const struct coracle_raft_options options = {.id = 3, .heartbeat_ms = 50, .election_timeout_ms = 500};
   const struct coracle_raft_snapshot snapshot = {
       .index = 7,
@@ -375,8 +365,7 @@ static void an_empty_image_is_installed_with_its_offer(void **state) {
 
 /* ---- What the leader believes ---- */
 
-static void a_leader_believes_no_answer_it_did_not_ask_for(void **state) {
-  (void)state;
+TEST(a_leader_believes_no_answer_it_did_not_ask_for) {
   struct cluster *c = cluster_with_laggard();
   const struct coracle_raft_message *offer = cluster_find(c, 1, 3, CORACLE_RAFT_SNAPSHOT);
   const struct coracle_raft_snapshot *snapshot = coracle_raft_snapshot(cluster_server(c, 1)->raft);
@@ -404,8 +393,7 @@ static void a_leader_believes_no_answer_it_did_not_ask_for(void **state) {
   cluster_free(c);
 }
 
-static void an_application_may_answer_late_but_not_too_much(void **state) {
-  (void)state;
+TEST(an_application_may_answer_late_but_not_too_much) {
   struct cluster *c = cluster_with_laggard();
   static uint8_t data[CHUNK_BYTES + 1];
   cluster_deliver(c, 1, 3, CORACLE_RAFT_SNAPSHOT);
@@ -427,22 +415,4 @@ static void an_application_may_answer_late_but_not_too_much(void **state) {
   assert_null(cluster_find(c, 1, 3, CORACLE_RAFT_SNAPSHOT));
   event = right, assert_int_equal(cluster_step(c, 2, &event), 0); /* no leader at all */
   cluster_free(c);
-}
-
-UNIT(install) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(an_old_snapshot_changes_nothing),
-      cmocka_unit_test(a_log_that_goes_on_from_it_is_kept),
-      cmocka_unit_test(a_configuration_that_is_kept_stays_in_force),
-      cmocka_unit_test(any_other_log_goes),
-      cmocka_unit_test(nothing_is_acknowledged_before_the_image_is_durable),
-      cmocka_unit_test(chunks_are_taken_in_their_order_only),
-      cmocka_unit_test(impossible_snapshots_are_dropped),
-      cmocka_unit_test(an_old_leaders_snapshot_is_not_taken),
-      cmocka_unit_test(chunks_count_as_hearing_the_leader),
-      cmocka_unit_test(an_empty_image_is_installed_with_its_offer),
-      cmocka_unit_test(a_leader_believes_no_answer_it_did_not_ask_for),
-      cmocka_unit_test(an_application_may_answer_late_but_not_too_much),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

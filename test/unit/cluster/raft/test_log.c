@@ -6,12 +6,6 @@
 
 #include "unit.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 enum { ENTRY_BYTES = 3 };
 
 static uint64_t term_of(uint64_t index, uint64_t life) {
@@ -30,8 +24,7 @@ static void append(struct raft_log *log, size_t n, uint64_t life) {
 
 /* Method: entries come; now and then some are dropped from the front, or taken back and put in anew. `lives`
  * has how often each was. */
-static void it_holds_what_was_put_in(void **state) {
-  (void)state;
+TEST(it_holds_what_was_put_in) {
   enum { MAX = 200000, STEPS = 20000 };
   static uint8_t lives[MAX + 1];
   struct random random = {.state = 1};
@@ -61,8 +54,7 @@ static void it_holds_what_was_put_in(void **state) {
 }
 
 /* Method: whenever the next slots are half full, entries are taken back that are in them already. */
-static void what_is_taken_back_stays_out(void **state) {
-  (void)state;
+TEST(what_is_taken_back_stays_out) {
   enum { TIMES = 10 };
   struct raft_log log;
   raft_log_init(&log);
@@ -77,8 +69,7 @@ static void what_is_taken_back_stays_out(void **state) {
   raft_log_close(&log);
 }
 
-static void it_grows_a_little_at_a_time(void **state) {
-  (void)state;
+TEST(it_grows_a_little_at_a_time) {
   enum { N = 50000, MOVED_MAX = 100 };
   struct raft_log log;
   raft_log_init(&log);
@@ -94,8 +85,7 @@ static void it_grows_a_little_at_a_time(void **state) {
 }
 
 /* As after a start with a long log. */
-static void evicted_entries_take_no_slots(void **state) {
-  (void)state;
+TEST(evicted_entries_take_no_slots) {
   enum { N = 100000, STRETCH_BYTES = 3000 };
   struct raft_log log;
   raft_log_init(&log);
@@ -107,14 +97,4 @@ static void evicted_entries_take_no_slots(void **state) {
   assert_int_equal(raft_log_bytes(&log), ENTRY_BYTES * (N + 100));
   for (uint64_t i = 1; i <= N + 100; i++) assert_int_equal(raft_log_term(&log, i), term_of(i, 0));
   raft_log_close(&log);
-}
-
-UNIT(log) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(it_holds_what_was_put_in),
-      cmocka_unit_test(what_is_taken_back_stays_out),
-      cmocka_unit_test(it_grows_a_little_at_a_time),
-      cmocka_unit_test(evicted_entries_take_no_slots),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -46,8 +46,7 @@ static struct coracle_raft_message request(const struct cluster *c, uint64_t fro
                                        .vote_request = {.last_index = last.index, .last_term = last.term}};
 }
 
-static void it_has_everything_again_from_the_same_leader(void **state) {
-  (void)state;
+TEST(it_has_everything_again_from_the_same_leader) {
   struct cluster *c = begin(3, 5);
   const uint64_t last = status_of(c, 1)->last_index, term = status_of(c, 1)->term;
   cluster_restart(c, 2);
@@ -62,8 +61,7 @@ static void it_has_everything_again_from_the_same_leader(void **state) {
   cluster_free(c);
 }
 
-static void a_leader_that_does_not_ask_goes_on_without_it(void **state) {
-  (void)state;
+TEST(a_leader_that_does_not_ask_goes_on_without_it) {
   struct cluster *c = cluster_of(3, 1);
   cluster_copy_disk(c, 2);
   assert_int_equal(cluster_propose(c, 1, 10), 0);
@@ -79,8 +77,7 @@ static void a_leader_that_does_not_ask_goes_on_without_it(void **state) {
   cluster_free(c);
 }
 
-static void a_follower_that_has_everything_is_asked_and_nothing_changes(void **state) {
-  (void)state;
+TEST(a_follower_that_has_everything_is_asked_and_nothing_changes) {
   struct cluster *c = cluster_with(3, &(struct cluster_options){.seed = 1, .checked = 1});
   const uint64_t last = status_of(c, 1)->last_index;
   c->links_by_hand = true;
@@ -99,8 +96,7 @@ static void a_follower_that_has_everything_is_asked_and_nothing_changes(void **s
 }
 
 /* Also where the copy has the vote already, and that is not to be written. */
-static void it_answers_when_that_is_durable_and_counts_as_having_voted(void **state) {
-  (void)state;
+TEST(it_answers_when_that_is_durable_and_counts_as_having_voted) {
   for (uint64_t vote = 0; vote <= 1; vote++) {
     struct cluster *c = begin(3, 5);
     const uint64_t last = status_of(c, 1)->last_index;
@@ -120,8 +116,7 @@ static void it_answers_when_that_is_durable_and_counts_as_having_voted(void **st
   }
 }
 
-static void it_does_not_vote_again_in_this_term(void **state) {
-  (void)state;
+TEST(it_does_not_vote_again_in_this_term) {
   struct cluster *c = begin(3, 5);
   cluster_server(c, 2)->durable_vote = 0;
   ask(c);
@@ -136,8 +131,7 @@ static void it_does_not_vote_again_in_this_term(void **state) {
 }
 
 /* The leader alone and this follower had it: that was a majority. */
-static void nobody_is_elected_without_what_it_had_acknowledged(void **state) {
-  (void)state;
+TEST(nobody_is_elected_without_what_it_had_acknowledged) {
   struct cluster *c = begin(3, 5);
   const struct coracle_raft_position lost = {status_of(c, 1)->term, status_of(c, 1)->last_index};
   assert_int_equal(status_of(c, 1)->commit_index, lost.index);
@@ -158,8 +152,7 @@ static void nobody_is_elected_without_what_it_had_acknowledged(void **state) {
   cluster_free(c);
 }
 
-static void it_votes_for_a_candidate_with_a_log_as_new(void **state) {
-  (void)state;
+TEST(it_votes_for_a_candidate_with_a_log_as_new) {
   struct cluster *c = begin(3, 5);
   const struct coracle_raft_position lost = {status_of(c, 1)->term, status_of(c, 1)->last_index};
   ask(c);
@@ -175,8 +168,7 @@ static void it_votes_for_a_candidate_with_a_log_as_new(void **state) {
   cluster_free(c);
 }
 
-static void it_asks_for_no_votes_whoever_tells_it_to(void **state) {
-  (void)state;
+TEST(it_asks_for_no_votes_whoever_tells_it_to) {
   struct cluster *c = begin(3, 5);
   ask(c);
   const struct coracle_raft_message timeout_now = {
@@ -194,8 +186,7 @@ static void it_asks_for_no_votes_whoever_tells_it_to(void **state) {
 }
 
 /* Of five voters two had it. One more would be a majority with the copy's former disk, and is none. */
-static void what_it_had_acknowledged_counts_no_longer(void **state) {
-  (void)state;
+TEST(what_it_had_acknowledged_counts_no_longer) {
   struct cluster *c = begin(5, 5);
   const uint64_t last = status_of(c, 1)->last_index, committed = status_of(c, 1)->commit_index;
   assert_int_equal(committed, last - 5);
@@ -218,8 +209,7 @@ static void what_it_had_acknowledged_counts_no_longer(void **state) {
 }
 
 /* The stream ends before it has all, and the copy is put back once more. */
-static void it_is_asked_for_all_of_it_again(void **state) {
-  (void)state;
+TEST(it_is_asked_for_all_of_it_again) {
   struct cluster *c = begin(3, 5);
   const uint64_t last = status_of(c, 1)->last_index;
   ask(c);
@@ -237,8 +227,7 @@ static void it_is_asked_for_all_of_it_again(void **state) {
   cluster_free(c);
 }
 
-static void it_gets_a_snapshot_where_the_log_is_gone(void **state) {
-  (void)state;
+TEST(it_gets_a_snapshot_where_the_log_is_gone) {
   struct cluster *c =
       cluster_with(3, &(struct cluster_options){.seed = 1, .checked = 1, .trailing_bytes = 1});
   cluster_copy_disk(c, 2);
@@ -263,8 +252,7 @@ static void it_gets_a_snapshot_where_the_log_is_gone(void **state) {
 }
 
 /* It follows a leader of a later term now, whose log says what counts. */
-static void a_newer_leaders_entry_makes_its_log_as_new(void **state) {
-  (void)state;
+TEST(a_newer_leaders_entry_makes_its_log_as_new) {
   struct cluster *c = begin(5, 5);
   const struct coracle_raft_position lost = {status_of(c, 1)->term, status_of(c, 1)->last_index};
   ask(c);
@@ -279,8 +267,7 @@ static void a_newer_leaders_entry_makes_its_log_as_new(void **state) {
 }
 
 /* In the copy another entry stands where the leader's is, which was committed since. */
-static void a_heartbeat_commits_nothing_before_the_logs_are_compared(void **state) {
-  (void)state;
+TEST(a_heartbeat_commits_nothing_before_the_logs_are_compared) {
   struct cluster *c = cluster_of(3, 1);
   const uint64_t last = status_of(c, 1)->last_index;
   cluster_crash(c, 2);
@@ -297,8 +284,7 @@ static void a_heartbeat_commits_nothing_before_the_logs_are_compared(void **stat
   cluster_free(c);
 }
 
-static void what_is_restored_counts_where_the_log_lacks_it(void **state) {
-  (void)state;
+TEST(what_is_restored_counts_where_the_log_lacks_it) {
   const struct coracle_raft_options options = {
       .id = 1, .seed = 1, .heartbeat_ms = HEARTBEAT_MS, .election_timeout_ms = ELECTION_TIMEOUT_MS};
   struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_NOOP, 0);
@@ -322,24 +308,4 @@ static void what_is_restored_counts_where_the_log_lacks_it(void **state) {
     coracle_raft_free(raft);
   }
   coracle_raft_entry_unref(entry);
-}
-
-UNIT(lost) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(it_has_everything_again_from_the_same_leader),
-      cmocka_unit_test(a_leader_that_does_not_ask_goes_on_without_it),
-      cmocka_unit_test(a_follower_that_has_everything_is_asked_and_nothing_changes),
-      cmocka_unit_test(it_answers_when_that_is_durable_and_counts_as_having_voted),
-      cmocka_unit_test(it_does_not_vote_again_in_this_term),
-      cmocka_unit_test(nobody_is_elected_without_what_it_had_acknowledged),
-      cmocka_unit_test(it_votes_for_a_candidate_with_a_log_as_new),
-      cmocka_unit_test(it_asks_for_no_votes_whoever_tells_it_to),
-      cmocka_unit_test(what_it_had_acknowledged_counts_no_longer),
-      cmocka_unit_test(it_is_asked_for_all_of_it_again),
-      cmocka_unit_test(it_gets_a_snapshot_where_the_log_is_gone),
-      cmocka_unit_test(a_newer_leaders_entry_makes_its_log_as_new),
-      cmocka_unit_test(a_heartbeat_commits_nothing_before_the_logs_are_compared),
-      cmocka_unit_test(what_is_restored_counts_where_the_log_lacks_it),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -18,8 +18,7 @@ static uint32_t voters(const struct cluster *c, uint64_t id) {
 
 /* ---- Joining ---- */
 
-static void a_learner_gets_the_log_and_becomes_a_voter(void **state) {
-  (void)state;
+TEST(a_learner_gets_the_log_and_becomes_a_voter) {
   struct cluster *c = cluster_of(3, 1);
   for (int i = 0; i < 50; i++) assert_int_equal(cluster_propose(c, 1, 100), 0);
   cluster_run(c, HEARTBEAT_MS);
@@ -35,8 +34,7 @@ static void a_learner_gets_the_log_and_becomes_a_voter(void **state) {
 }
 
 /* Of three and more the voters come one at a time; several learners may wait. */
-static void voters_come_one_at_a_time(void **state) {
-  (void)state;
+TEST(voters_come_one_at_a_time) {
   struct cluster *c = cluster_of(3, 1);
   for (int i = 0; i < 3; i++) {
     assert_int_equal(cluster_add_member(c, 1, cluster_add(c)), 0);
@@ -53,8 +51,7 @@ static void voters_come_one_at_a_time(void **state) {
 
 /* Those who come to a sole voter become voters together, two heartbeats after the last of them came: the
  * cluster of three never was one of two. */
-static void who_comes_to_a_sole_voter_comes_together(void **state) {
-  (void)state;
+TEST(who_comes_to_a_sole_voter_comes_together) {
   struct cluster *c = cluster_new(&(struct cluster_options){.seed = 1});
   cluster_found(c);
   cluster_run(c, 100);
@@ -73,8 +70,7 @@ static void who_comes_to_a_sole_voter_comes_together(void **state) {
 }
 
 /* A learner that is slow or gone holds the others up for no longer than an election timeout (etcd#6420). */
-static void a_learner_that_never_comes_is_not_waited_for(void **state) {
-  (void)state;
+TEST(a_learner_that_never_comes_is_not_waited_for) {
   struct cluster *c = cluster_new(&(struct cluster_options){.seed = 1});
   cluster_found(c);
   cluster_run(c, 1);
@@ -98,8 +94,7 @@ static void want(struct cluster *c, uint32_t n) {
 }
 
 /* A sole voter that is to have others takes them all in one step: there are never two. */
-static void one_becomes_three_in_one_step(void **state) {
-  (void)state;
+TEST(one_becomes_three_in_one_step) {
   struct cluster *c = cluster_new(&(struct cluster_options){.seed = 1});
   cluster_found(c);
   cluster_run(c, 1);
@@ -118,8 +113,7 @@ static void one_becomes_three_in_one_step(void **state) {
 }
 
 /* Who comes beyond that number gets the log, and a vote when another gives its own up. */
-static void there_are_as_many_voters_as_wanted(void **state) {
-  (void)state;
+TEST(there_are_as_many_voters_as_wanted) {
   struct cluster *c = cluster_of(3, 1);
   want(c, 3);
   for (int i = 0; i < 2; i++) {
@@ -140,8 +134,7 @@ static void there_are_as_many_voters_as_wanted(void **state) {
 }
 
 /* A voter that is made a learner follows on, and asks for no votes when the leader is gone. */
-static void a_vote_is_taken_away(void **state) {
-  (void)state;
+TEST(a_vote_is_taken_away) {
   struct cluster *c = cluster_of(3, 1);
   struct coracle_raft_configuration next = *latest(c, 1);
   want(c, 2);
@@ -161,8 +154,7 @@ static void a_vote_is_taken_away(void **state) {
 
 /* Nobody gets the configuration by which a sole voter ceases to be one before that voter can no longer forget
  * it: as a sole voter again it would lead alone, beside the majority of the others. */
-static void a_sole_voter_gives_up_its_place_durably(void **state) {
-  (void)state;
+TEST(a_sole_voter_gives_up_its_place_durably) {
   struct cluster *c = cluster_new(&(struct cluster_options){.seed = 1});
   cluster_found(c);
   cluster_add(c);
@@ -189,8 +181,7 @@ static void a_sole_voter_gives_up_its_place_durably(void **state) {
 
 /* A learner whose disk is behind answers every heartbeat, and is none the better for it: it must have the
  * newest configuration, and what was committed an election timeout ago. */
-static void a_learner_that_is_behind_stays_one(void **state) {
-  (void)state;
+TEST(a_learner_that_is_behind_stays_one) {
   for (int configuration = 0; configuration <= 1; configuration++) {
     struct cluster *c = cluster_of(3, 1);
     const uint64_t id = cluster_add(c);
@@ -218,8 +209,7 @@ static void a_learner_that_is_behind_stays_one(void **state) {
 
 /* What its leader has not committed yet a learner does not get: it could not ask for votes with it, and would
  * refuse its own to those who can. */
-static void a_learner_gets_only_what_is_committed(void **state) {
-  (void)state;
+TEST(a_learner_gets_only_what_is_committed) {
   struct cluster *c = cluster_of(3, 1);
   cluster_isolate(c, 3); /* out of contact, it keeps the learner one */
   const uint64_t id = cluster_add(c);
@@ -243,8 +233,7 @@ static void a_learner_gets_only_what_is_committed(void **state) {
 
 /* With a voter out of contact one more would make the majority larger and its loss likelier. It says for whom
  * it waits, and goes on when that one is back, or removed. */
-static void promotion_waits_for_every_voter(void **state) {
-  (void)state;
+TEST(promotion_waits_for_every_voter) {
   for (int removed = 0; removed <= 1; removed++) {
     struct cluster *c = cluster_of(3, 1);
     cluster_isolate(c, 3);
@@ -267,8 +256,7 @@ static void promotion_waits_for_every_voter(void **state) {
 }
 
 /* A stream that has ended is no contact, however fresh the last heartbeat's reply. */
-static void promotion_asks_for_streams(void **state) {
-  (void)state;
+TEST(promotion_asks_for_streams) {
   struct cluster *c = cluster_of(3, 1);
   c->links_by_hand = true;
   cluster_cut(c, 1, 3);
@@ -285,8 +273,7 @@ static void promotion_asks_for_streams(void **state) {
 
 /* ---- Which changes are taken ---- */
 
-static void impossible_changes_are_refused(void **state) {
-  (void)state;
+TEST(impossible_changes_are_refused) {
   struct cluster *c = cluster_of(4, 1);
   const struct coracle_raft_configuration four = *latest(c, 1);
   const uint64_t last = status_of(c, 1)->last_index;
@@ -317,8 +304,7 @@ static void impossible_changes_are_refused(void **state) {
   cluster_free(c);
 }
 
-static void one_change_at_a_time(void **state) {
-  (void)state;
+TEST(one_change_at_a_time) {
   struct cluster *c = cluster_of(3, 1);
   const uint64_t id = cluster_add(c), other = cluster_add(c);
   assert_int_equal(cluster_add_member(c, 1, id), 0);
@@ -333,8 +319,7 @@ static void one_change_at_a_time(void **state) {
 
 /* Before a leader has committed an entry of its own term, an earlier leader's change may still be around that
  * it knows nothing of: of four servers the two changes could pass by each other (Ongaro, 2015). */
-static void no_change_before_an_entry_of_the_own_term_is_committed(void **state) {
-  (void)state;
+TEST(no_change_before_an_entry_of_the_own_term_is_committed) {
   struct cluster *c = cluster_of(4, 1);
   const uint64_t fresh = cluster_add(c), other = cluster_add(c);
   cluster_isolate(c, 1);
@@ -356,8 +341,7 @@ static void no_change_before_an_entry_of_the_own_term_is_committed(void **state)
 }
 
 /* A member's data changes without its vote. */
-static void data_changes_alone(void **state) {
-  (void)state;
+TEST(data_changes_alone) {
   struct cluster *c = cluster_of(3, 1);
   struct coracle_raft_configuration next = *latest(c, 1);
   next.members[1].data_bytes = CORACLE_RAFT_MEMBER_DATA_MAX;
@@ -370,8 +354,7 @@ static void data_changes_alone(void **state) {
 }
 
 /* As many members as there can be: elections, heartbeats and appends to all of them fit into one step. */
-static void sixteen_members_work(void **state) {
-  (void)state;
+TEST(sixteen_members_work) {
   struct cluster *c = cluster_of(CORACLE_RAFT_MEMBERS_MAX, 1);
   struct coracle_raft_configuration next = *latest(c, 1);
   for (int i = 0; i < 20; i++) assert_int_equal(cluster_propose(c, 1, 100), 0);
@@ -387,8 +370,7 @@ static void sixteen_members_work(void **state) {
 
 /* ---- Leaving ---- */
 
-static void a_dead_voter_is_removed(void **state) {
-  (void)state;
+TEST(a_dead_voter_is_removed) {
   struct cluster *c = cluster_of(3, 1);
   cluster_crash(c, 3);
   cluster_run(c, ELECTION_TIMEOUT_MS);
@@ -409,8 +391,7 @@ static void a_dead_voter_is_removed(void **state) {
 
 /* It hears no more, asks and asks, and disturbs nobody: its term stays, and so does theirs (canonical/raft
  * 806f1a4). */
-static void a_removed_server_does_not_disturb(void **state) {
-  (void)state;
+TEST(a_removed_server_does_not_disturb) {
   struct cluster *c = cluster_of(4, 1);
   cluster_hold_disk(c, 4, true); /* so that it never learns that it was removed */
   cluster_block(c, 1, 4, true);
@@ -429,8 +410,7 @@ static void a_removed_server_does_not_disturb(void **state) {
 
 /* The sole voter may take several at once, for then nobody is left who could act under the old configuration.
  * A leader that is not that voter may not: the voter itself is left. */
-static void only_the_sole_voter_takes_several_at_once(void **state) {
-  (void)state;
+TEST(only_the_sole_voter_takes_several_at_once) {
   struct cluster *c = cluster_of(2, 1);
   const uint64_t third = cluster_add(c);
   struct coracle_raft_configuration next = *latest(c, 1);
@@ -461,8 +441,7 @@ static void only_the_sole_voter_takes_several_at_once(void **state) {
 }
 
 /* One that knows that it has no vote does not even ask. */
-static void who_has_no_vote_is_quiet(void **state) {
-  (void)state;
+TEST(who_has_no_vote_is_quiet) {
   struct cluster *c = cluster_of(4, 1);
   struct coracle_raft_configuration next = *latest(c, 1);
   cluster_isolate(c, 3); /* out of contact, it keeps 4 from being promoted again */
@@ -479,31 +458,4 @@ static void who_has_no_vote_is_quiet(void **state) {
   assert_int_equal(status_of(c, 4)->leader, 0);
   assert_true(cluster_server(c, 4)->wakeup_ms == UINT64_MAX);
   cluster_free(c);
-}
-
-UNIT(membership) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_learner_gets_the_log_and_becomes_a_voter),
-      cmocka_unit_test(voters_come_one_at_a_time),
-      cmocka_unit_test(who_comes_to_a_sole_voter_comes_together),
-      cmocka_unit_test(a_learner_that_never_comes_is_not_waited_for),
-      cmocka_unit_test(one_becomes_three_in_one_step),
-      cmocka_unit_test(there_are_as_many_voters_as_wanted),
-      cmocka_unit_test(a_vote_is_taken_away),
-      cmocka_unit_test(a_sole_voter_gives_up_its_place_durably),
-      cmocka_unit_test(a_learner_that_is_behind_stays_one),
-      cmocka_unit_test(a_learner_gets_only_what_is_committed),
-      cmocka_unit_test(promotion_waits_for_every_voter),
-      cmocka_unit_test(promotion_asks_for_streams),
-      cmocka_unit_test(impossible_changes_are_refused),
-      cmocka_unit_test(one_change_at_a_time),
-      cmocka_unit_test(no_change_before_an_entry_of_the_own_term_is_committed),
-      cmocka_unit_test(data_changes_alone),
-      cmocka_unit_test(sixteen_members_work),
-      cmocka_unit_test(a_dead_voter_is_removed),
-      cmocka_unit_test(a_removed_server_does_not_disturb),
-      cmocka_unit_test(only_the_sole_voter_takes_several_at_once),
-      cmocka_unit_test(who_has_no_vote_is_quiet),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -143,8 +143,7 @@ static void run(void) {
   cluster_free(c);
 }
 
-static void every_allocation_fails_once(void **state) {
-  (void)state;
+TEST(every_allocation_fails_once) {
   uint64_t expected_trace, expected_allocations, silent = 0;
   failing = allocations = trace = 0;
   run();
@@ -165,8 +164,7 @@ static void every_allocation_fails_once(void **state) {
   assert_true(silent < expected_allocations / 2);
 }
 
-static void what_needs_memory_says_so(void **state) {
-  (void)state;
+TEST(what_needs_memory_says_so) {
   const struct coracle_raft_options options = {.id = 1, .heartbeat_ms = 50, .election_timeout_ms = 500};
   const struct coracle_raft_configuration configuration = {.members_n = 1,
                                                            .members = {{.id = 1, .voter = true}}};
@@ -181,12 +179,4 @@ static void what_needs_memory_says_so(void **state) {
   assert_null(coracle_raft_configuration_entry(&configuration));
   counting = false;
   failing = 0;
-}
-
-UNIT(memory) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(every_allocation_fails_once),
-      cmocka_unit_test(what_needs_memory_says_so),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

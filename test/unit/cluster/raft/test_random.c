@@ -444,20 +444,10 @@ static void run_seeds(size_t servers) {
   assert_true(totals.transfers > SEEDS / 2);
 }
 
-static void three_servers(void **state) {
-  (void)state;
+TEST(three_servers) {
   run_seeds(3);
 }
 
-static void five_servers(void **state) {
-  (void)state;
+TEST(five_servers) {
   run_seeds(5);
-}
-
-UNIT(random) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(three_servers),
-      cmocka_unit_test(five_servers),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

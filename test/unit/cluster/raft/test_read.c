@@ -42,8 +42,7 @@ static void deliver_round(struct cluster *c, uint64_t from, uint64_t to) {
 
 /* ---- The leader ---- */
 
-static void one_round_of_heartbeats_confirms_a_read(void **state) {
-  (void)state;
+TEST(one_round_of_heartbeats_confirms_a_read) {
   struct cluster *c = cluster_of(3, 1);
   const uint64_t read = begin_read(c, 1);
   assert_int_equal(underway(c, CORACLE_RAFT_HEARTBEAT), 2); /* at once */
@@ -54,8 +53,7 @@ static void one_round_of_heartbeats_confirms_a_read(void **state) {
 }
 
 /* In five, one answer is not enough. */
-static void a_minority_confirms_nothing(void **state) {
-  (void)state;
+TEST(a_minority_confirms_nothing) {
   struct cluster *c = cluster_of(5, 1);
   const uint64_t read = begin_read(c, 1);
   deliver_round(c, 1, 2);
@@ -66,8 +64,7 @@ static void a_minority_confirms_nothing(void **state) {
 }
 
 /* Those that come while a round is under way share the next one, which begins when that is confirmed. */
-static void reads_share_the_next_round(void **state) {
-  (void)state;
+TEST(reads_share_the_next_round) {
   struct cluster *c = cluster_of(3, 1);
   uint64_t reads[10];
   for (size_t i = 0; i < 10; i++) reads[i] = begin_read(c, 1);
@@ -82,8 +79,7 @@ static void reads_share_the_next_round(void **state) {
   cluster_free(c);
 }
 
-static void a_sole_voter_confirms_at_once(void **state) {
-  (void)state;
+TEST(a_sole_voter_confirms_at_once) {
   struct cluster *c = cluster_of(1, 1);
   assert_int_equal(index_of(c, begin_read(c, 1)), status_of(c, 1)->commit_index);
   assert_int_equal(c->datagrams.n, 0);
@@ -91,8 +87,7 @@ static void a_sole_voter_confirms_at_once(void **state) {
 }
 
 /* Answers of learners count for nothing, however many they are. */
-static void learners_confirm_nothing(void **state) {
-  (void)state;
+TEST(learners_confirm_nothing) {
   struct cluster *c = cluster_of(2, 1);
   cluster_isolate(c, 2);
   struct coracle_raft_configuration next = *coracle_raft_latest_configuration(cluster_server(c, 1)->raft);
@@ -111,8 +106,7 @@ static void learners_confirm_nothing(void **state) {
 
 /* The round that carried the read is lost: another follows after a few milliseconds, not with the next
  * heartbeat. What was under way longer counts as well: its answer says as much about the read. */
-static void a_lost_round_is_repeated(void **state) {
-  (void)state;
+TEST(a_lost_round_is_repeated) {
   struct cluster *c = cluster_of(3, 1);
   const uint64_t read = begin_read(c, 1);
   while (c->datagrams.n > 0) cluster_drop_datagram(c, 0);
@@ -133,8 +127,7 @@ static void a_lost_round_is_repeated(void **state) {
 }
 
 /* A reply to a heartbeat that was sent before the read came says nothing about it (etcd#20418). */
-static void an_older_round_confirms_nothing(void **state) {
-  (void)state;
+TEST(an_older_round_confirms_nothing) {
   struct cluster *c = cluster_of(3, 1);
   c->now_ms = cluster_server(c, 1)->wakeup_ms;
   assert_int_equal(cluster_timeout(c, 1), 0);
@@ -150,8 +143,7 @@ static void an_older_round_confirms_nothing(void **state) {
 }
 
 /* The same in earnest: the delayed reply is from before another leader took over and committed. */
-static void a_delayed_reply_makes_no_stale_read(void **state) {
-  (void)state;
+TEST(a_delayed_reply_makes_no_stale_read) {
   struct cluster *c = cluster_of(3, 1);
   c->now_ms = cluster_server(c, 1)->wakeup_ms;
   assert_int_equal(cluster_timeout(c, 1), 0);
@@ -176,8 +168,7 @@ static void a_delayed_reply_makes_no_stale_read(void **state) {
 }
 
 /* A new leader does not know yet what its predecessors committed (section 6.4). */
-static void a_new_leader_waits_for_an_entry_of_its_own(void **state) {
-  (void)state;
+TEST(a_new_leader_waits_for_an_entry_of_its_own) {
   struct cluster *c = cluster_of(3, 1);
   assert_int_equal(cluster_propose(c, 1, 1), 0);
   cluster_sync(c, 1);
@@ -202,8 +193,7 @@ static void a_new_leader_waits_for_an_entry_of_its_own(void **state) {
 }
 
 /* Reads do not keep an old leader from noticing that nobody answers it. */
-static void a_leader_that_reads_still_steps_down(void **state) {
-  (void)state;
+TEST(a_leader_that_reads_still_steps_down) {
   struct cluster *c = cluster_of(3, 1);
   cluster_isolate(c, 1);
   const uint64_t read = begin_read(c, 1);
@@ -219,8 +209,7 @@ static void a_leader_that_reads_still_steps_down(void **state) {
 }
 
 /* Who is left alone needs nobody's answer any more. */
-static void a_change_of_members_may_confirm(void **state) {
-  (void)state;
+TEST(a_change_of_members_may_confirm) {
   struct cluster *c = cluster_of(2, 1);
   cluster_isolate(c, 2);
   cluster_run(c, HEARTBEAT_MS);
@@ -235,8 +224,7 @@ static void a_change_of_members_may_confirm(void **state) {
 
 /* ---- Followers ---- */
 
-static void a_follower_asks_its_leader(void **state) {
-  (void)state;
+TEST(a_follower_asks_its_leader) {
   struct cluster *c = cluster_of(3, 1);
   assert_int_equal(cluster_propose(c, 1, 1), 0);
   cluster_settle(c); /* committed; the followers hear of it in a moment */
@@ -251,8 +239,7 @@ static void a_follower_asks_its_leader(void **state) {
 }
 
 /* One request is under way at a time; the reads that come meanwhile share the next. */
-static void a_followers_reads_share_requests(void **state) {
-  (void)state;
+TEST(a_followers_reads_share_requests) {
   struct cluster *c = cluster_of(3, 1);
   uint64_t reads[5];
   for (size_t i = 0; i < 5; i++) reads[i] = begin_read(c, 3);
@@ -268,8 +255,7 @@ static void a_followers_reads_share_requests(void **state) {
 }
 
 /* Also of a learner, whose leader opened the stream before it knew of any configuration. */
-static void a_learner_reads(void **state) {
-  (void)state;
+TEST(a_learner_reads) {
   struct cluster *c = cluster_of(3, 1);
   const uint64_t learner = cluster_add(c);
   cluster_block(c, 3, 1, true); /* keeps it a learner */
@@ -283,8 +269,7 @@ static void a_learner_reads(void **state) {
   cluster_free(c);
 }
 
-static void without_a_leader_there_is_nobody_to_ask(void **state) {
-  (void)state;
+TEST(without_a_leader_there_is_nobody_to_ask) {
   struct cluster *c = cluster_of(3, 1);
   uint64_t read;
   c->links_by_hand = true;
@@ -309,8 +294,7 @@ static void without_a_leader_there_is_nobody_to_ask(void **state) {
   cluster_free(c);
 }
 
-static void the_end_of_the_stream_fails_what_was_asked(void **state) {
-  (void)state;
+TEST(the_end_of_the_stream_fails_what_was_asked) {
   struct cluster *c = cluster_of(3, 1);
   const uint64_t read = begin_read(c, 2), other = begin_read(c, 2);
   cluster_cut(c, 1, 2);
@@ -326,8 +310,7 @@ static void the_end_of_the_stream_fails_what_was_asked(void **state) {
 }
 
 /* A stream that replaces another takes with it what was asked over that one. */
-static void a_new_stream_fails_what_was_asked(void **state) {
-  (void)state;
+TEST(a_new_stream_fails_what_was_asked) {
   struct cluster *c = cluster_of(3, 1);
   const uint64_t read = begin_read(c, 2);
   struct coracle_raft_event up = {.type = CORACLE_RAFT_LINK_UP, .peer = 1};
@@ -338,8 +321,7 @@ static void a_new_stream_fails_what_was_asked(void **state) {
   cluster_free(c);
 }
 
-static void another_leader_fails_what_was_asked(void **state) {
-  (void)state;
+TEST(another_leader_fails_what_was_asked) {
   struct cluster *c = cluster_of(3, 1);
   const uint64_t read = begin_read(c, 2);
   const struct coracle_raft_message newer = message(CORACLE_RAFT_HEARTBEAT, 3, 2, 5);
@@ -349,8 +331,7 @@ static void another_leader_fails_what_was_asked(void **state) {
 }
 
 /* A leader that does not know that it was deposed answers no follower. */
-static void a_deposed_leader_answers_no_follower(void **state) {
-  (void)state;
+TEST(a_deposed_leader_answers_no_follower) {
   struct cluster *c = cluster_of(5, 1);
   for (uint64_t a = 1; a <= 2; a++) {
     for (uint64_t b = 3; b <= 5; b++) {
@@ -374,8 +355,7 @@ static void a_deposed_leader_answers_no_follower(void **state) {
 }
 
 /* Answers of an older term, to another request, of somebody else, to nothing. */
-static void what_answers_no_request_is_dropped(void **state) {
-  (void)state;
+TEST(what_answers_no_request_is_dropped) {
   struct cluster *c = cluster_of(3, 1);
   cluster_cut(c, 1, 2);
   cluster_settle(c);
@@ -406,8 +386,7 @@ static void what_answers_no_request_is_dropped(void **state) {
 }
 
 /* Requests of strangers, of an older term, at a server that does not lead. */
-static void requests_that_are_none_are_dropped(void **state) {
-  (void)state;
+TEST(requests_that_are_none_are_dropped) {
   struct cluster *c = cluster_of(3, 1);
   struct coracle_raft_message request = message(CORACLE_RAFT_READ_REQUEST, 9, 1, 1);
   assert_int_equal(cluster_receive(c, 1, &request), 0);
@@ -437,8 +416,7 @@ static void requests_that_are_none_are_dropped(void **state) {
 
 /* ---- Limits ---- */
 
-static void too_many_reads_are_refused(void **state) {
-  (void)state;
+TEST(too_many_reads_are_refused) {
   for (uint64_t id = 1; id <= 2; id++) { /* the leader, a follower */
     struct cluster *c = cluster_of(3, 1);
     uint64_t read;
@@ -451,32 +429,4 @@ static void too_many_reads_are_refused(void **state) {
     begin_read(c, id);
     cluster_free(c);
   }
-}
-
-UNIT(read) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(one_round_of_heartbeats_confirms_a_read),
-      cmocka_unit_test(a_minority_confirms_nothing),
-      cmocka_unit_test(reads_share_the_next_round),
-      cmocka_unit_test(a_sole_voter_confirms_at_once),
-      cmocka_unit_test(learners_confirm_nothing),
-      cmocka_unit_test(a_lost_round_is_repeated),
-      cmocka_unit_test(an_older_round_confirms_nothing),
-      cmocka_unit_test(a_delayed_reply_makes_no_stale_read),
-      cmocka_unit_test(a_new_leader_waits_for_an_entry_of_its_own),
-      cmocka_unit_test(a_leader_that_reads_still_steps_down),
-      cmocka_unit_test(a_change_of_members_may_confirm),
-      cmocka_unit_test(a_follower_asks_its_leader),
-      cmocka_unit_test(a_followers_reads_share_requests),
-      cmocka_unit_test(a_learner_reads),
-      cmocka_unit_test(without_a_leader_there_is_nobody_to_ask),
-      cmocka_unit_test(the_end_of_the_stream_fails_what_was_asked),
-      cmocka_unit_test(a_new_stream_fails_what_was_asked),
-      cmocka_unit_test(another_leader_fails_what_was_asked),
-      cmocka_unit_test(a_deposed_leader_answers_no_follower),
-      cmocka_unit_test(what_answers_no_request_is_dropped),
-      cmocka_unit_test(requests_that_are_none_are_dropped),
-      cmocka_unit_test(too_many_reads_are_refused),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -71,8 +71,7 @@ static void give_log(struct cluster *c, uint64_t id, const char *terms) {
   assert_int_equal(status_of(c, id)->last_index, strlen(terms));
 }
 
-static void figure_7_is_repaired(void **state) {
-  (void)state;
+TEST(figure_7_is_repaired) {
   struct cluster *c = cluster_new(&(struct cluster_options){.seed = 7});
   for (uint64_t id = 1; id <= FIGURE_SERVERS; id++) {
     cluster_add(c);
@@ -165,8 +164,7 @@ static uint64_t figure_8_to_c(struct cluster **result) {
 }
 
 /* (d): server 5 is elected and overwrites the entry of term 1, which is allowed, as nobody committed it. */
-static void figure_8_an_old_entry_is_not_committed_by_counting(void **state) {
-  (void)state;
+TEST(figure_8_an_old_entry_is_not_committed_by_counting) {
   struct cluster *c;
   const uint64_t at = figure_8_to_c(&c);
   cluster_heal(c);
@@ -188,8 +186,7 @@ static void figure_8_an_old_entry_is_not_committed_by_counting(void **state) {
 }
 
 /* (e): the entry of its own term on a majority commits both, and server 5 can win no more. */
-static void figure_8_an_entry_of_the_own_term_commits_all_before_it(void **state) {
-  (void)state;
+TEST(figure_8_an_entry_of_the_own_term_commits_all_before_it) {
   struct cluster *c;
   const uint64_t at = figure_8_to_c(&c);
   pump(c, 1, 2);
@@ -208,8 +205,7 @@ static void figure_8_an_entry_of_the_own_term_commits_all_before_it(void **state
 /* ---- Late and doubled messages ---- */
 
 /* A shorter append that comes after a longer one takes nothing back (akka-raft#66, CCF#5991). */
-static void a_late_shorter_append_truncates_nothing(void **state) {
-  (void)state;
+TEST(a_late_shorter_append_truncates_nothing) {
   struct cluster *c = cluster_new(&(struct cluster_options){.seed = 1});
   const uint64_t id = cluster_add(c);
   struct made_up_append longer = {0}, shorter = {0}, empty = {0};
@@ -235,8 +231,7 @@ static void a_late_shorter_append_truncates_nothing(void **state) {
 
 /* An entry of another term stands in the way: from there on the old ones go, in the same write as the new
  * ones come. */
-static void a_conflict_truncates_from_where_it_is(void **state) {
-  (void)state;
+TEST(a_conflict_truncates_from_where_it_is) {
   struct cluster *c = cluster_new(&(struct cluster_options){.seed = 1});
   const uint64_t id = cluster_add(c);
   struct made_up_append old = {0}, new = {0};
@@ -264,8 +259,7 @@ static void a_conflict_truncates_from_where_it_is(void **state) {
 }
 
 /* Replies of an earlier time, late or doubled: match never goes back, and in the end all is equal. */
-static void stale_replies_move_nothing_back(void **state) {
-  (void)state;
+TEST(stale_replies_move_nothing_back) {
   struct cluster *c = cluster_of(3, 1);
   struct coracle_raft_message early;
   assert_int_equal(cluster_propose(c, 1, 10), 0);
@@ -297,8 +291,7 @@ static void stale_replies_move_nothing_back(void **state) {
 
 /* A follower that refuses what it acknowledged has lost its log under its old id. It must not keep the leader
  * busy. */
-static void a_follower_that_lost_its_log_is_not_asked_in_circles(void **state) {
-  (void)state;
+TEST(a_follower_that_lost_its_log_is_not_asked_in_circles) {
   struct cluster *c = cluster_of(3, 1);
   const uint64_t last = status_of(c, 1)->last_index;
   struct coracle_raft_message refusal = {
@@ -316,8 +309,7 @@ static void a_follower_that_lost_its_log_is_not_asked_in_circles(void **state) {
 }
 
 /* It can have no more than the leader has. */
-static void a_match_beyond_the_log_is_dropped(void **state) {
-  (void)state;
+TEST(a_match_beyond_the_log_is_dropped) {
   struct cluster *c = cluster_of(3, 1);
   const uint64_t last = status_of(c, 1)->last_index, matches[] = {last + 1, UINT64_MAX};
   for (size_t i = 0; i < 2; i++) {
@@ -333,8 +325,7 @@ static void a_match_beyond_the_log_is_dropped(void **state) {
 }
 
 /* A stream that replaces another takes up where the other was, whatever got lost with it. */
-static void a_new_stream_goes_on_from_the_match(void **state) {
-  (void)state;
+TEST(a_new_stream_goes_on_from_the_match) {
   struct cluster *c = cluster_of(3, 1);
   for (int i = 0; i < 10; i++) assert_int_equal(cluster_propose(c, 1, 10), 0);
   cluster_deliver(c, 1, 2, CORACLE_RAFT_APPEND);
@@ -362,8 +353,7 @@ static void a_new_stream_goes_on_from_the_match(void **state) {
 /* Entries on their way to the disk are overwritten before they get there. What the disk reports then is
  * durable counts for nothing: the index has another entry now (etcd's
  * async_storage_writes_append_aba_race). */
-static void an_index_persisted_before_a_truncation_is_not_durable(void **state) {
-  (void)state;
+TEST(an_index_persisted_before_a_truncation_is_not_durable) {
   struct cluster *c = cluster_of(3, 1);
   const uint64_t base = status_of(c, 3)->last_index;
   const struct server *server = cluster_server(c, 3);
@@ -403,8 +393,7 @@ static void an_index_persisted_before_a_truncation_is_not_durable(void **state) 
 }
 
 /* The same, where the disk completes both at once. */
-static void the_newest_sequence_completes_all_before_it(void **state) {
-  (void)state;
+TEST(the_newest_sequence_completes_all_before_it) {
   struct cluster *c = cluster_of(3, 1);
   for (uint64_t id = 1; id <= 3; id++) cluster_hold_disk(c, id, true);
   for (int i = 0; i < 40; i++) assert_int_equal(cluster_propose(c, 1, 10), 0);
@@ -420,8 +409,7 @@ static void the_newest_sequence_completes_all_before_it(void **state) {
 }
 
 /* A follower acknowledges what its disk has, not what it has heard. */
-static void no_acknowledgement_leaves_before_the_disk_is_done(void **state) {
-  (void)state;
+TEST(no_acknowledgement_leaves_before_the_disk_is_done) {
   struct cluster *c = cluster_of(3, 1);
   cluster_hold_disk(c, 2, true);
   cluster_hold_disk(c, 3, true);
@@ -435,22 +423,4 @@ static void no_acknowledgement_leaves_before_the_disk_is_done(void **state) {
   cluster_settle(c);
   assert_int_equal(status_of(c, 1)->commit_index, last);
   cluster_free(c);
-}
-
-UNIT(replication) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(figure_7_is_repaired),
-      cmocka_unit_test(figure_8_an_old_entry_is_not_committed_by_counting),
-      cmocka_unit_test(figure_8_an_entry_of_the_own_term_commits_all_before_it),
-      cmocka_unit_test(a_late_shorter_append_truncates_nothing),
-      cmocka_unit_test(a_conflict_truncates_from_where_it_is),
-      cmocka_unit_test(stale_replies_move_nothing_back),
-      cmocka_unit_test(a_follower_that_lost_its_log_is_not_asked_in_circles),
-      cmocka_unit_test(a_match_beyond_the_log_is_dropped),
-      cmocka_unit_test(a_new_stream_goes_on_from_the_match),
-      cmocka_unit_test(an_index_persisted_before_a_truncation_is_not_durable),
-      cmocka_unit_test(the_newest_sequence_completes_all_before_it),
-      cmocka_unit_test(no_acknowledgement_leaves_before_the_disk_is_done),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

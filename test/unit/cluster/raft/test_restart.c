@@ -16,8 +16,7 @@ static struct coracle_raft_message vote_request(uint64_t from, uint64_t to, uint
 
 /* ---- In a cluster ---- */
 
-static void a_follower_comes_back(void **state) {
-  (void)state;
+TEST(a_follower_comes_back) {
   struct cluster *c = cluster_of(3, 1);
   cluster_crash(c, 2);
   for (int i = 0; i < 10; i++) assert_int_equal(cluster_propose(c, 1, 10), 0);
@@ -33,8 +32,7 @@ static void a_follower_comes_back(void **state) {
 }
 
 /* All at once, with what was acknowledged and what was not. */
-static void a_whole_cluster_comes_back(void **state) {
-  (void)state;
+TEST(a_whole_cluster_comes_back) {
   struct cluster *c = cluster_of(5, 1);
   assert_int_equal(cluster_propose(c, 1, 10), 0);
   cluster_settle(c);
@@ -50,8 +48,7 @@ static void a_whole_cluster_comes_back(void **state) {
 }
 
 /* Alone it needs nobody, and no longer than until it may ask: nothing was lost with a power cut. */
-static void a_sole_voter_comes_back(void **state) {
-  (void)state;
+TEST(a_sole_voter_comes_back) {
   struct cluster *c = cluster_of(1, 1);
   assert_int_equal(cluster_propose(c, 1, 10), 0);
   cluster_settle(c);
@@ -67,8 +64,7 @@ static void a_sole_voter_comes_back(void **state) {
 }
 
 /* What it wrote and never reported may be there or not; it must fit in either way. */
-static void a_write_that_nobody_heard_of_is_there(void **state) {
-  (void)state;
+TEST(a_write_that_nobody_heard_of_is_there) {
   struct cluster *c = cluster_of(3, 1);
   cluster_hold_disk(c, 2, true);
   assert_int_equal(cluster_propose(c, 1, 10), 0);
@@ -82,8 +78,7 @@ static void a_write_that_nobody_heard_of_is_there(void **state) {
 }
 
 /* The vote of a term is given once, whatever happens between. */
-static void a_vote_survives(void **state) {
-  (void)state;
+TEST(a_vote_survives) {
   struct cluster *c = cluster_of(3, 1);
   c->links_by_hand = true;
   cluster_crash(c, 1);
@@ -106,8 +101,7 @@ static void a_vote_survives(void **state) {
 }
 
 /* A vote that was not durable was not given, and may go to another. */
-static void a_vote_that_was_not_durable_is_none(void **state) {
-  (void)state;
+TEST(a_vote_that_was_not_durable_is_none) {
   struct cluster *c = cluster_of(3, 1);
   c->links_by_hand = true;
   cluster_crash(c, 1);
@@ -124,8 +118,7 @@ static void a_vote_that_was_not_durable_is_none(void **state) {
 }
 
 /* What is in the log counts as durable at once: a leader after a restart acknowledges its own entries. */
-static void a_restored_log_is_durable(void **state) {
-  (void)state;
+TEST(a_restored_log_is_durable) {
   struct cluster *c = cluster_of(3, 1);
   cluster_crash(c, 3);
   assert_int_equal(cluster_propose(c, 1, 10), 0);
@@ -149,8 +142,7 @@ static void a_restored_log_is_durable(void **state) {
 }
 
 /* A new configuration is in force though nothing is known to be committed. */
-static void the_latest_configuration_is_in_force(void **state) {
-  (void)state;
+TEST(the_latest_configuration_is_in_force) {
   struct cluster *c = cluster_of(3, 1);
   cluster_isolate(c, 3);
   cluster_settle(c);
@@ -165,8 +157,7 @@ static void the_latest_configuration_is_in_force(void **state) {
 }
 
 /* It hears a leader before it asks for anything. */
-static void a_server_that_was_restarted_waits_its_time(void **state) {
-  (void)state;
+TEST(a_server_that_was_restarted_waits_its_time) {
   struct cluster *c = cluster_of(3, 1);
   cluster_isolate(c, 3);
   cluster_crash(c, 3);
@@ -246,8 +237,7 @@ static struct coracle_raft_status accepted(struct restoring *r, uint64_t commit_
   return status;
 }
 
-static void what_was_durable_is_taken(void **state) {
-  (void)state;
+TEST(what_was_durable_is_taken) {
   struct restoring r;
   begin(&r, 1, false);
   struct coracle_raft_status status = accepted(&r, 0);
@@ -263,8 +253,7 @@ static void what_was_durable_is_taken(void **state) {
 }
 
 /* The log begins at the snapshot, before it, or ends before it: what it misses then was committed without. */
-static void a_log_and_its_snapshot(void **state) {
-  (void)state;
+TEST(a_log_and_its_snapshot) {
   static const uint64_t terms_at_7[] = {3, 3, 3, 3, 2, 2, 1, 1}; /* or that could be there */
   for (uint64_t first = 1; first <= 8; first++) {
     struct restoring r;
@@ -283,8 +272,7 @@ static void a_log_and_its_snapshot(void **state) {
 }
 
 /* What was committed is so for good, also for who is started alone; what is in the log besides may go. */
-static void what_is_known_to_be_committed_counts_at_once(void **state) {
-  (void)state;
+TEST(what_is_known_to_be_committed_counts_at_once) {
   struct restoring r;
   begin(&r, 1, false), r.restored.commit_index = 3, accepted(&r, 3), end(&r);
   begin(&r, 1, false), r.restored.commit_index = LOG_N, accepted(&r, LOG_N), end(&r);
@@ -294,8 +282,7 @@ static void what_is_known_to_be_committed_counts_at_once(void **state) {
   begin(&r, 6, true), r.restored.commit_index = 10, refused(&r);
 }
 
-static void a_log_that_cannot_be_is_refused(void **state) {
-  (void)state;
+TEST(a_log_that_cannot_be_is_refused) {
   struct restoring r;
   begin(&r, 1, false), put(&r, 2, 4, 2), refused(&r);       /* a gap */
   begin(&r, 1, false), put(&r, 2, 2, 2), refused(&r);       /* twice */
@@ -310,8 +297,7 @@ static void a_log_that_cannot_be_is_refused(void **state) {
   begin(&r, 1, false), r.restored.entries_n = 0, r.restored.term = 0, refused(&r); /* a vote without a term */
 }
 
-static void a_snapshot_that_cannot_be_is_refused(void **state) {
-  (void)state;
+TEST(a_snapshot_that_cannot_be_is_refused) {
   struct restoring r;
   begin(&r, 9, true), refused(&r);                      /* a gap after it */
   begin(&r, 8, true), r.snapshot.term = 2, refused(&r); /* an older term after it */
@@ -328,8 +314,7 @@ static void a_snapshot_that_cannot_be_is_refused(void **state) {
 
 /* Its members alone were lost. It votes, and asks for no votes; it describes no snapshot for others. All of
  * that ends when the log brings a configuration. */
-static void a_snapshot_without_members_is_gone_on_with(void **state) {
-  (void)state;
+TEST(a_snapshot_without_members_is_gone_on_with) {
   struct restoring r;
   struct coracle_raft_effects effects;
   struct coracle_raft_snapshot described;
@@ -379,8 +364,7 @@ static void a_snapshot_without_members_is_gone_on_with(void **state) {
 
 /* EBUSY means "later", and the application keeps its image until then. But an index without members stays
  * without them, so that image would wait for ever. */
-static void an_index_without_members_is_refused_before_it_is_durable(void **state) {
-  (void)state;
+TEST(an_index_without_members_is_refused_before_it_is_durable) {
   struct restoring r;
   struct coracle_raft_effects effects;
   struct coracle_raft_snapshot described;
@@ -409,8 +393,7 @@ static void an_index_without_members_is_refused_before_it_is_durable(void **stat
 }
 
 /* One founds or goes on, not both; a refused start may be followed by a better one, and then by none. */
-static void a_start_is_one_thing(void **state) {
-  (void)state;
+TEST(a_start_is_one_thing) {
   struct restoring r;
   struct coracle_raft_effects effects;
   begin(&r, 1, false);
@@ -419,27 +402,4 @@ static void a_start_is_one_thing(void **state) {
   accepted(&r, 0);
   assert_int_equal(start(&r, &effects), CORACLE_RAFT_EINVALID);
   end(&r);
-}
-
-UNIT(restart) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_follower_comes_back),
-      cmocka_unit_test(a_whole_cluster_comes_back),
-      cmocka_unit_test(a_sole_voter_comes_back),
-      cmocka_unit_test(a_write_that_nobody_heard_of_is_there),
-      cmocka_unit_test(a_vote_survives),
-      cmocka_unit_test(a_vote_that_was_not_durable_is_none),
-      cmocka_unit_test(a_restored_log_is_durable),
-      cmocka_unit_test(the_latest_configuration_is_in_force),
-      cmocka_unit_test(a_server_that_was_restarted_waits_its_time),
-      cmocka_unit_test(what_was_durable_is_taken),
-      cmocka_unit_test(a_log_and_its_snapshot),
-      cmocka_unit_test(what_is_known_to_be_committed_counts_at_once),
-      cmocka_unit_test(a_log_that_cannot_be_is_refused),
-      cmocka_unit_test(a_snapshot_that_cannot_be_is_refused),
-      cmocka_unit_test(a_snapshot_without_members_is_gone_on_with),
-      cmocka_unit_test(an_index_without_members_is_refused_before_it_is_durable),
-      cmocka_unit_test(a_start_is_one_thing),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

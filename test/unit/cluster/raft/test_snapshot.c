@@ -70,8 +70,7 @@ static struct cluster *cluster_with_laggard(uint64_t chunks) {
 
 /* ---- Compaction ---- */
 
-static void entries_are_kept_by_bytes(void **state) {
-  (void)state;
+TEST(entries_are_kept_by_bytes) {
   struct cluster *c = cluster_with(1, &(struct cluster_options){.seed = 1, .trailing_bytes = 349});
   for (int i = 0; i < 10; i++) assert_int_equal(cluster_propose(c, 1, 100), 0);
   cluster_run(c, 1);
@@ -102,8 +101,7 @@ static void entries_are_kept_by_bytes(void **state) {
 }
 
 /* Committed by the others, but not yet on this server's own disk. */
-static void what_is_not_durable_is_not_compacted(void **state) {
-  (void)state;
+TEST(what_is_not_durable_is_not_compacted) {
   struct cluster *c = cluster_with(3, &small_chunks);
   cluster_hold_disk(c, 3, true);
   propose(c, 1, 3);
@@ -116,8 +114,7 @@ static void what_is_not_durable_is_not_compacted(void **state) {
 }
 
 /* Pitfall 33. */
-static void a_snapshot_has_the_configuration_of_its_index(void **state) {
-  (void)state;
+TEST(a_snapshot_has_the_configuration_of_its_index) {
   struct cluster *c = cluster_with(1, &small_chunks);
   const struct coracle_raft *raft = cluster_server(c, 1)->raft;
   propose(c, 1, 2);
@@ -146,8 +143,7 @@ static void a_snapshot_has_the_configuration_of_its_index(void **state) {
   cluster_free(c);
 }
 
-static void an_uncommitted_configuration_is_in_no_snapshot(void **state) {
-  (void)state;
+TEST(an_uncommitted_configuration_is_in_no_snapshot) {
   struct cluster *c = cluster_with(3, &small_chunks);
   const uint64_t old_index = status_of(c, 1)->configuration_index;
   cluster_hold_disk(c, 2, true);
@@ -162,8 +158,7 @@ static void an_uncommitted_configuration_is_in_no_snapshot(void **state) {
 }
 
 /* Pitfall 19: what comes before the first entry is not forgotten. */
-static void the_entry_before_the_log_is_known(void **state) {
-  (void)state;
+TEST(the_entry_before_the_log_is_known) {
   struct cluster *c = cluster_with(3, &small_chunks);
   const uint64_t last = status_of(c, 1)->last_index;
   assert_int_equal(cluster_snapshot(c, 1), 0);
@@ -177,8 +172,7 @@ static void the_entry_before_the_log_is_known(void **state) {
 }
 
 /* An append that begins before the follower's log, and one that ends before it. */
-static void an_append_may_begin_before_the_log(void **state) {
-  (void)state;
+TEST(an_append_may_begin_before_the_log) {
   struct cluster *c = cluster_with(3, &small_chunks);
   propose(c, 1, 4);
   const uint64_t last = status_of(c, 3)->last_index;
@@ -221,8 +215,7 @@ static void an_append_may_begin_before_the_log(void **state) {
 
 /* ---- Transfers ---- */
 
-static void a_laggard_gets_a_snapshot_and_then_the_rest(void **state) {
-  (void)state;
+TEST(a_laggard_gets_a_snapshot_and_then_the_rest) {
   struct cluster *c = cluster_with_laggard(3);
   const uint64_t index = coracle_raft_snapshot(cluster_server(c, 1)->raft)->index;
   assert_int_equal(find(c, 1, 3, CORACLE_RAFT_SNAPSHOT)->snapshot.n, 0);
@@ -236,8 +229,7 @@ static void a_laggard_gets_a_snapshot_and_then_the_rest(void **state) {
   cluster_free(c);
 }
 
-static void a_learner_gets_one_and_becomes_a_voter(void **state) {
-  (void)state;
+TEST(a_learner_gets_one_and_becomes_a_voter) {
   struct cluster *c = cluster_with(3, &small_chunks);
   snapshot_of_chunks(c, 1, 3);
   const uint64_t id = cluster_add(c);
@@ -248,8 +240,7 @@ static void a_learner_gets_one_and_becomes_a_voter(void **state) {
   cluster_free(c);
 }
 
-static void few_chunks_are_underway_at_a_time(void **state) {
-  (void)state;
+TEST(few_chunks_are_underway_at_a_time) {
   struct cluster *c = cluster_with_laggard(WINDOW_CHUNKS + 2);
   cluster_deliver(c, 1, 3, CORACLE_RAFT_SNAPSHOT);
   cluster_deliver(c, 3, 1, CORACLE_RAFT_SNAPSHOT_REPLY);
@@ -268,8 +259,7 @@ static void few_chunks_are_underway_at_a_time(void **state) {
   cluster_free(c);
 }
 
-static void a_transfer_goes_on_where_its_stream_ended(void **state) {
-  (void)state;
+TEST(a_transfer_goes_on_where_its_stream_ended) {
   struct cluster *c = cluster_with_laggard(3);
   for (int i = 0; i < 3; i++) assert_true(move_chunk(c, 1, 3)); /* the offer, two chunks */
   cluster_cut(c, 1, 3);
@@ -288,8 +278,7 @@ static void a_transfer_goes_on_where_its_stream_ended(void **state) {
 }
 
 /* Pitfall 43: what a crash leaves of an image is of no use. */
-static void a_restart_in_mid_transfer_begins_anew(void **state) {
-  (void)state;
+TEST(a_restart_in_mid_transfer_begins_anew) {
   struct cluster *c = cluster_with_laggard(3);
   for (int i = 0; i < 3; i++) assert_true(move_chunk(c, 1, 3));
   cluster_crash(c, 3);
@@ -302,8 +291,7 @@ static void a_restart_in_mid_transfer_begins_anew(void **state) {
   cluster_free(c);
 }
 
-static void a_crash_after_the_last_chunk_restarts_from_the_image(void **state) {
-  (void)state;
+TEST(a_crash_after_the_last_chunk_restarts_from_the_image) {
   for (size_t writes = 0; writes <= 1; writes++) {
     struct cluster *c = cluster_with_laggard(3);
     const uint64_t index = coracle_raft_snapshot(cluster_server(c, 1)->raft)->index;
@@ -328,8 +316,7 @@ static void a_crash_after_the_last_chunk_restarts_from_the_image(void **state) {
   }
 }
 
-static void a_newer_snapshot_does_not_stop_a_transfer(void **state) {
-  (void)state;
+TEST(a_newer_snapshot_does_not_stop_a_transfer) {
   struct cluster *c = cluster_with_laggard(3);
   const uint64_t older = coracle_raft_snapshot(cluster_server(c, 1)->raft)->index;
   assert_true(move_chunk(c, 1, 3));
@@ -354,8 +341,7 @@ static void a_newer_snapshot_does_not_stop_a_transfer(void **state) {
 }
 
 /* ... but after a broken stream there is no use in one from which the log does not go on. */
-static void a_new_stream_brings_the_newer_snapshot(void **state) {
-  (void)state;
+TEST(a_new_stream_brings_the_newer_snapshot) {
   struct cluster *c = cluster_with_laggard(3);
   assert_true(move_chunk(c, 1, 3));
   assert_true(move_chunk(c, 1, 3));
@@ -371,8 +357,7 @@ static void a_new_stream_brings_the_newer_snapshot(void **state) {
   cluster_free(c);
 }
 
-static void an_image_that_is_gone_is_replaced_by_the_newest(void **state) {
-  (void)state;
+TEST(an_image_that_is_gone_is_replaced_by_the_newest) {
   struct cluster *c = cluster_with_laggard(3);
   assert_true(move_chunk(c, 1, 3));
   assert_true(move_chunk(c, 1, 3));
@@ -390,8 +375,7 @@ static void an_image_that_is_gone_is_replaced_by_the_newest(void **state) {
 }
 
 /* The last chunks were lost by nobody's fault (a step that found no memory, for instance). */
-static void a_gap_is_found_and_filled(void **state) {
-  (void)state;
+TEST(a_gap_is_found_and_filled) {
   struct cluster *c = cluster_with_laggard(WINDOW_CHUNKS + 1);
   assert_true(move_chunk(c, 1, 3));
   while (cluster_answer_chunk(c, 1)) continue;
@@ -403,8 +387,7 @@ static void a_gap_is_found_and_filled(void **state) {
 
 /* It was sent some entries before those after them were dropped. What it says of them is no news of the
  * image. */
-static void late_acknowledgements_do_not_disturb_a_transfer(void **state) {
-  (void)state;
+TEST(late_acknowledgements_do_not_disturb_a_transfer) {
   struct cluster_options options = small_chunks;
   options.inflight_bytes_max = 100;
   struct cluster *c = cluster_with(3, &options);
@@ -431,8 +414,7 @@ static void late_acknowledgements_do_not_disturb_a_transfer(void **state) {
   cluster_free(c);
 }
 
-static void another_leader_goes_on_with_the_same_image(void **state) {
-  (void)state;
+TEST(another_leader_goes_on_with_the_same_image) {
   struct cluster *c = cluster_with(3, &small_chunks);
   cluster_isolate(c, 3);
   propose(c, 1, 5);
@@ -470,28 +452,4 @@ static void another_leader_goes_on_with_the_same_image(void **state) {
   assert_int_equal(c->installations, 1);
   assert_int_equal(coracle_raft_snapshot(cluster_server(c, 3)->raft)->index, index);
   cluster_free(c);
-}
-
-UNIT(snapshot) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(entries_are_kept_by_bytes),
-      cmocka_unit_test(what_is_not_durable_is_not_compacted),
-      cmocka_unit_test(a_snapshot_has_the_configuration_of_its_index),
-      cmocka_unit_test(an_uncommitted_configuration_is_in_no_snapshot),
-      cmocka_unit_test(the_entry_before_the_log_is_known),
-      cmocka_unit_test(an_append_may_begin_before_the_log),
-      cmocka_unit_test(a_laggard_gets_a_snapshot_and_then_the_rest),
-      cmocka_unit_test(a_learner_gets_one_and_becomes_a_voter),
-      cmocka_unit_test(few_chunks_are_underway_at_a_time),
-      cmocka_unit_test(a_transfer_goes_on_where_its_stream_ended),
-      cmocka_unit_test(a_restart_in_mid_transfer_begins_anew),
-      cmocka_unit_test(a_crash_after_the_last_chunk_restarts_from_the_image),
-      cmocka_unit_test(a_newer_snapshot_does_not_stop_a_transfer),
-      cmocka_unit_test(a_new_stream_brings_the_newer_snapshot),
-      cmocka_unit_test(an_image_that_is_gone_is_replaced_by_the_newest),
-      cmocka_unit_test(a_gap_is_found_and_filled),
-      cmocka_unit_test(late_acknowledgements_do_not_disturb_a_transfer),
-      cmocka_unit_test(another_leader_goes_on_with_the_same_image),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

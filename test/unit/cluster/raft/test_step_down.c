@@ -21,8 +21,7 @@ static void run_with_proposals(struct cluster *c, uint64_t leader, uint64_t ms) 
 /* ---- Its own disk ---- */
 
 /* The other disks do the work meanwhile, and its heartbeats go on: nobody else would notice. */
-static void a_leader_whose_disk_hangs_steps_down(void **state) {
-  (void)state;
+TEST(a_leader_whose_disk_hangs_steps_down) {
   struct cluster *c = cluster_of(3, 1);
   cluster_hold_disk(c, 1, true);
   run_with_proposals(c, 1, STALL_TIMEOUT_MS);
@@ -42,8 +41,7 @@ static void a_leader_whose_disk_hangs_steps_down(void **state) {
 }
 
 /* Each write takes most of the limit: nobody campaigns, ever (etcd#7617). */
-static void slow_disks_cause_no_election(void **state) {
-  (void)state;
+TEST(slow_disks_cause_no_election) {
   struct cluster *c = cluster_of(3, 1);
   for (uint64_t id = 1; id <= 3; id++) cluster_hold_disk(c, id, true);
   for (int round = 0; round < 10; round++) {
@@ -61,8 +59,7 @@ static void slow_disks_cause_no_election(void **state) {
 }
 
 /* With one write always on its way, but each a new one, the disk does advance. */
-static void a_busy_disk_is_no_hanging_disk(void **state) {
-  (void)state;
+TEST(a_busy_disk_is_no_hanging_disk) {
   struct cluster *c = cluster_of(3, 1);
   cluster_hold_disk(c, 1, true);
   for (int i = 0; i < 3 * STALL_TIMEOUT_MS / 1000; i++) {
@@ -75,8 +72,7 @@ static void a_busy_disk_is_no_hanging_disk(void **state) {
   cluster_free(c);
 }
 
-static void a_follower_whose_disk_hangs_costs_nothing(void **state) {
-  (void)state;
+TEST(a_follower_whose_disk_hangs_costs_nothing) {
   struct cluster *c = cluster_of(3, 1);
   cluster_hold_disk(c, 3, true);
   run_with_proposals(c, 1, 4 * STALL_TIMEOUT_MS);
@@ -86,8 +82,7 @@ static void a_follower_whose_disk_hangs_costs_nothing(void **state) {
 }
 
 /* Nothing is pending: there is nothing to wait for, however long. */
-static void an_idle_leader_stays(void **state) {
-  (void)state;
+TEST(an_idle_leader_stays) {
   struct cluster *c = cluster_of(3, 1);
   cluster_hold_disk(c, 1, true);
   cluster_run(c, 3 * STALL_TIMEOUT_MS);
@@ -99,8 +94,7 @@ static void an_idle_leader_stays(void **state) {
 }
 
 /* A process that was stopped while nothing was pending has not waited for anything. */
-static void a_pause_is_no_stall(void **state) {
-  (void)state;
+TEST(a_pause_is_no_stall) {
   struct cluster *c = cluster_of(1, 1);
   c->now_ms += 10 * STALL_TIMEOUT_MS;
   assert_int_equal(cluster_propose(c, 1, 10), 0);
@@ -114,8 +108,7 @@ static void a_pause_is_no_stall(void **state) {
 /* ---- The voters' ---- */
 
 /* They answer every heartbeat and acknowledge nothing. */
-static void a_leader_that_commits_nothing_steps_down(void **state) {
-  (void)state;
+TEST(a_leader_that_commits_nothing_steps_down) {
   struct cluster *c = cluster_of(3, 1);
   cluster_hold_disk(c, 2, true);
   cluster_hold_disk(c, 3, true);
@@ -129,8 +122,7 @@ static void a_leader_that_commits_nothing_steps_down(void **state) {
 }
 
 /* Without streams to the voters nothing is acknowledged either; another leader may have better ones. */
-static void a_leader_without_streams_steps_down(void **state) {
-  (void)state;
+TEST(a_leader_without_streams_steps_down) {
   struct cluster *c = cluster_of(3, 1);
   c->links_by_hand = true;
   for (uint64_t id = 2; id <= 3; id++) {
@@ -152,8 +144,7 @@ static void a_leader_without_streams_steps_down(void **state) {
 
 /* While a majority comes closer nothing can be committed, but there is no reason to go: another leader would
  * have the same to do. */
-static void catching_up_is_no_stall(void **state) {
-  (void)state;
+TEST(catching_up_is_no_stall) {
   struct cluster *c = cluster_with(3, &(struct cluster_options){.seed = 1, .append_bytes_max = 100});
   cluster_isolate(c, 3);
   cluster_crash(c, 2);
@@ -185,8 +176,7 @@ static void catching_up_is_no_stall(void **state) {
 }
 
 /* Nor while an image is on its way, before which nothing can come: here a chunk of it every second. */
-static void an_image_on_its_way_is_no_stall(void **state) {
-  (void)state;
+TEST(an_image_on_its_way_is_no_stall) {
   const struct cluster_options options = {
       .seed = 1, .trailing_bytes = 1, .chunk_bytes_max = 4, .image_bytes_max = 300};
   struct cluster *c = cluster_with(3, &options);
@@ -219,8 +209,7 @@ static void an_image_on_its_way_is_no_stall(void **state) {
 /* ---- Resting ---- */
 
 /* Nobody else could lead, however long its disk has hung. */
-static void a_sole_voter_leads_again_when_its_disk_is_done(void **state) {
-  (void)state;
+TEST(a_sole_voter_leads_again_when_its_disk_is_done) {
   for (uint64_t more_ms = 2 * HEARTBEAT_MS; more_ms < 2 * REST_MS; more_ms += REST_MS / 3) {
     struct cluster *c = cluster_of(1, 1);
     cluster_hold_disk(c, 1, true);
@@ -236,8 +225,7 @@ static void a_sole_voter_leads_again_when_its_disk_is_done(void **state) {
 }
 
 /* One voter of three is down, and the disk of either other one hangs: the rest keeps nobody from leading. */
-static void two_of_three_go_on_when_the_disk_does(void **state) {
-  (void)state;
+TEST(two_of_three_go_on_when_the_disk_does) {
   for (uint64_t hung = 1; hung <= 2; hung++) {
     struct cluster *c = cluster_of(3, 1);
     cluster_crash(c, 3);
@@ -253,8 +241,7 @@ static void two_of_three_go_on_when_the_disk_does(void **state) {
 
 /* A voter whose disk hung campaigns again when its rest is over, not before. The other voter is down
  * meanwhile. */
-static void whoever_rests_does_not_campaign(void **state) {
-  (void)state;
+TEST(whoever_rests_does_not_campaign) {
   struct cluster *c = cluster_of(2, 1);
   cluster_hold_disk(c, 1, true);
   assert_int_equal(cluster_propose(c, 1, 10), 0);
@@ -280,8 +267,7 @@ static void whoever_rests_does_not_campaign(void **state) {
   cluster_free(c);
 }
 
-static void it_campaigns_by_itself_when_it_has_rested(void **state) {
-  (void)state;
+TEST(it_campaigns_by_itself_when_it_has_rested) {
   struct cluster *c = cluster_of(2, 1);
   cluster_hold_disk(c, 1, true);
   assert_int_equal(cluster_propose(c, 1, 10), 0);
@@ -297,8 +283,7 @@ static void it_campaigns_by_itself_when_it_has_rested(void **state) {
 }
 
 /* It votes for others, also when they ask it to lead, or for pre-votes that it could win itself. */
-static void whoever_rests_votes(void **state) {
-  (void)state;
+TEST(whoever_rests_votes) {
   struct cluster *c = cluster_of(2, 1);
   cluster_hold_disk(c, 2, true);
   assert_int_equal(cluster_propose(c, 1, 10), 0);
@@ -319,25 +304,4 @@ static void whoever_rests_votes(void **state) {
   assert_true(leads(c, 2));
   assert_int_equal(term_of(c, 1), term_of(c, 2));
   cluster_free(c);
-}
-
-UNIT(step_down) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_leader_whose_disk_hangs_steps_down),
-      cmocka_unit_test(slow_disks_cause_no_election),
-      cmocka_unit_test(a_busy_disk_is_no_hanging_disk),
-      cmocka_unit_test(a_follower_whose_disk_hangs_costs_nothing),
-      cmocka_unit_test(an_idle_leader_stays),
-      cmocka_unit_test(a_pause_is_no_stall),
-      cmocka_unit_test(a_leader_that_commits_nothing_steps_down),
-      cmocka_unit_test(a_leader_without_streams_steps_down),
-      cmocka_unit_test(catching_up_is_no_stall),
-      cmocka_unit_test(an_image_on_its_way_is_no_stall),
-      cmocka_unit_test(a_sole_voter_leads_again_when_its_disk_is_done),
-      cmocka_unit_test(two_of_three_go_on_when_the_disk_does),
-      cmocka_unit_test(whoever_rests_does_not_campaign),
-      cmocka_unit_test(it_campaigns_by_itself_when_it_has_rested),
-      cmocka_unit_test(whoever_rests_votes),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

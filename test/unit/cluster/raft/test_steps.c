@@ -22,8 +22,7 @@ static int step(struct coracle_raft *raft, struct coracle_raft_event event) {
   return coracle_raft_step(raft, &event, &effects);
 }
 
-static void impossible_options_are_refused(void **state) {
-  (void)state;
+TEST(impossible_options_are_refused) {
   struct coracle_raft_options bad[4];
   for (size_t i = 0; i < 4; i++) bad[i] = good_options();
   bad[0].id = 0;
@@ -39,8 +38,7 @@ static void impossible_options_are_refused(void **state) {
 }
 
 /* Nothing before START, and START once. */
-static void a_server_starts_once(void **state) {
-  (void)state;
+TEST(a_server_starts_once) {
   struct coracle_raft *raft = new_core();
   struct coracle_raft_message message = {.type = CORACLE_RAFT_HEARTBEAT, .from = 2, .to = 1, .term = 1};
   const struct coracle_raft_event early[] = {
@@ -63,8 +61,7 @@ static void a_server_starts_once(void **state) {
 }
 
 /* One founds alone; a refused founding may be followed by a better one. */
-static void impossible_foundings_are_refused(void **state) {
-  (void)state;
+TEST(impossible_foundings_are_refused) {
   struct coracle_raft *raft = new_core();
   const struct coracle_raft_configuration good = {.members_n = 2,
                                                   .members = {{.id = 1, .voter = true}, {.id = 2}}};
@@ -91,8 +88,7 @@ static void impossible_foundings_are_refused(void **state) {
 }
 
 /* Only the leader appends, only commands, and at least one. */
-static void impossible_proposals_are_refused(void **state) {
-  (void)state;
+TEST(impossible_proposals_are_refused) {
   struct cluster *c = cluster_of(3, 1);
   struct coracle_raft_entry *entries[] = {coracle_raft_entry_new(CORACLE_RAFT_COMMAND, 1),
                                           coracle_raft_entry_new(CORACLE_RAFT_NOOP, 1)};
@@ -113,8 +109,7 @@ static void impossible_proposals_are_refused(void **state) {
 }
 
 /* What was proposed gets its places in the order given, and the caller's references with it. */
-static void a_batch_enters_the_log_in_order(void **state) {
-  (void)state;
+TEST(a_batch_enters_the_log_in_order) {
   struct cluster *c = cluster_of(3, 1);
   const uint64_t last = status_of(c, 1)->last_index;
   struct coracle_raft_entry *entries[5];
@@ -133,8 +128,7 @@ static void a_batch_enters_the_log_in_order(void **state) {
 }
 
 /* A disk can be done with no more than it was given; with less, or again, is harmless. */
-static void a_sequence_never_given_is_refused(void **state) {
-  (void)state;
+TEST(a_sequence_never_given_is_refused) {
   struct cluster *c = cluster_of(1, 1);
   const uint64_t sequence = cluster_server(c, 1)->durable_sequence;
   struct coracle_raft_event event = {.type = CORACLE_RAFT_PERSISTED, .persisted = sequence + 1};
@@ -150,8 +144,7 @@ static void a_sequence_never_given_is_refused(void **state) {
 }
 
 /* Streams of those who are no members, and one's own, are nothing to the core. */
-static void other_streams_do_not_matter(void **state) {
-  (void)state;
+TEST(other_streams_do_not_matter) {
   struct cluster *c = cluster_of(3, 1);
   const uint64_t peers[] = {0, 1, 77};
   for (uint64_t id = 1; id <= 2; id++) {
@@ -169,8 +162,7 @@ static void other_streams_do_not_matter(void **state) {
 }
 
 /* The clock of an event that went back is taken for the last one's. */
-static void time_does_not_go_back(void **state) {
-  (void)state;
+TEST(time_does_not_go_back) {
   struct cluster *c = cluster_of(3, 1);
   const uint64_t now_ms = c->now_ms;
   c->now_ms = 1;
@@ -181,14 +173,4 @@ static void time_does_not_go_back(void **state) {
   c->now_ms = now_ms;
   assert_int_equal(cluster_converge(c, 1), 1);
   cluster_free(c);
-}
-
-UNIT(steps) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(impossible_options_are_refused),   cmocka_unit_test(a_server_starts_once),
-      cmocka_unit_test(impossible_foundings_are_refused), cmocka_unit_test(impossible_proposals_are_refused),
-      cmocka_unit_test(a_batch_enters_the_log_in_order),  cmocka_unit_test(a_sequence_never_given_is_refused),
-      cmocka_unit_test(other_streams_do_not_matter),      cmocka_unit_test(time_does_not_go_back),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

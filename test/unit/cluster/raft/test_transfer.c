@@ -13,8 +13,7 @@ static struct coracle_raft_message message(enum coracle_raft_message_type type, 
 /* ---- Transfer (section 3.10) ---- */
 
 /* It asks for votes at once, in a new term, and everybody grants although the leader is heard. */
-static void leadership_goes_where_it_is_told(void **state) {
-  (void)state;
+TEST(leadership_goes_where_it_is_told) {
   struct cluster *c = cluster_of(5, 1);
   assert_int_equal(cluster_transfer(c, 1, 4), 0);
   assert_int_equal(status_of(c, 1)->transferring_to, 4);
@@ -33,8 +32,7 @@ static void leadership_goes_where_it_is_told(void **state) {
 }
 
 /* It has the whole log before it is told; and nothing comes on top meanwhile. */
-static void the_target_catches_up_first(void **state) {
-  (void)state;
+TEST(the_target_catches_up_first) {
   struct cluster *c = cluster_of(3, 1);
   cluster_hold_disk(c, 3, true);
   for (int i = 0; i < 5; i++) assert_int_equal(cluster_propose(c, 1, 10), 0);
@@ -55,8 +53,7 @@ static void the_target_catches_up_first(void **state) {
   cluster_free(c);
 }
 
-static void a_transfer_that_fails_is_given_up(void **state) {
-  (void)state;
+TEST(a_transfer_that_fails_is_given_up) {
   struct cluster *c = cluster_of(3, 1);
   cluster_isolate(c, 3);
   cluster_settle(c);
@@ -75,8 +72,7 @@ static void a_transfer_that_fails_is_given_up(void **state) {
 }
 
 /* Told over a stream that ended, it is told again over the next one. */
-static void a_new_stream_carries_it_again(void **state) {
-  (void)state;
+TEST(a_new_stream_carries_it_again) {
   struct cluster *c = cluster_of(3, 1);
   assert_int_equal(cluster_transfer(c, 1, 2), 0);
   cluster_cut(c, 1, 2);
@@ -86,8 +82,7 @@ static void a_new_stream_carries_it_again(void **state) {
 }
 
 /* One is taken out of the configuration meanwhile, by a change that was under way. */
-static void a_target_that_is_no_voter_any_more(void **state) {
-  (void)state;
+TEST(a_target_that_is_no_voter_any_more) {
   struct cluster *c = cluster_of(4, 1);
   cluster_hold_disk(c, 4, true);
   assert_int_equal(cluster_propose(c, 1, 1), 0);
@@ -97,8 +92,7 @@ static void a_target_that_is_no_voter_any_more(void **state) {
   cluster_free(c);
 }
 
-static void impossible_transfers_are_refused(void **state) {
-  (void)state;
+TEST(impossible_transfers_are_refused) {
   struct cluster *c = cluster_of(3, 1);
   const uint64_t learner = cluster_add(c);
   cluster_isolate(c, 3);
@@ -114,8 +108,7 @@ static void impossible_transfers_are_refused(void **state) {
 }
 
 /* Late, of another term, from somebody else, at a leader: nobody campaigns for that. */
-static void only_the_leader_makes_one_campaign(void **state) {
-  (void)state;
+TEST(only_the_leader_makes_one_campaign) {
   struct cluster *c = cluster_of(3, 1);
   const struct coracle_raft_message bad[] = {
       message(CORACLE_RAFT_TIMEOUT_NOW, 3, 2, 1), message(CORACLE_RAFT_TIMEOUT_NOW, 1, 2, 0),
@@ -130,8 +123,7 @@ static void only_the_leader_makes_one_campaign(void **state) {
 }
 
 /* A request for votes that does not say that the leader wants it gets no answer, as ever (section 4.2.3). */
-static void others_are_not_voted_for(void **state) {
-  (void)state;
+TEST(others_are_not_voted_for) {
   struct cluster *c = cluster_of(3, 1);
   struct coracle_raft_message request = message(CORACLE_RAFT_VOTE_REQUEST, 3, 2, 2);
   request.vote_request.last_index = 100;
@@ -147,8 +139,7 @@ static void others_are_not_voted_for(void **state) {
 
 /* The requests are lost: it asks again, still for the leader's sake. A second election of its own accord is
  * none for the leader's sake. */
-static void it_asks_again_for_the_leaders_sake(void **state) {
-  (void)state;
+TEST(it_asks_again_for_the_leaders_sake) {
   struct cluster *c = cluster_of(3, 1);
   assert_int_equal(cluster_transfer(c, 1, 2), 0);
   cluster_deliver(c, 1, 2, CORACLE_RAFT_TIMEOUT_NOW);
@@ -165,8 +156,7 @@ static void it_asks_again_for_the_leaders_sake(void **state) {
 }
 
 /* Reads go on until another leads: their rounds are confirmed as ever. */
-static void reads_go_on_meanwhile(void **state) {
-  (void)state;
+TEST(reads_go_on_meanwhile) {
   struct cluster *c = cluster_of(3, 1);
   uint64_t read, index;
   cluster_isolate(c, 3);
@@ -180,8 +170,7 @@ static void reads_go_on_meanwhile(void **state) {
 }
 
 /* The node that is being added goes while a transfer is under way: its change is taken back all the same. */
-static void a_change_is_cancelled_meanwhile(void **state) {
-  (void)state;
+TEST(a_change_is_cancelled_meanwhile) {
   struct cluster *c = cluster_of(3, 1);
   const uint64_t id = cluster_add(c);
   c->links_by_hand = true;
@@ -203,8 +192,7 @@ static void a_change_is_cancelled_meanwhile(void **state) {
 /* ---- A leader that removes itself (section 4.2.2) ---- */
 
 /* It leads on until that is committed, and then tells the most advanced of those that stay. */
-static void a_leader_removes_itself(void **state) {
-  (void)state;
+TEST(a_leader_removes_itself) {
   struct cluster *c = cluster_of(4, 1);
   cluster_hold_disk(c, 2, true);
   assert_int_equal(cluster_remove_member(c, 1, 1), 0);
@@ -229,8 +217,7 @@ static void a_leader_removes_itself(void **state) {
 }
 
 /* Its own copy counts for nothing: two of the three that stay must have it. */
-static void it_does_not_count_itself(void **state) {
-  (void)state;
+TEST(it_does_not_count_itself) {
   struct cluster *c = cluster_of(4, 1);
   cluster_hold_disk(c, 3, true);
   cluster_hold_disk(c, 4, true);
@@ -244,8 +231,7 @@ static void it_does_not_count_itself(void **state) {
 }
 
 /* Nor does its contact with itself: in contact with one of two others it steps down. */
-static void its_own_contact_does_not_count(void **state) {
-  (void)state;
+TEST(its_own_contact_does_not_count) {
   struct cluster *c = cluster_of(3, 1);
   cluster_isolate(c, 3);
   cluster_settle(c);
@@ -261,8 +247,7 @@ static void its_own_contact_does_not_count(void **state) {
 }
 
 /* Its followers go on hearing it by its heartbeats, though it is no member any more. */
-static void it_is_heard_until_it_goes(void **state) {
-  (void)state;
+TEST(it_is_heard_until_it_goes) {
   struct cluster *c = cluster_of(3, 1);
   uint64_t read, index;
   cluster_hold_disk(c, 3, true);
@@ -281,8 +266,7 @@ static void it_is_heard_until_it_goes(void **state) {
 
 /* Of two, with the one that stays not having heard of it yet: nobody but the removed one can lead, so it
  * campaigns, brings its removal to the other, and goes. */
-static void a_removed_leader_is_needed_once_more(void **state) {
-  (void)state;
+TEST(a_removed_leader_is_needed_once_more) {
   struct cluster *c = cluster_of(2, 1);
   c->links_by_hand = true;
   cluster_cut(c, 1, 2);
@@ -301,8 +285,7 @@ static void a_removed_leader_is_needed_once_more(void **state) {
 }
 
 /* The last one cannot go; nor can a leader be made a learner. */
-static void somebody_must_stay(void **state) {
-  (void)state;
+TEST(somebody_must_stay) {
   struct cluster *c = cluster_of(1, 1);
   assert_int_equal(cluster_remove_member(c, 1, 1), CORACLE_RAFT_EINVALID);
   cluster_free(c);
@@ -311,27 +294,4 @@ static void somebody_must_stay(void **state) {
   coracle_raft_configuration_find(&next, 1)->voter = false;
   assert_int_equal(cluster_change(c, 1, &next), CORACLE_RAFT_EINVALID);
   cluster_free(c);
-}
-
-UNIT(transfer) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(leadership_goes_where_it_is_told),
-      cmocka_unit_test(the_target_catches_up_first),
-      cmocka_unit_test(a_transfer_that_fails_is_given_up),
-      cmocka_unit_test(a_new_stream_carries_it_again),
-      cmocka_unit_test(a_target_that_is_no_voter_any_more),
-      cmocka_unit_test(impossible_transfers_are_refused),
-      cmocka_unit_test(only_the_leader_makes_one_campaign),
-      cmocka_unit_test(others_are_not_voted_for),
-      cmocka_unit_test(it_asks_again_for_the_leaders_sake),
-      cmocka_unit_test(reads_go_on_meanwhile),
-      cmocka_unit_test(a_change_is_cancelled_meanwhile),
-      cmocka_unit_test(a_leader_removes_itself),
-      cmocka_unit_test(it_does_not_count_itself),
-      cmocka_unit_test(its_own_contact_does_not_count),
-      cmocka_unit_test(it_is_heard_until_it_goes),
-      cmocka_unit_test(a_removed_leader_is_needed_once_more),
-      cmocka_unit_test(somebody_must_stay),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

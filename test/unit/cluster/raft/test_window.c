@@ -68,8 +68,7 @@ static uint64_t load(struct cluster *c, int trips, uint64_t own_ms, uint64_t byt
   return bytes_underway(c);
 }
 
-static void it_grows_to_its_limit_on_a_long_fast_link(void **state) {
-  (void)state;
+TEST(it_grows_to_its_limit_on_a_long_fast_link) {
   struct cluster *c = pair(EXTRA_MAX);
   idle(c, TRIP_MS);
   assert_int_equal(load(c, 10, TRIP_MS, FAST), BASE + EXTRA_MAX);
@@ -78,16 +77,14 @@ static void it_grows_to_its_limit_on_a_long_fast_link(void **state) {
   cluster_free(c);
 }
 
-static void it_is_fixed_unless_the_application_allows_more(void **state) {
-  (void)state;
+TEST(it_is_fixed_unless_the_application_allows_more) {
   struct cluster *c = pair(0);
   idle(c, TRIP_MS);
   assert_int_equal(load(c, 10, TRIP_MS, FAST), BASE);
   cluster_free(c);
 }
 
-static void it_follows_the_rate_of_the_link(void **state) {
-  (void)state;
+TEST(it_follows_the_rate_of_the_link) {
   struct cluster *c = pair(EXTRA_MAX);
   idle(c, TRIP_MS);
   for (uint64_t rate = 800; rate >= 200; rate /= 2) {
@@ -98,16 +95,14 @@ static void it_follows_the_rate_of_the_link(void **state) {
 }
 
 /* The base window alone makes heartbeats wait 200 ms on this line. */
-static void a_queue_is_not_taken_for_a_long_link(void **state) {
-  (void)state;
+TEST(a_queue_is_not_taken_for_a_long_link) {
   struct cluster *c = pair(EXTRA_MAX);
   idle(c, 1);
   assert_in_range(load(c, 30, 1, BASE / 200), BASE, BASE + ENTRY);
   cluster_free(c);
 }
 
-static void it_notices_a_changed_route(void **state) {
-  (void)state;
+TEST(it_notices_a_changed_route) {
   struct cluster *c = pair(EXTRA_MAX);
   idle(c, 1);
   idle(c, TRIP_MS);
@@ -117,8 +112,7 @@ static void it_notices_a_changed_route(void **state) {
   cluster_free(c);
 }
 
-static void a_lost_heartbeat_does_not_end_the_timing(void **state) {
-  (void)state;
+TEST(a_lost_heartbeat_does_not_end_the_timing) {
   struct cluster *c = pair(EXTRA_MAX);
   idle(c, 1);
   c->now_ms += HEARTBEAT_MS;
@@ -129,8 +123,7 @@ static void a_lost_heartbeat_does_not_end_the_timing(void **state) {
   cluster_free(c);
 }
 
-static void it_grows_for_a_snapshot_too(void **state) {
-  (void)state;
+TEST(it_grows_for_a_snapshot_too) {
   enum { CHUNK = 10 };
   struct cluster *c = cluster_with(3, &(struct cluster_options){.seed = 1,
                                                                 .trailing_bytes = 1,
@@ -156,8 +149,7 @@ static void it_grows_for_a_snapshot_too(void **state) {
 }
 
 /* Follower 2 reads nothing, and has clients that wait. */
-static void nothing_piles_up_behind_a_closed_window(void **state) {
-  (void)state;
+TEST(nothing_piles_up_behind_a_closed_window) {
   struct cluster *c = cluster_with(3, &(struct cluster_options){.seed = 1, .inflight_bytes_max = BASE});
   const struct stream *stalled = c->streams[c->streams[0]->follower == 2 ? 0 : 1];
   coracle_raft_announce_at_once(cluster_server(c, 1)->raft, 2, true);
@@ -173,18 +165,4 @@ static void nothing_piles_up_behind_a_closed_window(void **state) {
   assert_int_equal(stalled->to[AT_FOLLOWER].n,
                    2 * BASE / ENTRY); /* each entry, and the notice of its commit */
   cluster_free(c);
-}
-
-UNIT(window) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(it_grows_to_its_limit_on_a_long_fast_link),
-      cmocka_unit_test(it_is_fixed_unless_the_application_allows_more),
-      cmocka_unit_test(it_follows_the_rate_of_the_link),
-      cmocka_unit_test(a_queue_is_not_taken_for_a_long_link),
-      cmocka_unit_test(it_notices_a_changed_route),
-      cmocka_unit_test(a_lost_heartbeat_does_not_end_the_timing),
-      cmocka_unit_test(it_grows_for_a_snapshot_too),
-      cmocka_unit_test(nothing_piles_up_behind_a_closed_window),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

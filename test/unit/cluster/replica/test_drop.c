@@ -99,8 +99,7 @@ static uint64_t snapshot_index(const struct scene *s) {
   return coracle_raft_snapshot(replica_raft(s->replica))->index;
 }
 
-static void a_drop_stalls_nothing(void **state) {
-  (void)state;
+TEST(a_drop_stalls_nothing) {
   enum { DROPPED_AT = 20 * REPLICA_STATE_EVERY, TURNS = DROPPED_AT / (PER_TURN / 2) };
   struct scene s = scene_new();
   struct replica *r = s.replica;
@@ -148,8 +147,7 @@ static void a_drop_stalls_nothing(void **state) {
 }
 
 /* What is under way when the node goes is released all the same. */
-static void it_can_be_released_while_it_drops(void **state) {
-  (void)state;
+TEST(it_can_be_released_while_it_drops) {
   struct scene s = scene_new();
   const struct command drop = drop_command("notes");
   fill(&s, 3000);
@@ -162,8 +160,7 @@ static void it_can_be_released_while_it_drops(void **state) {
 }
 
 /* Twice the same, one after the other, and one that finds nothing. */
-static void one_drop_after_the_other(void **state) {
-  (void)state;
+TEST(one_drop_after_the_other) {
   struct scene s = scene_new();
   const struct command drop = drop_command("notes"), other = drop_command("none");
   fill(&s, 3000);
@@ -178,8 +175,7 @@ static void one_drop_after_the_other(void **state) {
   replica_free(s.replica);
 }
 
-static void batches_are_counted_by_their_operations(void **state) {
-  (void)state;
+TEST(batches_are_counted_by_their_operations) {
   enum { BATCHES = 100 };
   struct scene s = scene_new();
   static struct command operations[BATCH];
@@ -200,14 +196,4 @@ static void batches_are_counted_by_their_operations(void **state) {
   assert_int_equal(s.results, BATCHES);
   assert_int_equal(store_documents(replica_store(s.replica)), BATCH);
   replica_free(s.replica);
-}
-
-UNIT(drop) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_drop_stalls_nothing),
-      cmocka_unit_test(it_can_be_released_while_it_drops),
-      cmocka_unit_test(one_drop_after_the_other),
-      cmocka_unit_test(batches_are_counted_by_their_operations),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

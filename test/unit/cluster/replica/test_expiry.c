@@ -132,8 +132,7 @@ static void lead_again(struct scene *s) {
 
 /* Goal: a leader that was cut off for 100 s, in which the others' counts stood still, comes back and leads:
  * what they have written has its full time before it. */
-static void an_old_leader_is_not_ahead(void **state) {
-  (void)state;
+TEST(an_old_leader_is_not_ahead) {
   struct scene s = founder();
   write_lasting(&s, "a", 500000);
   const uint64_t clock_ms = clock_of(&s);
@@ -151,8 +150,7 @@ static void an_old_leader_is_not_ahead(void **state) {
 }
 
 /* The same where the count that comes is not higher than what the store has already. */
-static void nor_by_a_count_that_changes_nothing(void **state) {
-  (void)state;
+TEST(nor_by_a_count_that_changes_nothing) {
   struct scene s = founder();
   write_lasting(&s, "a", 500000);
   const uint64_t clock_ms = clock_of(&s);
@@ -167,8 +165,7 @@ static void nor_by_a_count_that_changes_nothing(void **state) {
 
 /* Goal: its own writes of this term do not set a leader's count back, or under load time would stand still.
  */
-static void a_leader_loses_no_time_by_writing(void **state) {
-  (void)state;
+TEST(a_leader_loses_no_time_by_writing) {
   struct scene s = founder();
   write_lasting(&s, "a", 500000);
   const uint64_t clock_ms = clock_of(&s), since_ms = s.now_ms;
@@ -210,8 +207,7 @@ static struct scene restarted(size_t documents) {
 
 /* Goal: a new leader writes and deletes nothing by its count while entries of former terms are not applied,
  * and has theirs afterwards, whatever its machine's clock says. */
-static void a_new_leader_applies_first_what_there_is(void **state) {
-  (void)state;
+TEST(a_new_leader_applies_first_what_there_is) {
   enum { DOCUMENTS = 40 };
   struct scene s = restarted(DOCUMENTS);
   struct coracle_raft_status status;
@@ -249,8 +245,7 @@ static bool next_piece(void *context, struct slice *slice) {
   return true;
 }
 
-static void an_image_brings_the_clock(void **state) {
-  (void)state;
+TEST(an_image_brings_the_clock) {
   struct store *store = store_new(test_hash_key);
   const struct command lock = lasting("lock", LOCK_MS, 700000);
   assert_int_equal(outcome(store, 3, &lock), STORE_CREATED);
@@ -286,8 +281,7 @@ static void an_image_brings_the_clock(void **state) {
 
 /* ---- What the leader does ---- */
 
-static void all_that_is_due_goes(void **state) {
-  (void)state;
+TEST(all_that_is_due_goes) {
   enum { DOCUMENTS = 1000 };
   struct scene s = founder();
   char id[24];
@@ -313,8 +307,7 @@ static void all_that_is_due_goes(void **state) {
 
 /* Goal: where nothing expires there is nothing to do. Where anything does, a restart of all nodes loses at
  * most the time since the last count. */
-static void the_log_carries_the_count(void **state) {
-  (void)state;
+TEST(the_log_carries_the_count) {
   struct scene s = founder();
   pass_time(&s, 1000000);
   const uint64_t before = replica_applied(s.replica);
@@ -359,8 +352,7 @@ static void acknowledge(struct scene *s) {
 
 /* Goal: a node that was restarted lacks the time since the last count in its log, and has the newest a moment
  * after its stream opens, however often that happens. */
-static void who_comes_gets_the_count(void **state) {
-  (void)state;
+TEST(who_comes_gets_the_count) {
   struct scene s = leader_of_one();
   uint64_t before = replica_applied(s.replica);
   open_stream(&s);
@@ -386,8 +378,7 @@ static void who_comes_gets_the_count(void **state) {
 }
 
 /* Goal: nor is it left out where the leader could not write it at first. */
-static void who_comes_at_a_bad_time_gets_it_later(void **state) {
-  (void)state;
+TEST(who_comes_at_a_bad_time_gets_it_later) {
   struct scene s = leader_of_one();
   const uint64_t before = replica_applied(s.replica);
   open_stream(&s);
@@ -399,8 +390,7 @@ static void who_comes_at_a_bad_time_gets_it_later(void **state) {
 }
 
 /* Goal: one that needs long for the log, or an image, has an old count when it has it, and gets another. */
-static void who_needs_long_gets_another(void **state) {
-  (void)state;
+TEST(who_needs_long_gets_another) {
   struct scene s = leader_of_one();
   open_stream(&s);
   pass_time(&s, 5000);
@@ -416,8 +406,7 @@ static void who_needs_long_gets_another(void **state) {
   replica_free(s.replica);
 }
 
-static void a_leader_that_takes_no_writes_tries_again(void **state) {
-  (void)state;
+TEST(a_leader_that_takes_no_writes_tries_again) {
   struct scene s = founder();
   write_lasting(&s, "a", 1000);
   const uint64_t before = replica_applied(s.replica);
@@ -433,21 +422,4 @@ static void a_leader_that_takes_no_writes_tries_again(void **state) {
   pass_time(&s, 1000);
   assert_false(exists(&s, "a"));
   replica_free(s.replica);
-}
-
-UNIT(expiry) {
-  static const struct CMUnitTest tests[] = {
-      cmocka_unit_test(an_old_leader_is_not_ahead),
-      cmocka_unit_test(nor_by_a_count_that_changes_nothing),
-      cmocka_unit_test(a_leader_loses_no_time_by_writing),
-      cmocka_unit_test(a_new_leader_applies_first_what_there_is),
-      cmocka_unit_test(an_image_brings_the_clock),
-      cmocka_unit_test(all_that_is_due_goes),
-      cmocka_unit_test(the_log_carries_the_count),
-      cmocka_unit_test(who_comes_gets_the_count),
-      cmocka_unit_test(who_comes_at_a_bad_time_gets_it_later),
-      cmocka_unit_test(who_needs_long_gets_another),
-      cmocka_unit_test(a_leader_that_takes_no_writes_tries_again),
-  };
-  return cmocka_run_group_tests_name("replica/expiry", tests, NULL, NULL);
 }

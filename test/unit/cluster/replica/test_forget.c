@@ -10,8 +10,7 @@ static uint64_t forget(struct scene *s) {
   return store_forget_revision(replica_store(s->replicas[1]));
 }
 
-static void the_log_begins_with_the_forget(void **state) {
-  (void)state;
+TEST(the_log_begins_with_the_forget) {
   struct scene *s = scene_new();
   write_many(s, 5, 5);
   for (int round = 0; round < 2; round++) {
@@ -23,8 +22,7 @@ static void the_log_begins_with_the_forget(void **state) {
   scene_free(s);
 }
 
-static void an_older_image_is_not_sent_to_its_end(void **state) {
-  (void)state;
+TEST(an_older_image_is_not_sent_to_its_end) {
   struct scene *s = scene_new();
   write_many(s, 300, 40);
   join(s);
@@ -35,12 +33,4 @@ static void an_older_image_is_not_sent_to_its_end(void **state) {
   assert_int_equal(store_forget_revision(replica_store(s->replicas[2])), revision);
   assert_same_state(s, 1, 2);
   scene_free(s);
-}
-
-UNIT(forget) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(the_log_begins_with_the_forget),
-      cmocka_unit_test(an_older_image_is_not_sent_to_its_end),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

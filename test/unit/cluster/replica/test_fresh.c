@@ -2,16 +2,9 @@
  * and close to the truth however far behind it is. */
 #include "replica/internal.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 #include "unit.h"
 
-static void nothing_is_known_at_first(void **state) {
-  (void)state;
+TEST(nothing_is_known_at_first) {
   struct fresh f = {0};
   fresh_note(&f, 0, 0, 0);
   assert_int_equal(f.ms, 0);
@@ -20,8 +13,7 @@ static void nothing_is_known_at_first(void **state) {
   assert_int_equal(f.ms, 0);
 }
 
-static void who_keeps_up_is_as_fresh_as_the_log(void **state) {
-  (void)state;
+TEST(who_keeps_up_is_as_fresh_as_the_log) {
   struct fresh f = {0};
   for (uint64_t i = 1; i < 100; i++) {
     fresh_note(&f, i, 1000 + i, i);
@@ -29,8 +21,7 @@ static void who_keeps_up_is_as_fresh_as_the_log(void **state) {
   }
 }
 
-static void a_time_counts_when_its_index_is_applied(void **state) {
-  (void)state;
+TEST(a_time_counts_when_its_index_is_applied) {
   struct fresh f = {0};
   fresh_note(&f, 5, 1000, 5);
   fresh_note(&f, 5, 2000, 50);
@@ -46,8 +37,7 @@ static void a_time_counts_when_its_index_is_applied(void **state) {
 }
 
 /* A leader that lost its majority notices after some heartbeats. */
-static void what_the_core_takes_back_does_not_count(void **state) {
-  (void)state;
+TEST(what_the_core_takes_back_does_not_count) {
   struct fresh f = {0};
   fresh_note(&f, 5, 2000, 5);
   fresh_note(&f, 5, 1900, 5);
@@ -63,8 +53,7 @@ static void what_the_core_takes_back_does_not_count(void **state) {
 
 /* A store that is a hundred seconds behind, and stays that for a thousand: it is never said to be fresher
  * than it is, and never much older. */
-static void who_is_far_behind_is_told_so(void **state) {
-  (void)state;
+TEST(who_is_far_behind_is_told_so) {
   enum { BEHIND_MS = 100000, END_MS = 1000000 };
   struct fresh f = {0};
   for (uint64_t now_ms = 1; now_ms < END_MS; now_ms += 10) {
@@ -73,15 +62,4 @@ static void who_is_far_behind_is_told_so(void **state) {
     assert_true(f.ms <= applied);
     if (now_ms > 2 * BEHIND_MS) assert_in_range(applied - f.ms, 0, BEHIND_MS / 4);
   }
-}
-
-UNIT(fresh) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(nothing_is_known_at_first),
-      cmocka_unit_test(who_keeps_up_is_as_fresh_as_the_log),
-      cmocka_unit_test(a_time_counts_when_its_index_is_applied),
-      cmocka_unit_test(what_the_core_takes_back_does_not_count),
-      cmocka_unit_test(who_is_far_behind_is_told_so),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

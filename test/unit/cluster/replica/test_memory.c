@@ -8,8 +8,7 @@
 /* ---- The log, and images ---- */
 
 /* Else it is kept until it is larger than the image. */
-static void little_memory_makes_an_early_snapshot(void **state) {
-  (void)state;
+TEST(little_memory_makes_an_early_snapshot) {
   struct scene *s = scene_new();
   replica_limit_memory(s->replicas[1], 2000, UINT64_MAX);
   write_many(s, 200, UINT64_MAX);
@@ -19,8 +18,7 @@ static void little_memory_makes_an_early_snapshot(void **state) {
 }
 
 /* The image has them as long as it is there. */
-static void deleted_documents_do_not_stay_for_ever(void **state) {
-  (void)state;
+TEST(deleted_documents_do_not_stay_for_ever) {
   enum { DOCUMENTS = 60 };
   struct scene *s = scene_new();
   struct replica_result result;
@@ -58,8 +56,7 @@ static void fall_behind(struct scene *s) {
 }
 
 /* Its memory holds one of the two. Nobody is told meanwhile that there are no documents. */
-static void old_documents_make_room_for_an_image(void **state) {
-  (void)state;
+TEST(old_documents_make_room_for_an_image) {
   struct scene *s = scene_new();
   struct coracle_raft_status status;
   uint64_t until;
@@ -82,8 +79,7 @@ static void old_documents_make_room_for_an_image(void **state) {
 }
 
 /* Another leader has the log that goes on after them. */
-static void documents_that_went_in_vain_are_missed(void **state) {
-  (void)state;
+TEST(documents_that_went_in_vain_are_missed) {
   struct scene *s = scene_new();
   fall_behind(s);
   replica_limit_memory(s->replicas[2], 2000, 1000);
@@ -113,14 +109,4 @@ static void documents_that_went_in_vain_are_missed(void **state) {
   assert_int_equal(replica_applied(s->replicas[2]), last);
   coracle_raft_entry_unref(entry);
   scene_free(s);
-}
-
-UNIT(memory) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(little_memory_makes_an_early_snapshot),
-      cmocka_unit_test(deleted_documents_do_not_stay_for_ever),
-      cmocka_unit_test(old_documents_make_room_for_an_image),
-      cmocka_unit_test(documents_that_went_in_vain_are_missed),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -160,8 +160,7 @@ static void *waiter(size_t i) {
 
 /* One batch, one persist sequence; nothing is applied before it is durable; results in order, revision =
  * index. */
-static void a_turn_is_one_batch(void **state) {
-  (void)state;
+TEST(a_turn_is_one_batch) {
   struct replica *r = founder();
   const uint64_t applied = replica_applied(r);
   assert_null(flush(r));
@@ -190,8 +189,7 @@ static void a_turn_is_one_batch(void **state) {
 }
 
 /* Several batches underway, and what is decided at apply: each its own outcome, all in order. */
-static void results_come_in_the_order_of_the_proposals(void **state) {
-  (void)state;
+TEST(results_come_in_the_order_of_the_proposals) {
   struct replica *r = founder();
   struct command create = put_command("notes", "once", "{}");
   create.condition = COMMAND_CREATE;
@@ -219,8 +217,7 @@ static void results_come_in_the_order_of_the_proposals(void **state) {
 }
 
 /* A proposal may stand behind entries that nobody waits for. */
-static void a_waiter_waits_for_its_own_entry(void **state) {
-  (void)state;
+TEST(a_waiter_waits_for_its_own_entry) {
   struct replica *r = new_replica();
   const struct coracle_raft_configuration founding = {.members_n = 1,
                                                       .members = {{.id = SELF, .voter = true}}};
@@ -234,8 +231,7 @@ static void a_waiter_waits_for_its_own_entry(void **state) {
 }
 
 /* A follower applies what its leader committed, and has nobody to tell. */
-static void a_follower_applies_what_is_committed(void **state) {
-  (void)state;
+TEST(a_follower_applies_what_is_committed) {
   struct replica *r = follower();
   struct coracle_raft_entry *entries[] = {put_entry("a", "1"), put_entry("b", "2")};
   append(r, 1, 0, 0, entries, 2);
@@ -249,8 +245,7 @@ static void a_follower_applies_what_is_committed(void **state) {
   replica_free(r);
 }
 
-static void a_follower_takes_no_proposals(void **state) {
-  (void)state;
+TEST(a_follower_takes_no_proposals) {
   struct replica *r = follower();
   replica_propose(r, put_entry("a", "1"), 0, waiter(0));
   replica_propose(r, put_entry("a", "2"), 0, waiter(1));
@@ -264,8 +259,7 @@ static void a_follower_takes_no_proposals(void **state) {
 
 /* Too much is uncommitted: the batch is refused as a whole, what was taken before goes on, and later there is
  * room. */
-static void too_much_is_busy(void **state) {
-  (void)state;
+TEST(too_much_is_busy) {
   struct replica *r = founder();
   char body[UNCOMMITTED_BYTES_MAX / 2 + 1];
   memset(body, '1', sizeof body);
@@ -290,8 +284,7 @@ static void too_much_is_busy(void **state) {
 
 /* What was in the log when leadership ended may take effect or not: unknown. What was still queued was not
  * proposed. */
-static void lost_leadership_leaves_the_outcome_unknown(void **state) {
-  (void)state;
+TEST(lost_leadership_leaves_the_outcome_unknown) {
   struct replica *r = founder();
   const uint64_t base = replica_applied(r);
   replica_propose(r, put_entry("a", "1"), 0, waiter(0));
@@ -318,8 +311,7 @@ static void lost_leadership_leaves_the_outcome_unknown(void **state) {
 }
 
 /* Deposed and elected again, it has only the waiters of its new term. */
-static void a_waiter_does_not_outlive_its_term(void **state) {
-  (void)state;
+TEST(a_waiter_does_not_outlive_its_term) {
   struct replica *r = founder();
   replica_propose(r, put_entry("a", "1"), 0, waiter(0));
   assert_non_null(flush(r));
@@ -338,8 +330,7 @@ static void a_waiter_does_not_outlive_its_term(void **state) {
 }
 
 /* The node stops: whoever waits is told now, and only once. */
-static void abandoned_waiters_get_their_results(void **state) {
-  (void)state;
+TEST(abandoned_waiters_get_their_results) {
   struct replica *r = founder();
   replica_propose(r, put_entry("a", "1"), 0, waiter(0));
   assert_non_null(flush(r));
@@ -361,8 +352,7 @@ static void abandoned_waiters_get_their_results(void **state) {
 }
 
 /* Released with proposals queued, in the log, and with results nobody took. */
-static void it_can_be_released_at_any_time(void **state) {
-  (void)state;
+TEST(it_can_be_released_at_any_time) {
   struct replica *r = founder();
   replica_propose(r, put_entry("a", "1"), 0, waiter(0));
   assert_non_null(flush(r));
@@ -376,8 +366,7 @@ static void it_can_be_released_at_any_time(void **state) {
 }
 
 /* A record handed out outlives its document. */
-static void a_results_record_is_the_receivers(void **state) {
-  (void)state;
+TEST(a_results_record_is_the_receivers) {
   struct replica *r = founder();
   struct command remove = delete_command("notes", "a");
   struct replica_result result;
@@ -392,8 +381,7 @@ static void a_results_record_is_the_receivers(void **state) {
   store_result_close(&result.store);
 }
 
-static void a_refused_step_is_told(void **state) {
-  (void)state;
+TEST(a_refused_step_is_told) {
   struct replica *r = founder();
   const struct coracle_raft_effects *effects = NULL;
   const struct coracle_raft_event again = {.type = CORACLE_RAFT_START, .now_ms = NOW_MS};
@@ -404,8 +392,7 @@ static void a_refused_step_is_told(void **state) {
 
 /* ---- Established ---- */
 
-static void a_command_establishes(void **state) {
-  (void)state;
+TEST(a_command_establishes) {
   struct replica *r = founder();
   assert_false(replica_is_established(r));
   replica_propose(r, put_entry("a", "1"), 0, waiter(0));
@@ -428,8 +415,7 @@ static struct coracle_raft_entry *configuration_entry(bool second_votes) {
   return coracle_raft_configuration_entry(&configuration);
 }
 
-static void two_voters_establish_and_a_learner_does_not(void **state) {
-  (void)state;
+TEST(two_voters_establish_and_a_learner_does_not) {
   struct replica *r = follower();
   assert_false(replica_is_established(r));
   for (uint64_t previous = 0; previous < 2; previous++) {
@@ -447,8 +433,7 @@ static void two_voters_establish_and_a_learner_does_not(void **state) {
 }
 
 /* A command that another leader's log truncated away was never there; one before it still is. */
-static void a_truncated_command_establishes_no_more(void **state) {
-  (void)state;
+TEST(a_truncated_command_establishes_no_more) {
   for (int kept = 0; kept <= 1; kept++) {
     struct replica *r = follower();
     struct coracle_raft_entry *entries[] = {kept ? put_entry("k", "1") : configuration_entry(false),
@@ -474,8 +459,7 @@ static void a_truncated_command_establishes_no_more(void **state) {
 /* ---- Much at once ---- */
 
 /* What is committed in one step is applied over several turns: in order, each once, each with its result. */
-static void a_turn_applies_no_more_than_it_may(void **state) {
-  (void)state;
+TEST(a_turn_applies_no_more_than_it_may) {
   enum { COMMANDS = 3000, TURNS_MAX = 100 };
   struct replica *r = roomy_founder();
   struct replica_result result;
@@ -513,8 +497,7 @@ static void a_turn_applies_no_more_than_it_may(void **state) {
 }
 
 /* Large ones are fewer. */
-static void a_turn_applies_at_least_one(void **state) {
-  (void)state;
+TEST(a_turn_applies_at_least_one) {
   enum { BODY_BYTES = 3 * 1024 * 1024, COMMANDS = 6 };
   struct replica *r = roomy_founder();
   char *body = malloc(BODY_BYTES + 1);
@@ -537,8 +520,7 @@ static void a_turn_applies_at_least_one(void **state) {
 
 /* A leader that loses its place has not applied all that is committed: whoever waits for that hears what is
  * true, that it is not known. */
-static void what_is_not_applied_yet_is_unknown_to_who_leads_no_more(void **state) {
-  (void)state;
+TEST(what_is_not_applied_yet_is_unknown_to_who_leads_no_more) {
   enum { COMMANDS = 2000 };
   struct replica *r = roomy_founder();
   for (size_t i = 0; i < COMMANDS; i++) replica_propose(r, put_entry("a", "{}"), 0, waiter(i % 200));
@@ -565,8 +547,7 @@ static void propose_some(struct replica *r, size_t n) {
   for (size_t i = 0; i < n; i++) replica_propose(r, put_entry("a", "{}"), 0, NULL);
 }
 
-static void a_small_batch_gathers_behind_a_busy_log(void **state) {
-  (void)state;
+TEST(a_small_batch_gathers_behind_a_busy_log) {
   struct replica *r = lead_alone(new_replica_of(0));
   propose_some(r, 3);
   flush(r);
@@ -586,8 +567,7 @@ static void a_small_batch_gathers_behind_a_busy_log(void **state) {
   replica_free(r);
 }
 
-static void a_batch_that_gathers_goes_before_a_transfer(void **state) {
-  (void)state;
+TEST(a_batch_that_gathers_goes_before_a_transfer) {
   struct replica *r = founder();
   propose_some(r, 4);
   flush(r);
@@ -626,8 +606,7 @@ static void commit(struct replica *r) {
   persist(r);
 }
 
-static void the_newest_version_follows_the_proposals(void **state) {
-  (void)state;
+TEST(the_newest_version_follows_the_proposals) {
   struct replica *r = roomy_founder();
   char id[16];
   propose(r, put_command("notes", "a", "1"));
@@ -659,8 +638,7 @@ static void the_newest_version_follows_the_proposals(void **state) {
 }
 
 /* A configuration takes the index that the first queued command was to get. */
-static void bases_follow_the_indexes_that_entries_really_get(void **state) {
-  (void)state;
+TEST(bases_follow_the_indexes_that_entries_really_get) {
   struct replica *r = founder();
   propose(r, put_command("notes", "b", "1"));
   flush(r);
@@ -680,8 +658,7 @@ static void bases_follow_the_indexes_that_entries_really_get(void **state) {
   replica_free(r);
 }
 
-static void refused_and_lost_proposals_are_no_bases(void **state) {
-  (void)state;
+TEST(refused_and_lost_proposals_are_no_bases) {
   struct replica *r = founder();
   propose(r, put_command("notes", "a", "1"));
   flush(r);
@@ -696,8 +673,7 @@ static void refused_and_lost_proposals_are_no_bases(void **state) {
 
 /* The head of the chain has no effect, since its key is known. The rest is still pending, but bound to fail.
  */
-static void a_broken_chain_is_no_base(void **state) {
-  (void)state;
+TEST(a_broken_chain_is_no_base) {
   static const struct command_once once = {.key = {1}};
   struct replica *r = founder();
   struct command keyed = put_command("notes", "a", "1");
@@ -714,34 +690,4 @@ static void a_broken_chain_is_no_base(void **state) {
   commit(r);
   assert_body(r, "a", "3");
   replica_free(r);
-}
-
-UNIT(proposals) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_turn_is_one_batch),
-      cmocka_unit_test(a_small_batch_gathers_behind_a_busy_log),
-      cmocka_unit_test(a_batch_that_gathers_goes_before_a_transfer),
-      cmocka_unit_test(results_come_in_the_order_of_the_proposals),
-      cmocka_unit_test(a_waiter_waits_for_its_own_entry),
-      cmocka_unit_test(a_follower_applies_what_is_committed),
-      cmocka_unit_test(a_follower_takes_no_proposals),
-      cmocka_unit_test(too_much_is_busy),
-      cmocka_unit_test(lost_leadership_leaves_the_outcome_unknown),
-      cmocka_unit_test(a_waiter_does_not_outlive_its_term),
-      cmocka_unit_test(abandoned_waiters_get_their_results),
-      cmocka_unit_test(it_can_be_released_at_any_time),
-      cmocka_unit_test(a_results_record_is_the_receivers),
-      cmocka_unit_test(a_refused_step_is_told),
-      cmocka_unit_test(a_command_establishes),
-      cmocka_unit_test(two_voters_establish_and_a_learner_does_not),
-      cmocka_unit_test(a_truncated_command_establishes_no_more),
-      cmocka_unit_test(a_turn_applies_no_more_than_it_may),
-      cmocka_unit_test(a_turn_applies_at_least_one),
-      cmocka_unit_test(what_is_not_applied_yet_is_unknown_to_who_leads_no_more),
-      cmocka_unit_test(the_newest_version_follows_the_proposals),
-      cmocka_unit_test(bases_follow_the_indexes_that_entries_really_get),
-      cmocka_unit_test(refused_and_lost_proposals_are_no_bases),
-      cmocka_unit_test(a_broken_chain_is_no_base),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,12 +3,6 @@
  * events of the core are played by hand. */
 #include "replica/internal.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 #include "base/random.h"
 #include "unit.h"
 
@@ -47,8 +41,7 @@ static void assert_none_done(struct scene *s) {
 
 static const struct replica_read linearizable = {.linearizable = true};
 
-static void reads_of_one_turn_share_a_question(void **state) {
-  (void)state;
+TEST(reads_of_one_turn_share_a_question) {
   struct scene s = {0};
   reads_init(&s.replica);
   assert_false(replica_has_reads(&s.replica, 0));
@@ -69,8 +62,7 @@ static void reads_of_one_turn_share_a_question(void **state) {
   assert_int_equal(s.replica.reads.waiting, 0);
 }
 
-static void the_index_is_waited_for(void **state) {
-  (void)state;
+TEST(the_index_is_waited_for) {
   struct scene s = {0};
   reads_init(&s.replica);
   for (size_t i = 0; i < 3; i++) {
@@ -89,8 +81,7 @@ static void the_index_is_waited_for(void **state) {
   assert_done(&s, 1, REPLICA_READABLE);
 }
 
-static void a_revision_is_waited_for_with_or_without_an_index(void **state) {
-  (void)state;
+TEST(a_revision_is_waited_for_with_or_without_an_index) {
   struct scene s = {0};
   reads_init(&s.replica);
   add(&s, 0, (struct replica_read){.min_revision = 10}, 10);
@@ -115,8 +106,7 @@ static void a_revision_is_waited_for_with_or_without_an_index(void **state) {
   assert_done(&s, 2, REPLICA_READABLE);
 }
 
-static void what_fails_is_asked_again(void **state) {
-  (void)state;
+TEST(what_fails_is_asked_again) {
   struct scene s = {0};
   reads_init(&s.replica);
   add(&s, 0, linearizable, 10);
@@ -140,8 +130,7 @@ static void what_fails_is_asked_again(void **state) {
   assert_done(&s, 1, REPLICA_READABLE);
 }
 
-static void none_waits_longer_than_its_time(void **state) {
-  (void)state;
+TEST(none_waits_longer_than_its_time) {
   struct scene s = {0};
   reads_init(&s.replica);
   assert_int_equal(replica_reads_wakeup_ms(&s.replica), UINT64_MAX);
@@ -168,8 +157,7 @@ static void none_waits_longer_than_its_time(void **state) {
   assert_none_done(&s);
 }
 
-static void a_cancelled_one_gets_nothing(void **state) {
-  (void)state;
+TEST(a_cancelled_one_gets_nothing) {
   struct scene s = {0};
   reads_init(&s.replica);
   add(&s, 0, linearizable, 10);
@@ -183,8 +171,7 @@ static void a_cancelled_one_gets_nothing(void **state) {
   assert_int_equal(s.replica.reads.waiting, 0);
 }
 
-static void all_can_be_abandoned(void **state) {
-  (void)state;
+TEST(all_can_be_abandoned) {
   struct scene s = {0};
   reads_init(&s.replica);
   add(&s, 0, (struct replica_read){.min_revision = 99}, 10);
@@ -205,8 +192,7 @@ static void all_can_be_abandoned(void **state) {
   assert_none_done(&s);
 }
 
-static void there_is_a_limit(void **state) {
-  (void)state;
+TEST(there_is_a_limit) {
   static struct replica_read many[REPLICA_READS_MAX + 2];
   struct replica replica = {.applied = 10};
   reads_init(&replica);
@@ -230,8 +216,7 @@ static void there_is_a_limit(void **state) {
 }
 
 /* Everything at random, from seeds: each one result, of the right kind. */
-static void at_random(void **state) {
-  (void)state;
+TEST(at_random) {
   enum { READS = 3000 };
   static struct replica_read reads_of_all[READS];
   for (uint64_t seed = 1; seed <= 20; seed++) {
@@ -292,19 +277,4 @@ static void at_random(void **state) {
     }
     assert_int_equal(results + cancelled, READS);
   }
-}
-
-UNIT(reads) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(reads_of_one_turn_share_a_question),
-      cmocka_unit_test(the_index_is_waited_for),
-      cmocka_unit_test(a_revision_is_waited_for_with_or_without_an_index),
-      cmocka_unit_test(what_fails_is_asked_again),
-      cmocka_unit_test(none_waits_longer_than_its_time),
-      cmocka_unit_test(a_cancelled_one_gets_nothing),
-      cmocka_unit_test(all_can_be_abandoned),
-      cmocka_unit_test(there_is_a_limit),
-      cmocka_unit_test(at_random),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,8 +15,7 @@
 
 /* ---- Compaction ---- */
 
-static void a_log_of_overwritten_documents_stays_small(void **state) {
-  (void)state;
+TEST(a_log_of_overwritten_documents_stays_small) {
   struct scene *s = scene_new();
   uint64_t most = 0;
   for (int i = 0; i < 500; i++) {
@@ -31,8 +30,7 @@ static void a_log_of_overwritten_documents_stays_small(void **state) {
 }
 
 /* Of a reader's own view; what it kept from being released goes over several turns. */
-static void a_view_that_is_given_back_is_released_a_little_at_a_time(void **state) {
-  (void)state;
+TEST(a_view_that_is_given_back_is_released_a_little_at_a_time) {
   enum { DOCUMENTS = 6000 };
   struct scene *s = scene_new();
   struct store_record *const *records, *kept[DOCUMENTS];
@@ -58,8 +56,7 @@ static void a_view_that_is_given_back_is_released_a_little_at_a_time(void **stat
 }
 
 /* To send the log is cheaper then. */
-static void a_log_that_is_smaller_than_the_image_is_kept(void **state) {
-  (void)state;
+TEST(a_log_that_is_smaller_than_the_image_is_kept) {
   struct scene *s = scene_new();
   write_many(s, 200, UINT64_MAX);
   assert_true(status_of(s, 1).log_bytes > 4 * COMPACT_BYTES);
@@ -70,8 +67,7 @@ static void a_log_that_is_smaller_than_the_image_is_kept(void **state) {
 }
 
 /* Or a snapshot would not say that anybody counts on the cluster. */
-static void a_log_that_establishes_nothing_is_kept(void **state) {
-  (void)state;
+TEST(a_log_that_establishes_nothing_is_kept) {
   struct scene *s = scene_new();
   struct coracle_raft_configuration next = *coracle_raft_latest_configuration(replica_raft(s->replicas[1]));
   next.members_n = 2;
@@ -90,8 +86,7 @@ static void a_log_that_establishes_nothing_is_kept(void **state) {
 }
 
 /* While nothing is committed the log does not grow, and what waits for the image may be the majority. */
-static void one_that_is_asked_for_is_tried_again_after_a_refusal(void **state) {
-  (void)state;
+TEST(one_that_is_asked_for_is_tried_again_after_a_refusal) {
   struct scene *s = scene_new();
   write_many(s, 10, 10);
   struct replica replica = *s->replicas[1]; /* the same, but without images */
@@ -106,8 +101,7 @@ static void one_that_is_asked_for_is_tried_again_after_a_refusal(void **state) {
 
 /* ---- Transfers ---- */
 
-static void a_late_replica_gets_all_documents(void **state) {
-  (void)state;
+TEST(a_late_replica_gets_all_documents) {
   struct scene *s = scene_new();
   write_many(s, 300, 7);
   assert_true(status_of(s, 1).first_index > 100);
@@ -128,8 +122,7 @@ static void a_late_replica_gets_all_documents(void **state) {
 }
 
 /* The second replica leads, alone, and has nothing but what was installed there. */
-static void what_was_installed_can_be_given_on(void **state) {
-  (void)state;
+TEST(what_was_installed_can_be_given_on) {
   struct scene *s = scene_new();
   write_many(s, 300, 7);
   join(s);
@@ -159,8 +152,7 @@ static void what_was_installed_can_be_given_on(void **state) {
   scene_free(s);
 }
 
-static void writes_do_not_change_an_image_on_its_way(void **state) {
-  (void)state;
+TEST(writes_do_not_change_an_image_on_its_way) {
   struct scene *s = scene_new();
   write_many(s, 300, 40);
   join(s);
@@ -178,8 +170,7 @@ static void writes_do_not_change_an_image_on_its_way(void **state) {
   scene_free(s);
 }
 
-static void a_newer_snapshot_leaves_the_one_on_its_way_alone(void **state) {
-  (void)state;
+TEST(a_newer_snapshot_leaves_the_one_on_its_way_alone) {
   struct scene *s = scene_new();
   write_many(s, 300, 30);
   const uint64_t older = snapshot_index(s, 1);
@@ -201,8 +192,7 @@ static void a_newer_snapshot_leaves_the_one_on_its_way_alone(void **state) {
   scene_free(s);
 }
 
-static void a_broken_stream_is_gone_on_with(void **state) {
-  (void)state;
+TEST(a_broken_stream_is_gone_on_with) {
   struct scene *s = scene_new();
   write_many(s, 300, 40);
   const uint64_t bytes = coracle_raft_snapshot(replica_raft(s->replicas[1]))->bytes;
@@ -222,8 +212,7 @@ static void a_broken_stream_is_gone_on_with(void **state) {
 /* ---- What else depends on it ---- */
 
 /* A leader that was deposed, with proposals that it never hears of again. */
-static void waiters_are_not_passed_over(void **state) {
-  (void)state;
+TEST(waiters_are_not_passed_over) {
   struct scene *s = scene_new();
   write_many(s, 300, 7);
   join(s);
@@ -265,8 +254,7 @@ static void waiters_are_not_passed_over(void **state) {
   scene_free(s);
 }
 
-static void a_read_waits_for_what_an_image_brings(void **state) {
-  (void)state;
+TEST(a_read_waits_for_what_an_image_brings) {
   struct scene *s = scene_new();
   write_many(s, 300, 7);
   struct replica_read read = {.waiter = &read, .min_revision = 250, .deadline_ms = UINT64_MAX};
@@ -293,8 +281,7 @@ static bool next_image(void *context, struct slice *piece) {
   return true;
 }
 
-static void a_restart_begins_with_the_image(void **state) {
-  (void)state;
+TEST(a_restart_begins_with_the_image) {
   struct scene *s = scene_new();
   write_many(s, 300, 7);
   while (snapshot_index(s, 1) != replica_applied(s->replicas[1])) {
@@ -344,35 +331,12 @@ static void assert_ends_the_process(struct slice unread) {
   assert_true(WIFEXITED(status) && WEXITSTATUS(status) == 1);
 }
 
-static void an_unknown_image_ends_the_process(void **state) {
-  (void)state;
+TEST(an_unknown_image_ends_the_process) {
   static const char unknown[100] = "CRCI\x02";
   assert_ends_the_process((struct slice){unknown, sizeof unknown});
 }
 
-static void an_image_that_cannot_be_read_ends_the_process(void **state) {
-  (void)state;
+TEST(an_image_that_cannot_be_read_ends_the_process) {
   assert_ends_the_process((struct slice){NULL, 100});
   assert_ends_the_process(slice_of("")); /* it ends at once */
-}
-
-UNIT(snapshot) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_log_of_overwritten_documents_stays_small),
-      cmocka_unit_test(a_view_that_is_given_back_is_released_a_little_at_a_time),
-      cmocka_unit_test(a_log_that_is_smaller_than_the_image_is_kept),
-      cmocka_unit_test(a_log_that_establishes_nothing_is_kept),
-      cmocka_unit_test(one_that_is_asked_for_is_tried_again_after_a_refusal),
-      cmocka_unit_test(a_late_replica_gets_all_documents),
-      cmocka_unit_test(what_was_installed_can_be_given_on),
-      cmocka_unit_test(writes_do_not_change_an_image_on_its_way),
-      cmocka_unit_test(a_newer_snapshot_leaves_the_one_on_its_way_alone),
-      cmocka_unit_test(a_broken_stream_is_gone_on_with),
-      cmocka_unit_test(waiters_are_not_passed_over),
-      cmocka_unit_test(a_read_waits_for_what_an_image_brings),
-      cmocka_unit_test(a_restart_begins_with_the_image),
-      cmocka_unit_test(an_unknown_image_ends_the_process),
-      cmocka_unit_test(an_image_that_cannot_be_read_ends_the_process),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

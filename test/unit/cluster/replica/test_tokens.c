@@ -39,8 +39,7 @@ static struct replica *restarted(uint64_t commit_index, struct command command) 
   return r;
 }
 
-static void the_end_of_the_log_may_have_been_committed(void **state) {
-  (void)state;
+TEST(the_end_of_the_log_may_have_been_committed) {
   for (uint64_t commit = 0; commit <= LAST_INDEX; commit++) {
     struct replica *r = restarted(commit, put_command(TOKENS_COLLECTION, "anyone", "x"));
     assert_true(replica_has_tokens(r));
@@ -56,8 +55,7 @@ static void the_end_of_the_log_may_have_been_committed(void **state) {
   }
 }
 
-static void a_raise_counts_while_it_is_in_the_log(void **state) {
-  (void)state;
+TEST(a_raise_counts_while_it_is_in_the_log) {
   const struct coracle_raft_effects *effects;
   struct replica *r =
       restarted(2, (struct command){.type = COMMAND_RAISE_PROTOCOL, .protocol = PROTOCOL_RAISE});
@@ -92,12 +90,4 @@ static void a_raise_counts_while_it_is_in_the_log(void **state) {
   replica_refuse(r);
   assert_int_equal(replica_protocol_version(r), PROTOCOL_FIRST);
   replica_free(r);
-}
-
-UNIT(tokens) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(the_end_of_the_log_may_have_been_committed),
-      cmocka_unit_test(a_raise_counts_while_it_is_in_the_log),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,15 +2,8 @@
 #ifndef TEST_CHANGES_SCENE_H
 #define TEST_CHANGES_SCENE_H
 
-/* cmocka.h wants these before it. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "fake_replica.h"
+#include "unit.h"
 
 /* Returns its index. */
 static inline uint64_t write_command(struct replica *replica, const struct command *command) {

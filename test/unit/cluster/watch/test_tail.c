@@ -116,8 +116,7 @@ static void write_something(struct replica *replica, struct random *random) {
 
 /* Method: random writes, with the log dropped now and then, and the deletions forgotten more seldom; readers
  * of one collection, of several or of all, of which some are slow, and half have a filter. */
-static void the_last_change_is_never_missing(void **state) {
-  (void)state;
+TEST(the_last_change_is_never_missing) {
   struct random random = {.state = 1};
   struct replica *replica = fake_replica_new();
   struct watchers *watchers = watchers_new(key);
@@ -152,8 +151,7 @@ static void the_last_change_is_never_missing(void **state) {
 }
 
 /* Resets are for those who would miss a deletion. */
-static void the_log_may_be_gone_but_not_the_deletions(void **state) {
-  (void)state;
+TEST(the_log_may_be_gone_but_not_the_deletions) {
   struct replica *replica = fake_replica_new();
   struct mirror m = {0};
   write_one(replica, COMMAND_PUT, "a", "A");
@@ -177,8 +175,7 @@ static void the_log_may_be_gone_but_not_the_deletions(void **state) {
 }
 
 /* It does not look at what others have written, though much of it, and misses nothing of its own. */
-static void others_cost_it_nothing(void **state) {
-  (void)state;
+TEST(others_cost_it_nothing) {
   struct replica *replica = fake_replica_new();
   struct watchers *watchers = watchers_new(key);
   struct mirror m = {0};
@@ -201,13 +198,4 @@ static void others_cost_it_nothing(void **state) {
   watchers_unregister(watchers, &m.watcher);
   watchers_free(watchers);
   fake_replica_free(replica);
-}
-
-UNIT(tail) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(the_last_change_is_never_missing),
-      cmocka_unit_test(the_log_may_be_gone_but_not_the_deletions),
-      cmocka_unit_test(others_cost_it_nothing),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -40,8 +40,7 @@ static void look(struct scene *s, uint64_t now_ms) {
     watchers_poll(s->watchers, s->replica, true, now_ms);
 }
 
-static void only_those_whom_it_concerns(void **state) {
-  (void)state;
+TEST(only_those_whom_it_concerns) {
   struct scene s = open_scene();
   static struct watcher all[MANY];
   struct watcher two[2] = {{0}};
@@ -79,8 +78,7 @@ static void only_those_whom_it_concerns(void **state) {
   close_scene(&s);
 }
 
-static void each_operation_counts(void **state) {
-  (void)state;
+TEST(each_operation_counts) {
   struct scene s = open_scene();
   struct watcher a = {0}, b = {0}, c = {0}, d = {0};
   const struct command operations[] = {command_of(COMMAND_PUT, "a", "1"), command_of(COMMAND_PUT, "b", "1")};
@@ -103,8 +101,7 @@ static void each_operation_counts(void **state) {
   close_scene(&s);
 }
 
-static void a_reader_of_several_collections(void **state) {
-  (void)state;
+TEST(a_reader_of_several_collections) {
   struct scene s = open_scene();
   struct watcher both = {0}, same = {0}, one = {0};
   const struct command operations[] = {command_of(COMMAND_PUT, "a", "1"), command_of(COMMAND_PUT, "b", "1")};
@@ -135,8 +132,7 @@ static void a_reader_of_several_collections(void **state) {
 }
 
 /* Where an image has taken the place of the log, nobody knows what it has brought. */
-static void a_gap_in_the_log_wakes_all(void **state) {
-  (void)state;
+TEST(a_gap_in_the_log_wakes_all) {
   struct scene s = open_scene();
   struct watcher a = {0}, b = {0};
   add(&s, &a, "a", LATER_MS);
@@ -153,8 +149,7 @@ static void a_gap_in_the_log_wakes_all(void **state) {
   close_scene(&s);
 }
 
-static void each_has_a_time(void **state) {
-  (void)state;
+TEST(each_has_a_time) {
   struct scene s = open_scene();
   static struct watcher all[MANY];
   for (uint64_t i = 0; i < MANY; i++) {
@@ -177,8 +172,7 @@ static void each_has_a_time(void **state) {
   close_scene(&s);
 }
 
-static void who_is_ahead_waits_for_the_node(void **state) {
-  (void)state;
+TEST(who_is_ahead_waits_for_the_node) {
   struct scene s = open_scene();
   struct watcher one = {0}, two = {0};
   const uint64_t applied = replica_applied(s.replica);
@@ -196,16 +190,4 @@ static void who_is_ahead_waits_for_the_node(void **state) {
   look(&s, 1001);
   assert_ptr_equal(watchers_next_woken(s.watchers), &two);
   close_scene(&s);
-}
-
-UNIT(watchers) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(only_those_whom_it_concerns),
-      cmocka_unit_test(each_operation_counts),
-      cmocka_unit_test(a_reader_of_several_collections),
-      cmocka_unit_test(a_gap_in_the_log_wakes_all),
-      cmocka_unit_test(each_has_a_time),
-      cmocka_unit_test(who_is_ahead_waits_for_the_node),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

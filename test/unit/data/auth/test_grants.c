@@ -12,10 +12,9 @@
 
 /* ---- Texts ---- */
 
-static void a_token_is_whole_or_not(void **state) {
+TEST(a_token_is_whole_or_not) {
   const uint8_t random[TOKEN_RANDOM_BYTES] = {1, 2, 3};
   char text[TOKEN_TEXT_BYTES], other[TOKEN_TEXT_BYTES + 1];
-  (void)state;
   token_from_random_bytes(random, text);
   assert_int_equal(strlen(text), TOKEN_TEXT_BYTES - 1);
   assert_true(token_checksum_is_valid(slice_of(text)));
@@ -32,11 +31,10 @@ static void a_token_is_whole_or_not(void **state) {
 
 /* ---- Nonces ---- */
 
-static void a_nonce_is_good_once(void **state) {
+TEST(a_nonce_is_good_once) {
   enum { MINUTE_MS = 60000 };
   struct nonces *nonces = calloc(1, sizeof *nonces), *others = calloc(1, sizeof *others);
   char first[NONCE_TEXT_BYTES], next[NONCE_TEXT_BYTES];
-  (void)state;
   others->key[0] = 1; /* of another process */
   nonce_make(nonces, 1000, first);
   assert_false(nonce_consume(others, slice_of(first), 1000));
@@ -114,9 +112,8 @@ static struct patterns choose(struct random *random, struct grant *grant) {
   return p;
 }
 
-static void patterns_are_those_of_the_model(void **state) {
+TEST(patterns_are_those_of_the_model) {
   struct random random = {1};
-  (void)state;
   make_names();
   for (int turn = 0; turn < 2000; turn++) {
     struct grant one, other;
@@ -142,10 +139,9 @@ static void patterns_are_those_of_the_model(void **state) {
 
 /* ---- Records ---- */
 
-static void a_record_is_read_as_it_was_written(void **state) {
+TEST(a_record_is_read_as_it_was_written) {
   struct grant grant = {.may = RIGHT_WRITE, .made_ms = 7, .tokens_n = 2, .tokens = {{1}, {2}}}, read = {0};
   struct bytes record = {0};
-  (void)state;
   bytes_append_string(&grant.collections, "items,carts-*");
   grant_encode(&grant, &record);
   assert_true(grant_decode(slice_of_bytes(&record), &read));
@@ -184,9 +180,8 @@ static int status_of(struct client *c, unsigned number) {
   return c->status;
 }
 
-static void a_thousand_names(void **state) {
+TEST(a_thousand_names) {
   struct client c;
-  (void)state;
   client_open(&c, LEADER, API_REDIRECT);
   for (unsigned i = 1; i <= GRANTS_MAX; i++) {
     add(&c, i, i % 2 ? "read" : "watch");
@@ -203,7 +198,7 @@ static void a_thousand_names(void **state) {
 
 /* ---- Changes ---- */
 
-static void a_patch_changes_only_what_it_names(void **state) {
+TEST(a_patch_changes_only_what_it_names) {
   static const struct {
     const char *method, *body;
     const char *rights; /* as the answer has them; NULL: 400 */
@@ -226,7 +221,6 @@ static void a_patch_changes_only_what_it_names(void **state) {
       {"PATCH", "{}", "\"expires_in\":60}"},
   };
   struct client c;
-  (void)state;
   client_open(&c, LEADER, API_REDIRECT);
   add(&c, 1, "write");
   for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
@@ -244,10 +238,9 @@ static void a_patch_changes_only_what_it_names(void **state) {
 /* ---- A follower ---- */
 
 /* The leader confirms one read, and with it the follower has all tokens. */
-static void a_follower_asks_once(void **state) {
+TEST(a_follower_asks_once) {
   static const char *const targets[] = {ITEMS, (ITEMS "?consistency=stale"), "/v1/cluster", "/", "/metrics"};
   struct client c;
-  (void)state;
   client_open(&c, LEADER, API_REDIRECT);
   ask(&c, "PUT", "/v1/tokens/anyone", JSON, "{\"may\":\"nothing\"}");
   c.view.role = CORACLE_RAFT_FOLLOWER;
@@ -269,10 +262,9 @@ static void a_follower_asks_once(void **state) {
 }
 
 /* A leader that hears no majority may have been replaced, and the token may be the successor's. */
-static void a_leader_that_hears_nobody_is_not_sure(void **state) {
+TEST(a_leader_that_hears_nobody_is_not_sure) {
   static const char unknown[] = JSON "Authorization: Bearer unknown\r\n";
   struct client c;
-  (void)state;
   client_open(&c, LEADER, API_REDIRECT);
   ask(&c, "PUT", "/v1/tokens/anyone", JSON, "{\"may\":\"nothing\"}");
   ask(&c, "GET", ITEMS, unknown, NULL);
@@ -288,10 +280,9 @@ static void a_leader_that_hears_nobody_is_not_sure(void **state) {
 
 /* Clients send no Authorization to another port, so writes with a token are sent on. Where there are no
  * tokens, it is a password for a proxy. */
-static void a_follower_redirects_who_can_follow(void **state) {
+TEST(a_follower_redirects_who_can_follow) {
   static const char password[] = JSON "Authorization: Basic bWU6YWJj\r\n";
   struct client c;
-  (void)state;
   const struct api_options options = {.follower_writes = API_AUTO,
                                       .http = {.family = ADDRESS_IP4, .ip = {127, 0, 0, 1}, .port = 8001}};
   client_open_with(&c, FOLLOWER, options);
@@ -307,19 +298,4 @@ static void a_follower_redirects_who_can_follow(void **state) {
   ask(&c, "PUT", ITEMS "/a", JSON, "{}");
   assert_int_equal(c.status, 307);
   client_close(&c);
-}
-
-UNIT(grants) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_token_is_whole_or_not),
-      cmocka_unit_test(a_nonce_is_good_once),
-      cmocka_unit_test(patterns_are_those_of_the_model),
-      cmocka_unit_test(a_record_is_read_as_it_was_written),
-      cmocka_unit_test(a_thousand_names),
-      cmocka_unit_test(a_patch_changes_only_what_it_names),
-      cmocka_unit_test(a_follower_asks_once),
-      cmocka_unit_test(a_leader_that_hears_nobody_is_not_sure),
-      cmocka_unit_test(a_follower_redirects_who_can_follow),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

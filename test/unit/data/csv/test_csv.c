@@ -2,12 +2,7 @@
  * message that names the line and what to do. */
 #include "csv/csv.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdint.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -37,8 +32,7 @@ static void assert_documents(struct slice text, const struct csv_options *option
 #define OARS "{\"SKU\":\"A1\",\"Name\":\"S\xC3\xA4ge; lang\",\"Preis\":1234.50,\"PLZ\":\"01067\"}\n"
 #define ROWS OARS "{\"SKU\":\"A2\",\"Name\":\"Oar\",\"Preis\":9,\"PLZ\":\"80331\"}\n"
 
-static void the_same_table_saved_in_many_ways(void **state) {
-  (void)state;
+TEST(the_same_table_saved_in_many_ways) {
   static const char *const files[] = {
       "SKU,Name,Preis,PLZ\nA1,S\xC3\xA4ge; lang,1234.50,01067\nA2,Oar,9,80331\n",
       "\xEF\xBB\xBFSKU,Name,Preis,PLZ\r\nA1,S\xC3\xA4ge; lang,\"1,234.50\",01067\r\nA2,Oar,9,80331",
@@ -55,8 +49,7 @@ static void the_same_table_saved_in_many_ways(void **state) {
     assert_documents(slice_of(files[i]), &(struct csv_options){0}, ROWS);
 }
 
-static void files_in_utf_16(void **state) {
-  (void)state;
+TEST(files_in_utf_16) {
   for (int is_big = 0; is_big <= 1; is_big++)
     for (int has_mark = 0; has_mark <= 1; has_mark++) {
       struct bytes file = {0};
@@ -71,8 +64,7 @@ static void files_in_utf_16(void **state) {
     }
 }
 
-static void cells(void **state) {
-  (void)state;
+TEST(cells) {
   static const struct {
     const char *cell, *value;
   } cases[] = {
@@ -119,8 +111,7 @@ static void cells(void **state) {
   }
 }
 
-static void options_decide(void **state) {
-  (void)state;
+TEST(options_decide) {
   static const char numbers[] = "No;Kg\n7;1.234\n", title[] = "Stock;;\n\nNo;Kg\n7;2\n";
   assert_documents(slice_of(numbers), &(struct csv_options){.decimal = CSV_DECIMAL_COMMA},
                    "{\"No\":7,\"Kg\":1234}\n");
@@ -168,8 +159,7 @@ static void options_decide(void **state) {
                    "{\"id 2\":1,\"id\":\"2\"}\n");
 }
 
-static void an_export_that_a_spreadsheet_has_saved_keeps_its_codes(void **state) {
-  (void)state;
+TEST(an_export_that_a_spreadsheet_has_saved_keeps_its_codes) {
   static const char *const files[] = {"zip,tel,n\n80331,110,1\n'01067,'+49 30,2\n",
                                       "zip;tel;n\n80331;110;1\n01067;'+49 30;2\n",
                                       "Customers,,\n,,\nzip,tel,n\n80331,110,1\n'01067,'+49 30,2\n",
@@ -195,8 +185,7 @@ static void an_export_that_a_spreadsheet_has_saved_keeps_its_codes(void **state)
                    "{\"zip\":80331}\n{\"zip\":\"01067\"}\n");
 }
 
-static void messages(void **state) {
-  (void)state;
+TEST(messages) {
   static const struct {
     const char *file, *why;
     struct csv_options options;
@@ -273,8 +262,7 @@ static void messages(void **state) {
 }
 
 /* Each question is its line and its answers. */
-static void all_questions_come_together(void **state) {
-  (void)state;
+TEST(all_questions_come_together) {
   static const struct {
     const char *file, *questions;
     struct csv_options options;
@@ -343,8 +331,7 @@ static void all_questions_come_together(void **state) {
   }
 }
 
-static void a_request_has_limits(void **state) {
-  (void)state;
+TEST(a_request_has_limits) {
   static const struct {
     const char *piece;
     size_t times;
@@ -375,8 +362,7 @@ static void a_request_has_limits(void **state) {
 }
 
 /* Characters lie across the steps of the scan and of the converter. */
-static void a_long_file_is_read_in_steps(void **state) {
-  (void)state;
+TEST(a_long_file_is_read_in_steps) {
   enum { LINES = 20000 };
   static const char *const lines[] = {"日付a\n", "\x93\xFA\x95\x74"
                                                  "a\n"};
@@ -397,16 +383,14 @@ static void a_long_file_is_read_in_steps(void **state) {
   }
 }
 
-static void a_zero_in_a_text(void **state) {
-  (void)state;
+TEST(a_zero_in_a_text) {
   static const char file[] = "a;b\nOar\0;2\n";
   struct bytes out = convert((struct slice){file, sizeof file - 1}, &(struct csv_options){0});
   assert_non_null(strstr((const char *)out.data, "line 2 contains a NUL byte"));
   bytes_close(&out);
 }
 
-static void what_is_said_of_it(void **state) {
-  (void)state;
+TEST(what_is_said_of_it) {
   struct csv csv;
   struct bytes out = {0};
   assert_true(
@@ -419,21 +403,4 @@ static void what_is_said_of_it(void **state) {
                       "  “Kg” numbers\n  “Neu” true or false");
   csv_close(&csv);
   bytes_close(&out);
-}
-
-UNIT(csv) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(the_same_table_saved_in_many_ways),
-      cmocka_unit_test(files_in_utf_16),
-      cmocka_unit_test(cells),
-      cmocka_unit_test(options_decide),
-      cmocka_unit_test(an_export_that_a_spreadsheet_has_saved_keeps_its_codes),
-      cmocka_unit_test(messages),
-      cmocka_unit_test(all_questions_come_together),
-      cmocka_unit_test(a_request_has_limits),
-      cmocka_unit_test(a_long_file_is_read_in_steps),
-      cmocka_unit_test(a_zero_in_a_text),
-      cmocka_unit_test(what_is_said_of_it),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,11 +1,5 @@
 /* Goal: each operator says of values of each type what the table in docs/lists.md says; of any document the
  * same as a plain model on a tree of it; and the same in slices of any size. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -44,8 +38,7 @@ static bool meets(const char *document, const char *name, const char *value) {
 /* ---- The table ---- */
 
 /* Of {"a": VALUE}, for a:OPERATOR=OPERAND. */
-static void types_and_operators(void **state) {
-  (void)state;
+TEST(types_and_operators) {
   static const struct {
     const char *operator, * operand, *met, *not_met; /* values, with spaces between them */
   } rows[] = {
@@ -86,8 +79,7 @@ static void types_and_operators(void **state) {
   }
 }
 
-static void members_are_found_in_depth(void **state) {
-  (void)state;
+TEST(members_are_found_in_depth) {
   static const char document[] =
       "{\"address\":{\"city\":\"Oslo\",\"a.b\":1,\"x\":{}}, \"tags\":[\"a\",{\"n\":2}] ,"
       "\"a/b\":3,\"caf\\u00e9\":4,\"\":5}";
@@ -106,8 +98,7 @@ static void members_are_found_in_depth(void **state) {
   assert_true(meets(document, "city:exists", "false"));
 }
 
-static void all_conditions_hold_together(void **state) {
-  (void)state;
+TEST(all_conditions_hold_together) {
   struct query query = {0};
   add(&query, "a:gte", "2");
   add(&query, "a:lt", "4");
@@ -119,8 +110,7 @@ static void all_conditions_hold_together(void **state) {
   query_close(&query);
 }
 
-static void a_search_looks_at_all_strings(void **state) {
-  (void)state;
+TEST(a_search_looks_at_all_strings) {
   static const struct {
     const char *document;
     bool is_there;
@@ -141,8 +131,7 @@ static void a_search_looks_at_all_strings(void **state) {
 
 /* Case and accents do not matter, in any script, nor how a letter with an accent is written. Several words
  * must all be there, in any order, unless quotes hold them together. */
-static void a_search_knows_letters(void **state) {
-  (void)state;
+TEST(a_search_knows_letters) {
   static const struct {
     const char *search, *document;
     bool is_there;
@@ -217,8 +206,7 @@ static void a_search_knows_letters(void **state) {
 }
 
 /* A piece of a long string may end in the middle of a character. */
-static void characters_are_not_broken(void **state) {
-  (void)state;
+TEST(characters_are_not_broken) {
   struct bytes document = {0}, fault = {0};
   for (size_t before = 4080; before < 4100; before++) {
     struct query query = {0};
@@ -236,8 +224,7 @@ static void characters_are_not_broken(void **state) {
 }
 
 /* A piece may also end between the parts of a letter. */
-static void letters_are_composed_across_pieces(void **state) {
-  (void)state;
+TEST(letters_are_composed_across_pieces) {
   static const struct {
     const char *search;
     bool is_there;
@@ -260,8 +247,7 @@ static void letters_are_composed_across_pieces(void **state) {
 }
 
 /* A text lies across the pieces that a long string is looked at in. */
-static void long_strings_are_searched_in_pieces(void **state) {
-  (void)state;
+TEST(long_strings_are_searched_in_pieces) {
   enum { FILLING = 20000 };
   static const char needle[] = {'n', 'e', 'e', 'd', 'l', 'e'};
   char *document = malloc(FILLING + 100);
@@ -305,8 +291,7 @@ static void write_value(struct random *random, struct bytes *out, int depth) {
   bytes_append_string(out, kind == 4 ? "]" : "\n}");
 }
 
-static void random_documents_are_judged_as_by_the_model(void **state) {
-  (void)state;
+TEST(random_documents_are_judged_as_by_the_model) {
   static const char *const paths[] = {"a", "b", "c", "a.b", "b.a", "c.0", "a.1", "b.b.a", "c.2.b"};
   static const char *const names[] = {"eq", "ne", "lt", "lte", "gt", "gte", "in", "contains"};
   struct random random = {7};
@@ -336,8 +321,7 @@ static void random_documents_are_judged_as_by_the_model(void **state) {
 
 /* ---- Bad input ---- */
 
-static void what_is_wrong_is_said(void **state) {
-  (void)state;
+TEST(what_is_wrong_is_said) {
   static const char *const rows[][3] = {
       {"price:like", "5", "startsWith"},    {"a..b:eq", "5", "address.city"}, {":eq", "5", "address.city"},
       {"/a~2:eq", "5", "address.city"},     {"a:eq", "\"x", "quote"},         {"a:in", "x,\"y\"z", "quote"},
@@ -352,20 +336,4 @@ static void what_is_wrong_is_said(void **state) {
     bytes_close(&fault);
     query_close(&query);
   }
-}
-
-UNIT(conditions) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(types_and_operators),
-      cmocka_unit_test(members_are_found_in_depth),
-      cmocka_unit_test(all_conditions_hold_together),
-      cmocka_unit_test(a_search_looks_at_all_strings),
-      cmocka_unit_test(a_search_knows_letters),
-      cmocka_unit_test(characters_are_not_broken),
-      cmocka_unit_test(letters_are_composed_across_pieces),
-      cmocka_unit_test(long_strings_are_searched_in_pieces),
-      cmocka_unit_test(random_documents_are_judged_as_by_the_model),
-      cmocka_unit_test(what_is_wrong_is_said),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

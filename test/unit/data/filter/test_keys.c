@@ -1,12 +1,6 @@
 /* Goal: who searches an index by keys misses nothing. Keys are in the order of the values; equal ones that
  * say so stand for equal values; and the ranges of a condition have every value that meets it. Method: values
  * and conditions made of pieces in which keys could go wrong, each against each. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
 #include <stdio.h>
 
 #include "base/random.h"
@@ -61,8 +55,7 @@ static int sign(int difference) {
   return (difference > 0) - (difference < 0);
 }
 
-static void keys_are_in_the_order_of_values(void **state) {
-  (void)state;
+TEST(keys_are_in_the_order_of_values) {
   static char values[VALUES_N][TEXT_BYTES_MAX];
   static struct value_key keys[VALUES_N];
   const struct query query = {.keys_n = 1};
@@ -112,8 +105,7 @@ static bool is_in_a_range(const struct condition *condition, const char *value) 
   return false;
 }
 
-static void ranges_have_all_that_meet_a_condition(void **state) {
-  (void)state;
+TEST(ranges_have_all_that_meet_a_condition) {
   static const char *const names[] = {"m:eq",  "m:lt", "m:lte",        "m:gt",
                                       "m:gte", "m:in", "m:startsWith", "m:exists"};
   struct random random = {2}, *r = &random;
@@ -142,12 +134,4 @@ static void ranges_have_all_that_meet_a_condition(void **state) {
     bytes_close(&fault);
   }
   assert_true(met > 10000 && spared > 50000);
-}
-
-UNIT(keys) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(keys_are_in_the_order_of_values),
-      cmocka_unit_test(ranges_have_all_that_meet_a_condition),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

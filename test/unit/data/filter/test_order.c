@@ -1,11 +1,5 @@
 /* Goal: values are in the order that docs/lists.md gives; the first ones of any number are those that
  * sorting all of them would give; and a place comes back from its text. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -52,8 +46,7 @@ static int sign(int difference) {
   return (difference > 0) - (difference < 0);
 }
 
-static void values_have_one_order(void **state) {
-  (void)state;
+TEST(values_have_one_order) {
   for (int descends = 0; descends < 2; descends++) {
     const struct query query = {.keys = {{.descends = descends}}, .keys_n = 1};
     for (int i = 0; i < RANKS_N * RANKS_N * 36; i++) {
@@ -68,8 +61,7 @@ static void values_have_one_order(void **state) {
   }
 }
 
-static void equal_ones_are_in_order_of_ids(void **state) {
-  (void)state;
+TEST(equal_ones_are_in_order_of_ids) {
   const struct query query = {.keys = {{.descends = true}}, .keys_n = 1};
   const struct place a = {{"a", 1}, {{"5", 1}}}, b = {{"b", 1}, {{"5.0", 3}}};
   assert_true(order_compare(&query, &a, &b) < 0);
@@ -86,8 +78,7 @@ static int compare_ranked(const void *a, const void *b) {
   return order_compare(&by_two, &x->place, &y->place);
 }
 
-static void the_first_ones_are_those_of_all(void **state) {
-  (void)state;
+TEST(the_first_ones_are_those_of_all) {
   enum { ALL = 500 };
   struct random random = {3};
   static char ids[ALL][8];
@@ -115,8 +106,7 @@ static void the_first_ones_are_those_of_all(void **state) {
 
 /* ---- Places as texts ---- */
 
-static void a_place_comes_back_from_its_text(void **state) {
-  (void)state;
+TEST(a_place_comes_back_from_its_text) {
   for (int i = 0; i < RANKS_N; i++) {
     struct bytes text = {0}, id = {0};
     struct place place = place_of(ascending[i][0]), read = {0};
@@ -137,8 +127,7 @@ static void a_place_comes_back_from_its_text(void **state) {
   }
 }
 
-static void an_order_is_read(void **state) {
-  (void)state;
+TEST(an_order_is_read) {
   struct query query = {0};
   struct bytes fault = {0};
   assert_true(query_set_order(&query, slice_of("-price,address.city,-\"last, first\""), &fault));
@@ -160,15 +149,4 @@ static void an_order_is_read(void **state) {
     query_close(&query);
   }
   bytes_close(&fault);
-}
-
-UNIT(order) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(values_have_one_order),
-      cmocka_unit_test(equal_ones_are_in_order_of_ids),
-      cmocka_unit_test(the_first_ones_are_those_of_all),
-      cmocka_unit_test(a_place_comes_back_from_its_text),
-      cmocka_unit_test(an_order_is_read),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

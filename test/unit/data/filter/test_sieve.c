@@ -1,12 +1,5 @@
 /* Goal: the look at a document's bytes never rejects a match, wherever in the document it stands, and saves
  * work on documents that fail. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "filter/query.h"
 #include "unit.h"
 
@@ -27,8 +20,7 @@ static void set_query(struct query *query, const char *name, const char *value) 
                                      : query_add_condition(query, slice_of(name), slice_of(value), &fault));
 }
 
-static void other_spellings_still_match(void **state) {
-  (void)state;
+TEST(other_spellings_still_match) {
   static const struct {
     const char *name, *value, *fields;
     bool holds;
@@ -66,8 +58,7 @@ static void other_spellings_still_match(void **state) {
   }
 }
 
-static void a_plain_document_fails_without_a_walk(void **state) {
-  (void)state;
+TEST(a_plain_document_fails_without_a_walk) {
   static const char *const filters[][2] = {{"q", "lamp"}, {"last:lt", "0"}, {"last:contains", "lamp"}};
   struct bytes plain = {0}, escaped = {0};
   bytes_printf(&plain, "{\"text\":\"%300s\",\"last\":1}", "n");
@@ -81,12 +72,4 @@ static void a_plain_document_fails_without_a_walk(void **state) {
   }
   bytes_close(&plain);
   bytes_close(&escaped);
-}
-
-UNIT(sieve) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(other_spellings_still_match),
-      cmocka_unit_test(a_plain_document_fails_without_a_walk),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

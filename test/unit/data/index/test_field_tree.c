@@ -115,27 +115,15 @@ static void grow_and_shrink(struct fixture *f) {
   free(f);
 }
 
-static void many_entries_of_short_keys(void **state) {
-  (void)state;
+TEST(many_entries_of_short_keys) {
   grow_and_shrink(fixture_new(0, IDS));
 }
 
-static void many_entries_of_long_keys(void **state) {
-  (void)state;
+TEST(many_entries_of_long_keys) {
   grow_and_shrink(fixture_new(120, IDS / 4));
 }
 
 /* Here leaves split because of the length of their keys. */
-static void few_entries_of_long_keys(void **state) {
-  (void)state;
+TEST(few_entries_of_long_keys) {
   grow_and_shrink(fixture_new(120, 2));
-}
-
-UNIT(field_tree) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(many_entries_of_short_keys),
-      cmocka_unit_test(many_entries_of_long_keys),
-      cmocka_unit_test(few_entries_of_long_keys),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -92,8 +92,7 @@ static void check_searches(const struct store_view *view) {
   for (size_t i = 0; i < sizeof searches / sizeof searches[0]; i++) check_search(view, searches[i]);
 }
 
-static void views_find_all_matches_while_writes_go_on(void **state) {
-  (void)state;
+TEST(views_find_all_matches_while_writes_go_on) {
   enum { DOCUMENTS = 3000, ROUNDS = 8 };
   struct store *store = store_with_index();
   struct store_view *view = NULL;
@@ -120,8 +119,7 @@ static void views_find_all_matches_while_writes_go_on(void **state) {
   store_view_free(view);
 }
 
-static void a_rare_word_has_few_candidates_in_little_memory(void **state) {
-  (void)state;
+TEST(a_rare_word_has_few_candidates_in_little_memory) {
   struct store *store = store_with_index();
   char body[256];
   for (unsigned i = 0; i < IDS; i++) {
@@ -145,8 +143,7 @@ static void a_rare_word_has_few_candidates_in_little_memory(void **state) {
 }
 
 /* Nobody takes the count of work here, so all these writes count as one long entry. */
-static void pending_documents_are_candidates_until_they_are_signed(void **state) {
-  (void)state;
+TEST(pending_documents_are_candidates_until_they_are_signed) {
   enum { DOCUMENTS = 40 };
   static const int lengths[] = {200, 3000, 20000, 60000}; /* their blocks have 1,024 to 4 slots */
   struct store *store = store_with_index();
@@ -179,8 +176,7 @@ static void pending_documents_are_candidates_until_they_are_signed(void **state)
 }
 
 /* The pieces in which a text is folded cut characters, and folding the longest text is given up. */
-static void long_texts_that_fold_are_found(void **state) {
-  (void)state;
+TEST(long_texts_that_fold_are_found) {
   struct store *store = store_with_index();
   struct bytes body = {0};
   for (unsigned i = 0; i < 12; i++) {
@@ -213,8 +209,7 @@ static void limit_and_build(struct store *store, uint64_t bytes) {
   while (!store_index_work_is_done(store)) store_build_indexes_step(store, 100);
 }
 
-static void the_index_gives_way_when_memory_is_short_and_comes_back(void **state) {
-  (void)state;
+TEST(the_index_gives_way_when_memory_is_short_and_comes_back) {
   enum { DOCUMENTS = 2000 };
   struct store *store = store_with_index();
   for (unsigned i = 0; i < DOCUMENTS; i++) write_document(store, i, "{\"a\":\"apple\"}");
@@ -241,15 +236,4 @@ static void the_index_gives_way_when_memory_is_short_and_comes_back(void **state
   assert_int_equal(check_search(view, "pear"), 2);
   store_view_free(view);
   store_free(store);
-}
-
-UNIT(word_index) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(views_find_all_matches_while_writes_go_on),
-      cmocka_unit_test(a_rare_word_has_few_candidates_in_little_memory),
-      cmocka_unit_test(pending_documents_are_candidates_until_they_are_signed),
-      cmocka_unit_test(long_texts_that_fold_are_found),
-      cmocka_unit_test(the_index_gives_way_when_memory_is_short_and_comes_back),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,5 @@
 #include "json_patch_case.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
+#include "unit.h"
 
 static const uint8_t seed[JSON_SEED_BYTES] = {2, 7, 1, 8};
 

@@ -1,13 +1,6 @@
 /* The operation "increment" of a JSON patch: sums are exact, and written as people would write them. A table
  * says how; at random, integers with a scale are the model. Then what it refuses, its limits among that, and
  * what becomes of the document around it. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,8 +20,7 @@ static void assert_sum(const char *number, const char *other, const char *expect
   bytes_close(&sum);
 }
 
-static void sums_are_exact(void **state) {
-  (void)state;
+TEST(sums_are_exact) {
   static const char *const sums[][3] = {
       {"300", "-1", "299"},
       {"0.1", "0.2", "0.3"},
@@ -50,8 +42,7 @@ static void sums_are_exact(void **state) {
 }
 
 /* Decimals stay as many as there were, zeros of what is added do not count; 0 has no sign. */
-static void decimals_stay(void **state) {
-  (void)state;
+TEST(decimals_stay) {
   static const char *const sums[][3] = {
       {"1.50", "0.25", "1.75"}, {"1.50", "-0.50", "1.00"},  {"1.50", "-1.5", "0.00"}, {"1.5", "0.25", "1.75"},
       {"1", "1.0", "2"},        {"1", "0.50", "1.5"},       {"1.5", "0.50", "2.0"},   {"1", "-1", "0"},
@@ -62,8 +53,7 @@ static void decimals_stay(void **state) {
 }
 
 /* One is written only where there was one, and it saves more than six zeros. */
-static void exponents_stay_where_they_help(void **state) {
-  (void)state;
+TEST(exponents_stay_where_they_help) {
   static const char *const sums[][3] = {
       {"6.02e23", "1E21", "6.03e23"},
       {"1e7", "0", "1e7"},
@@ -85,8 +75,7 @@ static void exponents_stay_where_they_help(void **state) {
   for (size_t i = 0; i < sizeof sums / sizeof sums[0]; i++) assert_sum(sums[i][0], sums[i][1], sums[i][2]);
 }
 
-static void there_are_so_many_digits(void **state) {
-  (void)state;
+TEST(there_are_so_many_digits) {
   static const char *const refused[][2] = {
       {"1e1000", "1"},
       {"1", "1e1000"},
@@ -125,8 +114,7 @@ static void print_decimal(char text[64], int64_t units, int decimals) {
 }
 
 /* Both have as many decimals, so the sum has: its text is known, byte for byte. */
-static void integers_with_a_scale_agree(void **state) {
-  (void)state;
+TEST(integers_with_a_scale_agree) {
   struct random random = {5};
   for (int i = 0; i < 50000; i++) {
     static const int64_t ranges[] = {10, 200, 100000, 1000000000000};
@@ -144,8 +132,7 @@ static void integers_with_a_scale_agree(void **state) {
 
 /* ---- In a document ---- */
 
-static void numbers_are_incremented_where_they_are(void **state) {
-  (void)state;
+TEST(numbers_are_incremented_where_they_are) {
   assert_done("{\"id\": \"a\", \"left\" : 300 }", "[" INCREMENT("/left", "-1") "]",
               "{\"id\": \"a\", \"left\" : 299 }");
   assert_done("{\"a\":[1, 2 ,{\"b\":0.1}]}",
@@ -158,8 +145,7 @@ static void numbers_are_incremented_where_they_are(void **state) {
               "{\"n\":5}");
 }
 
-static void what_is_no_number_is_refused(void **state) {
-  (void)state;
+TEST(what_is_no_number_is_refused) {
   static const char document[] = "{\"n\":1,\"s\":\"1\",\"z\":null,\"t\":true,\"a\":[1],\"o\":{\"n\":1}}";
   static const char *const others[] = {"/s", "/z", "/t", "/a", "/o", ""};
   static const char *const missing[] = {"/none", "/o/none", "/a/1", "/a/-", "/n/x", "/none/n"};
@@ -186,8 +172,7 @@ static void what_is_no_number_is_refused(void **state) {
 #define FROM(path, value, from)                                                                              \
   "{\"op\":\"increment\",\"path\":\"" path "\",\"value\":" value ",\"from\":" from "}"
 
-static void a_member_begins_from_a_number(void **state) {
-  (void)state;
+TEST(a_member_begins_from_a_number) {
   assert_done("{}", "[" FROM("/left", "1", "0") "]", "{\"left\":1}");
   assert_done("{\"a\": {} , \"b\":[{\"x\":1}]}",
               "[" FROM("/a/n~1m", "-1", "300") "," FROM("/b/0/n", "2", "-5") "]",
@@ -196,16 +181,14 @@ static void a_member_begins_from_a_number(void **state) {
               "{\"n\":13}");
 }
 
-static void where_a_number_is_from_does_nothing(void **state) {
-  (void)state;
+TEST(where_a_number_is_from_does_nothing) {
   assert_done("{\"n\":1}", "[" FROM("/n", "1", "100") "]", "{\"n\":2}");
   assert_done("{\"a\":[1]}", "[" FROM("/a/0", "1", "1e400") "]", "{\"a\":[2]}");
   assert_fault("{\"n\":null}", "[" FROM("/n", "1", "0") "]", JSON_PATCH_NO_NUMBER, 0);
 }
 
 /* It is written as the number would be that it stands for. */
-static void sums_with_from_are_exact(void **state) {
-  (void)state;
+TEST(sums_with_from_are_exact) {
   static const char *const sums[][3] = {
       {"0.1", "0.2", "0.3"},          {"9007199254740993", "1", "9007199254740994"},
       {"1.50", "-0.50", "1.00"},      {"1", "1.0", "2"},
@@ -220,8 +203,7 @@ static void sums_with_from_are_exact(void **state) {
   assert_fault("{}", "[" FROM("/n", "1", "1e1000") "]", JSON_PATCH_NO_NUMBER, 0);
 }
 
-static void from_is_a_number(void **state) {
-  (void)state;
+TEST(from_is_a_number) {
   static const char *const others[] = {"\"0\"", "\"/n\"", "null", "false", "[0]", "{}"};
   static const char *const documents[] = {"{}", "{\"n\":1}"};
   char patch[256];
@@ -232,8 +214,7 @@ static void from_is_a_number(void **state) {
 }
 
 /* Only a member begins: its parent has to be there, and to be an object. */
-static void elsewhere_nothing_begins(void **state) {
-  (void)state;
+TEST(elsewhere_nothing_begins) {
   static const char *const paths[] = {"/none/n", "/a/-", "/a/1", "/a/7", "/a/x", "/s/n"};
   char patch[256];
   for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
@@ -246,8 +227,7 @@ static void elsewhere_nothing_begins(void **state) {
 
 #define LIMITED(value, limits) "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":" value "," limits "}]"
 
-static void a_sum_may_be_as_far_as_its_limit(void **state) {
-  (void)state;
+TEST(a_sum_may_be_as_far_as_its_limit) {
   assert_done("{\"n\":1}", LIMITED("-1", "\"min\":0"), "{\"n\":0}");
   assert_fault("{\"n\":0}", LIMITED("-1", "\"min\":0"), JSON_PATCH_OUT_OF_RANGE, 0);
   assert_done("{\"n\":9}", LIMITED("1", "\"max\":10"), "{\"n\":10}");
@@ -257,8 +237,7 @@ static void a_sum_may_be_as_far_as_its_limit(void **state) {
   assert_done("{\"n\":-3}", LIMITED("3", "\"min\":-0.0"), "{\"n\":0}");
 }
 
-static void a_first_sum_has_its_limits(void **state) {
-  (void)state;
+TEST(a_first_sum_has_its_limits) {
   assert_done("{}", LIMITED("-1", "\"from\":1,\"min\":0"), "{\"n\":0}");
   assert_fault("{}", LIMITED("-1", "\"from\":0,\"min\":0"), JSON_PATCH_OUT_OF_RANGE, 0);
   assert_done("{}", LIMITED("1", "\"max\":5,\"from\":4"), "{\"n\":5}");
@@ -266,8 +245,7 @@ static void a_first_sum_has_its_limits(void **state) {
   assert_done("{}", LIMITED("-5", "\"max\":5,\"from\":9"), "{\"n\":4}"); /* the sum counts */
 }
 
-static void limits_are_exact(void **state) {
-  (void)state;
+TEST(limits_are_exact) {
   assert_done("{\"n\":0.1}", LIMITED("0.2", "\"max\":0.3"), "{\"n\":0.3}");
   assert_fault("{\"n\":0.1}", LIMITED("0.2", "\"max\":0.29999999999999999999"), JSON_PATCH_OUT_OF_RANGE, 0);
   assert_done("{\"n\":9007199254740992}", LIMITED("1", "\"max\":9007199254740993"),
@@ -280,8 +258,7 @@ static void limits_are_exact(void **state) {
   assert_fault("{\"n\":5}", LIMITED("-5", "\"min\":1e-99999999999999999999"), JSON_PATCH_OUT_OF_RANGE, 0);
 }
 
-static void limits_are_numbers_in_order(void **state) {
-  (void)state;
+TEST(limits_are_numbers_in_order) {
   static const char *const others[] = {"\"0\"", "null", "false", "[0]", "{}"};
   char patch[256];
   for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
@@ -297,8 +274,7 @@ static void limits_are_numbers_in_order(void **state) {
               "{\"n\":-1}");
 }
 
-static void the_order_of_numbers_is_exact(void **state) {
-  (void)state;
+TEST(the_order_of_numbers_is_exact) {
   static const char *const ascending[] = {"-1e100000000000000000000",
                                           "-1e99999999999999999999",
                                           "-9007199254740993",
@@ -329,32 +305,7 @@ static void the_order_of_numbers_is_exact(void **state) {
     }
 }
 
-static void the_document_keeps_within_its_size(void **state) {
-  (void)state;
+TEST(the_document_keeps_within_its_size) {
   assert_patch_fault(JSON_PATCH, "{\"n\":999}", "[" INCREMENT("/n", "1") "]", 9, JSON_PATCH_TOO_LARGE, 0);
   assert_patch_fault(JSON_PATCH, "{}", "[" FROM("/n", "1", "99") "]", 8, JSON_PATCH_TOO_LARGE, 0);
-}
-
-UNIT(increment) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(sums_are_exact),
-      cmocka_unit_test(decimals_stay),
-      cmocka_unit_test(exponents_stay_where_they_help),
-      cmocka_unit_test(there_are_so_many_digits),
-      cmocka_unit_test(integers_with_a_scale_agree),
-      cmocka_unit_test(numbers_are_incremented_where_they_are),
-      cmocka_unit_test(what_is_no_number_is_refused),
-      cmocka_unit_test(a_member_begins_from_a_number),
-      cmocka_unit_test(where_a_number_is_from_does_nothing),
-      cmocka_unit_test(sums_with_from_are_exact),
-      cmocka_unit_test(from_is_a_number),
-      cmocka_unit_test(elsewhere_nothing_begins),
-      cmocka_unit_test(a_sum_may_be_as_far_as_its_limit),
-      cmocka_unit_test(a_first_sum_has_its_limits),
-      cmocka_unit_test(limits_are_exact),
-      cmocka_unit_test(limits_are_numbers_in_order),
-      cmocka_unit_test(the_order_of_numbers_is_exact),
-      cmocka_unit_test(the_document_keeps_within_its_size),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,12 +1,5 @@
 /* JSON Merge Patch (RFC 7396) on texts: what it comes to, which bytes stay, in slices, within limits; and at
  * random against the simplest implementation there is. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "json_judge.h"
 #include "json_patch_case.h"
 #include "unit.h"
@@ -16,8 +9,7 @@ static void assert_merged(const char *document, const char *patch, const char *r
 }
 
 /* The cases of the RFC's appendix A. */
-static void it_does_what_the_rfc_has(void **state) {
-  (void)state;
+TEST(it_does_what_the_rfc_has) {
   static const char *const cases[][3] = {
       {"{\"a\":\"b\"}", "{\"a\":\"c\"}", "{\"a\":\"c\"}"},
       {"{\"a\":\"b\"}", "{\"b\":\"c\"}", "{\"a\":\"b\",\"b\":\"c\"}"},
@@ -39,8 +31,7 @@ static void it_does_what_the_rfc_has(void **state) {
     assert_merged(cases[i][0], cases[i][1], cases[i][2]);
 }
 
-static void what_is_not_named_keeps_its_bytes(void **state) {
-  (void)state;
+TEST(what_is_not_named_keeps_its_bytes) {
   assert_merged("{\"price\": 0.1 , \"n\":12345678901234567890}", "{\"n\":1e400}",
                 "{\"price\": 0.1 , \"n\":1e400}");
   assert_merged("{\n  \"a\": 1,\n  \"b\": {\n    \"c\" : \"\\u0041\"\n  }\n}", "{\"a\":2,\"z\":[ 1 ]}",
@@ -54,15 +45,13 @@ static void what_is_not_named_keeps_its_bytes(void **state) {
   assert_merged("{ }", "{}", "{ }");
 }
 
-static void members_stay_in_order(void **state) {
-  (void)state;
+TEST(members_stay_in_order) {
   assert_merged("{\"c\":1,\"a\":2,\"b\":3}", "{\"z\":9,\"b\":4,\"x\":8,\"c\":5}",
                 "{\"c\":5,\"a\":2,\"b\":4,\"z\":9,\"x\":8}");
   assert_merged("{\"a\":1,\"b\":2}", "{\"a\":null,\"c\":3}", "{\"b\":2,\"c\":3}");
 }
 
-static void names_are_what_they_say(void **state) {
-  (void)state;
+TEST(names_are_what_they_say) {
   assert_merged("{\"\\u0061\":1}", "{\"a\":2}", "{\"\\u0061\":2}");
   assert_merged("{\"a\":1}", "{\"\\u0061\":null}", "{}");
   assert_merged("{\"\":1,\"\\u0000\":2}", "{\"\\u0000\":null,\"\":3}", "{\"\":3}");
@@ -70,8 +59,7 @@ static void names_are_what_they_say(void **state) {
 }
 
 /* An object that comes new is as the patch has it, but for its nulls. */
-static void new_objects_come_without_nulls(void **state) {
-  (void)state;
+TEST(new_objects_come_without_nulls) {
   assert_merged("{}", "{\"a\":{ \"b\" : { \"c\":1 , \"d\":\"null\" } }}",
                 "{\"a\":{ \"b\" : { \"c\":1 , \"d\":\"null\" } }}");
   assert_merged("{\"a\":[]}", "{\"a\":{ \"b\":null, \"c\" : [null, {\"d\":null}] }}",
@@ -97,8 +85,7 @@ static void assert_case(struct slice document, struct slice patch, size_t bytes_
   patch_case_close(&c);
 }
 
-static void the_result_has_limits(void **state) {
-  (void)state;
+TEST(the_result_has_limits) {
   struct bytes document = {0}, patch = {0};
   const struct slice small = slice_of("{\"a\":1}"), more = slice_of("{\"b\":2}"),
                      swap = slice_of("{\"b\":2,\"a\":null}");
@@ -120,8 +107,7 @@ static void the_result_has_limits(void **state) {
 }
 
 /* Deep, wide and empty: no more slices than what is linear in both texts takes. */
-static void no_shape_takes_long(void **state) {
-  (void)state;
+TEST(no_shape_takes_long) {
   enum { SLICE = 64 * 1024, BYTES = 512 * 1024 };
   static const struct {
     const char *open, *close, *innermost;
@@ -154,8 +140,7 @@ static void no_shape_takes_long(void **state) {
 
 /* ---- At random ---- */
 
-static void another_implementation_agrees(void **state) {
-  (void)state;
+TEST(another_implementation_agrees) {
   struct random random = {9};
   for (int i = 0; i < 10000; i++) {
     struct bytes document = {0}, patch = {0}, expected = {0};
@@ -172,18 +157,4 @@ static void another_implementation_agrees(void **state) {
     bytes_close(&patch);
     bytes_close(&expected);
   }
-}
-
-UNIT(merge_patch) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(it_does_what_the_rfc_has),
-      cmocka_unit_test(what_is_not_named_keeps_its_bytes),
-      cmocka_unit_test(members_stay_in_order),
-      cmocka_unit_test(names_are_what_they_say),
-      cmocka_unit_test(new_objects_come_without_nulls),
-      cmocka_unit_test(the_result_has_limits),
-      cmocka_unit_test(no_shape_takes_long),
-      cmocka_unit_test(another_implementation_agrees),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

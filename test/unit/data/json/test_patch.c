@@ -1,13 +1,6 @@
 /* JSON Patch (RFC 6902) on texts: what each operation comes to, which bytes stay, each fault with its
  * operation, limits of what lies between too, and that nothing takes long; and at random against the simplest
  * implementation there is. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <stdio.h>
 
 #include "json_judge.h"
@@ -20,13 +13,12 @@
 #define REPLACE(path, value) "{\"op\":\"replace\",\"path\":\"" path "\",\"value\":" value "}"
 #define MOVE(from, path) "{\"op\":\"move\",\"from\":\"" from "\",\"path\":\"" path "\"}"
 #define COPY(from, path) "{\"op\":\"copy\",\"from\":\"" from "\",\"path\":\"" path "\"}"
-#define TEST(path, value) "{\"op\":\"test\",\"path\":\"" path "\",\"value\":" value "}"
+#define TEST_OP(path, value) "{\"op\":\"test\",\"path\":\"" path "\",\"value\":" value "}"
 
 /* ---- What operations do ---- */
 
 /* What the examples in the RFC's appendix A show, each. */
-static void it_does_what_the_rfc_has(void **state) {
-  (void)state;
+TEST(it_does_what_the_rfc_has) {
   static const char *const cases[][3] = {
       {"{\"foo\":\"bar\"}", "[" ADD("/baz", "\"qux\"") "]", "{\"foo\":\"bar\",\"baz\":\"qux\"}"},
       {"{\"foo\":[\"bar\",\"baz\"]}", "[" ADD("/foo/1", "\"qux\"") "]",
@@ -40,25 +32,25 @@ static void it_does_what_the_rfc_has(void **state) {
        "{\"foo\":{\"bar\":\"baz\"},\"qux\":{\"corge\":\"grault\",\"thud\":\"fred\"}}"},
       {"{\"foo\":[\"all\",\"grass\",\"cows\",\"eat\"]}", "[" MOVE("/foo/1", "/foo/3") "]",
        "{\"foo\":[\"all\",\"cows\",\"eat\",\"grass\"]}"},
-      {"{\"baz\":\"qux\",\"foo\":[\"a\",2,\"c\"]}", "[" TEST("/baz", "\"qux\"") "," TEST("/foo/1", "2") "]",
+      {"{\"baz\":\"qux\",\"foo\":[\"a\",2,\"c\"]}",
+       "[" TEST_OP("/baz", "\"qux\"") "," TEST_OP("/foo/1", "2") "]",
        "{\"baz\":\"qux\",\"foo\":[\"a\",2,\"c\"]}"},
       {"{\"foo\":\"bar\"}", "[" ADD("/child", "{\"grandchild\":{}}") "]",
        "{\"foo\":\"bar\",\"child\":{\"grandchild\":{}}}"},
       {"{\"foo\":\"bar\"}", "[{\"op\":\"add\",\"path\":\"/baz\",\"value\":\"qux\",\"xyz\":123}]",
        "{\"foo\":\"bar\",\"baz\":\"qux\"}"},
-      {"{\"/\":9,\"~1\":10}", "[" TEST("/~01", "10") "]", "{\"/\":9,\"~1\":10}"},
+      {"{\"/\":9,\"~1\":10}", "[" TEST_OP("/~01", "10") "]", "{\"/\":9,\"~1\":10}"},
       {"{\"foo\":[\"bar\"]}", "[" ADD("/foo/-", "[\"abc\",\"def\"]") "]",
        "{\"foo\":[\"bar\",[\"abc\",\"def\"]]}"},
   };
   for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
     assert_done(cases[i][0], cases[i][1], cases[i][2]);
-  assert_fault("{\"baz\":\"qux\"}", "[" TEST("/baz", "\"bar\"") "]", JSON_PATCH_TEST_FAILED, 0);
+  assert_fault("{\"baz\":\"qux\"}", "[" TEST_OP("/baz", "\"bar\"") "]", JSON_PATCH_TEST_FAILED, 0);
   assert_fault("{\"foo\":\"bar\"}", "[" ADD("/baz/bat", "\"qux\"") "]", JSON_PATCH_NO_TARGET, 0);
-  assert_fault("{\"/\":9,\"~1\":10}", "[" TEST("/~01", "\"10\"") "]", JSON_PATCH_TEST_FAILED, 0);
+  assert_fault("{\"/\":9,\"~1\":10}", "[" TEST_OP("/~01", "\"10\"") "]", JSON_PATCH_TEST_FAILED, 0);
 }
 
-static void adding_is_also_replacing(void **state) {
-  (void)state;
+TEST(adding_is_also_replacing) {
   assert_done("{\"a\":1,\"b\":2}", "[" ADD("/a", "[3]") "]", "{\"a\":[3],\"b\":2}");
   assert_done("[1,2]", "[" ADD("/0", "0") "," ADD("/3", "3") "," ADD("/-", "4") "]", "[0,1,2,3,4]");
   assert_done("[]", "[" ADD("/0", "1") "," ADD("/-", "2") "]", "[1,2]");
@@ -68,19 +60,17 @@ static void adding_is_also_replacing(void **state) {
               "{\"-\":1,\"0\":2,\"01\":3}");
 }
 
-static void the_whole_document_is_a_place_too(void **state) {
-  (void)state;
+TEST(the_whole_document_is_a_place_too) {
   assert_done("{\"a\":1}", "[" ADD("", "[1]") "]", "[1]");
   assert_done("{\"a\":1}", "[" REPLACE("", "null") "]", "null");
   assert_done("{\"a\":{\"b\":1}}", "[" COPY("/a", "") "," MOVE("/b", "") "]", "1");
   assert_done("{\"a\":1}", "[" COPY("", "/b") "," COPY("", "/b/b") "]",
               "{\"a\":1,\"b\":{\"a\":1,\"b\":{\"a\":1,\"b\":{\"a\":1}}}}");
-  assert_done("{\"a\":1}", "[" MOVE("", "") "," TEST("", "{\"a\":1.0}") "]", "{\"a\":1}");
-  assert_done("7", "[" ADD("", "8") "," TEST("", "8") "]", "8");
+  assert_done("{\"a\":1}", "[" MOVE("", "") "," TEST_OP("", "{\"a\":1.0}") "]", "{\"a\":1}");
+  assert_done("7", "[" ADD("", "8") "," TEST_OP("", "8") "]", "8");
 }
 
-static void values_are_moved_and_copied(void **state) {
-  (void)state;
+TEST(values_are_moved_and_copied) {
   assert_done("{\"a\":{\"x\":1},\"b\":[]}", "[" COPY("/a", "/b/-") "," ADD("/b/0/x", "2") "]",
               "{\"a\":{\"x\":1},\"b\":[{\"x\":2}]}");
   assert_done("{\"a\":{\"x\":1}}", "[" ADD("/a/x", "2") "," COPY("/a", "/b") "," ADD("/a/x", "3") "]",
@@ -94,20 +84,19 @@ static void values_are_moved_and_copied(void **state) {
   assert_done("{\"ab\":1,\"a\":2}", "[" MOVE("/a", "/ab") "]", "{\"ab\":2}"); /* within it by letters only */
 }
 
-static void names_are_what_they_say(void **state) {
-  (void)state;
+TEST(names_are_what_they_say) {
   assert_done("{\"\\u0061\":1}", "[" REPLACE("/a", "2") "]", "{\"\\u0061\":2}");
   assert_done("{\"a\":1}", "[" REMOVE("/\\u0061") "]", "{}");
-  assert_done("{\"\":{\"\":1}}", "[" TEST("//", "1") "," ADD("/", "2") "]", "{\"\":2}");
+  assert_done("{\"\":{\"\":1}}", "[" TEST_OP("//", "1") "," ADD("/", "2") "]", "{\"\":2}");
   assert_done("{}", "[" ADD("/a~1b~0c", "1") "," ADD("/\\\"\\\\\\u0000\\n\xc3\xa9", "2") "]",
               "{\"a/b~c\":1,\"\\\"\\\\\\u0000\\u000a\xc3\xa9\":2}");
-  assert_done("{\"\xf0\x9f\x98\x80\":1}", "[" TEST("/\\ud83d\\ude00", "1") "]", "{\"\xf0\x9f\x98\x80\":1}");
+  assert_done("{\"\xf0\x9f\x98\x80\":1}", "[" TEST_OP("/\\ud83d\\ude00", "1") "]",
+              "{\"\xf0\x9f\x98\x80\":1}");
   assert_done("{}", "[{\"\\u006fp\":\"\\u0061dd\",\"path\":\"\\/a\",\"v\\u0061lue\":1,\"OP\":2}]",
               "{\"a\":1}");
 }
 
-static void tests_compare_values(void **state) {
-  (void)state;
+TEST(tests_compare_values) {
   static const char *const same[][2] = {
       {"1", "1.0"},
       {"[1e2]", "[100]"},
@@ -140,30 +129,31 @@ static void tests_compare_values(void **state) {
   char document[256], patch[256];
   for (size_t i = 0; i < sizeof same / sizeof same[0]; i++) {
     snprintf(document, sizeof document, "{\"x\":%s}", same[i][0]);
-    snprintf(patch, sizeof patch, "[" TEST("/x", "%s") "," TEST("", "{\"x\":%s}") "]", same[i][1],
+    snprintf(patch, sizeof patch, "[" TEST_OP("/x", "%s") "," TEST_OP("", "{\"x\":%s}") "]", same[i][1],
              same[i][1]);
     assert_done(document, patch, document);
   }
   for (size_t i = 0; i < sizeof other / sizeof other[0]; i++) {
     snprintf(document, sizeof document, "{\"x\":%s}", other[i][0]);
-    snprintf(patch, sizeof patch, "[" TEST("/x", "%s") "]", other[i][1]);
+    snprintf(patch, sizeof patch, "[" TEST_OP("/x", "%s") "]", other[i][1]);
     assert_fault(document, patch, JSON_PATCH_TEST_FAILED, 0);
   }
 }
 
 /* Of what the patch itself has changed before, too. */
-static void operations_see_those_before_them(void **state) {
-  (void)state;
+TEST(operations_see_those_before_them) {
   assert_done(
       "{\"a\":[1,2]}",
-      "[" ADD("/a/-", "{\"b\":1}") "," TEST("/a", "[1,2,{\"b\":1}]") "," REPLACE("/a/2/b", "[]") "," TEST(
-          "/a/2", "{\"b\":[]}") "," ADD("/a/2/b/0", "7") "," TEST("", "{\"a\":[1,2,{\"b\":[7]}]}") "]",
+      "[" ADD("/a/-", "{\"b\":1}") "," TEST_OP("/a", "[1,2,{\"b\":1}]") "," REPLACE(
+          "/a/2/b", "[]") "," TEST_OP("/a/2",
+                                      "{\"b\":[]}") "," ADD("/a/2/b/0",
+                                                            "7") "," TEST_OP("",
+                                                                             "{\"a\":[1,2,{\"b\":[7]}]}") "]",
       "{\"a\":[1,2,{\"b\":[7]}]}");
-  assert_fault("{\"a\":1}", "[" REMOVE("/a") "," TEST("/a", "1") "]", JSON_PATCH_NO_TARGET, 1);
+  assert_fault("{\"a\":1}", "[" REMOVE("/a") "," TEST_OP("/a", "1") "]", JSON_PATCH_NO_TARGET, 1);
 }
 
-static void what_is_not_touched_keeps_its_bytes(void **state) {
-  (void)state;
+TEST(what_is_not_touched_keeps_its_bytes) {
   assert_done("{\"price\": 0.1 , \"n\":12345678901234567890}", "[" ADD("/x", "1.10") "]",
               "{\"price\": 0.1 , \"n\":12345678901234567890,\"x\":1.10}");
   assert_done("{\n  \"a\": [\n    1,\n    2,\n    3\n  ],\n  \"b\": { \"c\": \"\\u0041\" }\n}",
@@ -173,14 +163,13 @@ static void what_is_not_touched_keeps_its_bytes(void **state) {
   assert_done("[ 1 , 2 , 3 ]", "[" REMOVE("/2") "]", "[ 1 , 2  ]");
   assert_done("[ 1 , 2 , 3 ]", "[" ADD("/1", " [ ] ") "]", "[ 1 ,[ ], 2 , 3 ]");
   assert_done("{ \"a\" : 1 , \"b\" : { \"c\" : [ 1 , 2 ] } }",
-              "[" TEST("/b/c/0", "1") "," COPY("/b", "/d") "]",
+              "[" TEST_OP("/b/c/0", "1") "," COPY("/b", "/d") "]",
               "{ \"a\" : 1 , \"b\" : { \"c\" : [ 1 , 2 ] },\"d\":{ \"c\" : [ 1 , 2 ] } }");
 }
 
 /* ---- Faults ---- */
 
-static void a_patch_has_a_shape(void **state) {
-  (void)state;
+TEST(a_patch_has_a_shape) {
   static const char *const first[] = {
       "[1]",
       "[null]",
@@ -218,12 +207,11 @@ static void a_patch_has_a_shape(void **state) {
   assert_done("{\"a\":1}", "[]", "{\"a\":1}");
 }
 
-static void places_have_to_be_there(void **state) {
-  (void)state;
+TEST(places_have_to_be_there) {
   static const char *const patches[] = {
       "[" REMOVE("/b") "]",
       "[" REPLACE("/b", "1") "]",
-      "[" TEST("/b", "null") "]",
+      "[" TEST_OP("/b", "null") "]",
       "[" COPY("/b", "/c") "]",
       "[" MOVE("/b", "/c") "]",
       "[" ADD("/a/b", "1") "]",
@@ -241,7 +229,7 @@ static void places_have_to_be_there(void **state) {
       "[" ADD("/l/18446744073709551615", "1") "]",
       "[" REMOVE("/l/3") "]",
       "[" REMOVE("/l/-") "]",
-      "[" TEST("/l/-", "1") "]",
+      "[" TEST_OP("/l/-", "1") "]",
       "[" REPLACE("/l/3", "1") "]",
       "[" COPY("/l/-", "/b") "]",
       "[" ADD("/l/-/x", "1") "]",
@@ -257,11 +245,10 @@ static void places_have_to_be_there(void **state) {
                  0);
 }
 
-static void nothing_is_moved_into_itself(void **state) {
-  (void)state;
+TEST(nothing_is_moved_into_itself) {
   assert_fault("{\"a\":{\"b\":1}}", "[" MOVE("/a", "/a/b") "]", JSON_PATCH_INTO_ITSELF, 0);
   assert_fault("{\"a\":{\"b\":1}}", "[" MOVE("", "/a") "]", JSON_PATCH_INTO_ITSELF, 0);
-  assert_fault("[[1]]", "[" TEST("", "[[1]]") "," MOVE("/0", "/0/0") "]", JSON_PATCH_INTO_ITSELF, 1);
+  assert_fault("[[1]]", "[" TEST_OP("", "[[1]]") "," MOVE("/0", "/0/0") "]", JSON_PATCH_INTO_ITSELF, 1);
   assert_fault("[1,[2]]", "[" MOVE("/0", "/0/0") "]", JSON_PATCH_INTO_ITSELF,
                0); /* by the letter: section 4.4 */
   assert_done("{\"a\":{\"b\":1}}", "[" COPY("/a", "/a/c") "]", "{\"a\":{\"b\":1,\"c\":{\"b\":1}}}");
@@ -269,8 +256,7 @@ static void nothing_is_moved_into_itself(void **state) {
 
 /* ---- Limits ---- */
 
-static void the_document_has_a_size_at_any_time(void **state) {
-  (void)state;
+TEST(the_document_has_a_size_at_any_time) {
   static const char grow[] = "[" ADD("/b", "[1,2,3]") "," REMOVE("/b") "]";
   struct patch_case c = patch_case_of(JSON_PATCH, slice_of("{\"a\":1}"), slice_of(grow), 19, SIZE_MAX);
   assert_int_equal(c.progress, JSON_PATCH_DONE);
@@ -290,8 +276,7 @@ static void the_document_has_a_size_at_any_time(void **state) {
 }
 
 /* Each copy doubles it: without a limit 40 of them would make a thousand thousand million copies. */
-static void a_bomb_does_not_go_off(void **state) {
-  (void)state;
+TEST(a_bomb_does_not_go_off) {
   struct bytes patch = {0};
   bytes_append_string(&patch, "[");
   for (int i = 0; i < 40; i++) bytes_printf(&patch, "%s" COPY("", "/c%d"), i > 0 ? "," : "", i);
@@ -305,8 +290,7 @@ static void a_bomb_does_not_go_off(void **state) {
   bytes_close(&patch);
 }
 
-static void the_document_has_so_many_levels(void **state) {
-  (void)state;
+TEST(the_document_has_so_many_levels) {
   struct bytes document = {0}, path = {0}, patch = {0};
   for (int i = 0; i < JSON_DEPTH_MAX - 2; i++) {
     bytes_append_string(&document, "{\"a\":");
@@ -337,8 +321,7 @@ static void the_document_has_so_many_levels(void **state) {
   bytes_close(&patch);
 }
 
-static void objects_have_so_many_members(void **state) {
-  (void)state;
+TEST(objects_have_so_many_members) {
   struct bytes document = {0};
   bytes_append_string(&document, "{");
   for (int i = 0; i < JSON_MEMBERS_MAX; i++) bytes_printf(&document, "%s\"%d\":%d", i > 0 ? "," : "", i, i);
@@ -364,8 +347,7 @@ static struct bytes of_operations(size_t n, const char *operation) {
   return patch;
 }
 
-static void a_patch_has_so_many_operations(void **state) {
-  (void)state;
+TEST(a_patch_has_so_many_operations) {
   struct bytes patch = of_operations(JSON_PATCH_OPERATIONS_MAX, ADD("/a", "1"));
   struct patch_case c = patch_case_of(JSON_PATCH, slice_of("{}"), slice_of_bytes(&patch), 100, SIZE_MAX);
   assert_int_equal(c.progress, JSON_PATCH_DONE);
@@ -394,12 +376,11 @@ static struct bytes long_array(const char *element, const char *behind) {
 
 /* As many operations as there may be, on an array of 200,000 elements: anywhere in it they take no longer
  * than looking at a few thousand bytes each. */
-static void long_arrays_take_no_longer(void **state) {
-  (void)state;
+TEST(long_arrays_take_no_longer) {
   static const char *const operations[] = {
-      ADD("/l/0", "2"),      ADD("/l/100000", "2"), ADD("/l/-", "2"),          REMOVE("/l/0"),
-      REMOVE("/l/100001"),   MOVE("/l/0", "/l/-"),  MOVE("/l/150000", "/l/0"), REPLACE("/l/77777", "[]"),
-      TEST("/l/99999", "1"),
+      ADD("/l/0", "2"),         ADD("/l/100000", "2"), ADD("/l/-", "2"),          REMOVE("/l/0"),
+      REMOVE("/l/100001"),      MOVE("/l/0", "/l/-"),  MOVE("/l/150000", "/l/0"), REPLACE("/l/77777", "[]"),
+      TEST_OP("/l/99999", "1"),
   };
   struct bytes document = long_array("1", "");
   for (size_t i = 0; i < sizeof operations / sizeof operations[0]; i++) {
@@ -417,8 +398,7 @@ static void long_arrays_take_no_longer(void **state) {
 
 /* What cannot be done in less than a look at all of it, again and again: it is done, slice by slice, and what
  * it leaves behind is given back (or this would be 2 GiB). */
-static void large_values_are_written_and_opened_again(void **state) {
-  (void)state;
+TEST(large_values_are_written_and_opened_again) {
   struct bytes document = long_array("[1]", ",\"x\":0");
   struct bytes patch = of_operations(300, COPY("/l", "/x") "," ADD("/x/7/0", "2"));
   struct patch_case c = patch_case_of(JSON_PATCH, slice_of_bytes(&document), slice_of_bytes(&patch),
@@ -432,8 +412,7 @@ static void large_values_are_written_and_opened_again(void **state) {
 
 /* Every operation has to look at all of it, on each of its levels: that ends, long before all of them are
  * done. */
-static void there_is_an_end_to_work(void **state) {
-  (void)state;
+TEST(there_is_an_end_to_work) {
   enum { LEVELS = 60, OPERATIONS = 600 };
   struct bytes document = {0}, patch = {0};
   for (int i = 0; i < LEVELS; i++) bytes_append_string(&document, "{\"a\":");
@@ -461,12 +440,11 @@ static void there_is_an_end_to_work(void **state) {
 
 /* The tree is made text again when it has grown much, over and over in patches like these; the second has
  * text at the root already then, in what is released. */
-static void small_documents_are_compacted(void **state) {
-  (void)state;
+TEST(small_documents_are_compacted) {
   static const char *const operations[] = {
-      ADD("/a", "{\"b\":[1]}") "," ADD("/a/b/-", "{\"c\":2}") "," COPY("/a", "/d") "," TEST(
+      ADD("/a", "{\"b\":[1]}") "," ADD("/a/b/-", "{\"c\":2}") "," COPY("/a", "/d") "," TEST_OP(
           "/d/b/1/c", "2") "," REMOVE("/d"),
-      ADD("/a", "{\"b\":[1,{\"c\":1}]}") "," REPLACE("/a/b/1/c", "2") "," TEST(
+      ADD("/a", "{\"b\":[1,{\"c\":1}]}") "," REPLACE("/a/b/1/c", "2") "," TEST_OP(
           "", "{\"z\":1,\"a\":{\"b\":[1,{\"c\":2}]}}"),
   };
   for (size_t i = 0; i < sizeof operations / sizeof operations[0]; i++) {
@@ -509,8 +487,7 @@ static void random_operation(struct random *random, struct bytes *out) {
 }
 
 /* As long as they succeed, the same document is patched on. */
-static void another_implementation_agrees(void **state) {
-  (void)state;
+TEST(another_implementation_agrees) {
   struct random random = {4};
   size_t done = 0;
   for (int i = 0; i < 3000; i++) {
@@ -546,31 +523,4 @@ static void another_implementation_agrees(void **state) {
     bytes_close(&document);
   }
   assert_true(done > 2000);
-}
-
-UNIT(patch) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(it_does_what_the_rfc_has),
-      cmocka_unit_test(adding_is_also_replacing),
-      cmocka_unit_test(the_whole_document_is_a_place_too),
-      cmocka_unit_test(values_are_moved_and_copied),
-      cmocka_unit_test(names_are_what_they_say),
-      cmocka_unit_test(tests_compare_values),
-      cmocka_unit_test(operations_see_those_before_them),
-      cmocka_unit_test(what_is_not_touched_keeps_its_bytes),
-      cmocka_unit_test(a_patch_has_a_shape),
-      cmocka_unit_test(places_have_to_be_there),
-      cmocka_unit_test(nothing_is_moved_into_itself),
-      cmocka_unit_test(the_document_has_a_size_at_any_time),
-      cmocka_unit_test(a_bomb_does_not_go_off),
-      cmocka_unit_test(the_document_has_so_many_levels),
-      cmocka_unit_test(objects_have_so_many_members),
-      cmocka_unit_test(a_patch_has_so_many_operations),
-      cmocka_unit_test(long_arrays_take_no_longer),
-      cmocka_unit_test(large_values_are_written_and_opened_again),
-      cmocka_unit_test(there_is_an_end_to_work),
-      cmocka_unit_test(small_documents_are_compacted),
-      cmocka_unit_test(another_implementation_agrees),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

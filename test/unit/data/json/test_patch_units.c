@@ -1,12 +1,5 @@
 /* What a patch costs in units, and that none of its steps is a long one: a patch that is interrupted after so
  * many units has used little more, whatever is long in the document or in the patch. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "unit.h"
 #include "json/patch.h"
 
@@ -68,8 +61,7 @@ static struct bytes text_of(const char *pattern, size_t which) {
   return text;
 }
 
-static void nothing_long_is_one_step(void **state) {
-  (void)state;
+TEST(nothing_long_is_one_step) {
   static const struct {
     enum json_patch_kind kind;
     const char *document, *patch;
@@ -105,8 +97,7 @@ static struct bytes of_members(size_t from, size_t to, const char *value) {
 }
 
 /* Of very many members half are removed, and as many are new. */
-static void no_object_is_one_step(void **state) {
-  (void)state;
+TEST(no_object_is_one_step) {
   struct bytes document = of_members(0, MEMBERS, "0"), patch = {0};
   struct bytes removed = of_members(0, MEMBERS / 2, "null");
   struct bytes added = of_members(MEMBERS, MEMBERS + MEMBERS / 2, "1");
@@ -123,12 +114,4 @@ static void no_object_is_one_step(void **state) {
   bytes_close(&patch);
   bytes_close(&removed);
   bytes_close(&added);
-}
-
-UNIT(patch_units) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(nothing_long_is_one_step),
-      cmocka_unit_test(no_object_is_one_step),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

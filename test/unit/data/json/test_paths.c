@@ -1,11 +1,4 @@
 /* Goal: the copy of a document with some members only is what its text has of them, in slices of any size. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "unit.h"
 #include "json/paths.h"
 
@@ -26,8 +19,7 @@ static void copy(const char *document, const char *const members[4], struct byte
   json_paths_close(&paths);
 }
 
-static void a_copy_has_what_was_asked_for(void **state) {
-  (void)state;
+TEST(a_copy_has_what_was_asked_for) {
   static const char document[] =
       "{ \"id\": 7, \"name\" :\"\\u0041da\",\n\"address\":{\"city\":\"Oslo\" , \"zip\":[1, 2]},"
       "\"tags\" : [ \"a\", {\"n\" : 1.50, \"m\":2} ], \"e\":{}, \"last\":null }";
@@ -57,8 +49,7 @@ static void a_copy_has_what_was_asked_for(void **state) {
 }
 
 /* Values, names and white space that are longer than a step. */
-static void long_texts_take_several_steps(void **state) {
-  (void)state;
+TEST(long_texts_take_several_steps) {
   enum { LONG = 10000 };
   static const char *const fillings[] = {" ", "x", "0", "[],"};
   static const char *const around[][2] = {
@@ -77,8 +68,7 @@ static void long_texts_take_several_steps(void **state) {
 }
 
 /* The filling moves the end of the finder's first step over every byte of the fields. */
-static void values_are_found_wherever_a_step_ends(void **state) {
-  (void)state;
+TEST(values_are_found_wherever_a_step_ends) {
   enum { STEP_BYTES = 4096 };
   static const char fields[] = "\",\"a\":1e+5,\"x\":-2E+3, \"b\": \"q\\\"\",\"\\u0063\":true ,\"d\" :\"\","
                                "\"e\":{\"y\":[],\"f\":0.5},\"g\":\"text\",\"h\":null}";
@@ -98,13 +88,4 @@ static void values_are_found_wherever_a_step_ends(void **state) {
     bytes_close(&document);
   }
   json_paths_close(&paths);
-}
-
-UNIT(paths) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_copy_has_what_was_asked_for),
-      cmocka_unit_test(long_texts_take_several_steps),
-      cmocka_unit_test(values_are_found_wherever_a_step_ends),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

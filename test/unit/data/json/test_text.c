@@ -1,12 +1,5 @@
 /* json_check(): what is JSON and what is not, with the fault and the byte; the limits; and that no shape of
  * text makes it slow. jansson (json_judge.h) has a say over texts that are changed at random. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <stdio.h>
 
 #include "base/random.h"
@@ -56,8 +49,7 @@ static void assert_wrong(struct slice text, enum json_fault fault, size_t offset
 
 /* ---- What is right ---- */
 
-static void all_of_the_grammar_is_taken(void **state) {
-  (void)state;
+TEST(all_of_the_grammar_is_taken) {
   static const char *const texts[] = {
       "null",
       "true",
@@ -95,8 +87,7 @@ static void all_of_the_grammar_is_taken(void **state) {
 
 /* ---- What is wrong, and where ---- */
 
-static void each_fault_is_found_where_it_is(void **state) {
-  (void)state;
+TEST(each_fault_is_found_where_it_is) {
   static const struct {
     const char *text;
     enum json_fault fault;
@@ -205,8 +196,7 @@ static void each_fault_is_found_where_it_is(void **state) {
 }
 
 /* What people send, and what they are told. */
-static void details_name_the_cause(void **state) {
-  (void)state;
+TEST(details_name_the_cause) {
   static const struct {
     struct slice text;
     enum json_fault fault;
@@ -266,8 +256,7 @@ static void details_name_the_cause(void **state) {
   }
 }
 
-static void nul_is_no_end(void **state) {
-  (void)state;
+TEST(nul_is_no_end) {
   assert_wrong((struct slice){"{}\0", 3}, JSON_SYNTAX, 2);
   assert_wrong((struct slice){"\0{}", 3}, JSON_SYNTAX, 0);
   assert_wrong((struct slice){"\"\0\"", 3}, JSON_SYNTAX, 1);
@@ -275,8 +264,7 @@ static void nul_is_no_end(void **state) {
 }
 
 /* A text within a longer one ends where it ends. */
-static void nothing_behind_the_end_is_read(void **state) {
-  (void)state;
+TEST(nothing_behind_the_end_is_read) {
   static const char text[] = "{\"a\":[1,-2.5e+3,\"\\u00e9\\ud83d\\ude00\xf0\x9f\x98\x80\",true,null]}";
   struct json_error error;
   for (size_t n = 0; n + 1 < sizeof text; n++) {
@@ -295,8 +283,7 @@ static void append_times(struct bytes *text, const char *piece, size_t times) {
   for (size_t i = 0; i < times; i++) bytes_append_string(text, piece);
 }
 
-static void so_many_levels(void **state) {
-  (void)state;
+TEST(so_many_levels) {
   static const struct {
     const char *open, *innermost, *close;
   } shapes[] = {{"[", "", "]"}, {"{\"a\":", "1", "}"}, {"[[{\"\":", "[]", "}]]"}};
@@ -322,9 +309,8 @@ static void append_object(struct bytes *text, size_t members) {
   bytes_append_string(text, "}");
 }
 
-static void so_many_members_of_one_object(void **state) {
+TEST(so_many_members_of_one_object) {
   enum { MAX = JSON_MEMBERS_MAX };
-  (void)state;
   struct bytes text = {0};
   bytes_append_string(&text, "[");
   append_object(&text, JSON_MEMBERS_MAX);
@@ -361,8 +347,7 @@ static void append_names(struct bytes *text, size_t members, const char *front, 
 }
 
 /* Few names and many, short ones and some that are longer than what is looked at in a step. */
-static void a_name_is_found_again(void **state) {
-  (void)state;
+TEST(a_name_is_found_again) {
   static const size_t members[] = {5, 8, 9, 40}, lengths[] = {0, 1, 255, 256, 257, 3000};
   for (size_t i = 0; i < sizeof members / sizeof members[0]; i++) {
     for (size_t k = 0; k < sizeof lengths / sizeof lengths[0]; k++) {
@@ -412,8 +397,7 @@ static void write_value(struct random *random, struct bytes *out, int levels) {
 }
 
 /* Right texts stay right only sometimes when a byte or two are changed. */
-static void another_parser_agrees(void **state) {
-  (void)state;
+TEST(another_parser_agrees) {
   static const char bytes[] = "{}[]:,\"\\0123456789.eE+-tfn u\x01\x80\xc3\xed\xa0";
   struct random random = {5};
   size_t right = 0, wrong = 0;
@@ -473,8 +457,7 @@ static size_t units_of(struct slice text) {
 }
 
 /* Whatever is long is gone over in many steps, and twice of it takes about twice the units. */
-static void no_step_is_long(void **state) {
-  (void)state;
+TEST(no_step_is_long) {
   enum { SMALL = 50 * 1000 };
   static const char *const shapes[][3] = {
       {"\"", "x", "\""},
@@ -507,8 +490,7 @@ static void no_step_is_long(void **state) {
 
 /* Names are looked at when their object ends, which is no step of its own: neither for very many of them, nor
  * for long ones, nor when two are the same. */
-static void no_object_ends_in_one_step(void **state) {
-  (void)state;
+TEST(no_object_ends_in_one_step) {
   static const size_t members[] = {2, 8, 9, 100, JSON_MEMBERS_MAX};
   for (size_t i = 0; i < sizeof members / sizeof members[0]; i++) {
     for (int escaped = 0; escaped < 2; escaped++) {
@@ -528,8 +510,7 @@ static void no_object_ends_in_one_step(void **state) {
 }
 
 /* Strings are passed eight bytes at a time. No byte is missed or mistaken, at whatever place of the eight. */
-static void each_byte_of_a_string_is_seen(void **state) {
-  (void)state;
+TEST(each_byte_of_a_string_is_seen) {
   for (size_t at = 1; at <= 18; at++) {
     for (int byte = 0; byte <= UINT8_MAX; byte++) {
       char text[] = "\"!!!!!!!!!!!!!!!!!!!!\"";
@@ -566,8 +547,7 @@ static void assert_id(const char *json, const char *expected) {
   }
 }
 
-static void a_member_is_found_on_the_way(void **state) {
-  (void)state;
+TEST(a_member_is_found_on_the_way) {
   assert_id("{\"id\":17}", "17");
   assert_id(" { \"a\" : 1 , \"id\" \n:\t \"x\\\"y\" , \"b\":2 } ", "\"x\\\"y\"");
   assert_id("{\"a\":[{}],\"id\":null }", "null");
@@ -599,17 +579,4 @@ static void a_member_is_found_on_the_way(void **state) {
   bytes_printf(&text, "{\"%3000s\":\"%3000s\",%3000s\"id\"%3000s:%3000s7}", "id", "id", "", "", "");
   assert_id((const char *)text.data, "7");
   bytes_close(&text);
-}
-
-UNIT(text) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(all_of_the_grammar_is_taken),    cmocka_unit_test(each_fault_is_found_where_it_is),
-      cmocka_unit_test(details_name_the_cause),         cmocka_unit_test(nul_is_no_end),
-      cmocka_unit_test(nothing_behind_the_end_is_read), cmocka_unit_test(so_many_levels),
-      cmocka_unit_test(so_many_members_of_one_object),  cmocka_unit_test(a_name_is_found_again),
-      cmocka_unit_test(another_parser_agrees),          cmocka_unit_test(no_step_is_long),
-      cmocka_unit_test(no_object_ends_in_one_step),     cmocka_unit_test(a_member_is_found_on_the_way),
-      cmocka_unit_test(each_byte_of_a_string_is_seen),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,11 +1,4 @@
 /* Walking over JSON texts, decoding strings, comparing strings and numbers. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "base/random.h"
 #include "unit.h"
 #include "json/text.h"
@@ -16,8 +9,7 @@ static void assert_slice(struct slice slice, const char *expected) {
 
 /* ---- Walking ---- */
 
-static void white_space_is_trimmed(void **state) {
-  (void)state;
+TEST(white_space_is_trimmed) {
   assert_slice(json_trim(slice_of(" \t\r\n{ } \n")), "{ }");
   assert_slice(json_trim(slice_of("1")), "1");
   assert_slice(json_trim(slice_of(" \n ")), "");
@@ -25,8 +17,7 @@ static void white_space_is_trimmed(void **state) {
   assert_slice(json_trim(slice_of("\f1\v")), "\f1\v"); /* is none to JSON */
 }
 
-static void types_are_told_apart(void **state) {
-  (void)state;
+TEST(types_are_told_apart) {
   assert_int_equal(json_type(slice_of("null")), JSON_NULL);
   assert_int_equal(json_type(slice_of("false")), JSON_FALSE);
   assert_int_equal(json_type(slice_of("true")), JSON_TRUE);
@@ -37,8 +28,7 @@ static void types_are_told_apart(void **state) {
   assert_int_equal(json_type(slice_of("{}")), JSON_OBJECT);
 }
 
-static void members_come_in_order(void **state) {
-  (void)state;
+TEST(members_come_in_order) {
   static const char *const expected[][2] = {
       {"\"a\"", "1"},      {"\"b\\\"}\"", "[1, {\"x\":\"]\"}, 2]"},
       {"\"\"", "{ }"},     {"\"c\"", "\"\\\\\""},
@@ -56,8 +46,7 @@ static void members_come_in_order(void **state) {
   assert_false(json_next_member(&cursor, &name, &value));
 }
 
-static void elements_come_in_order(void **state) {
-  (void)state;
+TEST(elements_come_in_order) {
   static const char *const expected[] = {"1",    "\"a,]\"",      "[[2],[]]", "{\"x\":{\"y\":[]}}",
                                          "true", "\"\\\\\\\"\"", "0"};
   struct json_cursor cursor =
@@ -74,8 +63,7 @@ static void elements_come_in_order(void **state) {
   assert_false(json_next_member(&cursor, &value, &value));
 }
 
-static void members_are_found_by_name(void **state) {
-  (void)state;
+TEST(members_are_found_by_name) {
   const struct slice object =
       slice_of("{\"idx\":0,\"x\":{\"id\":1},\"\\u0069\\u0064\":2,\"na\\u006de\":[3],\"\":4}");
   struct slice value;
@@ -103,8 +91,7 @@ static void assert_decoded(const char *string, const char *expected, size_t n) {
   bytes_close(&out);
 }
 
-static void strings_are_decoded(void **state) {
-  (void)state;
+TEST(strings_are_decoded) {
   assert_decoded("\"\"", "", 0);
   assert_decoded("\"a\xc3\xa9z\"", "a\xc3\xa9z", 4);
   assert_decoded("\"\\\"\\\\\\/\\b\\f\\n\\r\\t\"", "\"\\/\b\f\n\r\t", 8);
@@ -120,8 +107,7 @@ static bool strings_equal(const char *a, const char *b) {
   return equal;
 }
 
-static void strings_are_compared_by_what_they_say(void **state) {
-  (void)state;
+TEST(strings_are_compared_by_what_they_say) {
   assert_true(strings_equal("\"a\"", "\"\\u0061\""));
   assert_true(strings_equal("\"/\"", "\"\\/\""));
   assert_true(strings_equal("\"\\ud83d\\ude00\"", "\"\xf0\x9f\x98\x80\""));
@@ -134,8 +120,7 @@ static void strings_are_compared_by_what_they_say(void **state) {
 
 /* ---- Numbers ---- */
 
-static void integers_are_known_by_their_spelling(void **state) {
-  (void)state;
+TEST(integers_are_known_by_their_spelling) {
   static const char *const integers[] = {"0", "-0", "7", "-12", "123456789012345678901234567890"};
   static const char *const others[] = {"1.0", "1e2", "-0.5", "1E2", "\"1\"", "null", "[1]", "-"};
   for (size_t i = 0; i < sizeof integers / sizeof integers[0]; i++)
@@ -150,8 +135,7 @@ static void assert_numbers(const char *a, const char *b, bool equal) {
     fail_msg("%s and %s", a, b);
 }
 
-static void numbers_are_compared_by_value(void **state) {
-  (void)state;
+TEST(numbers_are_compared_by_value) {
   static const char *const same[][2] = {
       {"1", "1.0"},
       {"1", "10e-1"},
@@ -216,8 +200,7 @@ static void spell(struct random *random, struct bytes *out, const char *digits, 
                exponent + n - point);
 }
 
-static void every_spelling_is_the_same_number(void **state) {
-  (void)state;
+TEST(every_spelling_is_the_same_number) {
   struct random random = {3};
   for (int i = 0; i < 20000; i++) {
     struct bytes a = {0}, b = {0};
@@ -241,20 +224,4 @@ static void every_spelling_is_the_same_number(void **state) {
     bytes_close(&a);
     bytes_close(&b);
   }
-}
-
-UNIT(walk) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(white_space_is_trimmed),
-      cmocka_unit_test(types_are_told_apart),
-      cmocka_unit_test(members_come_in_order),
-      cmocka_unit_test(elements_come_in_order),
-      cmocka_unit_test(members_are_found_by_name),
-      cmocka_unit_test(strings_are_decoded),
-      cmocka_unit_test(strings_are_compared_by_what_they_say),
-      cmocka_unit_test(integers_are_known_by_their_spelling),
-      cmocka_unit_test(numbers_are_compared_by_value),
-      cmocka_unit_test(every_spelling_is_the_same_number),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,17 +1,9 @@
 /* Goal: sums are exact across all limbs and for any count, and averages are rounded as the manual says. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "filter/query.h"
 #include "query/decimal.h"
 #include "unit.h"
 
-static void decimals_are_exact(void **state) {
-  (void)state;
+TEST(decimals_are_exact) {
   static const char *const rows[][3] = {
       {"0.1,0.2", "0.3", "0.15"},
       {"-1.50,1.5", "0", "0"},
@@ -47,9 +39,4 @@ static void decimals_are_exact(void **state) {
   }
   decimal_write_average(many, text);
   assert_string_equal(text, "-999999999.999999999");
-}
-
-UNIT(decimal) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(decimals_are_exact)};
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -58,8 +58,7 @@ static const char tickets[] =
     "{'id':'d','team':null,'billed':[0.1,0.2],'group':'g','search':'u1'}\n"
     "{'id':'e'}\n";
 
-static void groups_have_counts_and_totals(void **state) {
-  (void)state;
+TEST(groups_have_counts_and_totals) {
   struct client c;
   open_with(&c, tickets);
   expect(&c, "team:eq=x&group=team,at:10&sum=billed",
@@ -84,8 +83,7 @@ static void groups_have_counts_and_totals(void **state) {
   client_close(&c);
 }
 
-static void groups_are_sorted_paged_and_exported(void **state) {
-  (void)state;
+TEST(groups_are_sorted_paged_and_exported) {
   struct client c;
   open_with(&c, tickets);
   expect(&c, "group=team&sort=-count&limit=1", "[{'group':{'team':'x'},'count':2}]");
@@ -104,8 +102,7 @@ static void groups_are_sorted_paged_and_exported(void **state) {
   client_close(&c);
 }
 
-static void spellings_do_not_matter(void **state) {
-  (void)state;
+TEST(spellings_do_not_matter) {
   struct client c;
   open_with(&c, "{'id':1,'n':10.0,'s':'\xc3\xa9t\xc3\xa9'}\n{'id':2,'n':1e1,'s':'\\u00e9tage'}\n"
                 "{'id':3,'n':10,'s':'\\ud83d\\ude00\\n!'}\n{'id':4,'n':-0}\n{'id':5,'n':0e999999}\n");
@@ -128,8 +125,7 @@ static void put_numbers(struct client *c, size_t first, size_t n, const char *b)
   bytes_close(&body);
 }
 
-static void limits_hold(void **state) {
-  (void)state;
+TEST(limits_hold) {
   struct client c;
   struct bytes text = {0};
   open_with(&c, "{'id':'x','big':1e45,'small':1e-46,'huge':1e999999,'vast':-1e-99999999999999999999999}\n");
@@ -159,8 +155,7 @@ static void limits_hold(void **state) {
   client_close(&c);
 }
 
-static void extreme_numbers_keep_their_own_groups(void **state) {
-  (void)state;
+TEST(extreme_numbers_keep_their_own_groups) {
   struct client c;
   open_with(&c, "{'p':1.25e-60}\n{'p':12.50e-61}\n{'p':125e-62}\n{'p':-2e-60}\n{'p':0}\n{'p':10e299}\n");
   expect(&c, "group=p",
@@ -169,8 +164,7 @@ static void extreme_numbers_keep_their_own_groups(void **state) {
   client_close(&c);
 }
 
-static void escapes_count_as_their_characters(void **state) {
-  (void)state;
+TEST(escapes_count_as_their_characters) {
   struct client c;
   struct bytes text = {0};
   client_open(&c, LEADER, API_REDIRECT);
@@ -187,8 +181,7 @@ static void escapes_count_as_their_characters(void **state) {
   client_close(&c);
 }
 
-static void a_list_that_can_never_fit_is_not_told_to_retry(void **state) {
-  (void)state;
+TEST(a_list_that_can_never_fit_is_not_told_to_retry) {
   static const char *const rows[][2] = {{"group=a&sum=a&avg=a&max=a&limit=1", NULL},
                                         {"sort=a&offset=99000&limit=1", NULL},
                                         {"sort=a&fields=a", "Accept: text/csv\r\n"}};
@@ -212,8 +205,7 @@ static void a_list_that_can_never_fit_is_not_told_to_retry(void **state) {
   client_close(&c);
 }
 
-static void wrong_requests_are_told_the_right_form(void **state) {
-  (void)state;
+TEST(wrong_requests_are_told_the_right_form) {
   static const char *const rows[][2] = {
       {"groupBy=team", "group=FIELD"},
       {"$group[_id]=team", "group=FIELD"},
@@ -264,8 +256,7 @@ static void wrong_requests_are_told_the_right_form(void **state) {
   client_close(&c);
 }
 
-static void filters_reach_into_arrays_and_fields(void **state) {
-  (void)state;
+TEST(filters_reach_into_arrays_and_fields) {
   struct client c;
   open_with(&c, tickets);
   expect(&c, "fields=id&notes.*.by:eq=u2", "[{'id':'b'},{'id':'c'}]");
@@ -280,8 +271,7 @@ static void filters_reach_into_arrays_and_fields(void **state) {
   client_close(&c);
 }
 
-static void advice_leads_to_an_index_for_each_alternative(void **state) {
-  (void)state;
+TEST(advice_leads_to_an_index_for_each_alternative) {
   static const char *const plans[] = {"indexes/team\"", "indexes/tags\"", "\"examined\":2,\"returned\":1"};
   struct client c;
   open_with(&c, "{'id':1,'team':'x','tags':['p']}\n");
@@ -296,8 +286,7 @@ static void advice_leads_to_an_index_for_each_alternative(void **state) {
   client_close(&c);
 }
 
-static void lists_show_the_time_to_live(void **state) {
-  (void)state;
+TEST(lists_show_the_time_to_live) {
   struct client c;
   open_with(&c, "{'id':'a'}\n");
   ask(&c, "PUT", ITEMS "/b?expires_in=30", JSON, "{\"id\":\"b\"}");
@@ -308,21 +297,4 @@ static void lists_show_the_time_to_live(void **state) {
   get(&c, "with=expires_in", "Accept: text/csv\r\n");
   assert_problem(&c, 400, "invalid_parameter");
   client_close(&c);
-}
-
-UNIT(groups) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(groups_have_counts_and_totals),
-      cmocka_unit_test(groups_are_sorted_paged_and_exported),
-      cmocka_unit_test(spellings_do_not_matter),
-      cmocka_unit_test(limits_hold),
-      cmocka_unit_test(extreme_numbers_keep_their_own_groups),
-      cmocka_unit_test(escapes_count_as_their_characters),
-      cmocka_unit_test(a_list_that_can_never_fit_is_not_told_to_retry),
-      cmocka_unit_test(wrong_requests_are_told_the_right_form),
-      cmocka_unit_test(filters_reach_into_arrays_and_fields),
-      cmocka_unit_test(advice_leads_to_an_index_for_each_alternative),
-      cmocka_unit_test(lists_show_the_time_to_live),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -22,8 +22,7 @@ static size_t all_texts(char texts[ALL_N][LENGTH_MAX + 1]) {
   return n;
 }
 
-static void the_next_one_is_the_first_that_there_could_be(void **state) {
-  (void)state;
+TEST(the_next_one_is_the_first_that_there_could_be) {
   static const char *const beginnings[] = {"a", "ab", "a-", "-a", "bab", "b-b", "bbb", "-"};
   static char texts[ALL_N][LENGTH_MAX + 1];
   const size_t n = all_texts(texts);
@@ -43,8 +42,7 @@ static void the_next_one_is_the_first_that_there_could_be(void **state) {
   bytes_close(&next);
 }
 
-static void lists_find_them_all(void **state) {
-  (void)state;
+TEST(lists_find_them_all) {
   static const char *const wanted[] = {"a", "AB", "b-", "-", "bba", "c"};
   static char texts[ALL_N][LENGTH_MAX + 1];
   const size_t n = all_texts(texts);
@@ -72,12 +70,4 @@ static void lists_find_them_all(void **state) {
     bytes_close(&expected);
   }
   client_close(&c);
-}
-
-UNIT(id_prefix) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(the_next_one_is_the_first_that_there_could_be),
-      cmocka_unit_test(lists_find_them_all),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

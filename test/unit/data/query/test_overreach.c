@@ -45,8 +45,7 @@ static void assert_refused_in_each_form(struct client *c, const char *op, const 
   }
 }
 
-static void blank_values_and_items_are_refused(void **state) {
-  (void)state;
+TEST(blank_values_and_items_are_refused) {
   static const char *const operators[] = {"eq",          "ne",     "lt",         "lte",      "gt",
                                           "gte",         "in",     "notIn",      "contains", "containsAny",
                                           "notContains", "prefix", "startsWith", "endsWith", "exists"};
@@ -72,8 +71,7 @@ static void blank_values_and_items_are_refused(void **state) {
   client_close(&c);
 }
 
-static void blank_words_are_refused(void **state) {
-  (void)state;
+TEST(blank_words_are_refused) {
   static const char *const searches[] = {
       "q",       "q=",         "q=,",         "q=%09",          "q=%22+%22",     "q=am+",
       "q=+am",   "q=am++eggs", "q=am+%22%22", "q=am+%E2%80%8B", "q=%22am%22++a", "q=%22am%22+",
@@ -90,8 +88,7 @@ static void blank_words_are_refused(void **state) {
   client_close(&c);
 }
 
-static void alternatives_that_match_all_are_refused(void **state) {
-  (void)state;
+TEST(alternatives_that_match_all_are_refused) {
   static const char *const filters[] = {"t:ne:or=spam&t:ne:or=ham",
                                         "t:notIn:or=a,b&n:eq:or=1&/t:ne:or=c",
                                         "n:lt:or=10&n:gt:or=2",
@@ -105,8 +102,7 @@ static void alternatives_that_match_all_are_refused(void **state) {
   client_close(&c);
 }
 
-static void definite_filters_still_change(void **state) {
-  (void)state;
+TEST(definite_filters_still_change) {
   static const char *const rows[][2] = {{"t:eq=%22%22", "1"},
                                         {"t:ne=%22%22", "3"},
                                         {"t:in=spam,%22%22", "2"},
@@ -129,14 +125,4 @@ static void definite_filters_still_change(void **state) {
       fail_msg("%s: %s", rows[i][0], c.body);
     client_close(&c);
   }
-}
-
-UNIT(overreach) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(blank_values_and_items_are_refused),
-      cmocka_unit_test(blank_words_are_refused),
-      cmocka_unit_test(alternatives_that_match_all_are_refused),
-      cmocka_unit_test(definite_filters_still_change),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -85,8 +85,7 @@ static void assert_examines(struct pair *p, const char *query, unsigned long mos
   }
 }
 
-static void single_fields_serve_the_common_lists(void **state) {
-  (void)state;
+TEST(single_fields_serve_the_common_lists) {
   static const char *const fields[] = {"user", "status", "created", "tags", "total"};
   struct pair *p = open_orders(ORDERS_N);
   for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) declare(p, fields[i]);
@@ -110,8 +109,7 @@ static void single_fields_serve_the_common_lists(void **state) {
   close_orders(p);
 }
 
-static void compound_indexes_serve_equal_values_and_then_an_order(void **state) {
-  (void)state;
+TEST(compound_indexes_serve_equal_values_and_then_an_order) {
   struct pair *p = open_orders(ORDERS_N);
   declare(p, "status,created");
   declare(p, "tags,total");
@@ -127,8 +125,7 @@ static void compound_indexes_serve_equal_values_and_then_an_order(void **state) 
   close_orders(p);
 }
 
-static void a_walk_that_finds_too_little_changes_over(void **state) {
-  (void)state;
+TEST(a_walk_that_finds_too_little_changes_over) {
   struct pair *p = open_orders(ORDERS_N);
   declare(p, "archived");
   declare(p, "created");
@@ -149,8 +146,7 @@ static void a_walk_that_finds_too_little_changes_over(void **state) {
   close_orders(p);
 }
 
-static void ranges_of_ids_need_no_index(void **state) {
-  (void)state;
+TEST(ranges_of_ids_need_no_index) {
   struct pair *p = open_orders(ORDERS_N);
   struct bytes lines = {0};
   assert_examines(p, "id:gte=o03000&id:lt=o05000", PAGE);
@@ -175,8 +171,7 @@ static void ranges_of_ids_need_no_index(void **state) {
   close_orders(p);
 }
 
-static void an_array_with_both_meanings_of_the_operand_comes_once(void **state) {
-  (void)state;
+TEST(an_array_with_both_meanings_of_the_operand_comes_once) {
   struct pair *p = open_orders(100);
   struct bytes lines = {0};
   declare(p, "tags");
@@ -209,8 +204,7 @@ static void assert_long_list(struct pair *p, struct bytes *target, const char *t
   bytes_close(target);
 }
 
-static void many_values_are_looked_up_like_few(void **state) {
-  (void)state;
+TEST(many_values_are_looked_up_like_few) {
   struct pair *p = open_orders(ORDERS_N);
   struct bytes target = {0};
   declare(p, "created");
@@ -241,8 +235,7 @@ static size_t slices_of_scan(struct client *c, const char *filter, const char *p
   return c->slices;
 }
 
-static void a_scan_does_not_compare_with_each_value(void **state) {
-  (void)state;
+TEST(a_scan_does_not_compare_with_each_value) {
   static const char *const rows[][2] = {
       {"total:in=", "-1"}, {"user:notIn=", "x"}, {"tags:containsAny=", "x"}, {"tags.*:in=", "x"}};
   struct pair *p = open_orders(1000);
@@ -260,8 +253,7 @@ static void assert_saves_work(struct pair *p, const char *target, const char *he
     fail_msg("%s: %zu slices, %zu without indexes", target, p->indexed.slices, p->plain.slices);
 }
 
-static void exports_and_changes_use_indexes(void **state) {
-  (void)state;
+TEST(exports_and_changes_use_indexes) {
   struct pair *p = open_orders(ORDERS_N);
   declare(p, "user");
   declare(p, "created");
@@ -280,8 +272,7 @@ static void exports_and_changes_use_indexes(void **state) {
   close_orders(p);
 }
 
-static void more_matches_than_one_pass_keeps_come_in_several(void **state) {
-  (void)state;
+TEST(more_matches_than_one_pass_keeps_come_in_several) {
   struct pair *p = open_orders(65000); /* two sevenths are more than PLAN_PASS_MAX */
   declare(p, "status");
   ask_both(p, ORDERS "?status:in=open,paid&fields=id", "Accept: " NDJSON "\r\n");
@@ -306,8 +297,7 @@ static void assert_advice(struct client *c, const char *query, const char *index
     fail_msg("%s: %s", query, c->body);
 }
 
-static void explain_names_the_index_that_would_help(void **state) {
-  (void)state;
+TEST(explain_names_the_index_that_would_help) {
   struct pair *p = open_orders(1400);
   struct client *c = &p->indexed;
   assert_advice(c, "sort=-created&status:eq=open", "status,created");
@@ -333,8 +323,7 @@ static void explain_names_the_index_that_would_help(void **state) {
   close_orders(p);
 }
 
-static void explain_stays_a_filter_in_the_style_of_json_server(void **state) {
-  (void)state;
+TEST(explain_stays_a_filter_in_the_style_of_json_server) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   ask(&c, "PUT", ORDERS "/a", JSON, "{\"explain\":true}");
@@ -354,8 +343,7 @@ static void explain_stays_a_filter_in_the_style_of_json_server(void **state) {
   client_close(&c);
 }
 
-static void the_index_of_words_serves_searches(void **state) {
-  (void)state;
+TEST(the_index_of_words_serves_searches) {
   struct pair *p = open_orders(ORDERS_N);
   declare(p, "*");
   assert_examines(p, "q=O0123", ORDERS_N / 50);
@@ -365,22 +353,4 @@ static void the_index_of_words_serves_searches(void **state) {
   assert_examines(p, "q=77", ORDERS_N); /* too short for the index */
   ask_both(p, ORDERS "?q=late", "Accept: " NDJSON "\r\n");
   close_orders(p);
-}
-
-UNIT(planner) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(single_fields_serve_the_common_lists),
-      cmocka_unit_test(compound_indexes_serve_equal_values_and_then_an_order),
-      cmocka_unit_test(a_walk_that_finds_too_little_changes_over),
-      cmocka_unit_test(the_index_of_words_serves_searches),
-      cmocka_unit_test(ranges_of_ids_need_no_index),
-      cmocka_unit_test(an_array_with_both_meanings_of_the_operand_comes_once),
-      cmocka_unit_test(many_values_are_looked_up_like_few),
-      cmocka_unit_test(a_scan_does_not_compare_with_each_value),
-      cmocka_unit_test(exports_and_changes_use_indexes),
-      cmocka_unit_test(more_matches_than_one_pass_keeps_come_in_several),
-      cmocka_unit_test(explain_names_the_index_that_would_help),
-      cmocka_unit_test(explain_stays_a_filter_in_the_style_of_json_server),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

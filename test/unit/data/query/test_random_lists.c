@@ -520,15 +520,9 @@ static void run_seed(uint64_t seed) {
   close_world(w);
 }
 
-static void lists_are_the_same_with_indexes(void **state) {
-  (void)state;
+TEST(lists_are_the_same_with_indexes) {
   const char *only = getenv("CORACLE_TEST_SEED"), *many = getenv("CORACLE_TEST_SEEDS");
   const uint64_t first = only != NULL ? strtoull(only, NULL, 10) : 1;
   const uint64_t n = only != NULL ? 1 : many != NULL ? strtoull(many, NULL, 10) : SEEDS;
   for (uint64_t i = 0; i < n; i++) run_seed(first + i);
-}
-
-UNIT(random_lists) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(lists_are_the_same_with_indexes)};
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -40,8 +40,7 @@ static void open_oars(struct client *c) {
 #define C "{\"id\":\"c\",\"name\":\"Small oar\",\"price\":9}"
 #define SEVEN "{\"id\":7,\"name\":\"Rope\",\"price\":9.0,\"left\":12}"
 
-static void documents_are_selected(void **state) {
-  (void)state;
+TEST(documents_are_selected) {
   struct client c;
   open_oars(&c);
   for (size_t budget = 1; budget < 10000000; budget *= 3000) {
@@ -79,8 +78,7 @@ static void documents_are_selected(void **state) {
 }
 
 /* What react-admin's ra-data-json-server sends. */
-static void json_server_is_understood(void **state) {
-  (void)state;
+TEST(json_server_is_understood) {
   struct client c;
   open_oars(&c);
   assert_list(&c, "_end=2&_order=DESC&_sort=price&_start=0", "4", "[" B "," A "]");
@@ -94,8 +92,7 @@ static void json_server_is_understood(void **state) {
   client_close(&c);
 }
 
-static void exports_are_selected_too(void **state) {
-  (void)state;
+TEST(exports_are_selected_too) {
   struct client c;
   open_oars(&c);
   put(&c, "d", "{\n\"id\":\"d\",\"left\":1}");
@@ -115,8 +112,7 @@ static void exports_are_selected_too(void **state) {
   client_close(&c);
 }
 
-static void a_star_in_fields_is_every_element(void **state) {
-  (void)state;
+TEST(a_star_in_fields_is_every_element) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, "a",
@@ -183,8 +179,7 @@ static void follow(struct client *c, const char *query, struct bytes *ids) {
   bytes_close(&target);
 }
 
-static void every_match_comes_once(void **state) {
-  (void)state;
+TEST(every_match_comes_once) {
   static const char *const queries[] = {"fields=id",  "sort=v",   "sort=-v",
                                         "sort=-v,id", "id:gte=0", "sort=v&fields=id"};
   struct client c;
@@ -218,8 +213,7 @@ static void put_long_values(struct client *c, const char *id, const char *first)
   bytes_close(&body);
 }
 
-static void long_sort_values_do_not_shift_pages(void **state) {
-  (void)state;
+TEST(long_sort_values_do_not_shift_pages) {
   /* The values of two fields fit into a URL, and those of four need the short cursor. */
   static const char *const queries[] = {"sort=a,b&limit=2&fields=id", "sort=a,b,c,d&limit=2&fields=id"};
   for (size_t i = 0; i < 4; i++) {
@@ -247,8 +241,7 @@ static void long_sort_values_do_not_shift_pages(void **state) {
   }
 }
 
-static void a_long_url_with_plain_quotes_has_a_next_page(void **state) {
-  (void)state;
+TEST(a_long_url_with_plain_quotes_has_a_next_page) {
   struct client c;
   struct bytes target = {0};
   open_oars(&c);
@@ -263,8 +256,7 @@ static void a_long_url_with_plain_quotes_has_a_next_page(void **state) {
 }
 
 /* A list of ids is longer than a page usually is. */
-static void all_that_are_named_come(void **state) {
-  (void)state;
+TEST(all_that_are_named_come) {
   struct client c;
   struct bytes query = {0};
   fill(&c);
@@ -284,8 +276,7 @@ static void all_that_are_named_come(void **state) {
 
 /* ---- Bad input ---- */
 
-static void what_is_wrong_is_said(void **state) {
-  (void)state;
+TEST(what_is_wrong_is_said) {
   static const char *const rows[][2] = {
       {"price:like=5", "startsWith"},
       {"where=price:like=5", "startsWith"},
@@ -327,8 +318,7 @@ static void what_is_wrong_is_said(void **state) {
 }
 
 /* Clients that go at any moment leave nothing behind, and make room. */
-static void so_many_are_under_way_at_a_time(void **state) {
-  (void)state;
+TEST(so_many_are_under_way_at_a_time) {
   enum { SELECTIONS_MAX = 64 };
   static struct api_call calls[SELECTIONS_MAX];
   struct client c;
@@ -361,20 +351,4 @@ static void so_many_are_under_way_at_a_time(void **state) {
   assert_int_equal(c.status, 200);
   bytes_close(&out);
   client_close(&c);
-}
-
-UNIT(selection) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(documents_are_selected),
-      cmocka_unit_test(json_server_is_understood),
-      cmocka_unit_test(exports_are_selected_too),
-      cmocka_unit_test(every_match_comes_once),
-      cmocka_unit_test(a_star_in_fields_is_every_element),
-      cmocka_unit_test(long_sort_values_do_not_shift_pages),
-      cmocka_unit_test(a_long_url_with_plain_quotes_has_a_next_page),
-      cmocka_unit_test(all_that_are_named_come),
-      cmocka_unit_test(what_is_wrong_is_said),
-      cmocka_unit_test(so_many_are_under_way_at_a_time),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

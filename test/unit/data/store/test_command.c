@@ -90,8 +90,7 @@ static void assert_layout(const struct command *command, const char *hex) {
   bytes_close(&out);
 }
 
-static void layouts_are_pinned(void **state) {
-  (void)state;
+TEST(layouts_are_pinned) {
   const struct command_once once = once_of(2, 1);
   struct command command = a_put();
   assert_layout(&command, VECTOR_PUT);
@@ -113,8 +112,7 @@ enum { CLOCK_MS = 0x55, LASTS_MS = 30000 };
 #define CLOCK_HEX "09 5500000000000000 "
 
 /* Goal: what lasts says so and brings the count, once for the whole command; what does not is as ever. */
-static void layouts_of_what_expires_are_pinned(void **state) {
-  (void)state;
+TEST(layouts_of_what_expires_are_pinned) {
   const struct command_once once = once_of(2, 1);
   struct command command = {.type = COMMAND_CLOCK, .clock_ms = 0x1122334455667788};
   assert_layout(&command, VECTOR_CLOCK);
@@ -158,8 +156,7 @@ static void assert_round_trip(const struct command *command) {
   bytes_close(&out);
 }
 
-static void every_command_survives_the_round_trip(void **state) {
-  (void)state;
+TEST(every_command_survives_the_round_trip) {
   static char longest[DOCUMENT_ID_BYTES_MAX];
   memset(longest, 'x', sizeof longest);
   struct slice collections[] = {{longest, 1}, {longest, COLLECTION_BYTES_MAX}};
@@ -185,8 +182,7 @@ static void every_command_survives_the_round_trip(void **state) {
         }
 }
 
-static void several_survive_the_round_trip(void **state) {
-  (void)state;
+TEST(several_survive_the_round_trip) {
   static struct command operations[COMMAND_BATCH_MAX];
   static const struct command_once once = {.key = "a key", .request = "a request", .note = "a note"};
   for (size_t i = 0; i < COMMAND_BATCH_MAX; i++)
@@ -231,8 +227,7 @@ static void assert_damage_is_seen_or_canonical(const struct command *command) {
   bytes_close(&out);
 }
 
-static void what_expires_survives_the_round_trip(void **state) {
-  (void)state;
+TEST(what_expires_survives_the_round_trip) {
   static const uint64_t lasting[] = {1, LASTS_MS, COMMAND_LASTS_AS_BEFORE};
   const struct command_once once = once_of(2, 1);
   for (int i = 0; i < 3; i++) {
@@ -254,8 +249,7 @@ static void what_expires_survives_the_round_trip(void **state) {
 }
 
 /* Cut anywhere, a delete is no command; a put is one as long as a byte of its body is left. */
-static void truncated_anywhere(void **state) {
-  (void)state;
+TEST(truncated_anywhere) {
   struct command put = a_put(), delete = a_delete();
   struct bytes out = encoded(&put);
   for (size_t n = 0; n < out.n; n++)
@@ -275,8 +269,7 @@ static void truncated_anywhere(void **state) {
   bytes_close(&out);
 }
 
-static void damaged_anywhere(void **state) {
-  (void)state;
+TEST(damaged_anywhere) {
   const struct command_once once = once_of(2, 1);
   struct command put = a_put(), transaction = a_transaction(&once), drop = drop_command("c");
   struct random random = {.state = 1};
@@ -310,8 +303,7 @@ static void assert_refused(const char *bytes, size_t n) {
 }
 #define ASSERT_REFUSED(literal) assert_refused(literal, sizeof(literal) - 1)
 
-static void nothing_else_is_a_command(void **state) {
-  (void)state;
+TEST(nothing_else_is_a_command) {
 #define ZERO8 "\0\0\0\0\0\0\0\0"
   assert_int_equal(decode_exactly("\1\0" ZERO8 "\1c\1\0d{", 16), 0); /* the one that the others differ from */
 
@@ -335,8 +327,7 @@ static void nothing_else_is_a_command(void **state) {
   ASSERT_REFUSED("\1\0" ZERO8 "\377c\1\0d{");
 }
 
-static void nothing_else_is_several(void **state) {
-  (void)state;
+TEST(nothing_else_is_several) {
 #define ONE "\17\0\0\0\2\0" ZERO8 "\1c\1\0d" /* an operation, behind its length */
 #define KEY48 ZERO8 ZERO8 ZERO8 ZERO8 ZERO8 ZERO8
   assert_int_equal(decode_exactly("\3\1\0" ONE, 22), 0); /* those that the others differ from */
@@ -364,8 +355,7 @@ static void nothing_else_is_several(void **state) {
   ASSERT_REFUSED("\6" KEY48 "\7c");
 }
 
-static void nothing_else_expires(void **state) {
-  (void)state;
+TEST(nothing_else_expires) {
 #define CLOCK "\x9\1\0\0\0\0\0\0\0"
 #define LASTING "\xa\1\0\0\0\0\0\0\0"
 #define PUT "\1\0" ZERO8 "\1c\1\0d{"
@@ -391,8 +381,7 @@ static void nothing_else_expires(void **state) {
 }
 
 /* One operation over the limit, with all of them there. */
-static void limits_of_several_hold(void **state) {
-  (void)state;
+TEST(limits_of_several_hold) {
   for (int over = 0; over <= 1; over++)
     for (int batch = 0; batch <= 1; batch++) {
       struct bytes b = {0};
@@ -405,8 +394,7 @@ static void limits_of_several_hold(void **state) {
 }
 
 /* One byte over the limits of names, with the bytes all there. */
-static void limits_hold(void **state) {
-  (void)state;
+TEST(limits_hold) {
   for (int over = 0; over <= 1; over++)
     for (int of_id = 0; of_id <= 1; of_id++) {
       struct bytes b = {0};
@@ -424,8 +412,7 @@ static void limits_hold(void **state) {
 }
 
 /* A record counts its body in 32 bits. The pages behind the head are never touched, so they cost nothing. */
-static void a_body_of_4_gib_is_refused(void **state) {
-  (void)state;
+TEST(a_body_of_4_gib_is_refused) {
   static const char head[] = "\1\0\0\0\0\0\0\0\0\0\1c\1\0d";
   size_t head_n = sizeof head - 1, n = head_n + UINT32_MAX + (size_t)1;
   struct command command;
@@ -435,23 +422,4 @@ static void a_body_of_4_gib_is_refused(void **state) {
   assert_int_equal(decode(map, n, &command), CORACLE_EMALFORMED);
   assert_int_equal(decode(map, n - 1, &command), 0);
   munmap(map, n);
-}
-
-UNIT(command) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(layouts_are_pinned),
-      cmocka_unit_test(layouts_of_what_expires_are_pinned),
-      cmocka_unit_test(every_command_survives_the_round_trip),
-      cmocka_unit_test(several_survive_the_round_trip),
-      cmocka_unit_test(what_expires_survives_the_round_trip),
-      cmocka_unit_test(truncated_anywhere),
-      cmocka_unit_test(damaged_anywhere),
-      cmocka_unit_test(nothing_else_is_a_command),
-      cmocka_unit_test(nothing_else_is_several),
-      cmocka_unit_test(nothing_else_expires),
-      cmocka_unit_test(limits_hold),
-      cmocka_unit_test(limits_of_several_hold),
-      cmocka_unit_test(a_body_of_4_gib_is_refused),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

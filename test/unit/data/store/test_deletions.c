@@ -17,8 +17,7 @@ static void assert_deletion(const struct deletions *d, uint64_t number, uint64_t
   assert_true(slice_is(deletion.id, id));
 }
 
-static void only_what_was_there_is_remembered(void **state) {
-  (void)state;
+TEST(only_what_was_there_is_remembered) {
   struct store *store = store_new(test_hash_key);
   const struct deletions *d = store_deletions(store);
   const struct command nothing = delete_command("items", "b"), one = delete_command("items", "a");
@@ -43,8 +42,7 @@ static void only_what_was_there_is_remembered(void **state) {
 }
 
 /* Method: names of all lengths, several to a revision, many times round both rings. */
-static void the_oldest_are_forgotten(void **state) {
-  (void)state;
+TEST(the_oldest_are_forgotten) {
   enum { N = 400000 };
   struct deletions d = {0};
   static char id[DOCUMENT_ID_BYTES_MAX + 1];
@@ -71,8 +69,7 @@ static void the_oldest_are_forgotten(void **state) {
 }
 
 /* What is not in an image is not known after it; the log before it may tell. */
-static void an_image_knows_none(void **state) {
-  (void)state;
+TEST(an_image_knows_none) {
   struct store *store = store_new(test_hash_key);
   const struct command one = delete_command("items", "a"),
                        operations[] = {one, put_command("items", "b", "{}")};
@@ -96,8 +93,7 @@ static void recall(struct store *store, uint64_t index, const struct command *co
 }
 
 /* Sent again it does nothing, and there is nothing to tell of. Without the key nobody knows. */
-static void what_was_sent_again_deleted_nothing(void **state) {
-  (void)state;
+TEST(what_was_sent_again_deleted_nothing) {
   struct store *store = store_new(test_hash_key);
   const struct command_once once = {.key = "k"}, forgotten = {.key = "f"};
   struct command drop = drop_command("items");
@@ -118,14 +114,4 @@ static void what_was_sent_again_deleted_nothing(void **state) {
   recall(store, 5, &drop);
   assert_int_equal(store_deletions(store)->since, 5);
   store_free(store);
-}
-
-UNIT(deletions) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(only_what_was_there_is_remembered),
-      cmocka_unit_test(the_oldest_are_forgotten),
-      cmocka_unit_test(an_image_knows_none),
-      cmocka_unit_test(what_was_sent_again_deleted_nothing),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

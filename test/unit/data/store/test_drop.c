@@ -74,8 +74,7 @@ static void assert_view_sees_none(const struct store_view *view) {
   assert_int_equal(store_view_total(view), seen);
 }
 
-static void gone_at_once_and_out_in_slices(void **state) {
-  (void)state;
+TEST(gone_at_once_and_out_in_slices) {
   uint64_t index, same;
   struct store *store = store_of_four(true, &index), *without = store_of_four(false, &same);
   struct store_view *before = store_view_take(store);
@@ -117,8 +116,7 @@ static void gone_at_once_and_out_in_slices(void **state) {
 }
 
 /* However few are asked for, each call gets further; and long documents are fewer at a time. */
-static void slices_of_any_size(void **state) {
-  (void)state;
+TEST(slices_of_any_size) {
   static char body[40001];
   memset(body, 'x', sizeof body - 1);
   struct store *store = store_new(test_hash_key);
@@ -141,8 +139,7 @@ static void slices_of_any_size(void **state) {
 }
 
 /* The whole index is one collection: there is nothing before or after it. */
-static void the_only_collection(void **state) {
-  (void)state;
+TEST(the_only_collection) {
   struct store *store = store_new(test_hash_key);
   struct slice name;
   uint64_t count;
@@ -160,8 +157,7 @@ static void the_only_collection(void **state) {
 }
 
 /* A store that is still busy may be released, all at once or in slices. */
-static void released_while_busy(void **state) {
-  (void)state;
+TEST(released_while_busy) {
   for (int in_slices = 0; in_slices < 2; in_slices++) {
     uint64_t index;
     struct store *store = store_of_four(true, &index);
@@ -185,8 +181,7 @@ static void put_or_delete(struct store *store, uint64_t index, enum command_type
 
 /* One store drops, and the other deletes document by document. Collections of all sizes end anywhere in the
  * nodes of the tree, views share those nodes, and names and times come again before their memory is free. */
-static void a_drop_is_as_deleting_each(void **state) {
-  (void)state;
+TEST(a_drop_is_as_deleting_each) {
   enum { NAMES = 6, ROUNDS = 150, DUE_MAX = 16 * 1024 };
   static struct store_record *due[DUE_MAX];
   struct random random = {.state = 1};
@@ -220,15 +215,4 @@ static void a_drop_is_as_deleting_each(void **state) {
   }
   store_free(store);
   store_free(other);
-}
-
-UNIT(drop) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(gone_at_once_and_out_in_slices),
-      cmocka_unit_test(slices_of_any_size),
-      cmocka_unit_test(a_drop_is_as_deleting_each),
-      cmocka_unit_test(the_only_collection),
-      cmocka_unit_test(released_while_busy),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

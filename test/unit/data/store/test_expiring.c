@@ -35,8 +35,7 @@ static uint64_t time_of(const struct store *store, const char *id) {
 
 /* ---- Writes ---- */
 
-static void the_time_is_two_thousandths_later(void **state) {
-  (void)state;
+TEST(the_time_is_two_thousandths_later) {
   struct store *store = store_new(test_hash_key);
   put_lasting(store, "a", 1000, 50);
   assert_int_equal(time_of(store, "a"), 50 + 1002);
@@ -51,8 +50,7 @@ static void the_time_is_two_thousandths_later(void **state) {
   store_free(store);
 }
 
-static void the_next_write_decides(void **state) {
-  (void)state;
+TEST(the_next_write_decides) {
   struct store *store = store_new(test_hash_key);
   put_lasting(store, "a", 1000, 50);
   put_lasting(store, "a", COMMAND_LASTS_AS_BEFORE, 700);
@@ -72,8 +70,7 @@ static void the_next_write_decides(void **state) {
 }
 
 /* Goal: the clock says for good that all members know what expires, also when nothing does. */
-static void the_clock_stays(void **state) {
-  (void)state;
+TEST(the_clock_stays) {
   struct store *store = store_new(test_hash_key);
   put(store, 1, "c", "stays", "{}");
   const struct command clock = {.type = COMMAND_CLOCK, .clock_ms = 70}, gone = delete_command("c", "a");
@@ -97,8 +94,7 @@ static void the_clock_stays(void **state) {
 
 /* Goal: a transaction that deletes the last one and writes another does not lose the clock in between, or the
  * other would go at once. */
-static void the_last_one_makes_room_for_another(void **state) {
-  (void)state;
+TEST(the_last_one_makes_room_for_another) {
   struct store *store = store_new(test_hash_key);
   put_lasting(store, "a", 1000, 5000);
   const struct command operations[] = {delete_command("c", "a"), lasting("c", "b", 1000, 0)};
@@ -110,8 +106,7 @@ static void the_last_one_makes_room_for_another(void **state) {
 }
 
 /* Goal: the same request sent twice does not take the clock for newer than it is, nor the document. */
-static void a_replay_changes_nothing(void **state) {
-  (void)state;
+TEST(a_replay_changes_nothing) {
   struct store *store = store_new(test_hash_key);
   const struct command_once once = once_of(1, 2);
   struct command command = lasting("c", "a", 1000, 50);
@@ -143,8 +138,7 @@ static void fill(struct store *store, struct random *random) {
   }
 }
 
-static void they_are_found_in_the_order_of_their_times(void **state) {
-  (void)state;
+TEST(they_are_found_in_the_order_of_their_times) {
   struct random random = {.state = 3};
   struct store *store = store_new(test_hash_key);
   struct store_record *due[DOCUMENTS];
@@ -164,8 +158,7 @@ static void they_are_found_in_the_order_of_their_times(void **state) {
   store_free(store);
 }
 
-static void a_collection_is_dropped_in_slices(void **state) {
-  (void)state;
+TEST(a_collection_is_dropped_in_slices) {
   struct random random = {.state = 4};
   struct store *store = store_new(test_hash_key);
   fill(store, &random);
@@ -190,8 +183,7 @@ static struct store *small_store(bool with_index) {
   return store;
 }
 
-static void an_image_has_their_times_and_the_clock(void **state) {
-  (void)state;
+TEST(an_image_has_their_times_and_the_clock) {
   struct store *store = small_store(false);
   struct bytes image = encode_store(store);
   assert_golden(image.data + 4, 4, "04000000");
@@ -205,8 +197,7 @@ static void an_image_has_their_times_and_the_clock(void **state) {
   store_free(store);
 }
 
-static void images_are_read_back(void **state) {
-  (void)state;
+TEST(images_are_read_back) {
   for (int with_index = 0; with_index <= 1; with_index++) {
     struct store *store = small_store(with_index);
     struct bytes image = encode_store(store);
@@ -256,8 +247,7 @@ static bool is_taken(struct bytes image, size_t documents_bytes, uint64_t clock_
 }
 
 /* Goal: there is one image for each state, though all sums are right. */
-static void what_no_store_writes_is_refused(void **state) {
-  (void)state;
+TEST(what_no_store_writes_is_refused) {
   struct store *store = store_new(test_hash_key);
   put_lasting(store, "a", 1000, 0x50);
   struct bytes image = encode_store(store);
@@ -286,8 +276,7 @@ static void what_no_store_writes_is_refused(void **state) {
 }
 
 /* The index of what is due is built anew, and goes on like the one that writes have kept up. */
-static void a_store_from_an_image_goes_on(void **state) {
-  (void)state;
+TEST(a_store_from_an_image_goes_on) {
   struct random random = {.state = 5};
   struct store *store = store_new(test_hash_key);
   fill(store, &random);
@@ -305,21 +294,4 @@ static void a_store_from_an_image_goes_on(void **state) {
   bytes_close(&image);
   store_free(store);
   store_free(back);
-}
-
-UNIT(expiring) {
-  static const struct CMUnitTest tests[] = {
-      cmocka_unit_test(the_time_is_two_thousandths_later),
-      cmocka_unit_test(the_next_write_decides),
-      cmocka_unit_test(the_clock_stays),
-      cmocka_unit_test(the_last_one_makes_room_for_another),
-      cmocka_unit_test(a_replay_changes_nothing),
-      cmocka_unit_test(they_are_found_in_the_order_of_their_times),
-      cmocka_unit_test(a_collection_is_dropped_in_slices),
-      cmocka_unit_test(an_image_has_their_times_and_the_clock),
-      cmocka_unit_test(images_are_read_back),
-      cmocka_unit_test(what_no_store_writes_is_refused),
-      cmocka_unit_test(a_store_from_an_image_goes_on),
-  };
-  return cmocka_run_group_tests_name("store/expiring", tests, NULL, NULL);
 }

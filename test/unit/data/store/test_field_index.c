@@ -28,8 +28,7 @@ static void build_all(struct store *store) {
 
 /* ---- Declarations ---- */
 
-static void they_are_declared_once_and_only_so_many(void **state) {
-  (void)state;
+TEST(they_are_declared_once_and_only_so_many) {
   struct store *store = store_new(test_hash_key);
   struct store_index index;
   char collection[16], member[8];
@@ -49,8 +48,7 @@ static void they_are_declared_once_and_only_so_many(void **state) {
 }
 
 /* As nodes that know no indexes read it, once there are none. */
-static void an_image_has_them(void **state) {
-  (void)state;
+TEST(an_image_has_them) {
   static const char declared[] = "\x01\x01"
                                  "am\x01\x04"
                                  "ab.c";
@@ -171,8 +169,7 @@ static void change(struct store *store, struct random *r) {
   if (random_below(r, 2) == 0) store_build_indexes_step(store, 1 + random_below(r, 5));
 }
 
-static void they_are_as_if_built_anew(void **state) {
-  (void)state;
+TEST(they_are_as_if_built_anew) {
   struct random random = {3};
   struct store *store = store_new(test_hash_key);
   size_t compared = 0;
@@ -207,8 +204,7 @@ static void they_are_as_if_built_anew(void **state) {
 
 /* Goal: whoever puts a text into the store that ends too early keeps no node busy for ever. All ways there
  * refuse it, but the store does not rely on that. */
-static void a_text_that_is_cut_off_has_an_end(void **state) {
-  (void)state;
+TEST(a_text_that_is_cut_off_has_an_end) {
   struct store *store = store_new(test_hash_key);
   declare(store, "items", "a");
   build_all(store);
@@ -221,8 +217,7 @@ static void a_text_that_is_cut_off_has_an_end(void **state) {
   store_free(store);
 }
 
-static void a_name_is_a_compound_or_one_field(void **state) {
-  (void)state;
+TEST(a_name_is_a_compound_or_one_field) {
   static const struct {
     const char *name;
     size_t fields_n;
@@ -267,8 +262,7 @@ static void assert_ids(const struct field_tree *tree, const char *ids) {
   assert_string_equal(found, ids);
 }
 
-static void a_compound_orders_field_after_field(void **state) {
-  (void)state;
+TEST(a_compound_orders_field_after_field) {
   static const char *const bodies[] = {"{}",
                                        "{\"s\":\"a\\u0001\",\"n\":0}",
                                        "{\"s\":\"a\\u0000\",\"n\":1}",
@@ -310,8 +304,7 @@ static struct bytes long_body(const char *open, const char *text, size_t times, 
 }
 
 /* The strings differ behind their keys, so the second field says nothing about the order. */
-static void a_key_ends_behind_an_inexact_part(void **state) {
-  (void)state;
+TEST(a_key_ends_behind_an_inexact_part) {
   struct bytes a = long_body("\"", "s", 200, "1\",\"n\":2}"), b = long_body("\"", "s", 200, "2\",\"n\":1}");
   const char *const bodies[] = {(const char *)a.data, (const char *)b.data};
   struct field_index index = {0};
@@ -326,8 +319,7 @@ static void a_key_ends_behind_an_inexact_part(void **state) {
   bytes_close(&b);
 }
 
-static void an_array_has_an_entry_for_each_different_element(void **state) {
-  (void)state;
+TEST(an_array_has_an_entry_for_each_different_element) {
   struct bytes most = long_body("[", "3,", INDEX_ELEMENTS_MAX - 1, "4]}");
   struct bytes more = long_body("[", "3,", INDEX_ELEMENTS_MAX, "4]}");
   const char *const bodies[] = {"{\"x\":[2, 1,2.0,[0],{},\"1\"],\"n\":2}",
@@ -347,8 +339,7 @@ static void an_array_has_an_entry_for_each_different_element(void **state) {
   bytes_close(&more);
 }
 
-static void a_field_behind_a_long_text_is_known(void **state) {
-  (void)state;
+TEST(a_field_behind_a_long_text_is_known) {
   struct bytes texts[] = {
       long_body("\"", "Plain text", 100000, "\",\"n\":2}"),
       long_body("\"", "A line of text with a \\\"quote\\\" in it.\\n", 2000, "\",\"n\":1}"),
@@ -371,8 +362,7 @@ static void a_field_behind_a_long_text_is_known(void **state) {
 /* ---- Memory ---- */
 
 /* The batch replaces the first document twice, so only its first version was scanned ahead. */
-static void an_entry_waits_until_its_long_documents_are_scanned(void **state) {
-  (void)state;
+TEST(an_entry_waits_until_its_long_documents_are_scanned) {
   struct store *store = store_new(test_hash_key);
   struct bytes body = long_body("\"", "x", 20000, "\",\"n\":1}"), entry = {0};
   const char *text = (const char *)body.data;
@@ -406,8 +396,7 @@ static void an_entry_waits_until_its_long_documents_are_scanned(void **state) {
   bytes_close(&body);
 }
 
-static void an_index_takes_at_most_32_bytes_a_document(void **state) {
-  (void)state;
+TEST(an_index_takes_at_most_32_bytes_a_document) {
   enum { ORDERS = 10000 };
   static const char *const names[] = {"user", "status", "created", "day", "tags", "status,created"};
   struct random random = {5};
@@ -457,8 +446,7 @@ static void limit_and_build(struct store *store, uint64_t bytes) {
   build_all(store);
 }
 
-static void a_build_waits_for_memory(void **state) {
-  (void)state;
+TEST(a_build_waits_for_memory) {
   struct store *store = store_of_many();
   uint64_t bytes;
   store_set_index_memory_budget(store, (struct index_budget){.bytes = MANY_BYTES});
@@ -476,8 +464,7 @@ static void a_build_waits_for_memory(void **state) {
   store_free(store);
 }
 
-static void a_build_that_runs_short_frees_itself(void **state) {
-  (void)state;
+TEST(a_build_that_runs_short_frees_itself) {
   struct store *store = store_of_many();
   declare(store, "items", "a");
   store_set_index_memory_budget(store, (struct index_budget){.bytes = MANY_BYTES});
@@ -492,8 +479,7 @@ static void a_build_that_runs_short_frees_itself(void **state) {
   store_free(store);
 }
 
-static void an_index_does_not_grow_into_the_last_memory(void **state) {
-  (void)state;
+TEST(an_index_does_not_grow_into_the_last_memory) {
   struct store *store = store_of_many();
   declare(store, "items", "a");
   build_all(store);
@@ -521,8 +507,7 @@ static void put_arrays(struct store *store, uint64_t *revision, int documents) {
   }
 }
 
-static void replacements_do_not_grow_an_index_into_the_last_memory(void **state) {
-  (void)state;
+TEST(replacements_do_not_grow_an_index_into_the_last_memory) {
   struct store *store = store_of_many();
   uint64_t revision = MANY + 1;
   declare(store, "items", "a");
@@ -533,8 +518,7 @@ static void replacements_do_not_grow_an_index_into_the_last_memory(void **state)
   store_free(store);
 }
 
-static void an_index_larger_than_the_documents_gives_way_without_a_write(void **state) {
-  (void)state;
+TEST(an_index_larger_than_the_documents_gives_way_without_a_write) {
   enum { DOCUMENTS = 10000 };
   struct store *store = store_of_many();
   uint64_t revision = MANY + 1;
@@ -546,8 +530,7 @@ static void an_index_larger_than_the_documents_gives_way_without_a_write(void **
   store_free(store);
 }
 
-static void dropping_a_small_collection_leaves_nothing_to_free(void **state) {
-  (void)state;
+TEST(dropping_a_small_collection_leaves_nothing_to_free) {
   struct store *store = store_new(test_hash_key);
   const struct command drop = drop_command("items");
   declare(store, "items", "a");
@@ -557,27 +540,4 @@ static void dropping_a_small_collection_leaves_nothing_to_free(void **state) {
   outcome(store, store_revision(store) + 1, &drop);
   assert_true(store_index_work_is_done(store));
   store_free(store);
-}
-
-UNIT(field_index) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(they_are_declared_once_and_only_so_many),
-      cmocka_unit_test(an_image_has_them),
-      cmocka_unit_test(they_are_as_if_built_anew),
-      cmocka_unit_test(a_name_is_a_compound_or_one_field),
-      cmocka_unit_test(a_compound_orders_field_after_field),
-      cmocka_unit_test(a_key_ends_behind_an_inexact_part),
-      cmocka_unit_test(an_array_has_an_entry_for_each_different_element),
-      cmocka_unit_test(a_field_behind_a_long_text_is_known),
-      cmocka_unit_test(an_entry_waits_until_its_long_documents_are_scanned),
-      cmocka_unit_test(an_index_takes_at_most_32_bytes_a_document),
-      cmocka_unit_test(a_build_waits_for_memory),
-      cmocka_unit_test(dropping_a_small_collection_leaves_nothing_to_free),
-      cmocka_unit_test(a_build_that_runs_short_frees_itself),
-      cmocka_unit_test(an_index_does_not_grow_into_the_last_memory),
-      cmocka_unit_test(replacements_do_not_grow_an_index_into_the_last_memory),
-      cmocka_unit_test(an_index_larger_than_the_documents_gives_way_without_a_write),
-      cmocka_unit_test(a_text_that_is_cut_off_has_an_end),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,8 +11,7 @@ static void forget(struct store *store) {
   run(store, (struct command){.type = COMMAND_FORGET});
 }
 
-static void an_image_carries_the_last_forget(void **state) {
-  (void)state;
+TEST(an_image_carries_the_last_forget) {
   struct store *store = store_new(test_hash_key);
   forget(store);
   const struct state_hash first = store_state_hash(store);
@@ -28,8 +27,7 @@ static void an_image_carries_the_last_forget(void **state) {
   store_free(store);
 }
 
-static void deletions_are_dropped_and_a_current_reader_continues(void **state) {
-  (void)state;
+TEST(deletions_are_dropped_and_a_current_reader_continues) {
   struct store *store = store_new(test_hash_key);
   const struct deletions *deletions = store_deletions(store);
   struct deletion deletion;
@@ -45,8 +43,7 @@ static void deletions_are_dropped_and_a_current_reader_continues(void **state) {
 }
 
 /* A view from before the forget keeps its bytes. Notes of other kinds stay, and so do the keys. */
-static void claimed_ids_are_erased_from_protocol_11_on(void **state) {
-  (void)state;
+TEST(claimed_ids_are_erased_from_protocol_11_on) {
   enum { KEYS = 3000, CLAIM_EVERY = 1300 };
   struct store *store = store_new(test_hash_key);
   struct command put = put_command("c", "job", "{}");
@@ -82,8 +79,7 @@ static void claimed_ids_are_erased_from_protocol_11_on(void **state) {
 }
 
 /* The check has passed the address, which is the first document of its collection or the second. */
-static void a_check_forgets_a_deleted_cursor(void **state) {
-  (void)state;
+TEST(a_check_forgets_a_deleted_cursor) {
   for (uint16_t passed = 1; passed <= 2; passed++) {
     struct store *store = store_new(test_hash_key);
     struct command check = {.type = COMMAND_DECLARE_UNIQUE,
@@ -109,14 +105,4 @@ static void a_check_forgets_a_deleted_cursor(void **state) {
     store_free(back);
     store_free(store);
   }
-}
-
-UNIT(forget) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(an_image_carries_the_last_forget),
-      cmocka_unit_test(deletions_are_dropped_and_a_current_reader_continues),
-      cmocka_unit_test(claimed_ids_are_erased_from_protocol_11_on),
-      cmocka_unit_test(a_check_forgets_a_deleted_cursor),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -46,8 +46,7 @@ static struct bytes small_image(void) {
 
 /* ---- The layout ---- */
 
-static void the_layout(void **state) {
-  (void)state;
+TEST(the_layout) {
   struct bytes image = small_image();
   assert_golden(image.data, image.n, VECTOR_IMAGE);
   bytes_close(&image);
@@ -66,8 +65,7 @@ static void the_layout(void **state) {
 
 /* ---- There and back ---- */
 
-static void split_at_every_byte(void **state) {
-  (void)state;
+TEST(split_at_every_byte) {
   struct store *store = small_store();
   struct bytes image = encode_store(store);
   size_t ones[512];
@@ -120,8 +118,7 @@ static struct store *large_store(struct random *random) {
 }
 
 /* Goal: any stretch of the image, in any order, from one encoder while the store changes, is the same. */
-static void any_stretch_in_any_order(void **state) {
-  (void)state;
+TEST(any_stretch_in_any_order) {
   struct random random = {.state = 7};
   struct store *store = large_store(&random);
   struct store_view *view = store_view_take(store);
@@ -172,8 +169,7 @@ static void any_stretch_in_any_order(void **state) {
 }
 
 /* Goal: equal states have one tag, though they came about in other ways, and others another. */
-static void the_tag(void **state) {
-  (void)state;
+TEST(the_tag) {
   struct bytes image = small_image();
   struct store *one = decode_whole(&image), *other = small_store();
   struct store_view *views[2] = {store_view_take(one), store_view_take(other)};
@@ -198,8 +194,7 @@ static void the_tag(void **state) {
 
 /* ---- Damage ---- */
 
-static void every_changed_byte_is_refused(void **state) {
-  (void)state;
+TEST(every_changed_byte_is_refused) {
   struct bytes image = small_image();
   for (size_t at = 0; at < image.n; at++) {
     const uint8_t bit = (uint8_t)(1u << at % 8);
@@ -218,8 +213,7 @@ static void every_changed_byte_is_refused(void **state) {
   bytes_close(&image);
 }
 
-static void every_other_length_is_refused(void **state) {
-  (void)state;
+TEST(every_other_length_is_refused) {
   struct bytes image = small_image();
   for (size_t n = 0; n < image.n; n++) {
     struct bytes cut = {.data = image.data, .n = n};
@@ -287,8 +281,7 @@ static bool forged_is_taken(const struct forged *documents, size_t n) {
   return taken;
 }
 
-static void what_no_store_can_hold_is_refused(void **state) {
-  (void)state;
+TEST(what_no_store_can_hold_is_refused) {
   static char too_long[1000];
   memset(too_long, 'x', sizeof too_long - 1);
   const struct forged good[] = {{"a", "1", 9, "{}"}, {"a", "2", 1, "{}"}, {"b", "1", 1, "{}"}};
@@ -314,8 +307,7 @@ static void what_no_store_can_hold_is_refused(void **state) {
 }
 
 /* Goal: what a version before this one has written, or one to come, is refused, though all of it is there. */
-static void other_versions_are_refused(void **state) {
-  (void)state;
+TEST(other_versions_are_refused) {
   static const uint32_t versions[] = {0, 1, 3, 0x2000000};
   for (size_t i = 0; i < 4; i++) {
     struct bytes image = small_image(), without_keys = {0};
@@ -336,8 +328,7 @@ static void other_versions_are_refused(void **state) {
 
 /* Goal: a length from outside allocates nothing that is not coming, and overflows nothing. Numbers of the
  * header and of the record's head are set to extremes, each with right checksums. */
-static void hostile_numbers(void **state) {
-  (void)state;
+TEST(hostile_numbers) {
   static const uint64_t extremes[] = {0, 1, UINT32_MAX, (uint64_t)1 << 63, UINT64_MAX - 1, UINT64_MAX};
   const struct forged document = {"a", "1", 9, "{}"};
   for (size_t field = 8; field < IMAGE_HEADER_BYTES - 8; field += 8)
@@ -363,8 +354,7 @@ static void hostile_numbers(void **state) {
 }
 
 /* Goal: a document longer than all of them together is refused by its head, before there is memory for it. */
-static void too_long_a_document_is_refused_early(void **state) {
-  (void)state;
+TEST(too_long_a_document_is_refused_early) {
   const struct forged documents[] = {{"a", "1", 9, "{}"}, {"a", "2", 9, "{}"}};
   struct bytes image = forge(documents, 2);
   struct image_decoder *decoder = image_decoder_new(test_hash_key);
@@ -378,8 +368,7 @@ static void too_long_a_document_is_refused_early(void **state) {
 }
 
 /* Goal: no bytes at all make it crash. Random changes of a good image, in random pieces. */
-static void random_damage(void **state) {
-  (void)state;
+TEST(random_damage) {
   struct random random = {.state = 11};
   struct bytes image = small_image();
   for (int i = 0; i < 4000; i++) {
@@ -405,8 +394,7 @@ static void random_damage(void **state) {
 
 /* Goal: one that will not be gone on with is given back, to be released a little at a time; nothing is lost.
  */
-static void abandoned_at_every_byte(void **state) {
-  (void)state;
+TEST(abandoned_at_every_byte) {
   struct bytes image = small_image();
   for (size_t n = 0; n <= image.n; n++) {
     struct image_decoder *decoder = image_decoder_new(test_hash_key);
@@ -417,22 +405,4 @@ static void abandoned_at_every_byte(void **state) {
   }
   bytes_close(&image);
   assert_null(image_decoder_abandon(NULL));
-}
-
-UNIT(image) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(the_layout),
-      cmocka_unit_test(split_at_every_byte),
-      cmocka_unit_test(any_stretch_in_any_order),
-      cmocka_unit_test(the_tag),
-      cmocka_unit_test(every_changed_byte_is_refused),
-      cmocka_unit_test(every_other_length_is_refused),
-      cmocka_unit_test(what_no_store_can_hold_is_refused),
-      cmocka_unit_test(other_versions_are_refused),
-      cmocka_unit_test(hostile_numbers),
-      cmocka_unit_test(too_long_a_document_is_refused_early),
-      cmocka_unit_test(random_damage),
-      cmocka_unit_test(abandoned_at_every_byte),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

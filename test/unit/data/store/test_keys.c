@@ -35,8 +35,7 @@ static void assert_replayed(struct store *store, uint64_t index, const struct co
   store_result_close(&result);
 }
 
-static void the_second_time_is_told_of_the_first(void **state) {
-  (void)state;
+TEST(the_second_time_is_told_of_the_first) {
   struct store *store = store_new(test_hash_key);
   const struct command_once once = once_of(1, 1);
   const struct command command = with(put_command("c", "d", "1"), &once);
@@ -64,8 +63,7 @@ static void the_second_time_is_told_of_the_first(void **state) {
   store_free(store);
 }
 
-static void another_request_is_told_apart(void **state) {
-  (void)state;
+TEST(another_request_is_told_apart) {
   struct store *store = store_new(test_hash_key);
   const struct command_once first = once_of(1, 1), second = once_of(1, 2);
   struct command command = with(put_command("c", "d", "1"), &first);
@@ -84,8 +82,7 @@ static void another_request_is_told_apart(void **state) {
 }
 
 /* The shared key 1 is written before the raise, and the shared key 2 after it. */
-static void a_scoped_key_replays_only_a_first_try_from_before_the_raise(void **state) {
-  (void)state;
+TEST(a_scoped_key_replays_only_a_first_try_from_before_the_raise) {
   struct store *raised = store_new(test_hash_key);
   const struct command_once before = once_of(1, 1), after = once_of(2, 1);
   struct command command = with(put_command("c", "d", "1"), &before);
@@ -123,8 +120,7 @@ static void a_scoped_key_replays_only_a_first_try_from_before_the_raise(void **s
 }
 
 /* One of each; a conflict is decided as a success is. */
-static void every_decision_is_remembered(void **state) {
-  (void)state;
+TEST(every_decision_is_remembered) {
   struct store *store = store_new(test_hash_key);
   struct command create = put_command("c", "there", "1"), replace = put_command("c", "none", "1");
   create.condition = COMMAND_CREATE;
@@ -160,8 +156,7 @@ static void every_decision_is_remembered(void **state) {
   store_free(store);
 }
 
-static void which_operation_was_refused_is_remembered(void **state) {
-  (void)state;
+TEST(which_operation_was_refused_is_remembered) {
   struct store *store = store_new(test_hash_key);
   const struct command_once once = once_of(1, 1);
   const struct command operations[] = {put_command("c", "a", "1"), delete_command("c", "none")};
@@ -178,8 +173,7 @@ static void which_operation_was_refused_is_remembered(void **state) {
 }
 
 /* Nothing was decided: the same key comes again with the body that was computed anew. */
-static void a_base_that_moved_is_not_remembered(void **state) {
-  (void)state;
+TEST(a_base_that_moved_is_not_remembered) {
   struct store *store = store_new(test_hash_key);
   const struct command_once once = once_of(1, 1);
   struct command command = with(put_command("c", "d", "computed"), &once);
@@ -230,8 +224,7 @@ static size_t allocated_bytes(void) {
 
 /* The oldest is forgotten, whether or not it came again in between; what a view saw it goes on seeing; a
  * store that is made of the image is the same, and goes on in the same way. */
-static void the_newest_million(void **state) {
-  (void)state;
+TEST(the_newest_million) {
   const size_t before = allocated_bytes();
   struct store *store = store_new(test_hash_key);
   remember(store, 0, STORE_KEYS_MAX);
@@ -285,8 +278,7 @@ static void the_newest_million(void **state) {
 }
 
 /* Views of every moment around the end of a chunk, released in another order. */
-static void views_between_chunks(void **state) {
-  (void)state;
+TEST(views_between_chunks) {
   enum { KEYS = 3000, VIEWS = 30, EVERY = KEYS / VIEWS };
   struct store *store = store_new(test_hash_key);
   struct store_view *views[VIEWS];
@@ -352,8 +344,7 @@ static bool is_taken(const struct forged *keys, size_t n) {
   return taken;
 }
 
-static void what_no_command_leaves_is_refused(void **state) {
-  (void)state;
+TEST(what_no_command_leaves_is_refused) {
   const struct forged good[] = {{1, 1, 0, 0, 0}, {2, 5, 9, 4, 127}, {3, 9, 8, 0, 0}};
   assert_true(is_taken(good, 3));
   assert_true(is_taken(good + 1, 2));
@@ -384,8 +375,7 @@ static void what_no_command_leaves_is_refused(void **state) {
 }
 
 /* By its header already: there is no waiting for 60 MB of them. */
-static void more_than_there_may_be_are_refused(void **state) {
-  (void)state;
+TEST(more_than_there_may_be_are_refused) {
   for (uint64_t over = 0; over <= 1; over++) {
     struct bytes header = {0};
     struct image_decoder *decoder = image_decoder_new(test_hash_key);
@@ -400,20 +390,4 @@ static void more_than_there_may_be_are_refused(void **state) {
     image_decoder_free(decoder);
     bytes_close(&header);
   }
-}
-
-UNIT(keys) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(the_second_time_is_told_of_the_first),
-      cmocka_unit_test(another_request_is_told_apart),
-      cmocka_unit_test(a_scoped_key_replays_only_a_first_try_from_before_the_raise),
-      cmocka_unit_test(every_decision_is_remembered),
-      cmocka_unit_test(which_operation_was_refused_is_remembered),
-      cmocka_unit_test(a_base_that_moved_is_not_remembered),
-      cmocka_unit_test(the_newest_million),
-      cmocka_unit_test(views_between_chunks),
-      cmocka_unit_test(what_no_command_leaves_is_refused),
-      cmocka_unit_test(more_than_there_may_be_are_refused),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

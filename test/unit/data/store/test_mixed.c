@@ -307,8 +307,7 @@ static void run(struct world *w, uint64_t seed) {
   store_free(w->store);
 }
 
-static void agrees_with_the_model(void **state) {
-  (void)state;
+TEST(agrees_with_the_model) {
   static struct world world;
   for (unsigned i = 0; i < IDS; i++) snprintf(ids[i], sizeof ids[i], "%02u", i);
   for (uint64_t seed = 1; seed <= 4; seed++) {
@@ -317,9 +316,4 @@ static void agrees_with_the_model(void **state) {
   }
   for (size_t i = 0; i <= STORE_KEY_REUSED; i++) assert_true(world.seen[i] > 0);
   assert_true(world.replays > 100);
-}
-
-UNIT(mixed) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(agrees_with_the_model)};
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

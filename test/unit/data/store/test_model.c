@@ -217,16 +217,10 @@ static void run(uint64_t seed) {
   for (size_t i = 0; i < KEPT; i++) store_record_unref(w->kept[i]);
 }
 
-static void agrees_with_the_model(void **state) {
-  (void)state;
+TEST(agrees_with_the_model) {
   make_ids();
   for (uint64_t seed = 1; seed <= 4; seed++) {
     print_message("seed %d\n", (int)seed);
     run(seed);
   }
-}
-
-UNIT(model) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(agrees_with_the_model)};
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -19,8 +19,7 @@ static bool id_is_valid(const void *id, size_t n) {
   return valid;
 }
 
-static void collections(void **state) {
-  (void)state;
+TEST(collections) {
   static const char allowed[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.";
   for (int c = 0; c < 256; c++) {
     char name[2] = {'x', (char)c};
@@ -37,8 +36,7 @@ static void collections(void **state) {
   assert_true(collection_is_valid(".a", 2));
 }
 
-static void ids(void **state) {
-  (void)state;
+TEST(ids) {
   for (int c = 0; c < 128; c++) {
     char id[2] = {(char)c, 'x'};
     assert_int_equal(id_is_valid(id, 2), c >= 0x20 && c != 0x7f);
@@ -75,8 +73,7 @@ static size_t encode(uint32_t c, uint8_t out[4]) {
   return 4;
 }
 
-static void every_code_point(void **state) {
-  (void)state;
+TEST(every_code_point) {
   for (uint32_t c = 0x80; c < 0x200000; c++) {
     uint8_t text[4];
     size_t n = encode(c, text);
@@ -88,8 +85,7 @@ static void every_code_point(void **state) {
 
 /* All three bytes that begin like a longer character: valid exactly as two and one, or as three in shortest
  * form. */
-static void every_short_sequence(void **state) {
-  (void)state;
+TEST(every_short_sequence) {
   for (uint32_t sequence = 0; sequence < 1u << 24; sequence++) {
     uint8_t text[3] = {(uint8_t)(sequence >> 16), (uint8_t)(sequence >> 8), (uint8_t)sequence};
     if (text[0] < 0xc0) continue;
@@ -103,8 +99,7 @@ static void every_short_sequence(void **state) {
   }
 }
 
-static void broken_utf8(void **state) {
-  (void)state;
+TEST(broken_utf8) {
   static const char *const broken[] = {
       "\x80",
       "\xbf", /* a continuation without a lead */
@@ -136,13 +131,4 @@ static void broken_utf8(void **state) {
     if (id_is_valid(broken[i], strlen(broken[i]))) fail_msg("number %zu", i);
   static const char whole[] = "na\xc3\xafve \xe2\x82\xac \xf0\x9f\x98\x80";
   assert_true(id_is_valid(whole, strlen(whole)));
-}
-
-UNIT(names) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(collections),      cmocka_unit_test(ids),
-      cmocka_unit_test(every_code_point), cmocka_unit_test(every_short_sequence),
-      cmocka_unit_test(broken_utf8),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

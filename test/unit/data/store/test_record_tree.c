@@ -130,7 +130,7 @@ static size_t place(int order, size_t i) {
   }
 }
 
-static void in_every_order(void **state) {
+TEST_WITH(in_every_order, setup, teardown) {
   struct world *w = *state;
   for (int in = 0; in < 4; in++)
     for (int out = 0; out < 4; out++) {
@@ -147,7 +147,7 @@ static void in_every_order(void **state) {
     }
 }
 
-static void leaves_fill_up(void **state) {
+TEST_WITH(leaves_fill_up, setup, teardown) {
   struct world *w = *state;
   for (size_t i = 0; i < RECORDS; i++) add(w, i);
   assert_int_equal(check_nodes(&w->index).leaves, (RECORDS + ENTRIES_MAX - 1) / ENTRIES_MAX);
@@ -158,7 +158,7 @@ static void leaves_fill_up(void **state) {
 
 /* Each thinned leaf has a thin neighbour on the side that the removals come from: on either one they must
  * merge. */
-static void thinned_from_either_end(void **state) {
+TEST_WITH(thinned_from_either_end, setup, teardown) {
   struct world *w = *state;
   for (int descending = 0; descending <= 1; descending++) {
     for (size_t i = 0; i < RECORDS; i++)
@@ -172,7 +172,7 @@ static void thinned_from_either_end(void **state) {
 }
 
 /* Downwards into the gap behind full leaves, and upwards and downwards where others follow. */
-static void runs_between_others(void **state) {
+TEST_WITH(runs_between_others, setup, teardown) {
   struct world *w = *state;
   for (size_t i = 0; i < 1024; i++) add(w, i); /* all full: a multiple of ENTRIES_MAX */
   for (size_t i = 3000; i-- > 1024;) {
@@ -192,7 +192,7 @@ static void runs_between_others(void **state) {
   check(w);
 }
 
-static void come_and_go_at_random(void **state) {
+TEST_WITH(come_and_go_at_random, setup, teardown) {
   struct world *w = *state;
   struct random random = {.state = 42};
   for (int i = 0; i < 200000; i++) {
@@ -207,7 +207,7 @@ static void come_and_go_at_random(void **state) {
 }
 
 /* A replaced record must be gone from the inner nodes too: it is freed here, so a use would be seen. */
-static void replaced_everywhere(void **state) {
+TEST_WITH(replaced_everywhere, setup, teardown) {
   struct world *w = *state;
   for (size_t i = 0; i < RECORDS; i++) add(w, i);
   for (size_t i = 0; i < RECORDS; i++) {
@@ -237,7 +237,7 @@ static size_t own_nodes(const struct index_node *node) {
 
 /* Goal: what a change costs while the index is shared: one node a level, and none for the next change to the
  * same place. */
-static void copies_the_path_once(void **state) {
+TEST_WITH(copies_the_path_once, setup, teardown) {
   struct world *w = *state;
   for (size_t i = 0; i < RECORDS; i += 2) add(w, i);
   size_t levels = w->index.root->height + 1u;
@@ -259,7 +259,7 @@ static void copies_the_path_once(void **state) {
 }
 
 /* Goal: slices of the size asked for, whatever is shared. */
-static void closes_in_slices(void **state) {
+TEST_WITH(closes_in_slices, setup, teardown) {
   struct world *w = *state;
   for (size_t i = 0; i < RECORDS; i++) add(w, i);
   struct index shared = index_share(&w->index);
@@ -275,18 +275,4 @@ static void closes_in_slices(void **state) {
   assert_in_range(slices, RECORDS / 100, RECORDS / 100 + 1);
   for (size_t i = 0; i < RECORDS; i++) assert_int_equal(w->records[i]->references, 1 + w->in[i]);
   check(w);
-}
-
-UNIT(index) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test_setup_teardown(in_every_order, setup, teardown),
-      cmocka_unit_test_setup_teardown(leaves_fill_up, setup, teardown),
-      cmocka_unit_test_setup_teardown(thinned_from_either_end, setup, teardown),
-      cmocka_unit_test_setup_teardown(runs_between_others, setup, teardown),
-      cmocka_unit_test_setup_teardown(come_and_go_at_random, setup, teardown),
-      cmocka_unit_test_setup_teardown(replaced_everywhere, setup, teardown),
-      cmocka_unit_test_setup_teardown(copies_the_path_once, setup, teardown),
-      cmocka_unit_test_setup_teardown(closes_in_slices, setup, teardown),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -34,8 +34,7 @@ static void assert_body(const struct store *store, const char *id, uint64_t revi
   assert_true(slice_is(store_record_body(record), body));
 }
 
-static void all_of_it(void **state) {
-  (void)state;
+TEST(all_of_it) {
   struct store *store = store_of_two();
   const struct command operations[] = {
       on_condition(put_command("c", "a", "new"), COMMAND_IF_REVISION, 1),
@@ -69,8 +68,7 @@ static void all_of_it(void **state) {
 }
 
 /* What can go wrong in the second of three operations, and what it is called. */
-static void or_nothing(void **state) {
-  (void)state;
+TEST(or_nothing) {
   const struct {
     struct command command;
     enum store_outcome outcome;
@@ -107,8 +105,7 @@ static void or_nothing(void **state) {
 }
 
 /* One that would fail in any case is told of, though the first of them might come out otherwise. */
-static void bases(void **state) {
-  (void)state;
+TEST(bases) {
   struct store *store = store_of_two();
   const struct command moved = on_condition(put_command("c", "a", "x"), COMMAND_IF_BASE, 9);
   const struct command fits = on_condition(put_command("c", "b", "x"), COMMAND_IF_BASE, 2);
@@ -142,8 +139,7 @@ static void bases(void **state) {
   store_free(store);
 }
 
-static void each_for_itself(void **state) {
-  (void)state;
+TEST(each_for_itself) {
   struct store *store = store_of_two();
   const struct command operations[] = {
       on_condition(put_command("c", "a", "x"), COMMAND_CREATE, 0), /* fails, and nobody else minds */
@@ -174,8 +170,7 @@ static void each_for_itself(void **state) {
 }
 
 /* Two operations on one document: neither is before the other. */
-static void twice_the_same_document(void **state) {
-  (void)state;
+TEST(twice_the_same_document) {
   struct store *store = store_of_two();
   static const char *const ids[] = {"a", "none"}; /* of a document that is there, and of one that is not */
   for (size_t i = 0; i < 2; i++) {
@@ -195,8 +190,7 @@ static void twice_the_same_document(void **state) {
   store_free(store);
 }
 
-static void as_many_as_there_may_be(void **state) {
-  (void)state;
+TEST(as_many_as_there_may_be) {
   struct store *store = store_new(test_hash_key);
   static struct command operations[COMMAND_BATCH_MAX];
   static char ids[COMMAND_BATCH_MAX][4];
@@ -221,16 +215,4 @@ static void as_many_as_there_may_be(void **state) {
   assert_true(store_bytes(other) == store_bytes(store));
   store_free(other);
   store_free(store);
-}
-
-UNIT(several) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(all_of_it),
-      cmocka_unit_test(or_nothing),
-      cmocka_unit_test(bases),
-      cmocka_unit_test(each_for_itself),
-      cmocka_unit_test(twice_the_same_document),
-      cmocka_unit_test(as_many_as_there_may_be),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

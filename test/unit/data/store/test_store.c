@@ -58,8 +58,7 @@ static void assert_outcome(const struct outcome_row *row, bool present) {
   store_free(store);
 }
 
-static void every_condition(void **state) {
-  (void)state;
+TEST(every_condition) {
   for (size_t i = 0; i < sizeof outcomes / sizeof *outcomes; i++) {
     assert_outcome(&outcomes[i], true);
     assert_outcome(&outcomes[i], false);
@@ -67,8 +66,7 @@ static void every_condition(void **state) {
 }
 
 /* Revision 0 is no document's, and a document that was made anew is not the one of the old revision. */
-static void revisions_never_come_back(void **state) {
-  (void)state;
+TEST(revisions_never_come_back) {
   struct store *store = store_new(test_hash_key);
   struct command command = put_command("c", "d", "x");
   command.condition = COMMAND_IF_REVISION;
@@ -88,8 +86,7 @@ static void revisions_never_come_back(void **state) {
   store_free(store);
 }
 
-static void malformed_changes_nothing(void **state) {
-  (void)state;
+TEST(malformed_changes_nothing) {
   struct store *store = store_new(test_hash_key);
   put(store, 1, "c", "d", "body");
   struct store_result result = {.outcome = STORE_EXISTS};
@@ -108,8 +105,7 @@ static void malformed_changes_nothing(void **state) {
   store_free(store);
 }
 
-static void a_reference_outlives_the_document(void **state) {
-  (void)state;
+TEST(a_reference_outlives_the_document) {
   struct store *store = store_new(test_hash_key);
   put(store, 1, "c", "d", "first");
   struct store_record *first = store_record_ref(store_get(store, slice_of("c"), slice_of("d")));
@@ -146,8 +142,7 @@ static void assert_listing(const struct store *store, const char *collection, co
 
 /* Byte order: capitals first, a prefix before what it begins, high bytes last. A collection ends where the
  * next one begins, also where names begin alike. */
-static void listing_order(void **state) {
-  (void)state;
+TEST(listing_order) {
   struct store *store = store_new(test_hash_key);
   static const char *const documents[][2] = {{"b", "z"},  {"b", "\xc3\xa9"}, {"b", "a"},  {"b", "ab"},
                                              {"b", "Z"},  {"b", "10"},       {"b", "9"},  {"a", "z"},
@@ -182,8 +177,7 @@ static void assert_collections(const struct store *store, const char *expected) 
   bytes_close(&all);
 }
 
-static void collections_exist_while_they_hold_a_document(void **state) {
-  (void)state;
+TEST(collections_exist_while_they_hold_a_document) {
   struct store *store = store_new(test_hash_key);
   assert_collections(store, "");
   put(store, 1, "b", "1", "x");
@@ -208,8 +202,7 @@ static void collections_exist_while_they_hold_a_document(void **state) {
 }
 
 /* Where the collection ends and the id begins must not be guessed. */
-static void names_are_not_run_together(void **state) {
-  (void)state;
+TEST(names_are_not_run_together) {
   struct store *store = store_new(test_hash_key);
   put(store, 1, "ab", "c", "1");
   assert_null(store_get(store, slice_of("a"), slice_of("bc")));
@@ -220,8 +213,7 @@ static void names_are_not_run_together(void **state) {
 }
 
 /* A path of any length may be looked up. */
-static void odd_names_are_not_found(void **state) {
-  (void)state;
+TEST(odd_names_are_not_found) {
   struct store *store = store_new(test_hash_key);
   static char longest[2000];
   memset(longest, 'x', sizeof longest);
@@ -234,18 +226,4 @@ static void odd_names_are_not_found(void **state) {
     }
   store_free(store);
   store_free(NULL);
-}
-
-UNIT(store) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(every_condition),
-      cmocka_unit_test(revisions_never_come_back),
-      cmocka_unit_test(malformed_changes_nothing),
-      cmocka_unit_test(a_reference_outlives_the_document),
-      cmocka_unit_test(listing_order),
-      cmocka_unit_test(collections_exist_while_they_hold_a_document),
-      cmocka_unit_test(names_are_not_run_together),
-      cmocka_unit_test(odd_names_are_not_found),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

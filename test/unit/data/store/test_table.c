@@ -72,9 +72,8 @@ static size_t places(const struct table *t) {
   return n;
 }
 
-static void grows_and_shrinks_step_by_step(void **state) {
+TEST(grows_and_shrinks_step_by_step) {
   enum { STEP_MAX = 32, EMPTY_PLACES = 8 * TABLE_PARTS };
-  (void)state;
   struct table t;
   table_init(&t, hash_key);
   assert_int_equal(places(&t), 0);
@@ -103,8 +102,7 @@ static void grows_and_shrinks_step_by_step(void **state) {
 }
 
 /* To and fro over the sizes at which parts grow and shrink. */
-static void flutters_nowhere(void **state) {
-  (void)state;
+TEST(flutters_nowhere) {
   struct table t;
   size_t first = 0, end = 0;
   struct random random = {.state = 3};
@@ -122,8 +120,7 @@ static void flutters_nowhere(void **state) {
   close_with_records(&t);
 }
 
-static void replaces_in_place(void **state) {
-  (void)state;
+TEST(replaces_in_place) {
   struct table t;
   table_init(&t, hash_key);
   for (size_t i = 0; i < 5000; i++) add(&t, i);
@@ -139,14 +136,13 @@ static void replaces_in_place(void **state) {
 
 /* The hashes are the test's own: few different ones, with homes at both ends of one part. So equal hashes
  * must be told apart, and entries are pushed over the end and move back over it. */
-static void collides_around_the_end(void **state) {
+TEST(collides_around_the_end) {
   static const uint64_t hashes[] = {0xffff, 0xfffe, 0xf000, 0xc000, 0, 1, 0x1000};
   enum { N = 60, HASHES = sizeof hashes / sizeof hashes[0] };
   struct store_record *records[N];
   bool in[N] = {false};
   struct random random = {.state = 5};
   struct table t;
-  (void)state;
   table_init(&t, hash_key);
   for (size_t i = 0; i < N; i++) records[i] = new_record(i);
   for (int step = 0; step < 6000; step++) {
@@ -163,8 +159,7 @@ static void collides_around_the_end(void **state) {
   for (size_t i = 0; i < N; i++) store_record_unref(records[i]);
 }
 
-static void parts_are_even(void **state) {
-  (void)state;
+TEST(parts_are_even) {
   struct table t;
   table_init(&t, hash_key);
   for (size_t i = 0; i < RECORDS; i++) add(&t, i);
@@ -172,8 +167,7 @@ static void parts_are_even(void **state) {
   close_with_records(&t);
 }
 
-static void the_hash_is_keyed_and_unambiguous(void **state) {
-  (void)state;
+TEST(the_hash_is_keyed_and_unambiguous) {
   static const uint8_t other_key[STORE_HASH_KEY_BYTES] = "another one";
   struct table t, other;
   table_init(&t, hash_key);
@@ -186,16 +180,4 @@ static void the_hash_is_keyed_and_unambiguous(void **state) {
                        table_hash(&t, slice_of("a"), slice_of("bc")));
   table_close(&t);
   table_close(&other);
-}
-
-UNIT(table) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(grows_and_shrinks_step_by_step),
-      cmocka_unit_test(flutters_nowhere),
-      cmocka_unit_test(replaces_in_place),
-      cmocka_unit_test(collides_around_the_end),
-      cmocka_unit_test(parts_are_even),
-      cmocka_unit_test(the_hash_is_keyed_and_unambiguous),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

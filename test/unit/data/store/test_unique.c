@@ -43,8 +43,7 @@ static bool has_plain_index(const struct store *store) {
 
 /* ---- Values ---- */
 
-static void values_are_compared_by_their_meaning(void **state) {
-  (void)state;
+TEST(values_are_compared_by_their_meaning) {
   static const struct {
     const char *index, *first, *second;
     bool clashes, clashes_caseless;
@@ -104,8 +103,7 @@ static void values_are_compared_by_their_meaning(void **state) {
   }
 }
 
-static void whole_values_count_anywhere_in_a_document(void **state) {
-  (void)state;
+TEST(whole_values_count_anywhere_in_a_document) {
   struct store *store = store_with_index("v", UNIQUE_EXACT);
   struct bytes body = {0};
   for (int i = 0; i < 3; i++) {
@@ -131,8 +129,7 @@ static enum store_outcome write_numbers(const char *index, const char *begin, in
   return result;
 }
 
-static void values_are_limited(void **state) {
-  (void)state;
+TEST(values_are_limited) {
   assert_int_equal(write_numbers("v", "{\"v\":[", UNIQUE_VALUES_MAX, "]}"), STORE_CREATED);
   assert_int_equal(write_numbers("v", "{\"v\":[", UNIQUE_VALUES_MAX + 1, "]}"), STORE_TOO_MANY_VALUES);
   assert_int_equal(write_numbers("v", "{\"v\":[[", UNIQUE_VALUES_MAX - 1, "]]}"), STORE_CREATED);
@@ -144,8 +141,7 @@ static void values_are_limited(void **state) {
 
 /* ---- Checks ---- */
 
-static void another_kind_takes_over_only_when_it_is_checked(void **state) {
-  (void)state;
+TEST(another_kind_takes_over_only_when_it_is_checked) {
   struct store *store = store_with_index("v", UNIQUE_CASELESS);
   write_document(store, "a", "{\"v\":\"x\"}");
   assert_int_equal(index_command(store, COMMAND_DECLARE_INDEX, "v", UNIQUE_NONE, 0), STORE_EXISTS);
@@ -167,8 +163,7 @@ static void another_kind_takes_over_only_when_it_is_checked(void **state) {
   store_free(store);
 }
 
-static void an_image_begins_with_the_check(void **state) {
-  (void)state;
+TEST(an_image_begins_with_the_check) {
   static const char rest[] = "\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0" /* no clock, no raise */
                              "\0\0\0\0\0\0\0\0"                                 /* no forget */
                              "\1\1\1cv"                                         /* one index */
@@ -200,8 +195,7 @@ static void an_image_begins_with_the_check(void **state) {
   store_free(store);
 }
 
-static void tables_are_freed_in_steps(void **state) {
-  (void)state;
+TEST(tables_are_freed_in_steps) {
   enum { DOCUMENTS = 3000 };
   struct store *store = store_with_index("v", UNIQUE_EXACT);
   char id[16], body[32];
@@ -302,8 +296,7 @@ static void write_randomly(struct store *store, struct model *m, struct random *
   store_result_close(&result);
 }
 
-static void random_commands_agree_with_a_model(void **state) {
-  (void)state;
+TEST(random_commands_agree_with_a_model) {
   struct random random = {48};
   struct store *store = store_new(test_hash_key);
   struct model m = {0};
@@ -351,17 +344,4 @@ static void random_commands_agree_with_a_model(void **state) {
   }
   assert_true(checks_passed > 100 && checks_failed > 50);
   store_free(store);
-}
-
-UNIT(unique) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(values_are_compared_by_their_meaning),
-      cmocka_unit_test(whole_values_count_anywhere_in_a_document),
-      cmocka_unit_test(values_are_limited),
-      cmocka_unit_test(another_kind_takes_over_only_when_it_is_checked),
-      cmocka_unit_test(an_image_begins_with_the_check),
-      cmocka_unit_test(tables_are_freed_in_steps),
-      cmocka_unit_test(random_commands_agree_with_a_model),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

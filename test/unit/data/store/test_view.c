@@ -187,8 +187,7 @@ static void run(uint64_t seed) {
   }
 }
 
-static void views_stay_as_they_were(void **state) {
-  (void)state;
+TEST(views_stay_as_they_were) {
   for (uint64_t seed = 1; seed <= 4; seed++) {
     print_message("seed %d\n", (int)seed);
     run(seed);
@@ -199,8 +198,7 @@ static void views_stay_as_they_were(void **state) {
 
 /* Goal: the hash follows from the documents alone, not from the way to them, and differs in whatever they
  * differ. */
-static void the_hash_is_of_what_is_there(void **state) {
-  (void)state;
+TEST(the_hash_is_of_what_is_there) {
   struct store *one = store_new(test_hash_key), *other = store_new(test_hash_key);
   struct state_hash empty = {0};
   assert_true(state_hash_equal(store_state_hash(one), empty));
@@ -232,8 +230,7 @@ static void the_hash_is_of_what_is_there(void **state) {
 }
 
 /* Goal: where one name ends and the next begins is in the hash. */
-static void the_hash_is_unambiguous(void **state) {
-  (void)state;
+TEST(the_hash_is_unambiguous) {
   static const char *const splits[][3] = {{"ab", "c", "d"}, {"a", "bc", "d"}, {"a", "b", "cd"}};
   struct state_hash hashes[3];
   for (size_t i = 0; i < 3; i++) {
@@ -245,13 +242,4 @@ static void the_hash_is_unambiguous(void **state) {
   assert_false(state_hash_equal(hashes[0], hashes[1]));
   assert_false(state_hash_equal(hashes[1], hashes[2]));
   assert_false(state_hash_equal(hashes[0], hashes[2]));
-}
-
-UNIT(view) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(views_stay_as_they_were),
-      cmocka_unit_test(the_hash_is_of_what_is_there),
-      cmocka_unit_test(the_hash_is_unambiguous),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,13 +7,10 @@
 #include "base/random.h"
 #include "disk/internal.h"
 #include "fake_files.h"
+#include "unit.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 enum { LOG_CASE_ENTRIES_MAX = 4096, LOG_CASE_SEGMENT_BYTES = 4096 };
 

@@ -5,13 +5,10 @@
 #include "base/random.h"
 #include "disk/internal.h"
 #include "fake_files.h"
+#include "unit.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 enum { SECTOR = FILES_SECTOR_BYTES, FRAMES_MAX = 32, FILE_BYTES = 16 * 1024 };
 

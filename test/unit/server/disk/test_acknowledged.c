@@ -6,12 +6,8 @@
 #include "fake_files.h"
 
 #include <errno.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <xxhash.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -95,8 +91,7 @@ static void scene_end(struct scene *s) {
   fake_files_free(s->files);
 }
 
-static void what_is_lacking_is_known_until_the_log_is_as_new(void **state) {
-  (void)state;
+TEST(what_is_lacking_is_known_until_the_log_is_as_new) {
   struct scene s = scene_new();
   assert_int_equal(restart(&s).index, 0);
   assert_int_equal(lack(&s, 2, 11), 0);
@@ -114,8 +109,7 @@ static void what_is_lacking_is_known_until_the_log_is_as_new(void **state) {
 }
 
 /* By its last term first: a newer leader has said what counts. */
-static void a_newer_term_is_as_new(void **state) {
-  (void)state;
+TEST(a_newer_term_is_as_new) {
   struct scene s = scene_new();
   assert_int_equal(lack(&s, 2, 100), 0);
   append(&s, 6, 3);
@@ -123,8 +117,7 @@ static void a_newer_term_is_as_new(void **state) {
   scene_end(&s);
 }
 
-static void it_is_forgotten_when_the_core_says_so(void **state) {
-  (void)state;
+TEST(it_is_forgotten_when_the_core_says_so) {
   struct scene s = scene_new();
   assert_int_equal(lack(&s, 2, 11), 0);
   assert_int_equal(lack(&s, 3, 12), 0);
@@ -136,8 +129,7 @@ static void it_is_forgotten_when_the_core_says_so(void **state) {
   scene_end(&s);
 }
 
-static void another_identity_has_acknowledged_nothing(void **state) {
-  (void)state;
+TEST(another_identity_has_acknowledged_nothing) {
   struct scene s = scene_new();
   assert_int_equal(lack(&s, 2, 11), 0);
   s.sequence = 0; /* it takes its identity once more: what there was is gone */
@@ -147,8 +139,7 @@ static void another_identity_has_acknowledged_nothing(void **state) {
   scene_end(&s);
 }
 
-static void it_has_these_bytes(void **state) {
-  (void)state;
+TEST(it_has_these_bytes) {
   struct scene s = scene_new();
   struct bytes content = {0}, expected = {0};
   assert_int_equal(lack(&s, 2, 11), 0);
@@ -169,8 +160,7 @@ static void it_has_these_bytes(void **state) {
 }
 
 /* Without it the node might give a vote that it must not give. */
-static void a_damaged_one_is_refused(void **state) {
-  (void)state;
+TEST(a_damaged_one_is_refused) {
   struct scene s = scene_new();
   struct coracle_raft_position acknowledged;
   assert_int_equal(lack(&s, 2, 11), 0);
@@ -188,8 +178,7 @@ static void a_damaged_one_is_refused(void **state) {
   scene_end(&s);
 }
 
-static void a_crash_leaves_the_old_one_or_the_new_one(void **state) {
-  (void)state;
+TEST(a_crash_leaves_the_old_one_or_the_new_one) {
   unsigned before = 0, after = 0;
   for (uint64_t changes = 0; changes < CHANGES_MAX; changes++) {
     struct scene s = scene_new();
@@ -208,25 +197,10 @@ static void a_crash_leaves_the_old_one_or_the_new_one(void **state) {
   assert_true(before > 2 && after > 2);
 }
 
-static void a_full_disk_is_waited_for(void **state) {
-  (void)state;
+TEST(a_full_disk_is_waited_for) {
   struct scene s = scene_new();
   fake_files_set_room(s.files, fake_files_used(s.files));
   assert_int_equal(lack(&s, 2, 11), CORACLE_EFULL);
   assert_int_equal(restart(&s).index, 11);
   scene_end(&s);
-}
-
-UNIT(acknowledged) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(what_is_lacking_is_known_until_the_log_is_as_new),
-      cmocka_unit_test(a_newer_term_is_as_new),
-      cmocka_unit_test(it_is_forgotten_when_the_core_says_so),
-      cmocka_unit_test(another_identity_has_acknowledged_nothing),
-      cmocka_unit_test(it_has_these_bytes),
-      cmocka_unit_test(a_damaged_one_is_refused),
-      cmocka_unit_test(a_crash_leaves_the_old_one_or_the_new_one),
-      cmocka_unit_test(a_full_disk_is_waited_for),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,11 +6,7 @@
 #include "fake_files.h"
 
 #include <errno.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -86,8 +82,7 @@ static void scene_end(struct scene *s) {
   fake_files_free(s->files);
 }
 
-static void what_was_noted_is_known_again(void **state) {
-  (void)state;
+TEST(what_was_noted_is_known_again) {
   struct scene s = scene_new();
   assert_int_equal(restart(&s, false), 0);
   assert_int_equal(note(&s, 3, 2), 0);
@@ -100,8 +95,7 @@ static void what_was_noted_is_known_again(void **state) {
 }
 
 /* Of an index beyond the log, or of another term there: this log may hold anything else. */
-static void what_the_log_does_not_have_is_not_believed(void **state) {
-  (void)state;
+TEST(what_the_log_does_not_have_is_not_believed) {
   struct scene s = scene_new();
   assert_int_equal(note(&s, 6, 2), 0);
   assert_int_equal(restart(&s, false), 0);
@@ -114,8 +108,7 @@ static void what_the_log_does_not_have_is_not_believed(void **state) {
 }
 
 /* An identity begins another log, whose entries may have the same numbers. */
-static void another_identity_begins_anew(void **state) {
-  (void)state;
+TEST(another_identity_begins_anew) {
   struct scene s = scene_new();
   struct disk_fault fault;
   struct disk_commit foreign = {.id = ID, .index = 2, .term = 2};
@@ -129,8 +122,7 @@ static void another_identity_begins_anew(void **state) {
   scene_end(&s);
 }
 
-static void damage_does_no_harm(void **state) {
-  (void)state;
+TEST(damage_does_no_harm) {
   struct scene s = scene_new();
   assert_int_equal(note(&s, 5, 2), 0);
   for (uint64_t i = 0; i < COMMIT_FILE_BYTES; i++) {
@@ -148,8 +140,7 @@ static void damage_does_no_harm(void **state) {
   scene_end(&s);
 }
 
-static void a_full_disk_notes_nothing(void **state) {
-  (void)state;
+TEST(a_full_disk_notes_nothing) {
   struct scene s = scene_new();
   fake_files_set_room(s.files, fake_files_used(s.files));
   assert_int_equal(note(&s, 5, 2), 0);
@@ -161,23 +152,10 @@ static void a_full_disk_notes_nothing(void **state) {
 }
 
 /* Where one operation fails others may have: the process ends, as for any file. */
-static void a_sick_disk_is_told(void **state) {
-  (void)state;
+TEST(a_sick_disk_is_told) {
   struct scene s = scene_new();
   assert_int_equal(note(&s, 4, 2), 0);
   fake_files_fail(s.files, FAKE_BIT(FAKE_WRITE), 0, -EIO);
   assert_int_equal(note(&s, 5, 2), CORACLE_EIO);
   scene_end(&s);
-}
-
-UNIT(commit) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(what_was_noted_is_known_again),
-      cmocka_unit_test(what_the_log_does_not_have_is_not_believed),
-      cmocka_unit_test(another_identity_begins_anew),
-      cmocka_unit_test(damage_does_no_harm),
-      cmocka_unit_test(a_full_disk_notes_nothing),
-      cmocka_unit_test(a_sick_disk_is_told),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

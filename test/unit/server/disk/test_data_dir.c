@@ -6,11 +6,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
-#include <setjmp.h>
 #include <signal.h>
 #include <spawn.h>
-#include <stdarg.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,8 +15,6 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -74,8 +69,7 @@ static void open_and_close(const char *name) {
   data_dir_close(lock);
 }
 
-static void missing_parents_are_made_private(void **state) {
-  (void)state;
+TEST_WITH(missing_parents_are_made_private, make_scratch, remove_scratch) {
   open_and_close("one/two//three/");
   assert_mode("one", 0700);
   assert_mode("one/two", 0700);
@@ -84,8 +78,7 @@ static void missing_parents_are_made_private(void **state) {
   open_and_close("one/two/three"); /* and again, now that it exists */
 }
 
-static void what_exists_is_left_as_it_is(void **state) {
-  (void)state;
+TEST_WITH(what_exists_is_left_as_it_is, make_scratch, remove_scratch) {
   assert_int_equal(mkdir(under_scratch("mine"), 0750), 0);
   int file = open(under_scratch("mine/lock"), O_WRONLY | O_CREAT, 0640);
   assert_int_equal(write(file, "kept", 4), 4);
@@ -122,16 +115,14 @@ static void kill_child(pid_t child) {
   assert_int_equal(waitpid(child, NULL, 0), child);
 }
 
-static void only_one_process_at_a_time(void **state) {
-  (void)state;
+TEST_WITH(only_one_process_at_a_time, make_scratch, remove_scratch) {
   pid_t child = hold_in_child("data");
   assert_refused("data", CORACLE_EBUSY, "another process");
   kill_child(child);
   open_and_close("data"); /* a killed process leaves no lock behind */
 }
 
-static void a_closed_directory_is_free(void **state) {
-  (void)state;
+TEST_WITH(a_closed_directory_is_free, make_scratch, remove_scratch) {
   int lock = data_dir_open(under_scratch("data"), why, sizeof why);
   assert_true(lock >= 0);
   assert_refused("data", CORACLE_EBUSY, "another process");
@@ -140,8 +131,7 @@ static void a_closed_directory_is_free(void **state) {
 }
 
 /* A program that the holder starts and that outlives it must not keep the directory. */
-static void the_lock_is_not_inherited(void **state) {
-  (void)state;
+TEST_WITH(the_lock_is_not_inherited, make_scratch, remove_scratch) {
   pid_t child;
   char *const arguments[] = {"sleep", "30", NULL};
   int lock = data_dir_open(under_scratch("data"), why, sizeof why);
@@ -154,8 +144,7 @@ static void the_lock_is_not_inherited(void **state) {
   data_dir_close(again);
 }
 
-static void a_file_in_its_place_is_refused(void **state) {
-  (void)state;
+TEST_WITH(a_file_in_its_place_is_refused, make_scratch, remove_scratch) {
   close(open(under_scratch("file"), O_WRONLY | O_CREAT, 0600));
   assert_refused("file", CORACLE_EIO, strerror(ENOTDIR));
   assert_refused("file/data", CORACLE_EIO, strerror(ENOTDIR));
@@ -164,8 +153,7 @@ static void a_file_in_its_place_is_refused(void **state) {
   assert_refused("pipe", CORACLE_EIO, strerror(ENOTDIR));
 }
 
-static void a_link_as_lock_file_is_refused(void **state) {
-  (void)state;
+TEST_WITH(a_link_as_lock_file_is_refused, make_scratch, remove_scratch) {
   struct stat status;
   assert_int_equal(mkdir(under_scratch("data"), 0700), 0);
   assert_int_equal(symlink("../elsewhere", under_scratch("data/lock")), 0);
@@ -178,8 +166,7 @@ static void a_link_as_lock_file_is_refused(void **state) {
 }
 
 /* In a child, which first gives up being root if it is. */
-static void an_unwritable_parent_is_refused(void **state) {
-  (void)state;
+TEST_WITH(an_unwritable_parent_is_refused, make_scratch, remove_scratch) {
   int status;
   assert_int_equal(mkdir(under_scratch("parent"), 0555), 0);
   pid_t child = fork();
@@ -193,8 +180,7 @@ static void an_unwritable_parent_is_refused(void **state) {
   assert_int_equal(status, 0);
 }
 
-static void impossible_paths_are_refused(void **state) {
-  (void)state;
+TEST_WITH(impossible_paths_are_refused, make_scratch, remove_scratch) {
   char name[300];
   memset(name, 'x', sizeof name - 1);
   name[sizeof name - 1] = '\0';
@@ -208,8 +194,7 @@ static void impossible_paths_are_refused(void **state) {
 }
 
 /* Whoever only asks makes nothing, and takes nothing from the next process. */
-static void looking_leaves_no_trace(void **state) {
-  (void)state;
+TEST_WITH(looking_leaves_no_trace, make_scratch, remove_scratch) {
   struct stat status;
   bool in_use = true;
   assert_int_equal(data_dir_look(under_scratch("nowhere"), &in_use, why, sizeof why), CORACLE_ENOTFOUND);
@@ -238,8 +223,7 @@ static void looking_leaves_no_trace(void **state) {
 }
 
 /* One that only looks is no process that uses it: whoever starts meanwhile waits for the moment. */
-static void a_look_is_not_in_the_way(void **state) {
-  (void)state;
+TEST_WITH(a_look_is_not_in_the_way, make_scratch, remove_scratch) {
   int ready[2];
   uint8_t byte = 1;
   open_and_close("data");
@@ -262,8 +246,7 @@ static void a_look_is_not_in_the_way(void **state) {
 }
 
 /* A note is one line, of the last process that left one. */
-static void a_note_is_found_again(void **state) {
-  (void)state;
+TEST_WITH(a_note_is_found_again, make_scratch, remove_scratch) {
   struct data_dir_owner owner;
   char long_note[2 * DATA_DIR_NOTE_BYTES_MAX];
   memset(long_note, 'x', sizeof long_note - 1);
@@ -288,22 +271,4 @@ static void a_note_is_found_again(void **state) {
   assert_int_equal(truncate(under_scratch("data/lock"), 3), 0);
   assert_int_equal(data_dir_owner(under_scratch("data"), &owner), 0);
   assert_string_equal(owner.note, "");
-}
-
-UNIT(data_dir) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test_setup_teardown(missing_parents_are_made_private, make_scratch, remove_scratch),
-      cmocka_unit_test_setup_teardown(what_exists_is_left_as_it_is, make_scratch, remove_scratch),
-      cmocka_unit_test_setup_teardown(only_one_process_at_a_time, make_scratch, remove_scratch),
-      cmocka_unit_test_setup_teardown(a_closed_directory_is_free, make_scratch, remove_scratch),
-      cmocka_unit_test_setup_teardown(the_lock_is_not_inherited, make_scratch, remove_scratch),
-      cmocka_unit_test_setup_teardown(a_file_in_its_place_is_refused, make_scratch, remove_scratch),
-      cmocka_unit_test_setup_teardown(a_link_as_lock_file_is_refused, make_scratch, remove_scratch),
-      cmocka_unit_test_setup_teardown(an_unwritable_parent_is_refused, make_scratch, remove_scratch),
-      cmocka_unit_test_setup_teardown(impossible_paths_are_refused, make_scratch, remove_scratch),
-      cmocka_unit_test_setup_teardown(looking_leaves_no_trace, make_scratch, remove_scratch),
-      cmocka_unit_test_setup_teardown(a_look_is_not_in_the_way, make_scratch, remove_scratch),
-      cmocka_unit_test_setup_teardown(a_note_is_found_again, make_scratch, remove_scratch),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

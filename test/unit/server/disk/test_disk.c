@@ -12,12 +12,8 @@
 #include "fake_files.h"
 
 #include <errno.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <xxhash.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -378,8 +374,7 @@ static bool try_crash(uint64_t seed, uint64_t changes) {
   return crashed;
 }
 
-static void crashes_at_every_change_lose_nothing_durable(void **state) {
-  (void)state;
+TEST(crashes_at_every_change_lose_nothing_durable) {
   const char *given = getenv("DISK_SEEDS");
   const uint64_t seeds = given != NULL ? strtoull(given, NULL, 10) : 12;
   for (uint64_t seed = 1; seed <= seeds; seed++)
@@ -389,8 +384,7 @@ static void crashes_at_every_change_lose_nothing_durable(void **state) {
 
 /* ---- No room ---- */
 
-static void a_full_disk_delays_what_is_asked_for_and_loses_none_of_it(void **state) {
-  (void)state;
+TEST(a_full_disk_delays_what_is_asked_for_and_loses_none_of_it) {
   int full = 0;
   for (uint64_t seed = 1; seed <= 200; seed++) {
     struct run *run = run_new(seed);
@@ -424,8 +418,7 @@ static void a_full_disk_delays_what_is_asked_for_and_loses_none_of_it(void **sta
 
 /* A file system that copies on write (btrfs) may have no room for any write, also where something was before:
  * for a vote, too, or to note a segment or a snapshot. */
-static void a_write_without_room_is_done_again_and_nothing_twice(void **state) {
-  (void)state;
+TEST(a_write_without_room_is_done_again_and_nothing_twice) {
   int full = 0, given_up = 0;
   for (uint64_t seed = 1; seed <= 300; seed++) {
     struct run *run = run_new(seed);
@@ -477,8 +470,7 @@ static void restart(struct run *run) {
 
 /* On a full disk of that kind the spare segment's room is all that there is for votes, and for a start. When
  * that is taken too, a vote waits for some. */
-static void votes_have_the_room_of_the_spare(void **state) {
-  (void)state;
+TEST(votes_have_the_room_of_the_spare) {
   for (uint64_t seed = 1; seed <= 50; seed++) {
     struct run *run = run_new(seed);
     struct disk_found found;
@@ -513,8 +505,7 @@ static void votes_have_the_room_of_the_spare(void **state) {
 
 /* ---- Errors ---- */
 
-static void a_failed_sync_ends_the_process_and_what_it_left_is_not_believed(void **state) {
-  (void)state;
+TEST(a_failed_sync_ends_the_process_and_what_it_left_is_not_believed) {
   for (uint64_t seed = 1; seed <= 300; seed++) {
     struct run *run = run_new(seed);
     struct disk_fault fault = {{0}};
@@ -539,8 +530,7 @@ static void a_failed_sync_ends_the_process_and_what_it_left_is_not_believed(void
 
 /* ---- Other starts ---- */
 
-static void every_start_has_a_greater_number_and_the_same_id(void **state) {
-  (void)state;
+TEST(every_start_has_a_greater_number_and_the_same_id) {
   struct run run = {.random = {1}, .files = fake_files_new(1)};
   struct disk_found found;
   struct disk_fault fault;
@@ -565,8 +555,7 @@ static void refused(struct fake_files *files, const char *text) {
   if (strstr(fault.text, text) == NULL) fail_msg("\"%s\" is not in \"%s\"", text, fault.text);
 }
 
-static void data_without_its_meta_files_is_no_new_node(void **state) {
-  (void)state;
+TEST(data_without_its_meta_files_is_no_new_node) {
   struct run *run = run_new(4);
   assert_true(begin_first(run) && write_items(run, ITEMS));
   struct fake_files *copy = fake_files_copy(run->files, 1);
@@ -576,17 +565,4 @@ static void data_without_its_meta_files_is_no_new_node(void **state) {
   refused(copy, "meta-1 and meta-2 are missing");
   fake_files_free(copy);
   run_free(run);
-}
-
-UNIT(disk) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(crashes_at_every_change_lose_nothing_durable),
-      cmocka_unit_test(a_full_disk_delays_what_is_asked_for_and_loses_none_of_it),
-      cmocka_unit_test(a_write_without_room_is_done_again_and_nothing_twice),
-      cmocka_unit_test(votes_have_the_room_of_the_spare),
-      cmocka_unit_test(a_failed_sync_ends_the_process_and_what_it_left_is_not_believed),
-      cmocka_unit_test(every_start_has_a_greater_number_and_the_same_id),
-      cmocka_unit_test(data_without_its_meta_files_is_no_new_node),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,8 +11,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
@@ -21,8 +19,6 @@
 #include <sys/un.h>
 #include <time.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -166,8 +162,7 @@ static void assert_content(int file, const char *expected) {
 
 /* ---- Opening ---- */
 
-static void a_file_is_made_written_and_read(void **state) {
-  (void)state;
+TEST_WITH(a_file_is_made_written_and_read, set_up, tear_down) {
   const mode_t before = umask(0);
   const int file = create("a");
   umask(before);
@@ -195,8 +190,7 @@ static void a_file_is_made_written_and_read(void **state) {
 
 /* A FIFO that nobody writes to would keep us waiting; whoever can put a symbolic link there would have us
  * write to any file of the user's. */
-static void what_is_no_regular_file_is_refused(void **state) {
-  (void)state;
+TEST_WITH(what_is_no_regular_file_is_refused, set_up, tear_down) {
   struct sockaddr_un address = {.sun_family = AF_UNIX};
   const int listener = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
   files.close(files.context, create("file"));
@@ -220,16 +214,14 @@ static void what_is_no_regular_file_is_refused(void **state) {
   close(listener);
 }
 
-static void only_a_directory_is_opened(void **state) {
-  (void)state;
+TEST_WITH(only_a_directory_is_opened, set_up, tear_down) {
   struct files other;
   files.close(files.context, create("file"));
   assert_int_equal(files_open(in("file"), &other), -ENOTDIR);
   assert_int_equal(files_open(in("missing"), &other), -ENOENT);
 }
 
-static void the_directory_may_be_moved(void **state) {
-  (void)state;
+TEST_WITH(the_directory_may_be_moved, set_up, tear_down) {
   assert_return_code(rename(folder, moved), errno);
   const int file = create("a");
   files.close(files.context, file);
@@ -238,8 +230,7 @@ static void the_directory_may_be_moved(void **state) {
 }
 
 /* Clients may have them all for a moment, which is no fault of the disk. */
-static void a_descriptor_is_waited_for(void **state) {
-  (void)state;
+TEST_WITH(a_descriptor_is_waited_for, set_up, tear_down) {
   run_out_of_descriptors(5);
   const int file = create("a");
   assert_int_equal(naps, 5);
@@ -251,8 +242,7 @@ static void a_descriptor_is_waited_for(void **state) {
   assert_int_equal(naps, 1);
 }
 
-static void a_descriptor_is_not_waited_for_forever(void **state) {
-  (void)state;
+TEST_WITH(a_descriptor_is_not_waited_for_forever, set_up, tear_down) {
   run_out_of_descriptors(0);
   assert_int_equal(open_it("a", FILES_CREATE), -EMFILE);
   assert_in_range(naps, 100, 10000);
@@ -260,8 +250,7 @@ static void a_descriptor_is_not_waited_for_forever(void **state) {
 
 /* ---- Reading and writing ---- */
 
-static void a_read_ends_with_the_file(void **state) {
-  (void)state;
+TEST_WITH(a_read_ends_with_the_file, set_up, tear_down) {
   char content[8];
   const int file = create("a");
   assert_int_equal(files.write(files.context, file, 0, "0123456789", 10), 0);
@@ -276,8 +265,7 @@ static void a_read_ends_with_the_file(void **state) {
   files.close(files.context, file);
 }
 
-static void a_write_goes_on_until_all_is_written(void **state) {
-  (void)state;
+TEST_WITH(a_write_goes_on_until_all_is_written, set_up, tear_down) {
   const int file = create("a");
   PLAN(writes, EINTR, -1, -3, EINTR, -2, 0);
   assert_int_equal(files.write(files.context, file, 0, "0123456789", 10), 0);
@@ -286,8 +274,7 @@ static void a_write_goes_on_until_all_is_written(void **state) {
   files.close(files.context, file);
 }
 
-static void a_write_that_runs_out_of_room_says_so(void **state) {
-  (void)state;
+TEST_WITH(a_write_that_runs_out_of_room_says_so, set_up, tear_down) {
   struct disk_fault fault;
   const int file = create("a");
   PLAN(writes, -4, ENOSPC);
@@ -318,8 +305,7 @@ static void assert_allocated(int file, uint64_t bytes) {
   free(content);
 }
 
-static void space_is_taken(void **state) {
-  (void)state;
+TEST_WITH(space_is_taken, set_up, tear_down) {
   const int unsupported[] = {0, EOPNOTSUPP, EINVAL};
   for (size_t i = 0; i < 3; i++) {
     const int file = create("a");
@@ -335,8 +321,7 @@ static void space_is_taken(void **state) {
   }
 }
 
-static void space_that_is_not_there_is_not_taken(void **state) {
-  (void)state;
+TEST_WITH(space_that_is_not_there_is_not_taken, set_up, tear_down) {
   const int file = create("a");
   PLAN(allocations, ENOSPC);
   assert_int_equal(files.allocate(files.context, file, 100000), -ENOSPC);
@@ -351,8 +336,7 @@ static void space_that_is_not_there_is_not_taken(void **state) {
 /* ---- Syncing ---- */
 
 /* Also not after an interruption: nobody knows what became of the pages. */
-static void a_sync_that_failed_is_not_tried_again(void **state) {
-  (void)state;
+TEST_WITH(a_sync_that_failed_is_not_tried_again, set_up, tear_down) {
   const int file = create("a");
   assert_int_equal(files.sync(files.context, file), 0);
   assert_int_equal(syncs.done, 1);
@@ -368,8 +352,7 @@ static void a_sync_that_failed_is_not_tried_again(void **state) {
   files.close(files.context, file);
 }
 
-static void directories_are_synced(void **state) {
-  (void)state;
+TEST_WITH(directories_are_synced, set_up, tear_down) {
   assert_int_equal(files.make_directory(files.context, "log"), 0);
   assert_int_equal(files.sync_directory(files.context, "log"), 0);
   assert_int_equal(files.sync_directory(files.context, ""), 0);
@@ -381,8 +364,7 @@ static void directories_are_synced(void **state) {
 
 /* ---- Names ---- */
 
-static void names_change(void **state) {
-  (void)state;
+TEST_WITH(names_change, set_up, tear_down) {
   struct stat about;
   const mode_t before = umask(0);
   assert_int_equal(files.make_directory(files.context, "log"), 0);
@@ -418,8 +400,7 @@ static int stop_at_second(void *argument, const char *name) {
   return ++*n == 2 ? 42 : 0;
 }
 
-static void names_are_listed(void **state) {
-  (void)state;
+TEST_WITH(names_are_listed, set_up, tear_down) {
   struct bytes all = {0};
   int n = 0;
   assert_int_equal(files.list(files.context, "", collect, &all), 0);
@@ -439,27 +420,4 @@ static void names_are_listed(void **state) {
   assert_int_equal(files.list(files.context, "missing", collect, &all), -ENOENT);
   assert_int_equal(files.list(files.context, "a", collect, &all), -ENOTDIR);
   bytes_close(&all);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-UNIT(files) {
-  const struct CMUnitTest tests[] = {
-      TEST(a_file_is_made_written_and_read),
-      TEST(what_is_no_regular_file_is_refused),
-      TEST(only_a_directory_is_opened),
-      TEST(the_directory_may_be_moved),
-      TEST(a_descriptor_is_waited_for),
-      TEST(a_descriptor_is_not_waited_for_forever),
-      TEST(a_read_ends_with_the_file),
-      TEST(a_write_goes_on_until_all_is_written),
-      TEST(a_write_that_runs_out_of_room_says_so),
-      TEST(space_is_taken),
-      TEST(space_that_is_not_there_is_not_taken),
-      TEST(a_sync_that_failed_is_not_tried_again),
-      TEST(directories_are_synced),
-      TEST(names_change),
-      TEST(names_are_listed),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

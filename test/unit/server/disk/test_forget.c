@@ -5,11 +5,7 @@
 
 #include "fake_files.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -171,19 +167,16 @@ static void crash_at_each_change(bool (*forget)(struct process *), uint64_t last
   fake_files_free(before);
 }
 
-static void a_forget_in_the_log_leaves_nothing_older(void **state) {
-  (void)state;
+TEST(a_forget_in_the_log_leaves_nothing_older) {
   crash_at_each_change(forget_by_log, FORGET + 2);
 }
 
-static void a_forget_in_a_snapshot_leaves_nothing_older(void **state) {
-  (void)state;
+TEST(a_forget_in_a_snapshot_leaves_nothing_older) {
   crash_at_each_change(forget_by_snapshot, LEADERS_SNAPSHOT);
 }
 
 /* Every start repeats the last forget, also on a disk that has filled up since. */
-static void a_repeated_forget_needs_no_space(void **state) {
-  (void)state;
+TEST(a_repeated_forget_needs_no_space) {
   struct process p = {.files = directory_with_a_past()};
   start(&p);
   assert_true(forget_by_snapshot(&p));
@@ -195,8 +188,7 @@ static void a_repeated_forget_needs_no_space(void **state) {
   fake_files_free(p.files);
 }
 
-static void a_repeated_forget_keeps_the_later_history(void **state) {
-  (void)state;
+TEST(a_repeated_forget_keeps_the_later_history) {
   struct process p = {.files = directory_with_a_past(), .history_ms = DAY_MS};
   start(&p);
   assert_true(forget_by_log(&p));
@@ -216,8 +208,7 @@ static void a_repeated_forget_keeps_the_later_history(void **state) {
 }
 
 /* A node asks again every few seconds for as long as some file cannot be deleted. */
-static void a_repeated_forget_makes_no_files(void **state) {
-  (void)state;
+TEST(a_repeated_forget_makes_no_files) {
   struct process p = {.files = directory_with_a_past(), .history_ms = DAY_MS};
   start(&p);
   assert_true(forget_by_log(&p));
@@ -227,15 +218,4 @@ static void a_repeated_forget_makes_no_files(void **state) {
   assert_int_equal(fake_files_count(p.files, FAKE_BIT(FAKE_CREATE)), created);
   end(&p);
   fake_files_free(p.files);
-}
-
-UNIT(forget) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_forget_in_the_log_leaves_nothing_older),
-      cmocka_unit_test(a_forget_in_a_snapshot_leaves_nothing_older),
-      cmocka_unit_test(a_repeated_forget_needs_no_space),
-      cmocka_unit_test(a_repeated_forget_makes_no_files),
-      cmocka_unit_test(a_repeated_forget_keeps_the_later_history),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -58,8 +58,7 @@ static void tear(const struct written *w, uint64_t mask) {
 }
 
 /* Every subset of the sectors, of frames that begin and end anywhere in a sector. */
-static void test_torn(void **state) {
-  (void)state;
+TEST_WITH(test_torn, segment_case_begin, segment_case_end) {
   for (size_t before = 0; before < SECTOR; before += 8) {
     for (size_t n = 0; n < 3 * SECTOR; n += 61) {
       struct written w = begin(FILE_BYTES);
@@ -73,8 +72,7 @@ static void test_torn(void **state) {
 }
 
 /* Random subsets of the sectors of long frames, with stretches of zeros of their own. */
-static void test_torn_long(void **state) {
-  (void)state;
+TEST_WITH(test_torn_long, segment_case_begin, segment_case_end) {
   struct random random = {12};
   for (size_t i = 0; i < 400; i++) {
     struct bytes data = {0};
@@ -97,8 +95,7 @@ static void test_torn_long(void **state) {
 
 /* A write that ended in the middle of a sector is no power cut's doing; but whatever it is taken for, nothing
  * before it is lost, and nothing of it is believed. */
-static void test_torn_at_every_byte(void **state) {
-  (void)state;
+TEST_WITH(test_torn_at_every_byte, segment_case_begin, segment_case_end) {
   struct written w = begin(FILE_BYTES);
   for (size_t i = 0; i < 4; i++) add_entry(&w, 300 * i + 1, false);
   const uint64_t last = w.offsets[3];
@@ -135,8 +132,7 @@ static void assert_flip_is_seen(struct written *w, size_t at, uint8_t mask) {
   w->file.data[at] ^= mask;
 }
 
-static void test_every_bit(void **state) {
-  (void)state;
+TEST_WITH(test_every_bit, segment_case_begin, segment_case_end) {
   struct written w = sample();
   for (size_t at = 0; at < w.file.n; at++)
     for (unsigned bit = 0; bit < 8; bit++) assert_flip_is_seen(&w, at, (uint8_t)(1u << bit));
@@ -144,8 +140,7 @@ static void test_every_bit(void **state) {
   bytes_close(&w.file);
 }
 
-static void test_every_byte(void **state) {
-  (void)state;
+TEST_WITH(test_every_byte, segment_case_begin, segment_case_end) {
   struct written w = sample();
   struct random random = {5};
   for (size_t at = 0; at < w.file.n; at++)
@@ -155,8 +150,7 @@ static void test_every_byte(void **state) {
 
 /* Zeros over any stretch are seen as long as the last frame is not touched. That one may be lost, and only if
  * a sector of it is gone entirely. */
-static void test_zeroed(void **state) {
-  (void)state;
+TEST_WITH(test_zeroed, segment_case_begin, segment_case_end) {
   struct written w = sample();
   const size_t sizes[] = {SECTOR, 2 * SECTOR, 4096};
   const uint64_t last = w.offsets[w.n - 1];
@@ -180,8 +174,7 @@ static void test_zeroed(void **state) {
 }
 
 /* A page in the middle of a long row of small frames. */
-static void test_page_lost(void **state) {
-  (void)state;
+TEST_WITH(test_page_lost, segment_case_begin, segment_case_end) {
   struct written w = begin(FILE_BYTES);
   for (size_t i = 0; i < FRAMES_MAX; i++) add_entry(&w, 400, false);
   memset(w.file.data + 4096, 0, 4096);
@@ -190,8 +183,7 @@ static void test_page_lost(void **state) {
   bytes_close(&w.file);
 }
 
-static void test_every_length(void **state) {
-  (void)state;
+TEST_WITH(test_every_length, segment_case_begin, segment_case_end) {
   struct written w = sample();
   for (size_t n = 0; n < w.file.n; n++) {
     assert_int_equal(read_content(&w, w.file.data, n), 0);
@@ -207,8 +199,7 @@ static void test_every_length(void **state) {
 
 /* Frames of one size, so that one can stand in another's place: copied, swapped, left out, of another
  * segment. */
-static void test_misplaced_frames(void **state) {
-  (void)state;
+TEST_WITH(test_misplaced_frames, segment_case_begin, segment_case_end) {
   struct written w = begin(8192);
   for (size_t i = 0; i < 6; i++) add_entry(&w, 100, false);
   const size_t n = (size_t)(w.offsets[1] - w.offsets[0]);
@@ -231,8 +222,7 @@ static void test_misplaced_frames(void **state) {
 
 /* A frame that is right in itself, and in its place, but follows another one: of a log that went another way.
  */
-static void test_wrong_chain(void **state) {
-  (void)state;
+TEST_WITH(test_wrong_chain, segment_case_begin, segment_case_end) {
   struct written w = begin(8192);
   add_entry(&w, 100, false);
   w.chain++;
@@ -243,8 +233,7 @@ static void test_wrong_chain(void **state) {
 }
 
 /* A sector of zeros in a document is no sign of a torn write, wherever in the file it comes to lie. */
-static void test_zeros_that_were_written(void **state) {
-  (void)state;
+TEST_WITH(test_zeros_that_were_written, segment_case_begin, segment_case_end) {
   struct written w = begin(8192);
   add_entry(&w, 100, false);
   add_entry(&w, 2500, true);
@@ -255,8 +244,7 @@ static void test_zeros_that_were_written(void **state) {
 }
 
 /* The second of two sectors that a header lies in is lost: what is in the first must be its beginning. */
-static void test_half_a_header(void **state) {
-  (void)state;
+TEST_WITH(test_half_a_header, segment_case_begin, segment_case_end) {
   for (size_t first_n = 8; first_n < FRAME_HEADER_BYTES; first_n += 8) {
     struct written w = begin(8192);
     add_entry(&w, 2 * SECTOR - first_n - ENTRY_FRAME_BYTES, false);
@@ -278,8 +266,7 @@ static void test_half_a_header(void **state) {
 }
 
 /* Whoever stores a log in a document stores headers of frames. They are not where they say. */
-static void test_headers_as_data(void **state) {
-  (void)state;
+TEST_WITH(test_headers_as_data, segment_case_begin, segment_case_end) {
   struct written w = begin(8192);
   struct bytes data = {0};
   add_entry(&w, 100, false);
@@ -295,8 +282,7 @@ static void test_headers_as_data(void **state) {
 }
 
 /* Further than a frame reaches, or so near to the end that none could begin there. */
-static void test_where_no_frame_can_be(void **state) {
-  (void)state;
+TEST_WITH(test_where_no_frame_can_be, segment_case_begin, segment_case_end) {
   struct written w = begin(FRAME_RECORDS_BYTES_MAX + 64 * 1024);
   const size_t reach = SEGMENT_FRAMES_OFFSET + FRAME_HEADER_BYTES + FRAME_RECORDS_BYTES_MAX + FRAME_END_BYTES;
   w.file.data[reach - 1] = 1;
@@ -316,24 +302,4 @@ static void test_where_no_frame_can_be(void **state) {
     bytes_close(&frame);
     bytes_close(&w.file);
   }
-}
-
-UNIT(frame) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test_setup_teardown(test_torn, segment_case_begin, segment_case_end),
-      cmocka_unit_test_setup_teardown(test_torn_long, segment_case_begin, segment_case_end),
-      cmocka_unit_test_setup_teardown(test_torn_at_every_byte, segment_case_begin, segment_case_end),
-      cmocka_unit_test_setup_teardown(test_every_bit, segment_case_begin, segment_case_end),
-      cmocka_unit_test_setup_teardown(test_every_byte, segment_case_begin, segment_case_end),
-      cmocka_unit_test_setup_teardown(test_zeroed, segment_case_begin, segment_case_end),
-      cmocka_unit_test_setup_teardown(test_page_lost, segment_case_begin, segment_case_end),
-      cmocka_unit_test_setup_teardown(test_every_length, segment_case_begin, segment_case_end),
-      cmocka_unit_test_setup_teardown(test_misplaced_frames, segment_case_begin, segment_case_end),
-      cmocka_unit_test_setup_teardown(test_wrong_chain, segment_case_begin, segment_case_end),
-      cmocka_unit_test_setup_teardown(test_zeros_that_were_written, segment_case_begin, segment_case_end),
-      cmocka_unit_test_setup_teardown(test_half_a_header, segment_case_begin, segment_case_end),
-      cmocka_unit_test_setup_teardown(test_headers_as_data, segment_case_begin, segment_case_end),
-      cmocka_unit_test_setup_teardown(test_where_no_frame_can_be, segment_case_begin, segment_case_end),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

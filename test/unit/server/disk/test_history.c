@@ -5,11 +5,7 @@
 #include "fake_files.h"
 
 #include <errno.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -204,8 +200,7 @@ static struct history_contents contents(void) {
 
 /* ---- What comes back ---- */
 
-static void all_revisions_come_back_after_snapshots_and_restarts(void **state) {
-  (void)state;
+TEST_WITH(all_revisions_come_back_after_snapshots_and_restarts, begin, end) {
   assert_string_equal(ranges(), "");
   rounds(3);
   start(); /* with a trailing segment */
@@ -219,8 +214,7 @@ static void all_revisions_come_back_after_snapshots_and_restarts(void **state) {
   assert_true(fake_files_exists(s.fake, "history/0000000000000012.snapshot"));
 }
 
-static void entries_that_were_not_committed_never_come_back(void **state) {
-  (void)state;
+TEST_WITH(entries_that_were_not_committed_never_come_back, begin, end) {
   rounds(1);
   append_uncommitted(5);
   assert_string_equal(ranges(), "0-6");
@@ -232,8 +226,7 @@ static void entries_that_were_not_committed_never_come_back(void **state) {
   assert_string_equal(ranges(), "0-19");
 }
 
-static void a_snapshot_from_the_leader_leaves_a_gap(void **state) {
-  (void)state;
+TEST_WITH(a_snapshot_from_the_leader_leaves_a_gap, begin, end) {
   rounds(1);
   append_uncommitted(2);
   assert_int_equal(commit(), 0); /* only the note will tell of this */
@@ -257,8 +250,7 @@ static void a_snapshot_from_the_leader_leaves_a_gap(void **state) {
   history_free(history);
 }
 
-static void a_reader_follows_files_that_move_and_reports_those_that_go(void **state) {
-  (void)state;
+TEST_WITH(a_reader_follows_files_that_move_and_reports_those_that_go, begin, end) {
   struct history *history;
   struct snapshot_reader *image;
   struct log_record entry;
@@ -280,8 +272,7 @@ static void a_reader_follows_files_that_move_and_reports_those_that_go(void **st
   history_free(history);
 }
 
-static void notes_have_gaps_only_where_some_are_missing(void **state) {
-  (void)state;
+TEST_WITH(notes_have_gaps_only_where_some_are_missing, begin, end) {
   enum { NOTES = 5000 }; /* more than a file holds */
   struct history_note *notes;
   size_t n;
@@ -303,8 +294,7 @@ static void notes_have_gaps_only_where_some_are_missing(void **state) {
 
 /* ---- Bounds ---- */
 
-static void a_base_stays_until_its_successor_is_old_enough(void **state) {
-  (void)state;
+TEST_WITH(a_base_stays_until_its_successor_is_old_enough, begin, end) {
   wait_for(0);
   rounds(2);
   const uint64_t first_ms = s.wall_ms;
@@ -323,8 +313,7 @@ static void a_base_stays_until_its_successor_is_old_enough(void **state) {
   assert_true(contents().bytes < 1024);
 }
 
-static void setting_the_clock_deletes_nothing(void **state) {
-  (void)state;
+TEST_WITH(setting_the_clock_deletes_nothing, begin, end) {
   wait_for(0);
   rounds(2);
   s.wall_ms += 1000ull * HOUR_MS;
@@ -332,8 +321,7 @@ static void setting_the_clock_deletes_nothing(void **state) {
   assert_string_equal(ranges(), "0-12");
 }
 
-static void the_bytes_are_bounded(void **state) {
-  (void)state;
+TEST_WITH(the_bytes_are_bounded, begin, end) {
   s.options.history_bytes = 8 * SEGMENT_BYTES;
   start();
   for (int i = 0; i < 8; i++) {
@@ -346,8 +334,7 @@ static void the_bytes_are_bounded(void **state) {
   assert_int_equal(s.measures.bytes, contents().bytes);
 }
 
-static void snapshots_within_one_segment_are_not_kept(void **state) {
-  (void)state;
+TEST_WITH(snapshots_within_one_segment_are_not_kept, begin, end) {
   disk_free(s.disk);
   s.disk = NULL;
   s.options.segment_bytes = 64 * SEGMENT_BYTES;
@@ -357,8 +344,7 @@ static void snapshots_within_one_segment_are_not_kept(void **state) {
   assert_true(contents().bytes < ENTRY_BYTES);
 }
 
-static void a_margin_of_the_disk_stays_free(void **state) {
-  (void)state;
+TEST_WITH(a_margin_of_the_disk_stays_free, begin, end) {
   const uint64_t margin = UINT64_C(1) << 30;
   rounds(4);
   maintain(0, margin);
@@ -370,7 +356,7 @@ static void a_margin_of_the_disk_stays_free(void **state) {
 }
 
 /* The disk is just large enough for a node without a history, and for the newest notes. */
-static void the_history_shrinks_on_a_full_disk(void **state) {
+TEST_WITH(the_history_shrinks_on_a_full_disk, begin, end) {
   for (int copies_on_write = 0; copies_on_write < 2; copies_on_write++) {
     uint64_t room = 0;
     for (bool fits = false; !fits; room += FAKE_BLOCK_BYTES) {
@@ -398,8 +384,7 @@ static void the_history_shrinks_on_a_full_disk(void **state) {
   }
 }
 
-static void a_node_whose_disk_is_full_notes_a_gap(void **state) {
-  (void)state;
+TEST_WITH(a_node_whose_disk_is_full_notes_a_gap, begin, end) {
   struct history_note *notes;
   size_t n;
   rounds(1);
@@ -411,8 +396,7 @@ static void a_node_whose_disk_is_full_notes_a_gap(void **state) {
 }
 
 /* Under writes that never pause, steps come by the bytes written, and not by the number of files. */
-static void one_step_of_tidying_takes_several_files(void **state) {
-  (void)state;
+TEST_WITH(one_step_of_tidying_takes_several_files, begin, end) {
   bool is_done;
   append_uncommitted(ROUND);
   assert_int_equal(snapshot(s.last), 0);
@@ -420,8 +404,7 @@ static void one_step_of_tidying_takes_several_files(void **state) {
   assert_true(is_done);
 }
 
-static void turning_it_off_deletes_it(void **state) {
-  (void)state;
+TEST_WITH(turning_it_off_deletes_it, begin, end) {
   rounds(3);
   s.options.history_ms = 0;
   start();
@@ -432,8 +415,7 @@ static void turning_it_off_deletes_it(void **state) {
   assert_string_equal(ranges(), "24-24");
 }
 
-static void erasing_keeps_later_bases_and_survives_a_power_cut(void **state) {
-  (void)state;
+TEST_WITH(erasing_keeps_later_bases_and_survives_a_power_cut, begin, end) {
   rounds(4);
   assert_int_equal(s.files.sync_directory(s.files.context, ""), 0);
   assert_int_equal(s.files.sync_directory(s.files.context, HISTORY_FOLDER), 0);
@@ -450,8 +432,7 @@ static void erasing_keeps_later_bases_and_survives_a_power_cut(void **state) {
 
 /* ---- Faults ---- */
 
-static void another_identity_has_another_history(void **state) {
-  (void)state;
+TEST_WITH(another_identity_has_another_history, begin, end) {
   struct batch *batch = batch_new();
   rounds(3);
   s.commit.id = 2;
@@ -466,8 +447,7 @@ static void another_identity_has_another_history(void **state) {
   assert_false(fake_files_exists(s.fake, "history/0000000000000001.log"));
 }
 
-static void a_restored_copy_drops_the_history_of_its_future(void **state) {
-  (void)state;
+TEST_WITH(a_restored_copy_drops_the_history_of_its_future, begin, end) {
   size_t n;
   rounds(1);
   struct fake_files *copy = fake_files_copy(s.fake, 2);
@@ -490,7 +470,7 @@ static void a_restored_copy_drops_the_history_of_its_future(void **state) {
   assert_string_equal(ranges(), "0-6");
 }
 
-static void damage_costs_only_a_part_of_the_history(void **state) {
+TEST_WITH(damage_costs_only_a_part_of_the_history, begin, end) {
   static const struct {
     const char *name;
     uint64_t offset;
@@ -525,8 +505,7 @@ static int refusing_remove(void *context, const char *name) {
   return strstr(name, "history") != NULL ? -EIO : fake_files_table(s.fake)->remove(context, name);
 }
 
-static void a_folder_that_takes_no_files_has_no_reach(void **state) {
-  (void)state;
+TEST_WITH(a_folder_that_takes_no_files_has_no_reach, begin, end) {
   s.files.rename = refusing_rename;
   rounds(1);
   s.wall_ms += 5000;
@@ -535,8 +514,7 @@ static void a_folder_that_takes_no_files_has_no_reach(void **state) {
   assert_int_equal(s.measures.since_ms, s.wall_ms);
 }
 
-static void errors_in_the_folder_only_cause_a_warning(void **state) {
-  (void)state;
+TEST_WITH(errors_in_the_folder_only_cause_a_warning, begin, end) {
   rounds(2);
   s.files.open = refusing_open;
   s.files.rename = refusing_rename;
@@ -551,7 +529,7 @@ static void errors_in_the_folder_only_cause_a_warning(void **state) {
 }
 
 /* The run moves files, trims them, and restarts. It ends at each of its changes to the disk in turn. */
-static void no_crash_loses_an_entry(void **state) {
+TEST_WITH(no_crash_loses_an_entry, begin, end) {
   enum { KILL = FAKE_RANDOM + 1 };
   bool has_crashed = true;
   for (uint64_t changes = 0; has_crashed; changes++) {
@@ -585,33 +563,4 @@ static void no_crash_loses_an_entry(void **state) {
     }
     s = crashed;
   }
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
-
-UNIT(history) {
-  const struct CMUnitTest tests[] = {
-      TEST(all_revisions_come_back_after_snapshots_and_restarts),
-      TEST(entries_that_were_not_committed_never_come_back),
-      TEST(a_snapshot_from_the_leader_leaves_a_gap),
-      TEST(a_reader_follows_files_that_move_and_reports_those_that_go),
-      TEST(notes_have_gaps_only_where_some_are_missing),
-      TEST(a_base_stays_until_its_successor_is_old_enough),
-      TEST(setting_the_clock_deletes_nothing),
-      TEST(the_bytes_are_bounded),
-      TEST(snapshots_within_one_segment_are_not_kept),
-      TEST(a_margin_of_the_disk_stays_free),
-      TEST(the_history_shrinks_on_a_full_disk),
-      TEST(a_node_whose_disk_is_full_notes_a_gap),
-      TEST(one_step_of_tidying_takes_several_files),
-      TEST(turning_it_off_deletes_it),
-      TEST(erasing_keeps_later_bases_and_survives_a_power_cut),
-      TEST(another_identity_has_another_history),
-      TEST(a_restored_copy_drops_the_history_of_its_future),
-      TEST(damage_costs_only_a_part_of_the_history),
-      TEST(a_folder_that_takes_no_files_has_no_reach),
-      TEST(errors_in_the_folder_only_cause_a_warning),
-      TEST(no_crash_loses_an_entry),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,11 +3,6 @@
  * for a clock that was set. */
 #include "disk/disk.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-
-#include <cmocka.h>
-
 #include "unit.h"
 
 static struct history_sampler sampler;
@@ -46,45 +41,31 @@ static const char *pass(int ms, int entries) {
   return bytes_text(&text);
 }
 
-static void a_burst_is_noted_each_second_and_after_its_end(void **state) {
-  (void)state;
+TEST_WITH(a_burst_is_noted_each_second_and_after_its_end, begin, end) {
   assert_string_equal(pass(60000, 0), "1000:1 ");
   assert_string_equal(pass(2000, 1), "60890:1 61000:2 61900:11 62800:20 ");
   assert_string_equal(pass(60000, 0), "63700:21 ");
 }
 
-static void a_node_that_is_cut_off_notes_a_gap(void **state) {
-  (void)state;
+TEST_WITH(a_node_that_is_cut_off_notes_a_gap, begin, end) {
   pass(5000, 0);
   assert_string_equal(pass(5000, CUT_OFF), "5890:1| ");
   assert_string_equal(pass(300, 100), "11000:101 ");
   assert_string_equal(pass(100, CUT_OFF), "11200:301| ");
 }
 
-static void a_node_that_was_frozen_waits_before_it_notes(void **state) {
-  (void)state;
+TEST_WITH(a_node_that_was_frozen_waits_before_it_notes, begin, end) {
   pass(1000, 0);
   now.now_ms += 10000;
   now.wall_ms += 10000;
   assert_string_equal(pass(1300, 1), "1890:1| 13200:14 ");
 }
 
-static void a_step_of_the_clock_is_noted_at_any_time(void **state) {
-  (void)state;
+TEST_WITH(a_step_of_the_clock_is_noted_at_any_time, begin, end) {
   pass(9000, 0);
   now.wall_ms -= 5000;
   assert_string_equal(pass(1000, 0), "9890:1|! 5000:1 ");
   assert_string_equal(pass(100, CUT_OFF), "5890:1| ");
   now.wall_ms += 5000;
   assert_string_equal(pass(100, CUT_OFF), "5890:1|! ");
-}
-
-UNIT(history_sample) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test_setup_teardown(a_burst_is_noted_each_second_and_after_its_end, begin, end),
-      cmocka_unit_test_setup_teardown(a_node_that_is_cut_off_notes_a_gap, begin, end),
-      cmocka_unit_test_setup_teardown(a_node_that_was_frozen_waits_before_it_notes, begin, end),
-      cmocka_unit_test_setup_teardown(a_step_of_the_clock_is_noted_at_any_time, begin, end),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,11 +5,7 @@
 #include "base/random.h"
 #include "fake_files.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -103,8 +99,7 @@ static int load(uint64_t index, size_t bytes_max) {
   return error != 0 ? error : (int)n;
 }
 
-static void every_entry_comes_back(void **state) {
-  (void)state;
+TEST_WITH(every_entry_comes_back, make_disk, free_disk) {
   struct random random = {.state = 1};
   for (uint64_t term = 1; last < 1500;) {
     const bool truncates = last > 200 && random_below(&random, 10) == 0;
@@ -118,8 +113,7 @@ static void every_entry_comes_back(void **state) {
   }
 }
 
-static void a_load_begins_near_its_entry(void **state) {
-  (void)state;
+TEST_WITH(a_load_begins_near_its_entry, make_disk, free_disk) {
   while (last < 400) append(last + 1, 1, 1);
   const uint64_t reads = fake_files_count(files, FAKE_BIT(FAKE_READ));
   assert_int_equal(load(400, SIZE_MAX), 1);
@@ -127,8 +121,7 @@ static void a_load_begins_near_its_entry(void **state) {
   assert_int_equal(load(1, SIZE_MAX), 400);
 }
 
-static void a_trailing_segment_stays_while_there_is_room(void **state) {
-  (void)state;
+TEST_WITH(a_trailing_segment_stays_while_there_is_room, make_disk, free_disk) {
   while (last < 2000) append(last + 1, 50, 1); /* 500 in a segment */
   snapshot(1900, true);
   assert_int_equal(load(1000, 1), 0);
@@ -140,8 +133,7 @@ static void a_trailing_segment_stays_while_there_is_room(void **state) {
   assert_int_equal(load(1501, 1), 1);
 }
 
-static void nothing_comes_of_a_log_that_was_dropped(void **state) {
-  (void)state;
+TEST_WITH(nothing_comes_of_a_log_that_was_dropped, make_disk, free_disk) {
   append(1, 50, 1);
   snapshot(80, false);
   last = 80;
@@ -150,8 +142,7 @@ static void nothing_comes_of_a_log_that_was_dropped(void **state) {
   assert_int_equal(load(81, SIZE_MAX), 10);
 }
 
-static void damage_is_named_and_stops_no_write(void **state) {
-  (void)state;
+TEST_WITH(damage_is_named_and_stops_no_write, make_disk, free_disk) {
   static const char segment[] = "log/0000000000000001";
   while (last < 600) append(last + 1, 100, 1);
   fake_files_flip(files, segment, 150 * ENTRY_BYTES, 1);
@@ -164,16 +155,4 @@ static void damage_is_named_and_stops_no_write(void **state) {
   assert_string_equal(fault.text, "log/0000000000000001 is missing");
   append(last + 1, 1, 1);
   assert_int_equal(load(last, SIZE_MAX), 1);
-}
-
-UNIT(load) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, make_disk, free_disk)
-  const struct CMUnitTest tests[] = {
-      TEST(every_entry_comes_back),
-      TEST(a_load_begins_near_its_entry),
-      TEST(a_trailing_segment_stays_while_there_is_room),
-      TEST(nothing_comes_of_a_log_that_was_dropped),
-      TEST(damage_is_named_and_stops_no_write),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -17,16 +17,14 @@ static size_t segments_n(void) {
 
 /* ---- Appending ---- */
 
-static void test_empty(void **state) {
-  (void)state;
+TEST_WITH(test_empty, set_up, tear_down) {
   assert_int_equal(c.found.entries_n, 0);
   assert_int_equal(log_number(c.log), 0);
   assert_int_equal(fake_files_count(c.disk, FAKE_BIT(FAKE_CREATE) | FAKE_BIT(FAKE_WRITE)), 0);
   log_case_expect(&c);
 }
 
-static void test_round_trip(void **state) {
-  (void)state;
+TEST_WITH(test_round_trip, set_up, tear_down) {
   for (uint64_t i = 1; i <= 100; i++) {
     ok(log_case_add(&c, 1 + i % 5, 1 + i / 10));
     log_case_expect(&c);
@@ -36,8 +34,7 @@ static void test_round_trip(void **state) {
 }
 
 /* One write and one sync for a frame, and nothing else. */
-static void test_one_write_one_sync(void **state) {
-  (void)state;
+TEST_WITH(test_one_write_one_sync, set_up, tear_down) {
   ok(log_case_add(&c, 1, 1));
   const uint64_t changes = fake_files_count(c.disk, FAKE_CHANGES);
   const uint64_t writes = fake_files_count(c.disk, FAKE_BIT(FAKE_WRITE));
@@ -49,8 +46,7 @@ static void test_one_write_one_sync(void **state) {
 }
 
 /* A frame longer than segments are gets one of its own. */
-static void test_long_frame(void **state) {
-  (void)state;
+TEST_WITH(test_long_frame, set_up, tear_down) {
   c.data_bytes = 1000;
   ok(log_case_add(&c, 1, 1));
   ok(log_make_spare(c.log, &c.fault)); /* too small */
@@ -63,8 +59,7 @@ static void test_long_frame(void **state) {
 }
 
 /* The spare is what the next segment is made of. */
-static void test_spare(void **state) {
-  (void)state;
+TEST_WITH(test_spare, set_up, tear_down) {
   c.data_bytes = 900;
   ok(log_make_spare(c.log, &c.fault));
   assert_true(fake_files_exists(c.disk, "log/spare"));
@@ -89,8 +84,7 @@ static void tell(void *argument, uint64_t done, uint64_t all) {
   told_all = all;
 }
 
-static void test_progress(void **state) {
-  (void)state;
+TEST_WITH(test_progress, set_up, tear_down) {
   c.data_bytes = 900;
   c.options.progress = tell;
   c.options.progress_argument = &c;
@@ -103,8 +97,7 @@ static void test_progress(void **state) {
 
 /* ---- Truncating ---- */
 
-static void test_truncated_stays_truncated(void **state) {
-  (void)state;
+TEST_WITH(test_truncated_stays_truncated, set_up, tear_down) {
   ok(log_case_add(&c, 60, 1));
   ok(log_case_replace(&c, 30, 0, 0)); /* nothing follows */
   log_case_expect(&c);
@@ -128,8 +121,7 @@ static void take_snapshot(uint64_t index) {
   ok(log_case_snapshot(&c, true));
 }
 
-static void test_compaction(void **state) {
-  (void)state;
+TEST_WITH(test_compaction, set_up, tear_down) {
   for (int i = 0; i < 50; i++) ok(log_case_add(&c, 5, 1));
   const size_t before = segments_n();
   take_snapshot(200);
@@ -147,8 +139,7 @@ static void test_compaction(void **state) {
 
 /* A segment goes when all before the next one is in the snapshot, though some of its own entries have higher
  * indexes: they were truncated. And it stays while the log before the next one goes further. */
-static void test_compaction_of_truncated(void **state) {
-  (void)state;
+TEST_WITH(test_compaction_of_truncated, set_up, tear_down) {
   c.data_bytes = 1000;
   ok(log_case_add(&c, 3, 1));        /* a segment of its own */
   ok(log_case_add(&c, 3, 1));        /* 2: up to 6 */
@@ -168,8 +159,7 @@ static void test_compaction_of_truncated(void **state) {
 }
 
 /* The first segment that is left begins with truncating what was in those before it. */
-static void test_truncation_of_what_was_removed(void **state) {
-  (void)state;
+TEST_WITH(test_truncation_of_what_was_removed, set_up, tear_down) {
   c.data_bytes = 1000;
   ok(log_case_add(&c, 3, 1));
   ok(log_case_replace(&c, 2, 3, 2)); /* 2: 2 to 4 */
@@ -188,8 +178,7 @@ static void install(uint64_t index, uint64_t term) {
   ok(log_case_snapshot(&c, false));
 }
 
-static void test_reset(void **state) {
-  (void)state;
+TEST_WITH(test_reset, set_up, tear_down) {
   c.data_bytes = 1000;
   ok(log_case_add(&c, 3, 1));
   ok(log_case_add(&c, 1, 1));
@@ -213,8 +202,7 @@ static void test_reset(void **state) {
 }
 
 /* Without a segment, the first one begins after the snapshot. */
-static void test_reset_of_nothing(void **state) {
-  (void)state;
+TEST_WITH(test_reset_of_nothing, set_up, tear_down) {
   log_case_place_snapshot(&c, 100, 5, false);
   log_case_expect(&c);
   ok(log_case_add(&c, 3, 5));
@@ -224,8 +212,7 @@ static void test_reset_of_nothing(void **state) {
 
 /* ---- A crash between a snapshot's rename and its record ---- */
 
-static void test_unrecorded_and_kept(void **state) {
-  (void)state;
+TEST_WITH(test_unrecorded_and_kept, set_up, tear_down) {
   ok(log_case_add(&c, 60, 3));
   log_case_place_snapshot(&c, 50, 3, true);
   log_case_expect(&c);
@@ -235,8 +222,7 @@ static void test_unrecorded_and_kept(void **state) {
 }
 
 /* The log ends before the snapshot: what is appended next is found after each further start. */
-static void test_unrecorded_and_short(void **state) {
-  (void)state;
+TEST_WITH(test_unrecorded_and_short, set_up, tear_down) {
   ok(log_case_add(&c, 50, 3));
   log_case_place_snapshot(&c, 100, 4, false);
   log_case_expect(&c);
@@ -249,8 +235,7 @@ static void test_unrecorded_and_short(void **state) {
   assert_int_equal(c.found.entries_n, 2);
 }
 
-static void test_unrecorded_and_divergent(void **state) {
-  (void)state;
+TEST_WITH(test_unrecorded_and_divergent, set_up, tear_down) {
   ok(log_case_add(&c, 150, 3));
   log_case_place_snapshot(&c, 100, 4, false);
   log_case_expect(&c);
@@ -264,8 +249,7 @@ static void test_unrecorded_and_divergent(void **state) {
 
 /* The snapshot's index is where a segment begins: only the term that its header tells says that the log
  * before was another one. */
-static void test_unrecorded_at_a_segments_beginning(void **state) {
-  (void)state;
+TEST_WITH(test_unrecorded_at_a_segments_beginning, set_up, tear_down) {
   c.data_bytes = 1000;
   ok(log_case_add(&c, 3, 1));
   ok(log_case_add(&c, 3, 1));
@@ -282,8 +266,7 @@ static void test_unrecorded_at_a_segments_beginning(void **state) {
 
 /* The same where the term is not in the header, since a truncation came last before it: what was before is
  * needed to know, and stays until the snapshot after. */
-static void test_unrecorded_after_a_truncation(void **state) {
-  (void)state;
+TEST_WITH(test_unrecorded_after_a_truncation, set_up, tear_down) {
   c.data_bytes = 1000;
   ok(log_case_add(&c, 2, 1));
   ok(log_case_add(&c, 1, 1));
@@ -309,8 +292,7 @@ static void test_unrecorded_after_a_truncation(void **state) {
 }
 
 /* Unless a snapshot's record tells the term. */
-static void test_snapshot_after_a_truncation(void **state) {
-  (void)state;
+TEST_WITH(test_snapshot_after_a_truncation, set_up, tear_down) {
   c.data_bytes = 1000;
   ok(log_case_add(&c, 3, 1));
   ok(log_case_replace(&c, 3, 0, 0));
@@ -326,8 +308,7 @@ static void test_snapshot_after_a_truncation(void **state) {
 /* ---- What removal leaves ---- */
 
 /* Any of the segments that were to be removed may be there after a power cut, whole or not. */
-static void test_leftovers(void **state) {
-  (void)state;
+TEST_WITH(test_leftovers, set_up, tear_down) {
   c.data_bytes = 1000;
   for (int i = 0; i < 6; i++) ok(log_case_add(&c, 3, 1));
   assert_int_equal(log_number(c.log), 6);
@@ -352,29 +333,4 @@ static void test_leftovers(void **state) {
       c = before;
     }
   }
-}
-
-UNIT(log) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test_setup_teardown(test_empty, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_round_trip, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_one_write_one_sync, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_long_frame, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_spare, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_progress, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_truncated_stays_truncated, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_compaction, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_compaction_of_truncated, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_truncation_of_what_was_removed, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_reset, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_reset_of_nothing, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_unrecorded_and_kept, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_unrecorded_and_short, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_unrecorded_and_divergent, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_unrecorded_at_a_segments_beginning, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_unrecorded_after_a_truncation, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_snapshot_after_a_truncation, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_leftovers, set_up, tear_down),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

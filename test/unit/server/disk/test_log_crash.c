@@ -113,16 +113,14 @@ static void tell_a_story(uint64_t seed) {
 }
 
 /* More of them: CORACLE_STORIES in the environment. */
-static void test_stories(void **state) {
-  (void)state;
+TEST(test_stories) {
   const char *more = getenv("CORACLE_STORIES");
   const uint64_t stories = more != NULL ? strtoull(more, NULL, 10) : 2000;
   for (uint64_t seed = 1; seed <= stories; seed++) tell_a_story(seed);
 }
 
 /* One append that begins a segment, with a crash at every operation, and every ending. */
-static void test_roll(void **state) {
-  (void)state;
+TEST(test_roll) {
   bool crashed = true;
   for (uint64_t at = 0; crashed; at++) {
     for (unsigned ending = 0; ending < ENDINGS_N * 8; ending++) {
@@ -150,8 +148,7 @@ static void test_roll(void **state) {
 
 /* The same after a snapshot of all there is, so that recovery removes what was before, with a crash in that
  * too: what takes its place must be there first. */
-static void test_roll_after_a_snapshot(void **state) {
-  (void)state;
+TEST(test_roll_after_a_snapshot) {
   for (uint64_t seed = 0; seed < 3000; seed++) {
     log_case_begin(&c, seed);
     dice.state = seed;
@@ -174,8 +171,7 @@ static void test_roll_after_a_snapshot(void **state) {
 /* ---- Failing operations ---- */
 
 /* The first failure is the last thing that this log does. */
-static void test_errors(void **state) {
-  (void)state;
+TEST(test_errors) {
   bool failed = true;
   for (uint64_t at = 0; failed; at++) {
     for (unsigned ending = 0; ending < ENDINGS_N * 8; ending++) {
@@ -205,8 +201,7 @@ static void test_errors(void **state) {
 
 /* After a failed sync the system shows what it has not written, and would not write it with another sync.
  * Whoever starts again and finds it there makes it durable before relying on it. */
-static void test_failed_sync(void **state) {
-  (void)state;
+TEST(test_failed_sync) {
   unsigned found_n = 0;
   for (uint64_t seed = 1; seed <= 50; seed++) {
     log_case_begin(&c, seed);
@@ -231,8 +226,7 @@ static void test_failed_sync(void **state) {
 }
 
 /* The same for a process that was killed between write and sync. */
-static void test_killed_before_sync(void **state) {
-  (void)state;
+TEST_WITH(test_killed_before_sync, set_up, tear_down) {
   ok(log_case_add(&c, 1, 1));
   log_model_add(&c.model, 2, 1);
   c.model.last -= 2;
@@ -258,8 +252,7 @@ static void make_room(void) {
 }
 
 /* What is in the newest segment's room goes in; then nothing, and nothing is changed by trying. */
-static void test_full(void **state) {
-  (void)state;
+TEST_WITH(test_full, set_up, tear_down) {
   ok(log_case_add(&c, 1, 1));
   fill();
   assert_int_equal(log_make_spare(c.log, &c.fault), CORACLE_EFULL);
@@ -285,8 +278,7 @@ static void test_full(void **state) {
 }
 
 /* A spare that has room for a part of it only would take that from others. */
-static void test_full_for_a_spare(void **state) {
-  (void)state;
+TEST_WITH(test_full_for_a_spare, set_up, tear_down) {
   c.options.segment_bytes = (uint64_t)3 * FAKE_BLOCK_BYTES;
   ok(log_case_open(&c));
   fake_files_set_room(c.disk, fake_files_used(c.disk) + FAKE_BLOCK_BYTES);
@@ -299,8 +291,7 @@ static void test_full_for_a_spare(void **state) {
 }
 
 /* Whatever it is that finds no room. */
-static void test_full_anywhere(void **state) {
-  (void)state;
+TEST(test_full_anywhere) {
   const unsigned can =
       FAKE_BIT(FAKE_CREATE) | FAKE_BIT(FAKE_WRITE) | FAKE_BIT(FAKE_ALLOCATE) | FAKE_BIT(FAKE_RENAME);
   unsigned failures[7] = {0};
@@ -338,8 +329,7 @@ static void test_full_anywhere(void **state) {
 }
 
 /* The record that a crash kept from being written waits for room, too. */
-static void test_full_with_a_record_owed(void **state) {
-  (void)state;
+TEST_WITH(test_full_with_a_record_owed, set_up, tear_down) {
   while (log_number(c.log) < 2) ok(log_case_add(&c, 1, 1));
   log_case_place_snapshot(&c, 200, 2, false);
   ok(log_case_open(&c));
@@ -352,20 +342,4 @@ static void test_full_with_a_record_owed(void **state) {
   ok(log_case_add(&c, 1, 2));
   end_process(LOST_ALL);
   log_case_expect(&c);
-}
-
-UNIT(log_crash) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_stories),
-      cmocka_unit_test(test_roll),
-      cmocka_unit_test(test_roll_after_a_snapshot),
-      cmocka_unit_test(test_errors),
-      cmocka_unit_test(test_failed_sync),
-      cmocka_unit_test_setup_teardown(test_killed_before_sync, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_full, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_full_for_a_spare, set_up, tear_down),
-      cmocka_unit_test(test_full_anywhere),
-      cmocka_unit_test_setup_teardown(test_full_with_a_record_owed, set_up, tear_down),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

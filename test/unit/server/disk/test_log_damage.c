@@ -51,8 +51,7 @@ static uint8_t all_bits(size_t at) {
   return 0xff;
 }
 
-static void test_every_byte(void **state) {
-  (void)state;
+TEST_WITH(test_every_byte, set_up, tear_down) {
   make_sample();
   flip_all(one_bit);
   flip_all(all_bits);
@@ -66,8 +65,7 @@ static void zero(const char *name, size_t at, size_t n) {
   bytes_close(&content);
 }
 
-static void test_every_sector(void **state) {
-  (void)state;
+TEST_WITH(test_every_sector, set_up, tear_down) {
   make_sample();
   struct segment_scan newest;
   ok(segment_read(fake_files_table(whole), log_case_segment(4), NULL, &newest, &c.fault));
@@ -96,8 +94,7 @@ static void test_every_sector(void **state) {
   assert_true(refused > 30);
 }
 
-static void test_every_length(void **state) {
-  (void)state;
+TEST_WITH(test_every_length, set_up, tear_down) {
   make_sample();
   struct bytes content = {0};
   for (uint64_t number = 1; number <= 4; number++) {
@@ -115,8 +112,7 @@ static void test_every_length(void **state) {
 
 /* A frame torn in the newest segment is cut off; in another one it is damage, for the next one was begun
  * after. */
-static void test_torn(void **state) {
-  (void)state;
+TEST_WITH(test_torn, set_up, tear_down) {
   c.data_bytes = 1000;
   for (int i = 0; i < 3; i++) ok(log_case_add(&c, 2, 1));
   assert_int_equal(log_number(c.log), 3);
@@ -144,8 +140,7 @@ static void test_torn(void **state) {
 
 /* ---- Segments ---- */
 
-static void test_missing(void **state) {
-  (void)state;
+TEST_WITH(test_missing, set_up, tear_down) {
   make_sample();
   for (uint64_t number = 1; number <= 4; number++) {
     harm_anew();
@@ -160,8 +155,7 @@ static void test_missing(void **state) {
 }
 
 /* What a snapshot includes may be missing; what comes after it may not. */
-static void test_missing_after_a_snapshot(void **state) {
-  (void)state;
+TEST_WITH(test_missing_after_a_snapshot, set_up, tear_down) {
   c.data_bytes = 1000;
   for (int i = 0; i < 5; i++) ok(log_case_add(&c, 3, 1));
   log_case_place_snapshot(&c, 7, 1, true);
@@ -194,8 +188,7 @@ static void copy(const char *from, uint64_t to) {
   bytes_close(&content);
 }
 
-static void test_doubled(void **state) {
-  (void)state;
+TEST_WITH(test_doubled, set_up, tear_down) {
   make_sample();
   for (uint64_t from = 1; from <= 4; from++) {
     for (uint64_t to = 1; to <= 6; to++) {
@@ -221,8 +214,7 @@ static void go_on(uint64_t salt_seed) {
 
 /* Two logs of the same node that went on from the same point, as when a directory was copied and both were
  * used: segments of one do not follow those of the other, though numbers, indexes and entries match. */
-static void test_mixed(void **state) {
-  (void)state;
+TEST_WITH(test_mixed, set_up, tear_down) {
   c.data_bytes = 1000;
   ok(log_case_add(&c, 3, 1));
   log_case_close(&c);
@@ -249,8 +241,7 @@ static void test_mixed(void **state) {
 /* ---- What is right in itself ---- */
 
 /* Entries of a type that this program does not know: not damage, but another program's. */
-static void test_unknown_entry_type(void **state) {
-  (void)state;
+TEST_WITH(test_unknown_entry_type, set_up, tear_down) {
   struct bytes records = {0};
   log_record_put(&records, &(struct log_record){.type = LOG_ENTRY, .index = 1, .term = 1, .entry_type = 4});
   ok(log_append(c.log, records.data, records.n, &c.fault));
@@ -290,8 +281,7 @@ static void put_segment(uint64_t number, uint64_t chain, uint64_t last_index, ui
 
 /* Records that do not follow. Each after the log's entry 10 of term 3, with a snapshot of entry 12 of term 5.
  */
-static void test_story(void **state) {
-  (void)state;
+TEST_WITH(test_story, set_up, tear_down) {
   static const struct {
     struct log_record records[4];
     size_t n;
@@ -345,8 +335,7 @@ static void test_story(void **state) {
 }
 
 /* What a segment's header says of the log before it must be so, even where the chain is right. */
-static void test_link(void **state) {
-  (void)state;
+TEST_WITH(test_link, set_up, tear_down) {
   static const struct log_record first[] = {ENTRY(1, 2), ENTRY(2, 3)};
   static const struct log_record cut[] = {ENTRY(1, 2), ENTRY(2, 3), TRUNCATE(2)};
   static const struct log_record next[] = {ENTRY(3, 5)}, other[] = {ENTRY(2, 5)};
@@ -374,8 +363,7 @@ static void test_link(void **state) {
 
 /* ---- Sick disks ---- */
 
-static void test_unreadable(void **state) {
-  (void)state;
+TEST_WITH(test_unreadable, set_up, tear_down) {
   make_sample();
   for (uint64_t after = 0;; after++) {
     harm_anew();
@@ -387,22 +375,4 @@ static void test_unreadable(void **state) {
     if (!failed) break;
     assert_true(after < 100);
   }
-}
-
-UNIT(log_damage) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test_setup_teardown(test_every_byte, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_every_sector, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_every_length, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_torn, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_missing, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_missing_after_a_snapshot, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_doubled, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_mixed, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_unknown_entry_type, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_story, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_link, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_unreadable, set_up, tear_down),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,8 +7,7 @@
 
 /* ---- What is no segment ---- */
 
-static void test_other_names(void **state) {
-  (void)state;
+TEST_WITH(test_other_names, set_up, tear_down) {
   static const char *const names[] = {
       "log/core",   "log/000000000000001",  "log/00000000000000001", "log/000000000000000A",
       "log/spare2", "log/0000000000000000", "log/.0000000000000001", "log/0000000000000001~",
@@ -29,8 +28,7 @@ static void test_other_names(void **state) {
 
 /* ---- Generations and identities ---- */
 
-static void test_foreign(void **state) {
-  (void)state;
+TEST_WITH(test_foreign, set_up, tear_down) {
   make_sample();
   const struct stamp stamp = c.options.stamp;
   c.options.stamp.id++;
@@ -52,8 +50,7 @@ static void begin_generation(void) {
   c.model = (struct log_model){0};
 }
 
-static void test_earlier_generation(void **state) {
-  (void)state;
+TEST_WITH(test_earlier_generation, set_up, tear_down) {
   make_sample();
   begin_generation();
   for (unsigned harm = 0; harm < 3; harm++) {
@@ -94,8 +91,7 @@ static void test_earlier_generation(void **state) {
 }
 
 /* A segment for an identity that the meta files were never written with: the last of all, and only one. */
-static void test_generation_to_come(void **state) {
-  (void)state;
+TEST_WITH(test_generation_to_come, set_up, tear_down) {
   make_sample();
   struct stamp next = c.options.stamp;
   next.generation++;
@@ -132,8 +128,7 @@ static void test_generation_to_come(void **state) {
 }
 
 /* Whose a bad header is cannot be told. Where the log begins after it, nobody needs to know. */
-static void test_bad_header_of_unknown_generation(void **state) {
-  (void)state;
+TEST_WITH(test_bad_header_of_unknown_generation, set_up, tear_down) {
   make_sample();
   begin_generation();
   harm_anew();
@@ -150,8 +145,7 @@ static void test_bad_header_of_unknown_generation(void **state) {
 }
 
 /* What another generation has left, when it is in force no more. */
-static void test_clear(void **state) {
-  (void)state;
+TEST_WITH(test_clear, set_up, tear_down) {
   make_sample();
   harm_anew();
   ok(log_case_open(&c));
@@ -166,16 +160,4 @@ static void test_clear(void **state) {
   log_free(log);
   for (uint64_t i = 1; i <= 4; i++) assert_false(fake_files_exists(c.disk, log_case_segment(i)));
   done();
-}
-
-UNIT(log_foreign) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test_setup_teardown(test_other_names, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_foreign, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_earlier_generation, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_generation_to_come, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_bad_header_of_unknown_generation, set_up, tear_down),
-      cmocka_unit_test_setup_teardown(test_clear, set_up, tear_down),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,12 +6,8 @@
 #include "fake_files.h"
 
 #include <errno.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <xxhash.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -101,8 +97,7 @@ static void put_record(struct fake_files *disk, int file, const struct meta *met
 
 /* ---- Well ---- */
 
-static void records_are_written_and_read(void **state) {
-  (void)state;
+TEST(records_are_written_and_read) {
   uint8_t record[META_RECORD_BYTES];
   struct meta read;
   const struct meta meta = meta_of(7);
@@ -112,8 +107,7 @@ static void records_are_written_and_read(void **state) {
   assert_same(&read, &meta);
 }
 
-static void the_files_are_written_in_turn(void **state) {
-  (void)state;
+TEST(the_files_are_written_in_turn) {
   struct bytes before[2] = {{0}, {0}}, after[2] = {{0}, {0}};
   for (int writes = 1; writes <= WRITES_MAX; writes++) {
     struct meta meta;
@@ -135,8 +129,7 @@ static void the_files_are_written_in_turn(void **state) {
   }
 }
 
-static void mending_changes_nothing_that_is_well(void **state) {
-  (void)state;
+TEST(mending_changes_nothing_that_is_well) {
   for (int writes = 0; writes <= WRITES_MAX; writes++) {
     struct meta meta, read;
     struct bytes before = {0}, after = {0};
@@ -159,8 +152,7 @@ static void mending_changes_nothing_that_is_well(void **state) {
 /* ---- Damage ---- */
 
 /* One byte is in one record, or behind it, and its twin is good. */
-static void any_byte_may_be_damaged(void **state) {
-  (void)state;
+TEST(any_byte_may_be_damaged) {
   const uint8_t masks[] = {0x01, 0x80, 0xff};
   for (int writes = 0; writes <= WRITES_MAX; writes++) {
     struct meta meta;
@@ -178,8 +170,7 @@ static void any_byte_may_be_damaged(void **state) {
 }
 
 /* Every byte of one copy with one of the other: there may have been a newer record. */
-static void a_file_without_a_good_record_is_refused(void **state) {
-  (void)state;
+TEST(a_file_without_a_good_record_is_refused) {
   for (int writes = 0; writes <= WRITES_MAX; writes++) {
     struct meta meta;
     struct fake_files *disk = written(writes, &meta);
@@ -198,8 +189,7 @@ static void a_file_without_a_good_record_is_refused(void **state) {
 }
 
 /* Which of the four copies are bad decides, and nothing else. */
-static void any_copies_may_be_damaged(void **state) {
-  (void)state;
+TEST(any_copies_may_be_damaged) {
   for (int writes = 0; writes <= WRITES_MAX; writes++)
     for (unsigned bad = 0; bad < 16; bad++) {
       struct meta meta;
@@ -219,8 +209,7 @@ static void any_copies_may_be_damaged(void **state) {
 }
 
 /* Mending makes the newest file whole again; writing does it to the other one. */
-static void damage_is_repaired(void **state) {
-  (void)state;
+TEST(damage_is_repaired) {
   for (int writes = 0; writes <= WRITES_MAX; writes++)
     for (uint64_t copy = 0; copy < 4; copy++) {
       struct meta meta, read;
@@ -237,8 +226,7 @@ static void damage_is_repaired(void **state) {
     }
 }
 
-static void a_file_of_another_length_is_refused(void **state) {
-  (void)state;
+TEST(a_file_of_another_length_is_refused) {
   for (int writes = 0; writes <= 2; writes++)
     for (int file = 0; file < 2; file++) {
       struct meta meta;
@@ -257,8 +245,7 @@ static void a_file_of_another_length_is_refused(void **state) {
     }
 }
 
-static void a_missing_file_is_refused(void **state) {
-  (void)state;
+TEST(a_missing_file_is_refused) {
   for (int writes = 0; writes <= WRITES_MAX; writes++)
     for (int file = 0; file < 2; file++) {
       struct meta meta;
@@ -271,8 +258,7 @@ static void a_missing_file_is_refused(void **state) {
 }
 
 /* meta-2 alone, of no cluster, is a first start that got no further; anything more is not. */
-static void only_a_beginning_is_no_directory(void **state) {
-  (void)state;
+TEST(only_a_beginning_is_no_directory) {
   struct fake_files *disk = fake_files_new(1);
   struct meta meta = {.stamp = {.id = 5, .generation = 1}, .sequence = 1};
   int damaged_n;
@@ -293,8 +279,7 @@ static void only_a_beginning_is_no_directory(void **state) {
   fake_files_free(disk);
 }
 
-static void what_is_no_file_is_refused(void **state) {
-  (void)state;
+TEST(what_is_no_file_is_refused) {
   struct meta meta;
   int damaged_n;
   struct fake_files *disk = written(3, &meta);
@@ -318,8 +303,7 @@ static struct bytes content_after(int writes, int file, struct meta *meta) {
 
 /* Somebody put one of the two back from a copy. (Of the newest file, the copy just before leaves what was
  * there before the last write: that is what a directory put back as a whole looks like, too.) */
-static void an_older_file_is_refused(void **state) {
-  (void)state;
+TEST(an_older_file_is_refused) {
   for (int now = 1; now <= WRITES_MAX; now++)
     for (int then = 0; then < now; then++)
       for (int file = 0; file < 2; file++) {
@@ -341,8 +325,7 @@ static void an_older_file_is_refused(void **state) {
       }
 }
 
-static void only_a_successor_is_believed(void **state) {
-  (void)state;
+TEST(only_a_successor_is_believed) {
   struct meta before = meta_of(5), after;
   struct fake_files *disk = fake_files_new(1);
   before.sequence = 7;
@@ -385,8 +368,7 @@ static void only_a_successor_is_believed(void **state) {
 }
 
 /* Records in one file that no write leaves together; and sequences whose turn it is not. */
-static void impossible_records_are_refused(void **state) {
-  (void)state;
+TEST(impossible_records_are_refused) {
   struct meta meta;
   for (uint64_t a = 0; a < 8; a++)
     for (uint64_t b = 0; b < 8; b++) {
@@ -414,8 +396,7 @@ static void impossible_records_are_refused(void **state) {
 }
 
 /* Each under the other's name: the next write would go over the newest. */
-static void the_files_cannot_change_names(void **state) {
-  (void)state;
+TEST(the_files_cannot_change_names) {
   for (int writes = 1; writes <= WRITES_MAX; writes++) {
     struct meta meta;
     struct bytes contents[2] = {{0}, {0}};
@@ -428,8 +409,7 @@ static void the_files_cannot_change_names(void **state) {
   }
 }
 
-static void twins_of_one_sequence_are_the_same(void **state) {
-  (void)state;
+TEST(twins_of_one_sequence_are_the_same) {
   struct meta meta;
   uint8_t bytes[META_FILE_BYTES] = {0};
   struct fake_files *disk = written(4, &meta);
@@ -453,8 +433,7 @@ static void set_checksum(uint8_t record[META_RECORD_BYTES]) {
   for (int i = 0; i < 8; i++) record[META_RECORD_BYTES - 8 + i] = (uint8_t)(checksum >> (8 * i));
 }
 
-static void a_newer_version_is_told(void **state) {
-  (void)state;
+TEST(a_newer_version_is_told) {
   for (int file = 0; file < 2; file++)
     for (int version = 0; version < 4; version++) {
       struct meta meta;
@@ -478,8 +457,7 @@ static void a_newer_version_is_told(void **state) {
     }
 }
 
-static void another_kind_of_file_is_refused(void **state) {
-  (void)state;
+TEST(another_kind_of_file_is_refused) {
   struct meta meta;
   struct bytes content = {0};
   struct fake_files *disk = written(4, &meta);
@@ -494,8 +472,7 @@ static void another_kind_of_file_is_refused(void **state) {
   fake_files_free(disk);
 }
 
-static void errors_are_told(void **state) {
-  (void)state;
+TEST(errors_are_told) {
   static const struct {
     unsigned operations;
     bool of_reading, of_writing;
@@ -517,29 +494,4 @@ static void errors_are_told(void **state) {
     assert_int_equal(fake_files_handles(disk), 0);
     fake_files_free(disk);
   }
-}
-
-UNIT(meta) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(records_are_written_and_read),
-      cmocka_unit_test(the_files_are_written_in_turn),
-      cmocka_unit_test(mending_changes_nothing_that_is_well),
-      cmocka_unit_test(any_byte_may_be_damaged),
-      cmocka_unit_test(a_file_without_a_good_record_is_refused),
-      cmocka_unit_test(any_copies_may_be_damaged),
-      cmocka_unit_test(damage_is_repaired),
-      cmocka_unit_test(a_file_of_another_length_is_refused),
-      cmocka_unit_test(a_missing_file_is_refused),
-      cmocka_unit_test(only_a_beginning_is_no_directory),
-      cmocka_unit_test(what_is_no_file_is_refused),
-      cmocka_unit_test(an_older_file_is_refused),
-      cmocka_unit_test(only_a_successor_is_believed),
-      cmocka_unit_test(impossible_records_are_refused),
-      cmocka_unit_test(the_files_cannot_change_names),
-      cmocka_unit_test(twins_of_one_sequence_are_the_same),
-      cmocka_unit_test(a_newer_version_is_told),
-      cmocka_unit_test(another_kind_of_file_is_refused),
-      cmocka_unit_test(errors_are_told),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,11 +7,7 @@
 #include "fake_files.h"
 
 #include <errno.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -73,8 +69,7 @@ enum { ENDS = 4 };
 
 /* Any sectors of the file may be as before, and the others new: all combinations of the two with records, and
  * some of the rest. */
-static void any_sectors_may_be_old(void **state) {
-  (void)state;
+TEST(any_sectors_may_be_old) {
   enum { SECTORS = META_FILE_BYTES / FILES_SECTOR_BYTES, SECOND = META_BLOCK_BYTES / FILES_SECTOR_BYTES };
   for (int writes = 0; writes < 5; writes++)
     for (unsigned is_new = 0; is_new < 1u << SECTORS; is_new += 257) {
@@ -100,8 +95,7 @@ static void any_sectors_may_be_old(void **state) {
     }
 }
 
-static void a_write_that_was_cut_short_is_old_or_new(void **state) {
-  (void)state;
+TEST(a_write_that_was_cut_short_is_old_or_new) {
   int news = 0, olds = 0;
   for (uint64_t seed = 0; seed < SEEDS; seed++)
     for (uint64_t after_n = 0; after_n < 3; after_n++) /* a write, a sync */
@@ -126,8 +120,7 @@ static void a_write_that_was_cut_short_is_old_or_new(void **state) {
 
 /* What was written and not synced, or whose sync failed, is there for the next process to read, and gone when
  * the machine loses its power: whoever acts upon it must make it durable first. */
-static void what_was_read_stays(void **state) {
-  (void)state;
+TEST(what_was_read_stays) {
   for (uint64_t seed = 0; seed < SEEDS; seed++)
     for (int sync_fails = 0; sync_fails < 2; sync_fails++) {
       struct meta before, after, found, again;
@@ -150,8 +143,7 @@ static void what_was_read_stays(void **state) {
 
 /* ---- The first start ---- */
 
-static void a_first_start_may_end_anywhere(void **state) {
-  (void)state;
+TEST(a_first_start_may_end_anywhere) {
   for (uint64_t how = 0; how < ENDS; how++)
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
       bool made = false;
@@ -182,8 +174,7 @@ static void a_first_start_may_end_anywhere(void **state) {
 }
 
 /* The process ends after the last rename, the next one reads both files, and then the power fails. */
-static void a_first_start_that_was_seen_stays(void **state) {
-  (void)state;
+TEST(a_first_start_that_was_seen_stays) {
   int seen = 0;
   for (uint64_t after_n = 0; after_n < 12; after_n++) {
     struct fake_files *disk = fake_files_new(after_n);
@@ -203,8 +194,7 @@ static void a_first_start_that_was_seen_stays(void **state) {
   assert_true(seen > 0);
 }
 
-static void what_is_left_of_another_attempt_is_replaced(void **state) {
-  (void)state;
+TEST(what_is_left_of_another_attempt_is_replaced) {
   struct fake_files *disk = fake_files_new(1);
   struct meta meta = first_meta(3), found;
   fake_files_put(disk, "meta-new", "something that is longer than nothing", 20);
@@ -217,8 +207,7 @@ static void what_is_left_of_another_attempt_is_replaced(void **state) {
 
 /* ---- Full ---- */
 
-static void a_full_disk_is_told_and_waited_for(void **state) {
-  (void)state;
+TEST(a_full_disk_is_told_and_waited_for) {
   for (uint64_t blocks = 0; blocks < 4; blocks++) {
     struct fake_files *disk = fake_files_new(1);
     struct meta meta = first_meta(1), found;
@@ -237,8 +226,7 @@ static void a_full_disk_is_told_and_waited_for(void **state) {
   }
 }
 
-static void a_full_disk_keeps_nobody_from_voting(void **state) {
-  (void)state;
+TEST(a_full_disk_keeps_nobody_from_voting) {
   struct meta meta, found;
   struct fake_files *disk = written(0, &meta, 1);
   fake_files_set_room(disk, 0);
@@ -252,8 +240,7 @@ static void a_full_disk_keeps_nobody_from_voting(void **state) {
 }
 
 /* Copy on write: what is written takes room, also where something was before. */
-static void a_record_without_room_is_written_when_there_is_some(void **state) {
-  (void)state;
+TEST(a_record_without_room_is_written_when_there_is_some) {
   int news = 0, olds = 0;
   for (uint64_t seed = 0; seed < SEEDS; seed++)
     for (uint64_t tries = 1; tries < 4; tries++)
@@ -320,23 +307,6 @@ static void live(uint64_t seed) {
   fake_files_free(disk);
 }
 
-static void nothing_acknowledged_is_lost(void **state) {
-  (void)state;
+TEST(nothing_acknowledged_is_lost) {
   for (uint64_t seed = 0; seed < LIVES; seed++) live(seed);
-}
-
-UNIT(meta_crash) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(any_sectors_may_be_old),
-      cmocka_unit_test(a_write_that_was_cut_short_is_old_or_new),
-      cmocka_unit_test(what_was_read_stays),
-      cmocka_unit_test(a_first_start_may_end_anywhere),
-      cmocka_unit_test(a_first_start_that_was_seen_stays),
-      cmocka_unit_test(what_is_left_of_another_attempt_is_replaced),
-      cmocka_unit_test(a_full_disk_is_told_and_waited_for),
-      cmocka_unit_test(a_full_disk_keeps_nobody_from_voting),
-      cmocka_unit_test(a_record_without_room_is_written_when_there_is_some),
-      cmocka_unit_test(nothing_acknowledged_is_lost),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,12 +7,8 @@
 #include "offline_scene.h"
 
 #include <errno.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -103,8 +99,7 @@ static bool cut_mends_short(const struct scene *scene, const struct disk_found *
   return crashed;
 }
 
-static void test_mends_may_be_cut_short(void **state) {
-  (void)state;
+TEST(test_mends_may_be_cut_short) {
   enum fake_loss losses[] = {FAKE_LOSE_ALL, FAKE_LOSE_NONE, FAKE_RANDOM};
   struct scene scene = scene_with_leftovers();
   struct disk_found before;
@@ -121,8 +116,7 @@ static void test_mends_may_be_cut_short(void **state) {
   scene_close(&scene);
 }
 
-static void test_a_disk_that_cannot_be_read(void **state) {
-  (void)state;
+TEST(test_a_disk_that_cannot_be_read) {
   struct scene scene = scene_with_leftovers();
   bool failed = true;
   for (uint64_t at = 0; failed; at++) {
@@ -173,8 +167,7 @@ static bool begin_a_segment(struct fake_files *files, uint64_t changes) {
 }
 
 /* A crash may keep the meta files from being told of a segment. The start that finds it tells them. */
-static void test_what_was_found_is_missed(void **state) {
-  (void)state;
+TEST(test_what_was_found_is_missed) {
   struct scene scene = scene_new(SCENE_LOG, 1);
   bool done = false;
   for (uint64_t changes = 0; !done; changes++) {
@@ -195,8 +188,7 @@ static void test_what_was_found_is_missed(void **state) {
 }
 
 /* The same of a snapshot. The log still has all its entries, so only the meta files can miss it. */
-static void test_a_snapshot_that_was_found_is_missed(void **state) {
-  (void)state;
+TEST(test_a_snapshot_that_was_found_is_missed) {
   struct scene scene = scene_new(SCENE_LOG, 1);
   const struct coracle_raft_snapshot snapshot = {.index = scene.last_index,
                                                  .term = scene.term,
@@ -226,8 +218,7 @@ static void test_a_snapshot_that_was_found_is_missed(void **state) {
 }
 
 /* A first start makes one folder after the other. */
-static void test_a_first_start(void **state) {
-  (void)state;
+TEST(test_a_first_start) {
   static const char *const folders[] = {"log", "snapshot"};
   for (size_t made = 0; made <= 2; made++) {
     struct fake_files *files = fake_files_new(made);
@@ -280,8 +271,7 @@ static uint32_t find_members(struct scene *scene) {
 
 /* Version 0.1.0 could write anything there, of its own memory: that is no damage of what else is in the file.
  */
-static void test_any_bytes_may_stand_for_members(void **state) {
-  (void)state;
+TEST(test_any_bytes_may_stand_for_members) {
   static const char bytes[32 * 1024 + 1];
   static const size_t lengths[] = {0, 1, 40, sizeof bytes - 1};
   struct scene scene = scene_new(SCENE_SNAPSHOT, 2);
@@ -300,8 +290,7 @@ static void test_any_bytes_may_stand_for_members(void **state) {
 }
 
 /* The first entry has them, as long as its segment is needed. */
-static void test_lost_members_are_in_the_log(void **state) {
-  (void)state;
+TEST(test_lost_members_are_in_the_log) {
   struct bytes members = {0};
   struct scene early = scene_new(SCENE_EARLY, 1), late = scene_new(SCENE_BOTH, 1);
   lose_members(&early, &members);
@@ -314,8 +303,7 @@ static void test_lost_members_are_in_the_log(void **state) {
 }
 
 /* The process ended before it had removed the one before. */
-static void test_lost_members_are_in_an_older_snapshot(void **state) {
-  (void)state;
+TEST(test_lost_members_are_in_an_older_snapshot) {
   struct scene scene = scene_new(SCENE_SNAPSHOT, 1);
   struct bytes members = {0}, older = {0};
   char name[FILES_NAME_BYTES_MAX];
@@ -333,18 +321,4 @@ static void test_lost_members_are_in_an_older_snapshot(void **state) {
   bytes_close(&members);
   bytes_close(&older);
   scene_close(&scene);
-}
-
-UNIT(read) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_mends_may_be_cut_short),
-      cmocka_unit_test(test_a_disk_that_cannot_be_read),
-      cmocka_unit_test(test_what_was_found_is_missed),
-      cmocka_unit_test(test_a_snapshot_that_was_found_is_missed),
-      cmocka_unit_test(test_a_first_start),
-      cmocka_unit_test(test_any_bytes_may_stand_for_members),
-      cmocka_unit_test(test_lost_members_are_in_the_log),
-      cmocka_unit_test(test_lost_members_are_in_an_older_snapshot),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,17 +10,13 @@
 #include <fcntl.h>
 #include <grp.h>
 #include <sched.h>
-#include <setjmp.h>
 #include <signal.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -67,8 +63,7 @@ static void assert_refused(const char *what) {
   assert_null(strchr(why, '\n'));
 }
 
-static void one_line_of_digits_is_read(void **state) {
-  (void)state;
+TEST_WITH(one_line_of_digits_is_read, set_up, tear_down) {
   uint8_t secret[SECRET_FILE_BYTES];
   write_file(line, sizeof line - 1, 0600);
   assert_int_equal(read_it(secret), 0);
@@ -82,8 +77,7 @@ static void one_line_of_digits_is_read(void **state) {
 }
 
 /* While the secret is being replaced. */
-static void two_lines_are_read(void **state) {
-  (void)state;
+TEST_WITH(two_lines_are_read, set_up, tear_down) {
   static const uint8_t none[SECRET_FILE_BYTES];
   uint8_t secret[SECRET_FILE_BYTES], other[SECRET_FILE_BYTES];
   char text[3 * sizeof line];
@@ -104,8 +98,7 @@ static void two_lines_are_read(void **state) {
   assert_refused("longer than one line");
 }
 
-static void anything_else_is_refused(void **state) {
-  (void)state;
+TEST_WITH(anything_else_is_refused, set_up, tear_down) {
   char text[2 * sizeof line];
   write_file("", 0, 0600);
   assert_refused("is empty");
@@ -128,8 +121,7 @@ static void anything_else_is_refused(void **state) {
   }
 }
 
-static void what_others_may_touch_is_refused(void **state) {
-  (void)state;
+TEST_WITH(what_others_may_touch_is_refused, set_up, tear_down) {
   uint8_t secret[SECRET_FILE_BYTES];
   for (mode_t bit = 1; bit <= 040; bit <<= 1) {
     write_file(line, sizeof line - 1, 0600 | bit);
@@ -234,8 +226,7 @@ static void remove_form(void) {
   }
 }
 
-static void as_containers_have_them(void **state) {
-  (void)state;
+TEST_WITH(as_containers_have_them, set_up, tear_down) {
   if (geteuid() != 0) SKIP("mounting a file system takes root");
   for (size_t i = 0; i < sizeof forms / sizeof *forms; i++) {
     int status;
@@ -251,8 +242,7 @@ static void as_containers_have_them(void **state) {
   }
 }
 
-static void what_is_no_file_is_refused(void **state) {
-  (void)state;
+TEST_WITH(what_is_no_file_is_refused, set_up, tear_down) {
   uint8_t secret[SECRET_FILE_BYTES];
   char target[96];
   assert_int_equal(read_it(secret), CORACLE_ENOTFOUND);
@@ -284,16 +274,14 @@ static void what_is_no_file_is_refused(void **state) {
 }
 
 /* Only root can give a file away. */
-static void another_users_is_refused(void **state) {
-  (void)state;
+TEST_WITH(another_users_is_refused, set_up, tear_down) {
   if (geteuid() != 0) SKIP("giving files away takes root");
   write_file(line, sizeof line - 1, 0600);
   assert_return_code(chown(path, 12345, (gid_t)-1), errno);
   assert_refused("belongs to user 12345");
 }
 
-static void one_that_is_made_is_private_and_whole(void **state) {
-  (void)state;
+TEST_WITH(one_that_is_made_is_private_and_whole, set_up, tear_down) {
   uint8_t fresh[SECRET_FILE_BYTES], secret[SECRET_FILE_BYTES];
   char text[SECRET_TEXT_BYTES + 1];
   struct stat about;
@@ -319,8 +307,7 @@ static void one_that_is_made_is_private_and_whole(void **state) {
   assert_int_equal(secret_make(path, fresh, why, sizeof why), CORACLE_EBUSY);
 }
 
-static void folders_on_the_way_are_made(void **state) {
-  (void)state;
+TEST_WITH(folders_on_the_way_are_made, set_up, tear_down) {
   uint8_t fresh[SECRET_FILE_BYTES] = {1}, secret[SECRET_FILE_BYTES];
   char deep[128];
   bool made;
@@ -345,8 +332,7 @@ static void folders_on_the_way_are_made(void **state) {
   assert_return_code(rmdir(deep), errno);
 }
 
-static void where_none_can_be_made(void **state) {
-  (void)state;
+TEST_WITH(where_none_can_be_made, set_up, tear_down) {
   uint8_t fresh[SECRET_FILE_BYTES] = {1}, secret[SECRET_FILE_BYTES];
   char below[128];
   bool made;
@@ -358,8 +344,7 @@ static void where_none_can_be_made(void **state) {
 }
 
 /* Many processes that start at the same instant, each with a secret of its own to offer. */
-static void all_agree_on_one(void **state) {
-  (void)state;
+TEST_WITH(all_agree_on_one, set_up, tear_down) {
   enum { RACERS = 12, ROUNDS = 30 };
   for (int round = 0; round < ROUNDS; round++) {
     int gate[2], results[2];
@@ -396,22 +381,4 @@ static void all_agree_on_one(void **state) {
     close(results[1]);
     assert_return_code(unlink(path), errno);
   }
-}
-
-UNIT(secret) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-  const struct CMUnitTest tests[] = {
-      TEST(one_line_of_digits_is_read),
-      TEST(two_lines_are_read),
-      TEST(anything_else_is_refused),
-      TEST(what_others_may_touch_is_refused),
-      TEST(as_containers_have_them),
-      TEST(what_is_no_file_is_refused),
-      TEST(another_users_is_refused),
-      TEST(one_that_is_made_is_private_and_whole),
-      TEST(folders_on_the_way_are_made),
-      TEST(where_none_can_be_made),
-      TEST(all_agree_on_one),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -28,8 +28,7 @@ static int compare_record(void *argument, const struct log_record *record, uint6
 }
 
 /* All fields of all records come back; reading stops when it is told to. */
-static void test_records(void **state) {
-  (void)state;
+TEST_WITH(test_records, segment_case_begin, segment_case_end) {
   const struct log_record records[] = {
       {.type = LOG_ENTRY, .index = 1, .term = 2, .entry_type = CORACLE_RAFT_NOOP},
       {.type = LOG_TRUNCATE, .index = UINT64_MAX},
@@ -51,8 +50,7 @@ static void test_records(void **state) {
   bytes_close(&w.file);
 }
 
-static void test_whole(void **state) {
-  (void)state;
+TEST_WITH(test_whole, segment_case_begin, segment_case_end) {
   struct written w = begin(FILE_BYTES);
   assert_int_equal(verdict(&w), SEGMENT_CLEAN);
   assert_int_equal(seen, 0);
@@ -71,8 +69,7 @@ static void test_whole(void **state) {
 }
 
 /* The last frame may end where the file does, and just before. */
-static void test_full(void **state) {
-  (void)state;
+TEST_WITH(test_full, segment_case_begin, segment_case_end) {
   for (size_t left = 0; left <= 64; left += 8) {
     struct written w = begin(4096);
     const size_t room = 4096 - SEGMENT_FRAMES_OFFSET - left;
@@ -96,8 +93,7 @@ static void assert_refused(const struct bytes *records) {
 }
 
 /* Frames and checksums are good, and what is in them is not. */
-static void test_bad_records(void **state) {
-  (void)state;
+TEST_WITH(test_bad_records, segment_case_begin, segment_case_end) {
   static const uint8_t entry[] = {1, 1, 0, 0, 0, 0, 0, 0, 0, 9, 0, 0, 0, 0, 0, 0, 0, 3, 2, 0, 0, 0, 'a', 'b'};
   static const uint8_t snapshot[] = /* keep is neither 0 nor 1 */
       {3, 1, 0, 0, 0, 0, 0, 0, 0, 9, 0, 0, 0, 0, 0, 0, 0, 2};
@@ -126,8 +122,7 @@ static void test_bad_records(void **state) {
 /* ---- Headers ---- */
 
 /* A version that was changed by damage is no newer one: only a header with a good checksum is. */
-static void test_newer_version(void **state) {
-  (void)state;
+TEST_WITH(test_newer_version, segment_case_begin, segment_case_end) {
   struct written w = begin(4096);
   struct segment_header header;
   bool good;
@@ -146,8 +141,7 @@ static void test_newer_version(void **state) {
 }
 
 /* A file's length is in whole sectors. One that a header calls its own, and is not, was never made. */
-static void test_odd_length(void **state) {
-  (void)state;
+TEST_WITH(test_odd_length, segment_case_begin, segment_case_end) {
   for (uint64_t n = SEGMENT_FRAMES_OFFSET - 8; n < 1200; n += 8) {
     struct written w = begin(n);
     assert_int_equal(verdict(&w), n % SECTOR == 0 ? SEGMENT_CLEAN : SEGMENT_DAMAGED);
@@ -155,8 +149,7 @@ static void test_odd_length(void **state) {
   }
 }
 
-static void test_no_file(void **state) {
-  (void)state;
+TEST_WITH(test_no_file, segment_case_begin, segment_case_end) {
   struct segment_header header;
   bool good;
   assert_int_equal(segment_read(files, SEGMENT_NAME, NULL, &scan, &fault), CORACLE_ENOTFOUND);
@@ -166,8 +159,7 @@ static void test_no_file(void **state) {
 }
 
 /* A disk that cannot read is no damage: nothing is said of what is on it. */
-static void test_read_fails(void **state) {
-  (void)state;
+TEST_WITH(test_read_fails, segment_case_begin, segment_case_end) {
   struct written w = sample();
   fake_files_put(disk, SEGMENT_NAME, w.file.data, w.file.n);
   for (uint64_t after = 0; after < 3; after++) {
@@ -177,18 +169,4 @@ static void test_read_fails(void **state) {
   assert_int_equal(segment_read(files, SEGMENT_NAME, NULL, &scan, &fault), 0);
   assert_int_equal(scan.ending, SEGMENT_CLEAN);
   bytes_close(&w.file);
-}
-
-UNIT(segment) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test_setup_teardown(test_records, segment_case_begin, segment_case_end),
-      cmocka_unit_test_setup_teardown(test_whole, segment_case_begin, segment_case_end),
-      cmocka_unit_test_setup_teardown(test_full, segment_case_begin, segment_case_end),
-      cmocka_unit_test_setup_teardown(test_bad_records, segment_case_begin, segment_case_end),
-      cmocka_unit_test_setup_teardown(test_newer_version, segment_case_begin, segment_case_end),
-      cmocka_unit_test_setup_teardown(test_odd_length, segment_case_begin, segment_case_end),
-      cmocka_unit_test_setup_teardown(test_no_file, segment_case_begin, segment_case_end),
-      cmocka_unit_test_setup_teardown(test_read_fails, segment_case_begin, segment_case_end),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

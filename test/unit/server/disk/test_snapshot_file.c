@@ -8,13 +8,9 @@
 #include "fake_files.h"
 
 #include <errno.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <xxhash.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -130,8 +126,7 @@ static void assert_refused(struct fake_files *disk, uint64_t index, const char *
 
 /* ---- Round trips ---- */
 
-static void what_was_written_is_read(void **state) {
-  (void)state;
+TEST(what_was_written_is_read) {
   const uint64_t sizes[] = {0, 1, BLOCK - 1, BLOCK, BLOCK + 1, 2 * BLOCK, BIG};
   struct random random = {1};
   for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++)
@@ -147,8 +142,7 @@ static void what_was_written_is_read(void **state) {
     }
 }
 
-static void the_header_is_read(void **state) {
-  (void)state;
+TEST(the_header_is_read) {
   struct fake_files *disk = disk_of(1);
   const struct coracle_raft_snapshot s = snapshot_of(77, SMALL);
   struct snapshot_reader *reader;
@@ -164,8 +158,7 @@ static void the_header_is_read(void **state) {
   fake_files_free(disk);
 }
 
-static void it_is_read_again_from_anywhere(void **state) {
-  (void)state;
+TEST(it_is_read_again_from_anywhere) {
   struct fake_files *disk = disk_of(1);
   struct snapshot_reader *reader;
   struct slice block;
@@ -183,8 +176,7 @@ static void it_is_read_again_from_anywhere(void **state) {
 }
 
 /* The last sync is for one block, whatever the size of the image. */
-static void blocks_are_synced_on_the_way(void **state) {
-  (void)state;
+TEST(blocks_are_synced_on_the_way) {
   struct fake_files *disk = disk_of(1);
   const struct coracle_raft_snapshot s = snapshot_of(5, BIG);
   struct snapshot_writer *w;
@@ -202,8 +194,7 @@ static void blocks_are_synced_on_the_way(void **state) {
 
 /* ---- Damage ---- */
 
-static void every_byte_of_the_header_counts(void **state) {
-  (void)state;
+TEST(every_byte_of_the_header_counts) {
   struct fake_files *disk = disk_of(1);
   write_it(disk, 5, SMALL);
   for (uint64_t offset = 0; offset < HEADER; offset++)
@@ -219,8 +210,7 @@ static void every_byte_of_the_header_counts(void **state) {
   fake_files_free(disk);
 }
 
-static void every_byte_of_a_small_image_counts(void **state) {
-  (void)state;
+TEST(every_byte_of_a_small_image_counts) {
   struct fake_files *disk = disk_of(1);
   write_it(disk, 5, SMALL);
   for (uint64_t offset = HEADER; offset < HEADER + SMALL + 8; offset++) {
@@ -231,8 +221,7 @@ static void every_byte_of_a_small_image_counts(void **state) {
   fake_files_free(disk);
 }
 
-static void every_block_counts(void **state) {
-  (void)state;
+TEST(every_block_counts) {
   struct fake_files *disk = disk_of(1);
   struct random random = {1};
   write_it(disk, 5, BIG);
@@ -251,8 +240,7 @@ static void every_block_counts(void **state) {
 }
 
 /* Blocks that are whole, but not where they were written. */
-static void blocks_cannot_change_places(void **state) {
-  (void)state;
+TEST(blocks_cannot_change_places) {
   struct fake_files *disk = disk_of(1);
   struct bytes content = {0};
   write_it(disk, 5, 2 * BLOCK);
@@ -270,8 +258,7 @@ static void blocks_cannot_change_places(void **state) {
   fake_files_free(disk);
 }
 
-static void its_length_must_be_right(void **state) {
-  (void)state;
+TEST(its_length_must_be_right) {
   const uint64_t sizes[] = {0, 1, SMALL, BLOCK, BLOCK + 1};
   for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
     struct fake_files *disk = disk_of(1);
@@ -292,8 +279,7 @@ static void its_length_must_be_right(void **state) {
 }
 
 /* A header that is whole, and says what cannot be: its checksum is set after the change. */
-static void an_impossible_header_is_refused(void **state) {
-  (void)state;
+TEST(an_impossible_header_is_refused) {
   static const struct {
     size_t offset, n;
     const char *bytes, *word;
@@ -331,8 +317,7 @@ static void an_impossible_header_is_refused(void **state) {
   }
 }
 
-static void what_is_no_snapshot_is_refused(void **state) {
-  (void)state;
+TEST(what_is_no_snapshot_is_refused) {
   struct fake_files *disk = disk_of(1);
   const struct files *files = fake_files_table(disk);
   assert_refused(disk, 5, "is missing");
@@ -343,8 +328,7 @@ static void what_is_no_snapshot_is_refused(void **state) {
 
 /* ---- The folder ---- */
 
-static void snapshots_are_listed_in_order(void **state) {
-  (void)state;
+TEST(snapshots_are_listed_in_order) {
   struct fake_files *disk = disk_of(1);
   uint64_t *indexes;
   size_t n;
@@ -378,8 +362,7 @@ static void snapshots_are_listed_in_order(void **state) {
   fake_files_free(disk);
 }
 
-static void strangers_are_passed_over(void **state) {
-  (void)state;
+TEST(strangers_are_passed_over) {
   static const char *const names[] = {
       "0000000000000000", "000000000000004D", "00000000000004d",  "00000000000000004d", "incoming2",
       " 00000000000004d", "+00000000000004d", "0x0000000000004d", "notes.txt",          "\033[2J\n"};
@@ -403,8 +386,7 @@ static void strangers_are_passed_over(void **state) {
 
 /* ---- Full, failing ---- */
 
-static void where_there_is_no_room_nothing_is_begun(void **state) {
-  (void)state;
+TEST(where_there_is_no_room_nothing_is_begun) {
   const struct coracle_raft_snapshot s = snapshot_of(5, BIG);
   struct snapshot_writer *w;
   struct fake_files *disk = disk_of(1);
@@ -422,8 +404,7 @@ static void where_there_is_no_room_nothing_is_begun(void **state) {
   fake_files_free(disk);
 }
 
-static void an_image_beyond_all_measure_has_no_room(void **state) {
-  (void)state;
+TEST(an_image_beyond_all_measure_has_no_room) {
   const struct coracle_raft_snapshot s = snapshot_of(5, UINT64_MAX);
   struct snapshot_writer *w;
   struct fake_files *disk = disk_of(1);
@@ -433,8 +414,7 @@ static void an_image_beyond_all_measure_has_no_room(void **state) {
 
 /* On file systems that copy what is written, room can be missing all the same: each call may be made again.
  */
-static void each_step_may_be_repeated_when_there_is_room_again(void **state) {
-  (void)state;
+TEST(each_step_may_be_repeated_when_there_is_room_again) {
   const struct coracle_raft_snapshot s = snapshot_of(5, BIG);
   const size_t pieces[] = {BLOCK / 2 + 1000, 2 * BLOCK + 1000};
   const uint8_t *image = image_of(s.index);
@@ -468,8 +448,7 @@ static void each_step_may_be_repeated_when_there_is_room_again(void **state) {
 }
 
 /* A sync that says there is no room is a sync that failed. */
-static void errors_end_it(void **state) {
-  (void)state;
+TEST(errors_end_it) {
   const unsigned operations[] = {FAKE_CREATE, FAKE_WRITE,  FAKE_ALLOCATE,
                                  FAKE_SYNC,   FAKE_RENAME, FAKE_SYNC_DIRECTORY};
   const int errors[] = {-EIO, -ENOSPC};
@@ -491,8 +470,7 @@ static void errors_end_it(void **state) {
     }
 }
 
-static void reading_errors_are_told(void **state) {
-  (void)state;
+TEST(reading_errors_are_told) {
   for (uint64_t after = 0; after < 6; after++) {
     struct fake_files *disk = disk_of(1);
     write_it(disk, 5, BIG);
@@ -518,8 +496,7 @@ static void assert_set(struct fake_files *disk, uint64_t before, uint64_t after,
   free(indexes);
 }
 
-static void a_crash_leaves_the_old_set_or_the_new_file(void **state) {
-  (void)state;
+TEST(a_crash_leaves_the_old_set_or_the_new_file) {
   const uint64_t sizes[] = {0, SMALL, 2 * BLOCK, 2 * BLOCK + 5};
   for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++)
     for (int how = 0; how < 3; how++)
@@ -544,29 +521,4 @@ static void a_crash_leaves_the_old_set_or_the_new_file(void **state) {
           assert_true(after_n < 40);
         }
       }
-}
-
-UNIT(snapshot_file) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(what_was_written_is_read),
-      cmocka_unit_test(the_header_is_read),
-      cmocka_unit_test(it_is_read_again_from_anywhere),
-      cmocka_unit_test(blocks_are_synced_on_the_way),
-      cmocka_unit_test(every_byte_of_the_header_counts),
-      cmocka_unit_test(every_byte_of_a_small_image_counts),
-      cmocka_unit_test(every_block_counts),
-      cmocka_unit_test(blocks_cannot_change_places),
-      cmocka_unit_test(its_length_must_be_right),
-      cmocka_unit_test(an_impossible_header_is_refused),
-      cmocka_unit_test(what_is_no_snapshot_is_refused),
-      cmocka_unit_test(snapshots_are_listed_in_order),
-      cmocka_unit_test(strangers_are_passed_over),
-      cmocka_unit_test(where_there_is_no_room_nothing_is_begun),
-      cmocka_unit_test(an_image_beyond_all_measure_has_no_room),
-      cmocka_unit_test(each_step_may_be_repeated_when_there_is_room_again),
-      cmocka_unit_test(errors_end_it),
-      cmocka_unit_test(reading_errors_are_told),
-      cmocka_unit_test(a_crash_leaves_the_old_set_or_the_new_file),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

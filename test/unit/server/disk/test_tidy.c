@@ -4,14 +4,10 @@
 
 #include <fcntl.h>
 #include <ftw.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -94,16 +90,14 @@ static bool exists(const char *name) {
   return faccessat(folder, name, F_OK, 0) == 0;
 }
 
-static void files_are_released_in_steps(void **state) {
-  (void)state;
+TEST_WITH(files_are_released_in_steps, make_disk, free_disk) {
   assert_int_equal(tidy_in_steps(), 3 + (ENTRIES - 1) * SEGMENT_BYTES / STEP_BYTES);
   assert_false(exists("snapshot/0000000000000001") || exists("log/0000000000000004"));
   assert_true(exists("snapshot/0000000000000005") && exists("log/0000000000000005") && exists("log/spare"));
   assert_int_equal(tidy_in_steps(), 0);
 }
 
-static void the_rest_can_be_released_at_once(void **state) {
-  (void)state;
+TEST_WITH(the_rest_can_be_released_at_once, make_disk, free_disk) {
   bool is_done;
   assert_int_equal(disk_tidy_some(disk, STEP_BYTES, &is_done, &fault), 0);
   assert_true(exists("log/0000000000000001"));
@@ -112,8 +106,7 @@ static void the_rest_can_be_released_at_once(void **state) {
   assert_int_equal(tidy_in_steps(), 0);
 }
 
-static void a_backup_keeps_its_files(void **state) {
-  (void)state;
+TEST_WITH(a_backup_keeps_its_files, make_disk, free_disk) {
   struct stat status;
   const int reader = openat(folder, "log/0000000000000001", O_RDONLY);
   assert_int_equal(linkat(folder, "log/0000000000000002", folder, "linked", 0), 0);
@@ -124,13 +117,4 @@ static void a_backup_keeps_its_files(void **state) {
   assert_int_equal(fstatat(folder, "linked", &status, 0), 0);
   assert_int_equal(status.st_size, SEGMENT_BYTES);
   close(reader);
-}
-
-UNIT(tidy) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test_setup_teardown(files_are_released_in_steps, make_disk, free_disk),
-      cmocka_unit_test_setup_teardown(the_rest_can_be_released_at_once, make_disk, free_disk),
-      cmocka_unit_test_setup_teardown(a_backup_keeps_its_files, make_disk, free_disk),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

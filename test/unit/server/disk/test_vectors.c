@@ -169,8 +169,7 @@ static void put_vector(struct bytes *b, size_t i) {
   }
 }
 
-static void what_is_written_has_these_bytes(void **state) {
-  (void)state;
+TEST(what_is_written_has_these_bytes) {
   struct fake_files *files = fake_files_new(1);
   struct bytes expected = {0}, content = {0};
   size_t n;
@@ -193,8 +192,7 @@ static void what_is_written_has_these_bytes(void **state) {
   fake_files_free(files);
 }
 
-static void these_bytes_are_read(void **state) {
-  (void)state;
+TEST(these_bytes_are_read) {
   struct fake_files *files = fake_files_new(1);
   const struct files *table = fake_files_table(files);
   const struct coracle_raft_configuration members = configuration_of(2);
@@ -234,12 +232,4 @@ static void these_bytes_are_read(void **state) {
   disk_free(disk);
   bytes_close(&content);
   fake_files_free(files);
-}
-
-UNIT(vectors) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(what_is_written_has_these_bytes),
-      cmocka_unit_test(these_bytes_are_read),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,14 +5,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -241,8 +237,7 @@ static void end(struct scene *scene) {
 
 /* ---- Tests ---- */
 
-static void test_what_comes_meanwhile_is_one_batch(void **state) {
-  (void)state;
+TEST(test_what_comes_meanwhile_is_one_batch) {
   struct scene *scene = begin();
   play(true, 0, 0);
   add_turn(scene, 2);
@@ -258,8 +253,7 @@ static void test_what_comes_meanwhile_is_one_batch(void **state) {
 }
 
 /* Also while there is always more to write. */
-static void test_it_says_how_long_writes_take_and_what_room_there_is(void **state) {
-  (void)state;
+TEST(test_it_says_how_long_writes_take_and_what_room_there_is) {
   struct scene *scene = begin();
   play(true, 0, 0);
   add_turn(scene, 1);
@@ -279,8 +273,7 @@ static void test_it_says_how_long_writes_take_and_what_room_there_is(void **stat
 }
 
 /* A directory that is deleted is told after two looks. A write that fails for it does not end the process. */
-static void test_the_directory_is_deleted(void **state) {
-  (void)state;
+TEST(test_the_directory_is_deleted) {
   char path[] = "/tmp/coracle-test-disk-XXXXXX", file[64];
   struct scene *scene = begin();
   assert_non_null(mkdtemp(path));
@@ -308,8 +301,7 @@ static void test_the_directory_is_deleted(void **state) {
 }
 
 /* Nothing is written before the turn has given all it has. */
-static void test_a_turn_is_not_split(void **state) {
-  (void)state;
+TEST(test_a_turn_is_not_split) {
   struct scene *scene = begin();
   add(scene);
   usleep(50000);
@@ -324,8 +316,7 @@ static void test_a_turn_is_not_split(void **state) {
   end(scene);
 }
 
-static void test_a_full_disk_is_tried_again(void **state) {
-  (void)state;
+TEST(test_a_full_disk_is_tried_again) {
   struct scene *scene = begin();
   play(false, CORACLE_EFULL, CORACLE_EFULL);
   add_turn(scene, 1);
@@ -348,8 +339,7 @@ static void test_a_full_disk_is_tried_again(void **state) {
   end(scene);
 }
 
-static void test_a_refused_image_is_told_once(void **state) {
-  (void)state;
+TEST(test_a_refused_image_is_told_once) {
   struct scene *scene = begin();
   play(true, 0, 0);
   add_turn(scene, 1);
@@ -374,8 +364,7 @@ static void add_chunk(struct scene *scene, const void *data) {
 }
 
 /* Under load it waits for a pause, but not for ever: 20 MiB without one are two times. */
-static void test_tidying_waits_for_a_pause(void **state) {
-  (void)state;
+TEST(test_tidying_waits_for_a_pause) {
   struct scene *scene = begin();
   uint8_t *chunk = calloc(1, CHUNK_BYTES);
   while (tidied() == 0) usleep(1000); /* at the start */
@@ -407,8 +396,7 @@ static uint64_t commit_noted(void) {
 
 /* It speaks of entries that were handed over before it: these are durable first. And it does not wait for
  * more to be written, nor for a pause in that. */
-static void test_a_commit_is_noted_when_its_entries_are_there(void **state) {
-  (void)state;
+TEST(test_a_commit_is_noted_when_its_entries_are_there) {
   struct scene *scene = begin();
   play(true, 0, 0);
   add_turn(scene, 1);
@@ -431,8 +419,7 @@ static void test_a_commit_is_noted_when_its_entries_are_there(void **state) {
   end(scene);
 }
 
-static void test_the_end_comes_after_everything(void **state) {
-  (void)state;
+TEST(test_the_end_comes_after_everything) {
   struct scene *scene = begin();
   play(true, 0, 0);
   add_turn(scene, 1);
@@ -446,8 +433,7 @@ static void test_the_end_comes_after_everything(void **state) {
   end(scene);
 }
 
-static void test_the_end_on_a_full_disk(void **state) {
-  (void)state;
+TEST(test_the_end_on_a_full_disk) {
   struct scene *scene = begin();
   play(false, CORACLE_EFULL, CORACLE_EFULL);
   add_turn(scene, 1);
@@ -484,20 +470,17 @@ static void expect_end_of_process(int write_error, int tidy_error) {
   close(ends[0]);
 }
 
-static void test_a_failed_write_ends_the_process(void **state) {
-  (void)state;
+TEST(test_a_failed_write_ends_the_process) {
   expect_end_of_process(CORACLE_EIO, 0);
 }
 
-static void test_a_failed_tidying_ends_the_process(void **state) {
-  (void)state;
+TEST(test_a_failed_tidying_ends_the_process) {
   expect_end_of_process(0, CORACLE_EIO);
   expect_end_of_process(CORACLE_EFULL, CORACLE_EIO);
 }
 
 /* Whatever the pace, every batch goes on where the one before ended. */
-static void test_any_pace(void **state) {
-  (void)state;
+TEST(test_any_pace) {
   struct scene *scene = begin();
   uint64_t random = 88172645463325252ull;
   for (int i = 0; i < 1000; i++) {
@@ -522,8 +505,7 @@ static uint64_t load(struct scene *scene, uint64_t index, size_t bytes_max) {
 }
 
 /* Between batches, on a full disk, and after one that has failed. */
-static void test_each_load_is_told_once(void **state) {
-  (void)state;
+TEST(test_each_load_is_told_once) {
   struct scene *scene = begin();
   for (uint64_t index = 1; index <= 100; index++) {
     add_turn(scene, 1);
@@ -539,24 +521,4 @@ static void test_each_load_is_told_once(void **state) {
   wait_persisted(scene, scene->sequence);
   assert_int_equal(scene->loads_n, 102);
   end(scene);
-}
-
-UNIT(disk_thread) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_what_comes_meanwhile_is_one_batch),
-      cmocka_unit_test(test_it_says_how_long_writes_take_and_what_room_there_is),
-      cmocka_unit_test(test_the_directory_is_deleted),
-      cmocka_unit_test(test_a_turn_is_not_split),
-      cmocka_unit_test(test_a_full_disk_is_tried_again),
-      cmocka_unit_test(test_a_refused_image_is_told_once),
-      cmocka_unit_test(test_tidying_waits_for_a_pause),
-      cmocka_unit_test(test_a_commit_is_noted_when_its_entries_are_there),
-      cmocka_unit_test(test_the_end_comes_after_everything),
-      cmocka_unit_test(test_the_end_on_a_full_disk),
-      cmocka_unit_test(test_a_failed_write_ends_the_process),
-      cmocka_unit_test(test_a_failed_tidying_ends_the_process),
-      cmocka_unit_test(test_any_pace),
-      cmocka_unit_test(test_each_load_is_told_once),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

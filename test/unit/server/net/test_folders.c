@@ -3,11 +3,7 @@
  * what folders there are, and which one the node gets. */
 #include "net/internal.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -179,8 +175,7 @@ static size_t lay_out(const struct left *left, struct folder folders[FOLDERS_MAX
   return n;
 }
 
-static void test_situations(void **state) {
-  (void)state;
+TEST(test_situations) {
   for (size_t i = 0; i < sizeof situations / sizeof situations[0]; i++) {
     const struct situation *s = &situations[i];
     struct folder folders[FOLDERS_MAX];
@@ -197,9 +192,4 @@ static void test_situations(void **state) {
     if (verdict != s->verdict || (s->taken != NULL && strcmp(name, s->taken) != 0))
       fail_msg("%s: verdict %d, %s", s->what, (int)verdict, name);
   }
-}
-
-UNIT(folders) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(test_situations)};
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

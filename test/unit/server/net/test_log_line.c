@@ -2,12 +2,8 @@
  * those for people are as they were. */
 #include "net/internal.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -21,9 +17,8 @@ static const char *text_of(enum log_format format, const char *node, const char 
   return out;
 }
 
-static void test_an_ordinary_line(void **state) {
+TEST(test_an_ordinary_line) {
   static const char fields[] = "#term\0004\0$leader\0b c\0";
-  (void)state;
   assert_string_equal(text_of(LOG_TEXT, "a", "leading term 4", fields),
                       "1970-01-01T12:34:56.789Z WARN  a: leading term 4\n");
   assert_string_equal(text_of(LOG_LOGFMT, "a", "leading term 4", fields),
@@ -36,8 +31,7 @@ static void test_an_ordinary_line(void **state) {
                       "time=1970-01-01T12:34:56.789Z level=warn msg=\"x\"\n");
 }
 
-static void test_what_has_to_be_escaped(void **state) {
-  (void)state;
+TEST(test_what_has_to_be_escaped) {
   assert_string_equal(text_of(LOG_TEXT, "a\nb", "x\x1b[2J", NULL),
                       "1970-01-01T12:34:56.789Z WARN  a?b: x?[2J\n");
   assert_non_null(
@@ -51,10 +45,9 @@ static void test_what_has_to_be_escaped(void **state) {
 }
 
 /* Whatever the text is made of, the line ends as it should, and no character is cut in two. */
-static void test_a_long_line_is_cut(void **state) {
+TEST(test_a_long_line_is_cut) {
   static const char *const pieces[] = {"x", "\"", "\x01", "\xff", "\u20ac"};
   static const char fields[] = "#term\0004\0";
-  (void)state;
   for (size_t i = 0; i < sizeof pieces / sizeof pieces[0]; i++)
     for (size_t shift = 0; shift < 6; shift++) {
       char text[4096] = "";
@@ -74,13 +67,4 @@ static void test_a_long_line_is_cut(void **state) {
         assert_int_equal((quoted - shift) % one, 0);
       }
     }
-}
-
-UNIT(log_line) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_an_ordinary_line),
-      cmocka_unit_test(test_what_has_to_be_escaped),
-      cmocka_unit_test(test_a_long_line_is_cut),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,14 +5,10 @@
 #include "base/bytes.h"
 
 #include <errno.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -62,16 +58,14 @@ static uint64_t left(const char *membership) {
   return memory_groups_read(path, root).left;
 }
 
-static void test_no_groups(void **state) {
-  (void)state;
+TEST_WITH(test_no_groups, begin, end) {
   assert_true(memory_groups_read("/nonexistent/cgroup", root).limit == UINT64_MAX);
   assert_true(limit("") == UINT64_MAX);
   assert_true(limit("nonsense\n::\n0:\n") == UINT64_MAX);
   assert_true(limit("0::/gone\n7:memory:/gone\n") == UINT64_MAX);
 }
 
-static void test_version_2(void **state) {
-  (void)state;
+TEST_WITH(test_version_2, begin, end) {
   put("user/a/memory.max", "max\n");
   assert_true(limit("0::/user/a\n") == UINT64_MAX);
   put("user/memory.max", "2000000\n"); /* of the one above it */
@@ -85,8 +79,7 @@ static void test_version_2(void **state) {
 }
 
 /* Beyond "high" the kernel slows the process down. */
-static void test_the_limit_that_slows_down(void **state) {
-  (void)state;
+TEST_WITH(test_the_limit_that_slows_down, begin, end) {
   put("system/db/memory.max", "max\n");
   put("system/db/memory.high", "900000\n");
   assert_int_equal(limit("0::/system/db\n"), 900000);
@@ -100,8 +93,7 @@ static void test_the_limit_that_slows_down(void **state) {
   assert_int_equal(left("0::/system/db\n"), 400000);
 }
 
-static void test_version_1(void **state) {
-  (void)state;
+TEST_WITH(test_version_1, begin, end) {
   put("memory/jobs/b/memory.limit_in_bytes", "9223372036854771712\n");
   assert_int_equal(limit("4:cpu,memory:/jobs/b\n"), 9223372036854771712ull);
   put("memory/jobs/memory.limit_in_bytes", "4096\n");
@@ -110,8 +102,7 @@ static void test_version_1(void **state) {
 }
 
 /* The path is one of the host's; what is seen here as the root is the container's own group. */
-static void test_in_a_container(void **state) {
-  (void)state;
+TEST_WITH(test_in_a_container, begin, end) {
   put("memory.max", "7777\n");
   assert_int_equal(limit("0::/\n"), 7777);
   assert_int_equal(limit("0::/somewhere/on/the/host\n"), 7777);
@@ -120,8 +111,7 @@ static void test_in_a_container(void **state) {
 }
 
 /* Copies of files are no matter: the kernel drops them when it needs memory. */
-static void test_what_is_left(void **state) {
-  (void)state;
+TEST_WITH(test_what_is_left, begin, end) {
   assert_true(left("0::/gone\n") == UINT64_MAX);
   put("pod/a/memory.max", "1000000\n");
   put("pod/a/memory.stat", "anon 300000\nfile 650000\nkernel_stack 2000\npagetables 8000\nanon_thp 7\n");
@@ -138,16 +128,14 @@ static void test_what_is_left(void **state) {
   assert_true(left("4:memory:/b\n") == UINT64_MAX);
 }
 
-static void test_this_process(void **state) {
-  (void)state;
+TEST(test_this_process) {
   const uint64_t physical = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
   assert_in_range(memory_limit_bytes(), 1024 * 1024, physical);
   assert_in_range(memory_left_bytes(), 1, physical);
 }
 
-static void test_the_cache_of_zfs(void **state) {
+TEST_WITH(test_the_cache_of_zfs, begin, end) {
   char path[PATH_BYTES];
-  (void)state;
   snprintf(path, sizeof path, "%s/arcstats", root);
   assert_int_equal(memory_zfs_cache_bytes(path), 0);
   put("arcstats", "9 1 0x01 147 39984 5 6\nname    type data\nc       4    9000\nc_min   4    1000\n"
@@ -155,18 +143,4 @@ static void test_the_cache_of_zfs(void **state) {
   assert_int_equal(memory_zfs_cache_bytes(path), 7000);
   put("arcstats", "c_min   4    1000\nsize    4    800\n");
   assert_int_equal(memory_zfs_cache_bytes(path), 0);
-}
-
-UNIT(memory_limit) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test_setup_teardown(test_no_groups, begin, end),
-      cmocka_unit_test_setup_teardown(test_version_2, begin, end),
-      cmocka_unit_test_setup_teardown(test_the_limit_that_slows_down, begin, end),
-      cmocka_unit_test_setup_teardown(test_version_1, begin, end),
-      cmocka_unit_test_setup_teardown(test_in_a_container, begin, end),
-      cmocka_unit_test_setup_teardown(test_what_is_left, begin, end),
-      cmocka_unit_test_setup_teardown(test_the_cache_of_zfs, begin, end),
-      cmocka_unit_test(test_this_process),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,16 +10,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <setjmp.h>
 #include <signal.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -30,8 +26,7 @@ static void expect_failure(struct server *server, const struct serve_options *op
   bytes_close(&server->log);
 }
 
-static void test_taken_http_port(void **state) {
-  (void)state;
+TEST(test_taken_http_port) {
   struct server a, b;
   char line[128], text[ADDRESS_TEXT_MAX];
   struct serve_options options = net_options(&a, "a");
@@ -50,8 +45,7 @@ static void test_taken_http_port(void **state) {
   server_stop(&a);
 }
 
-static void test_first_free_port(void **state) {
-  (void)state;
+TEST(test_first_free_port) {
   struct server a, b;
   struct serve_options options = net_options(&a, "a");
   options.http = (struct address){0};
@@ -65,8 +59,7 @@ static void test_first_free_port(void **state) {
   server_stop(&b);
 }
 
-static void test_locked_data_dir(void **state) {
-  (void)state;
+TEST(test_locked_data_dir) {
   struct server a;
   char why[256], line[256];
   struct serve_options options = net_options(&a, "a");
@@ -77,8 +70,7 @@ static void test_locked_data_dir(void **state) {
   data_dir_close(lock);
 }
 
-static void test_no_home(void **state) {
-  (void)state;
+TEST(test_no_home) {
   struct server a;
   struct serve_options options = net_options(&a, "a");
   options.data_dir = NULL;
@@ -99,8 +91,7 @@ static void expect_log(struct server *server, const char *text) {
 }
 
 /* The default name is of the host and the port, and the default directory is of the name. */
-static void test_default_name_and_directory(void **state) {
-  (void)state;
+TEST(test_default_name_and_directory) {
   struct server a;
   char host[64] = "", line[400], base[64], path[256];
   struct serve_options options = net_options(&a, NULL);
@@ -121,8 +112,7 @@ static void test_default_name_and_directory(void **state) {
 }
 
 /* Before the node opens HTTP, connections are taken by the kernel and wait; afterwards they are served. */
-static void test_connections_wait_until_http_is_open(void **state) {
-  (void)state;
+TEST(test_connections_wait_until_http_is_open) {
   struct server a;
   int fds[100];
   struct serve_options options = net_options(&a, "late");
@@ -142,8 +132,7 @@ static void test_connections_wait_until_http_is_open(void **state) {
 
 /* ---- The end ---- */
 
-static void test_sigterm_lets_answers_leave(void **state) {
-  (void)state;
+TEST(test_sigterm_lets_answers_leave) {
   struct server a;
   struct serve_options options = net_options(&a, "a");
   static char buffer[65536];
@@ -162,8 +151,7 @@ static void test_sigterm_lets_answers_leave(void **state) {
   bytes_close(&a.log);
 }
 
-static void test_sigint_too(void **state) {
-  (void)state;
+TEST(test_sigint_too) {
   struct server a;
   struct serve_options options = net_options(&a, "a");
   server_start(&a, &options);
@@ -185,8 +173,7 @@ static void expect_refused(const struct address *address) {
   }
 }
 
-static void test_a_second_signal_ends_at_once(void **state) {
-  (void)state;
+TEST(test_a_second_signal_ends_at_once) {
   struct server a;
   struct serve_options options = net_options(&a, "stubborn");
   server_start(&a, &options);
@@ -205,9 +192,8 @@ static void test_a_second_signal_ends_at_once(void **state) {
 
 /* More connections wait in the kernel than are accepted in one turn when the signal comes: all of them are
  * served. */
-static void test_who_has_connected_is_served(void **state) {
+TEST(test_who_has_connected_is_served) {
   enum { CLIENTS = 200 };
-  (void)state;
   struct server a;
   struct serve_options options = net_options(&a, "stubborn");
   int fds[CLIENTS];
@@ -225,8 +211,7 @@ static void test_who_has_connected_is_served(void **state) {
 }
 
 /* With streams in every state: nothing may leak. */
-static void test_exit_with_everything_open(void **state) {
-  (void)state;
+TEST(test_exit_with_everything_open) {
   struct server a;
   int fds[10];
   char line[ADDRESS_TEXT_MAX + 16], text[ADDRESS_TEXT_MAX];
@@ -258,8 +243,7 @@ static int ask(const struct server *server, const char *line, const char *answer
 }
 
 /* What the node wants on the disk is there at the next start, whichever way the process ended. */
-static void test_what_was_persisted_is_restored(void **state) {
-  (void)state;
+TEST(test_what_was_persisted_is_restored) {
   struct server a;
   struct serve_options options = net_options(&a, "a");
   options.storage = SERVE_DISK;
@@ -288,8 +272,7 @@ static void test_what_was_persisted_is_restored(void **state) {
 }
 
 /* A directory that cannot be trusted: one line, before anything is sent. */
-static void test_refused_data_dir(void **state) {
-  (void)state;
+TEST(test_refused_data_dir) {
   struct server a;
   char path[96], line[256];
   struct serve_options options = net_options(&a, "a");
@@ -332,8 +315,7 @@ static int places_with(unsigned descriptors_max, uint64_t connections_max, bool 
 }
 
 /* Clients get what the disk and the other nodes do not need. */
-static void test_the_limit_of_open_files_decides_how_many_come_in(void **state) {
-  (void)state;
+TEST(test_the_limit_of_open_files_decides_how_many_come_in) {
   assert_int_equal(places_with(1024, 500, false), 500);
   assert_in_range(places_with(1024, 4096, true), 700, 1024 - 176);
   assert_in_range(places_with(256, 4096, true), 80, 128);
@@ -343,8 +325,7 @@ static void test_the_limit_of_open_files_decides_how_many_come_in(void **state) 
 
 /* Forty descriptors, a node that takes everybody, and more clients than that: those beyond wait, and are
  * served when others have gone. */
-static void test_accepts_again_after_running_out_of_descriptors(void **state) {
-  (void)state;
+TEST(test_accepts_again_after_running_out_of_descriptors) {
   struct server a;
   int fds[60];
   struct serve_options options = net_options(&a, "greedy");
@@ -366,8 +347,7 @@ static void test_accepts_again_after_running_out_of_descriptors(void **state) {
 }
 
 /* Nobody reads stderr: lines are dropped, nobody waits, and the loss is told when it is read again. */
-static void test_log_that_nobody_reads(void **state) {
-  (void)state;
+TEST(test_log_that_nobody_reads) {
   struct server a;
   struct serve_options options = net_options(&a, "a");
   char line[300] = "log ";
@@ -396,8 +376,7 @@ static void test_log_that_nobody_reads(void **state) {
   server_stop(&a);
 }
 
-static void test_log_whose_reader_is_gone(void **state) {
-  (void)state;
+TEST(test_log_whose_reader_is_gone) {
   struct server a;
   struct serve_options options = net_options(&a, "a");
   server_start(&a, &options);
@@ -410,8 +389,7 @@ static void test_log_whose_reader_is_gone(void **state) {
   server_stop(&a);
 }
 
-static void test_log_lines(void **state) {
-  (void)state;
+TEST(test_log_lines) {
   struct server a;
   struct serve_options options = net_options(&a, "a");
   server_start(&a, &options);
@@ -427,28 +405,4 @@ static void test_log_lines(void **state) {
   expect_log(&a, "Z INFO  a: one?tab ?[31m\n");
   close(fd);
   server_stop(&a);
-}
-
-UNIT(serve) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_taken_http_port),
-      cmocka_unit_test(test_first_free_port),
-      cmocka_unit_test(test_locked_data_dir),
-      cmocka_unit_test(test_no_home),
-      cmocka_unit_test(test_default_name_and_directory),
-      cmocka_unit_test(test_connections_wait_until_http_is_open),
-      cmocka_unit_test(test_sigterm_lets_answers_leave),
-      cmocka_unit_test(test_sigint_too),
-      cmocka_unit_test(test_a_second_signal_ends_at_once),
-      cmocka_unit_test(test_who_has_connected_is_served),
-      cmocka_unit_test(test_exit_with_everything_open),
-      cmocka_unit_test(test_what_was_persisted_is_restored),
-      cmocka_unit_test(test_refused_data_dir),
-      cmocka_unit_test(test_the_limit_of_open_files_decides_how_many_come_in),
-      cmocka_unit_test(test_accepts_again_after_running_out_of_descriptors),
-      cmocka_unit_test(test_log_that_nobody_reads),
-      cmocka_unit_test(test_log_whose_reader_is_gone),
-      cmocka_unit_test(test_log_lines),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,15 +4,11 @@
 #include "net_harness.h"
 
 #include <errno.h>
-#include <setjmp.h>
 #include <signal.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -48,8 +44,7 @@ static void expect_streams(int fd, int n) {
   ask_until(fd, "streams", n, n);
 }
 
-static void test_many_at_a_time(void **state) {
-  (void)state;
+TEST_WITH(test_many_at_a_time, start_server, stop_server) {
   int fds[300];
   char line[32];
   for (size_t i = 0; i < 300; i++) fds[i] = net_connect(&server.http);
@@ -68,8 +63,7 @@ static void test_many_at_a_time(void **state) {
   close(fds[0]);
 }
 
-static void test_commands_in_one_packet_are_answered_in_order(void **state) {
-  (void)state;
+TEST_WITH(test_commands_in_one_packet_are_answered_in_order, start_server, stop_server) {
   int fd = net_connect(&server.http);
   char text[ADDRESS_TEXT_MAX];
   const struct address own = net_address_of(fd);
@@ -95,8 +89,7 @@ static void expect_pattern(int fd, size_t n) {
 
 /* A slow reader gets all of it, in order, while others are served; DRAINED comes when all has left and not
  * before. */
-static void test_slow_reader(void **state) {
-  (void)state;
+TEST_WITH(test_slow_reader, start_server, stop_server) {
   int slow = net_connect(&server.http), other = net_connect(&server.http);
   char line[64];
   snprintf(line, sizeof line, "big %d\nbig %d\ndrained", BIG, BIG);
@@ -113,8 +106,7 @@ static void test_slow_reader(void **state) {
 }
 
 /* What waits in a socket is read in pieces, with a turn for each, when the node has enough to do. */
-static void test_a_busy_node_reads_little_in_a_turn(void **state) {
-  (void)state;
+TEST_WITH(test_a_busy_node_reads_little_in_a_turn, start_server, stop_server) {
   static char text[1024 * 1024];
   int fd = net_connect(&server.http);
   memset(text, 'x', sizeof text);
@@ -128,8 +120,7 @@ static void test_a_busy_node_reads_little_in_a_turn(void **state) {
 
 /* A stream that writes again whenever it is drained, and a client that reads as fast as it can: the others
  * are served all the same. */
-static void test_endless_stream_leaves_the_others_their_turn(void **state) {
-  (void)state;
+TEST_WITH(test_endless_stream_leaves_the_others_their_turn, start_server, stop_server) {
   static char buffer[256 * 1024];
   int endless = net_connect(&server.http), other = net_connect(&server.http);
   net_say(endless, "endless");
@@ -145,8 +136,7 @@ static void test_endless_stream_leaves_the_others_their_turn(void **state) {
   close(other);
 }
 
-static void test_close_lets_writes_leave(void **state) {
-  (void)state;
+TEST_WITH(test_close_lets_writes_leave, start_server, stop_server) {
   char line[64];
   int fd = net_connect(&server.http), other = net_connect(&server.http);
   snprintf(line, sizeof line, "big %d\nclose", BIG);
@@ -161,8 +151,7 @@ static void test_close_lets_writes_leave(void **state) {
 }
 
 /* RFC 9112, 9.6: closing while the client still sends would reset the connection and may lose the answer. */
-static void test_close_does_not_reset_a_client_that_still_sends(void **state) {
-  (void)state;
+TEST_WITH(test_close_does_not_reset_a_client_that_still_sends, start_server, stop_server) {
   static char body[1024 * 1024];
   memset(body, 'x', sizeof body);
   for (int i = 0; i < 5; i++) {
@@ -176,8 +165,7 @@ static void test_close_does_not_reset_a_client_that_still_sends(void **state) {
 }
 
 /* ... however long it goes on sending, within half a minute. */
-static void test_close_waits_for_a_client_that_sends_for_long(void **state) {
-  (void)state;
+TEST_WITH(test_close_waits_for_a_client_that_sends_for_long, start_server, stop_server) {
   static char body[64 * 1024];
   memset(body, 'x', sizeof body);
   int fd = net_connect(&server.http);
@@ -192,8 +180,7 @@ static void test_close_waits_for_a_client_that_sends_for_long(void **state) {
 }
 
 /* It is not waited for forever: a client that does not close is closed, one that does not read too. */
-static void test_close_has_deadlines(void **state) {
-  (void)state;
+TEST_WITH(test_close_has_deadlines, start_server, stop_server) {
   char line[64];
   int lingering = net_connect(&server.http), stuck = net_connect(&server.http),
       other = net_connect(&server.http);
@@ -212,8 +199,7 @@ static void test_close_has_deadlines(void **state) {
 }
 
 /* Its descriptor is free before anything else is read, though the client does not close its side. */
-static void test_drop_closes_at_once(void **state) {
-  (void)state;
+TEST_WITH(test_drop_closes_at_once, start_server, stop_server) {
   int fd = net_connect(&server.http), other = net_connect(&server.http);
   net_say(other, "echo here");
   net_expect(other, "here");
@@ -226,8 +212,7 @@ static void test_drop_closes_at_once(void **state) {
 }
 
 /* The client closes its side while its answer still leaves. */
-static void test_half_close(void **state) {
-  (void)state;
+TEST_WITH(test_half_close, start_server, stop_server) {
   char line[64];
   int fd = net_connect(&server.http), other = net_connect(&server.http);
   snprintf(line, sizeof line, "big %d", BIG);
@@ -242,8 +227,7 @@ static void test_half_close(void **state) {
 }
 
 /* A reset in the middle of a write, and during a close. */
-static void test_reset(void **state) {
-  (void)state;
+TEST_WITH(test_reset, start_server, stop_server) {
   struct linger reset = {.l_onoff = 1};
   char line[64];
   int other = net_connect(&server.http);
@@ -260,8 +244,7 @@ static void test_reset(void **state) {
   close(other);
 }
 
-static void test_pause_and_resume(void **state) {
-  (void)state;
+TEST_WITH(test_pause_and_resume, start_server, stop_server) {
   int fd = net_connect(&server.http);
   const uint64_t start_ms = net_now_ms();
   net_say(fd, "echo before\npause 200"); /* one packet, so that the next one comes later */
@@ -273,8 +256,7 @@ static void test_pause_and_resume(void **state) {
   close(fd);
 }
 
-static void test_wake_is_never_early(void **state) {
-  (void)state;
+TEST_WITH(test_wake_is_never_early, start_server, stop_server) {
   int fd = net_connect(&server.http);
   static const char *const lines[] = {"wake 0", "wake 1", "wake 20", "wake 150"};
   for (size_t i = 0; i < 4; i++) {
@@ -286,8 +268,7 @@ static void test_wake_is_never_early(void **state) {
   close(fd);
 }
 
-static void test_outbound(void **state) {
-  (void)state;
+TEST_WITH(test_outbound, start_server, stop_server) {
   char line[ADDRESS_TEXT_MAX + 16], text[ADDRESS_TEXT_MAX];
   struct address nobody = net_free_udp_address();
   int fd = net_connect(&server.http);
@@ -312,8 +293,7 @@ static void test_outbound(void **state) {
 }
 
 /* node_accept() says no: the connection is closed, and the next is taken when there is room again. */
-static void test_more_than_the_node_takes(void **state) {
-  (void)state;
+TEST_WITH(test_more_than_the_node_takes, start_server, stop_server) {
   int fds[500];
   char byte;
   for (size_t i = 0; i < 500; i++) fds[i] = net_connect(&server.http);
@@ -328,30 +308,4 @@ static void test_more_than_the_node_takes(void **state) {
   net_expect(fd, "again");
   close(fd);
   close(fds[0]);
-}
-
-UNIT(stream) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test_setup_teardown(test_many_at_a_time, start_server, stop_server),
-      cmocka_unit_test_setup_teardown(test_commands_in_one_packet_are_answered_in_order, start_server,
-                                      stop_server),
-      cmocka_unit_test_setup_teardown(test_slow_reader, start_server, stop_server),
-      cmocka_unit_test_setup_teardown(test_a_busy_node_reads_little_in_a_turn, start_server, stop_server),
-      cmocka_unit_test_setup_teardown(test_endless_stream_leaves_the_others_their_turn, start_server,
-                                      stop_server),
-      cmocka_unit_test_setup_teardown(test_close_lets_writes_leave, start_server, stop_server),
-      cmocka_unit_test_setup_teardown(test_close_does_not_reset_a_client_that_still_sends, start_server,
-                                      stop_server),
-      cmocka_unit_test_setup_teardown(test_close_waits_for_a_client_that_sends_for_long, start_server,
-                                      stop_server),
-      cmocka_unit_test_setup_teardown(test_close_has_deadlines, start_server, stop_server),
-      cmocka_unit_test_setup_teardown(test_drop_closes_at_once, start_server, stop_server),
-      cmocka_unit_test_setup_teardown(test_half_close, start_server, stop_server),
-      cmocka_unit_test_setup_teardown(test_reset, start_server, stop_server),
-      cmocka_unit_test_setup_teardown(test_pause_and_resume, start_server, stop_server),
-      cmocka_unit_test_setup_teardown(test_wake_is_never_early, start_server, stop_server),
-      cmocka_unit_test_setup_teardown(test_outbound, start_server, stop_server),
-      cmocka_unit_test_setup_teardown(test_more_than_the_node_takes, start_server, stop_server),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

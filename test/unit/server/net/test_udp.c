@@ -5,15 +5,11 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
-#include <setjmp.h>
 #include <signal.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -31,8 +27,7 @@ static struct address own_udp_address(int fd) {
   return address;
 }
 
-static void test_one_holds_the_election_address(void **state) {
-  (void)state;
+TEST(test_one_holds_the_election_address) {
   struct server a, b;
   start(&a, NULL);
   start(&b, &a.election);
@@ -62,8 +57,7 @@ static void test_one_holds_the_election_address(void **state) {
 }
 
 /* With SO_REUSEADDR on both sides Linux would let a second socket bind, and give it the datagrams. */
-static void test_the_election_address_is_not_shared(void **state) {
-  (void)state;
+TEST(test_the_election_address_is_not_shared) {
   struct server a;
   int yes = 1;
   start(&a, NULL);
@@ -84,8 +78,7 @@ static void test_the_election_address_is_not_shared(void **state) {
   server_stop(&a);
 }
 
-static void test_datagrams(void **state) {
-  (void)state;
+TEST(test_datagrams) {
   struct server a;
   char line[ADDRESS_TEXT_MAX + 32], text[ADDRESS_TEXT_MAX], received[64];
   start(&a, NULL);
@@ -122,9 +115,8 @@ static void test_datagrams(void **state) {
 }
 
 /* Many that have waited together are all taken, in their order, each from its sender. */
-static void test_a_burst(void **state) {
+TEST(test_a_burst) {
   enum { BURST = 250 }; /* the system keeps as many anywhere */
-  (void)state;
   struct server a;
   char line[ADDRESS_TEXT_MAX + 32], text[ADDRESS_TEXT_MAX], sent[16];
   start(&a, NULL);
@@ -150,8 +142,7 @@ static void test_a_burst(void **state) {
   server_stop(&a);
 }
 
-static void test_flood(void **state) {
-  (void)state;
+TEST(test_flood) {
   struct server a;
   static char junk[1400];
   int late_ms;
@@ -172,15 +163,4 @@ static void test_flood(void **state) {
   close(to_a);
   close(udp);
   server_stop(&a);
-}
-
-UNIT(udp) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_one_holds_the_election_address),
-      cmocka_unit_test(test_the_election_address_is_not_shared),
-      cmocka_unit_test(test_datagrams),
-      cmocka_unit_test(test_a_burst),
-      cmocka_unit_test(test_flood),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -13,13 +13,9 @@
 #include "join/join.h"
 #include "world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
 #include "peers/internal.h"
 #include "peers/peers.h"
-#include <cmocka.h>
+#include "unit.h"
 
 struct impostor {
   struct world *world;

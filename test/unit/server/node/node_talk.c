@@ -1,12 +1,7 @@
 #include "node_talk.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 #include "node_look.h"
+#include "unit.h"
 
 #include <stdio.h>
 

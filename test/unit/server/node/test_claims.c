@@ -3,12 +3,6 @@
  * leave. */
 #include "node_talk.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -41,8 +35,7 @@ static void expect_and_close(struct client *client, int status) {
 }
 
 /* The follower reads all requests in one turn, while it has one spare connection and none in use. */
-static void first_writes_wait_for_a_connection(void **state) {
-  (void)state;
+TEST(first_writes_wait_for_a_connection) {
   for (uint64_t seed = 1; seed <= 20; seed++) {
     int follower;
     struct world *w = formed_with(seed, false, &follower);
@@ -67,8 +60,7 @@ static size_t count_connections_in_use(struct world *w, int node) {
   return n;
 }
 
-static void a_scanning_claim_holds_back_no_other_write(void **state) {
-  (void)state;
+TEST(a_scanning_claim_holds_back_no_other_write) {
   int follower;
   struct world *w = formed_with(1, false, &follower);
   struct client slow[40];
@@ -88,8 +80,7 @@ static void a_scanning_claim_holds_back_no_other_write(void **state) {
   world_free(w);
 }
 
-static void a_pipelined_claim_keeps_its_place(void **state) {
-  (void)state;
+TEST(a_pipelined_claim_keeps_its_place) {
   for (uint64_t seed = 1; seed <= 10; seed++) {
     int follower;
     struct world *w = formed_with(seed, false, &follower);
@@ -122,8 +113,7 @@ static struct client *claim_at_once(struct world *w, size_t n, const char *patch
 
 /* The disks hang for a while, so each claim that runs has to pass the documents of all before it. Some
  * clients leave meanwhile. */
-static void a_crowd_of_claims_takes_turns(void **state) {
-  (void)state;
+TEST(a_crowd_of_claims_takes_turns) {
   enum { CLAIMS = 300, LEAVING_EVERY = 7 };
   int follower;
   struct world *w = formed_with(1, true, &follower);
@@ -147,8 +137,7 @@ static void a_crowd_of_claims_takes_turns(void **state) {
 }
 
 /* The documents are so large that the claims under way exceed the memory for clients. */
-static void an_evicted_claim_gets_an_answer(void **state) {
-  (void)state;
+TEST(an_evicted_claim_gets_an_answer) {
   enum { CLAIMS = 200 };
   int follower;
   size_t unknown_n = 0;
@@ -184,8 +173,7 @@ static void forget(struct world *w, const char *expected, uint64_t version) {
 }
 
 /* The key is that of a claim under a leader of 0.2.0. A node that is down may still run that version. */
-static void a_forget_raises_the_version_only_to_erase_ids(void **state) {
-  (void)state;
+TEST(a_forget_raises_the_version_only_to_erase_ids) {
   const struct command_once once = {.key = {1}, .note = "ada@example.org"};
   const struct command claim = {
       .type = COMMAND_DELETE, .collection = slice_of("c"), .id = slice_of("a"), .once = &once};
@@ -201,16 +189,4 @@ static void a_forget_raises_the_version_only_to_erase_ids(void **state) {
   WORLD_UNTIL(w, world_is_formed(w), 2000);
   forget(w, "\"keeps_claimed_ids\":false", PROTOCOL_CLAIMS_WITHOUT_IDS);
   world_free(w);
-}
-
-UNIT(claims) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(first_writes_wait_for_a_connection),
-      cmocka_unit_test(a_scanning_claim_holds_back_no_other_write),
-      cmocka_unit_test(a_pipelined_claim_keeps_its_place),
-      cmocka_unit_test(a_crowd_of_claims_takes_turns),
-      cmocka_unit_test(an_evicted_claim_gets_an_answer),
-      cmocka_unit_test(a_forget_raises_the_version_only_to_erase_ids),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

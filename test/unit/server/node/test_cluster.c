@@ -2,12 +2,6 @@
  * chapters Election, Founding, Joining and Losing a leader have it. */
 #include "world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 #include <stdio.h>
 
 #include "unit.h"
@@ -51,8 +45,7 @@ static void assert_has(struct world *w, int node, int key) {
 
 /* ---- Forming ---- */
 
-static void three_nodes_form_one_cluster_and_serve(void **state) {
-  (void)state;
+TEST(three_nodes_form_one_cluster_and_serve) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = formed(seed, 3);
     put(w, world_leader(w), 1);
@@ -64,8 +57,7 @@ static void three_nodes_form_one_cluster_and_serve(void **state) {
 }
 
 /* One after the other, in any order, at any distance. */
-static void they_may_start_when_they_like(void **state) {
-  (void)state;
+TEST(they_may_start_when_they_like) {
   static const int orders[][3] = {{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}};
   static const uint64_t distances_ms[] = {1, 60, 199, 201, 260, 700, 5000};
   for (size_t i = 0; i < 6; i++) {
@@ -82,8 +74,7 @@ static void they_may_start_when_they_like(void **state) {
   }
 }
 
-static void one_node_is_a_cluster(void **state) {
-  (void)state;
+TEST(one_node_is_a_cluster) {
   struct world *w = new_world(1, 1);
   world_start_all(w);
   WORLD_UNTIL(w, world_leader(w) == 0, 210);
@@ -93,8 +84,7 @@ static void one_node_is_a_cluster(void **state) {
 }
 
 /* The winner is killed in its first 300 ms, with no client's write acknowledged: the others found another. */
-static void the_founder_is_killed_early(void **state) {
-  (void)state;
+TEST(the_founder_is_killed_early) {
   for (uint64_t at_ms = 1; at_ms <= 301; at_ms += 3) {
     struct world *w = new_world(at_ms, 3);
     world_start_all(w);
@@ -111,8 +101,7 @@ static void the_founder_is_killed_early(void **state) {
 
 /* ---- HTTP opens ---- */
 
-static void http_waits_for_the_handshake(void **state) {
-  (void)state;
+TEST(http_waits_for_the_handshake) {
   struct world *w = new_world(1, 3);
   struct client early[3];
   world_start_all(w);
@@ -136,8 +125,7 @@ static void http_waits_for_the_handshake(void **state) {
 }
 
 /* Another program has the address, or a process that hangs: nobody will ever answer. */
-static void http_opens_without_a_leader_to_say_why(void **state) {
-  (void)state;
+TEST(http_opens_without_a_leader_to_say_why) {
   struct world *w = new_world(1, 1);
   world_occupy(w, true);
   world_start_all(w);
@@ -160,8 +148,7 @@ static void http_opens_without_a_leader_to_say_why(void **state) {
 
 /* ---- A leader is lost ---- */
 
-static void a_killed_leader_is_followed_by_another(void **state) {
-  (void)state;
+TEST(a_killed_leader_is_followed_by_another) {
   for (uint64_t seed = 1; seed <= 10 * SEEDS; seed++) {
     struct world *w = formed(seed, seed % 2 == 0 ? 3 : 5);
     const int leader = world_leader(w);
@@ -180,8 +167,7 @@ static void a_killed_leader_is_followed_by_another(void **state) {
 
 /* What it had not answered has an unknown outcome; what it had is there. Killed at any moment of a stream of
  * writes. */
-static void a_leader_is_killed_while_it_writes(void **state) {
-  (void)state;
+TEST(a_leader_is_killed_while_it_writes) {
   for (uint64_t seed = 1; seed <= 5 * SEEDS; seed++) {
     struct world *w = formed(seed, 3);
     const int leader = world_leader(w);
@@ -207,8 +193,7 @@ static void a_leader_is_killed_while_it_writes(void **state) {
   }
 }
 
-static void a_stopped_leader_is_followed_by_another_and_comes_back(void **state) {
-  (void)state;
+TEST(a_stopped_leader_is_followed_by_another_and_comes_back) {
   for (uint64_t seed = 1; seed <= 3 * SEEDS; seed++) {
     struct world *w = formed(seed, 3);
     const int leader = world_leader(w);
@@ -229,8 +214,7 @@ static void a_stopped_leader_is_followed_by_another_and_comes_back(void **state)
 }
 
 /* A short stop is nobody's business. */
-static void a_hiccup_deposes_nobody(void **state) {
-  (void)state;
+TEST(a_hiccup_deposes_nobody) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = formed(seed, 3);
     const int leader = world_leader(w);
@@ -247,8 +231,7 @@ static void a_hiccup_deposes_nobody(void **state) {
 }
 
 /* One that flaps deposes nobody either: those who still hear the leader refuse. */
-static void a_flapping_stream_deposes_nobody(void **state) {
-  (void)state;
+TEST(a_flapping_stream_deposes_nobody) {
   struct world *w = formed(3, 3);
   const int leader = world_leader(w);
   for (int i = 0; i < 30; i++) {
@@ -263,8 +246,7 @@ static void a_flapping_stream_deposes_nobody(void **state) {
 
 /* Five nodes: whoever sees the leader's end first asks three that still hear it. Their refusals must not cost
  * the election half a second. */
-static void five_nodes_whose_prevotes_are_all_premature(void **state) {
-  (void)state;
+TEST(five_nodes_whose_prevotes_are_all_premature) {
   unsigned slow = 0;
   for (uint64_t seed = 1; seed <= 20 * SEEDS; seed++) {
     struct world *w = formed(seed, 5);
@@ -278,8 +260,7 @@ static void five_nodes_whose_prevotes_are_all_premature(void **state) {
   assert_int_equal(slow, 0);
 }
 
-static void lost_datagrams_depose_nobody(void **state) {
-  (void)state;
+TEST(lost_datagrams_depose_nobody) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = formed(seed, 5);
     const int leader = world_leader(w);
@@ -297,8 +278,7 @@ static void lost_datagrams_depose_nobody(void **state) {
 /* ---- Restarts ---- */
 
 /* Every start is a new id, and the old one has to go first. */
-static void a_follower_is_restarted_ten_times(void **state) {
-  (void)state;
+TEST(a_follower_is_restarted_ten_times) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = formed(seed, 3);
     const int leader = world_leader(w), victim = (leader + 1) % 3;
@@ -324,8 +304,7 @@ static void a_follower_is_restarted_ten_times(void **state) {
 }
 
 /* Again at once, before it has joined or while it does. */
-static void a_follower_crashes_in_a_loop(void **state) {
-  (void)state;
+TEST(a_follower_crashes_in_a_loop) {
   for (uint64_t seed = 1; seed <= 3 * SEEDS; seed++) {
     struct world *w = formed(seed, 3);
     const int leader = world_leader(w), victim = (leader + 1) % 3;
@@ -344,8 +323,7 @@ static void a_follower_crashes_in_a_loop(void **state) {
 
 /* Stopped, and cut off meanwhile, it looks dead and is removed; then it goes on, under its old id. The
  * leader's new stream to it may have come up before it is a member again. */
-static void a_member_removed_in_its_sleep_comes_back(void **state) {
-  (void)state;
+TEST(a_member_removed_in_its_sleep_comes_back) {
   for (uint64_t seed = 1; seed <= 3 * SEEDS; seed++) {
     struct world *w = formed(seed, 3);
     const int leader = world_leader(w), victim = (leader + 1) % 3;
@@ -365,8 +343,7 @@ static void a_member_removed_in_its_sleep_comes_back(void **state) {
 
 /* Each starts where all the others are stopped, or finds the founder stopped in the middle of founding:
  * whoever was stopped reads its mail first, and nobody takes it for gone, or itself for alone, too soon. */
-static void stops_while_a_cluster_forms(void **state) {
-  (void)state;
+TEST(stops_while_a_cluster_forms) {
   for (uint64_t seed = 1; seed <= 20 * SEEDS; seed++) {
     struct world *w = new_world(seed, 3);
     world_start_all(w);
@@ -383,8 +360,7 @@ static void stops_while_a_cluster_forms(void **state) {
 }
 
 /* A leader of two removes the dead one and goes on alone; when that comes back it is a learner first. */
-static void of_two_the_follower_dies(void **state) {
-  (void)state;
+TEST(of_two_the_follower_dies) {
   struct world *w = formed(1, 2);
   const int leader = world_leader(w);
   world_kill(w, 1 - leader);
@@ -398,8 +374,7 @@ static void of_two_the_follower_dies(void **state) {
 
 /* ---- A majority is lost ---- */
 
-static void the_last_of_three_says_what_it_lacks(void **state) {
-  (void)state;
+TEST(the_last_of_three_says_what_it_lacks) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = formed(seed, 3);
     const int leader = world_leader(w), survivor = (leader + 1) % 3, other = (leader + 2) % 3;
@@ -440,8 +415,7 @@ static void the_last_of_three_says_what_it_lacks(void **state) {
   }
 }
 
-static void a_majority_that_only_sleeps_is_not_lost(void **state) {
-  (void)state;
+TEST(a_majority_that_only_sleeps_is_not_lost) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = formed(seed, 3);
     const int leader = world_leader(w), third = (leader + 2) % 3;
@@ -458,8 +432,7 @@ static void a_majority_that_only_sleeps_is_not_lost(void **state) {
   }
 }
 
-static void all_are_killed_and_started_anew(void **state) {
-  (void)state;
+TEST(all_are_killed_and_started_anew) {
   struct world *w = formed(1, 3);
   put(w, world_leader(w), 1);
   for (int i = 0; i < 3; i++) world_kill(w, i);
@@ -474,8 +447,7 @@ static void all_are_killed_and_started_anew(void **state) {
 
 /* Nobody of the first was awake to tell the second, which then took a node in. They never merge; both say so;
  * one is stopped by people, and its nodes join the other. */
-static void two_established_clusters_wait_for_people(void **state) {
-  (void)state;
+TEST(two_established_clusters_wait_for_people) {
   struct world *w = world_new(&(struct world_options){.seed = 5, .nodes = 5, .untold = true});
   for (int i = 0; i < 3; i++) world_start(w, i);
   WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
@@ -530,37 +502,7 @@ static uint64_t hash_of_a_run(uint64_t seed) {
   return hash;
 }
 
-static void the_same_seed_is_the_same_run(void **state) {
-  (void)state;
+TEST(the_same_seed_is_the_same_run) {
   assert_true(hash_of_a_run(7) == hash_of_a_run(7));
   assert_true(hash_of_a_run(7) != hash_of_a_run(8));
-}
-
-UNIT(cluster) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(three_nodes_form_one_cluster_and_serve),
-      cmocka_unit_test(they_may_start_when_they_like),
-      cmocka_unit_test(one_node_is_a_cluster),
-      cmocka_unit_test(the_founder_is_killed_early),
-      cmocka_unit_test(http_waits_for_the_handshake),
-      cmocka_unit_test(http_opens_without_a_leader_to_say_why),
-      cmocka_unit_test(a_killed_leader_is_followed_by_another),
-      cmocka_unit_test(a_leader_is_killed_while_it_writes),
-      cmocka_unit_test(a_stopped_leader_is_followed_by_another_and_comes_back),
-      cmocka_unit_test(a_hiccup_deposes_nobody),
-      cmocka_unit_test(a_flapping_stream_deposes_nobody),
-      cmocka_unit_test(five_nodes_whose_prevotes_are_all_premature),
-      cmocka_unit_test(lost_datagrams_depose_nobody),
-      cmocka_unit_test(a_follower_is_restarted_ten_times),
-      cmocka_unit_test(a_follower_crashes_in_a_loop),
-      cmocka_unit_test(a_member_removed_in_its_sleep_comes_back),
-      cmocka_unit_test(stops_while_a_cluster_forms),
-      cmocka_unit_test(of_two_the_follower_dies),
-      cmocka_unit_test(the_last_of_three_says_what_it_lacks),
-      cmocka_unit_test(a_majority_that_only_sleeps_is_not_lost),
-      cmocka_unit_test(all_are_killed_and_started_anew),
-      cmocka_unit_test(two_established_clusters_wait_for_people),
-      cmocka_unit_test(the_same_seed_is_the_same_run),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

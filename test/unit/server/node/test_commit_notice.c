@@ -31,8 +31,7 @@ static void assert_change_comes_at_once(struct world *w, const struct talk *read
   assert_in_range(w->now_us - answered_us, 0, 900);
 }
 
-static void a_reader_gets_changes_at_once(void **state) {
-  (void)state;
+TEST(a_reader_gets_changes_at_once) {
   struct world *w = formed(1, 3);
   const int follower = (world_leader(w) + 1) % 3, other = (follower + 1) % 3;
   struct talk reader;
@@ -60,8 +59,7 @@ static void a_reader_gets_changes_at_once(void **state) {
   world_free(w);
 }
 
-static void an_older_leader_is_not_told(void **state) {
-  (void)state;
+TEST(an_older_leader_is_not_told) {
   struct world *w = world_new_formed(
       &(struct world_options){.seed = 1, .nodes = 3, .older = 1, .older_protocol = PROTOCOL_HTTPS});
   struct talk reader;
@@ -73,12 +71,4 @@ static void an_older_leader_is_not_told(void **state) {
   WORLD_UNTIL(w, wire_has(reader.wire, "late"), 10);
   talk_close(&reader);
   world_free(w);
-}
-
-UNIT(commit_notice) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_reader_gets_changes_at_once),
-      cmocka_unit_test(an_older_leader_is_not_told),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

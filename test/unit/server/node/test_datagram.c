@@ -6,12 +6,6 @@
 
 #include "world_core.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 #include "unit.h"
 
 static struct world *formed(uint64_t seed) {
@@ -48,8 +42,7 @@ static struct address target(struct world *w, int i) {
   return i < 3 ? world_udp(w, i) : world_election();
 }
 
-static void garbage_of_every_length(void **state) {
-  (void)state;
+TEST(garbage_of_every_length) {
   struct world *w = formed(1);
   struct tap *tap =
       world_tap(w, (struct address){.family = ADDRESS_IP4, .ip = {127, 0, 0, 1}, .port = 15000});
@@ -70,8 +63,7 @@ static void garbage_of_every_length(void **state) {
 }
 
 /* It is said that there are such, and how many, but not each time. */
-static void drops_are_logged_now_and_then(void **state) {
-  (void)state;
+TEST(drops_are_logged_now_and_then) {
   struct world *w = formed(1);
   struct tap *tap =
       world_tap(w, (struct address){.family = ADDRESS_IP4, .ip = {127, 0, 0, 1}, .port = 15000});
@@ -93,8 +85,7 @@ static void drops_are_logged_now_and_then(void **state) {
 
 /* Every type of Raft's, well formed: from a stranger, for another node, from the node itself, of another
  * cluster. */
-static void raft_messages_that_are_none_of_its_business(void **state) {
-  (void)state;
+TEST(raft_messages_that_are_none_of_its_business) {
   static const struct coracle_raft_message messages[] = {
       {.type = CORACLE_RAFT_VOTE_REQUEST,
        .vote_request = {.last_index = UINT64_MAX, .last_term = UINT64_MAX}},
@@ -155,8 +146,7 @@ static void raft_messages_that_are_none_of_its_business(void **state) {
 }
 
 /* Bodies that are none, under a true envelope. */
-static void bodies_that_do_not_fit(void **state) {
-  (void)state;
+TEST(bodies_that_do_not_fit) {
   struct world *w = formed(1);
   struct impostor stranger;
   const int leader = world_leader(w);
@@ -174,8 +164,7 @@ static void bodies_that_do_not_fit(void **state) {
 }
 
 /* More than the socket holds, from as many ids. Heartbeats go on. */
-static void a_flood(void **state) {
-  (void)state;
+TEST(a_flood) {
   struct world *w = formed(1);
   const int leader = world_leader(w);
   struct impostor crowd;
@@ -194,8 +183,7 @@ static void a_flood(void **state) {
 
 /* Strangers that go all the way to step 7 and are no nodes: they take what room there is in the
  * configuration, are dead an election timeout later, and leave it to those who are. */
-static void strangers_that_never_serve(void **state) {
-  (void)state;
+TEST(strangers_that_never_serve) {
   struct world *w = formed(1);
   const int leader = world_leader(w), victim = (leader + 1) % 3;
   struct impostor crowd;
@@ -220,8 +208,7 @@ static void strangers_that_never_serve(void **state) {
 }
 
 /* Each datagram twice, or late: it is as if it had come once. */
-static void copies_do_no_harm(void **state) {
-  (void)state;
+TEST(copies_do_no_harm) {
   for (uint64_t seed = 1; seed <= 10; seed++) {
     struct world *w = world_new(&(struct world_options){.seed = seed, .nodes = 3});
     world_set_weather(w, (struct world_weather){.double_percent = 100, .late_percent = 20});
@@ -234,17 +221,4 @@ static void copies_do_no_harm(void **state) {
     WORLD_UNTIL(w, world_leader(w) >= 0, 3 * ELECTION_TIMEOUT_MS);
     world_free(w);
   }
-}
-
-UNIT(datagram) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(garbage_of_every_length),
-      cmocka_unit_test(drops_are_logged_now_and_then),
-      cmocka_unit_test(raft_messages_that_are_none_of_its_business),
-      cmocka_unit_test(bodies_that_do_not_fit),
-      cmocka_unit_test(a_flood),
-      cmocka_unit_test(strangers_that_never_serve),
-      cmocka_unit_test(copies_do_no_harm),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

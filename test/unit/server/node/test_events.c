@@ -2,12 +2,8 @@
  * whom, who leads, who is lost. Whole nodes in the world of test/sim/world.h. */
 #include "world_core.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
 
-#include <cmocka.h>
 #include <jansson.h>
 
 #include "unit.h"
@@ -23,6 +19,7 @@ static json_t *events_of(struct world *w, int node, json_int_t after) {
   WORLD_CHECK(w, answer.status == 200);
   json_t *root = json_loadb((const char *)answer.body.data, answer.body.n, 0, NULL);
   json_t *events = json_incref(json_object_get(root, "events"));
+  if (names_seen == NULL) names_seen = json_object();
   for (size_t i = 0; i < json_array_size(events); i++)
     json_object_set(names_seen, json_string_value(json_object_get(json_array_get(events, i), "name")),
                     json_true());
@@ -48,8 +45,7 @@ static int find(const json_t *events, const char *name, char peer, json_int_t te
   return -1;
 }
 
-static void the_eight_steps(void **state) {
-  (void)state;
+TEST(the_eight_steps) {
   struct world *w = world_new_formed(&(struct world_options){.seed = 1, .nodes = 3});
   const int leader = world_leader(w);
   json_t *founder = events_of(w, leader, 0), *follower = events_of(w, (leader + 1) % 3, 0);
@@ -69,8 +65,7 @@ static void the_eight_steps(void **state) {
   world_free(w);
 }
 
-static void the_leader_dies(void **state) {
-  (void)state;
+TEST(the_leader_dies) {
   struct world *w = world_new(&(struct world_options){.seed = 2, .nodes = 3, .durable = true});
   json_int_t seen[3];
   world_start_all(w);
@@ -105,8 +100,7 @@ static void the_leader_dies(void **state) {
 }
 
 /* One that is cut off asks again and again: that is told once, and leaves what was before in its place. */
-static void no_majority_for_long(void **state) {
-  (void)state;
+TEST(no_majority_for_long) {
   struct world *w = world_new_formed(&(struct world_options){.seed = 3, .nodes = 3, .durable = true});
   const int leader = world_leader(w), left = (leader + 1) % 3;
   world_kill(w, leader);
@@ -130,8 +124,7 @@ static void wait_for_event(struct world *w, int node, enum event_kind kind) {
 }
 
 /* Provokes the kinds that the tests above do not, and compares all that were seen with the released names. */
-static void every_kind_is_produced(void **state) {
-  (void)state;
+TEST(every_kind_is_produced) {
   static const char *const released[] = {
       "step_1",   "step_2",  "step_3",    "step_4",       "step_5",     "step_6",
       "step_7",   "step_8",  "pre_vote",  "candidate",    "voted",      "refused_vote",
@@ -176,17 +169,4 @@ static void every_kind_is_produced(void **state) {
   assert_int_equal(sizeof released / sizeof *released, EVENT_KINDS_COUNT - 1);
   for (size_t i = 0; i < EVENT_KINDS_COUNT - 1; i++)
     if (json_object_get(names_seen, released[i]) == NULL) fail_msg("no event is named %s", released[i]);
-}
-
-UNIT(events) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(the_eight_steps),
-      cmocka_unit_test(the_leader_dies),
-      cmocka_unit_test(no_majority_for_long),
-      cmocka_unit_test(every_kind_is_produced),
-  };
-  names_seen = json_object();
-  const int failed = cmocka_run_group_tests(tests, NULL, NULL);
-  json_decref(names_seen);
-  return failed;
 }

@@ -2,12 +2,7 @@
  * disk, as they would from memory; a disk that hangs or fails costs them time and nothing else. */
 #include "world_core.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -42,8 +37,7 @@ static void write_documents(struct world *w) {
   assert_in_range(status_of(w, leader).log_bytes - evicted_bytes, 1, RESIDENT_BYTES);
 }
 
-static void a_follower_catches_up_from_the_disk(void **state) {
-  (void)state;
+TEST(a_follower_catches_up_from_the_disk) {
   struct world *w = three();
   const int away = (world_leader(w) + 1) % 3;
   world_kill(w, away);
@@ -82,13 +76,11 @@ static void catch_up_over_damage(bool lacks_room) {
   world_free(w);
 }
 
-static void a_follower_gets_a_snapshot_for_entries_that_are_damaged(void **state) {
-  (void)state;
+TEST(a_follower_gets_a_snapshot_for_entries_that_are_damaged) {
   catch_up_over_damage(false);
 }
 
-static void that_snapshot_is_tried_again_if_it_had_no_room(void **state) {
-  (void)state;
+TEST(that_snapshot_is_tried_again_if_it_had_no_room) {
   catch_up_over_damage(true);
 }
 
@@ -123,8 +115,7 @@ static bool comes_in_log_order(struct world *w, int node, const char *target) {
   return is_in_order;
 }
 
-static void a_reader_gets_old_changes_in_their_order(void **state) {
-  (void)state;
+TEST(a_reader_gets_old_changes_in_their_order) {
   char target[TARGET_BYTES];
   struct world *w = three();
   poll_from_now(w, world_leader(w), target);
@@ -133,8 +124,7 @@ static void a_reader_gets_old_changes_in_their_order(void **state) {
   world_free(w);
 }
 
-static void a_reader_does_not_wait_for_a_disk_that_hangs(void **state) {
-  (void)state;
+TEST(a_reader_does_not_wait_for_a_disk_that_hangs) {
   char target[TARGET_BYTES];
   struct world *w = three();
   const int follower = (world_leader(w) + 1) % 3;
@@ -145,8 +135,7 @@ static void a_reader_does_not_wait_for_a_disk_that_hangs(void **state) {
   world_free(w);
 }
 
-static void evicted_entries_count_as_memory_that_a_start_needs(void **state) {
-  (void)state;
+TEST(evicted_entries_count_as_memory_that_a_start_needs) {
   struct world *w = three();
   const int follower = (world_leader(w) + 1) % 3;
   const struct node_event memory = {.type = NODE_MEMORY, .max_bytes = 16000, .left_bytes = 4000};
@@ -158,16 +147,4 @@ static void evicted_entries_count_as_memory_that_a_start_needs(void **state) {
   world_run(w, 2 * HEARTBEAT_MS);
   assert_true(world_has_logged(w, follower, "memory is low"));
   world_free(w);
-}
-
-UNIT(evicted) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_follower_catches_up_from_the_disk),
-      cmocka_unit_test(a_follower_gets_a_snapshot_for_entries_that_are_damaged),
-      cmocka_unit_test(that_snapshot_is_tried_again_if_it_had_no_room),
-      cmocka_unit_test(a_reader_gets_old_changes_in_their_order),
-      cmocka_unit_test(a_reader_does_not_wait_for_a_disk_that_hangs),
-      cmocka_unit_test(evicted_entries_count_as_memory_that_a_start_needs),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,12 +3,6 @@
  * Method: the shell's news, and a new disk for each node that has ended. */
 #include "world_core.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 #include "unit.h"
 
 #define TARGET "/v1/collections/c/x"
@@ -34,8 +28,7 @@ static void replace_if_ended(struct world *w, int node) {
   world_start(w, node);
 }
 
-static void it_ends_when_the_others_can_do_without_it(void **state) {
-  (void)state;
+TEST(it_ends_when_the_others_can_do_without_it) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = formed(seed, 3);
     const int node = (int)(seed % 3);
@@ -49,8 +42,7 @@ static void it_ends_when_the_others_can_do_without_it(void **state) {
   }
 }
 
-static void it_stays_while_another_is_away(void **state) {
-  (void)state;
+TEST(it_stays_while_another_is_away) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = formed(seed, 3);
     const int leader = world_leader(w), away = (leader + 1) % 3,
@@ -67,8 +59,7 @@ static void it_stays_while_another_is_away(void **state) {
   }
 }
 
-static void all_are_replaced_one_by_one(void **state) {
-  (void)state;
+TEST(all_are_replaced_one_by_one) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = formed(seed, 3);
     uint64_t ids[3];
@@ -90,8 +81,7 @@ static void all_are_replaced_one_by_one(void **state) {
 }
 
 /* Nobody else would have the write. */
-static void the_only_voter_refuses_writes(void **state) {
-  (void)state;
+TEST(the_only_voter_refuses_writes) {
   struct world *w = formed(1, 1);
   lose_folder(w, 0, true);
   world_run(w, LONG_MS);
@@ -101,14 +91,4 @@ static void the_only_voter_refuses_writes(void **state) {
   assert_answer(w, 0, "PUT", TARGET, "{}", 200, NULL);
   WORLD_CHECK(w, world_has_logged(w, 0, "the missing data directory is back"));
   world_free(w);
-}
-
-UNIT(folder) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(it_ends_when_the_others_can_do_without_it),
-      cmocka_unit_test(it_stays_while_another_is_away),
-      cmocka_unit_test(all_are_replaced_one_by_one),
-      cmocka_unit_test(the_only_voter_refuses_writes),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

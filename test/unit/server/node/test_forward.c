@@ -3,12 +3,6 @@
  * 504 and an unknown outcome if it was sent; if it was not, or has a key, it is sent to the next leader. */
 #include "world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 #include "node_look.h"
 
 #include <stdio.h>
@@ -52,8 +46,7 @@ static void assert_unknown(const struct answer_seen *answer) {
 
 /* ---- The three ways ---- */
 
-static void it_names_the_leader(void **state) {
-  (void)state;
+TEST(it_names_the_leader) {
   struct world *w = formed_with(1, API_REDIRECT);
   char location[64];
   struct answer_seen answer = world_ask(w, a_follower(w), "PUT", "/v1/collections/c/x?y=1", "{}", 100);
@@ -67,8 +60,7 @@ static void it_names_the_leader(void **state) {
   world_free(w);
 }
 
-static void it_refuses(void **state) {
-  (void)state;
+TEST(it_refuses) {
   struct world *w = formed_with(1, API_REJECT);
   char leader[64];
   snprintf(leader, sizeof leader, "http://127.0.0.1:%d", 8001 + world_leader(w));
@@ -76,8 +68,7 @@ static void it_refuses(void **state) {
   world_free(w);
 }
 
-static void it_sends_on(void **state) {
-  (void)state;
+TEST(it_sends_on) {
   for (uint64_t seed = 1; seed <= 20; seed++) {
     struct world *w = formed_with(seed, API_FORWARD_WRITES);
     struct client client;
@@ -104,8 +95,7 @@ static void it_sends_on(void **state) {
 }
 
 /* A client of two followers, with reads between: a read waits for the writes before it on its connection. */
-static void it_answers_in_order(void **state) {
-  (void)state;
+TEST(it_answers_in_order) {
   struct world *w = formed_with(1, API_FORWARD_WRITES);
   struct client client;
   client_open(&client, w, a_follower(w));
@@ -120,8 +110,7 @@ static void it_answers_in_order(void **state) {
 }
 
 /* What the leader takes several turns for is sent on like any other write. */
-static void it_sends_on_what_takes_long(void **state) {
-  (void)state;
+TEST(it_sends_on_what_takes_long) {
   struct world *w = formed_with(1, API_FORWARD_WRITES);
   const int node = a_follower(w);
   assert_answer(w, node, "PUT", "/v1/collections/c/x", "{\"a\":1,\"b\":0.10}", 201, NULL);
@@ -136,8 +125,7 @@ static void it_sends_on_what_takes_long(void **state) {
 }
 
 /* The leader has opened it, and keeps it. */
-static void an_idle_connection_to_the_leader_stays(void **state) {
-  (void)state;
+TEST(an_idle_connection_to_the_leader_stays) {
   struct world *w = formed_with(1, API_FORWARD_WRITES);
   const int follower = a_follower(w);
   struct stream_look before, after;
@@ -151,8 +139,7 @@ static void an_idle_connection_to_the_leader_stays(void **state) {
 }
 
 /* An older leader closes what was idle for long; the next write opens another connection. */
-static void an_idle_connection_to_an_older_leader_ends(void **state) {
-  (void)state;
+TEST(an_idle_connection_to_an_older_leader_ends) {
   struct world *w = formed_of_older(1);
   const int follower = a_follower(w);
   struct stream_look connection;
@@ -165,8 +152,7 @@ static void an_idle_connection_to_an_older_leader_ends(void **state) {
 }
 
 /* Right after an election the follower has no token of the new leader; a moment later it has. */
-static void it_sends_on_to_every_new_leader(void **state) {
-  (void)state;
+TEST(it_sends_on_to_every_new_leader) {
   for (uint64_t seed = 1; seed <= 10; seed++) {
     struct world *w = formed_with(seed, API_FORWARD_WRITES);
     const int killed = world_leader(w);
@@ -182,8 +168,7 @@ static void it_sends_on_to_every_new_leader(void **state) {
 }
 
 /* The former leader hears late of its successor, and opens another stream for writes to it meanwhile. */
-static void a_former_leader_sends_on_to_its_successor(void **state) {
-  (void)state;
+TEST(a_former_leader_sends_on_to_its_successor) {
   for (uint64_t seed = 1; seed <= 10; seed++) {
     struct world *w = formed_with(seed, API_FORWARD_WRITES);
     const int former = world_leader(w), successor = a_follower(w);
@@ -200,8 +185,7 @@ static void a_former_leader_sends_on_to_its_successor(void **state) {
 }
 
 /* The leader loses the replication stream before it hears of the restart, and nothing ends the spare one. */
-static void it_sends_on_after_a_power_cut(void **state) {
-  (void)state;
+TEST(it_sends_on_after_a_power_cut) {
   for (uint64_t seed = 1; seed <= 10; seed++) {
     struct world *w = formed_of(
         (struct world_options){.seed = seed, .durable = true, .follower_writes = API_FORWARD_WRITES});
@@ -223,8 +207,7 @@ static void it_sends_on_after_a_power_cut(void **state) {
 
 /* It is killed while the connection to it is being made: nothing was sent, so it goes to the next leader. One
  * that does not wait is told. */
-static void what_was_not_sent_goes_to_the_next_leader(void **state) {
-  (void)state;
+TEST(what_was_not_sent_goes_to_the_next_leader) {
   unsigned unsent = 0;
   for (uint64_t seed = 1; seed <= 20; seed++) {
     struct world *w = formed_of_older(seed);
@@ -258,8 +241,7 @@ static void ask_post(struct client *client, int key) {
 
 /* The leader is killed at any moment: before it has the requests, when it has decided them, or after that.
  * Each has made one document, whichever leader answers, and the client hears of nothing. */
-static void a_write_with_a_key_is_sent_again(void **state) {
-  (void)state;
+TEST(a_write_with_a_key_is_sent_again) {
   enum { POSTS = 30 };
   unsigned replayed = 0;
   for (uint64_t seed = 1; seed <= 40; seed++) {
@@ -288,8 +270,7 @@ static void a_write_with_a_key_is_sent_again(void **state) {
 
 /* A leader that was started again makes a new token, and refuses what a follower sends it with the old one
  * before it has heard of that. The client hears nothing of it. (The test plays the new process.) */
-static void what_is_refused_for_an_old_token_is_sent_again(void **state) {
-  (void)state;
+TEST(what_is_refused_for_an_old_token_is_sent_again) {
   static const char refusal[] =
       "HTTP/1.1 403 Forbidden\r\nContent-Type: application/problem+json\r\nContent-Length: 22\r\n\r\n"
       "{\"code\":\"token_wrong\"}";
@@ -319,8 +300,7 @@ static void what_is_refused_for_an_old_token_is_sent_again(void **state) {
   assert_true(refused > 0);
 }
 
-static void what_was_sent_has_an_unknown_outcome(void **state) {
-  (void)state;
+TEST(what_was_sent_has_an_unknown_outcome) {
   for (uint64_t seed = 1; seed <= 20; seed++) {
     struct world *w = formed_with(seed, API_FORWARD_WRITES);
     const int leader = world_leader(w), follower = a_follower(w);
@@ -340,8 +320,7 @@ static void what_was_sent_has_an_unknown_outcome(void **state) {
 }
 
 /* It hangs, and is replaced: no reason to wait for it any longer. */
-static void a_hanging_leader_is_not_waited_for(void **state) {
-  (void)state;
+TEST(a_hanging_leader_is_not_waited_for) {
   for (uint64_t seed = 1; seed <= 10; seed++) {
     struct world *w = formed_with(seed, API_FORWARD_WRITES);
     const int leader = world_leader(w), follower = a_follower(w);
@@ -363,8 +342,7 @@ static void a_hanging_leader_is_not_waited_for(void **state) {
 }
 
 /* Pipelines wait when much is at the leader, so that they keep no other client out. */
-static void what_is_sent_on_is_bounded(void **state) {
-  (void)state;
+TEST(what_is_sent_on_is_bounded) {
   enum { CLIENTS = ALL_PIPELINES_MAX / PIPELINE_MAX + 2 };
   struct world *w = formed_with(1, API_FORWARD_WRITES);
   const int leader = world_leader(w), follower = a_follower(w);
@@ -409,8 +387,7 @@ static int ask_among_others(struct world *w, const char *method, const char *tar
 }
 
 /* The follower adds headers to a head at the limit. An older leader takes none of that size. */
-static void a_large_head_touches_no_other_write(void **state) {
-  (void)state;
+TEST(a_large_head_touches_no_other_write) {
   struct bytes many = {0}, long_one = {0};
   for (int i = 1; i < HTTP_HEADERS_MAX; i++) bytes_printf(&many, "X-%d:1\r\n", i);
   bytes_printf(&long_one, "X-Long: %0*d\r\n", HTTP_HEAD_BYTES_MAX - 90, 0);
@@ -427,8 +404,7 @@ static void a_large_head_touches_no_other_write(void **state) {
 }
 
 /* The client has gone; the answer that comes back is nobody's. */
-static void a_client_that_has_gone(void **state) {
-  (void)state;
+TEST(a_client_that_has_gone) {
   struct world *w = formed_with(1, API_FORWARD_WRITES);
   const int leader = world_leader(w), follower = a_follower(w);
   struct client client;
@@ -446,8 +422,7 @@ static void a_client_that_has_gone(void **state) {
   world_free(w);
 }
 
-static void a_follower_that_stops_answers_what_it_sent_on(void **state) {
-  (void)state;
+TEST(a_follower_that_stops_answers_what_it_sent_on) {
   struct world *w = formed_with(1, API_FORWARD_WRITES);
   const int follower = a_follower(w);
   struct client client;
@@ -462,29 +437,4 @@ static void a_follower_that_stops_answers_what_it_sent_on(void **state) {
   for (size_t i = 0; i < 10; i++) assert_unknown(client_answer(&client, i));
   client_close(&client);
   world_free(w);
-}
-
-UNIT(forward) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(it_names_the_leader),
-      cmocka_unit_test(it_refuses),
-      cmocka_unit_test(it_sends_on),
-      cmocka_unit_test(it_answers_in_order),
-      cmocka_unit_test(it_sends_on_what_takes_long),
-      cmocka_unit_test(an_idle_connection_to_the_leader_stays),
-      cmocka_unit_test(an_idle_connection_to_an_older_leader_ends),
-      cmocka_unit_test(it_sends_on_to_every_new_leader),
-      cmocka_unit_test(a_former_leader_sends_on_to_its_successor),
-      cmocka_unit_test(it_sends_on_after_a_power_cut),
-      cmocka_unit_test(what_was_not_sent_goes_to_the_next_leader),
-      cmocka_unit_test(a_write_with_a_key_is_sent_again),
-      cmocka_unit_test(what_is_refused_for_an_old_token_is_sent_again),
-      cmocka_unit_test(what_was_sent_has_an_unknown_outcome),
-      cmocka_unit_test(a_hanging_leader_is_not_waited_for),
-      cmocka_unit_test(what_is_sent_on_is_bounded),
-      cmocka_unit_test(a_large_head_touches_no_other_write),
-      cmocka_unit_test(a_client_that_has_gone),
-      cmocka_unit_test(a_follower_that_stops_answers_what_it_sent_on),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

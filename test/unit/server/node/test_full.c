@@ -4,12 +4,7 @@
  * node, which says so. */
 #include "world_core.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -83,8 +78,7 @@ static void assert_shown(struct world *w, int by, int node, const char *storage)
 /* ---- Full ---- */
 
 /* Of two, both are needed. */
-static void a_full_leader_takes_no_writes(void **state) {
-  (void)state;
+TEST(a_full_leader_takes_no_writes) {
   struct world *w = formed_of(1, 2, 2);
   const int leader = world_leader(w), follower = 1 - leader;
   char detail[100];
@@ -117,8 +111,7 @@ static uint64_t snapshot_index(struct world *w, int node) {
 
 /* An image of its own for which there is no room is in nobody's way: what can be written still is, and so are
  * votes. It is taken when there is room. */
-static void no_room_for_a_snapshot(void **state) {
-  (void)state;
+TEST(no_room_for_a_snapshot) {
   enum { COMPACT_BYTES = 1000, SEGMENT_BYTES = 64 * 1024, WRITES = 100 };
   struct world *w = world_new_formed(&(struct world_options){.seed = 5,
                                                              .nodes = 3,
@@ -142,8 +135,7 @@ static void no_room_for_a_snapshot(void **state) {
 }
 
 /* A majority has room. */
-static void one_full_follower_is_no_matter(void **state) {
-  (void)state;
+TEST(one_full_follower_is_no_matter) {
   struct world *w = formed(2);
   const int leader = world_leader(w), follower = (leader + 1) % 3;
   set_full(w, follower, true);
@@ -159,8 +151,7 @@ static void one_full_follower_is_no_matter(void **state) {
   world_free(w);
 }
 
-static void without_room_at_a_majority_nothing_is_taken(void **state) {
-  (void)state;
+TEST(without_room_at_a_majority_nothing_is_taken) {
   struct world *w = formed(3);
   const int leader = world_leader(w), first = (leader + 1) % 3, second = (leader + 2) % 3;
   set_full(w, first, true);
@@ -178,8 +169,7 @@ static void without_room_at_a_majority_nothing_is_taken(void **state) {
 }
 
 /* One voter is away, so the full one would be needed. */
-static void a_voter_that_is_away_has_no_room(void **state) {
-  (void)state;
+TEST(a_voter_that_is_away_has_no_room) {
   struct world *w = formed(4);
   const int leader = world_leader(w), full = (leader + 1) % 3, away = (leader + 2) % 3;
   set_full(w, full, true);
@@ -195,8 +185,7 @@ static void a_voter_that_is_away_has_no_room(void **state) {
 }
 
 /* Its disk is full for longer than one leader leads: the next hears of it with the first words. */
-static void a_new_leader_is_told(void **state) {
-  (void)state;
+TEST(a_new_leader_is_told) {
   struct world *w = formed(5);
   const int leader = world_leader(w);
   fill_all(w);
@@ -213,8 +202,7 @@ static void a_new_leader_is_told(void **state) {
 }
 
 /* What is left of the room is for the cluster itself. */
-static void members_may_change_without_room(void **state) {
-  (void)state;
+TEST(members_may_change_without_room) {
   struct world *w = formed_of(6, 4, 3);
   const int leader = world_leader(w);
   assert_answer(w, leader, "PUT", TARGET, "{}", 201, NULL);
@@ -228,8 +216,7 @@ static void members_may_change_without_room(void **state) {
 
 /* The leader's disk is full with a write on its way there: the others have it, and that is enough. One of
  * them leads then. */
-static void a_write_under_way_is_committed_by_the_others(void **state) {
-  (void)state;
+TEST(a_write_under_way_is_committed_by_the_others) {
   struct world *w = formed(7);
   const int leader = world_leader(w);
   struct client client;
@@ -250,8 +237,7 @@ static void a_write_under_way_is_committed_by_the_others(void **state) {
 }
 
 /* ... and here no disk has room for what is under way: it is answered when it is clear that nobody knows. */
-static void a_write_under_way_everywhere_is_unknown(void **state) {
-  (void)state;
+TEST(a_write_under_way_everywhere_is_unknown) {
   struct world *w = formed(8);
   const int leader = world_leader(w);
   struct client client;
@@ -275,8 +261,7 @@ static void a_write_under_way_everywhere_is_unknown(void **state) {
 
 /* ---- Hangs ---- */
 
-static void a_hung_leader_gives_way_and_says_why(void **state) {
-  (void)state;
+TEST(a_hung_leader_gives_way_and_says_why) {
   struct world *w = formed(9);
   const int hung = world_leader(w);
   struct client client;
@@ -303,8 +288,7 @@ static void a_hung_leader_gives_way_and_says_why(void **state) {
 }
 
 /* A disk that is merely slow does not hang. */
-static void a_slow_disk_does_not_hang(void **state) {
-  (void)state;
+TEST(a_slow_disk_does_not_hang) {
   struct world *w = formed(10);
   const int follower = (world_leader(w) + 1) % 3;
   for (int i = 0; i < 4; i++) {
@@ -318,8 +302,7 @@ static void a_slow_disk_does_not_hang(void **state) {
 }
 
 /* A stopped process finds that all is done when it goes on. */
-static void a_process_that_was_stopped_has_no_hung_disk(void **state) {
-  (void)state;
+TEST(a_process_that_was_stopped_has_no_hung_disk) {
   struct world *w = formed(11);
   const int follower = (world_leader(w) + 1) % 3;
   world_hang_disk(w, follower, 100);
@@ -330,22 +313,4 @@ static void a_process_that_was_stopped_has_no_hung_disk(void **state) {
   world_run(w, NEWS_MS);
   WORLD_CHECK(w, !world_has_logged(w, follower, "storage hangs"));
   world_free(w);
-}
-
-UNIT(full) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_full_leader_takes_no_writes),
-      cmocka_unit_test(no_room_for_a_snapshot),
-      cmocka_unit_test(one_full_follower_is_no_matter),
-      cmocka_unit_test(without_room_at_a_majority_nothing_is_taken),
-      cmocka_unit_test(a_voter_that_is_away_has_no_room),
-      cmocka_unit_test(a_new_leader_is_told),
-      cmocka_unit_test(members_may_change_without_room),
-      cmocka_unit_test(a_write_under_way_is_committed_by_the_others),
-      cmocka_unit_test(a_write_under_way_everywhere_is_unknown),
-      cmocka_unit_test(a_hung_leader_gives_way_and_says_why),
-      cmocka_unit_test(a_slow_disk_does_not_hang),
-      cmocka_unit_test(a_process_that_was_stopped_has_no_hung_disk),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

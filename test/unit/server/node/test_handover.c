@@ -4,12 +4,7 @@
  * stands. */
 #include "world_core.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -74,8 +69,7 @@ static void assert_hands_over_quietly(struct world *w, int leader, const char *w
 
 /* ---- No room ---- */
 
-static void a_full_disk_is_a_reason(void **state) {
-  (void)state;
+TEST(a_full_disk_is_a_reason) {
   for (uint64_t seed = 1; seed <= 5; seed++) {
     struct world *w = formed(seed, 3);
     const int leader = world_leader(w);
@@ -85,8 +79,7 @@ static void a_full_disk_is_a_reason(void **state) {
   }
 }
 
-static void short_memory_is_a_reason(void **state) {
-  (void)state;
+TEST(short_memory_is_a_reason) {
   struct world *w = formed(1, 3);
   const int leader = world_leader(w);
   tell_memory(w, leader, 5000);
@@ -95,8 +88,7 @@ static void short_memory_is_a_reason(void **state) {
 }
 
 /* The others are four, and one of them has no room either. */
-static void it_goes_to_one_that_has_room(void **state) {
-  (void)state;
+TEST(it_goes_to_one_that_has_room) {
   for (uint64_t seed = 1; seed <= 4; seed++) {
     struct world *w = formed(seed, 5);
     const int leader = world_leader(w), full = leader == 0 ? 1 : 0; /* the first that comes into question */
@@ -111,8 +103,7 @@ static void it_goes_to_one_that_has_room(void **state) {
 }
 
 /* One of the two others is away: the full leader is needed. */
-static void not_without_a_majority_that_has_room(void **state) {
-  (void)state;
+TEST(not_without_a_majority_that_has_room) {
   struct world *w = formed(1, 3);
   const int leader = world_leader(w), away = (leader + 1) % 3;
   world_kill(w, away);
@@ -128,8 +119,7 @@ static void not_without_a_majority_that_has_room(void **state) {
 }
 
 /* One of the two others has room, and lacks what a majority has: with it, nobody could even read. */
-static void not_before_a_majority_keeps_up(void **state) {
-  (void)state;
+TEST(not_before_a_majority_keeps_up) {
   enum { BYTES_PER_S = 20000, DOCUMENTS = 5 };
   struct world *w = formed(8, 3);
   const int leader = world_leader(w), slow = (leader + 1) % 3;
@@ -149,8 +139,7 @@ static void not_before_a_majority_keeps_up(void **state) {
 }
 
 /* Who dies is followed by the one that has room, and at once. */
-static void a_full_follower_leaves_leading_to_the_other(void **state) {
-  (void)state;
+TEST(a_full_follower_leaves_leading_to_the_other) {
   for (uint64_t seed = 1; seed <= 10; seed++) {
     struct world *w = formed(seed, 3);
     const int leader = world_leader(w), full = (leader + 1) % 3;
@@ -164,8 +153,7 @@ static void a_full_follower_leaves_leading_to_the_other(void **state) {
 }
 
 /* Nobody can commit the write that is in the log, so the hand-over has to end without it. */
-static void writes_do_not_wait_for_one_that_is_never_committed(void **state) {
-  (void)state;
+TEST(writes_do_not_wait_for_one_that_is_never_committed) {
   enum { HANGS_MS = 3 * ELECTION_TIMEOUT_MS };
   for (int all_are_full = 0; all_are_full < 2; all_are_full++) {
     struct world *w = formed(9, 3);
@@ -190,8 +178,7 @@ static void writes_do_not_wait_for_one_that_is_never_committed(void **state) {
 
 /* ---- Seldom ---- */
 
-static void there_is_a_while_between_two(void **state) {
-  (void)state;
+TEST(there_is_a_while_between_two) {
   struct world *w = formed(2, 3);
   const int first = world_leader(w);
   tell_full(w, first, true);
@@ -207,8 +194,7 @@ static void there_is_a_while_between_two(void **state) {
 }
 
 /* Somebody wants it to lead, again and again. */
-static void after_two_in_vain_it_stays(void **state) {
-  (void)state;
+TEST(after_two_in_vain_it_stays) {
   struct world *w = formed(3, 3);
   const int leader = world_leader(w);
   tell_full(w, leader, true);
@@ -230,8 +216,7 @@ static void after_two_in_vain_it_stays(void **state) {
 }
 
 /* A hand-over that a person has asked for is not undone at once. */
-static void who_is_told_to_lead_does(void **state) {
-  (void)state;
+TEST(who_is_told_to_lead_does) {
   struct world *w = formed(4, 3);
   const int leader = world_leader(w), full = (leader + 1) % 3;
   char body[32];
@@ -244,8 +229,7 @@ static void who_is_told_to_lead_does(void **state) {
 
 /* ---- The port ---- */
 
-static void a_closed_port_is_a_reason(void **state) {
-  (void)state;
+TEST(a_closed_port_is_a_reason) {
   struct world *w = formed(5, 3);
   const int leader = world_leader(w);
   world_close_port(w, leader, true);
@@ -258,8 +242,7 @@ static void a_closed_port_is_a_reason(void **state) {
 }
 
 /* Moments in which one check of each follower fails, now and then. */
-static void one_failure_is_none(void **state) {
-  (void)state;
+TEST(one_failure_is_none) {
   enum { MOMENT_MS = 2000, MOMENTS = 30 };
   struct world *w = formed(6, 3);
   const int leader = world_leader(w);
@@ -274,8 +257,7 @@ static void one_failure_is_none(void **state) {
 }
 
 /* It takes connections, and closes them without a word: so do those that have too many. */
-static void a_leader_with_too_many_connections_is_reached(void **state) {
-  (void)state;
+TEST(a_leader_with_too_many_connections_is_reached) {
   enum { CONNECTIONS_MAX = 8 };
   struct world *w = world_new_formed(&(struct world_options){
       .seed = 7, .nodes = 3, .durable = true, .one_cluster = true, .connections_max = CONNECTIONS_MAX});
@@ -289,23 +271,4 @@ static void a_leader_with_too_many_connections_is_reached(void **state) {
   for (int i = 0; i < CONNECTIONS_MAX; i++) client_close(&clients[i]);
   assert_int_equal(w->handovers, 0);
   world_free(w);
-}
-
-UNIT(handover) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_full_disk_is_a_reason),
-      cmocka_unit_test(short_memory_is_a_reason),
-      cmocka_unit_test(it_goes_to_one_that_has_room),
-      cmocka_unit_test(not_without_a_majority_that_has_room),
-      cmocka_unit_test(not_before_a_majority_keeps_up),
-      cmocka_unit_test(a_full_follower_leaves_leading_to_the_other),
-      cmocka_unit_test(writes_do_not_wait_for_one_that_is_never_committed),
-      cmocka_unit_test(there_is_a_while_between_two),
-      cmocka_unit_test(after_two_in_vain_it_stays),
-      cmocka_unit_test(who_is_told_to_lead_does),
-      cmocka_unit_test(a_closed_port_is_a_reason),
-      cmocka_unit_test(one_failure_is_none),
-      cmocka_unit_test(a_leader_with_too_many_connections_is_reached),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

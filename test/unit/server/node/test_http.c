@@ -3,12 +3,6 @@
  * that stops answers what waits. */
 #include "world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 #include "node_look.h"
 
 #include <stdio.h>
@@ -40,8 +34,7 @@ static int status_of(struct client *client, size_t i) {
 /* ---- In order ---- */
 
 /* Writes go into the log together, a read waits for the writes before it. */
-static void a_pipeline_is_answered_in_order(void **state) {
-  (void)state;
+TEST(a_pipeline_is_answered_in_order) {
   for (uint64_t seed = 1; seed <= 20; seed++) {
     struct world *w = formed(seed, 3);
     struct client client;
@@ -68,8 +61,7 @@ static void a_pipeline_is_answered_in_order(void **state) {
 
 /* What is committed at once is applied in several turns, of which many may fall into one millisecond: what
  * answers say of the node goes along, or they would show more than the revision they say they are of. */
-static void what_is_said_keeps_up_with_what_is_applied(void **state) {
-  (void)state;
+TEST(what_is_said_keeps_up_with_what_is_applied) {
   struct world *w = world_new(&(struct world_options){.seed = 1, .nodes = 3, .operations_per_turn = 1});
   struct client client;
   world_start_all(w);
@@ -95,8 +87,7 @@ static size_t calls_of(struct world *w, int node) {
   return most;
 }
 
-static void a_pipeline_is_bounded(void **state) {
-  (void)state;
+TEST(a_pipeline_is_bounded) {
   struct world *w = formed(1, 3);
   const int leader = world_leader(w);
   struct client client;
@@ -120,8 +111,7 @@ static void a_pipeline_is_bounded(void **state) {
 }
 
 /* After what is no request nothing more is one, but what came before is answered. */
-static void a_malformed_request_ends_the_connection(void **state) {
-  (void)state;
+TEST(a_malformed_request_ends_the_connection) {
   struct world *w = formed(1, 3);
   struct client client;
   client_open(&client, w, world_leader(w));
@@ -136,8 +126,7 @@ static void a_malformed_request_ends_the_connection(void **state) {
   world_free(w);
 }
 
-static void the_client_asks_for_the_end(void **state) {
-  (void)state;
+TEST(the_client_asks_for_the_end) {
   struct world *w = formed(1, 3);
   struct client client;
   client_open(&client, w, world_leader(w));
@@ -152,8 +141,7 @@ static void the_client_asks_for_the_end(void **state) {
 }
 
 /* It closes its side behind the last request, as `nc -N` does: it is owed the answers all the same. */
-static void a_client_that_sends_no_more_gets_its_answers(void **state) {
-  (void)state;
+TEST(a_client_that_sends_no_more_gets_its_answers) {
   for (uint64_t seed = 1; seed <= 10; seed++) {
     struct world *w = formed(seed, 3);
     struct client client;
@@ -177,8 +165,7 @@ static void a_client_that_sends_no_more_gets_its_answers(void **state) {
   }
 }
 
-static void a_body_that_waits_to_be_asked_for(void **state) {
-  (void)state;
+TEST(a_body_that_waits_to_be_asked_for) {
   struct world *w = formed(1, 1);
   struct client client;
   client_open(&client, w, 0);
@@ -197,8 +184,7 @@ static void a_body_that_waits_to_be_asked_for(void **state) {
 
 /* Its write is on its way when it leaves: nobody is there to be answered, and the write counts all the same.
  */
-static void a_client_that_has_gone(void **state) {
-  (void)state;
+TEST(a_client_that_has_gone) {
   struct world *w = formed(1, 3);
   const int leader = world_leader(w);
   struct client client;
@@ -231,8 +217,7 @@ static uint64_t trickle(struct world *w, struct client *client, const char *head
   return world_now_ms(w) - start_ms;
 }
 
-static void a_slow_head_is_408(void **state) {
-  (void)state;
+TEST(a_slow_head_is_408) {
   struct world *w = formed(1, 1);
   struct client client;
   const uint64_t ended_ms = trickle(w, &client, "G", "ET /livez HTTP/1.1\r\nHost: x\r\nX-Slow: yes\r\n");
@@ -243,8 +228,7 @@ static void a_slow_head_is_408(void **state) {
   world_free(w);
 }
 
-static void a_slow_body_is_408(void **state) {
-  (void)state;
+TEST(a_slow_body_is_408) {
   struct world *w = formed(1, 1);
   struct client client;
   const uint64_t ended_ms = trickle(w, &client,
@@ -260,8 +244,7 @@ static void a_slow_body_is_408(void **state) {
 }
 
 /* Who asks for nothing more is not told anything either. */
-static void an_idle_connection_is_closed(void **state) {
-  (void)state;
+TEST(an_idle_connection_is_closed) {
   struct world *w = formed(1, 1);
   struct client client;
   const uint64_t ended_ms = trickle(w, &client, "", "");
@@ -272,8 +255,7 @@ static void an_idle_connection_is_closed(void **state) {
 }
 
 /* One that never sends anything, and one that asks now and then. */
-static void a_used_connection_stays(void **state) {
-  (void)state;
+TEST(a_used_connection_stays) {
   struct world *w = formed(1, 1);
   struct client client;
   struct wire *silent = world_connect(w, 0);
@@ -304,8 +286,7 @@ static void fill(struct world *w, int documents) {
   bytes_close(&body);
 }
 
-static void who_reads_nothing_is_cut_off(void **state) {
-  (void)state;
+TEST(who_reads_nothing_is_cut_off) {
   struct world *w = formed(1, 1);
   struct client client;
   fill(w, 20);
@@ -323,8 +304,7 @@ static void who_reads_nothing_is_cut_off(void **state) {
 
 /* A client that pipelines requests for a lot and does not read makes the node keep a bounded number of
  * answers. */
-static void a_slow_reader_costs_bounded_memory(void **state) {
-  (void)state;
+TEST(a_slow_reader_costs_bounded_memory) {
   enum { ASKED = PIPELINE_MAX + 50 };
   struct world *w = formed(1, 1);
   struct client client;
@@ -348,8 +328,7 @@ static void a_slow_reader_costs_bounded_memory(void **state) {
   world_free(w);
 }
 
-static void connections_are_bounded(void **state) {
-  (void)state;
+TEST(connections_are_bounded) {
   enum { CONNECTIONS_MAX = 5 };
   struct world *w =
       world_new(&(struct world_options){.seed = 1, .nodes = 1, .connections_max = CONNECTIONS_MAX});
@@ -373,8 +352,7 @@ static void connections_are_bounded(void **state) {
 /* ---- Losing the leader, and stopping ---- */
 
 /* What was proposed by a leader that lost its place may take effect or not. */
-static void the_outcome_is_unknown_when_the_leader_steps_down(void **state) {
-  (void)state;
+TEST(the_outcome_is_unknown_when_the_leader_steps_down) {
   struct world *w = formed(1, 3);
   const int leader = world_leader(w);
   struct client client;
@@ -394,8 +372,7 @@ static void the_outcome_is_unknown_when_the_leader_steps_down(void **state) {
   world_free(w);
 }
 
-static void a_node_that_stops_answers_what_waits(void **state) {
-  (void)state;
+TEST(a_node_that_stops_answers_what_waits) {
   for (uint64_t seed = 1; seed <= 10; seed++) {
     struct world *w = formed(seed, 3);
     const int leader = world_leader(w);
@@ -428,8 +405,7 @@ static void a_node_that_stops_answers_what_waits(void **state) {
 }
 
 /* It does not wait for ever for somebody to read its last words. */
-static void a_node_that_stops_does_so_in_time(void **state) {
-  (void)state;
+TEST(a_node_that_stops_does_so_in_time) {
   struct world *w = formed(1, 1);
   struct client client;
   fill(w, 20);
@@ -442,28 +418,4 @@ static void a_node_that_stops_does_so_in_time(void **state) {
   WORLD_UNTIL(w, !world_is_running(w, 0), STOP_MS + 10);
   client_close(&client);
   world_free(w);
-}
-
-UNIT(http) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_pipeline_is_answered_in_order),
-      cmocka_unit_test(what_is_said_keeps_up_with_what_is_applied),
-      cmocka_unit_test(a_pipeline_is_bounded),
-      cmocka_unit_test(a_malformed_request_ends_the_connection),
-      cmocka_unit_test(the_client_asks_for_the_end),
-      cmocka_unit_test(a_client_that_sends_no_more_gets_its_answers),
-      cmocka_unit_test(a_body_that_waits_to_be_asked_for),
-      cmocka_unit_test(a_client_that_has_gone),
-      cmocka_unit_test(a_slow_head_is_408),
-      cmocka_unit_test(a_slow_body_is_408),
-      cmocka_unit_test(an_idle_connection_is_closed),
-      cmocka_unit_test(a_used_connection_stays),
-      cmocka_unit_test(who_reads_nothing_is_cut_off),
-      cmocka_unit_test(a_slow_reader_costs_bounded_memory),
-      cmocka_unit_test(connections_are_bounded),
-      cmocka_unit_test(the_outcome_is_unknown_when_the_leader_steps_down),
-      cmocka_unit_test(a_node_that_stops_answers_what_waits),
-      cmocka_unit_test(a_node_that_stops_does_so_in_time),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,12 +3,8 @@
 #include "node_look.h"
 #include "world_core.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -25,8 +21,7 @@ static bool all_say(struct world *w, const char *scheme) {
   return all;
 }
 
-static void all_know_who_has_a_certificate(void **state) {
-  (void)state;
+TEST(all_know_who_has_a_certificate) {
   for (uint64_t seed = 1; seed <= 6; seed++) {
     struct bytes line = {0};
     struct world *w = world_new(
@@ -85,8 +80,7 @@ static int status_of(bool has_tls, const char *client, bool is_encrypted) {
   return status;
 }
 
-static void plain_requests_are_for_its_own_host(void **state) {
-  (void)state;
+TEST(plain_requests_are_for_its_own_host) {
   static const struct {
     const char *client;
     bool is_local;
@@ -97,12 +91,4 @@ static void plain_requests_are_for_its_own_host(void **state) {
     assert_int_equal(status_of(true, rows[i].client, true), 200);
     assert_int_equal(status_of(false, rows[i].client, false), 200);
   }
-}
-
-UNIT(https) {
-  static const struct CMUnitTest tests[] = {
-      cmocka_unit_test(all_know_who_has_a_certificate),
-      cmocka_unit_test(plain_requests_are_for_its_own_host),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,12 +3,6 @@
  * nothing, breaks off or lies about its length ends it. */
 #include "node_talk.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 #include "node_look.h"
 
 #include <stdio.h>
@@ -25,8 +19,7 @@ static struct stream_look client_of(struct world *w) {
 /* ---- Bodies that stream ---- */
 
 /* The answers to what was sent come before the rest is. */
-static void an_import_answers_while_it_reads(void **state) {
-  (void)state;
+TEST(an_import_answers_while_it_reads) {
   for (uint64_t seed = 1; seed <= 10; seed++) {
     struct world *w = formed(seed, 3);
     struct talk t;
@@ -49,8 +42,7 @@ static void an_import_answers_while_it_reads(void **state) {
   }
 }
 
-static void an_import_waits_for_the_writes_before_it(void **state) {
-  (void)state;
+TEST(an_import_waits_for_the_writes_before_it) {
   struct world *w = formed(1, 3);
   const int leader = world_leader(w);
   struct talk t;
@@ -72,8 +64,7 @@ static void an_import_waits_for_the_writes_before_it(void **state) {
   world_free(w);
 }
 
-static void a_client_that_waits_may_go_on_or_is_refused(void **state) {
-  (void)state;
+TEST(a_client_that_waits_may_go_on_or_is_refused) {
   struct world *w = formed(1, 1);
   struct talk t, refused;
   talk_open(&t, w, 0);
@@ -99,8 +90,7 @@ static void a_client_that_waits_may_go_on_or_is_refused(void **state) {
 
 /* Refused at its head, while the body still comes: the answer is read, and nothing in the body is a request.
  */
-static void a_body_that_nobody_wants_is_no_request(void **state) {
-  (void)state;
+TEST(a_body_that_nobody_wants_is_no_request) {
   static const enum api_follower_writes modes[] = {API_REDIRECT, API_REJECT, API_FORWARD_WRITES};
   static const char *const requests[] = {"POST /v1/collections/c",     "PUT /v1/collections/c/a",
                                          "DELETE /v1/collections/c/a", "GET /v1/collections/c",
@@ -135,8 +125,7 @@ static void a_body_that_nobody_wants_is_no_request(void **state) {
 }
 
 /* Before anything was answered it is 400; later the answer is cut off. */
-static void a_body_with_broken_framing_ends_the_import(void **state) {
-  (void)state;
+TEST(a_body_with_broken_framing_ends_the_import) {
   for (int answered = 0; answered < 2; answered++) {
     struct world *w = formed(1, 1);
     struct talk t;
@@ -155,8 +144,7 @@ static void a_body_with_broken_framing_ends_the_import(void **state) {
 }
 
 /* In the middle of the body the client closes its side, or has gone altogether. */
-static void a_client_that_goes_ends_the_import(void **state) {
-  (void)state;
+TEST(a_client_that_goes_ends_the_import) {
   for (uint64_t seed = 1; seed <= 40; seed++) {
     struct world *w = formed(seed, 3);
     const int leader = world_leader(w);
@@ -179,8 +167,7 @@ static void a_client_that_goes_ends_the_import(void **state) {
 }
 
 /* Nothing is lost and little is kept while the log does not go on. */
-static void a_body_is_not_read_faster_than_it_is_used(void **state) {
-  (void)state;
+TEST(a_body_is_not_read_faster_than_it_is_used) {
   struct world *w = formed(1, 3);
   const int leader = world_leader(w);
   struct talk t;
@@ -209,8 +196,7 @@ static void a_body_is_not_read_faster_than_it_is_used(void **state) {
 }
 
 /* A simple client sends everything before it reads anything. */
-static void an_import_may_be_sent_before_its_answers_are_read(void **state) {
-  (void)state;
+TEST(an_import_may_be_sent_before_its_answers_are_read) {
   enum { LINES = 60000 };
   struct world *w = formed(1, 1);
   struct talk t;
@@ -240,8 +226,7 @@ static void an_import_may_be_sent_before_its_answers_are_read(void **state) {
 }
 
 /* ... and take longer about it than anybody else may go without reading. */
-static void who_sends_for_long_need_not_read_meanwhile(void **state) {
-  (void)state;
+TEST(who_sends_for_long_need_not_read_meanwhile) {
   enum { SECONDS = 2 * DRAIN_DEADLINE_MS / 1000, LINES = 100 };
   struct world *w = formed(1, 1);
   struct talk t;
@@ -272,8 +257,7 @@ static void who_sends_for_long_need_not_read_meanwhile(void **state) {
 }
 
 /* ... but not without end: then the body is not read, and whoever still reads nothing is cut off. */
-static void what_is_answered_to_nobody_is_bounded(void **state) {
-  (void)state;
+TEST(what_is_answered_to_nobody_is_bounded) {
   struct world *w = formed(1, 1);
   struct talk t;
   struct costs most = {0};
@@ -304,8 +288,7 @@ static void what_is_answered_to_nobody_is_bounded(void **state) {
 }
 
 /* The leader is lost while it imports: the client is told what is known of each line. */
-static void an_import_outlives_its_leader(void **state) {
-  (void)state;
+TEST(an_import_outlives_its_leader) {
   for (uint64_t seed = 1; seed <= 5; seed++) {
     struct world *w = formed(seed, 3);
     const int leader = world_leader(w);
@@ -346,8 +329,7 @@ static uint64_t drip(struct world *w, size_t bytes, unsigned seconds) {
   return ended_ms;
 }
 
-static void a_trickle_is_too_slow(void **state) {
-  (void)state;
+TEST(a_trickle_is_too_slow) {
   struct world *w = formed(1, 1);
   assert_in_range(drip(w, 1, 100), STREAMED_DEADLINE_MS, STREAMED_DEADLINE_MS + 2000);
   assert_in_range(drip(w, 2000, 100), STREAMED_DEADLINE_MS, STREAMED_DEADLINE_MS + 2000);
@@ -356,8 +338,7 @@ static void a_trickle_is_too_slow(void **state) {
 }
 
 /* While this node does not read, because of what it has written, nobody is slow in sending. */
-static void a_pause_is_not_the_sender_s_time(void **state) {
-  (void)state;
+TEST(a_pause_is_not_the_sender_s_time) {
   struct world *w = formed(1, 1);
   struct talk t;
   static char text[3000];
@@ -381,23 +362,4 @@ static void a_pause_is_not_the_sender_s_time(void **state) {
   assert_int_equal(t.last.status, 200);
   talk_close(&t);
   world_free(w);
-}
-
-UNIT(import) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(an_import_answers_while_it_reads),
-      cmocka_unit_test(an_import_waits_for_the_writes_before_it),
-      cmocka_unit_test(a_client_that_waits_may_go_on_or_is_refused),
-      cmocka_unit_test(a_body_that_nobody_wants_is_no_request),
-      cmocka_unit_test(a_body_with_broken_framing_ends_the_import),
-      cmocka_unit_test(a_client_that_goes_ends_the_import),
-      cmocka_unit_test(a_body_is_not_read_faster_than_it_is_used),
-      cmocka_unit_test(an_import_may_be_sent_before_its_answers_are_read),
-      cmocka_unit_test(who_sends_for_long_need_not_read_meanwhile),
-      cmocka_unit_test(what_is_answered_to_nobody_is_bounded),
-      cmocka_unit_test(a_trickle_is_too_slow),
-      cmocka_unit_test(a_pause_is_not_the_sender_s_time),
-      cmocka_unit_test(an_import_outlives_its_leader),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

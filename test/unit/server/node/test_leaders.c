@@ -33,8 +33,7 @@ static void check_lines(struct world *w, int before, const char *why) {
   }
 }
 
-static void a_crash(void **state) {
-  (void)state;
+TEST(a_crash) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = three(seed);
     const int before = world_leader(w);
@@ -50,8 +49,7 @@ static void a_crash(void **state) {
   }
 }
 
-static void a_stop(void **state) {
-  (void)state;
+TEST(a_stop) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = three(seed);
     const int before = world_leader(w);
@@ -63,8 +61,7 @@ static void a_stop(void **state) {
   }
 }
 
-static void a_transfer(void **state) {
-  (void)state;
+TEST(a_transfer) {
   struct world *w = three(1);
   const int before = world_leader(w);
   WORLD_CHECK(w, world_transfer(w, before, (before + 1) % 3));
@@ -74,8 +71,7 @@ static void a_transfer(void **state) {
   world_free(w);
 }
 
-static void silence(void **state) {
-  (void)state;
+TEST(silence) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = three(seed);
     const int before = world_leader(w);
@@ -91,8 +87,7 @@ static void silence(void **state) {
 }
 
 /* Both the leader and a follower are gone: the next leader tells of the follower too. */
-static void who_never_came(void **state) {
-  (void)state;
+TEST(who_never_came) {
   struct world *w =
       world_new_formed(&(struct world_options){.seed = 2, .nodes = 5, .durable = true, .peers = true});
   const int before = world_leader(w), other = (before + 1) % 5;
@@ -109,8 +104,7 @@ static void who_never_came(void **state) {
 }
 
 /* What to do is in the line; when the others are back one more says how long it took. */
-static void no_majority(void **state) {
-  (void)state;
+TEST(no_majority) {
   struct world *w = three(1);
   const int leader = world_leader(w);
   world_kill(w, (leader + 1) % 3);
@@ -125,12 +119,4 @@ static void no_majority(void **state) {
   world_run(w, 200);
   WORLD_CHECK(w, world_has_logged(w, leader, " ms without a leader"));
   world_free(w);
-}
-
-UNIT(leaders) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_crash), cmocka_unit_test(a_stop),         cmocka_unit_test(a_transfer),
-      cmocka_unit_test(silence), cmocka_unit_test(who_never_came), cmocka_unit_test(no_majority),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,12 +4,7 @@
  * the shell tells; no memory is used for it. */
 #include "world_core.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 #include "node/internal.h"
 #include "node_impostor.h"
@@ -49,8 +44,7 @@ static void set_left_of_all(struct world *w, enum left left) {
 
 /* ---- Marks ---- */
 
-static void it_ends_above_where_it_begins(void **state) {
-  (void)state;
+TEST(it_ends_above_where_it_begins) {
   enum storage_condition now = STORAGE_FINE;
   static const struct {
     uint64_t left;
@@ -66,8 +60,7 @@ static void it_ends_above_where_it_begins(void **state) {
   }
 }
 
-static void the_log_gets_less_as_less_is_left(void **state) {
-  (void)state;
+TEST(the_log_gets_less_as_less_is_left) {
   assert_int_equal(log_memory_budget_bytes(64000, 64000), 16000);
   assert_int_equal(log_memory_budget_bytes(64000, 8000), 2000);
   assert_int_equal(log_memory_budget_bytes(64000, 0), 1000); /* or there would be nothing but snapshots */
@@ -85,8 +78,7 @@ static void assert_may_not_grow(struct world *w, int leader, const char *who) {
                 "\"store_full\"");
 }
 
-static void documents_may_not_grow(void **state) {
-  (void)state;
+TEST(documents_may_not_grow) {
   struct world *w = formed(1);
   const int leader = world_leader(w);
   assert_answer(w, leader, "PUT", COLLECTION "/old", "{}", 201, NULL);
@@ -104,8 +96,7 @@ static void documents_may_not_grow(void **state) {
   world_free(w);
 }
 
-static void nor_be_replaced_without_any_room(void **state) {
-  (void)state;
+TEST(nor_be_replaced_without_any_room) {
   struct world *w = formed(2);
   const int leader = world_leader(w);
   set_left_of_all(w, LITTLE_LEFT);
@@ -120,8 +111,7 @@ static void nor_be_replaced_without_any_room(void **state) {
 
 /* ---- Followers ---- */
 
-static void a_majority_needs_room(void **state) {
-  (void)state;
+TEST(a_majority_needs_room) {
   struct world *w = formed(3);
   const int leader = world_leader(w), first = (leader + 1) % 3, second = (leader + 2) % 3;
   set_left(w, first, SOME_LEFT);
@@ -139,8 +129,7 @@ static void a_majority_needs_room(void **state) {
 }
 
 /* The former leader has no room, and the stream to the third voter is slow to open. */
-static void a_new_leader_takes_nobody_for_absent_at_first(void **state) {
-  (void)state;
+TEST(a_new_leader_takes_nobody_for_absent_at_first) {
   struct world *w = formed(1);
   const int former = world_leader(w), b = (former + 1) % 3, c = (former + 2) % 3;
   world_block(w, b, c, false, true);
@@ -154,8 +143,7 @@ static void a_new_leader_takes_nobody_for_absent_at_first(void **state) {
 }
 
 /* The others are a majority, and go on. */
-static void a_follower_takes_no_more_than_it_can(void **state) {
-  (void)state;
+TEST(a_follower_takes_no_more_than_it_can) {
   struct world *w = formed(4);
   const int leader = world_leader(w), follower = (leader + 1) % 3;
   set_left(w, follower, NOTHING_LEFT);
@@ -169,8 +157,7 @@ static void a_follower_takes_no_more_than_it_can(void **state) {
 
 /* ---- Indexes ---- */
 
-static void an_index_needs_memory(void **state) {
-  (void)state;
+TEST(an_index_needs_memory) {
   enum { JUST_ENOUGH_LEFT = 7010 }; /* for documents */
   struct world *w = formed(5);
   const int leader = world_leader(w), follower = (leader + 1) % 3;
@@ -217,8 +204,7 @@ static void add_document(struct world *w, int number, int padding) {
 }
 
 /* Their bytes alone would leave enough. */
-static void small_evicted_entries_count_with_their_heads(void **state) {
-  (void)state;
+TEST(small_evicted_entries_count_with_their_heads) {
   struct world *w = alone(0, 1);
   for (int i = 0; i < 200; i++) add_document(w, i, 1);
   set_left(w, 0, ENOUGH_LEFT);
@@ -227,8 +213,7 @@ static void small_evicted_entries_count_with_their_heads(void **state) {
 }
 
 /* A start would load the dropped documents from the snapshot, and the log as well. */
-static void the_log_stays_short_while_the_snapshot_has_dropped_documents(void **state) {
-  (void)state;
+TEST(the_log_stays_short_while_the_snapshot_has_dropped_documents) {
   struct world *w = alone(40000, 0);
   for (int i = 0; snapshot_of(w, 0) == 0; i++) add_document(w, i, 500);
   const uint64_t before = snapshot_of(w, 0);
@@ -266,8 +251,7 @@ static struct world *lose_documents(bool durable) {
   return w;
 }
 
-static void lost_documents_come_back_from_the_disk(void **state) {
-  (void)state;
+TEST(lost_documents_come_back_from_the_disk) {
   struct world *w = lose_documents(true);
   world_run(w, FORM_MS);
   assert_answer(w, world_leader(w), "PUT", TARGET, "{\"n\":2}", 200, NULL);
@@ -275,8 +259,7 @@ static void lost_documents_come_back_from_the_disk(void **state) {
   world_free(w);
 }
 
-static void a_signal_ends_a_node_that_was_to_restart(void **state) {
-  (void)state;
+TEST(a_signal_ends_a_node_that_was_to_restart) {
   struct world *w = lose_documents(true);
   world_terminate(w, 2);
   world_run(w, FORM_MS);
@@ -284,8 +267,7 @@ static void a_signal_ends_a_node_that_was_to_restart(void **state) {
   world_free(w);
 }
 
-static void without_a_disk_the_node_votes_until_it_is_spare(void **state) {
-  (void)state;
+TEST(without_a_disk_the_node_votes_until_it_is_spare) {
   struct world *w = lose_documents(false);
   world_run(w, FORM_MS);
   assert_answer(w, 1, "PUT", TARGET, "{\"n\":2}", 200, NULL);
@@ -338,14 +320,12 @@ static void outgrow_a_follower(const char *freeing_target) {
   world_free(w);
 }
 
-static void a_follower_recovers_from_a_unique_index_that_outgrew_it(void **state) {
-  (void)state;
+TEST(a_follower_recovers_from_a_unique_index_that_outgrew_it) {
   outgrow_a_follower(COLLECTION "/indexes/a");
   outgrow_a_follower(COLLECTION);
 }
 
-static void a_stopped_follower_keeps_its_documents_until_the_data_shrinks(void **state) {
-  (void)state;
+TEST(a_stopped_follower_keeps_its_documents_until_the_data_shrinks) {
   struct world *w = formed(1);
   const int leader = world_leader(w), follower = (leader + 1) % 3;
   set_left(w, follower, NOTHING_LEFT);
@@ -381,32 +361,9 @@ static uint8_t told_to(const char *level, enum left left) {
   return told;
 }
 
-static void older_leaders_hear_of_a_full_disk(void **state) {
-  (void)state;
+TEST(older_leaders_hear_of_a_full_disk) {
   assert_int_equal(told_to(NULL, SOME_LEFT), 0);
   assert_int_equal(told_to(NULL, LITTLE_LEFT), 1);
   assert_int_equal(told_to("Coracle-Level: 6\r\n", SOME_LEFT), 3);
   assert_int_equal(told_to("Coracle-Level: 6\r\n", LITTLE_LEFT), 4);
-}
-
-UNIT(memory) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(it_ends_above_where_it_begins),
-      cmocka_unit_test(the_log_gets_less_as_less_is_left),
-      cmocka_unit_test(documents_may_not_grow),
-      cmocka_unit_test(nor_be_replaced_without_any_room),
-      cmocka_unit_test(a_majority_needs_room),
-      cmocka_unit_test(a_new_leader_takes_nobody_for_absent_at_first),
-      cmocka_unit_test(a_follower_takes_no_more_than_it_can),
-      cmocka_unit_test(an_index_needs_memory),
-      cmocka_unit_test(small_evicted_entries_count_with_their_heads),
-      cmocka_unit_test(the_log_stays_short_while_the_snapshot_has_dropped_documents),
-      cmocka_unit_test(lost_documents_come_back_from_the_disk),
-      cmocka_unit_test(a_signal_ends_a_node_that_was_to_restart),
-      cmocka_unit_test(without_a_disk_the_node_votes_until_it_is_spare),
-      cmocka_unit_test(a_follower_recovers_from_a_unique_index_that_outgrew_it),
-      cmocka_unit_test(a_stopped_follower_keeps_its_documents_until_the_data_shrinks),
-      cmocka_unit_test(older_leaders_hear_of_a_full_disk),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

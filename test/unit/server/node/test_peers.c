@@ -4,12 +4,6 @@
  * whose address is the lowest, which alone may found, among those that come and go. */
 #include "world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 #include "node_look.h"
 #include "world_core.h"
 
@@ -48,8 +42,7 @@ static int foundings(struct world *w, int nodes) {
 
 /* ---- Founding ---- */
 
-static void they_found_one_cluster(void **state) {
-  (void)state;
+TEST(they_found_one_cluster) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     const int nodes = (int)(1 + seed % 7);
     struct world *w = formed(seed, nodes, seed % 2 == 0);
@@ -60,8 +53,7 @@ static void they_found_one_cluster(void **state) {
 }
 
 /* Each may be the last, with any time between; before that there is no cluster. */
-static void they_start_in_any_order(void **state) {
-  (void)state;
+TEST(they_start_in_any_order) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = new_world(seed, 3, seed % 2 == 0);
     const int first = (int)(seed % 3);
@@ -76,8 +68,7 @@ static void they_start_in_any_order(void **state) {
   }
 }
 
-static void a_bad_network_does_not_keep_them_from_it(void **state) {
-  (void)state;
+TEST(a_bad_network_does_not_keep_them_from_it) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = new_world(seed, 5, seed % 2 == 0);
     world_set_weather(w, (struct world_weather){
@@ -91,8 +82,7 @@ static void a_bad_network_does_not_keep_them_from_it(void **state) {
 
 /* ---- Coming back ---- */
 
-static void all_come_back_from_their_disks(void **state) {
-  (void)state;
+TEST(all_come_back_from_their_disks) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = formed(seed, 3, true);
     uint8_t cluster[CLUSTER_ID_BYTES];
@@ -119,8 +109,7 @@ static void all_come_back_from_their_disks(void **state) {
 }
 
 /* Wiped, it is a new node under the old name: the old one is removed first, and then it comes in. */
-static void a_wiped_node_takes_its_own_place(void **state) {
-  (void)state;
+TEST(a_wiped_node_takes_its_own_place) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = formed(seed, 3, true);
     const int victim = (int)(seed % 3);
@@ -137,8 +126,7 @@ static void a_wiped_node_takes_its_own_place(void **state) {
 }
 
 /* A disk that was thought lost, and was replaced, turns up again. */
-static void a_removed_node_is_told_so_and_stays_out(void **state) {
-  (void)state;
+TEST(a_removed_node_is_told_so_and_stays_out) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = formed(seed, 3, true);
     WORLD_UNTIL(w, takes_writes(w), 200);
@@ -241,25 +229,11 @@ static void storm(uint64_t seed) {
   world_free(w);
 }
 
-static void after_every_storm_they_are_one_cluster(void **state) {
-  (void)state;
+TEST(after_every_storm_they_are_one_cluster) {
   const char *only = getenv("WORLD_SEED");
   if (only != NULL) {
     storm(strtoull(only, NULL, 10));
     return;
   }
   for (uint64_t seed = 1; seed <= STORMS; seed++) storm(seed);
-}
-
-UNIT(peers) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(they_found_one_cluster),
-      cmocka_unit_test(they_start_in_any_order),
-      cmocka_unit_test(a_bad_network_does_not_keep_them_from_it),
-      cmocka_unit_test(all_come_back_from_their_disks),
-      cmocka_unit_test(a_wiped_node_takes_its_own_place),
-      cmocka_unit_test(a_removed_node_is_told_so_and_stays_out),
-      cmocka_unit_test(after_every_storm_they_are_one_cluster),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

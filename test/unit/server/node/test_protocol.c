@@ -21,8 +21,7 @@ static uint64_t logged_protocol(struct world *w, int node) {
   return store_protocol(replica_store(node_replica(world_node(w, node))));
 }
 
-static void a_new_cluster_needs_a_majority_for_a_lock(void **state) {
-  (void)state;
+TEST(a_new_cluster_needs_a_majority_for_a_lock) {
   for (uint64_t seed = 1; seed <= 10; seed++) {
     struct world *w = world_new(
         &(struct world_options){.seed = seed, .nodes = 3, .durable = seed % 2 == 0, .peers = seed % 4 < 2});
@@ -37,8 +36,7 @@ static void a_new_cluster_needs_a_majority_for_a_lock(void **state) {
   }
 }
 
-static void a_new_cluster_can_go_back_to_version_10(void **state) {
-  (void)state;
+TEST(a_new_cluster_can_go_back_to_version_10) {
   struct world *w = world_new(&(struct world_options){.seed = 1, .nodes = 3, .durable = true});
   world_start_all(w);
   WORLD_UNTIL(w, world_is_formed(w) && logged_protocol(w, world_leader(w)) != 0, 3000);
@@ -55,8 +53,7 @@ static void a_new_cluster_can_go_back_to_version_10(void **state) {
 }
 
 /* Any command would make it a cluster of its own, and it may yet meet others. */
-static void a_cluster_of_one_may_join_another(void **state) {
-  (void)state;
+TEST(a_cluster_of_one_may_join_another) {
   struct world *w = world_new(&(struct world_options){.seed = 1, .nodes = 1});
   world_start_all(w);
   world_run(w, 5000);
@@ -83,8 +80,7 @@ static int post_order(struct world *w, const char *name, const char *body) {
 }
 
 /* Node c has version 9 at first. A small log limit makes the restart at the end load a snapshot. */
-static void limited_tokens_get_their_own_keys_with_the_raise(void **state) {
-  (void)state;
+TEST(limited_tokens_get_their_own_keys_with_the_raise) {
   static const char *const names[] = {"shop", "blog", "news"};
   struct world *w = world_new(&(struct world_options){.seed = 1,
                                                       .nodes = 3,
@@ -175,8 +171,7 @@ static void follow(struct impostor *b, struct wire *wire, uint64_t ms) {
   bytes_close(&storage);
 }
 
-static void the_log_waits_for_an_older_member(void **state) {
-  (void)state;
+TEST(the_log_waits_for_an_older_member) {
   static const char *const levels[] = {"", "Coracle-Level: 6\r\n"};
   for (size_t i = 0; i < sizeof levels / sizeof *levels; i++) {
     struct impostor b;
@@ -196,8 +191,7 @@ static void the_log_waits_for_an_older_member(void **state) {
 
 /* The founder has a certificate. Its log says so as soon as there is somebody to tell, but never to a node
  * that could not read the founder's data then. */
-static void the_log_names_no_certificate_to_an_older_member(void **state) {
-  (void)state;
+TEST(the_log_names_no_certificate_to_an_older_member) {
   for (uint64_t level = PROTOCOL_HTTPS - 1; level <= PROTOCOL_HTTPS; level++) {
     char line[32];
     struct impostor b;
@@ -218,8 +212,7 @@ static void the_log_names_no_certificate_to_an_older_member(void **state) {
   }
 }
 
-static void who_is_too_old_gets_nothing(void **state) {
-  (void)state;
+TEST(who_is_too_old_gets_nothing) {
   struct impostor b;
   struct world *w = world_new(&(struct world_options){.seed = 1, .nodes = 1, .expect = 1});
   impostor_open(&b, w, 1);
@@ -240,8 +233,7 @@ static void who_is_too_old_gets_nothing(void **state) {
 }
 
 /* It is started anew, with another program. */
-static void who_was_upgraded_is_let_in(void **state) {
-  (void)state;
+TEST(who_was_upgraded_is_let_in) {
   struct impostor b;
   open_founder(&b, 1, 0);
   assert_answer(b.world, 0, "PUT", INDEX, NULL, 201, NULL);
@@ -257,18 +249,4 @@ static void who_was_upgraded_is_let_in(void **state) {
   follow(&b, wire, 100);
   assert_false(wire->ended);
   world_free(b.world);
-}
-
-UNIT(protocol) {
-  static const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_new_cluster_needs_a_majority_for_a_lock),
-      cmocka_unit_test(a_new_cluster_can_go_back_to_version_10),
-      cmocka_unit_test(a_cluster_of_one_may_join_another),
-      cmocka_unit_test(limited_tokens_get_their_own_keys_with_the_raise),
-      cmocka_unit_test(the_log_waits_for_an_older_member),
-      cmocka_unit_test(the_log_names_no_certificate_to_an_older_member),
-      cmocka_unit_test(who_is_too_old_gets_nothing),
-      cmocka_unit_test(who_was_upgraded_is_let_in),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

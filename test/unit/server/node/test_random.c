@@ -10,12 +10,6 @@
  * it established too. */
 #include "world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 #include "node_look.h"
 
 #include <stdio.h>
@@ -215,8 +209,7 @@ static void one_run(uint64_t seed) {
   world_free(w);
 }
 
-static void every_run_ends_in_one_cluster(void **state) {
-  (void)state;
+TEST(every_run_ends_in_one_cluster) {
   const char *only = getenv("WORLD_SEED");
   if (only != NULL) {
     one_run(strtoull(only, NULL, 10));
@@ -224,11 +217,4 @@ static void every_run_ends_in_one_cluster(void **state) {
   }
   for (uint64_t seed = 1; seed <= RUNS; seed++) one_run(seed);
   assert_true(answered_writes > 10 * RUNS && answered_reads > 10 * RUNS && refused > RUNS);
-}
-
-UNIT(random) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(every_run_ends_in_one_cluster),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

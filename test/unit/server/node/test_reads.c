@@ -4,12 +4,6 @@
  * of test/sim/world.h. */
 #include "world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 #include "node_look.h"
 
 #include <stdio.h>
@@ -91,8 +85,7 @@ static void cut_off(struct world *w, int node, int nodes) {
 
 /* ---- Linearizable ---- */
 
-static void a_read_sees_what_was_answered_before_on_every_node(void **state) {
-  (void)state;
+TEST(a_read_sees_what_was_answered_before_on_every_node) {
   for (uint64_t seed = 1; seed <= 10; seed++) {
     struct world *w = formed(seed, 3);
     if (seed % 2 == 0)
@@ -116,8 +109,7 @@ static void a_read_sees_what_was_answered_before_on_every_node(void **state) {
 
 /* The old leader goes on believing that it leads for a while. Asked in all of that time, it never answers
  * with what was overwritten elsewhere. */
-static void a_leader_that_is_cut_off_answers_nothing_old(void **state) {
-  (void)state;
+TEST(a_leader_that_is_cut_off_answers_nothing_old) {
   unsigned while_leading = 0;
   for (uint64_t seed = 1; seed <= 20; seed++) {
     struct world *w = formed(seed, 3);
@@ -156,8 +148,7 @@ static void a_leader_that_is_cut_off_answers_nothing_old(void **state) {
 }
 
 /* The same for one that was stopped: its sockets are full of what was said to it before and meanwhile. */
-static void a_leader_that_was_stopped_answers_nothing_old(void **state) {
-  (void)state;
+TEST(a_leader_that_was_stopped_answers_nothing_old) {
   for (uint64_t seed = 1; seed <= 40; seed++) {
     struct world *w = formed(seed, 3);
     const int old = world_leader(w);
@@ -186,8 +177,7 @@ static void a_leader_that_was_stopped_answers_nothing_old(void **state) {
 
 /* What waits for a leader that dies is answered by the next one; only what comes when its end has been seen
  * is refused. */
-static void a_read_outlives_its_leader(void **state) {
-  (void)state;
+TEST(a_read_outlives_its_leader) {
   unsigned waited = 0;
   for (uint64_t seed = 1; seed <= 20; seed++) {
     struct world *w = formed(seed, 3);
@@ -214,8 +204,7 @@ static void a_read_outlives_its_leader(void **state) {
   assert_in_range(waited, 11, 20);
 }
 
-static void without_a_majority_a_read_ends_with_the_reason(void **state) {
-  (void)state;
+TEST(without_a_majority_a_read_ends_with_the_reason) {
   struct world *w = formed(3, 3);
   const int leader = world_leader(w);
   write_number(w, 1);
@@ -246,8 +235,7 @@ static void without_a_majority_a_read_ends_with_the_reason(void **state) {
 
 /* ---- A revision ---- */
 
-static void a_follower_waits_for_what_a_client_has_written(void **state) {
-  (void)state;
+TEST(a_follower_waits_for_what_a_client_has_written) {
   for (uint64_t seed = 1; seed <= 10; seed++) {
     struct world *w = formed(seed, 3);
     const int follower = (world_leader(w) + 1) % 3;
@@ -265,8 +253,7 @@ static void a_follower_waits_for_what_a_client_has_written(void **state) {
   }
 }
 
-static void a_revision_that_does_not_come_is_not_waited_for_longer(void **state) {
-  (void)state;
+TEST(a_revision_that_does_not_come_is_not_waited_for_longer) {
   struct world *w = formed(1, 3);
   const int leader = world_leader(w);
   for (int node = 0; node < 3; node++) {
@@ -283,8 +270,7 @@ static void a_revision_that_does_not_come_is_not_waited_for_longer(void **state)
 
 /* Goal: the age that an answer claims is true: it includes all that was answered before then. (But for the
  * time that a heartbeat takes to come.) */
-static void the_age_is_true(void **state) {
-  (void)state;
+TEST(the_age_is_true) {
   enum { WRITES = 300, LATE_MS = 40 };
   for (uint64_t seed = 1; seed <= 5; seed++) {
     struct world *w = formed(seed, 3);
@@ -313,8 +299,7 @@ static void the_age_is_true(void **state) {
   }
 }
 
-static void what_is_too_old_is_refused(void **state) {
-  (void)state;
+TEST(what_is_too_old_is_refused) {
   struct world *w = formed(2, 3);
   const int leader = world_leader(w), follower = (leader + 1) % 3;
   write_number(w, 1);
@@ -336,8 +321,7 @@ static void what_is_too_old_is_refused(void **state) {
 }
 
 /* A leader that lost its majority grows old too, while it still leads and after. */
-static void a_leader_without_answers_grows_old(void **state) {
-  (void)state;
+TEST(a_leader_without_answers_grows_old) {
   struct world *w = formed(4, 3);
   const int leader = world_leader(w);
   write_number(w, 1);
@@ -354,8 +338,7 @@ static void a_leader_without_answers_grows_old(void **state) {
 /* ---- Connections ---- */
 
 /* Reads that come together share the question to the leader, and the leader's to the voters. */
-static void reads_in_company_cost_little(void **state) {
-  (void)state;
+TEST(reads_in_company_cost_little) {
   enum { READS = 200, CLIENTS = 10 };
   struct world *w = formed(1, 3);
   struct client clients[CLIENTS];
@@ -381,8 +364,7 @@ static void reads_in_company_cost_little(void **state) {
 
 /* What waits holds back what comes behind it on the connection: answers are in order, and a write behind a
  * read is not made before it. */
-static void nothing_overtakes_a_read_that_waits(void **state) {
-  (void)state;
+TEST(nothing_overtakes_a_read_that_waits) {
   struct world *w = formed(1, 3);
   const int leader = world_leader(w);
   struct client client;
@@ -412,8 +394,7 @@ static void nothing_overtakes_a_read_that_waits(void **state) {
 
 /* An upgrade behind a read that waits is not granted before that is answered: what came after it would be
  * frames. */
-static void an_upgrade_waits_its_turn(void **state) {
-  (void)state;
+TEST(an_upgrade_waits_its_turn) {
   struct world *w = formed(1, 3);
   struct bytes text = {0};
   struct wire *wire = world_connect(w, 0);
@@ -436,8 +417,7 @@ static void an_upgrade_waits_its_turn(void **state) {
 
 /* One that closes its side is owed its answers; then nothing is left of it. One that is there in the end is
  * released with the node. */
-static void a_client_that_goes_leaves_nothing_behind(void **state) {
-  (void)state;
+TEST(a_client_that_goes_leaves_nothing_behind) {
   struct world *w = formed(1, 3);
   const int leader = world_leader(w);
   struct client clients[20];
@@ -496,8 +476,7 @@ static struct client slow_reader(struct world *w, int node, size_t asked) {
   return client;
 }
 
-static void what_waits_goes_with_a_client_that_is_given_up(void **state) {
-  (void)state;
+TEST(what_waits_goes_with_a_client_that_is_given_up) {
   enum { CLOSING_MS = 6000 }; /* what a closing connection is given to send the rest, and more */
   struct world *w = formed(1, 3);
   struct client client = slow_reader(w, 0, 4);
@@ -514,8 +493,7 @@ static void what_waits_goes_with_a_client_that_is_given_up(void **state) {
 }
 
 /* Confirmed reads that there was no room for are not answered from a state that has been given up. */
-static void a_node_that_stops_answers_no_late_reads(void **state) {
-  (void)state;
+TEST(a_node_that_stops_answers_no_late_reads) {
   enum { ASKED = 60 };
   struct world *w = formed(1, 3);
   struct client client = slow_reader(w, 0, ASKED);
@@ -535,8 +513,7 @@ static void a_node_that_stops_answers_no_late_reads(void **state) {
 }
 
 /* Everything that waits for its time goes on in the world's own time: no busy loop, no missed deadline. */
-static void waiting_costs_no_turns(void **state) {
-  (void)state;
+TEST(waiting_costs_no_turns) {
   struct world *w = formed(1, 3);
   const int follower = (world_leader(w) + 1) % 3;
   struct client client;
@@ -552,27 +529,4 @@ static void waiting_costs_no_turns(void **state) {
   WORLD_UNTIL(w, client_answers(&client) == 1, 110);
   client_close(&client);
   world_free(w);
-}
-
-UNIT(reads) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_read_sees_what_was_answered_before_on_every_node),
-      cmocka_unit_test(a_leader_that_is_cut_off_answers_nothing_old),
-      cmocka_unit_test(a_leader_that_was_stopped_answers_nothing_old),
-      cmocka_unit_test(a_read_outlives_its_leader),
-      cmocka_unit_test(without_a_majority_a_read_ends_with_the_reason),
-      cmocka_unit_test(a_follower_waits_for_what_a_client_has_written),
-      cmocka_unit_test(a_revision_that_does_not_come_is_not_waited_for_longer),
-      cmocka_unit_test(the_age_is_true),
-      cmocka_unit_test(what_is_too_old_is_refused),
-      cmocka_unit_test(a_leader_without_answers_grows_old),
-      cmocka_unit_test(reads_in_company_cost_little),
-      cmocka_unit_test(nothing_overtakes_a_read_that_waits),
-      cmocka_unit_test(an_upgrade_waits_its_turn),
-      cmocka_unit_test(a_client_that_goes_leaves_nothing_behind),
-      cmocka_unit_test(what_waits_goes_with_a_client_that_is_given_up),
-      cmocka_unit_test(a_node_that_stops_answers_no_late_reads),
-      cmocka_unit_test(waiting_costs_no_turns),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

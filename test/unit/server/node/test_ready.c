@@ -3,12 +3,7 @@
  * test/sim/world.h. */
 #include "world_core.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 #include "node_look.h"
 #include "unit.h"
@@ -60,8 +55,7 @@ static int ask_until_ready(struct world *w, int node, const char *why, const cha
 }
 
 /* An empty machine takes the place of one that is lost: it is ready when it has all documents. */
-static void who_gets_a_snapshot_is_not_ready(void **state) {
-  (void)state;
+TEST(who_gets_a_snapshot_is_not_ready) {
   struct world *w =
       formed((struct world_options){.seed = 1, .nodes = 3, .compact_bytes = 20000, .chunk_bytes_max = 500});
   const int lost = (world_leader(w) + 1) % 3;
@@ -77,8 +71,7 @@ static void who_gets_a_snapshot_is_not_ready(void **state) {
 }
 
 /* One that was away has its log at once, and then applies that for a while. */
-static void who_applies_its_log_is_not_ready(void **state) {
-  (void)state;
+TEST(who_applies_its_log_is_not_ready) {
   enum { ENTRIES = 20000 }; /* of one turn each */
   struct world *w =
       formed((struct world_options){.seed = 2, .nodes = 3, .durable = true, .operations_per_turn = 1});
@@ -94,8 +87,7 @@ static void who_applies_its_log_is_not_ready(void **state) {
 }
 
 /* Datagrams come through, so the leader is heard; the stream to it is stuck. */
-static void who_cannot_ask_the_leader_is_not_ready(void **state) {
-  (void)state;
+TEST(who_cannot_ask_the_leader_is_not_ready) {
   struct world *w = formed((struct world_options){.seed = 3, .nodes = 3});
   const int leader = world_leader(w), follower = (leader + 1) % 3;
   write_many(w, 1, 1);
@@ -114,8 +106,7 @@ static void who_cannot_ask_the_leader_is_not_ready(void **state) {
 
 /* A follower that comes back has heard at once what is committed, and applies that for a while. What it says
  * of its age meanwhile goes by what it has applied. */
-static void who_applies_its_log_knows_how_old_its_documents_are(void **state) {
-  (void)state;
+TEST(who_applies_its_log_knows_how_old_its_documents_are) {
   enum { ENTRIES = 20000 };
   struct world *w =
       formed((struct world_options){.seed = 4, .nodes = 3, .durable = true, .operations_per_turn = 1});
@@ -161,8 +152,7 @@ static struct world *left_alone(uint64_t seed, int *survivor) {
   return w;
 }
 
-static void a_survivor_serves_what_it_had(void **state) {
-  (void)state;
+TEST(a_survivor_serves_what_it_had) {
   for (uint64_t seed = 1; seed <= 5; seed++) {
     int survivor;
     struct world *w = left_alone(seed, &survivor);
@@ -177,8 +167,7 @@ static void a_survivor_serves_what_it_had(void **state) {
 
 /* The node was upgraded, say, and has not noted yet how far its log is committed. It never says that there is
  * nothing, and goes on when somebody leads again. */
-static void a_survivor_that_does_not_know_says_so(void **state) {
-  (void)state;
+TEST(a_survivor_that_does_not_know_says_so) {
   static const char *const paths[] = {DOCUMENT "?consistency=stale", "/v1/collections?consistency=stale",
                                       "/readyz?consistency=stale"};
   int survivor;
@@ -198,8 +187,7 @@ static void a_survivor_that_does_not_know_says_so(void **state) {
 }
 
 /* Who keeps up is a heartbeat old, or two, however much is written. */
-static void writes_that_never_end_make_nobody_old(void **state) {
-  (void)state;
+TEST(writes_that_never_end_make_nobody_old) {
   struct world *w = formed((struct world_options){.seed = 5, .nodes = 3, .operations_per_turn = 1});
   const int follower = (world_leader(w) + 1) % 3;
   struct client writer;
@@ -217,17 +205,4 @@ static void writes_that_never_end_make_nobody_old(void **state) {
   WORLD_CHECK(w, asked > 1000);
   client_close(&writer);
   world_free(w);
-}
-
-UNIT(ready) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(who_gets_a_snapshot_is_not_ready),
-      cmocka_unit_test(who_applies_its_log_is_not_ready),
-      cmocka_unit_test(who_cannot_ask_the_leader_is_not_ready),
-      cmocka_unit_test(who_applies_its_log_knows_how_old_its_documents_are),
-      cmocka_unit_test(a_survivor_serves_what_it_had),
-      cmocka_unit_test(a_survivor_that_does_not_know_says_so),
-      cmocka_unit_test(writes_that_never_end_make_nobody_old),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,12 +3,6 @@
  */
 #include "node_talk.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 #include "node_look.h"
 
 #include <stdio.h>
@@ -28,8 +22,7 @@ static bool is_relaying(struct world *w, int node) {
 }
 
 /* The next request of the connection is answered, too. */
-static void it_is_answered_while_it_is_sent(void **state) {
-  (void)state;
+TEST(it_is_answered_while_it_is_sent) {
   for (uint64_t seed = 1; seed <= 10; seed++) {
     int follower;
     struct world *w = formed_by_default(seed, &follower);
@@ -56,8 +49,7 @@ static void it_is_answered_while_it_is_sent(void **state) {
 }
 
 /* What the leader refuses at its head: the rest of the body is no request. */
-static void a_refusal_ends_it(void **state) {
-  (void)state;
+TEST(a_refusal_ends_it) {
   int follower;
   struct world *w = formed_by_default(1, &follower);
   struct talk t;
@@ -73,8 +65,7 @@ static void a_refusal_ends_it(void **state) {
 }
 
 /* The follower passes a table on in pieces too, though the leader answers only when it has all. */
-static void a_table_goes_through(void **state) {
-  (void)state;
+TEST(a_table_goes_through) {
   int follower;
   struct world *w = formed_by_default(1, &follower);
   struct talk t;
@@ -92,8 +83,7 @@ static void a_table_goes_through(void **state) {
 
 /* Megabytes go through; the follower holds some hundred kilobytes at the most, also while the leader does not
  * read, or the client. */
-static void it_is_not_gathered(void **state) {
-  (void)state;
+TEST(it_is_not_gathered) {
   enum { LINE = 1000, LINES = 8000 };
   static char text[LINE];
   int follower;
@@ -126,8 +116,7 @@ static void it_is_not_gathered(void **state) {
 }
 
 /* Before anything was answered the client is told; later its answer ends without the last chunk. */
-static void a_leader_that_dies_cuts_it_off(void **state) {
-  (void)state;
+TEST(a_leader_that_dies_cuts_it_off) {
   for (uint64_t seed = 1; seed <= 20; seed++) {
     int follower;
     struct world *w = formed_by_default(seed, &follower);
@@ -150,8 +139,7 @@ static void a_leader_that_dies_cuts_it_off(void **state) {
 }
 
 /* It closes its side in the middle, or has gone altogether: the leader waits for no more. */
-static void a_client_that_goes_ends_it(void **state) {
-  (void)state;
+TEST(a_client_that_goes_ends_it) {
   for (uint64_t seed = 1; seed <= 40; seed++) {
     int follower;
     struct world *w = formed_by_default(seed, &follower);
@@ -173,8 +161,7 @@ static void a_client_that_goes_ends_it(void **state) {
   }
 }
 
-static void a_follower_that_stops_ends_it(void **state) {
-  (void)state;
+TEST(a_follower_that_stops_ends_it) {
   int follower;
   struct world *w = formed_by_default(1, &follower);
   struct talk t;
@@ -187,17 +174,4 @@ static void a_follower_that_stops_ends_it(void **state) {
   assert_false(wire_has(t.wire, LAST_CHUNK));
   talk_close(&t);
   world_free(w);
-}
-
-UNIT(relay) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(it_is_answered_while_it_is_sent),
-      cmocka_unit_test(a_refusal_ends_it),
-      cmocka_unit_test(a_table_goes_through),
-      cmocka_unit_test(it_is_not_gathered),
-      cmocka_unit_test(a_leader_that_dies_cuts_it_off),
-      cmocka_unit_test(a_client_that_goes_ends_it),
-      cmocka_unit_test(a_follower_that_stops_ends_it),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,12 +2,6 @@
  * who still comes without one. It says neither where that is not so, and never often. */
 #include "world_core.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 #include "unit.h"
 
 #define ADMIN "admin-0123456789abcdef0123456789abcdef"
@@ -57,13 +51,11 @@ static void open_and_close(uint64_t seed) {
 }
 
 /* Some nodes are killed before they know that the cluster is closed. */
-static void an_open_cluster_is_told(void **state) {
-  (void)state;
+TEST(an_open_cluster_is_told) {
   for (uint64_t seed = 1; seed <= 20; seed++) open_and_close(seed);
 }
 
-static void who_comes_without_a_token_is_told(void **state) {
-  (void)state;
+TEST(who_comes_without_a_token_is_told) {
   struct world *w = with_admin((struct world_options){.seed = 2, .nodes = 1});
   world_run(w, 1000);
   WORLD_CHECK(w, !world_has_logged(w, 0, "a request without a token"));
@@ -98,8 +90,7 @@ static void who_comes_without_a_token_is_told(void **state) {
 }
 
 /* No document changes, so only the removal can wake the readers. */
-static void quiet_streams_end_with_their_token(void **state) {
-  (void)state;
+TEST(quiet_streams_end_with_their_token) {
   struct world *w = with_admin((struct world_options){.seed = 3, .nodes = 3});
   struct wire *readers[3];
   for (int i = 0; i < 3; i++) {
@@ -116,9 +107,8 @@ static void quiet_streams_end_with_their_token(void **state) {
   world_free(w);
 }
 
-static void tokens_end_on_a_full_disk(void **state) {
+TEST(tokens_end_on_a_full_disk) {
   static const char brief[] = "Authorization: Bearer brief-0123456789abcdef0123456789abcdef\r\n";
-  (void)state;
   struct world *w = with_admin((struct world_options){.seed = 4, .nodes = 1, .durable = true});
   ask(w, 0, "POST", "/v1/tokens",
       "{\"name\":\"brief\",\"may\":\"read\",\"expires_in\":2,\"token\":\"brief-"
@@ -141,14 +131,4 @@ static void tokens_end_on_a_full_disk(void **state) {
   ask(w, 0, "DELETE", "/v1/tokens/admin", NULL, WITH_TOKEN, 204);
   ask(w, 0, "GET", "/v1/collections", NULL, WITH_TOKEN, 401);
   world_free(w);
-}
-
-UNIT(rights) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(an_open_cluster_is_told),
-      cmocka_unit_test(quiet_streams_end_with_their_token),
-      cmocka_unit_test(tokens_end_on_a_full_disk),
-      cmocka_unit_test(who_comes_without_a_token_is_told),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

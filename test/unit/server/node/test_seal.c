@@ -35,8 +35,7 @@ static struct bytes sealed_accept(struct impostor *b) {
 /* ---- Datagrams ---- */
 
 /* The leader answers an ACCEPT with its token, where it came from: once. */
-static void a_copied_accept_is_not_answered(void **state) {
-  (void)state;
+TEST(a_copied_accept_is_not_answered) {
   struct world *w = led_world(1, 1);
   struct tap *other = eavesdropper(w);
   struct impostor b;
@@ -62,8 +61,7 @@ static void a_copied_accept_is_not_answered(void **state) {
 }
 
 /* What was said before a newer start of the same node is as old as what was said before. */
-static void an_older_start_is_not_answered(void **state) {
-  (void)state;
+TEST(an_older_start_is_not_answered) {
   struct world *w = led_world(1, 1);
   struct impostor b;
   impostor_open(&b, w, 1);
@@ -83,8 +81,7 @@ static void an_older_start_is_not_answered(void **state) {
 }
 
 /* As far as the window reaches, order does not matter; beyond, it is too late. */
-static void overtaken_datagrams(void **state) {
-  (void)state;
+TEST(overtaken_datagrams) {
   struct world *w = led_world(1, 1);
   struct impostor b;
   impostor_open(&b, w, 1);
@@ -103,8 +100,7 @@ static void overtaken_datagrams(void **state) {
   world_free(w);
 }
 
-static void another_secret_is_not_answered(void **state) {
-  (void)state;
+TEST(another_secret_is_not_answered) {
   struct world *w = led_world(1, 1);
   struct impostor b;
   uint8_t secret[SECRET_BYTES];
@@ -128,8 +124,7 @@ static bool remembers(struct world *w, int node, uint64_t id) {
 
 /* More senders than there is room for: those that are no members make room, so that no copy of a member's
  * datagram is ever new. */
-static void a_crowd_makes_nobody_forget_the_members(void **state) {
-  (void)state;
+TEST(a_crowd_makes_nobody_forget_the_members) {
   struct world *w = led_world(1, 3);
   const int silent = (world_leader(w) + 1) % 3;
   struct impostor crowd;
@@ -198,8 +193,7 @@ static struct wire *upgraded(struct impostor *b) {
 }
 
 /* All that a leader once sent, from its random number on, sent again word for word. */
-static void a_recorded_stream_opens_nothing(void **state) {
-  (void)state;
+TEST(a_recorded_stream_opens_nothing) {
   struct impostor b, before;
   struct wire *wire = open_led(&b);
   before = b; /* its source will give the same random number again */
@@ -229,8 +223,7 @@ static void a_recorded_stream_opens_nothing(void **state) {
 }
 
 /* The token was read off a screen; the secret was not. */
-static void a_token_without_the_secret(void **state) {
-  (void)state;
+TEST(a_token_without_the_secret) {
   struct impostor b, thief;
   struct wire *wire = open_led(&b);
   thief = b;
@@ -250,8 +243,7 @@ static void a_token_without_the_secret(void **state) {
 }
 
 /* Until a stream's first frame has opened, it may be anybody's: no memory for a large one. */
-static void a_large_first_frame_is_not_waited_for(void **state) {
-  (void)state;
+TEST(a_large_first_frame_is_not_waited_for) {
   struct impostor b;
   static const uint8_t length[] = {0, 0, 1, 0}; /* 64 KiB: any later frame may be of that size */
   struct wire *wire = open_led(&b);
@@ -264,8 +256,7 @@ static void a_large_first_frame_is_not_waited_for(void **state) {
 }
 
 /* Frames left out, doubled, moved, or of the other direction: each ends the stream, none is taken. */
-static void frames_out_of_their_order(void **state) {
-  (void)state;
+TEST(frames_out_of_their_order) {
   struct impostor b;
   struct wire *wire = open_led(&b);
   for (int which = 0; which < 4; which++) {
@@ -319,8 +310,7 @@ static struct wire *open_following(struct impostor *b) {
 }
 
 /* Whoever sits on a member's HTTP port gets a random number of the leader's, and nothing else. */
-static void the_leader_tells_nothing_to_who_has_not_the_secret(void **state) {
-  (void)state;
+TEST(the_leader_tells_nothing_to_who_has_not_the_secret) {
   for (int which = 0; which < 3; which++) {
     struct impostor b;
     struct wire *wire = open_following(&b);
@@ -337,20 +327,4 @@ static void the_leader_tells_nothing_to_who_has_not_the_secret(void **state) {
     assert_int_equal(world_status(b.world, 0, "PUT", "/v1/collections/c/x", "{}"), 201);
     world_free(b.world);
   }
-}
-
-UNIT(seal) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_copied_accept_is_not_answered),
-      cmocka_unit_test(an_older_start_is_not_answered),
-      cmocka_unit_test(overtaken_datagrams),
-      cmocka_unit_test(another_secret_is_not_answered),
-      cmocka_unit_test(a_crowd_makes_nobody_forget_the_members),
-      cmocka_unit_test(a_recorded_stream_opens_nothing),
-      cmocka_unit_test(a_token_without_the_secret),
-      cmocka_unit_test(a_large_first_frame_is_not_waited_for),
-      cmocka_unit_test(frames_out_of_their_order),
-      cmocka_unit_test(the_leader_tells_nothing_to_who_has_not_the_secret),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

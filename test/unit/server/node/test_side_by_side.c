@@ -2,12 +2,6 @@
  * pipelined requests of one client keep their order, whichever of the two nodes is of an older version. */
 #include "world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 #include "base/protocol.h"
 #include "unit.h"
 
@@ -40,8 +34,7 @@ static unsigned time_patches_ms(struct world *w, int clients_n) {
   return ms;
 }
 
-static void forty_forwarded_patches_take_a_few_commits(void **state) {
-  (void)state;
+TEST(forty_forwarded_patches_take_a_few_commits) {
   struct world *w = formed_with_older(0);
   unsigned ten_commits_ms = 0;
   for (int i = 0; i < 10; i++) ten_commits_ms += time_patches_ms(w, 1);
@@ -50,8 +43,7 @@ static void forty_forwarded_patches_take_a_few_commits(void **state) {
 }
 
 /* A PUT is proposed at once, so it would overtake the patch before it. */
-static void pipelined_requests_keep_their_order(void **state) {
-  (void)state;
+TEST(pipelined_requests_keep_their_order) {
   for (unsigned older = 0; older < 8; older++) {
     struct world *w = formed_with_older(older);
     struct client client;
@@ -68,12 +60,4 @@ static void pipelined_requests_keep_their_order(void **state) {
     client_close(&client);
     world_free(w);
   }
-}
-
-UNIT(side_by_side) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(forty_forwarded_patches_take_a_few_commits),
-      cmocka_unit_test(pipelined_requests_keep_their_order),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

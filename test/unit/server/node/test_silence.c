@@ -41,8 +41,7 @@ static bool reads(struct world *w, int node) {
 /* ---- No power ---- */
 
 /* Nothing is written meanwhile, so TCP alone would never notice. */
-static void a_follower_without_power_is_missed(void **state) {
-  (void)state;
+TEST(a_follower_without_power_is_missed) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = three(seed);
     const int leader = world_leader(w), follower = follower_of(w, seed);
@@ -61,8 +60,7 @@ static void a_follower_without_power_is_missed(void **state) {
 
 /* Back before anybody has noticed: the credentials tell. (Its host says nothing of the old connections, as
  * many firewalls want it.) */
-static void new_credentials_end_the_stream_of_before(void **state) {
-  (void)state;
+TEST(new_credentials_end_the_stream_of_before) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = three(seed);
     const int leader = world_leader(w), follower = follower_of(w, seed);
@@ -77,8 +75,7 @@ static void new_credentials_end_the_stream_of_before(void **state) {
   }
 }
 
-static void an_empty_replacement_is_taken_in(void **state) {
-  (void)state;
+TEST(an_empty_replacement_is_taken_in) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = three(seed);
     const int follower = follower_of(w, seed);
@@ -102,8 +99,7 @@ static void cut_off(struct world *w, int node, bool udp) {
 }
 
 /* TCP by itself would go on after another half minute or so. */
-static void reads_return_with_the_network(void **state) {
-  (void)state;
+TEST(reads_return_with_the_network) {
   static const uint64_t lengths_ms[] = {700, 10000, 60000, 110000};
   for (uint64_t seed = 1; seed <= 2 * SEEDS; seed++) {
     struct world *w = three(seed);
@@ -119,8 +115,7 @@ static void reads_return_with_the_network(void **state) {
 
 /* ---- Slow is not gone ---- */
 
-static void a_disk_that_hangs_ends_no_stream(void **state) {
-  (void)state;
+TEST(a_disk_that_hangs_ends_no_stream) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = three(seed);
     const int leader = world_leader(w), slow = seed % 3 == 0 ? leader : follower_of(w, seed);
@@ -137,8 +132,7 @@ static void a_disk_that_hangs_ends_no_stream(void **state) {
 }
 
 /* It takes four seconds to arrive, and until then it is no whole frame. */
-static void a_large_document_over_a_slow_link_ends_no_stream(void **state) {
-  (void)state;
+TEST(a_large_document_over_a_slow_link_ends_no_stream) {
   enum { DOCUMENT_BYTES = 60000, BYTES_PER_S = 15000 };
   char document[DOCUMENT_BYTES + 16];
   snprintf(document, sizeof document, "{\"x\":\"%0*d\"}", DOCUMENT_BYTES, 0);
@@ -156,8 +150,7 @@ static void a_large_document_over_a_slow_link_ends_no_stream(void **state) {
 }
 
 /* It finds its timers due and its sockets full. */
-static void who_was_stopped_blames_nobody(void **state) {
-  (void)state;
+TEST(who_was_stopped_blames_nobody) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = three(seed);
     const int follower = follower_of(w, seed);
@@ -171,8 +164,7 @@ static void who_was_stopped_blames_nobody(void **state) {
 }
 
 /* A node of the first release says nothing over an idle stream; one of this release does. */
-static void an_older_leader_may_be_silent(void **state) {
-  (void)state;
+TEST(an_older_leader_may_be_silent) {
   struct impostor b;
   struct world *w = world_new(&(struct world_options){.seed = 1, .nodes = 1});
   impostor_open(&b, w, 1);
@@ -196,7 +188,7 @@ static void an_older_leader_may_be_silent(void **state) {
 /* ---- What people are told ---- */
 
 /* Goal: one line when it is lost and one when it is back; no warning of one that was stopped. */
-static void a_follower_that_is_lost_and_returns_is_two_lines(void **state) {
+TEST(a_follower_that_is_lost_and_returns_is_two_lines) {
   static const struct {
     void (*end)(struct world *, int node);
     const char *level, *why;
@@ -205,7 +197,6 @@ static void a_follower_that_is_lost_and_returns_is_two_lines(void **state) {
       {world_kill, "WARN", "the node refuses connections"},
       {world_terminate, "INFO", "the node was shut down"},
   };
-  (void)state;
   for (uint64_t seed = 0; seed < 6; seed++) {
     struct world *w = three(seed + 1);
     const int leader = world_leader(w), follower = follower_of(w, seed);
@@ -226,8 +217,7 @@ static void a_follower_that_is_lost_and_returns_is_two_lines(void **state) {
 }
 
 /* The next leader hears that the one before is being stopped, though a request keeps that for a while. */
-static void a_leader_that_is_stopped_has_not_crashed(void **state) {
-  (void)state;
+TEST(a_leader_that_is_stopped_has_not_crashed) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = three(seed);
     const int leader = world_leader(w);
@@ -244,8 +234,7 @@ static void a_leader_that_is_stopped_has_not_crashed(void **state) {
 }
 
 /* Datagrams come, and what the leader sends over its streams does not: as where large packets are lost. */
-static void a_stream_that_stands_still_is_told_once(void **state) {
-  (void)state;
+TEST(a_stream_that_stands_still_is_told_once) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = three(seed);
     const int leader = world_leader(w), follower = follower_of(w, seed);
@@ -264,8 +253,7 @@ static void a_stream_that_stands_still_is_told_once(void **state) {
   }
 }
 
-static void a_closed_tcp_port_is_named(void **state) {
-  (void)state;
+TEST(a_closed_tcp_port_is_named) {
   struct world *w = world_new(&(struct world_options){.seed = 1, .nodes = 3, .durable = true, .peers = true});
   for (int i = 0; i < 3; i++)
     for (int k = 0; k < 3; k++)
@@ -284,22 +272,4 @@ static void a_closed_tcp_port_is_named(void **state) {
   world_unblock_all(w);
   WORLD_UNTIL(w, world_is_formed(w), 1000);
   world_free(w);
-}
-
-UNIT(silence) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_follower_without_power_is_missed),
-      cmocka_unit_test(new_credentials_end_the_stream_of_before),
-      cmocka_unit_test(an_empty_replacement_is_taken_in),
-      cmocka_unit_test(reads_return_with_the_network),
-      cmocka_unit_test(a_disk_that_hangs_ends_no_stream),
-      cmocka_unit_test(a_large_document_over_a_slow_link_ends_no_stream),
-      cmocka_unit_test(who_was_stopped_blames_nobody),
-      cmocka_unit_test(an_older_leader_may_be_silent),
-      cmocka_unit_test(a_follower_that_is_lost_and_returns_is_two_lines),
-      cmocka_unit_test(a_leader_that_is_stopped_has_not_crashed),
-      cmocka_unit_test(a_stream_that_stands_still_is_told_once),
-      cmocka_unit_test(a_closed_tcp_port_is_named),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,12 +2,7 @@
  * change that, and take out who is gone. */
 #include "world_core.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -48,8 +43,7 @@ static struct world *three_of(uint64_t seed, int nodes) {
 }
 
 /* Three terminals, with writes in between. */
-static void three_that_come_one_by_one_vote(void **state) {
-  (void)state;
+TEST(three_that_come_one_by_one_vote) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = new_world(seed, 3);
     for (int i = 0; i < 3; i++) {
@@ -71,8 +65,7 @@ static void restart_alone(struct world *w) {
 }
 
 /* The power failed while a cluster was set up, say. */
-static void a_founder_that_is_started_again_still_waits(void **state) {
-  (void)state;
+TEST(a_founder_that_is_started_again_still_waits) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = new_world(seed, 3);
     world_start(w, 0);
@@ -87,8 +80,7 @@ static void a_founder_that_is_started_again_still_waits(void **state) {
   }
 }
 
-static void visitors_cost_three_voters_nothing(void **state) {
-  (void)state;
+TEST(visitors_cost_three_voters_nothing) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = three_of(seed, 5);
     for (int i = 3; i < 5; i++) world_start(w, i);
@@ -103,8 +95,7 @@ static void visitors_cost_three_voters_nothing(void **state) {
 
 /* It has been alone for so long, whether it was started again or not: it is not to wait for others any more.
  */
-static void visitors_cost_a_single_node_nothing(void **state) {
-  (void)state;
+TEST(visitors_cost_a_single_node_nothing) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = new_world(seed, 3);
     world_start(w, 0);
@@ -126,8 +117,7 @@ static void visitors_cost_a_single_node_nothing(void **state) {
 }
 
 /* A visitor is there and keeps up; but the vote is its successor's. */
-static void a_successor_gets_its_predecessors_vote(void **state) {
-  (void)state;
+TEST(a_successor_gets_its_predecessors_vote) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = three_of(seed, 4);
     world_start(w, 3);
@@ -144,8 +134,7 @@ static void a_successor_gets_its_predecessors_vote(void **state) {
 }
 
 /* All processes may end: what a person has set stays. */
-static void a_person_sets_the_size(void **state) {
-  (void)state;
+TEST(a_person_sets_the_size) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = three_of(seed, 5);
     world_start(w, 3);
@@ -163,8 +152,7 @@ static void a_person_sets_the_size(void **state) {
   }
 }
 
-static void who_is_gone_is_taken_out(void **state) {
-  (void)state;
+TEST(who_is_gone_is_taken_out) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = three_of(seed, 4);
     const int leader = world_leader(w), lost = (leader + 1) % 3, other = (leader + 2) % 3;
@@ -192,8 +180,7 @@ static void who_is_gone_is_taken_out(void **state) {
 }
 
 /* A program that hangs, say. Voters know each other from the log. */
-static void a_majority_elects_whoever_has_the_address(void **state) {
-  (void)state;
+TEST(a_majority_elects_whoever_has_the_address) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = three_of(seed, 3);
     const int away = (int)world_dice(w, 3);
@@ -207,18 +194,4 @@ static void a_majority_elects_whoever_has_the_address(void **state) {
     put(w);
     world_free(w);
   }
-}
-
-UNIT(size) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(three_that_come_one_by_one_vote),
-      cmocka_unit_test(a_founder_that_is_started_again_still_waits),
-      cmocka_unit_test(visitors_cost_three_voters_nothing),
-      cmocka_unit_test(visitors_cost_a_single_node_nothing),
-      cmocka_unit_test(a_successor_gets_its_predecessors_vote),
-      cmocka_unit_test(a_person_sets_the_size),
-      cmocka_unit_test(who_is_gone_is_taken_out),
-      cmocka_unit_test(a_majority_elects_whoever_has_the_address),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,12 +4,7 @@
  * came to them, the world checks at every turn. */
 #include "world_core.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -81,8 +76,7 @@ static struct world *compacted(uint64_t seed, int documents, int *number) {
   return w;
 }
 
-static void a_late_node_gets_all_documents(void **state) {
-  (void)state;
+TEST(a_late_node_gets_all_documents) {
   int number = 0;
   struct world *w = compacted(1, 10, &number);
   world_start(w, 2);
@@ -107,8 +101,7 @@ static uint64_t sent_to_newcomer(struct world *w) {
   return 0;
 }
 
-static void a_cut_stream_is_gone_on_with(void **state) {
-  (void)state;
+TEST(a_cut_stream_is_gone_on_with) {
   int number = 0;
   struct world *w = compacted(2, 30, &number);
   const int leader = world_leader(w);
@@ -129,8 +122,7 @@ static void a_cut_stream_is_gone_on_with(void **state) {
   world_free(w);
 }
 
-static void another_leader_takes_over_in_mid_transfer(void **state) {
-  (void)state;
+TEST(another_leader_takes_over_in_mid_transfer) {
   int number = 0;
   struct world *w = world_of(3, 4);
   for (int i = 0; i < 3; i++) world_start(w, i);
@@ -146,8 +138,7 @@ static void another_leader_takes_over_in_mid_transfer(void **state) {
 }
 
 /* A write to a document that is on its way changes neither the image nor the document there in the end. */
-static void writes_go_on_meanwhile(void **state) {
-  (void)state;
+TEST(writes_go_on_meanwhile) {
   int number = 0;
   struct world *w = compacted(4, 30, &number);
   world_start(w, 2);
@@ -159,8 +150,7 @@ static void writes_go_on_meanwhile(void **state) {
 }
 
 /* A follower that was away too long is brought back by a snapshot, whatever it has. */
-static void one_that_was_away_is_brought_back(void **state) {
-  (void)state;
+TEST(one_that_was_away_is_brought_back) {
   int number = 0;
   struct world *w = world_of(5, 3);
   world_start_all(w);
@@ -182,8 +172,7 @@ static void one_that_was_away_is_brought_back(void **state) {
 }
 
 /* With disks: the image goes there first, in chunks, and a crash may come between any two of them. */
-static void a_restart_begins_with_an_image(void **state) {
-  (void)state;
+TEST(a_restart_begins_with_an_image) {
   struct world_options options = small_logs;
   options.durable = true;
   for (options.seed = 7; options.seed < 17; options.seed++) {
@@ -206,8 +195,7 @@ static void a_restart_begins_with_an_image(void **state) {
   }
 }
 
-static void one_that_was_wiped_gets_an_image_to_its_disk(void **state) {
-  (void)state;
+TEST(one_that_was_wiped_gets_an_image_to_its_disk) {
   struct world_options options = small_logs;
   options.durable = true;
   options.seed = 8;
@@ -234,8 +222,7 @@ static bool knows_members(struct world *w, int node) {
 /* Across hosts, where a node comes back at its old address and nothing else changes the members. It gives
  * another name, has them with the log, and writes another snapshot: so it can lead again. Alone it says what
  * to do. */
-static void lost_members_are_asked_for(void **state) {
-  (void)state;
+TEST(lost_members_are_asked_for) {
   int number = 0;
   struct world *w = world_new_formed(&(struct world_options){
       .seed = 3, .nodes = 3, .peers = true, .durable = true, .compact_bytes = 4000, .segment_bytes = 4096});
@@ -268,8 +255,7 @@ static void lost_members_are_asked_for(void **state) {
   world_free(w);
 }
 
-static void the_same_seed_is_the_same_run(void **state) {
-  (void)state;
+TEST(the_same_seed_is_the_same_run) {
   uint64_t hashes[2];
   for (int i = 0; i < 2; i++) {
     int number = 0;
@@ -280,19 +266,4 @@ static void the_same_seed_is_the_same_run(void **state) {
     world_free(w);
   }
   assert_true(hashes[0] == hashes[1]);
-}
-
-UNIT(snapshot) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_late_node_gets_all_documents),
-      cmocka_unit_test(a_cut_stream_is_gone_on_with),
-      cmocka_unit_test(another_leader_takes_over_in_mid_transfer),
-      cmocka_unit_test(writes_go_on_meanwhile),
-      cmocka_unit_test(one_that_was_away_is_brought_back),
-      cmocka_unit_test(a_restart_begins_with_an_image),
-      cmocka_unit_test(one_that_was_wiped_gets_an_image_to_its_disk),
-      cmocka_unit_test(lost_members_are_asked_for),
-      cmocka_unit_test(the_same_seed_is_the_same_run),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

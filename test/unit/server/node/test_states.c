@@ -4,12 +4,7 @@
 #include "replica/internal.h"
 #include "world_core.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -60,8 +55,7 @@ static bool all_followers_agree(struct world *w, uint64_t index) {
 
 /* ---- They are the same ---- */
 
-static void equal_nodes_find_nothing(void **state) {
-  (void)state;
+TEST(equal_nodes_find_nothing) {
   for (int durable = 0; durable < 2; durable++) {
     struct world *w = formed(1, &three, durable == 1, false);
     for (uint64_t index = REPLICA_STATE_EVERY; index <= 4 * REPLICA_STATE_EVERY;
@@ -76,8 +70,7 @@ static void equal_nodes_find_nothing(void **state) {
 }
 
 /* It was away: it hears of the newest index when its stream opens, and compares when it has come there. */
-static void who_was_away_compares_too(void **state) {
-  (void)state;
+TEST(who_was_away_compares_too) {
   struct world *w = formed(2, &three, true, false);
   const int follower = (world_leader(w) + 1) % 3;
   write_until(w, 100);
@@ -88,8 +81,7 @@ static void who_was_away_compares_too(void **state) {
   world_free(w);
 }
 
-static void a_new_leader_is_compared_with(void **state) {
-  (void)state;
+TEST(a_new_leader_is_compared_with) {
   struct world *w = formed(3, &three, true, false);
   write_until(w, REPLICA_STATE_EVERY + 100);
   WORLD_UNTIL(w, all_followers_agree(w, REPLICA_STATE_EVERY), NEWS_MS);
@@ -113,8 +105,7 @@ static void damage(struct world *w, int node) {
   record->data[record->collection_bytes + record->id_bytes + 1] ^= 1;
 }
 
-static void one_that_differs_ends(void **state) {
-  (void)state;
+TEST(one_that_differs_ends) {
   for (int durable = 0; durable < 2; durable++) {
     struct world *w = formed(4, &three, durable == 1, true);
     const int leader = world_leader(w), follower = (leader + 1) % 3, other = (leader + 2) % 3;
@@ -133,8 +124,7 @@ static void one_that_differs_ends(void **state) {
 }
 
 /* Nothing was written between, so nothing was compared: a new leader's first word does. */
-static void one_that_differs_from_the_next_leader_ends(void **state) {
-  (void)state;
+TEST(one_that_differs_from_the_next_leader_ends) {
   struct world *w = formed(5, &three, true, true);
   const int leader = world_leader(w), follower = (leader + 1) % 3;
   write_until(w, REPLICA_STATE_EVERY - 2 * WINDOW);
@@ -149,8 +139,7 @@ static void one_that_differs_from_the_next_leader_ends(void **state) {
 }
 
 /* Far fewer entries than lie between two indexes that are compared: the leader tells its latest state. */
-static void a_quiet_cluster_compares_too(void **state) {
-  (void)state;
+TEST(a_quiet_cluster_compares_too) {
   struct world *w = formed(7, &three, true, true);
   const int leader = world_leader(w), follower = (leader + 1) % 3, other = (leader + 2) % 3;
   write_until(w, 100);
@@ -164,8 +153,7 @@ static void a_quiet_cluster_compares_too(void **state) {
 }
 
 /* What is on its disk is well: it is well again, and compares. */
-static void its_log_makes_it_well_again(void **state) {
-  (void)state;
+TEST(its_log_makes_it_well_again) {
   struct world_options options = three;
   options.compact_bytes = 0; /* no image is made of what is damaged */
   struct world *w = formed(6, &options, true, true);
@@ -183,8 +171,7 @@ static void its_log_makes_it_well_again(void **state) {
 
 /* ---- The replica's part ---- */
 
-static void what_is_kept_is_bounded(void **state) {
-  (void)state;
+TEST(what_is_kept_is_bounded) {
   struct states s = {0};
   struct replica_state got;
   struct store *store = store_new((const uint8_t[STORE_HASH_KEY_BYTES]){1});
@@ -217,18 +204,4 @@ static void what_is_kept_is_bounded(void **state) {
   for (uint64_t i = s.newest + 1; i <= last; i++) states_note(&s, i, store);
   assert_int_equal(s.differs_at, newest + (STATES_KEPT + 1) * REPLICA_STATE_EVERY); /* the first */
   store_free(store);
-}
-
-UNIT(states) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(equal_nodes_find_nothing),
-      cmocka_unit_test(who_was_away_compares_too),
-      cmocka_unit_test(a_new_leader_is_compared_with),
-      cmocka_unit_test(one_that_differs_ends),
-      cmocka_unit_test(one_that_differs_from_the_next_leader_ends),
-      cmocka_unit_test(a_quiet_cluster_compares_too),
-      cmocka_unit_test(its_log_makes_it_well_again),
-      cmocka_unit_test(what_is_kept_is_bounded),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,12 +3,6 @@
  * asking. */
 #include "world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 #include "connections/connections.h"
 #include "node_look.h"
 
@@ -29,8 +23,7 @@ static void put(struct client *client, int key) {
 
 /* The next leader is one of the others, within a few milliseconds, and the third node, which finds the
  * election address free, lets it lead. */
-static void a_leader_hands_on(void **state) {
-  (void)state;
+TEST(a_leader_hands_on) {
   for (uint64_t seed = 1; seed <= 100; seed++) {
     struct world *w = formed(seed, 3);
     const int leader = world_leader(w);
@@ -46,8 +39,7 @@ static void a_leader_hands_on(void **state) {
 }
 
 /* What was under way is stored and said to be, whatever the moment. */
-static void what_is_under_way_is_answered(void **state) {
-  (void)state;
+TEST(what_is_under_way_is_answered) {
   for (uint64_t seed = 1; seed <= 20; seed++) {
     struct world *w = formed(seed, 3);
     const int leader = world_leader(w);
@@ -71,8 +63,7 @@ static void what_is_under_way_is_answered(void **state) {
 }
 
 /* Who asks again over the same connection is told where to go, and that it closes. */
-static void each_connection_gets_a_last_answer(void **state) {
-  (void)state;
+TEST(each_connection_gets_a_last_answer) {
   struct world *w = formed(3, 3);
   const int leader = world_leader(w);
   struct client client;
@@ -93,9 +84,8 @@ static void each_connection_gets_a_last_answer(void **state) {
 
 /* With a connection for each request, of which some are always under way: clients do not keep the node, and
  * whom it lets in it answers. */
-static void who_connects_is_answered_or_refused(void **state) {
+TEST(who_connects_is_answered_or_refused) {
   enum { CLIENTS = 200, BEFORE = 10, UNDER_WAY = 3 };
-  (void)state;
   for (uint64_t seed = 1; seed <= 12; seed++) {
     struct world *w = formed(seed, 3);
     const int node = (int)(seed % 3);
@@ -118,8 +108,7 @@ static void who_connects_is_answered_or_refused(void **state) {
   }
 }
 
-static void who_asks_nothing_does_not_keep_it(void **state) {
-  (void)state;
+TEST(who_asks_nothing_does_not_keep_it) {
   struct world *w = formed(4, 1);
   struct client idle;
   client_open(&idle, w, 0);
@@ -131,8 +120,7 @@ static void who_asks_nothing_does_not_keep_it(void **state) {
   world_free(w);
 }
 
-static void alone_it_ends_at_once(void **state) {
-  (void)state;
+TEST(alone_it_ends_at_once) {
   for (int nodes = 1; nodes <= 2; nodes++) {
     struct world *w = formed(5, nodes);
     const int leader = world_leader(w);
@@ -145,8 +133,7 @@ static void alone_it_ends_at_once(void **state) {
 }
 
 /* Until it has stopped, it is asked for nothing new: whoever goes by /readyz takes another node. */
-static void it_is_not_ready_any_more(void **state) {
-  (void)state;
+TEST(it_is_not_ready_any_more) {
   struct world *w = formed(6, 3);
   struct client client;
   client_open(&client, w, 0);
@@ -158,17 +145,4 @@ static void it_is_not_ready_any_more(void **state) {
   assert_non_null(strstr((const char *)client_answer(&client, 0)->body.data, "stopping"));
   client_close(&client);
   world_free(w);
-}
-
-UNIT(stop) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_leader_hands_on),
-      cmocka_unit_test(what_is_under_way_is_answered),
-      cmocka_unit_test(each_connection_gets_a_last_answer),
-      cmocka_unit_test(who_connects_is_answered_or_refused),
-      cmocka_unit_test(who_asks_nothing_does_not_keep_it),
-      cmocka_unit_test(alone_it_ends_at_once),
-      cmocka_unit_test(it_is_not_ready_any_more),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

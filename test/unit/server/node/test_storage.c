@@ -21,8 +21,7 @@ static void kill_all(struct world *w) {
     if (world_is_running(w, i)) world_kill(w, i);
 }
 
-static void all_that_was_acknowledged_is_back(void **state) {
-  (void)state;
+TEST(all_that_was_acknowledged_is_back) {
   for (int nodes = 1; nodes <= 5; nodes += 2) {
     struct world *w = formed(7, nodes);
     uint64_t ids[WORLD_NODES_MAX];
@@ -41,8 +40,7 @@ static void all_that_was_acknowledged_is_back(void **state) {
 }
 
 /* ... under the names, the addresses and the cluster of before, whatever was the leader. */
-static void a_follower_misses_some_and_catches_up(void **state) {
-  (void)state;
+TEST(a_follower_misses_some_and_catches_up) {
   struct world *w = formed(3, 3);
   const int follower = (world_leader(w) + 1) % 3;
   const uint64_t id = world_id(w, follower);
@@ -56,8 +54,7 @@ static void a_follower_misses_some_and_catches_up(void **state) {
 }
 
 /* One whose data is gone is another, and takes the place of the former under its name. */
-static void a_wiped_node_is_a_new_one(void **state) {
-  (void)state;
+TEST(a_wiped_node_is_a_new_one) {
   struct world *w = formed(5, 3);
   const int follower = (world_leader(w) + 1) % 3;
   const uint64_t id = world_id(w, follower);
@@ -72,8 +69,7 @@ static void a_wiped_node_is_a_new_one(void **state) {
 }
 
 /* While its disk hangs, a node says nothing that rests on it: no acknowledgement counts. */
-static void a_hanging_disk_acknowledges_nothing(void **state) {
-  (void)state;
+TEST(a_hanging_disk_acknowledges_nothing) {
   struct world *w = formed(11, 3);
   const int leader = world_leader(w);
   for (int i = 0; i < 3; i++)
@@ -91,8 +87,7 @@ static void a_hanging_disk_acknowledges_nothing(void **state) {
 }
 
 /* Its heartbeats go on, and its followers could commit without it: but it must not lead for ever. */
-static void a_leader_whose_disk_hangs_gives_way(void **state) {
-  (void)state;
+TEST(a_leader_whose_disk_hangs_gives_way) {
   struct world *w = formed(23, 3);
   const int leader = world_leader(w);
   struct client client;
@@ -108,8 +103,7 @@ static void a_leader_whose_disk_hangs_gives_way(void **state) {
 
 /* It has left one cluster and founded another while its disk hung: what it wanted to say in between, under an
  * identity that it had for a moment, is not to be said under the next, which is not durable yet. */
-static void what_an_identity_had_to_say_ends_with_it(void **state) {
-  (void)state;
+TEST(what_an_identity_had_to_say_ends_with_it) {
   struct world *w =
       world_new(&(struct world_options){.seed = 29, .nodes = 2, .durable = true, .untold = true});
   world_start(w, 0);
@@ -146,8 +140,7 @@ static struct bytes established_elsewhere(struct impostor *leader) {
 
 /* In one turn it leaves a cluster, and hears from its disk that what it had joined that under is durable.
  * What waited for that was of that cluster; the identity that it has taken since is not durable yet. */
-static void what_an_identity_waited_for_comes_too_late(void **state) {
-  (void)state;
+TEST(what_an_identity_waited_for_comes_too_late) {
   enum { HANG_MS = 60, DISK_MS = 40 };
   struct world *w = world_new(&(struct world_options){.seed = 31, .nodes = 1, .durable = true});
   struct tap *election = world_tap(w, world_election());
@@ -181,8 +174,7 @@ static void what_an_identity_waited_for_comes_too_late(void **state) {
 }
 
 /* A sole node, too, answers only what is durable. */
-static void a_sole_node_waits_for_its_disk(void **state) {
-  (void)state;
+TEST(a_sole_node_waits_for_its_disk) {
   struct world *w = formed(13, 1);
   struct client client;
   world_hang_disk(w, 0, 200);
@@ -196,8 +188,7 @@ static void a_sole_node_waits_for_its_disk(void **state) {
 }
 
 /* A leader whose disk is far behind takes no writes, and says so; reads go on. */
-static void a_leader_whose_disk_is_full_takes_no_writes(void **state) {
-  (void)state;
+TEST(a_leader_whose_disk_is_full_takes_no_writes) {
   struct world *w = formed(17, 3);
   const int leader = world_leader(w);
   put(w, "/v1/collections/c/x", "{}");
@@ -212,8 +203,7 @@ static void a_leader_whose_disk_is_full_takes_no_writes(void **state) {
 
 /* A follower reads no more of its leader's stream, and goes on when there is room again. The others do
  * without it. */
-static void a_follower_whose_disk_is_full_reads_no_more(void **state) {
-  (void)state;
+TEST(a_follower_whose_disk_is_full_reads_no_more) {
   struct world *w = formed(19, 3);
   const int leader = world_leader(w), follower = (leader + 1) % 3;
   struct node *node = world_node(w, follower);
@@ -231,20 +221,4 @@ static void a_follower_whose_disk_is_full_reads_no_more(void **state) {
   node_unburden(node, UNSTORED_BYTES_MAX - 1);
   WORLD_UNTIL(w, world_is_formed(w), 500);
   world_free(w);
-}
-
-UNIT(storage) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(all_that_was_acknowledged_is_back),
-      cmocka_unit_test(a_follower_misses_some_and_catches_up),
-      cmocka_unit_test(a_wiped_node_is_a_new_one),
-      cmocka_unit_test(a_hanging_disk_acknowledges_nothing),
-      cmocka_unit_test(a_leader_whose_disk_hangs_gives_way),
-      cmocka_unit_test(what_an_identity_had_to_say_ends_with_it),
-      cmocka_unit_test(what_an_identity_waited_for_comes_too_late),
-      cmocka_unit_test(a_sole_node_waits_for_its_disk),
-      cmocka_unit_test(a_leader_whose_disk_is_full_takes_no_writes),
-      cmocka_unit_test(a_follower_whose_disk_is_full_reads_no_more),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

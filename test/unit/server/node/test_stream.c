@@ -59,8 +59,7 @@ static void assert_closed(struct impostor *b, struct wire *wire, const char *wha
   if (!wire->ended) fail_msg("not closed: %s", what);
 }
 
-static void a_leaders_stream_is_followed(void **state) {
-  (void)state;
+TEST(a_leaders_stream_is_followed) {
   struct impostor b;
   struct wire *wire = open_led(&b);
   append_command(&b, wire, 3);
@@ -82,8 +81,7 @@ static int upgrade_status(struct impostor *b, const char *token, const char *upg
   return atoi((const char *)wire->received.data + 9);
 }
 
-static void only_the_exact_token_admits(void **state) {
-  (void)state;
+TEST(only_the_exact_token_admits) {
   struct impostor b;
   char token[2 * WRITE_TOKEN_BYTES + 2] = "";
   open_led(&b);
@@ -102,16 +100,14 @@ static void only_the_exact_token_admits(void **state) {
 /* ---- The first words ---- */
 
 /* The node stops reading a connection while a request waits. It must read it again as a stream. */
-static void a_stream_that_had_to_wait_is_read(void **state) {
-  (void)state;
+TEST(a_stream_that_had_to_wait_is_read) {
   struct impostor b;
   open_led(&b);
   b.before = "GET /v1/collections/c/x?wait_ms=20 HTTP/1.1\r\nHost: localhost\r\n\r\n";
   close_led(&b, 2);
 }
 
-static void a_hello_must_be_true(void **state) {
-  (void)state;
+TEST(a_hello_must_be_true) {
   struct impostor b, lie;
   open_led(&b);
   struct wire *wire = impostor_stream(&b, 0);
@@ -151,8 +147,7 @@ static void a_hello_must_be_true(void **state) {
 }
 
 /* A new stream of the leader replaces its old one, which the node closes; the log goes on where it was. */
-static void a_second_stream_replaces_the_first(void **state) {
-  (void)state;
+TEST(a_second_stream_replaces_the_first) {
   struct impostor b;
   struct wire *first = open_led(&b);
   struct wire *second = impostor_stream(&b, 0);
@@ -165,8 +160,7 @@ static void a_second_stream_replaces_the_first(void **state) {
 }
 
 /* One that was upgraded and says nothing does not stay. */
-static void silence_ends_a_stream(void **state) {
-  (void)state;
+TEST(silence_ends_a_stream) {
   struct impostor b;
   open_led(&b);
   struct wire *wire = impostor_stream(&b, 0);
@@ -178,8 +172,7 @@ static void silence_ends_a_stream(void **state) {
 }
 
 /* Nor does half a frame, even if it trickles. A stream between two frames does. */
-static void half_a_frame_ends_a_stream(void **state) {
-  (void)state;
+TEST(half_a_frame_ends_a_stream) {
   static const char half[] = "\1\0\0\0\2\0\0\0\0\0\0\0\0\0\0";
   struct impostor b;
   struct wire *wire = open_led(&b);
@@ -194,8 +187,7 @@ static void half_a_frame_ends_a_stream(void **state) {
 }
 
 /* A leader that sends no more is no leader, though it still reads. What it had sent counts. */
-static void a_half_closed_stream_ends(void **state) {
-  (void)state;
+TEST(a_half_closed_stream_ends) {
   struct impostor b;
   struct wire *wire = open_led(&b);
   append_command(&b, wire, 3);
@@ -206,8 +198,7 @@ static void a_half_closed_stream_ends(void **state) {
 
 /* ---- Frames ---- */
 
-static void a_frame_of_one_byte_at_a_time_is_a_frame(void **state) {
-  (void)state;
+TEST(a_frame_of_one_byte_at_a_time_is_a_frame) {
   struct impostor b;
   struct wire *wire = open_led(&b);
   struct coracle_raft_entry *entry = impostor_command(&b, 3);
@@ -234,8 +225,7 @@ static void a_frame_of_one_byte_at_a_time_is_a_frame(void **state) {
 }
 
 /* Bits of an append, flipped: the seal, or the length that stands before it, ends the stream. */
-static void a_damaged_frame_ends_the_stream(void **state) {
-  (void)state;
+TEST(a_damaged_frame_ends_the_stream) {
   struct impostor b;
   open_led(&b);
   struct coracle_raft_entry *entry = impostor_command(&b, 3);
@@ -261,8 +251,7 @@ static void a_damaged_frame_ends_the_stream(void **state) {
 }
 
 /* Drawn by lot, after a true hello. */
-static void garbage_ends_the_stream(void **state) {
-  (void)state;
+TEST(garbage_ends_the_stream) {
   struct impostor b;
   open_led(&b);
   for (int i = 0; i < 200; i++) {
@@ -279,8 +268,7 @@ static void garbage_ends_the_stream(void **state) {
 }
 
 /* Well formed, and not what a leader sends. */
-static void frames_that_do_not_belong_there(void **state) {
-  (void)state;
+TEST(frames_that_do_not_belong_there) {
   struct impostor b;
   struct bytes out = {0};
   struct wire *wire = open_led(&b);
@@ -314,8 +302,7 @@ static void frames_that_do_not_belong_there(void **state) {
 }
 
 /* Whether entries fit is the core's to judge: it drops what does not, and the stream goes on. */
-static void appends_that_do_not_fit(void **state) {
-  (void)state;
+TEST(appends_that_do_not_fit) {
   struct impostor b;
   struct wire *wire = open_led(&b);
   struct coracle_raft_entry *broken = coracle_raft_entry_new(CORACLE_RAFT_CONFIGURATION, 5);
@@ -334,8 +321,7 @@ static void appends_that_do_not_fit(void **state) {
 }
 
 /* What comes right behind the request for the upgrade belongs to the stream already. */
-static void a_greeting_right_behind_the_upgrade(void **state) {
-  (void)state;
+TEST(a_greeting_right_behind_the_upgrade) {
   struct impostor b;
   struct wire *first = open_led(&b), *wire = world_connect(b.world, 0);
   struct bytes out = {0};
@@ -377,8 +363,7 @@ static bool serves(struct world *w) {
   return world_status(w, 0, "PUT", "/v1/collections/c/x", "{}") / 100 == 2;
 }
 
-static void the_leader_asks_with_the_followers_token(void **state) {
-  (void)state;
+TEST(the_leader_asks_with_the_followers_token) {
   struct impostor b;
   struct frame frame;
   struct hello hello;
@@ -413,8 +398,7 @@ static void the_leader_asks_with_the_followers_token(void **state) {
 }
 
 /* The leader tries again as long as the member is not dead, and serves its clients all the time. */
-static void what_is_no_upgrade_is_tried_again(void **state) {
-  (void)state;
+TEST(what_is_no_upgrade_is_tried_again) {
   static const char *const answers[] = {
       "",
       "HTTP/1.1 200 OK\r\n\r\n",
@@ -438,8 +422,7 @@ static void what_is_no_upgrade_is_tried_again(void **state) {
 }
 
 /* As a follower does that has heard of a newer leader, when an older one has not. */
-static void what_ends_at_once_is_not_opened_at_once(void **state) {
-  (void)state;
+TEST(what_ends_at_once_is_not_opened_at_once) {
   enum { ROUNDS = 5 };
   struct impostor b;
   struct wire *wire = open_following(&b, 1);
@@ -461,8 +444,7 @@ static void what_ends_at_once_is_not_opened_at_once(void **state) {
 }
 
 /* An answer without end, and none at all. */
-static void an_endless_answer_is_not_waited_for(void **state) {
-  (void)state;
+TEST(an_endless_answer_is_not_waited_for) {
   struct impostor b;
   struct wire *wire = open_following(&b, 1);
   for (int i = 0; i < 10 && !wire->ended; i++) {
@@ -484,8 +466,7 @@ static void an_endless_answer_is_not_waited_for(void **state) {
 }
 
 /* Replies that no follower sends: the core drops what is impossible, the stream ends at what is no reply. */
-static void a_followers_lies(void **state) {
-  (void)state;
+TEST(a_followers_lies) {
   for (uint64_t seed = 1; seed <= 5; seed++) {
     struct impostor b;
     struct bytes out = {0};
@@ -518,29 +499,4 @@ static void a_followers_lies(void **state) {
     bytes_close(&out);
     world_free(b.world);
   }
-}
-
-UNIT(stream) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_leaders_stream_is_followed),
-      cmocka_unit_test(only_the_exact_token_admits),
-      cmocka_unit_test(a_stream_that_had_to_wait_is_read),
-      cmocka_unit_test(a_hello_must_be_true),
-      cmocka_unit_test(a_second_stream_replaces_the_first),
-      cmocka_unit_test(silence_ends_a_stream),
-      cmocka_unit_test(half_a_frame_ends_a_stream),
-      cmocka_unit_test(a_half_closed_stream_ends),
-      cmocka_unit_test(a_frame_of_one_byte_at_a_time_is_a_frame),
-      cmocka_unit_test(a_damaged_frame_ends_the_stream),
-      cmocka_unit_test(garbage_ends_the_stream),
-      cmocka_unit_test(frames_that_do_not_belong_there),
-      cmocka_unit_test(appends_that_do_not_fit),
-      cmocka_unit_test(a_greeting_right_behind_the_upgrade),
-      cmocka_unit_test(the_leader_asks_with_the_followers_token),
-      cmocka_unit_test(what_is_no_upgrade_is_tried_again),
-      cmocka_unit_test(what_ends_at_once_is_not_opened_at_once),
-      cmocka_unit_test(an_endless_answer_is_not_waited_for),
-      cmocka_unit_test(a_followers_lies),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

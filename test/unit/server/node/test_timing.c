@@ -3,13 +3,8 @@
  * lives, whatever becomes of the node. */
 #include "world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -40,16 +35,14 @@ static uint64_t metric(struct world *w, int node, const char *name) {
 
 /* ---- The log ---- */
 
-static void a_slow_disk_is_healthy(void **state) {
-  (void)state;
+TEST(a_slow_disk_is_healthy) {
   struct world *w = formed((struct world_options){.seed = 1, .nodes = 3, .durable = true, .disk_us = 200000});
   for (int i = 0; i < 10; i++) assert_answer(w, world_leader(w), "PUT", DOCUMENT, "{}", 200, NULL);
   for (int i = 0; i < 3; i++) WORLD_CHECK(w, !world_has_logged(w, i, " took "));
   world_free(w);
 }
 
-static void who_waits_for_disks_is_named(void **state) {
-  (void)state;
+TEST(who_waits_for_disks_is_named) {
   enum { CLIENTS = 8, HANG_MS = 2500 };
   struct world *w = formed((struct world_options){.seed = 2, .nodes = 3, .durable = true});
   const int leader = world_leader(w);
@@ -73,8 +66,7 @@ static void who_waits_for_disks_is_named(void **state) {
   world_free(w);
 }
 
-static void who_waits_for_a_leader_is_named(void **state) {
-  (void)state;
+TEST(who_waits_for_a_leader_is_named) {
   struct world *w = formed((struct world_options){.seed = 3, .nodes = 3});
   const int leader = world_leader(w), survivor = (leader + 1) % 3;
   world_kill(w, leader);
@@ -93,8 +85,7 @@ static void who_waits_for_a_leader_is_named(void **state) {
 
 /* ---- GET /metrics ---- */
 
-static void the_log_is_counted(void **state) {
-  (void)state;
+TEST(the_log_is_counted) {
   struct world *w = formed((struct world_options){.seed = 4, .nodes = 3, .durable = true});
   const int leader = world_leader(w);
   struct client client;
@@ -117,8 +108,7 @@ static void the_log_is_counted(void **state) {
 }
 
 /* Two nodes that did not know of each other have founded a cluster each: one of them starts afresh. */
-static void counters_outlive_an_identity(void **state) {
-  (void)state;
+TEST(counters_outlive_an_identity) {
   static const char *const counters[] = {
       "coracle_proposals_committed_total", "coracle_proposals_applied_total",
       "coracle_leader_changes_seen_total", "coracle_commit_duration_seconds_count"};
@@ -148,13 +138,4 @@ static void counters_outlive_an_identity(void **state) {
   }
   WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
   world_free(w);
-}
-
-UNIT(timing) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_slow_disk_is_healthy),          cmocka_unit_test(who_waits_for_disks_is_named),
-      cmocka_unit_test(who_waits_for_a_leader_is_named), cmocka_unit_test(the_log_is_counted),
-      cmocka_unit_test(counters_outlive_an_identity),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

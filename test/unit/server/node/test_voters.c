@@ -3,12 +3,7 @@
  * /v1/cluster of whole nodes, after each fault and after its end. */
 #include "world_core.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 #include "outbox/outbox.h"
 #include "unit.h"
@@ -75,8 +70,7 @@ static void set_full(struct world *w, int node, bool full) {
 
 /* ---- The cases ---- */
 
-static void only_the_leader_knows(void **state) {
-  (void)state;
+TEST(only_the_leader_knows) {
   static const char *const may_fail[] = {[1] = "0", [2] = "0", [3] = "1", [4] = "1", [5] = "2"};
   for (int nodes = 1; nodes <= 5; nodes++) {
     struct world *w = formed((uint64_t)nodes, nodes);
@@ -90,8 +84,7 @@ static void only_the_leader_knows(void **state) {
 }
 
 /* Also the leader, which takes no documents then. */
-static void without_memory_it_does_not_count(void **state) {
-  (void)state;
+TEST(without_memory_it_does_not_count) {
   struct world *w = formed(6, 3);
   const int leader = world_leader(w), follower = (leader + 1) % 3;
   set_memory(w, follower, false);
@@ -114,8 +107,7 @@ static void without_memory_it_does_not_count(void **state) {
 }
 
 /* The other two could not commit that it is gone. */
-static void who_is_needed_is_not_removed(void **state) {
-  (void)state;
+TEST(who_is_needed_is_not_removed) {
   char target[40];
   struct world *w = formed(7, 3);
   const int leader = world_leader(w), follower = (leader + 1) % 3, third = (leader + 2) % 3;
@@ -133,8 +125,7 @@ static void who_is_needed_is_not_removed(void **state) {
 }
 
 /* Its stream from the next leader opens all the same, so that it can say why it takes nothing. */
-static void the_next_leader_is_told_too(void **state) {
-  (void)state;
+TEST(the_next_leader_is_told_too) {
   char next[20];
   struct world *w = formed(14, 3);
   const int former = world_leader(w), follower = (former + 1) % 3, leader = (former + 2) % 3;
@@ -147,8 +138,7 @@ static void the_next_leader_is_told_too(void **state) {
   world_free(w);
 }
 
-static void without_a_disk_it_does_not_count(void **state) {
-  (void)state;
+TEST(without_a_disk_it_does_not_count) {
   struct world *w = formed(7, 3);
   const int leader = world_leader(w), follower = (leader + 1) % 3;
   set_full(w, follower, true);
@@ -162,8 +152,7 @@ static void without_a_disk_it_does_not_count(void **state) {
   world_free(w);
 }
 
-static void out_of_contact_it_does_not_count(void **state) {
-  (void)state;
+TEST(out_of_contact_it_does_not_count) {
   struct world *w = formed(8, 5);
   const int leader = world_leader(w), follower = (leader + 1) % 5;
   world_kill(w, follower);
@@ -174,8 +163,7 @@ static void out_of_contact_it_does_not_count(void **state) {
 
 /* For a minute nothing was written: that is no reason to doubt a follower that lacks the next entry for a
  * moment. After an election timeout it does not count. */
-static void behind_and_standing_still_it_does_not_count(void **state) {
-  (void)state;
+TEST(behind_and_standing_still_it_does_not_count) {
   struct world *w = formed(9, 3);
   const int leader = world_leader(w), follower = (leader + 1) % 3;
   world_run(w, LONG_MS);
@@ -229,8 +217,7 @@ static uint64_t watch_it_catch_up(struct world *w, int follower, bool with_snaps
 }
 
 /* Over a slow line it lacks entries for much longer than one that stands still may. */
-static void while_it_catches_up_it_does_not_count(void **state) {
-  (void)state;
+TEST(while_it_catches_up_it_does_not_count) {
   struct world *w = formed(10, 3);
   const int leader = world_leader(w), follower = (leader + 1) % 3;
   world_limit_link(w, leader, follower, SLOW_BYTES_PER_S);
@@ -240,8 +227,7 @@ static void while_it_catches_up_it_does_not_count(void **state) {
   world_free(w);
 }
 
-static void with_a_snapshot_on_its_way_it_does_not_count(void **state) {
-  (void)state;
+TEST(with_a_snapshot_on_its_way_it_does_not_count) {
   struct world *w = formed_with((struct world_options){
       .seed = 11, .nodes = 3, .compact_bytes = DOCUMENT_BYTES, .chunk_bytes_max = DOCUMENT_BYTES});
   const int leader = world_leader(w), follower = (leader + 1) % 3;
@@ -261,8 +247,7 @@ static void assert_no_hand_over(struct world *w, int leader, int target, const c
   assert_int_equal(world_leader(w), leader);
 }
 
-static void leadership_goes_to_no_voter_without_room(void **state) {
-  (void)state;
+TEST(leadership_goes_to_no_voter_without_room) {
   struct world *w = formed(15, 3);
   const int leader = world_leader(w), follower = (leader + 1) % 3, other = (leader + 2) % 3;
   set_memory(w, follower, false);
@@ -284,8 +269,7 @@ static void leadership_goes_to_no_voter_without_room(void **state) {
 }
 
 /* The one is gone, and the other takes nothing: no write could be stored by two. */
-static void writes_in_vain_are_not_taken(void **state) {
-  (void)state;
+TEST(writes_in_vain_are_not_taken) {
   struct world *w = formed(12, 3);
   const int leader = world_leader(w), follower = (leader + 1) % 3, other = (leader + 2) % 3;
   set_memory(w, follower, false);
@@ -298,21 +282,4 @@ static void writes_in_vain_are_not_taken(void **state) {
                 "\"writes_taken\":false,\"writes_refused\":\"Memory is low on ");
   assert_answer(w, leader, "GET", "/v1/cluster", NULL, 200, " is out of contact. Start");
   world_free(w);
-}
-
-UNIT(voters) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(only_the_leader_knows),
-      cmocka_unit_test(without_memory_it_does_not_count),
-      cmocka_unit_test(who_is_needed_is_not_removed),
-      cmocka_unit_test(the_next_leader_is_told_too),
-      cmocka_unit_test(without_a_disk_it_does_not_count),
-      cmocka_unit_test(out_of_contact_it_does_not_count),
-      cmocka_unit_test(behind_and_standing_still_it_does_not_count),
-      cmocka_unit_test(while_it_catches_up_it_does_not_count),
-      cmocka_unit_test(with_a_snapshot_on_its_way_it_does_not_count),
-      cmocka_unit_test(leadership_goes_to_no_voter_without_room),
-      cmocka_unit_test(writes_in_vain_are_not_taken),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

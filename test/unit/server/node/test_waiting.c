@@ -3,12 +3,6 @@
  * that goes away is forgotten, and a node that stops answers all. */
 #include "world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 #include "node_look.h"
 
 #include <stdio.h>
@@ -54,8 +48,7 @@ static void ask_during_an_election(struct world *w, int killed, const char *meth
   }
 }
 
-static void it_waits_for_the_next_leader(void **state) {
-  (void)state;
+TEST(it_waits_for_the_next_leader) {
   for (uint64_t seed = 1; seed <= 20; seed++) {
     const bool forwards = seed % 2 == 0;
     struct world *w = formed_with(seed, forwards ? API_FORWARD_WRITES : API_REDIRECT);
@@ -73,8 +66,7 @@ static void it_waits_for_the_next_leader(void **state) {
 }
 
 /* An import waits with its body unread. */
-static void an_import_waits(void **state) {
-  (void)state;
+TEST(an_import_waits) {
   struct world *w = formed_with(1, API_REDIRECT);
   const int leader = world_leader(w);
   struct wire *wires[2];
@@ -95,8 +87,7 @@ static void an_import_waits(void **state) {
 }
 
 /* Leadership is handed on, and whoever writes at the old leader meanwhile is sent to the next. */
-static void it_waits_while_leadership_is_handed_on(void **state) {
-  (void)state;
+TEST(it_waits_while_leadership_is_handed_on) {
   for (uint64_t seed = 1; seed <= 10; seed++) {
     struct world *w = formed_with(seed, API_REDIRECT);
     const int old = world_leader(w);
@@ -126,8 +117,7 @@ static bool begins(struct world *w) {
   return join_begins(node_join(leader), &situation);
 }
 
-static void it_waits_while_a_cluster_begins(void **state) {
-  (void)state;
+TEST(it_waits_while_a_cluster_begins) {
   for (uint64_t seed = 1; seed <= 10; seed++) {
     struct world *w =
         world_new(&(struct world_options){.seed = seed, .nodes = 3, .expect = 3, .peers = seed % 2 == 0});
@@ -149,8 +139,7 @@ static void it_waits_while_a_cluster_begins(void **state) {
 }
 
 /* It was taken in by a leader that ceases to be one before it has proposed it. */
-static void what_was_not_proposed_is_begun_anew(void **state) {
-  (void)state;
+TEST(what_was_not_proposed_is_begun_anew) {
   static const char *const bodies[] = {
       "{\"id\":\"x\"}", "{\"operations\":[{\"method\":\"put\",\"path\":\"c/y\",\"body\":{}}]}"};
   for (uint64_t seed = 1; seed <= 60; seed++) {
@@ -190,8 +179,7 @@ static uint64_t wait_of(struct world *w, int node, const char *method, const cha
   return world_now_ms(w) - began_ms;
 }
 
-static void it_waits_as_long_as_it_says(void **state) {
-  (void)state;
+TEST(it_waits_as_long_as_it_says) {
   static const char *const methods[] = {"PUT", "GET"};
   for (size_t i = 0; i < 2; i++) {
     struct world *w = formed_with(1 + i, API_REDIRECT);
@@ -207,8 +195,7 @@ static void it_waits_as_long_as_it_says(void **state) {
   }
 }
 
-static void wait_ms_is_checked_for_writes(void **state) {
-  (void)state;
+TEST(wait_ms_is_checked_for_writes) {
   struct world *w = formed_with(1, API_REDIRECT);
   assert_answer(w, world_leader(w), "PUT", DOCUMENT "?wait_ms=60001", "{}", 400, "0 to 60000");
   assert_answer(w, world_leader(w), "DELETE", DOCUMENT "?wait_ms=60000", NULL, 204, NULL);
@@ -218,8 +205,7 @@ static void wait_ms_is_checked_for_writes(void **state) {
 /* ---- Those that do not wait to the end ---- */
 
 /* Its write would else take effect when nobody counts on it any more. */
-static void a_client_that_goes_is_forgotten(void **state) {
-  (void)state;
+TEST(a_client_that_goes_is_forgotten) {
   struct world *w = formed_with(1, API_REDIRECT);
   const int node = a_survivor(w);
   struct client client;
@@ -233,8 +219,7 @@ static void a_client_that_goes_is_forgotten(void **state) {
   world_free(w);
 }
 
-static void a_node_that_stops_answers_what_waits_for_a_leader(void **state) {
-  (void)state;
+TEST(a_node_that_stops_answers_what_waits_for_a_leader) {
   struct world *w = formed_with(1, API_REDIRECT);
   const int node = a_survivor(w);
   struct client clients[2];
@@ -253,19 +238,4 @@ static void a_node_that_stops_answers_what_waits_for_a_leader(void **state) {
     client_close(&clients[i]);
   }
   world_free(w);
-}
-
-UNIT(waiting) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(it_waits_for_the_next_leader),
-      cmocka_unit_test(an_import_waits),
-      cmocka_unit_test(it_waits_while_leadership_is_handed_on),
-      cmocka_unit_test(it_waits_while_a_cluster_begins),
-      cmocka_unit_test(what_was_not_proposed_is_begun_anew),
-      cmocka_unit_test(it_waits_as_long_as_it_says),
-      cmocka_unit_test(wait_ms_is_checked_for_writes),
-      cmocka_unit_test(a_client_that_goes_is_forgotten),
-      cmocka_unit_test(a_node_that_stops_answers_what_waits_for_a_leader),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

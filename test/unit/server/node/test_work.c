@@ -3,12 +3,6 @@
  * nobody else anything; and nothing of them is left over when the node stops or starts afresh. */
 #include "node_talk.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 #include "node_look.h"
 
 #include <stdio.h>
@@ -19,8 +13,7 @@
 
 enum { EXPORT_BYTES_MAX = UNDRAINED_BYTES_MAX + API_STREAM_BYTES + 2 * ANSWER_KEPT_BYTES };
 
-static void an_export_costs_little_memory(void **state) {
-  (void)state;
+TEST(an_export_costs_little_memory) {
   struct world *w = formed(1, 1);
   struct talk t;
   struct costs most = {0};
@@ -40,8 +33,7 @@ static void an_export_costs_little_memory(void **state) {
 }
 
 /* It stops for one that reads nothing, goes on when it reads again, and ends when it does not. */
-static void an_export_waits_for_its_reader_but_not_for_ever(void **state) {
-  (void)state;
+TEST(an_export_waits_for_its_reader_but_not_for_ever) {
   for (int reads_again = 0; reads_again < 2; reads_again++) {
     struct world *w = formed(1, 1);
     struct talk t;
@@ -72,8 +64,7 @@ static void an_export_waits_for_its_reader_but_not_for_ever(void **state) {
 }
 
 /* Minutes on end: no export is an idle connection, nor is one right after it. */
-static void a_long_export_is_not_idle(void **state) {
-  (void)state;
+TEST(a_long_export_is_not_idle) {
   struct world *w = formed(1, 1);
   struct talk t;
   import(w, 3000, 3000);
@@ -93,8 +84,7 @@ static void a_long_export_is_not_idle(void **state) {
   world_free(w);
 }
 
-static void requests_behind_an_export_keep_their_order(void **state) {
-  (void)state;
+TEST(requests_behind_an_export_keep_their_order) {
   struct world *w = formed(1, 3);
   struct talk t;
   import(w, 500, 1000);
@@ -120,8 +110,7 @@ static void requests_behind_an_export_keep_their_order(void **state) {
 }
 
 /* A client of HTTP/1.0 gets the documents as they are, and the end. */
-static void http_1_0_gets_no_chunks(void **state) {
-  (void)state;
+TEST(http_1_0_gets_no_chunks) {
   struct world *w = formed(1, 1);
   import(w, 200, 1000);
   struct wire *wire = world_connect(w, 0);
@@ -140,8 +129,7 @@ static void http_1_0_gets_no_chunks(void **state) {
 }
 
 /* Several at once get equal shares, and others are served between their slices. */
-static void exports_share_and_leave_room_for_others(void **state) {
-  (void)state;
+TEST(exports_share_and_leave_room_for_others) {
   enum { EXPORTS = 4 };
   struct world *w = formed(1, 1);
   struct talk talks[EXPORTS];
@@ -196,8 +184,7 @@ static size_t answer_all(struct world *w, struct talk *talks, size_t talks_n, si
 }
 
 /* One after the other on each connection, and all at once: together far more than a turn may take. */
-static void many_small_requests_take_several_turns(void **state) {
-  (void)state;
+TEST(many_small_requests_take_several_turns) {
   enum { CLIENTS = 40, REQUESTS = 100 };
   static const char get[] = "GET /v1/collections/c/d000001 HTTP/1.1\r\nHost: x\r\n\r\n";
   struct world *w = formed(1, 1);
@@ -215,8 +202,7 @@ static void many_small_requests_take_several_turns(void **state) {
   world_free(w);
 }
 
-static void large_requests_and_answers_take_several_turns(void **state) {
-  (void)state;
+TEST(large_requests_and_answers_take_several_turns) {
   enum { CLIENTS = 40, BYTES = DOCUMENT_BYTES_MAX - 100 };
   struct world *w = formed(1, 1);
   struct talk talks[CLIENTS];
@@ -258,8 +244,7 @@ static void begin_some(struct world *w, int node, struct talk talks[3]) {
   WORLD_UNTIL(w, wire_has(talks[1].wire, "\"line\":1,"), 1000);
 }
 
-static void a_node_that_stops_ends_them(void **state) {
-  (void)state;
+TEST(a_node_that_stops_ends_them) {
   struct world *w = formed(1, 3);
   const int leader = world_leader(w);
   struct talk talks[3];
@@ -280,8 +265,7 @@ static void a_node_that_stops_ends_them(void **state) {
   world_free(w);
 }
 
-static void a_node_that_ends_at_once_keeps_nothing(void **state) {
-  (void)state;
+TEST(a_node_that_ends_at_once_keeps_nothing) {
   struct world *w = formed(1, 3);
   const int leader = world_leader(w);
   struct talk talks[3];
@@ -295,8 +279,7 @@ static void a_node_that_ends_at_once_keeps_nothing(void **state) {
 
 /* Out of reach of its old cluster the leader, begun anew, has founded another, which it gives up when it
  * hears of the old one: with a request in its hands. */
-static void a_node_that_starts_afresh_ends_them(void **state) {
-  (void)state;
+TEST(a_node_that_starts_afresh_ends_them) {
   struct world *w = formed(1, 3);
   const int node = world_leader(w);
   struct talk t;
@@ -323,8 +306,7 @@ static void a_node_that_starts_afresh_ends_them(void **state) {
 }
 
 /* The scan uses whole turns again when no more short requests come. */
-static void a_scan_gives_way_after_a_short_request(void **state) {
-  (void)state;
+TEST(a_scan_gives_way_after_a_short_request) {
   struct world *w = formed(1, 1);
   struct talk t;
   import(w, 3000, 2000);
@@ -336,22 +318,4 @@ static void a_scan_gives_way_after_a_short_request(void **state) {
   say(&t, "GET /v1/collections/c?y:exists=true HTTP/1.1\r\nHost: x\r\n\r\n");
   assert_true(answer_all(w, &t, 1, 1) >= NODE_TURN_UNITS);
   world_free(w);
-}
-
-UNIT(work) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(an_export_costs_little_memory),
-      cmocka_unit_test(an_export_waits_for_its_reader_but_not_for_ever),
-      cmocka_unit_test(a_long_export_is_not_idle),
-      cmocka_unit_test(requests_behind_an_export_keep_their_order),
-      cmocka_unit_test(http_1_0_gets_no_chunks),
-      cmocka_unit_test(exports_share_and_leave_room_for_others),
-      cmocka_unit_test(many_small_requests_take_several_turns),
-      cmocka_unit_test(large_requests_and_answers_take_several_turns),
-      cmocka_unit_test(a_scan_gives_way_after_a_short_request),
-      cmocka_unit_test(a_node_that_stops_ends_them),
-      cmocka_unit_test(a_node_that_ends_at_once_keeps_nothing),
-      cmocka_unit_test(a_node_that_starts_afresh_ends_them),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -63,8 +63,7 @@ static void expect_write(struct wire *wire) {
   bytes_close(&storage);
 }
 
-static void a_write_waits_for_the_stream_and_is_answered(void **state) {
-  (void)state;
+TEST(a_write_waits_for_the_stream_and_is_answered) {
   for (size_t cut = 1; cut < 120; cut++) {
     struct impostor b;
     struct client client;
@@ -87,8 +86,7 @@ static void a_write_waits_for_the_stream_and_is_answered(void **state) {
   }
 }
 
-static void only_the_leader_gets_writes(void **state) {
-  (void)state;
+TEST(only_the_leader_gets_writes) {
   for (int i = 0; i < 2; i++) {
     struct impostor b;
     struct client client;
@@ -105,8 +103,7 @@ static void only_the_leader_gets_writes(void **state) {
   }
 }
 
-static void what_nobody_has_sealed_ends_it(void **state) {
-  (void)state;
+TEST(what_nobody_has_sealed_ends_it) {
   struct impostor b;
   struct client client;
   open_led(&b);
@@ -127,8 +124,7 @@ static void what_nobody_has_sealed_ends_it(void **state) {
 
 /* With whole nodes. The follower closes its spare stream during a partition, and the leader does not hear
  * that. */
-static void a_leader_that_returns_offers_a_new_stream(void **state) {
-  (void)state;
+TEST(a_leader_that_returns_offers_a_new_stream) {
   struct world *w = world_new_formed(&(struct world_options){.seed = 1, .nodes = 3, .durable = true});
   const int first = world_leader(w), second = (first + 1) % 3, follower = (first + 2) % 3;
   WORLD_UNTIL(w, node_can_forward(world_node(w, follower)), 1000);
@@ -141,14 +137,4 @@ static void a_leader_that_returns_offers_a_new_stream(void **state) {
   WORLD_UNTIL(w, world_leader(w) == first && world_is_formed(w), 2000);
   WORLD_UNTIL(w, node_can_forward(world_node(w, follower)), 1000);
   world_free(w);
-}
-
-UNIT(writes) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_write_waits_for_the_stream_and_is_answered),
-      cmocka_unit_test(only_the_leader_gets_writes),
-      cmocka_unit_test(what_nobody_has_sealed_ends_it),
-      cmocka_unit_test(a_leader_that_returns_offers_a_new_stream),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

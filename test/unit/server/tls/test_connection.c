@@ -3,13 +3,8 @@
 #include "certificates.h"
 #include "tls/tls.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdint.h>
 #include <stdlib.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -63,13 +58,12 @@ static void talk(struct side *client, struct side *server, size_t piece) {
   }
 }
 
-static void any_pieces_will_do(void **state) {
+TEST(any_pieces_will_do) {
   struct certificate certificate = certificate_make("db1.test", -DAY_S, DAY_S);
   struct tls_identity *identity = identity_of(&certificate);
   struct tls_authorities *authorities = trust(&certificate);
   static const size_t pieces[] = {1, 2, 3, 5, 7, 64, 1000, 100000};
   char *large = malloc(100000);
-  (void)state;
   memset(large, 'x', 100000);
   for (size_t i = 0; i < sizeof pieces / sizeof *pieces; i++) {
     struct side client = {.tls = tls_connect(authorities, "db1.test")},
@@ -129,11 +123,10 @@ static bool say_hello(struct side *client, struct side *server, size_t at, bool 
   return false;
 }
 
-static void any_byte_may_be_the_last_or_wrong(void **state) {
+TEST(any_byte_may_be_the_last_or_wrong) {
   struct certificate certificate = certificate_make("db1.test", -DAY_S, DAY_S);
   struct tls_identity *identity = identity_of(&certificate);
   struct tls_authorities *authorities = trust(&certificate);
-  (void)state;
   for (int is_changed = 0; is_changed < 2; is_changed++) {
     bool is_there = true;
     for (size_t at = 0; is_there; at++) {
@@ -152,7 +145,7 @@ static void any_byte_may_be_the_last_or_wrong(void **state) {
   certificate_close(&certificate);
 }
 
-static void strangers_are_refused(void **state) {
+TEST(strangers_are_refused) {
   struct certificate certificate = certificate_make("db1.test", -DAY_S, DAY_S),
                      other = certificate_make("db1.test", -DAY_S, DAY_S),
                      expired = certificate_make("db1.test", -2 * DAY_S, -DAY_S),
@@ -170,7 +163,6 @@ static void strangers_are_refused(void **state) {
       {&expired, &expired, "db1.test", "certificate has expired"},
       {&certificate, &other, "db1.test", "self-signed certificate"},
   };
-  (void)state;
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
     struct tls_identity *identity = identity_of(cases[i].server);
     struct tls_authorities *authorities = trust(cases[i].trusted);
@@ -193,13 +185,4 @@ static void strangers_are_refused(void **state) {
   certificate_close(&other);
   certificate_close(&expired);
   certificate_close(&address);
-}
-
-UNIT(connection) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(any_pieces_will_do),
-      cmocka_unit_test(any_byte_may_be_the_last_or_wrong),
-      cmocka_unit_test(strangers_are_refused),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,13 +3,7 @@
 #include "certificates.h"
 #include "tls/tls.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <time.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -32,7 +26,7 @@ static struct tls_identity *identity_of(struct chain chain) {
   return identity;
 }
 
-static void the_better_one_stays(void **state) {
+TEST(the_better_one_stays) {
   struct certificate root = certificate_issue((struct certificate_order){.subject = "root"}),
                      first = certificate_issue((struct certificate_order){.subject = "1", .issuer = &root}),
                      second = certificate_issue((struct certificate_order){.subject = "2", .issuer = &root}),
@@ -81,7 +75,6 @@ static void the_better_one_stays(void **state) {
       {expired, nameless, "db1", NULL},
       {of_clients, nameless, "db1", NULL},
   };
-  (void)state;
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
     struct tls_identity *current = identity_of(cases[i].current), *renewed = identity_of(cases[i].renewed);
     char why[TLS_WHY_BYTES] = "";
@@ -95,9 +88,4 @@ static void the_better_one_stays(void **state) {
   certificate_close(&first);
   certificate_close(&second);
   certificate_close(&over);
-}
-
-UNIT(flaws) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(the_better_one_stays)};
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,13 +2,7 @@
 #include "certificates.h"
 #include "tls/tls.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <time.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -20,13 +14,12 @@ static struct tls_identity *read_pair(struct slice text, struct slice key, char 
   return tls_identity_new(&texts[0], &texts[1], why);
 }
 
-static void faults(void **state) {
+TEST(faults) {
   struct certificate one = certificate_make("db1.test", -DAY_S, DAY_S),
                      two = certificate_make("db2.test", 0, 1);
   const struct slice text = slice_of_bytes(&one.text), key = slice_of_bytes(&one.key), none = {"", 0};
   struct bytes chain = {0};
   char why[TLS_WHY_BYTES];
-  (void)state;
   bytes_append_slice(&chain, text);
   bytes_append_slice(&chain, slice_of_bytes(&two.text));
   const struct {
@@ -56,7 +49,7 @@ static void faults(void **state) {
   certificate_close(&two);
 }
 
-static void mistakes_are_named(void **state) {
+TEST(mistakes_are_named) {
   struct certificate weak = certificate_issue((struct certificate_order){.subject = "weak", .rsa_bits = 512}),
                      one = certificate_make("db1.test", -DAY_S, DAY_S),
                      two = certificate_make("db2.test", -DAY_S, DAY_S);
@@ -84,7 +77,6 @@ static void mistakes_are_named(void **state) {
       {{"-----BEGIN CERTIFICATE-----\\nMIIB", ""}, 0, "line breaks are written as"},
       {{"-----BEGIN CERTIFICATE REQUEST-----\n", ""}, 0, "signing request"},
   };
-  (void)state;
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
     struct bytes file = {0};
     char why[TLS_WHY_BYTES];
@@ -101,22 +93,20 @@ static void mistakes_are_named(void **state) {
 }
 
 /* A renewal may be read while it is written. */
-static void every_beginning(void **state) {
+TEST(every_beginning) {
   struct certificate one = certificate_make("db1.test", -DAY_S, DAY_S);
   const struct slice text = slice_of_bytes(&one.text), key = slice_of_bytes(&one.key);
   char why[TLS_WHY_BYTES];
-  (void)state;
   /* The last line end may lack. */
   for (size_t n = 0; n < text.n - 1; n++) assert_null(read_pair((struct slice){text.at, n}, key, why));
   for (size_t n = 0; n < key.n - 1; n++) assert_null(read_pair(text, (struct slice){key.at, n}, why));
   certificate_close(&one);
 }
 
-static void what_it_says(void **state) {
+TEST(what_it_says) {
   struct certificate one = certificate_make("db1.test", -DAY_S, DAY_S), two = certificate_make("::1", 0, 1);
   const int64_t now = (int64_t)time(NULL);
   char why[TLS_WHY_BYTES];
-  (void)state;
   struct tls_identity *a = read_pair(slice_of_bytes(&one.text), slice_of_bytes(&one.key), why),
                       *b = read_pair(slice_of_bytes(&two.text), slice_of_bytes(&two.key), why),
                       *again = read_pair(slice_of_bytes(&one.text), slice_of_bytes(&one.key), why);
@@ -130,14 +120,4 @@ static void what_it_says(void **state) {
   tls_identity_free(again);
   certificate_close(&one);
   certificate_close(&two);
-}
-
-UNIT(identity) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(faults),
-      cmocka_unit_test(mistakes_are_named),
-      cmocka_unit_test(every_beginning),
-      cmocka_unit_test(what_it_says),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

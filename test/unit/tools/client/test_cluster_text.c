@@ -2,12 +2,7 @@
  * terminal and cannot harm it. Method: answers of a node in, text out. */
 #include "client/cluster_view.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdint.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -62,8 +57,7 @@ static void assert_summary(const char *body, const char *expected) {
 /* ---- The table ---- */
 
 /* Names as they are by default, and addresses of a private network: 80 columns. */
-static void a_usual_table(void **state) {
-  (void)state;
+TEST(a_usual_table) {
   assert_members(
       "{\"cluster_id\":\"f\",\"size\":3,\"self\":\"dd8e5bdfc4ae8c3c\",\"leader\":{\"id\":"
       "\"dd8e5bdfc4ae8c3c\"},"
@@ -88,8 +82,7 @@ static void a_usual_table(void **state) {
 }
 
 /* Nodes of other versions say less. */
-static void what_is_missing_is_left_open(void **state) {
-  (void)state;
+TEST(what_is_missing_is_left_open) {
   assert_members(
       "{\"self\":\"1\",\"leader\":{\"id\":\"1\"},\"members\":[{\"id\":\"1\",\"role\":\"voter\"},{}]}",
       "NAME  ID  ROLE     HTTP  CONTACT  LOG\n"
@@ -98,8 +91,7 @@ static void what_is_missing_is_left_open(void **state) {
       "1 voter; none may fail\n");
 }
 
-static void a_follower_says_that_it_is_one(void **state) {
-  (void)state;
+TEST(a_follower_says_that_it_is_one) {
   assert_members("{\"self\":\"2\",\"leader\":{\"id\":\"1\"},\"members\":[" A "," B "]}",
                  "NAME  ID  ROLE    HTTP            CONTACT  LOG\n"
                  "a     1   leader  127.0.0.1:8001  up         9\n"
@@ -115,14 +107,12 @@ static void a_follower_says_that_it_is_one(void **state) {
                  "this is the cluster as seen by the node b\n");
 }
 
-static void a_node_without_a_cluster(void **state) {
-  (void)state;
+TEST(a_node_without_a_cluster) {
   assert_members("{\"cluster_id\":null,\"self\":\"1\",\"leader\":null,\"members\":[]}",
                  "The node has not joined a cluster yet.\n");
 }
 
-static void names_cannot_harm_a_terminal(void **state) {
-  (void)state;
+TEST(names_cannot_harm_a_terminal) {
   assert_members("{\"self\":\"1\",\"leader\":{\"id\":\"1\"},\"members\":["
                  "{\"id\":\"1\",\"name\":\"a\\u001b[2J\\n\\u007f\\u009b\\u202eb\",\"role\":\"voter\","
                  "\"waits_for\":\"\\u001b]0;x\\u0007\"}]}",
@@ -132,8 +122,7 @@ static void names_cannot_harm_a_terminal(void **state) {
                  "a?[2J????b: ?]0;x?\n");
 }
 
-static void silence_in_units_for_people(void **state) {
-  (void)state;
+TEST(silence_in_units_for_people) {
   static const struct {
     unsigned long long ms;
     const char *text;
@@ -154,8 +143,7 @@ static void silence_in_units_for_people(void **state) {
 }
 
 /* Nodes before 0.2.0 send no summary. */
-static void how_many_may_fail(void **state) {
-  (void)state;
+TEST(how_many_may_fail) {
   assert_summary(CLUSTER("1", A), "size 1, 1 voter; none may fail\n");
   assert_summary(CLUSTER("2", A "," B), "size 2, 2 voters; none may fail\n");
   assert_summary(CLUSTER("3", A "," B "," C), "size 3, 3 voters; 1 may fail\n");
@@ -178,8 +166,7 @@ static void assert_changes(const char *before, const char *after, const char *ex
   cluster_view_close(&later);
 }
 
-static void changes_are_told(void **state) {
-  (void)state;
+TEST(changes_are_told) {
   assert_changes(CLUSTER("3", A "," B), CLUSTER("3", B "," A), "");
   assert_changes(CLUSTER("3", A "," B "," D), CLUSTER("4", A "," B "," D_VOTES),
                  "size 4, was 3\nd is now a voter\n");
@@ -188,8 +175,7 @@ static void changes_are_told(void **state) {
 }
 
 /* A node with an empty disk comes back as another member. */
-static void a_name_may_stay_when_a_member_goes(void **state) {
-  (void)state;
+TEST(a_name_may_stay_when_a_member_goes) {
   assert_changes(CLUSTER("2", A "," MEMBER("3", "d", "voter", "")), CLUSTER("2", A "," D),
                  "d (3) was removed from the cluster\nd has joined\n");
 }
@@ -205,8 +191,7 @@ static void assert_awaited(const char *body, bool under_way, const char *expecte
   cluster_view_close(&view);
 }
 
-static void what_is_awaited_is_told(void **state) {
-  (void)state;
+TEST(what_is_awaited_is_told) {
   assert_awaited(CLUSTER("2", A "," B), false, "");
   assert_awaited(CLUSTER("4", A "," B "," D "," E), true, "waiting for 2 more voters (d, e)\n");
   assert_awaited(CLUSTER("3", A "," D), true, "waiting for 2 more voters (d); start 1 more node\n");
@@ -219,29 +204,11 @@ static void what_is_awaited_is_told(void **state) {
   assert_awaited(CLUSTER("null", A "," D), false, "");
 }
 
-static void what_is_no_answer_is_refused(void **state) {
-  (void)state;
+TEST(what_is_no_answer_is_refused) {
   const char *bodies[] = {"", "{", "[]", "{}", "{\"members\":{}}"};
   for (size_t i = 0; i < sizeof bodies / sizeof *bodies; i++) {
     struct cluster_view view;
     assert_int_equal(cluster_view_parse(&view, slice_of(bodies[i])), CORACLE_EMALFORMED);
     cluster_view_close(&view);
   }
-}
-
-UNIT(cluster_text) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_usual_table),
-      cmocka_unit_test(what_is_missing_is_left_open),
-      cmocka_unit_test(a_follower_says_that_it_is_one),
-      cmocka_unit_test(a_node_without_a_cluster),
-      cmocka_unit_test(names_cannot_harm_a_terminal),
-      cmocka_unit_test(silence_in_units_for_people),
-      cmocka_unit_test(how_many_may_fail),
-      cmocka_unit_test(changes_are_told),
-      cmocka_unit_test(a_name_may_stay_when_a_member_goes),
-      cmocka_unit_test(what_is_awaited_is_told),
-      cmocka_unit_test(what_is_no_answer_is_refused),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

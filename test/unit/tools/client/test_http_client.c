@@ -9,15 +9,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <netdb.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -117,8 +112,7 @@ static void assert_body(const char *expected) {
   assert_true(slice_is(slice_of_bytes(&reply.body), expected));
 }
 
-static void a_write_and_its_answer(void **state) {
-  (void)state;
+TEST_WITH(a_write_and_its_answer, open_server, close_server) {
   begin("PUT", "{\"seats\":2}");
   receive("\r\n\r\n{\"seats\":2}");
   assert_true(strncmp(request, "PUT /v1/collections/boats HTTP/1.1\r\n", 36) == 0);
@@ -135,8 +129,7 @@ static void a_write_and_its_answer(void **state) {
 }
 
 /* A redirect, because the demo wants to show it. */
-static void a_redirect_is_an_answer(void **state) {
-  (void)state;
+TEST_WITH(a_redirect_is_an_answer, open_server, close_server) {
   begin("POST", "{}");
   receive("\r\n\r\n{}");
   answer("HTTP/1.1 307 Temporary Redirect\r\nLocation: http://127.0.0.1:1/x\r\nContent-Length: 0\r\n\r\n");
@@ -145,12 +138,11 @@ static void a_redirect_is_an_answer(void **state) {
 }
 
 /* A proxy may have put both challenges into one field. */
-static void credentials_and_the_nonce_for_them(void **state) {
+TEST_WITH(credentials_and_the_nonce_for_them, open_server, close_server) {
   static const char *const challenges[] = {
       "WWW-Authenticate: Bearer realm=\"coracle\"\r\nWWW-Authenticate: Coracle-Secret nonce=\"0a1b\"\r\n",
       "www-authenticate: Bearer realm=\"coracle\", Coracle-Secret nonce=\"0a1b\"\r\n",
       "WWW-Authenticate: Coracle-Secret nonce=\"0a1b\r\n", ""};
-  (void)state;
   for (size_t i = 0; i < sizeof challenges / sizeof *challenges; i++) {
     const struct http_client_call call = {
         .method = "GET", .url = url, .authorization = "Bearer abc", .timeout_ms = 20000};
@@ -166,8 +158,7 @@ static void credentials_and_the_nonce_for_them(void **state) {
   }
 }
 
-static void a_connection_is_kept(void **state) {
-  (void)state;
+TEST_WITH(a_connection_is_kept, open_server, close_server) {
   begin("GET", NULL);
   receive("\r\n\r\n");
   answer("HTTP/1.1 200 OK\r\nETag: \"1\"\r\nContent-Length: 1\r\n\r\nx");
@@ -182,8 +173,7 @@ static void a_connection_is_kept(void **state) {
   assert_body("");
 }
 
-static void a_head_has_no_body(void **state) {
-  (void)state;
+TEST_WITH(a_head_has_no_body, open_server, close_server) {
   begin("HEAD", NULL);
   receive("\r\n\r\n");
   assert_true(strncmp(request, "HEAD ", 5) == 0);
@@ -191,8 +181,7 @@ static void a_head_has_no_body(void **state) {
   assert_int_equal(reply.status, 200);
 }
 
-static void a_refused_connection_is_told(void **state) {
-  (void)state;
+TEST_WITH(a_refused_connection_is_told, open_server, close_server) {
   close(listener);
   listener = -1;
   begin("GET", NULL);
@@ -201,8 +190,7 @@ static void a_refused_connection_is_told(void **state) {
   assert_no_reply(strerror(ECONNREFUSED));
 }
 
-static void a_cut_answer_is_none(void **state) {
-  (void)state;
+TEST_WITH(a_cut_answer_is_none, open_server, close_server) {
   begin("GET", NULL);
   receive("\r\n\r\n");
   say("HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nhalf");
@@ -213,16 +201,14 @@ static void a_cut_answer_is_none(void **state) {
 }
 
 /* One that ends with the connection could be half of it. */
-static void an_answer_without_an_end_is_none(void **state) {
-  (void)state;
+TEST_WITH(an_answer_without_an_end_is_none, open_server, close_server) {
   begin("GET", NULL);
   receive("\r\n\r\n");
   answer("HTTP/1.1 200 OK\r\n\r\nwhole?");
   assert_no_reply("does not state its length");
 }
 
-static void a_chunked_answer_comes_bit_by_bit(void **state) {
-  (void)state;
+TEST_WITH(a_chunked_answer_comes_bit_by_bit, open_server, close_server) {
   static const char *const pieces[] = {"HTTP/1.1 200 OK\r\nTransfer-Enc", "oding: chunked\r\n\r\n5\r\nah",
                                        "oy \r\n", "3\r\nyou\r\n0\r\n"};
   begin("GET", NULL);
@@ -238,8 +224,7 @@ static void a_chunked_answer_comes_bit_by_bit(void **state) {
 
 /* ---- Servers that close ---- */
 
-static void a_server_may_close_behind_its_answer(void **state) {
-  (void)state;
+TEST_WITH(a_server_may_close_behind_its_answer, open_server, close_server) {
   for (int said = 0; said < 2; said++) {
     begin("POST", "{}");
     receive("\r\n\r\n{}"); /* on a new connection each time */
@@ -261,16 +246,14 @@ static void close_under_the_next(const char *method, const char *json, const cha
   request_n = 0;
 }
 
-static void what_does_no_harm_twice_is_asked_again(void **state) {
-  (void)state;
+TEST_WITH(what_does_no_harm_twice_is_asked_again, open_server, close_server) {
   close_under_the_next("PUT", "{}", "\r\n\r\n{}");
   receive("\r\n\r\n{}");
   answer("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n");
   assert_int_equal(reply.status, 200);
 }
 
-static void a_post_is_not_asked_again(void **state) {
-  (void)state;
+TEST_WITH(a_post_is_not_asked_again, open_server, close_server) {
   close_under_the_next("POST", "{}", "\r\n\r\n{}");
   finish();
   assert_no_reply("without a response");
@@ -285,8 +268,7 @@ static char *large_json(size_t n) {
   return json;
 }
 
-static void a_large_body_each_way(void **state) {
-  (void)state;
+TEST_WITH(a_large_body_each_way, open_server, close_server) {
   enum { LARGE = 8 << 20 };
   char *json = large_json(LARGE), *echo = memory_alloc(LARGE), head[80];
   size_t head_n = 0, taken_n = 0, sent_n = 0;
@@ -323,8 +305,7 @@ static void a_large_body_each_way(void **state) {
   free(echo);
 }
 
-static void an_answer_over_the_limit_is_none(void **state) {
-  (void)state;
+TEST_WITH(an_answer_over_the_limit_is_none, open_server, close_server) {
   char head[80];
   begin("GET", NULL);
   receive("\r\n\r\n");
@@ -335,8 +316,7 @@ static void an_answer_over_the_limit_is_none(void **state) {
 }
 
 /* A server may refuse a body at its head, and read no more of it. */
-static void an_answer_may_come_before_the_end_of_the_request(void **state) {
-  (void)state;
+TEST_WITH(an_answer_may_come_before_the_end_of_the_request, open_server, close_server) {
   char *json = large_json(32 << 20);
   begin("PUT", json);
   while (!is_connected()) assert_false(http_client_turn(client, &listener, 1, TURN_MS));
@@ -394,8 +374,7 @@ static void begin_stream(const char *text) {
   http_client_start(client, &call, &reply);
 }
 
-static void a_stream_each_way(void **state) {
-  (void)state;
+TEST_WITH(a_stream_each_way, open_server, close_server) {
   streamed.rewinds = 0;
   begin_stream("ahoy");
   receive("\r\n\r\n3\r\naho\r\n1\r\ny\r\n0\r\n\r\n");
@@ -419,8 +398,7 @@ static void a_stream_each_way(void **state) {
 }
 
 /* Why it is refused is for people, and no part of what was asked for. */
-static void a_refusal_is_gathered(void **state) {
-  (void)state;
+TEST_WITH(a_refusal_is_gathered, open_server, close_server) {
   streamed.rewinds = 0;
   begin_stream("ahoy");
   while (!is_connected()) assert_false(http_client_turn(client, NULL, 0, TURN_MS));
@@ -430,8 +408,7 @@ static void a_refusal_is_gathered(void **state) {
   assert_int_equal(streamed.came.n, 0);
 }
 
-static void a_stream_that_ends_early_is_none(void **state) {
-  (void)state;
+TEST_WITH(a_stream_that_ends_early_is_none, open_server, close_server) {
   streamed.rewinds = 0;
   begin_stream("");
   receive("0\r\n\r\n");
@@ -449,8 +426,7 @@ static void a_stream_that_ends_early_is_none(void **state) {
 
 /* ---- Hosts ---- */
 
-static void an_ipv6_address_in_brackets(void **state) {
-  (void)state;
+TEST_WITH(an_ipv6_address_in_brackets, open_server, close_server) {
   struct sockaddr_in6 address = {.sin6_family = AF_INET6, .sin6_addr = IN6ADDR_LOOPBACK_INIT};
   close(listener);
   if (!listen_at(AF_INET6, (struct sockaddr *)&address, sizeof address)) SKIP("there is no IPv6 here");
@@ -463,8 +439,7 @@ static void an_ipv6_address_in_brackets(void **state) {
 }
 
 /* Where localhost is ::1 first, nobody listens there. */
-static void a_name_with_several_addresses(void **state) {
-  (void)state;
+TEST_WITH(a_name_with_several_addresses, open_server, close_server) {
   struct addrinfo *found;
   if (getaddrinfo("localhost", NULL, NULL, &found) != 0) SKIP("localhost has no address here");
   freeaddrinfo(found);
@@ -475,8 +450,7 @@ static void a_name_with_several_addresses(void **state) {
   assert_int_equal(reply.status, 204);
 }
 
-static void a_url_that_is_none(void **state) {
-  (void)state;
+TEST_WITH(a_url_that_is_none, open_server, close_server) {
   snprintf(url, sizeof url, "ftp://127.0.0.1/");
   begin("GET", NULL);
   finish();
@@ -485,16 +459,14 @@ static void a_url_that_is_none(void **state) {
 
 /* ---- Waiting ---- */
 
-static void silence_ends_at_the_timeout(void **state) {
-  (void)state;
+TEST_WITH(silence_ends_at_the_timeout, open_server, close_server) {
   const struct http_client_call call = {.method = "GET", .url = url, .timeout_ms = 50};
   http_client_start(client, &call, &reply);
   finish();
   assert_no_reply("timed out after 50 ms");
 }
 
-static void the_next_request_replaces_one_under_way(void **state) {
-  (void)state;
+TEST_WITH(the_next_request_replaces_one_under_way, open_server, close_server) {
   begin("GET", NULL);
   receive("\r\n\r\n");
   hang_up();
@@ -504,8 +476,7 @@ static void the_next_request_replaces_one_under_way(void **state) {
   assert_int_equal(reply.status, 200);
 }
 
-static void no_proxy_comes_between(void **state) {
-  (void)state;
+TEST_WITH(no_proxy_comes_between, open_server, close_server) {
   setenv("http_proxy", "http://127.0.0.1:1", 1);
   begin("GET", NULL);
   receive("\r\n\r\n");
@@ -514,8 +485,7 @@ static void no_proxy_comes_between(void **state) {
   assert_int_equal(reply.status, 200);
 }
 
-static void other_descriptors_wake_it(void **state) {
-  (void)state;
+TEST_WITH(other_descriptors_wake_it, open_server, close_server) {
   int ends[2];
   assert_int_equal(pipe(ends), 0);
   begin("GET", NULL);
@@ -525,36 +495,4 @@ static void other_descriptors_wake_it(void **state) {
   assert_false(http_client_turn(client, ends, 1, 600000));
   close(ends[0]);
   close(ends[1]);
-}
-
-UNIT(http_client) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, open_server, close_server)
-  const struct CMUnitTest tests[] = {
-      TEST(a_write_and_its_answer),
-      TEST(a_redirect_is_an_answer),
-      TEST(credentials_and_the_nonce_for_them),
-      TEST(a_connection_is_kept),
-      TEST(a_head_has_no_body),
-      TEST(a_refused_connection_is_told),
-      TEST(a_cut_answer_is_none),
-      TEST(an_answer_without_an_end_is_none),
-      TEST(a_chunked_answer_comes_bit_by_bit),
-      TEST(a_server_may_close_behind_its_answer),
-      TEST(what_does_no_harm_twice_is_asked_again),
-      TEST(a_post_is_not_asked_again),
-      TEST(a_large_body_each_way),
-      TEST(a_stream_each_way),
-      TEST(a_refusal_is_gathered),
-      TEST(a_stream_that_ends_early_is_none),
-      TEST(an_answer_over_the_limit_is_none),
-      TEST(an_answer_may_come_before_the_end_of_the_request),
-      TEST(an_ipv6_address_in_brackets),
-      TEST(a_name_with_several_addresses),
-      TEST(a_url_that_is_none),
-      TEST(silence_ends_at_the_timeout),
-      TEST(the_next_request_replaces_one_under_way),
-      TEST(no_proxy_comes_between),
-      TEST(other_descriptors_wake_it),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,12 +2,7 @@
  * Method: one row for each form. */
 #include "client/http_url.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdint.h>
 #include <strings.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -45,8 +40,7 @@ static const char *const bad[] = {
     "http://127.0.0.1/\xc3\xa4",
 };
 
-static void urls_are_taken_apart(void **state) {
-  (void)state;
+TEST(urls_are_taken_apart) {
   for (size_t i = 0; i < sizeof good / sizeof *good; i++) {
     struct http_url url;
     assert_int_equal(http_url_parse(good[i].url, &url), 0);
@@ -58,8 +52,7 @@ static void urls_are_taken_apart(void **state) {
   }
 }
 
-static void others_are_refused(void **state) {
-  (void)state;
+TEST(others_are_refused) {
   for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
     struct http_url url;
     if (http_url_parse(bad[i], &url) != CORACLE_EMALFORMED) fail_msg("taken: %s", bad[i]);
@@ -67,8 +60,7 @@ static void others_are_refused(void **state) {
 }
 
 /* A host's name has 253 bytes at most (RFC 1035), but a URL may have any. */
-static void a_long_host_is_refused(void **state) {
-  (void)state;
+TEST(a_long_host_is_refused) {
   char text[HTTP_URL_AUTHORITY_MAX + 16] = "http://";
   struct http_url url;
   memset(text + 7, 'a', HTTP_URL_AUTHORITY_MAX);
@@ -79,7 +71,7 @@ static void a_long_host_is_refused(void **state) {
 
 /* ---- Nodes ---- */
 
-static void nodes_in_short(void **state) {
+TEST(nodes_in_short) {
   static const struct {
     const char *text, *node, *url; /* NULL: it is none */
   } rows[] = {
@@ -96,7 +88,6 @@ static void nodes_in_short(void **state) {
       {"", NULL, NULL},
   };
   struct bytes url = {0};
-  (void)state;
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
     char node[HTTP_NODE_MAX];
     const bool is_node = http_node_read(rows[i].text, node);
@@ -110,7 +101,7 @@ static void nodes_in_short(void **state) {
 }
 
 /* A command that speaks TLS follows no node to another that has none, unless that is on this host. */
-static void tls_is_not_left(void **state) {
+TEST(tls_is_not_left) {
   static const struct {
     const char *node, *next;
     bool may;
@@ -127,17 +118,7 @@ static void tls_is_not_left(void **state) {
       {"https://db1:8001", "localhost:8001", true},
       {"https://db1:8001", "", false},
   };
-  (void)state;
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
     if (http_node_may_lead_to(rows[i].node, rows[i].next) != rows[i].may)
       fail_msg("%s to %s", rows[i].node, rows[i].next);
-}
-
-UNIT(http_url) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(urls_are_taken_apart),   cmocka_unit_test(others_are_refused),
-      cmocka_unit_test(a_long_host_is_refused), cmocka_unit_test(nodes_in_short),
-      cmocka_unit_test(tls_is_not_left),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

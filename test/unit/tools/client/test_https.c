@@ -9,15 +9,10 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -113,8 +108,8 @@ static void assert_no_reply(const char *because) {
 
 /* ---- Set-up ---- */
 
-static int make_certificate(void **state) {
-  (void)state;
+static int make_certificate(void) {
+  strcpy(authority + strlen(authority) - strlen("XXXXXX"), "XXXXXX");
   certificate = certificate_make("127.0.0.1", -DAY_S, DAY_S);
   const int fd = mkstemp(authority);
   const ssize_t n = write(fd, certificate.text.data, certificate.text.n);
@@ -122,8 +117,7 @@ static int make_certificate(void **state) {
   return n == (ssize_t)certificate.text.n ? 0 : -1;
 }
 
-static int drop_certificate(void **state) {
-  (void)state;
+static int drop_certificate(void) {
   certificate_close(&certificate);
   return unlink(authority);
 }
@@ -132,6 +126,7 @@ static int open_server(void **state) {
   struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
   socklen_t n = sizeof address;
   (void)state;
+  if (make_certificate() != 0) return -1;
   listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
   connection = -1;
   connections_n = 0;
@@ -153,13 +148,12 @@ static int close_server(void **state) {
   bytes_close(&out);
   http_client_reply_close(&reply);
   http_client_free(client);
-  return 0;
+  return drop_certificate();
 }
 
 /* ---- Exchanges ---- */
 
-static void requests_on_one_connection(void **state) {
-  (void)state;
+TEST_WITH(requests_on_one_connection, open_server, close_server) {
   for (int i = 0; i < 3; i++) {
     begin("PUT", "{\"a\":1}");
     hear("\r\n\r\n{\"a\":1}");
@@ -173,8 +167,7 @@ static void requests_on_one_connection(void **state) {
 }
 
 /* The server has said that it ends, and that is seen before the next request is sent. */
-static void a_connection_that_has_ended_is_not_used(void **state) {
-  (void)state;
+TEST_WITH(a_connection_that_has_ended_is_not_used, open_server, close_server) {
   for (int i = 0; i < 2; i++) {
     begin("POST", "{}");
     hear("\r\n\r\n{}");
@@ -188,8 +181,7 @@ static void a_connection_that_has_ended_is_not_used(void **state) {
   assert_int_equal(connections_n, 2);
 }
 
-static void large_bodies(void **state) {
-  (void)state;
+TEST_WITH(large_bodies, open_server, close_server) {
   char *json = memory_alloc(LARGE + 1);
   for (size_t i = 0; i < LARGE; i++) json[i] = (char)('0' + i % 10);
   memcpy(json + LARGE - 4, "last", 5);
@@ -238,11 +230,10 @@ static bool write_body(void *context, struct slice piece) {
   return true;
 }
 
-static void streams(void **state) {
+TEST_WITH(streams, open_server, close_server) {
   static const struct http_client_stream stream = {
       .type = "text/a", .rewind = rewind_body, .read = read_body, .write = write_body};
   const struct http_client_call call = {.method = "POST", .url = url, .stream = &stream, .timeout_ms = 20000};
-  (void)state;
   http_client_start(client, &call, &reply);
   while (heard.n < 5 || memcmp(heard.data + heard.n - 5, "0\r\n\r\n", 5) != 0) {
     assert_false(http_client_turn(client, &listener, 1, connection < 0 ? TURN_MS : 0));
@@ -263,8 +254,7 @@ static void streams(void **state) {
 /* Somebody on the way can end a connection, but not say that the server has ended it. Neither is a whole
  * answer.
  */
-static void a_cut_answer_is_none(void **state) {
-  (void)state;
+TEST_WITH(a_cut_answer_is_none, open_server, close_server) {
   for (int says_end = 0; says_end < 2; says_end++) {
     begin("POST", "{}");
     hear("\r\n\r\n{}");
@@ -278,7 +268,7 @@ static void a_cut_answer_is_none(void **state) {
   }
 }
 
-static void servers_that_are_not_trusted(void **state) {
+TEST_WITH(servers_that_are_not_trusted, open_server, close_server) {
   static const struct {
     const char *host;
     long from_s, until_s;
@@ -289,7 +279,6 @@ static void servers_that_are_not_trusted(void **state) {
       {"127.0.0.1", -DAY_S, -60, "certificate has expired", "renew the certificate"},
       {"127.0.0.1", 3600, DAY_S, "certificate is not yet valid", "clocks"},
   };
-  (void)state;
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
     struct certificate shown = certificate_make(rows[i].host, rows[i].from_s, rows[i].until_s);
     char trusted[] = "trusted-XXXXXX";
@@ -311,8 +300,7 @@ static void servers_that_are_not_trusted(void **state) {
   }
 }
 
-static void a_file_of_authorities_that_is_none(void **state) {
-  (void)state;
+TEST_WITH(a_file_of_authorities_that_is_none, open_server, close_server) {
   http_client_free(client);
   client = http_client_new("no such file");
   begin("GET", NULL);
@@ -321,8 +309,7 @@ static void a_file_of_authorities_that_is_none(void **state) {
   assert_int_equal(connections_n, 0);
 }
 
-static void a_server_without_tls(void **state) {
-  (void)state;
+TEST_WITH(a_server_without_tls, open_server, close_server) {
   tls_identity_free(identity);
   identity = NULL;
   begin("GET", NULL);
@@ -344,26 +331,9 @@ static void a_server_without_tls(void **state) {
   assert_no_reply("closed the connection before TLS was set up");
 }
 
-static void silence_ends_at_the_timeout(void **state) {
-  (void)state;
+TEST_WITH(silence_ends_at_the_timeout, open_server, close_server) {
   const struct http_client_call call = {.method = "GET", .url = url, .timeout_ms = 50};
   http_client_start(client, &call, &reply);
   while (!http_client_turn(client, NULL, 0, TURN_MS)) continue;
   assert_no_reply("timed out after 50 ms");
-}
-
-UNIT(https) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, open_server, close_server)
-  const struct CMUnitTest tests[] = {
-      TEST(requests_on_one_connection),
-      TEST(a_connection_that_has_ended_is_not_used),
-      TEST(large_bodies),
-      TEST(streams),
-      TEST(a_cut_answer_is_none),
-      TEST(servers_that_are_not_trusted),
-      TEST(a_file_of_authorities_that_is_none),
-      TEST(a_server_without_tls),
-      TEST(silence_ends_at_the_timeout),
-  };
-  return cmocka_run_group_tests(tests, make_certificate, drop_certificate);
 }

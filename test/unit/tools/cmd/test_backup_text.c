@@ -1,12 +1,7 @@
 /* Goal: the commands count and verify a backup whatever its pieces are, and notice every changed byte. */
 #include "cmd/backup_text.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdint.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -35,8 +30,7 @@ static struct bytes with_checksum(const char *lines, uint64_t documents) {
   return all;
 }
 
-static void pieces_of_any_size(void **state) {
-  (void)state;
+TEST(pieces_of_any_size) {
   struct bytes all = with_checksum(OTHERS LINES, 2);
   for (size_t size = 1; size <= all.n; size++) {
     const struct backup_text text = scan(slice_of_bytes(&all), size);
@@ -52,8 +46,7 @@ static void pieces_of_any_size(void **state) {
 
 /* Every byte gets every other value, in an empty backup too. Only the final line end may become other white
  * space. */
-static void every_changed_byte_is_noticed(void **state) {
-  (void)state;
+TEST(every_changed_byte_is_noticed) {
   for (int documents = 0; documents <= 2; documents += 2) {
     struct bytes all = with_checksum(documents > 0 ? OTHERS LINES : "", (uint64_t)documents);
     for (size_t at = 0; at + 1 < all.n; at++) {
@@ -65,8 +58,7 @@ static void every_changed_byte_is_noticed(void **state) {
   }
 }
 
-static void files_and_what_is_wrong_with_them(void **state) {
-  (void)state;
+TEST(files_and_what_is_wrong_with_them) {
   static const struct {
     const char *text, *fault;
   } cases[] = {
@@ -90,13 +82,4 @@ static void files_and_what_is_wrong_with_them(void **state) {
     if (cases[i].fault == NULL ? fault != NULL : fault == NULL || strstr(fault, cases[i].fault) == NULL)
       fail_msg("%s: %s", cases[i].text, fault != NULL ? fault : "nothing");
   }
-}
-
-UNIT(backup_text) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(pieces_of_any_size),
-      cmocka_unit_test(every_changed_byte_is_noticed),
-      cmocka_unit_test(files_and_what_is_wrong_with_them),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

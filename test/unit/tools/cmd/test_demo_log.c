@@ -3,12 +3,7 @@
  * pipes give them, and a clock that is a number. */
 #include "cmd/demo/demo.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdint.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -53,8 +48,7 @@ static void assert_none(uint64_t now_ms) {
   assert_null(demo_log_next(&demo_log, now_ms));
 }
 
-static void a_record_is_decoded_from_pieces(void **state) {
-  (void)state;
+TEST_WITH(a_record_is_decoded_from_pieces, open_log, close_log) {
   feed(1, "{\"time\":\"2026-11-23T06:10:39.123Z\",\"level\":\"info\",\"eve", 0);
   feed(1, "nt\":\"step_4\",\"msg\":\"any words\"}\n", 0);
   struct demo_line *line = demo_log_next(&demo_log, DEMO_NEWS_HOLD_MS);
@@ -63,8 +57,7 @@ static void a_record_is_decoded_from_pieces(void **state) {
   assert_string_equal(demo_log_tail(&demo_log, 1, 0), "2026-11-23T06:10:39.123Z any words");
 }
 
-static void lines_are_chosen_by_event_and_level(void **state) {
-  (void)state;
+TEST_WITH(lines_are_chosen_by_event_and_level, open_log, close_log) {
   feed_record(0, 101, "info", "", "step 1: the text decides nothing");
   feed_record(0, 102, "debug", "voted", "voted");
   feed_record(0, 103, "info", "members", "members");
@@ -79,8 +72,7 @@ static void lines_are_chosen_by_event_and_level(void **state) {
   assert_none(DEMO_NEWS_HOLD_MS);
 }
 
-static void lines_come_out_by_time_and_step(void **state) {
-  (void)state;
+TEST_WITH(lines_come_out_by_time_and_step, open_log, close_log) {
   feed_record(0, 125, "info", "step_5", "answered b");
   feed_record(1, 124, "info", "step_3", "taken");
   feed_record(1, 125, "info", "step_4", "sent");
@@ -95,8 +87,7 @@ static void lines_come_out_by_time_and_step(void **state) {
   assert_int_equal(demo_log_wait_ms(&demo_log, 0), -1);
 }
 
-static void a_node_keeps_its_order(void **state) {
-  (void)state;
+TEST_WITH(a_node_keeps_its_order, open_log, close_log) {
   feed_record(0, 125, "info", "step_3", "taken");
   feed_record(0, 125, "info", "step_2", "won");
   feed_record(0, 125, "info", "leading", "leading");
@@ -107,8 +98,7 @@ static void a_node_keeps_its_order(void **state) {
   assert_next("following");
 }
 
-static void lines_of_one_step_are_taken_at_once(void **state) {
-  (void)state;
+TEST_WITH(lines_of_one_step_are_taken_at_once, open_log, close_log) {
   feed_record(0, 124, "info", "step_1", "trying");
   feed_record(0, 125, "info", "step_2", "won");
   feed_record(1, 126, "info", "step_1", "trying too");
@@ -119,8 +109,7 @@ static void lines_of_one_step_are_taken_at_once(void **state) {
   assert_next("won");
 }
 
-static void a_long_line_is_cut(void **state) {
-  (void)state;
+TEST_WITH(a_long_line_is_cut, open_log, close_log) {
   for (size_t i = 0; i < 3 * DEMO_LINE_BYTES_MAX; i++) feed(0, "x", 0);
   feed(0, "\nshort\n", 0);
   struct demo_line *line = demo_log_next(&demo_log, DEMO_NEWS_HOLD_MS);
@@ -131,16 +120,14 @@ static void a_long_line_is_cut(void **state) {
   assert_none(DEMO_NEWS_HOLD_MS);
 }
 
-static void news_are_bounded(void **state) {
-  (void)state;
+TEST_WITH(news_are_bounded, open_log, close_log) {
   for (int i = 0; i < DEMO_NEWS_MAX + 5; i++)
     feed_record(0, 125, "info", "step_1", i == 5 ? "sixth" : "other");
   assert_int_equal(demo_log.dropped, 5);
   assert_next("sixth");
 }
 
-static void the_last_lines_are_remembered(void **state) {
-  (void)state;
+TEST_WITH(the_last_lines_are_remembered, open_log, close_log) {
   char text[80];
   assert_null(demo_log_tail(&demo_log, 0, 0));
   feed(0, "first\n", 0);
@@ -155,19 +142,4 @@ static void the_last_lines_are_remembered(void **state) {
   assert_string_equal(demo_log_tail(&demo_log, 0, DEMO_TAIL_LINES - 1), text);
   assert_null(demo_log_tail(&demo_log, 0, DEMO_TAIL_LINES));
   assert_null(demo_log_tail(&demo_log, 1, 0));
-}
-
-UNIT(demo_log) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, open_log, close_log)
-  const struct CMUnitTest tests[] = {
-      TEST(a_record_is_decoded_from_pieces),
-      TEST(lines_are_chosen_by_event_and_level),
-      TEST(lines_come_out_by_time_and_step),
-      TEST(a_node_keeps_its_order),
-      TEST(lines_of_one_step_are_taken_at_once),
-      TEST(a_long_line_is_cut),
-      TEST(news_are_bounded),
-      TEST(the_last_lines_are_remembered),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,12 +2,7 @@
  * only once it is a voter under its new id. Method: answers to GET /v1/cluster as text. */
 #include "cmd/demo/demo.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdint.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -38,8 +33,7 @@ static bool agrees(struct cluster_view third) {
   return agree;
 }
 
-static void only_equal_views_are_a_cluster(void **state) {
-  (void)state;
+TEST(only_equal_views_are_a_cluster) {
   assert_true(agrees(view_of("\"1\"", "c", LED_BY_B, ABC)));
   assert_false(agrees(view_of("\"2\"", "c", LED_BY_B, ABC)));
   assert_false(agrees(view_of("null", "c", LED_BY_B, ABC)));
@@ -51,16 +45,7 @@ static void only_equal_views_are_a_cluster(void **state) {
 }
 
 /* A dead member still counts as a voter for a while: three voters are then not the three nodes. */
-static void a_new_id_is_not_the_old_member(void **state) {
-  (void)state;
+TEST(a_new_id_is_not_the_old_member) {
   assert_false(agrees(view_of("\"1\"", "new", LED_BY_B, ABC)));
   assert_false(agrees(view_of("\"1\"", "new", LED_BY_B, ABC "," MEMBER("new", "learner"))));
-}
-
-UNIT(demo_view) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(only_equal_views_are_a_cluster),
-      cmocka_unit_test(a_new_id_is_not_the_old_member),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,11 +11,7 @@
 
 #include <errno.h>
 #include <jansson.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -105,8 +101,7 @@ static enum inspect_status inspect_all_ways(struct fake_files *files) {
 
 /* ---- Sound ones ---- */
 
-static void test_all_is_told(void **state) {
-  (void)state;
+TEST(test_all_is_told) {
   struct scene scene = scene_new(SCENE_BOTH, 1);
   enum inspect_status status;
   json_t *json = as_json(scene.table, &status);
@@ -127,8 +122,7 @@ static void test_all_is_told(void **state) {
 }
 
 /* Also those that are in the log alone. */
-static void test_tokens_are_told(void **state) {
-  (void)state;
+TEST(test_tokens_are_told) {
   struct scene scene = scene_new(SCENE_BOTH, 4);
   for (int json = 0; json < 2; json++) {
     const struct inspect_options options = {.path = "DATA", .json = json == 1, .to = UINT64_MAX};
@@ -153,8 +147,7 @@ static void test_tokens_are_told(void **state) {
   scene_close(&scene);
 }
 
-static void test_shapes_are_sound(void **state) {
-  (void)state;
+TEST(test_shapes_are_sound) {
   for (int shape = 0; shape < SCENE_SHAPES_N; shape++) {
     struct scene scene = scene_new((enum scene_shape)shape, 2);
     assert_int_equal(inspect_all_ways(scene.files), INSPECT_SOUND);
@@ -162,8 +155,7 @@ static void test_shapes_are_sound(void **state) {
   }
 }
 
-static void test_nothing_at_all_is_sound(void **state) {
-  (void)state;
+TEST(test_nothing_at_all_is_sound) {
   struct fake_files *files = fake_files_new(3);
   assert_int_equal(inspect_all_ways(files), INSPECT_SOUND);
   fake_files_free(files);
@@ -189,9 +181,8 @@ static uint64_t bytes_of(const struct fake_files *files, const char *name) {
   return n;
 }
 
-static void test_damaged_bytes(void **state) {
+TEST(test_damaged_bytes) {
   enum { STEP = 97 };
-  (void)state;
   struct scene scene = scene_new(SCENE_BOTH, 4);
   struct name_list names;
   uint64_t damaged = 0, all = 0;
@@ -212,9 +203,8 @@ static void test_damaged_bytes(void **state) {
   scene_close(&scene);
 }
 
-static void test_files_cut_short_missing_doubled(void **state) {
+TEST(test_files_cut_short_missing_doubled) {
   enum { STEP = 997 };
-  (void)state;
   struct scene scene = scene_new(SCENE_BOTH, 5);
   struct name_list names;
   names.at = fake_files_names(scene.files, &names.n);
@@ -243,13 +233,12 @@ static void test_files_cut_short_missing_doubled(void **state) {
   scene_close(&scene);
 }
 
-static void test_strange_names(void **state) {
+TEST(test_strange_names) {
   static const char *const strange[] = {
       "stranger",  "log/stranger",      "snapshot/stranger",         "meta-new",
       "meta-3",    "\xff\xfe",          "log/000000000000000g",      "log/ffffffffffffffff",
       "log/\xc3(", "snapshot/incoming", "snapshot/ffffffffffffffff", "snapshot/0000000000000000",
   };
-  (void)state;
   struct scene scene = scene_new(SCENE_BOTH, 6);
   for (size_t i = 0; i < sizeof strange / sizeof strange[0]; i++) {
     fake_files_put(scene.files, strange[i], "what is this?", 13);
@@ -262,13 +251,12 @@ static void test_strange_names(void **state) {
 
 /* A start passes over the names that systems leave, in a new directory too. It refuses others, and prints
  * them safely. */
-static void test_names_that_systems_leave(void **state) {
+TEST(test_names_that_systems_leave) {
   static const char *const left[] = {"snapshot/.DS_Store", "log/._0000000000000001", "log/lost+found",
                                      "snapshot/Thumbs.db", "log/.nfs00000000000a1b2c00000001"};
   static const char *const refused[][2] = {{"snapshot/notes.txt", "snapshot/notes.txt"},
                                            {"snapshot/.000000000000004d.Xy12ab", ".000000000000004d.Xy12ab"},
                                            {"snapshot/\033[2J\n", "snapshot/?[2J?"}};
-  (void)state;
   struct scene scene = scene_new(SCENE_BOTH, 6);
   struct name_list names;
   struct disk_fault fault;
@@ -287,9 +275,8 @@ static void test_names_that_systems_leave(void **state) {
   scene_close(&scene);
 }
 
-static void test_damaged_commit_file(void **state) {
+TEST(test_damaged_commit_file) {
   static const uint8_t zeros[64];
-  (void)state;
   struct scene scene = scene_new(SCENE_BOTH, 6);
   struct disk_fault fault;
   fake_files_put(scene.files, "commit", zeros, 0);
@@ -303,8 +290,7 @@ static void test_damaged_commit_file(void **state) {
 }
 
 /* All of it, not the first of it only. */
-static void test_every_damaged_file_is_named(void **state) {
-  (void)state;
+TEST(test_every_damaged_file_is_named) {
   struct scene scene = scene_new(SCENE_BOTH, 7);
   struct name_list names;
   enum inspect_status status;
@@ -331,8 +317,7 @@ static void test_every_damaged_file_is_named(void **state) {
 }
 
 /* A disk that cannot be read is told of like damage; where nothing can be listed, that it is impossible. */
-static void test_errors_of_the_disk(void **state) {
-  (void)state;
+TEST(test_errors_of_the_disk) {
   struct scene scene = scene_new(SCENE_BOTH, 8);
   const struct inspect_options options = {.path = "DATA", .to = UINT64_MAX};
   for (uint64_t at = 0;; at++) {
@@ -351,8 +336,7 @@ static void test_errors_of_the_disk(void **state) {
 
 /* ---- The log ---- */
 
-static void test_the_log_is_chosen_by_index(void **state) {
-  (void)state;
+TEST(test_the_log_is_chosen_by_index) {
   struct scene scene = scene_new(SCENE_LOG, 9);
   const struct inspect_options options = {.path = "DATA", .log = true, .from = 1, .to = 3};
   enum inspect_status status;
@@ -390,8 +374,7 @@ static void assert_told(const struct command *command, const char *expected_text
   scene_close(&scene);
 }
 
-static void test_commands_are_told(void **state) {
-  (void)state;
+TEST(test_commands_are_told) {
   const struct command_once once = {.key = {0xab, [15] = 0xcd}, .request = {1}, .note = {2}};
   const struct command put = {.type = COMMAND_PUT,
                               .condition = COMMAND_IF_BASE,
@@ -426,17 +409,4 @@ static void test_commands_are_told(void **state) {
               "'coracle recover --until 62' takes all collections back), once, key "
               "ab0000000000000000000000000000cd",
               "\"operation\":\"drop\",\"collection\":\"c\"," ONCE "}");
-}
-
-UNIT(inspect) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_all_is_told),         cmocka_unit_test(test_tokens_are_told),
-      cmocka_unit_test(test_shapes_are_sound),    cmocka_unit_test(test_nothing_at_all_is_sound),
-      cmocka_unit_test(test_damaged_bytes),       cmocka_unit_test(test_files_cut_short_missing_doubled),
-      cmocka_unit_test(test_strange_names),       cmocka_unit_test(test_names_that_systems_leave),
-      cmocka_unit_test(test_damaged_commit_file), cmocka_unit_test(test_every_damaged_file_is_named),
-      cmocka_unit_test(test_errors_of_the_disk),  cmocka_unit_test(test_the_log_is_chosen_by_index),
-      cmocka_unit_test(test_commands_are_told),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

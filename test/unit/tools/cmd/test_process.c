@@ -4,10 +4,7 @@
 
 #include <fcntl.h>
 #include <poll.h>
-#include <setjmp.h>
 #include <signal.h>
-#include <stdarg.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,8 +12,6 @@
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -56,8 +51,7 @@ static void assert_end(struct process *process, const char *expected) {
   process_close(process);
 }
 
-static void words_and_status_arrive(void **state) {
-  (void)state;
+TEST(words_and_status_arrive) {
   struct process process;
   char text[OUTPUT_MAX];
   start(&process, "echo out; echo err >&2; read -r line || echo 'no input'; exit 3");
@@ -65,8 +59,7 @@ static void words_and_status_arrive(void **state) {
   assert_end(&process, "exited with status 3");
 }
 
-static void a_signal_is_told(void **state) {
-  (void)state;
+TEST(a_signal_is_told) {
   struct process process;
   start(&process, "exec sleep 60");
   process_signal(&process, SIGKILL);
@@ -74,8 +67,7 @@ static void a_signal_is_told(void **state) {
   process_signal(&process, SIGKILL); /* to nobody */
 }
 
-static void close_ends_it(void **state) {
-  (void)state;
+TEST(close_ends_it) {
   struct process process;
   start(&process, "trap '' TERM; echo ready; while :; do sleep 1; done");
   pid_t pid = process.pid;
@@ -85,8 +77,7 @@ static void close_ends_it(void **state) {
   assert_int_equal(process.output, -1);
 }
 
-static void a_missing_program_says_so(void **state) {
-  (void)state;
+TEST(a_missing_program_says_so) {
   struct process process;
   char text[OUTPUT_MAX];
   const char *argv[] = {"/nowhere/program", NULL};
@@ -95,8 +86,7 @@ static void a_missing_program_says_so(void **state) {
   assert_end(&process, "exited with status 127");
 }
 
-static void nothing_is_inherited(void **state) {
-  (void)state;
+TEST(nothing_is_inherited) {
   struct process process;
   char text[OUTPUT_MAX];
   sigset_t set;
@@ -139,8 +129,7 @@ static _Noreturn void short_lived_parent(int tell) {
   for (;;) pause();
 }
 
-static void it_dies_with_its_parent(void **state) {
-  (void)state;
+TEST(it_dies_with_its_parent) {
   int ends[2], status;
   pid_t child, parent;
   assert_int_equal(prctl(PR_SET_CHILD_SUBREAPER, 1), 0); /* the orphan becomes ours to wait for */
@@ -156,13 +145,4 @@ static void it_dies_with_its_parent(void **state) {
   assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL);
   close(ends[0]);
   close(ends[1]);
-}
-
-UNIT(process) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(words_and_status_arrive), cmocka_unit_test(a_signal_is_told),
-      cmocka_unit_test(close_ends_it),           cmocka_unit_test(a_missing_program_says_so),
-      cmocka_unit_test(nothing_is_inherited),    cmocka_unit_test(it_dies_with_its_parent),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,12 +12,8 @@
 #include "offline_scene.h"
 
 #include <errno.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -105,8 +101,7 @@ static void assert_tidy(const struct scene *scene, const struct fake_files *file
 
 /* ---- Without a fault ---- */
 
-static void test_it_holds_all_that_it_held(void **state) {
-  (void)state;
+TEST(test_it_holds_all_that_it_held) {
   for (int shape = 0; shape < SCENE_SHAPES_N; shape++) {
     struct scene scene = scene_new((enum scene_shape)shape, 1);
     assert_int_equal(look(&scene, scene.table), OLD);
@@ -121,8 +116,7 @@ static void test_it_holds_all_that_it_held(void **state) {
 }
 
 /* The list of members is lost, and with it what the node said of itself. The documents are not. */
-static void test_members_are_not_needed(void **state) {
-  (void)state;
+TEST(test_members_are_not_needed) {
   struct scene scene = scene_new(SCENE_SNAPSHOT, 1);
   const struct disk_options options = scene_options();
   struct disk *disk;
@@ -146,8 +140,7 @@ static void test_members_are_not_needed(void **state) {
   scene_close(&scene);
 }
 
-static void test_looking_tells_all_and_changes_nothing(void **state) {
-  (void)state;
+TEST(test_looking_tells_all_and_changes_nothing) {
   struct scene scene = scene_new(SCENE_BOTH, 2);
   struct recovery recovery;
   struct disk_fault fault;
@@ -169,8 +162,7 @@ static void test_looking_tells_all_and_changes_nothing(void **state) {
 }
 
 /* The core takes it, and leads at once: there is nobody else to ask. */
-static void test_the_node_leads_alone(void **state) {
-  (void)state;
+TEST(test_the_node_leads_alone) {
   struct scene scene = scene_new(SCENE_BOTH, 3);
   const struct disk_options options = scene_options();
   const struct coracle_raft_options raft_options = {.id = identity.id,
@@ -203,8 +195,7 @@ static void test_the_node_leads_alone(void **state) {
   scene_close(&scene);
 }
 
-static void test_there_may_be_nothing_to_recover(void **state) {
-  (void)state;
+TEST(test_there_may_be_nothing_to_recover) {
   struct fake_files *files = fake_files_new(4);
   const struct disk_options options = scene_options();
   struct disk *disk;
@@ -217,8 +208,7 @@ static void test_there_may_be_nothing_to_recover(void **state) {
   fake_files_free(files);
 }
 
-static void test_what_is_damaged_is_left_alone(void **state) {
-  (void)state;
+TEST(test_what_is_damaged_is_left_alone) {
   struct scene scene = scene_new(SCENE_BOTH, 5);
   char name[FILES_NAME_BYTES_MAX];
   size_t n;
@@ -249,13 +239,12 @@ static void put_snapshot(const struct scene *scene, uint64_t index, uint64_t gen
 
 /* What a recovery that was cut short leaves is removed; a snapshot of a later life that came here in another
  * way is somebody's, and stays. */
-static void test_only_what_was_cut_short_is_removed(void **state) {
+TEST(test_only_what_was_cut_short_is_removed) {
   static const struct {
     int64_t after_last;
     uint64_t generation;
     bool is_removed;
   } cases[] = {{1, 3, true}, {1, 4, false}, {2, 3, false}, {0, 3, false}};
-  (void)state;
   for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
     struct scene scene = scene_new(SCENE_LOG, 9);
     const struct disk_options options = scene_options();
@@ -299,8 +288,7 @@ static struct state_hash hash_in(const struct files *files) {
 }
 
 /* A collection is dropped and written to again. What there was before comes back, in place and apart. */
-static void test_it_goes_back_to_before_a_drop(void **state) {
-  (void)state;
+TEST(test_it_goes_back_to_before_a_drop) {
   for (int shape = 0; shape < SCENE_SHAPES_N; shape++)
     for (int uses_new_directory = 0; uses_new_directory < 2; uses_new_directory++) {
       struct scene scene = scene_new((enum scene_shape)shape, 11);
@@ -337,8 +325,7 @@ static void test_it_goes_back_to_before_a_drop(void **state) {
 }
 
 /* A cluster that was closed stays closed. Where it goes back to before that, this is told. */
-static void test_tokens_stay(void **state) {
-  (void)state;
+TEST(test_tokens_stay) {
   const struct recover_options options = {.path = "DATA"};
   for (int shape = 0; shape < SCENE_SHAPES_N; shape++) {
     struct scene scene = scene_new((enum scene_shape)shape, 15);
@@ -367,8 +354,7 @@ static void test_tokens_stay(void **state) {
 }
 
 /* The directory that was to be made may hold a part then; the other one is as it was. */
-static void test_no_room_elsewhere(void **state) {
-  (void)state;
+TEST(test_no_room_elsewhere) {
   struct scene scene = scene_new(SCENE_BOTH, 14);
   const uint64_t changes = fake_files_count(scene.files, FAKE_CHANGES);
   int error = CORACLE_EFULL;
@@ -387,8 +373,7 @@ static void test_no_room_elsewhere(void **state) {
   scene_close(&scene);
 }
 
-static void test_what_is_not_there_is_told(void **state) {
-  (void)state;
+TEST(test_what_is_not_there_is_told) {
   struct scene scene = scene_new(SCENE_SNAPSHOT, 13);
   struct recovery recovery;
   struct disk_fault fault;
@@ -453,9 +438,8 @@ static void crash_at(const struct scene *scene, uint64_t change, uint64_t how, u
   fake_files_free(files);
 }
 
-static void test_a_crash_leaves_one_or_the_other(void **state) {
+TEST(test_a_crash_leaves_one_or_the_other) {
   enum { WAYS = 8 };
-  (void)state;
   for (int shape = 0; shape < SCENE_SHAPES_N; shape++) {
     struct scene scene = scene_new((enum scene_shape)shape, 6);
     const uint64_t changes = changes_of_recovery(&scene);
@@ -467,8 +451,7 @@ static void test_a_crash_leaves_one_or_the_other(void **state) {
   }
 }
 
-static void test_an_error_leaves_one_or_the_other(void **state) {
-  (void)state;
+TEST(test_an_error_leaves_one_or_the_other) {
   struct scene scene = scene_new(SCENE_BOTH, 7);
   uint64_t failed = 0;
   for (uint64_t at = 0;; at++) {
@@ -487,8 +470,7 @@ static void test_an_error_leaves_one_or_the_other(void **state) {
   scene_close(&scene);
 }
 
-static void test_a_full_disk_leaves_it_as_it_was(void **state) {
-  (void)state;
+TEST(test_a_full_disk_leaves_it_as_it_was) {
   struct scene scene = scene_new(SCENE_SNAPSHOT, 8);
   uint64_t full = 0;
   for (uint64_t room = 0, error = 1; error != 0; room += FAKE_BLOCK_BYTES) {
@@ -506,24 +488,4 @@ static void test_a_full_disk_leaves_it_as_it_was(void **state) {
   }
   assert_true(full > 5);
   scene_close(&scene);
-}
-
-UNIT(recover) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_it_holds_all_that_it_held),
-      cmocka_unit_test(test_members_are_not_needed),
-      cmocka_unit_test(test_looking_tells_all_and_changes_nothing),
-      cmocka_unit_test(test_the_node_leads_alone),
-      cmocka_unit_test(test_there_may_be_nothing_to_recover),
-      cmocka_unit_test(test_what_is_damaged_is_left_alone),
-      cmocka_unit_test(test_only_what_was_cut_short_is_removed),
-      cmocka_unit_test(test_it_goes_back_to_before_a_drop),
-      cmocka_unit_test(test_tokens_stay),
-      cmocka_unit_test(test_no_room_elsewhere),
-      cmocka_unit_test(test_what_is_not_there_is_told),
-      cmocka_unit_test(test_a_crash_leaves_one_or_the_other),
-      cmocka_unit_test(test_an_error_leaves_one_or_the_other),
-      cmocka_unit_test(test_a_full_disk_leaves_it_as_it_was),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,11 +1,5 @@
 /* What `coracle status` says of a cluster: the nodes' answers go in as text, and the whole page is compared.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -63,8 +57,7 @@ static void assert_notes(struct survey *survey, enum health_verdict verdict, con
   survey_close(survey);
 }
 
-static void all_is_well(void **state) {
-  (void)state;
+TEST(all_is_well) {
   struct survey survey = {0};
   add(&survey, "h2:8001", VIEW("2", LEADER, ",\"history\":null", UNKNOWN("1", "a") "," UP("2", "b")), NULL,
       NULL);
@@ -82,8 +75,7 @@ static void all_is_well(void **state) {
 }
 
 /* One is dead, and one is heard by the leader alone. That leader is too old to report health. */
-static void two_that_do_not_answer(void **state) {
-  (void)state;
+TEST(two_that_do_not_answer) {
   struct survey survey = {0};
   add(&survey, "h1:8001",
       VIEW("1", LEADER, ",\"writes_taken\":true",
@@ -111,8 +103,7 @@ static void two_that_do_not_answer(void **state) {
 #define HEALTH(findings) ",\"health\":{\"summary\":\"s\",\"findings\":[" findings "]}"
 
 /* The leader speaks for the cluster, and a follower only for itself. Only warnings change the verdict. */
-static void findings_are_merged(void **state) {
-  (void)state;
+TEST(findings_are_merged) {
   struct survey survey = {0};
   const char *leader =
       VIEW("1", LEADER, HEALTH(FINDING("info", "a", "Open.") "," FINDING("info", "", "A\\n.")),
@@ -131,8 +122,7 @@ static void findings_are_merged(void **state) {
 }
 
 /* Writes go through a leader that only the nodes can reach. */
-static void a_follower_vouches_for_the_leader(void **state) {
-  (void)state;
+TEST(a_follower_vouches_for_the_leader) {
   struct survey survey = {0};
   add(&survey, "h2:8001", VIEW("2", LEADER, "", UNKNOWN("1", "a") "," UP("2", "b") "," UNKNOWN("3", "c")),
       NULL, NULL);
@@ -147,8 +137,7 @@ static void a_follower_vouches_for_the_leader(void **state) {
 }
 
 /* A majority is there: there will be a leader in a moment, or a reason why not. */
-static void an_election(void **state) {
-  (void)state;
+TEST(an_election) {
   struct survey survey = {0};
   struct health health;
 #define MEMBERS UNKNOWN("1", "a") "," UNKNOWN("2", "b") "," UNKNOWN("3", "c")
@@ -164,8 +153,7 @@ static void an_election(void **state) {
 }
 
 /* Behind a tunnel 127.0.0.1 is another host: what is there says nothing of this cluster. */
-static void another_cluster_at_a_members_address(void **state) {
-  (void)state;
+TEST(another_cluster_at_a_members_address) {
   struct survey survey = {0};
   add(&survey, "h1:8001", VIEW("1", LEADER, ",\"writes_taken\":true", UP("1", "a") "," UP("2", "b")), NULL,
       NULL);
@@ -184,8 +172,7 @@ static void another_cluster_at_a_members_address(void **state) {
   ",\"options\":{\"heartbeat_ms\":" heartbeat ",\"cors_origin\":[" origins "]}"
 
 /* Each option and value is named with its nodes. Lists have any order, and an older node tells nothing. */
-static void options_that_differ(void **state) {
-  (void)state;
+TEST(options_that_differ) {
   struct survey survey = {0};
 #define MEMBERS_4 UP("1", "a") "," UP("2", "b") "," UP("3", "c") "," UP("4", "d")
   add(&survey, "h1:8001",
@@ -204,8 +191,7 @@ static void options_that_differ(void **state) {
       "and restart the nodes that you changed.\n");
 }
 
-static void a_name_that_is_not_found(void **state) {
-  (void)state;
+TEST(a_name_that_is_not_found) {
   struct survey survey = {0};
   add(&survey, "h1:8001", VIEW("1", LEADER, "", UP("1", "a") "," UP("2", "b")), NULL, NULL);
   add(&survey, "h2:8001", NULL, "no such host", NULL);
@@ -215,8 +201,7 @@ static void a_name_that_is_not_found(void **state) {
                "The cluster has too few voters. Run 'coracle members' for details.\n");
 }
 
-static void nobody_answers(void **state) {
-  (void)state;
+TEST(nobody_answers) {
   struct survey survey = {0};
   add(&survey, "h1:8001", NULL, "cannot connect to h1:8001: Connection refused", NULL);
   assert_page(&survey, HEALTH_NO_WRITES,
@@ -224,8 +209,7 @@ static void nobody_answers(void **state) {
 }
 
 /* The releases before 0.2.0 have one number, and tell no protocol version; a newer leader knows theirs. */
-static void versions_that_differ(void **state) {
-  (void)state;
+TEST(versions_that_differ) {
 #define SPEAKS(id, name, protocol) MEMBER(id, name, "\"up\":true,\"protocol_version\":" protocol)
   static const struct {
     const char *leaders_view, *commits[3], *notes;
@@ -250,15 +234,4 @@ static void versions_that_differ(void **state) {
     for (size_t node = 0; node < 3; node++) survey.nodes[node].commit = copy(cases[i].commits[node]);
     assert_notes(&survey, HEALTH_WELL, cases[i].notes);
   }
-}
-
-UNIT(status_text) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(all_is_well),          cmocka_unit_test(two_that_do_not_answer),
-      cmocka_unit_test(findings_are_merged),  cmocka_unit_test(a_follower_vouches_for_the_leader),
-      cmocka_unit_test(an_election),          cmocka_unit_test(another_cluster_at_a_members_address),
-      cmocka_unit_test(nobody_answers),       cmocka_unit_test(options_that_differ),
-      cmocka_unit_test(versions_that_differ), cmocka_unit_test(a_name_that_is_not_found),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

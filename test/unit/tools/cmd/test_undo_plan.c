@@ -4,12 +4,7 @@
 
 #include "base/memory.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdint.h>
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -37,8 +32,7 @@ static struct store_record *record_of(const char *id, const char *body, uint64_t
   return record;
 }
 
-static void each_document_gets_its_action(void **state) {
-  (void)state;
+TEST(each_document_gets_its_action) {
   static const char A[] = "{\"n\":1}", B[] = "{\"n\":1.0}";
   static const struct undo_rules none = {0}, keep = {.keep_changed = true}, deletes = {.delete_new = true},
                                  expiring = {.include_expiring = true},
@@ -87,8 +81,7 @@ static void each_document_gets_its_action(void **state) {
   }
 }
 
-static void the_newest_change_is_taken_back_first(void **state) {
-  (void)state;
+TEST(the_newest_change_is_taken_back_first) {
   static const char *const ids[] = {"a", "b", "c", "d", "e", "f"};
   static const uint64_t revisions[] = {0, 7, 9, 7, 0, 8}; /* 0: the document is missing now */
   struct store_record *old[6], *current[6];
@@ -105,12 +98,4 @@ static void the_newest_change_is_taken_back_first(void **state) {
   undo_plan_close(&plan);
   while (then.n > 0) store_record_unref(old[--then.n]);
   while (now.n > 0) store_record_unref(current[--now.n]);
-}
-
-UNIT(undo_plan) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(each_document_gets_its_action),
-      cmocka_unit_test(the_newest_change_is_taken_back_first),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,13 +3,10 @@
 #include "base/memory.h"
 #include "base/random.h"
 #include "store/image.h"
+#include "unit.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 enum { BATCHES = 12, COMMANDS_PER_BATCH = 5, DOCUMENTS = 20, SEGMENT_BYTES = 4096 };
 

@@ -5,12 +5,8 @@
 
 #include "unit.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 static const uint64_t NOW_MS = 1798128000500; /* 2026-12-24 16:00:00.5 UTC, 17:00 local */
 static const uint64_t HOUR_MS = 3600000;
@@ -27,8 +23,7 @@ static void assert_refused(const char *text, const char *message) {
   if (strstr(fault.text, message) == NULL) fail_msg("'%s' %s", text, fault.text);
 }
 
-static void test_each_form_means_its_instant(void **state) {
-  (void)state;
+TEST(test_each_form_means_its_instant) {
   const struct {
     const char *text;
     uint64_t before_ms;
@@ -62,8 +57,7 @@ static void test_each_form_means_its_instant(void **state) {
   assert_true(!moment.is_time && moment.revision == 1430);
 }
 
-static void test_unclear_times_are_refused(void **state) {
-  (void)state;
+TEST(test_unclear_times_are_refused) {
   static const char *const malformed[] = {"0",
                                           "-5",
                                           "10 minutes",
@@ -89,12 +83,4 @@ static void test_unclear_times_are_refused(void **state) {
     use_zone(unknown[i]);
     assert_refused("12:00", "does not know");
   }
-}
-
-UNIT(moment) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_each_form_means_its_instant),
-      cmocka_unit_test(test_unclear_times_are_refused),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -165,8 +165,7 @@ static void assert_documents(const struct node *node, const struct past_subject 
   past_documents_close(documents);
 }
 
-static void test_each_revision_comes_back(void **state) {
-  (void)state;
+TEST(test_each_revision_comes_back) {
   const struct past_subject subjects[] = {subject_of("orders", ""), subject_of("orders", "a"),
                                           subject_of("users", "b")};
   for (uint64_t seed = 1; seed <= 2; seed++) {
@@ -193,8 +192,7 @@ static void test_each_revision_comes_back(void **state) {
   }
 }
 
-static void test_a_unique_index_in_a_snapshot_rejects_a_transaction(void **state) {
-  (void)state;
+TEST(test_a_unique_index_in_a_snapshot_rejects_a_transaction) {
   const struct command both[] = {put_command("orders", "a", "{}"), put_command("users", "b", "{\"v\":1}")};
   const struct past_subject orders = subject_of("orders", "");
   struct past_documents then, now;
@@ -217,8 +215,7 @@ static void test_a_unique_index_in_a_snapshot_rejects_a_transaction(void **state
   close_node(&node);
 }
 
-static void test_only_the_subject_takes_memory(void **state) {
-  (void)state;
+TEST(test_only_the_subject_takes_memory) {
   char body[2000], id[8];
   struct past_documents then, now;
   struct node node;
@@ -294,8 +291,7 @@ static struct follower follow_all(struct node *node) {
   return follower;
 }
 
-static void test_changes_are_those_that_took_effect(void **state) {
-  (void)state;
+TEST(test_changes_are_those_that_took_effect) {
   struct node node;
   open_node(&node);
   const struct command_once once = once_of(1000, 1);
@@ -323,8 +319,7 @@ static void write_at(struct node *node, uint64_t time_s, const char *collection)
   note(node, time_s, false, false);
 }
 
-static void test_a_time_is_a_revision_or_is_refused(void **state) {
-  (void)state;
+TEST(test_a_time_is_a_revision_or_is_refused) {
   struct node node;
   open_node(&node);
   write_at(&node, 100, "orders"); /* revision 1 */
@@ -381,8 +376,7 @@ static void test_a_time_is_a_revision_or_is_refused(void **state) {
   close_node(&node);
 }
 
-static void test_an_age_is_never_too_high(void **state) {
-  (void)state;
+TEST(test_an_age_is_never_too_high) {
   struct node node;
   open_node(&node);
   write_at(&node, 100, "orders"); /* revision 1 */
@@ -397,16 +391,4 @@ static void test_an_age_is_never_too_high(void **state) {
   assert_int_equal(past_age_ms(past, 4, 300000), 0);
   past_free(past);
   close_node(&node);
-}
-
-UNIT(past) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_each_revision_comes_back),
-      cmocka_unit_test(test_a_unique_index_in_a_snapshot_rejects_a_transaction),
-      cmocka_unit_test(test_only_the_subject_takes_memory),
-      cmocka_unit_test(test_changes_are_those_that_took_effect),
-      cmocka_unit_test(test_a_time_is_a_revision_or_is_refused),
-      cmocka_unit_test(test_an_age_is_never_too_high),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

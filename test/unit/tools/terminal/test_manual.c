@@ -2,12 +2,8 @@
  * words are one a line. Method: a table of texts that roff and shells would take for their own. */
 #include "terminal/manual.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -45,9 +41,8 @@ static void check_has(struct bytes *text, const char *wanted) {
     fail_msg("there is no '%s' in:\n%s", wanted, (const char *)text->data);
 }
 
-static void test_a_page_has_no_requests_of_its_texts(void **state) {
+TEST(test_a_page_has_no_requests_of_its_texts) {
   struct bytes page = {0};
-  (void)state;
   manual_command_head(&(struct manual_command){"try", "it's - a try"}, &page);
   manual_page(&command, &page);
   check_has(&page, "coracle\\-try \\- it\\(aqs \\- a try\n");
@@ -66,9 +61,8 @@ static void test_a_page_has_no_requests_of_its_texts(void **state) {
   bytes_close(&page);
 }
 
-static void test_words_are_one_a_line(void **state) {
+TEST(test_words_are_one_a_line) {
   struct bytes words = {0};
-  (void)state;
   manual_words(&command, &words);
   bytes_append(&words, "", 1);
   assert_string_equal((const char *)words.data, "--mode\ta|b\t.so /etc/passwd 'quoted' `run` \\fBbold ~ ^\n"
@@ -78,23 +72,21 @@ static void test_words_are_one_a_line(void **state) {
   bytes_close(&words);
 }
 
-static void test_a_word_before_the_argument(void **state) {
+TEST(test_a_word_before_the_argument) {
   const struct option_command secret = {
       .name = "secret", .summary = "Makes one.", .argument = "generate [PATH]"};
   struct bytes words = {0};
-  (void)state;
   manual_words(&secret, &words);
   check_has(&words, "\ngenerate\t[PATH]\tMakes one\n");
   bytes_close(&words);
 }
 
-static void test_actions(void **state) {
+TEST(test_actions) {
   static const struct option_action actions[] = {{"list", "", "Shows all. Really."},
                                                  {"add", "NAME --may X", "Adds one."}};
   const struct option_command token = {
       .name = "token", .summary = "Says.", .actions = actions, .actions_n = 2, .argument = "[NAME]"};
   struct bytes words = {0}, page = {0};
-  (void)state;
   manual_words(&token, &words);
   bytes_append(&words, "", 1);
   assert_string_equal((const char *)words.data, "--help\t-\tDescribe the command and its options\n"
@@ -105,14 +97,4 @@ static void test_actions(void **state) {
             "\n.TP\n\\fBlist\\fR\nShows all.\nReally.\n.TP\n\\fBadd\\fR NAME \\-\\-may X\nAdds one.\n");
   bytes_close(&words);
   bytes_close(&page);
-}
-
-UNIT(manual) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_a_page_has_no_requests_of_its_texts),
-      cmocka_unit_test(test_words_are_one_a_line),
-      cmocka_unit_test(test_a_word_before_the_argument),
-      cmocka_unit_test(test_actions),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,12 +5,8 @@
 
 #include "base/address.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 
@@ -171,8 +167,7 @@ static void expect_ok(char *line, struct values *values) {
   bytes_close(&error);
 }
 
-static void test_defaults(void **state) {
-  (void)state;
+TEST(test_defaults) {
   struct values values;
   char line[] = "";
   char address[ADDRESS_TEXT_MAX];
@@ -184,8 +179,7 @@ static void test_defaults(void **state) {
   assert_false(values.once);
 }
 
-static void test_both_spellings(void **state) {
-  (void)state;
+TEST(test_both_spellings) {
   struct values values;
   char line[] = "--http [::1]:9 --beat-ms=20 --name=a-1_.Z --data-dir /x=y --colour blue --once";
   char address[ADDRESS_TEXT_MAX];
@@ -198,8 +192,7 @@ static void test_both_spellings(void **state) {
   assert_true(values.once);
 }
 
-static void test_a_host_may_have_a_port(void **state) {
-  (void)state;
+TEST(test_a_host_may_have_a_port) {
   static const struct {
     const char *line, *expected;
   } cases[] = {
@@ -225,8 +218,7 @@ static void test_a_host_may_have_a_port(void **state) {
 }
 
 /* What is wrong with one of many is said of that one. */
-static void test_a_list_of_addresses(void **state) {
-  (void)state;
+TEST(test_a_list_of_addresses) {
   struct values values;
   char text[ADDRESS_TEXT_MAX], line[] = "--others 127.0.0.2:2,[::1]:1,127.0.0.1:3",
                                one[] = "--others 127.0.0.1:1";
@@ -259,8 +251,7 @@ static void test_a_list_of_addresses(void **state) {
 }
 
 /* Where names are taken, a bad one is told from a mistyped IP address. */
-static void test_names(void **state) {
-  (void)state;
+TEST(test_names) {
   struct values values;
   char text[HOST_TEXT_MAX], line[] = "--there Node-1.Example --anywhere a_1:1,127.0.0.1:2,b.example.:3";
   expect_ok(line, &values);
@@ -289,8 +280,7 @@ static void test_names(void **state) {
                "from 1 to 65535");
 }
 
-static void test_limits_are_allowed_and_what_is_beyond_is_not(void **state) {
-  (void)state;
+TEST(test_limits_are_allowed_and_what_is_beyond_is_not) {
   struct values values;
   char least[] = "--beat-ms 1 --timeout-ms 600000 --http 127.0.0.1:1 --name a";
   char most[] = "--beat-ms 10000 --timeout-ms 10001 --http 127.0.0.1:65535 --name abcdefgh";
@@ -330,8 +320,7 @@ static void test_limits_are_allowed_and_what_is_beyond_is_not(void **state) {
   for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) expect_error(cases[i].line, cases[i].expected);
 }
 
-static void test_bad_command_lines(void **state) {
-  (void)state;
+TEST(test_bad_command_lines) {
   expect_error("--beat", "coracle try: unknown option --beat; did you mean --beat-ms?");
   expect_error("--coluor=red", "coracle try: unknown option --coluor; did you mean --colour?");
   expect_error("--frobnicate 1",
@@ -347,8 +336,7 @@ static void test_bad_command_lines(void **state) {
   expect_error("--once --once", "coracle try: --once is given twice");
 }
 
-static void test_a_long_value_is_cut_in_the_error(void **state) {
-  (void)state;
+TEST(test_a_long_value_is_cut_in_the_error) {
   char line[220] = "--colour ", expected[220];
   size_t n = strlen(line);
   memset(line + n, 'x', 200);
@@ -356,8 +344,7 @@ static void test_a_long_value_is_cut_in_the_error(void **state) {
   expect_error(line, expected);
 }
 
-static void test_environment(void **state) {
-  (void)state;
+TEST(test_environment) {
   struct values values;
   char nothing[] = "", given[] = "--beat-ms 30";
   setenv("CORACLE_BEAT_MS", "40", 1);
@@ -384,7 +371,7 @@ static void test_environment(void **state) {
 }
 
 /* Variables of Kubernetes, of other commands and of other programs are not misspelled. */
-static void test_misspelled_variables(void **state) {
+TEST(test_misspelled_variables) {
   static const struct {
     const char *name, *value, *meant;
   } cases[] = {
@@ -407,7 +394,6 @@ static void test_misspelled_variables(void **state) {
       {"C", "x", NULL},
   };
   static const char *const others[] = {"game", NULL};
-  (void)state;
   for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
     struct bytes found = {0}, expected = {0};
     setenv(cases[i].name, cases[i].value, 1);
@@ -423,11 +409,10 @@ static void test_misspelled_variables(void **state) {
   }
 }
 
-static void test_one_choice_alone(void **state) {
+TEST(test_one_choice_alone) {
   char *lines[][4] = {{"look", "--bogus", "--colour", "blue"}, {"look", "--colour=blue", "--beat-ms", "x"}};
   char *bad[] = {"look", "--colour", "mauve"};
   struct values values = {.colour = GREEN};
-  (void)state;
   options_read_choice(&command, "colour", 3, bad, &values);
   assert_int_equal(values.colour, GREEN);
   for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
@@ -438,8 +423,7 @@ static void test_one_choice_alone(void **state) {
 }
 
 /* Every option is told with its default, range and variable, in lines that fit a terminal. */
-static void test_help(void **state) {
-  (void)state;
+TEST(test_help) {
   struct values values;
   struct bytes text = {0};
   char line[] = "--beat-ms 5 --help";
@@ -462,8 +446,7 @@ static void test_help(void **state) {
 }
 
 /* A command may have one argument without a name, wherever it stands. */
-static void test_an_argument(void **state) {
-  (void)state;
+TEST(test_an_argument) {
   const struct option_command with = {.name = "look",
                                       .summary = "Looks.",
                                       .options = table,
@@ -508,8 +491,7 @@ static void test_an_argument(void **state) {
 }
 
 /* The first word can say what to do, wherever it stands. */
-static void test_an_action(void **state) {
-  (void)state;
+TEST(test_an_action) {
   static const struct option_action actions[] = {{"look", "", "Looks."}, {"add", "NAME", "Adds one."}};
   struct with_action {
     struct values values;
@@ -564,24 +546,4 @@ static void test_an_action(void **state) {
   assert_non_null(
       strstr((const char *)help.data, "\n\n  look\n      Looks.\n\n  add NAME\n      Adds one.\n"));
   bytes_close(&help);
-}
-
-UNIT(options) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_defaults),
-      cmocka_unit_test(test_both_spellings),
-      cmocka_unit_test(test_a_host_may_have_a_port),
-      cmocka_unit_test(test_a_list_of_addresses),
-      cmocka_unit_test(test_names),
-      cmocka_unit_test(test_limits_are_allowed_and_what_is_beyond_is_not),
-      cmocka_unit_test(test_bad_command_lines),
-      cmocka_unit_test(test_a_long_value_is_cut_in_the_error),
-      cmocka_unit_test(test_environment),
-      cmocka_unit_test(test_misspelled_variables),
-      cmocka_unit_test(test_one_choice_alone),
-      cmocka_unit_test(test_help),
-      cmocka_unit_test(test_an_argument),
-      cmocka_unit_test(test_an_action),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,17 +11,11 @@
 #ifndef TEST_API_CLIENT_H
 #define TEST_API_CLIENT_H
 
-/* cmocka.h wants these before it. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
 #include <jansson.h>
 
 #include "endpoints/routes.h"
 #include "fake_replica.h"
+#include "unit.h"
 
 #define ITEMS "/v1/collections/items"
 #define FORWARDED "Coracle-Forwarded-By: b\r\n"

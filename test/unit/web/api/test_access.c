@@ -71,8 +71,7 @@ static void assert_detail(struct client *c, const char *detail) {
 
 /* ---- Roles ---- */
 
-static void a_leader_answers_all(void **state) {
-  (void)state;
+TEST(a_leader_answers_all) {
   struct client c;
   open_with_document(&c, LEADER, API_REDIRECT);
   assert_reads_answered(&c, true);
@@ -86,8 +85,7 @@ static void a_leader_answers_all(void **state) {
 
 /* Until it has committed in its own term a leader may not know all that was acknowledged before it. Reads
  * wait for that. */
-static void a_new_leader_waits_for_its_own_term(void **state) {
-  (void)state;
+TEST(a_new_leader_waits_for_its_own_term) {
   struct client c;
   open_with_document(&c, LEADER, API_REDIRECT);
   c.view.committed_own_term = false;
@@ -105,8 +103,7 @@ static void a_new_leader_waits_for_its_own_term(void **state) {
   client_close(&c);
 }
 
-static void a_leader_may_be_stopped_from_writing(void **state) {
-  (void)state;
+TEST(a_leader_may_be_stopped_from_writing) {
   struct client c;
   open_with_document(&c, LEADER, API_REDIRECT);
   c.view.writes_stopped = "Two clusters met; end one of them.";
@@ -120,8 +117,7 @@ static void a_leader_may_be_stopped_from_writing(void **state) {
   client_close(&c);
 }
 
-static void a_follower_reads_and_redirects_writes(void **state) {
-  (void)state;
+TEST(a_follower_reads_and_redirects_writes) {
   struct client c;
   open_with_document(&c, FOLLOWER, API_REDIRECT);
   assert_reads_answered(&c, true);
@@ -140,8 +136,7 @@ static void a_follower_reads_and_redirects_writes(void **state) {
 }
 
 /* The client comes to the leader with what it asked for here, byte for byte. */
-static void a_redirect_keeps_the_target_as_sent(void **state) {
-  (void)state;
+TEST(a_redirect_keeps_the_target_as_sent) {
   struct client c;
   client_open(&c, FOLLOWER, API_REDIRECT);
   ask(&c, "PUT", ITEMS "/%2f%C3%a9%20x", JSON, "{}");
@@ -151,8 +146,7 @@ static void a_redirect_keeps_the_target_as_sent(void **state) {
   client_close(&c);
 }
 
-static void a_follower_may_reject_writes(void **state) {
-  (void)state;
+TEST(a_follower_may_reject_writes) {
   struct client c;
   open_with_document(&c, FOLLOWER, API_REJECT);
   assert_reads_answered(&c, true);
@@ -165,8 +159,7 @@ static void a_follower_may_reject_writes(void **state) {
   client_close(&c);
 }
 
-static void a_follower_may_forward_writes(void **state) {
-  (void)state;
+TEST(a_follower_may_forward_writes) {
   struct client c;
   open_with_document(&c, FOLLOWER, API_FORWARD_WRITES);
   assert_reads_answered(&c, true);
@@ -183,8 +176,7 @@ static void a_follower_may_forward_writes(void **state) {
 
 /* By default a follower sends on what could not follow a redirect: what comes from pages, by proxies and
  * published ports, and by HTTP/1.0. */
-static void a_follower_sends_on_what_could_not_follow(void **state) {
-  (void)state;
+TEST(a_follower_sends_on_what_could_not_follow) {
   static const struct {
     const char *host, *headers;
     bool loopback, is_direct;
@@ -221,8 +213,7 @@ static void a_follower_sends_on_what_could_not_follow(void **state) {
   }
 }
 
-static void nobody_is_sent_to_a_closed_port(void **state) {
-  (void)state;
+TEST(nobody_is_sent_to_a_closed_port) {
   struct client c;
   const struct api_options options = {.follower_writes = API_AUTO,
                                       .http = {.family = ADDRESS_IP4, .ip = {127, 0, 0, 1}, .port = 8001}};
@@ -235,8 +226,7 @@ static void nobody_is_sent_to_a_closed_port(void **state) {
   client_close(&c);
 }
 
-static void without_a_leader_only_stale_reads_are_answered(void **state) {
-  (void)state;
+TEST(without_a_leader_only_stale_reads_are_answered) {
   static const enum coracle_raft_role roles[] = {CORACLE_RAFT_FOLLOWER, CORACLE_RAFT_PRE_CANDIDATE,
                                                  CORACLE_RAFT_CANDIDATE};
   for (int mode = API_REDIRECT; mode <= API_FORWARD_WRITES; mode++) {
@@ -260,8 +250,7 @@ static void without_a_leader_only_stale_reads_are_answered(void **state) {
 }
 
 /* What needs no leader is answered without one. */
-static void the_rest_is_always_answered(void **state) {
-  (void)state;
+TEST(the_rest_is_always_answered) {
   static const char *const targets[] = {"/", "/livez", "/v1/cluster"};
   struct client c;
   client_open(&c, LEADERLESS, API_REDIRECT);
@@ -276,8 +265,7 @@ static void the_rest_is_always_answered(void **state) {
 
 /* ---- Forwarding ---- */
 
-static void a_leader_takes_what_was_forwarded_with_its_token(void **state) {
-  (void)state;
+TEST(a_leader_takes_what_was_forwarded_with_its_token) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   write_number(&c, 1, FORWARDED "Authorization: Bearer " TOKEN "\r\n");
@@ -287,8 +275,7 @@ static void a_leader_takes_what_was_forwarded_with_its_token(void **state) {
 
 /* When no follower is known to be older, the token alone opens nothing. But an older one may be about to get
  * its stream, so the refusal is one that clients try again after. */
-static void the_token_is_for_older_followers(void **state) {
-  (void)state;
+TEST(the_token_is_for_older_followers) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   c.view.has_older_follower = false;
@@ -304,8 +291,7 @@ static void the_token_is_for_older_followers(void **state) {
   client_close(&c);
 }
 
-static void a_forwarded_write_is_not_sent_on_again(void **state) {
-  (void)state;
+TEST(a_forwarded_write_is_not_sent_on_again) {
   for (int mode = API_REDIRECT; mode <= API_FORWARD_WRITES; mode++) {
     struct client c;
     client_open(&c, FOLLOWER, (enum api_follower_writes)mode);
@@ -317,8 +303,7 @@ static void a_forwarded_write_is_not_sent_on_again(void **state) {
   }
 }
 
-static void nobody_else_may_say_forwarded(void **state) {
-  (void)state;
+TEST(nobody_else_may_say_forwarded) {
   static const char *const headers[] = {
       FORWARDED,
       FORWARDED "Authorization: Bearer " LEADER_TOKEN "\r\n",
@@ -336,8 +321,7 @@ static void nobody_else_may_say_forwarded(void **state) {
   }
 }
 
-static void a_forwarded_request_is_the_same_but_for_the_connection(void **state) {
-  (void)state;
+TEST(a_forwarded_request_is_the_same_but_for_the_connection) {
   struct client c;
   client_open(&c, FOLLOWER, API_FORWARD_WRITES);
   ask(&c, "PUT", ITEMS "/%61",
@@ -365,8 +349,7 @@ static void a_forwarded_request_is_the_same_but_for_the_connection(void **state)
   client_close(&c);
 }
 
-static void a_forwarded_answer_comes_back_as_it_was(void **state) {
-  (void)state;
+TEST(a_forwarded_answer_comes_back_as_it_was) {
   struct client c;
   client_open(&c, FOLLOWER, API_FORWARD_WRITES);
   struct api_call call = {.keep_alive = true};
@@ -392,8 +375,7 @@ static void a_forwarded_answer_comes_back_as_it_was(void **state) {
 }
 
 /* What was never sent can be tried again; what was sent may have happened. */
-static void a_forward_that_failed_says_whether_it_was_sent(void **state) {
-  (void)state;
+TEST(a_forward_that_failed_says_whether_it_was_sent) {
   struct client c;
   struct api_call call = {.keep_alive = true};
   client_open(&c, FOLLOWER, API_FORWARD_WRITES);
@@ -410,8 +392,7 @@ static void a_forward_that_failed_says_whether_it_was_sent(void **state) {
 
 /* ---- Verdicts ---- */
 
-static void a_proposal_can_end_without_being_applied(void **state) {
-  (void)state;
+TEST(a_proposal_can_end_without_being_applied) {
   static const struct {
     enum replica_verdict verdict;
     int status;
@@ -435,8 +416,7 @@ static void a_proposal_can_end_without_being_applied(void **state) {
 }
 
 /* Leadership was lost between the proposal and the result, and nobody has taken over yet. */
-static void a_refused_proposal_tells_of_the_missing_leader(void **state) {
-  (void)state;
+TEST(a_refused_proposal_tells_of_the_missing_leader) {
   struct client c;
   struct replica_result result = {.verdict = REPLICA_NOT_LEADER};
   struct api_call call = {.keep_alive = true};
@@ -448,8 +428,7 @@ static void a_refused_proposal_tells_of_the_missing_leader(void **state) {
   client_close(&c);
 }
 
-static void the_connection_closes_when_the_client_says_so(void **state) {
-  (void)state;
+TEST(the_connection_closes_when_the_client_says_so) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   ask(&c, "PUT", ITEMS "/a", JSON "Connection: close\r\n", "{}");
@@ -458,31 +437,4 @@ static void the_connection_closes_when_the_client_says_so(void **state) {
   ask(&c, "GET", ITEMS "/a", "Connection: close\r\n", NULL);
   assert_header(&c, "Connection", "close");
   client_close(&c);
-}
-
-UNIT(access) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_leader_answers_all),
-      cmocka_unit_test(a_new_leader_waits_for_its_own_term),
-      cmocka_unit_test(a_leader_may_be_stopped_from_writing),
-      cmocka_unit_test(a_follower_reads_and_redirects_writes),
-      cmocka_unit_test(a_redirect_keeps_the_target_as_sent),
-      cmocka_unit_test(a_follower_may_reject_writes),
-      cmocka_unit_test(a_follower_may_forward_writes),
-      cmocka_unit_test(a_follower_sends_on_what_could_not_follow),
-      cmocka_unit_test(nobody_is_sent_to_a_closed_port),
-      cmocka_unit_test(without_a_leader_only_stale_reads_are_answered),
-      cmocka_unit_test(the_rest_is_always_answered),
-      cmocka_unit_test(a_leader_takes_what_was_forwarded_with_its_token),
-      cmocka_unit_test(the_token_is_for_older_followers),
-      cmocka_unit_test(a_forwarded_write_is_not_sent_on_again),
-      cmocka_unit_test(nobody_else_may_say_forwarded),
-      cmocka_unit_test(a_forwarded_request_is_the_same_but_for_the_connection),
-      cmocka_unit_test(a_forwarded_answer_comes_back_as_it_was),
-      cmocka_unit_test(a_forward_that_failed_says_whether_it_was_sent),
-      cmocka_unit_test(a_proposal_can_end_without_being_applied),
-      cmocka_unit_test(a_refused_proposal_tells_of_the_missing_leader),
-      cmocka_unit_test(the_connection_closes_when_the_client_says_so),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

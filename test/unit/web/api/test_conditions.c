@@ -24,8 +24,7 @@ static void assert_row(struct client *c, const char *condition, int status) {
   if (c->status != status) fail_msg("%s: %d, not %d: %s", condition, c->status, status, c->body);
 }
 
-static void reads(void **state) {
-  (void)state;
+TEST(reads) {
   static const struct {
     const char *condition;
     int status;
@@ -68,16 +67,14 @@ static void reads(void **state) {
 }
 
 /* A precondition is ignored where the answer would not be 2xx without it (section 13.2.1). */
-static void reads_of_nothing_are_404(void **state) {
-  (void)state;
+TEST(reads_of_nothing_are_404) {
   struct client c;
   ask_once(&c, "GET", ITEMS "/b", "If-Match: *", NULL);
   assert_problem(&c, 404, "document_not_found");
   client_close(&c);
 }
 
-static void writes(void **state) {
-  (void)state;
+TEST(writes) {
   static const struct {
     const char *condition;
     int put, put_new, delete; /* status of PUT items/a, PUT items/new, DELETE items/a */
@@ -122,8 +119,7 @@ static void writes(void **state) {
 }
 
 /* For POST the conditions are about the document that it would create. */
-static void posts(void **state) {
-  (void)state;
+TEST(posts) {
   static const struct {
     const char *condition, *body;
     int status;
@@ -142,8 +138,7 @@ static void posts(void **state) {
 }
 
 /* 412 carries the document as it is, and its ETag: all that the next attempt needs. */
-static void a_failed_precondition_shows_the_document(void **state) {
-  (void)state;
+TEST(a_failed_precondition_shows_the_document) {
   struct client c;
   ask_once(&c, "PUT", ITEMS "/a", "If-Match: \"3\"", "{\"x\":2}");
   assert_problem(&c, 412, "precondition_failed");
@@ -183,8 +178,7 @@ static void end_write(struct client *c, struct api_call *call) {
   read_answer(c);
 }
 
-static void conditions_are_judged_when_applied(void **state) {
-  (void)state;
+TEST(conditions_are_judged_when_applied) {
   static const char put[] = "PUT " ITEMS "/a HTTP/1.1\r\nHost: localhost\r\n" JSON
                             "If-Match: \"17\"\r\nContent-Length: 2\r\n\r\n{}";
   struct client c;
@@ -203,8 +197,7 @@ static void conditions_are_judged_when_applied(void **state) {
 
 /* A DELETE or PATCH finds nothing then, whatever its conditions are (RFC 9110, 13.2.1); and says so each
  * time, where a key makes it the same one. */
-static void there_has_to_be_a_document(void **state) {
-  (void)state;
+TEST(there_has_to_be_a_document) {
   static const struct {
     const char *headers, *members;
   } rows[] = {
@@ -251,8 +244,7 @@ static void there_has_to_be_a_document(void **state) {
 #define MATCH "If-Match: \"17\"\r\n"
 
 /* What is under way when the condition is looked at is seen all the same. */
-static void deletes_among_other_writes(void **state) {
-  (void)state;
+TEST(deletes_among_other_writes) {
   static const struct {
     bool is_there; /* at revision 17 */
     const char *requests[3];
@@ -282,18 +274,4 @@ static void deletes_among_other_writes(void **state) {
     assert_header(&c, "Idempotency-Replayed", i == 4 ? "true" : NULL);
     client_close(&c);
   }
-}
-
-UNIT(conditions) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(reads),
-      cmocka_unit_test(reads_of_nothing_are_404),
-      cmocka_unit_test(writes),
-      cmocka_unit_test(posts),
-      cmocka_unit_test(a_failed_precondition_shows_the_document),
-      cmocka_unit_test(conditions_are_judged_when_applied),
-      cmocka_unit_test(there_has_to_be_a_document),
-      cmocka_unit_test(deletes_among_other_writes),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -54,8 +54,7 @@ static const char *detail(struct client *c) {
 
 /* ---- Linearizable ---- */
 
-static void reads_wait_to_be_confirmed_on_leader_and_follower(void **state) {
-  (void)state;
+TEST(reads_wait_to_be_confirmed_on_leader_and_follower) {
   for (int which = LEADER; which <= FOLLOWER; which++) {
     struct client c;
     open_with_document(&c, (enum client_view)which);
@@ -77,8 +76,7 @@ static void reads_wait_to_be_confirmed_on_leader_and_follower(void **state) {
 }
 
 /* What the endpoint needs of the request is still there when its moment comes. */
-static void what_was_asked_is_kept(void **state) {
-  (void)state;
+TEST(what_was_asked_is_kept) {
   struct client c;
   open_with_document(&c, LEADER);
   ask(&c, "PUT", ITEMS "/b%2Fb", JSON, "{}");
@@ -106,8 +104,7 @@ static void what_was_asked_is_kept(void **state) {
   client_close(&c);
 }
 
-static void a_read_is_answered_from_the_state_of_its_moment(void **state) {
-  (void)state;
+TEST(a_read_is_answered_from_the_state_of_its_moment) {
   struct client c;
   struct replica_result result;
   open_with_document(&c, LEADER);
@@ -133,8 +130,7 @@ static void a_read_is_answered_from_the_state_of_its_moment(void **state) {
   client_close(&c);
 }
 
-static void a_client_that_goes_leaves_nothing_behind(void **state) {
-  (void)state;
+TEST(a_client_that_goes_leaves_nothing_behind) {
   struct client c;
   open_with_document(&c, LEADER);
   struct api_call call;
@@ -145,8 +141,7 @@ static void a_client_that_goes_leaves_nothing_behind(void **state) {
   client_close(&c);
 }
 
-static void without_a_leader_there_is_nothing_to_wait_for(void **state) {
-  (void)state;
+TEST(without_a_leader_there_is_nothing_to_wait_for) {
   struct client c;
   open_with_document(&c, LEADERLESS);
   for (size_t i = 0; i < PATHS_N; i++) {
@@ -158,8 +153,7 @@ static void without_a_leader_there_is_nothing_to_wait_for(void **state) {
   client_close(&c);
 }
 
-static void a_read_that_is_not_confirmed_says_why(void **state) {
-  (void)state;
+TEST(a_read_that_is_not_confirmed_says_why) {
   struct client c;
   open_with_document(&c, FOLLOWER);
   c.read_verdict = REPLICA_TOO_LATE;
@@ -176,8 +170,7 @@ static void a_read_that_is_not_confirmed_says_why(void **state) {
 }
 
 /* The leader was there when the read came, and is lost when its time is up. */
-static void a_leader_lost_meanwhile_is_named_as_the_reason(void **state) {
-  (void)state;
+TEST(a_leader_lost_meanwhile_is_named_as_the_reason) {
   struct client c;
   open_with_document(&c, FOLLOWER);
   struct api_call call;
@@ -196,8 +189,7 @@ static void a_leader_lost_meanwhile_is_named_as_the_reason(void **state) {
 
 /* ---- Stale ---- */
 
-static void stale_reads_are_answered_at_once_and_say_how_old(void **state) {
-  (void)state;
+TEST(stale_reads_are_answered_at_once_and_say_how_old) {
   static const char *const staleness[] = {"0", "23", "23"};
   for (int which = LEADER; which <= LEADERLESS; which++) {
     struct client c;
@@ -218,8 +210,7 @@ static void stale_reads_are_answered_at_once_and_say_how_old(void **state) {
   }
 }
 
-static void what_is_too_old_is_refused(void **state) {
-  (void)state;
+TEST(what_is_too_old_is_refused) {
   struct client c;
   open_with_document(&c, LEADERLESS);
   get(&c, ITEMS "/a", "consistency=stale&max_stale_ms=23");
@@ -244,8 +235,7 @@ static void what_is_too_old_is_refused(void **state) {
 
 /* ---- A revision ---- */
 
-static void a_revision_is_waited_for(void **state) {
-  (void)state;
+TEST(a_revision_is_waited_for) {
   struct client c;
   open_with_document(&c, LEADERLESS);
   get(&c, ITEMS "/a", "consistency=stale&min_revision=17");
@@ -278,8 +268,7 @@ static void a_revision_is_waited_for(void **state) {
 }
 
 /* How old is too old is judged when the wait is over. */
-static void a_revision_and_an_age(void **state) {
-  (void)state;
+TEST(a_revision_and_an_age) {
   struct client c;
   open_with_document(&c, FOLLOWER);
   get(&c, ITEMS "/a", "consistency=stale&min_revision=18&max_stale_ms=22");
@@ -288,8 +277,7 @@ static void a_revision_and_an_age(void **state) {
   client_close(&c);
 }
 
-static void the_next_page_is_read_in_the_same_way(void **state) {
-  (void)state;
+TEST(the_next_page_is_read_in_the_same_way) {
   struct client c;
   open_with_document(&c, LEADER);
   ask(&c, "PUT", ITEMS "/b", JSON, "{}");
@@ -304,8 +292,7 @@ static void the_next_page_is_read_in_the_same_way(void **state) {
 
 /* ---- What is not understood ---- */
 
-static void bad_values_are_refused(void **state) {
-  (void)state;
+TEST(bad_values_are_refused) {
   static const struct {
     const char *query, *name;
   } rows[] = {
@@ -343,8 +330,7 @@ static void bad_values_are_refused(void **state) {
 /* ---- Ready ---- */
 
 /* The question is a linearizable read with little time. */
-static void ready_is_who_would_answer_a_read(void **state) {
-  (void)state;
+TEST(ready_is_who_would_answer_a_read) {
   for (int which = LEADER; which <= FOLLOWER; which++) {
     struct client c;
     client_open(&c, (enum client_view)which, API_REDIRECT);
@@ -362,8 +348,7 @@ static void ready_is_who_would_answer_a_read(void **state) {
   }
 }
 
-static void what_is_known_of_readiness_is_said_at_once(void **state) {
-  (void)state;
+TEST(what_is_known_of_readiness_is_said_at_once) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   c.view.committed_own_term = false;
@@ -398,8 +383,7 @@ static long long number(struct client *c, const char *name) {
   return value;
 }
 
-static void who_is_not_ready_says_how_far_it_is(void **state) {
-  (void)state;
+TEST(who_is_not_ready_says_how_far_it_is) {
   struct client c;
   client_open(&c, FOLLOWER, API_REDIRECT);
   fake_replica_advance(c.replica, 12345 - replica_applied(c.replica));
@@ -432,8 +416,7 @@ static void who_is_not_ready_says_how_far_it_is(void **state) {
   client_close(&c);
 }
 
-static void ready_for_stale_reads_of_some_age(void **state) {
-  (void)state;
+TEST(ready_for_stale_reads_of_some_age) {
   struct client c;
   client_open(&c, LEADERLESS, API_REDIRECT);
   ask(&c, "GET", "/readyz?consistency=stale&max_stale_ms=23", NULL, NULL);
@@ -446,8 +429,7 @@ static void ready_for_stale_reads_of_some_age(void **state) {
 }
 
 /* A restarted node has to have again what it had, and one that joins to have got something. */
-static void who_may_lack_old_documents_says_so(void **state) {
-  (void)state;
+TEST(who_may_lack_old_documents_says_so) {
   struct client c;
   open_with_document(&c, LEADERLESS);
   c.view.incomplete = true;
@@ -464,28 +446,4 @@ static void who_may_lack_old_documents_says_so(void **state) {
   get(&c, "/readyz", "consistency=stale");
   assert_int_equal(c.status, 200);
   client_close(&c);
-}
-
-UNIT(consistency) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(reads_wait_to_be_confirmed_on_leader_and_follower),
-      cmocka_unit_test(what_was_asked_is_kept),
-      cmocka_unit_test(a_read_is_answered_from_the_state_of_its_moment),
-      cmocka_unit_test(a_client_that_goes_leaves_nothing_behind),
-      cmocka_unit_test(without_a_leader_there_is_nothing_to_wait_for),
-      cmocka_unit_test(a_read_that_is_not_confirmed_says_why),
-      cmocka_unit_test(a_leader_lost_meanwhile_is_named_as_the_reason),
-      cmocka_unit_test(stale_reads_are_answered_at_once_and_say_how_old),
-      cmocka_unit_test(what_is_too_old_is_refused),
-      cmocka_unit_test(a_revision_is_waited_for),
-      cmocka_unit_test(a_revision_and_an_age),
-      cmocka_unit_test(the_next_page_is_read_in_the_same_way),
-      cmocka_unit_test(bad_values_are_refused),
-      cmocka_unit_test(what_is_known_of_readiness_is_said_at_once),
-      cmocka_unit_test(ready_is_who_would_answer_a_read),
-      cmocka_unit_test(who_is_not_ready_says_how_far_it_is),
-      cmocka_unit_test(ready_for_stale_reads_of_some_age),
-      cmocka_unit_test(who_may_lack_old_documents_says_so),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

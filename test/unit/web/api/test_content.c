@@ -26,8 +26,7 @@ enum { WRITES_N = sizeof writes / sizeof *writes };
 
 /* ---- Codings ---- */
 
-static void a_compressed_body_is_refused(void **state) {
-  (void)state;
+TEST(a_compressed_body_is_refused) {
   static const char *const codings[] = {
       "Content-Encoding: gzip\r\n",         "content-encoding: GZIP\r\n",
       "Content-Encoding: identity, br\r\n", "Content-Encoding: identity\r\nContent-Encoding: zstd\r\n",
@@ -48,8 +47,7 @@ static void a_compressed_body_is_refused(void **state) {
   client_close(&c);
 }
 
-static void identity_and_no_body_are_fine(void **state) {
-  (void)state;
+TEST(identity_and_no_body_are_fine) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   ask(&c, "PUT", ITEMS "/a", JSON "Content-Encoding: Identity\r\n", "{}");
@@ -64,8 +62,7 @@ static void identity_and_no_body_are_fine(void **state) {
 
 /* ---- Types ---- */
 
-static void other_types_are_told_which_are_taken(void **state) {
-  (void)state;
+TEST(other_types_are_told_which_are_taken) {
   static const struct {
     const char *method, *target, *header, *types;
   } rows[] = {
@@ -87,8 +84,7 @@ static void other_types_are_told_which_are_taken(void **state) {
   client_close(&c);
 }
 
-static void options_tells_them_too(void **state) {
-  (void)state;
+TEST(options_tells_them_too) {
   struct client c;
   client_open(&c, LEADERLESS, API_REDIRECT);
   ask(&c, "OPTIONS", ITEMS, NULL, NULL);
@@ -112,8 +108,7 @@ static void keep(char copy[1024], const char *value) {
 }
 
 /* RFC 9110, 9.3.2: the same as GET but for the body, its length included. */
-static void head_is_get_without_a_body(void **state) {
-  (void)state;
+TEST(head_is_get_without_a_body) {
   static const char *const targets[] = {
       "/",
       "/livez",
@@ -171,8 +166,7 @@ static void get(struct client *c, const char *path, const char *accept) {
   ask(c, "GET", path, accept ? headers : NULL, NULL);
 }
 
-static void what_is_liked_best_is_sent(void **state) {
-  (void)state;
+TEST(what_is_liked_best_is_sent) {
   static const struct {
     const char *accept;
     const char *type;
@@ -241,8 +235,7 @@ static void what_is_liked_best_is_sent(void **state) {
   client_close(&c);
 }
 
-static void what_is_not_there_is_406(void **state) {
-  (void)state;
+TEST(what_is_not_there_is_406) {
   static const char *const accepts[] = {
       "text/html",
       "application/xml, image/*;q=0.5",
@@ -273,8 +266,7 @@ static void what_is_not_there_is_406(void **state) {
   client_close(&c);
 }
 
-static void only_collections_come_line_by_line(void **state) {
-  (void)state;
+TEST(only_collections_come_line_by_line) {
   static const char *const paths[] = {"/", "/livez", "/readyz", "/v1/cluster", ITEMS "/a"};
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
@@ -289,8 +281,7 @@ static void only_collections_come_line_by_line(void **state) {
   client_close(&c);
 }
 
-static void errors_and_writes_ignore_it(void **state) {
-  (void)state;
+TEST(errors_and_writes_ignore_it) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   get(&c, ITEMS "/none", "application/json");
@@ -376,8 +367,7 @@ static const struct {
     {"GET", ITEMS "?_page=1&_end=5", NULL, NULL, 400, "only one pair"},
 };
 
-static void each_is_told_what_works(void **state) {
-  (void)state;
+TEST(each_is_told_what_works) {
   for (size_t i = 0; i < sizeof mistakes / sizeof *mistakes; i++) {
     struct client c;
     client_open(&c, LEADER, API_REDIRECT);
@@ -388,20 +378,4 @@ static void each_is_told_what_works(void **state) {
     if (c.status >= 400) assert_false(c.was_proposed);
     client_close(&c);
   }
-}
-
-UNIT(content) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_compressed_body_is_refused),
-      cmocka_unit_test(identity_and_no_body_are_fine),
-      cmocka_unit_test(other_types_are_told_which_are_taken),
-      cmocka_unit_test(options_tells_them_too),
-      cmocka_unit_test(head_is_get_without_a_body),
-      cmocka_unit_test(what_is_liked_best_is_sent),
-      cmocka_unit_test(what_is_not_there_is_406),
-      cmocka_unit_test(only_collections_come_line_by_line),
-      cmocka_unit_test(errors_and_writes_ignore_it),
-      cmocka_unit_test(each_is_told_what_works),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

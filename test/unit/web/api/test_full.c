@@ -39,8 +39,7 @@ static void open_limited(struct client *c) {
 
 /* ---- The disk ---- */
 
-static void no_write_is_taken_without_room_on_the_disk(void **state) {
-  (void)state;
+TEST(no_write_is_taken_without_room_on_the_disk) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, 'a', 100);
@@ -67,8 +66,7 @@ static void no_write_is_taken_without_room_on_the_disk(void **state) {
 }
 
 /* A leader without room may never commit an entry of its own: the disk is what is to be told. */
-static void the_disk_comes_before_the_term(void **state) {
-  (void)state;
+TEST(the_disk_comes_before_the_term) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   c.view.disk_full = full;
@@ -80,8 +78,7 @@ static void the_disk_comes_before_the_term(void **state) {
 
 /* ---- --max-data-bytes ---- */
 
-static void the_documents_fill_their_room_to_the_byte(void **state) {
-  (void)state;
+TEST(the_documents_fill_their_room_to_the_byte) {
   struct client c;
   open_limited(&c);
   put(&c, 'a', LIMIT - NAMES + 1);
@@ -100,8 +97,7 @@ static void the_documents_fill_their_room_to_the_byte(void **state) {
   client_close(&c);
 }
 
-static void what_does_not_grow_them_is_taken(void **state) {
-  (void)state;
+TEST(what_does_not_grow_them_is_taken) {
   struct client c;
   open_limited(&c);
   put(&c, 'a', LIMIT - NAMES);
@@ -121,8 +117,7 @@ static void what_does_not_grow_them_is_taken(void **state) {
 }
 
 /* A smaller limit than what is there already, after a restart with another option. */
-static void beyond_the_limit_there_is_a_way_back(void **state) {
-  (void)state;
+TEST(beyond_the_limit_there_is_a_way_back) {
   struct client c;
   client_open_limited(&c, LIMIT / 2);
   struct store_result result;
@@ -149,8 +144,7 @@ static void beyond_the_limit_there_is_a_way_back(void **state) {
   client_close(&c);
 }
 
-static void a_key_alone_does_not_take_the_last_memory(void **state) {
-  (void)state;
+TEST(a_key_alone_does_not_take_the_last_memory) {
   static const char key[] = "Idempotency-Key: k\r\n";
   struct client c;
   open_limited(&c);
@@ -168,8 +162,7 @@ static void a_key_alone_does_not_take_the_last_memory(void **state) {
   client_close(&c);
 }
 
-static void a_patch_needs_more_memory_than_its_text(void **state) {
-  (void)state;
+TEST(a_patch_needs_more_memory_than_its_text) {
   struct measures measures = {.memory_max_bytes = UINT32_MAX, .memory_left_bytes = LIMIT};
   struct client c;
   open_limited(&c);
@@ -184,8 +177,7 @@ static void a_patch_needs_more_memory_than_its_text(void **state) {
 }
 
 /* The bytes of a dropped collection count no more, though its memory is not free yet. */
-static void a_drop_makes_room_at_once(void **state) {
-  (void)state;
+TEST(a_drop_makes_room_at_once) {
   struct client c;
   open_limited(&c);
   put(&c, 'a', LIMIT - NAMES);
@@ -202,8 +194,7 @@ static void a_drop_makes_room_at_once(void **state) {
 }
 
 /* ... for one that is committed later takes its room all the same. */
-static void what_is_not_applied_yet_counts(void **state) {
-  (void)state;
+TEST(what_is_not_applied_yet_counts) {
   struct client c;
   open_limited(&c);
   fake_replica_burden(c.replica, LIMIT - 100);
@@ -214,28 +205,11 @@ static void what_is_not_applied_yet_counts(void **state) {
   client_close(&c);
 }
 
-static void without_a_limit_nothing_is_refused(void **state) {
-  (void)state;
+TEST(without_a_limit_nothing_is_refused) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   fake_replica_burden(c.replica, UINT64_MAX / 2);
   put(&c, 'a', LIMIT);
   assert_int_equal(c.status, 201);
   client_close(&c);
-}
-
-UNIT(full) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(no_write_is_taken_without_room_on_the_disk),
-      cmocka_unit_test(the_disk_comes_before_the_term),
-      cmocka_unit_test(the_documents_fill_their_room_to_the_byte),
-      cmocka_unit_test(what_does_not_grow_them_is_taken),
-      cmocka_unit_test(beyond_the_limit_there_is_a_way_back),
-      cmocka_unit_test(a_key_alone_does_not_take_the_last_memory),
-      cmocka_unit_test(a_patch_needs_more_memory_than_its_text),
-      cmocka_unit_test(a_drop_makes_room_at_once),
-      cmocka_unit_test(what_is_not_applied_yet_counts),
-      cmocka_unit_test(without_a_limit_nothing_is_refused),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -48,8 +48,7 @@ static void ask_number(struct client *c, size_t i) {
   ask(c, requests[i].method, requests[i].target, requests[i].headers, requests[i].body);
 }
 
-static void other_hosts_have_to_encrypt(void **state) {
-  (void)state;
+TEST(other_hosts_have_to_encrypt) {
   struct client c;
   open_with_tls(&c, LEADER, API_AUTO);
   for (size_t i = 0; i < REQUESTS_N; i++) {
@@ -72,8 +71,7 @@ static void other_hosts_have_to_encrypt(void **state) {
 }
 
 /* Without a certificate nothing changes. */
-static void a_node_without_tls_takes_all(void **state) {
-  (void)state;
+TEST(a_node_without_tls_takes_all) {
   struct client c;
   client_open(&c, LEADER, API_AUTO);
   c.is_far = true;
@@ -84,8 +82,7 @@ static void a_node_without_tls_takes_all(void **state) {
   client_close(&c);
 }
 
-static void probes_and_nodes_need_no_tls(void **state) {
-  (void)state;
+TEST(probes_and_nodes_need_no_tls) {
   static const struct {
     const char *method, *target, *headers;
     int status;
@@ -113,8 +110,7 @@ static void probes_and_nodes_need_no_tls(void **state) {
   client_close(&c);
 }
 
-static void browsers_are_sent_on(void **state) {
-  (void)state;
+TEST(browsers_are_sent_on) {
   static const struct {
     const char *method, *target, *headers;
     int status;
@@ -145,8 +141,7 @@ static void browsers_are_sent_on(void **state) {
 }
 
 /* Everybody on the way could read it. */
-static void a_token_in_the_clear_is_to_be_replaced(void **state) {
-  (void)state;
+TEST(a_token_in_the_clear_is_to_be_replaced) {
   char token[64], headers[128];
   struct client c;
   open_with_tls(&c, LEADER, API_AUTO);
@@ -178,8 +173,7 @@ static void a_token_in_the_clear_is_to_be_replaced(void **state) {
 
 /* ---- URLs ---- */
 
-static void urls_begin_as_the_member_is_reached(void **state) {
-  (void)state;
+TEST(urls_begin_as_the_member_is_reached) {
   struct client c;
   char detail[512];
   open_with_tls(&c, FOLLOWER, API_REJECT);
@@ -213,8 +207,7 @@ static void urls_begin_as_the_member_is_reached(void **state) {
 
 /* A client that encrypts is not to repeat in the clear what it has sent, and one that does not may have no
  * authority to check the leader's certificate with. What is not redirected is passed on. */
-static void clients_are_redirected_to_the_like(void **state) {
-  (void)state;
+TEST(clients_are_redirected_to_the_like) {
   for (int i = 0; i < 4; i++) {
     const bool is_encrypted = i % 2 != 0, leader_has_tls = i / 2 != 0;
     struct client c;
@@ -232,8 +225,7 @@ static void clients_are_redirected_to_the_like(void **state) {
 }
 
 /* https has a port of its own that URLs leave out. */
-static void the_port_of_https_need_not_be_named(void **state) {
-  (void)state;
+TEST(the_port_of_https_need_not_be_named) {
   struct client c;
   client_open_with(&c, FOLLOWER,
                    (struct api_options){.has_tls = true,
@@ -252,8 +244,7 @@ static void the_port_of_https_need_not_be_named(void **state) {
 
 /* Somebody on the way between a browser and a node can forge pages of http://NODE, but none of https://NODE.
  */
-static void pages_in_the_clear_may_not_ask_by_https(void **state) {
-  (void)state;
+TEST(pages_in_the_clear_may_not_ask_by_https) {
   static const struct {
     const char *origin;
     bool is_admitted;
@@ -283,19 +274,4 @@ static void pages_in_the_clear_may_not_ask_by_https(void **state) {
   ask(&c, "GET", ITEMS, "Origin: http://127.0.0.1:8002\r\n", NULL);
   assert_int_equal(c.status, 200);
   client_close(&c);
-}
-
-UNIT(https) {
-  static const struct CMUnitTest tests[] = {
-      cmocka_unit_test(other_hosts_have_to_encrypt),
-      cmocka_unit_test(a_node_without_tls_takes_all),
-      cmocka_unit_test(probes_and_nodes_need_no_tls),
-      cmocka_unit_test(browsers_are_sent_on),
-      cmocka_unit_test(a_token_in_the_clear_is_to_be_replaced),
-      cmocka_unit_test(urls_begin_as_the_member_is_reached),
-      cmocka_unit_test(clients_are_redirected_to_the_like),
-      cmocka_unit_test(the_port_of_https_need_not_be_named),
-      cmocka_unit_test(pages_in_the_clear_may_not_ask_by_https),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -39,8 +39,7 @@ static void assert_etag_of(struct client *c, const char *target, const char *eta
 }
 
 /* A proxy that compresses answers changes the tag, and a client repeats what it was given last. */
-static void a_tag_that_a_proxy_changed_is_the_same_request(void **state) {
-  (void)state;
+TEST(a_tag_that_a_proxy_changed_is_the_same_request) {
   static const char *const tags[] = {"\"17\"", "W/\"17\"", "\"17-gzip\"", "W/\"17;br\""};
   struct client c;
   open_leader(&c);
@@ -59,8 +58,7 @@ static void a_tag_that_a_proxy_changed_is_the_same_request(void **state) {
 
 /* ---- Replays of each outcome ---- */
 
-static void a_put_takes_effect_once(void **state) {
-  (void)state;
+TEST(a_put_takes_effect_once) {
   struct client c;
   open_leader(&c);
   ask(&c, "PUT", ITEMS "/a", JSON KEY("k1"), "{\"x\":1}");
@@ -83,8 +81,7 @@ static void a_put_takes_effect_once(void **state) {
   client_close(&c);
 }
 
-static void a_delete_takes_effect_once(void **state) {
-  (void)state;
+TEST(a_delete_takes_effect_once) {
   struct client c;
   open_leader(&c);
   ask(&c, "PUT", ITEMS "/a", JSON, "{}");
@@ -97,8 +94,7 @@ static void a_delete_takes_effect_once(void **state) {
   client_close(&c);
 }
 
-static void a_drop_takes_effect_once(void **state) {
-  (void)state;
+TEST(a_drop_takes_effect_once) {
   struct client c;
   open_leader(&c);
   ask(&c, "PUT", ITEMS "/a", JSON, "{}");
@@ -111,8 +107,7 @@ static void a_drop_takes_effect_once(void **state) {
   client_close(&c);
 }
 
-static void a_post_says_where_its_document_is(void **state) {
-  (void)state;
+TEST(a_post_says_where_its_document_is) {
   struct client c;
   open_leader(&c);
   for (int i = 0; i < 2; i++) {
@@ -126,8 +121,7 @@ static void a_post_says_where_its_document_is(void **state) {
 }
 
 /* The id that this server made the first time, although each attempt makes another. */
-static void a_made_id_is_found_again(void **state) {
-  (void)state;
+TEST(a_made_id_is_found_again) {
   struct client c;
   char location[128];
   open_leader(&c);
@@ -147,8 +141,7 @@ static void a_made_id_is_found_again(void **state) {
 }
 
 /* What failed when it was applied fails again, even if it would not any more. */
-static void failures_are_remembered(void **state) {
-  (void)state;
+TEST(failures_are_remembered) {
   struct client c;
   open_leader(&c);
   ask(&c, "POST", ITEMS, JSON, "{\"id\":\"a\"}"); /* 17 */
@@ -172,8 +165,7 @@ static void failures_are_remembered(void **state) {
   client_close(&c);
 }
 
-static void minimal_is_minimal_each_time(void **state) {
-  (void)state;
+TEST(minimal_is_minimal_each_time) {
   struct client c;
   open_leader(&c);
   for (int i = 0; i < 2; i++) {
@@ -191,8 +183,7 @@ static void minimal_is_minimal_each_time(void **state) {
 }
 
 /* What never came to the log is not remembered. */
-static void a_refused_request_may_come_again(void **state) {
-  (void)state;
+TEST(a_refused_request_may_come_again) {
   struct client c;
   open_leader(&c);
   ask(&c, "PUT", ITEMS "/a", JSON KEY("k"), "{");
@@ -211,8 +202,7 @@ static void a_refused_request_may_come_again(void **state) {
 
 /* ---- Keys ---- */
 
-static void keys_are_quoted_or_bare(void **state) {
-  (void)state;
+TEST(keys_are_quoted_or_bare) {
   static const struct {
     const char *first, *again;
   } rows[] = {
@@ -237,8 +227,7 @@ static void keys_are_quoted_or_bare(void **state) {
   client_close(&c);
 }
 
-static void keys_that_are_none(void **state) {
-  (void)state;
+TEST(keys_that_are_none) {
   static const char *const rows[] = {
       KEY(""),          KEY("\"\""),       KEY("\""),           KEY("\"abc"),
       KEY("\"abc\\\""), KEY("\"a\\bc\""),  KEY("\"abc\"x"),     KEY("\"abc\";x=1"),
@@ -264,8 +253,7 @@ static void keys_that_are_none(void **state) {
 }
 
 /* A key belongs to one request: what differs in its effect is another. */
-static void a_key_is_for_one_request(void **state) {
-  (void)state;
+TEST(a_key_is_for_one_request) {
   static const struct {
     const char *method, *target, *headers, *body;
   } rows[] = {
@@ -296,8 +284,7 @@ static void a_key_is_for_one_request(void **state) {
   client_close(&c);
 }
 
-static void nothing_moves_from_one_part_to_the_next(void **state) {
-  (void)state;
+TEST(nothing_moves_from_one_part_to_the_next) {
   struct client c;
   open_leader(&c);
   ask(&c, "DELETE", "/v1/collections/ab/c", KEY("k"), NULL);
@@ -307,8 +294,7 @@ static void nothing_moves_from_one_part_to_the_next(void **state) {
   client_close(&c);
 }
 
-static void reads_take_no_notice(void **state) {
-  (void)state;
+TEST(reads_take_no_notice) {
   struct client c;
   open_leader(&c);
   ask(&c, "PUT", ITEMS "/a", JSON KEY("k"), "{}");
@@ -348,8 +334,7 @@ static void finish(struct client *c, struct api *api, struct api_call *call) {
 #define POST_TEXT(key)                                                                                       \
   "POST " ITEMS " HTTP/1.1\r\nHost: 127.0.0.1:8001\r\n" JSON KEY(key) "Content-Length: 2\r\n\r\n{}"
 
-static void two_at_a_time_are_one(void **state) {
-  (void)state;
+TEST(two_at_a_time_are_one) {
   struct client c;
   struct api_call first, second, other;
   open_leader(&c);
@@ -373,8 +358,7 @@ static void two_at_a_time_are_one(void **state) {
 }
 
 /* The client has gone, but its request is in the log. */
-static void who_has_gone_is_still_under_way(void **state) {
-  (void)state;
+TEST(who_has_gone_is_still_under_way) {
   struct client c;
   struct api_call first, second;
   open_leader(&c);
@@ -392,8 +376,7 @@ static void who_has_gone_is_still_under_way(void **state) {
 
 /* The first was proposed by an earlier leader, and is not applied yet when the retry comes to the next one:
  * the log decides. */
-static void the_log_decides(void **state) {
-  (void)state;
+TEST(the_log_decides) {
   static const char other_body[] =
       "PUT " ITEMS "/a HTTP/1.1\r\nHost: 127.0.0.1:8001\r\n" JSON KEY("k") "Content-Length: 2\r\n\r\n{}";
   struct client c;
@@ -423,8 +406,7 @@ static void the_log_decides(void **state) {
 
 /* ---- No room ---- */
 
-static void a_retry_needs_no_room(void **state) {
-  (void)state;
+TEST(a_retry_needs_no_room) {
   struct client c;
   client_open_limited(&c, 40);
   ask(&c, "PUT", ITEMS "/a", JSON KEY("k"), "{\"x\":1234567890}");
@@ -446,28 +428,4 @@ static void a_retry_needs_no_room(void **state) {
   ask(&c, "PUT", ITEMS "/a", JSON KEY("k"), "{\"x\":1234567890}");
   assert_problem(&c, 507, "disk_full");
   client_close(&c);
-}
-
-UNIT(idempotency) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_tag_that_a_proxy_changed_is_the_same_request),
-      cmocka_unit_test(a_put_takes_effect_once),
-      cmocka_unit_test(a_delete_takes_effect_once),
-      cmocka_unit_test(a_drop_takes_effect_once),
-      cmocka_unit_test(a_post_says_where_its_document_is),
-      cmocka_unit_test(a_made_id_is_found_again),
-      cmocka_unit_test(failures_are_remembered),
-      cmocka_unit_test(minimal_is_minimal_each_time),
-      cmocka_unit_test(a_refused_request_may_come_again),
-      cmocka_unit_test(keys_are_quoted_or_bare),
-      cmocka_unit_test(keys_that_are_none),
-      cmocka_unit_test(a_key_is_for_one_request),
-      cmocka_unit_test(nothing_moves_from_one_part_to_the_next),
-      cmocka_unit_test(reads_take_no_notice),
-      cmocka_unit_test(two_at_a_time_are_one),
-      cmocka_unit_test(who_has_gone_is_still_under_way),
-      cmocka_unit_test(the_log_decides),
-      cmocka_unit_test(a_retry_needs_no_room),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -38,8 +38,7 @@ static const struct {
     {"DELETE", "/v1/cluster/members/c", JSON, "{\"force\":true}", 400, "leave the body out"},
 };
 
-static void a_body_that_asks_for_something_is_not_ignored(void **state) {
-  (void)state;
+TEST(a_body_that_asks_for_something_is_not_ignored) {
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
     struct client c;
     open_with(&c, "{\"n\":1}");
@@ -49,11 +48,4 @@ static void a_body_that_asks_for_something_is_not_ignored(void **state) {
     if (c.status == 400) assert_false(c.was_proposed);
     client_close(&c);
   }
-}
-
-UNIT(ignored_bodies) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_body_that_asks_for_something_is_not_ignored),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -32,8 +32,7 @@ static void assert_refused(struct client *c, const char *method, const char *tar
   assert_int_equal(store_documents(replica_store(c->replica)), 0);
 }
 
-static void bodies_that_are_no_document(void **state) {
-  (void)state;
+TEST(bodies_that_are_no_document) {
   static const struct row rows[] = {
       {"", "invalid_json", 0},
       {" ", "invalid_json", 1},
@@ -74,8 +73,7 @@ static void bodies_that_are_no_document(void **state) {
   client_close(&c);
 }
 
-static void ids_that_are_none(void **state) {
-  (void)state;
+TEST(ids_that_are_none) {
   static const char *const bodies[] = {
       "{\"id\":true}",  "{\"id\":false}",  "{\"id\":{}}",       "{\"id\":\"\"}",        "{\"id\":-0}",
       "{\"id\":1.0}",   "{\"id\":1e3}",    "{\"id\":0e0}",      "{\"id\":\"\\u0000\"}", "{\"id\":[1]}",
@@ -108,8 +106,7 @@ static void ids_that_are_none(void **state) {
   client_close(&c);
 }
 
-static void collections_that_are_none(void **state) {
-  (void)state;
+TEST(collections_that_are_none) {
   static const char *const names[] = {"a%20b", "a%2Fb", "%C3%A9", "a:b", "a%2B"};
   char target[256];
   struct client c;
@@ -143,8 +140,7 @@ static char *nested(int levels, bool arrays) {
   return (char *)text.data;
 }
 
-static void documents_are_64_levels_deep_at_most(void **state) {
-  (void)state;
+TEST(documents_are_64_levels_deep_at_most) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   for (int arrays = 0; arrays <= 1; arrays++) {
@@ -174,8 +170,7 @@ static void append_keys(struct bytes *text, int from, int to) {
   for (int i = from; i < to; i++) bytes_printf(text, "%s\"%d\":0", i > from ? "," : "", i);
 }
 
-static void objects_have_100000_members_at_most(void **state) {
-  (void)state;
+TEST(objects_have_100000_members_at_most) {
   struct client c;
   struct bytes text = {0};
   client_open(&c, LEADER, API_REDIRECT);
@@ -199,8 +194,7 @@ static void objects_have_100000_members_at_most(void **state) {
   client_close(&c);
 }
 
-static void bodies_need_a_json_content_type(void **state) {
-  (void)state;
+TEST(bodies_need_a_json_content_type) {
   static const char *const wrong[] = {
       "",
       "Content-Type:\r\n",
@@ -240,8 +234,7 @@ static void bodies_need_a_json_content_type(void **state) {
 
 /* ---- Paths, methods, parameters ---- */
 
-static void paths_that_lead_nowhere(void **state) {
-  (void)state;
+TEST(paths_that_lead_nowhere) {
   static const char *const targets[] = {"/x",
                                         "/v1",
                                         "/v2/collections",
@@ -260,8 +253,7 @@ static void paths_that_lead_nowhere(void **state) {
   client_close(&c);
 }
 
-static void methods_that_are_not_there(void **state) {
-  (void)state;
+TEST(methods_that_are_not_there) {
   static const struct {
     const char *target, *allow;
     const char *wrong[4];
@@ -298,8 +290,7 @@ static void methods_that_are_not_there(void **state) {
   client_close(&c);
 }
 
-static void parameters_that_are_not_understood(void **state) {
-  (void)state;
+TEST(parameters_that_are_not_understood) {
   static const struct {
     const char *method, *target;
     const char *named; /* in the detail */
@@ -346,8 +337,7 @@ static void parameters_that_are_not_understood(void **state) {
 }
 
 /* A detail quotes what the client sent, cut short and made valid UTF-8. */
-static void what_is_quoted_is_bounded(void **state) {
-  (void)state;
+TEST(what_is_quoted_is_bounded) {
   struct bytes target = {0};
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
@@ -368,8 +358,7 @@ static void what_is_quoted_is_bounded(void **state) {
 }
 
 /* What the parser refuses is answered as a problem too, and the connection closed. */
-static void what_is_no_request(void **state) {
-  (void)state;
+TEST(what_is_no_request) {
   static const struct http_error rows[] = {
       {400, "malformed_request", "A header is folded; write it on one line."},
       {408, "request_timeout", "The request took too long; send it faster."},
@@ -415,8 +404,7 @@ static size_t ask_large(struct client *c, const char *method, const char *target
   return n;
 }
 
-static void each_route_takes_them(void **state) {
-  (void)state;
+TEST(each_route_takes_them) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   c.budget = 1000;
@@ -437,8 +425,7 @@ static void each_route_takes_them(void **state) {
   client_close(&c);
 }
 
-static void mistakes_are_found_where_they_are(void **state) {
-  (void)state;
+TEST(mistakes_are_found_where_they_are) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   c.budget = 1000;
@@ -454,8 +441,7 @@ static void mistakes_are_found_where_they_are(void **state) {
 }
 
 /* Another type is refused before anything is looked at. */
-static void types_come_first(void **state) {
-  (void)state;
+TEST(types_come_first) {
   struct client c;
   struct bytes body = padded("{\"x\":[", LARGE_BYTES, "0]}");
   client_open(&c, LEADER, API_REDIRECT);
@@ -472,8 +458,7 @@ static void follow_another(struct client *c) {
   c->view.leader = &c->members[1];
 }
 
-static void a_lost_lead_is_noticed(void **state) {
-  (void)state;
+TEST(a_lost_lead_is_noticed) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   c.budget = 1000;
@@ -484,8 +469,7 @@ static void a_lost_lead_is_noticed(void **state) {
   client_close(&c);
 }
 
-static void keys_work(void **state) {
-  (void)state;
+TEST(keys_work) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   for (int i = 0; i < 2; i++) {
@@ -497,8 +481,7 @@ static void keys_work(void **state) {
   client_close(&c);
 }
 
-static void clients_go(void **state) {
-  (void)state;
+TEST(clients_go) {
   struct client c;
   struct bytes body = padded("{\"x\":[", LARGE_BYTES, "0]}");
   client_open(&c, LEADER, API_REDIRECT);
@@ -510,27 +493,4 @@ static void clients_go(void **state) {
   api_call_close(&c.call);
   bytes_close(&body);
   client_close(&c);
-}
-
-UNIT(input) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(bodies_that_are_no_document),
-      cmocka_unit_test(ids_that_are_none),
-      cmocka_unit_test(collections_that_are_none),
-      cmocka_unit_test(documents_are_64_levels_deep_at_most),
-      cmocka_unit_test(objects_have_100000_members_at_most),
-      cmocka_unit_test(bodies_need_a_json_content_type),
-      cmocka_unit_test(paths_that_lead_nowhere),
-      cmocka_unit_test(methods_that_are_not_there),
-      cmocka_unit_test(parameters_that_are_not_understood),
-      cmocka_unit_test(what_is_quoted_is_bounded),
-      cmocka_unit_test(what_is_no_request),
-      cmocka_unit_test(each_route_takes_them),
-      cmocka_unit_test(mistakes_are_found_where_they_are),
-      cmocka_unit_test(types_come_first),
-      cmocka_unit_test(a_lost_lead_is_noticed),
-      cmocka_unit_test(keys_work),
-      cmocka_unit_test(clients_go),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -59,8 +59,7 @@ static void open_at(struct client *c, bool loopback, const char *cors_origins) {
 
 /* A page at http://evil.example:8001, a name that was made to be 127.0.0.1 once the page was there, asks "its
  * own" server. */
-static void a_loopback_port_knows_its_names(void **state) {
-  (void)state;
+TEST(a_loopback_port_knows_its_names) {
   static const char *const own[] = {
       "localhost",  "localhost:8001", "LocalHost:1",    "a.localhost:8001",
       "127.0.0.1",  "127.0.0.1:8001", "127.255.0.9:80", "[::1]",
@@ -105,8 +104,7 @@ static void a_loopback_port_knows_its_names(void **state) {
 }
 
 /* The one that it was started with: --advertise db.example. */
-static void a_loopback_port_knows_the_name_it_was_given(void **state) {
-  (void)state;
+TEST(a_loopback_port_knows_the_name_it_was_given) {
   struct client c;
   client_open_with(&c, LEADER,
                    (struct api_options){.loopback = true,
@@ -122,8 +120,7 @@ static void a_loopback_port_knows_the_name_it_was_given(void **state) {
 }
 
 /* It may have names that it does not know. */
-static void any_other_port_takes_every_host(void **state) {
-  (void)state;
+TEST(any_other_port_takes_every_host) {
   struct client c;
   open_at(&c, false, NULL);
   c.host = "db.example";
@@ -136,8 +133,7 @@ static void any_other_port_takes_every_host(void **state) {
 
 /* ---- Origin ---- */
 
-static void pages_of_others_are_refused_whatever_they_ask(void **state) {
-  (void)state;
+TEST(pages_of_others_are_refused_whatever_they_ask) {
   static const char *const foreign[] = {
       FROM("http://evil.example"),
       FROM("null"),
@@ -167,8 +163,7 @@ static void pages_of_others_are_refused_whatever_they_ask(void **state) {
   }
 }
 
-static void a_page_of_its_own_is_served(void **state) {
-  (void)state;
+TEST(a_page_of_its_own_is_served) {
   static const struct {
     const char *host, *origin;
   } rows[] = {
@@ -189,8 +184,7 @@ static void a_page_of_its_own_is_served(void **state) {
 }
 
 /* Over HTTPS, or where a proxy sends another Host. Scripts cannot set the header. */
-static void a_browser_says_that_the_page_is_its_own(void **state) {
-  (void)state;
+TEST(a_browser_says_that_the_page_is_its_own) {
   struct client c;
   open_at(&c, true, NULL);
   c.host = "localhost:8001";
@@ -206,8 +200,7 @@ static void a_browser_says_that_the_page_is_its_own(void **state) {
 }
 
 /* The page of one node goes on with the others when that one has gone. */
-static void a_page_of_another_member_may_do_all(void **state) {
-  (void)state;
+TEST(a_page_of_another_member_may_do_all) {
   static const char *const members[] = {
       "http://127.0.0.1:8002", "http://localhost:8002", "http://LOCALHOST:8002", "http://a.localhost:8002",
       "http://[::1]:8003",     "http://db.example",     "http://192.0.2.9"};
@@ -247,8 +240,7 @@ static void a_page_of_another_member_may_do_all(void **state) {
 }
 
 /* A browser that follows a redirect from there would be refused by the leader. */
-static void what_a_members_page_writes_is_not_redirected(void **state) {
-  (void)state;
+TEST(what_a_members_page_writes_is_not_redirected) {
   struct client c;
   client_open(&c, FOLLOWER, API_REDIRECT);
   ask(&c, "PUT", ITEMS "/a", JSON FROM("http://127.0.0.1:8002"), "{}");
@@ -259,8 +251,7 @@ static void what_a_members_page_writes_is_not_redirected(void **state) {
   client_close(&c);
 }
 
-static void two_origins_are_none(void **state) {
-  (void)state;
+TEST(two_origins_are_none) {
   static const char *const headers[] = {FROM(ALLOWED) FROM(ALLOWED),
                                         FROM("http://127.0.0.1:8001") FROM("null"), FROM("") FROM("")};
   static const char *const options[] = {NULL, ALLOWED, "*"};
@@ -277,8 +268,7 @@ static void two_origins_are_none(void **state) {
 }
 
 /* The leader of this node, and a follower that sends a write on, come as they are. */
-static void who_has_the_token_is_no_page(void **state) {
-  (void)state;
+TEST(who_has_the_token_is_no_page) {
   struct client c;
   open_at(&c, true, NULL);
   c.host = "evil.example";
@@ -303,8 +293,7 @@ static void assert_warned(struct client *c, const char *host, const char *from, 
 }
 
 /* Browsers hide the answer, so the node's log tells, once for each page, how it is let in. */
-static void a_refused_page_is_warned_of_once(void **state) {
-  (void)state;
+TEST(a_refused_page_is_warned_of_once) {
   struct client c;
   open_at(&c, true, NULL);
   assert_warned(&c, NULL, FROM(ALLOWED),
@@ -341,8 +330,7 @@ static size_t warnings_of_many(struct client *c, int from, int to) {
   return n;
 }
 
-static void many_refused_pages_do_not_fill_the_log(void **state) {
-  (void)state;
+TEST(many_refused_pages_do_not_fill_the_log) {
   struct client c;
   open_at(&c, true, NULL);
   assert_int_equal(warnings_of_many(&c, 0, 1000), 16);
@@ -357,8 +345,7 @@ static void many_refused_pages_do_not_fill_the_log(void **state) {
 
 /* Answers at once and answers that were waited for, refusals too: a page that may not read a 404 sees a
  * network error. */
-static void every_answer_tells_who_may_read_it(void **state) {
-  (void)state;
+TEST(every_answer_tells_who_may_read_it) {
   static const char *const foreign[] = {FROM("http://evil.example"), FROM(ALLOWED ".evil.example"),
                                         FROM(ALLOWED ":80"),         FROM("https://app.exampl"),
                                         FROM("http://app.example"),  FROM("null")};
@@ -389,8 +376,7 @@ static void every_answer_tells_who_may_read_it(void **state) {
   }
 }
 
-static void a_star_lets_everybody_in(void **state) {
-  (void)state;
+TEST(a_star_lets_everybody_in) {
   static const char *const origins[] = {FROM("http://evil.example"), FROM("null"), ""};
   struct client c;
   open_at(&c, true, "*");
@@ -408,8 +394,7 @@ static void a_star_lets_everybody_in(void **state) {
   client_close(&c);
 }
 
-static void a_preflight_is_told_what_may_be_sent(void **state) {
-  (void)state;
+TEST(a_preflight_is_told_what_may_be_sent) {
 #define PREFLIGHT                                                                                            \
   FROM(ALLOWED) "Access-Control-Request-Method: PUT\r\nAccess-Control-Request-Headers: if-match\r\n"
   struct client c;
@@ -446,8 +431,7 @@ static void a_preflight_is_told_what_may_be_sent(void **state) {
   client_close(&c);
 }
 
-static void what_is_no_request_tells_it_too(void **state) {
-  (void)state;
+TEST(what_is_no_request_tells_it_too) {
   static const struct http_error error = {413, "document_too_large", "The body is too large; split it."};
   struct http_request head = {0};
   struct client c;
@@ -467,8 +451,7 @@ static void what_is_no_request_tells_it_too(void **state) {
 }
 
 /* The node that the page has asked says who may read the answer, and says it once. */
-static void a_forwarded_write_is_judged_where_it_came(void **state) {
-  (void)state;
+TEST(a_forwarded_write_is_judged_where_it_came) {
   struct client c;
   struct bytes forwarded = {0};
   client_open_with(&c, FOLLOWER,
@@ -496,8 +479,7 @@ static void a_forwarded_write_is_judged_where_it_came(void **state) {
 
 /* ---- The option ---- */
 
-static void origins_are_taken_as_browsers_send_them(void **state) {
-  (void)state;
+TEST(origins_are_taken_as_browsers_send_them) {
   static const struct {
     const char *option, *sent;
   } rows[] = {
@@ -521,8 +503,7 @@ static void origins_are_taken_as_browsers_send_them(void **state) {
   }
 }
 
-static void a_list_of_origins_is_checked(void **state) {
-  (void)state;
+TEST(a_list_of_origins_is_checked) {
   static const char *const good[] = {"*", "http://a.example", "http://a.example,https://b.example:8443",
                                      "http://a_b.example"};
   static const char *const bad[] = {
@@ -557,29 +538,4 @@ static void a_list_of_origins_is_checked(void **state) {
   for (size_t i = 0; i < sizeof good / sizeof *good; i++) assert_null(api_origins_validate(good[i]));
   for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
     if (api_origins_validate(bad[i]) == NULL) fail_msg("'%s' is taken", bad[i]);
-}
-
-UNIT(origin) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_loopback_port_knows_its_names),
-      cmocka_unit_test(a_loopback_port_knows_the_name_it_was_given),
-      cmocka_unit_test(any_other_port_takes_every_host),
-      cmocka_unit_test(pages_of_others_are_refused_whatever_they_ask),
-      cmocka_unit_test(a_page_of_its_own_is_served),
-      cmocka_unit_test(a_browser_says_that_the_page_is_its_own),
-      cmocka_unit_test(a_page_of_another_member_may_do_all),
-      cmocka_unit_test(what_a_members_page_writes_is_not_redirected),
-      cmocka_unit_test(two_origins_are_none),
-      cmocka_unit_test(who_has_the_token_is_no_page),
-      cmocka_unit_test(a_refused_page_is_warned_of_once),
-      cmocka_unit_test(many_refused_pages_do_not_fill_the_log),
-      cmocka_unit_test(every_answer_tells_who_may_read_it),
-      cmocka_unit_test(a_star_lets_everybody_in),
-      cmocka_unit_test(a_preflight_is_told_what_may_be_sent),
-      cmocka_unit_test(what_is_no_request_tells_it_too),
-      cmocka_unit_test(a_forwarded_write_is_judged_where_it_came),
-      cmocka_unit_test(origins_are_taken_as_browsers_send_them),
-      cmocka_unit_test(a_list_of_origins_is_checked),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

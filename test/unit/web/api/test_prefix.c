@@ -5,8 +5,7 @@
 
 #define AT(path) "X-Forwarded-Prefix: " path "\r\n"
 
-static void paths_begin_with_it(void **state) {
-  (void)state;
+TEST(paths_begin_with_it) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   ask(&c, "POST", ITEMS, AT("/db") JSON, "{\"id\":\"a b\",\"n\":1}");
@@ -52,8 +51,7 @@ static void paths_begin_with_it(void **state) {
 }
 
 /* The leader is reached by its own address, and not by the proxy. */
-static void a_redirect_to_the_leader_lacks_it(void **state) {
-  (void)state;
+TEST(a_redirect_to_the_leader_lacks_it) {
   struct client c;
   client_open(&c, FOLLOWER, API_REDIRECT);
   ask(&c, "PUT", ITEMS "/a", AT("/db") JSON, "{}");
@@ -62,8 +60,7 @@ static void a_redirect_to_the_leader_lacks_it(void **state) {
   client_close(&c);
 }
 
-static void only_plain_paths_count(void **state) {
-  (void)state;
+TEST(only_plain_paths_count) {
   static const struct {
     const char *headers, *prefix;
   } cases[] = {
@@ -106,8 +103,7 @@ static void only_plain_paths_count(void **state) {
 }
 
 /* Caches may keep the files of the page, which are the same for everybody. */
-static void the_page_does_not_depend_on_it(void **state) {
-  (void)state;
+TEST(the_page_does_not_depend_on_it) {
   static const char *const files[] = {"/", "/page/main.js"};
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
@@ -123,14 +119,4 @@ static void the_page_does_not_depend_on_it(void **state) {
     free(body);
   }
   client_close(&c);
-}
-
-UNIT(prefix) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(paths_begin_with_it),
-      cmocka_unit_test(a_redirect_to_the_leader_lacks_it),
-      cmocka_unit_test(only_plain_paths_count),
-      cmocka_unit_test(the_page_does_not_depend_on_it),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -49,7 +49,7 @@ static bool answer_has(struct client *c, const char *text) {
 
 /* ---- Tokens that are not good ---- */
 
-static void a_bad_token_gets_no_smaller_answer(void **state) {
+TEST(a_bad_token_gets_no_smaller_answer) {
   static const char *const spanning[] = {COLLECTIONS, (COLLECTIONS "?consistency=stale"), "/v1/indexes",
                                          "/v1/changes?since=0", "/v1/cluster"};
   static const char *const named[] = {(COLLECTIONS "/news"), (COLLECTIONS "/news/n"),
@@ -72,7 +72,6 @@ static void a_bad_token_gets_no_smaller_answer(void **state) {
   };
   struct client c;
   char token[TEXT_BYTES], headers[2 * TEXT_BYTES];
-  (void)state;
   open_node(&c);
   manage(&c, "POST", "/v1/tokens", "{\"name\":\"gone\",\"may\":\"read\"}");
   copy_field(&c, "token", token);
@@ -115,9 +114,8 @@ static void change_app(struct client *c, const char *collections) {
   while (ask_on(c)) continue;
 }
 
-static void a_token_ends_while_its_read_waits(void **state) {
+TEST(a_token_ends_while_its_read_waits) {
   struct client c;
-  (void)state;
   open_node(&c);
   ask_begin(&c, "GET", COLLECTIONS, BEARER(APP), (struct slice){0});
   assert_int_equal(c.action, API_WAITING);
@@ -139,7 +137,7 @@ static bool poll_resets(struct client *c, const char *query, char position[TEXT_
   return answer_has(c, "\"reset\"");
 }
 
-static void other_collections_reset_a_position(void **state) {
+TEST(other_collections_reset_a_position) {
   static const struct {
     const char *rights;
     bool resets, has_orders;
@@ -154,7 +152,6 @@ static void other_collections_reset_a_position(void **state) {
   };
   struct client c;
   char all[TEXT_BYTES] = "0", news[TEXT_BYTES] = "0";
-  (void)state;
   open_node(&c);
   assert_true(poll_resets(&c, "", all));
   assert_true(poll_resets(&c, "&collection=news", news));
@@ -180,9 +177,8 @@ static void follow(struct client *c, const char *headers) {
   assert_int_equal(c->next, API_SLEEPING);
 }
 
-static void a_stream_follows_its_token(void **state) {
+TEST(a_stream_follows_its_token) {
   struct client c;
-  (void)state;
   open_node(&c);
   follow(&c, LINES BEARER(APP));
   change_app(&c, "news");
@@ -208,10 +204,9 @@ static void assert_warned(struct client *c, const char *text) {
   if (strstr(c->call.warning, text) == NULL) fail_msg("%s", c->call.warning);
 }
 
-static void refusals_are_logged_for_each_token(void **state) {
+TEST(refusals_are_logged_for_each_token) {
   struct client c;
   char headers[TEXT_BYTES];
-  (void)state;
   open_node(&c);
   for (int i = 0; i < 20; i++) {
     snprintf(headers, sizeof headers, "Origin: http://page%d.example\r\n", i);
@@ -248,10 +243,9 @@ static void refusals_are_logged_for_each_token(void **state) {
   client_close(&c);
 }
 
-static void the_leader_logs_the_address_of_a_followers_client(void **state) {
+TEST(the_leader_logs_the_address_of_a_followers_client) {
   struct client follower, leader;
   struct bytes sent = {0};
-  (void)state;
   open_node(&follower);
   open_node(&leader);
   follower.view.role = CORACLE_RAFT_FOLLOWER;
@@ -275,7 +269,7 @@ static void the_leader_logs_the_address_of_a_followers_client(void **state) {
 
 /* ---- Passwords ---- */
 
-static void only_programs_are_asked_for_a_password(void **state) {
+TEST(only_programs_are_asked_for_a_password) {
   static const struct {
     const char *headers;
     bool is_asked;
@@ -289,7 +283,6 @@ static void only_programs_are_asked_for_a_password(void **state) {
       {"Origin: http://127.0.0.1:8001\r\n", false},
   };
   struct client c;
-  (void)state;
   open_node(&c);
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
     ask(&c, "GET", COLLECTIONS "/orders", rows[i].headers, NULL);
@@ -302,9 +295,8 @@ static void only_programs_are_asked_for_a_password(void **state) {
 
 /* ---- The write token ---- */
 
-static void the_write_token_opens_one_number(void **state) {
+TEST(the_write_token_opens_one_number) {
   struct client c;
-  (void)state;
   open_node(&c);
   manage(&c, "PUT", "/v1/tokens/anyone", "{\"may\":\"nothing\"}");
   c.view.report.may_fail_known = true;
@@ -341,12 +333,11 @@ static void prove(struct client *c, const char *method, const char *target, cons
   snprintf(headers, (size_t)2 * TEXT_BYTES, "%sAuthorization: Coracle-Secret %s:%s\r\n", more, claim, text);
 }
 
-static void a_proof_covers_the_body(void **state) {
+TEST(a_proof_covers_the_body) {
   static const char target[] = "/v1/tokens/app", body[] = "{\"may\":\"read\"}";
   struct client c;
   char headers[2 * TEXT_BYTES], nonce[NONCE_TEXT_BYTES];
   static struct nonces older;
-  (void)state;
   open_node(&c);
   prove(&c, "PUT", target, body, JSON, headers);
   ask(&c, "PUT", target, headers, "{\"may\":\"manage\"}");
@@ -366,10 +357,9 @@ static void a_proof_covers_the_body(void **state) {
   client_close(&c);
 }
 
-static void a_stream_ends_with_the_secret_that_it_proved(void **state) {
+TEST(a_stream_ends_with_the_secret_that_it_proved) {
   struct client c;
   char headers[2 * TEXT_BYTES];
-  (void)state;
   open_node(&c);
   prove(&c, "GET", "/v1/changes", "", LINES, headers);
   follow(&c, headers);
@@ -383,9 +373,8 @@ static void a_stream_ends_with_the_secret_that_it_proved(void **state) {
   client_close(&c);
 }
 
-static void a_full_store_hides_its_size_from_a_limited_token(void **state) {
+TEST(a_full_store_hides_its_size_from_a_limited_token) {
   struct client c;
-  (void)state;
   client_open_limited(&c, 1);
   add_tokens(&c);
   ask(&c, "PUT", COLLECTIONS "/news/m", JSON BEARER(ADMIN), "{}");
@@ -395,21 +384,4 @@ static void a_full_store_hides_its_size_from_a_limited_token(void **state) {
   ask(&c, "GET", "/v1/cluster", BEARER(APP), NULL);
   assert_true(answer_has(&c, "size limit") && !answer_has(&c, "would take"));
   client_close(&c);
-}
-
-UNIT(rights) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_bad_token_gets_no_smaller_answer),
-      cmocka_unit_test(a_token_ends_while_its_read_waits),
-      cmocka_unit_test(other_collections_reset_a_position),
-      cmocka_unit_test(a_stream_follows_its_token),
-      cmocka_unit_test(refusals_are_logged_for_each_token),
-      cmocka_unit_test(the_leader_logs_the_address_of_a_followers_client),
-      cmocka_unit_test(only_programs_are_asked_for_a_password),
-      cmocka_unit_test(the_write_token_opens_one_number),
-      cmocka_unit_test(a_proof_covers_the_body),
-      cmocka_unit_test(a_stream_ends_with_the_secret_that_it_proved),
-      cmocka_unit_test(a_full_store_hides_its_size_from_a_limited_token),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

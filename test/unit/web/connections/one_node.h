@@ -6,12 +6,8 @@
 #include "connections/connections.h"
 #include "node/node.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 #include "unit.h"
 

@@ -108,7 +108,7 @@ static void expect_shop_served(void) {
 
 /* ---- Memory ---- */
 
-static void memory_has_one_bound(void **state) {
+TEST(memory_has_one_bound) {
   static const struct {
     const char *request;
     int pipelined;
@@ -125,7 +125,6 @@ static void memory_has_one_bound(void **state) {
       {IMPORT("blog", BLOG) "f4240\r\n", 1, BODY_BYTES - 1},
   };
   enum { CLIENTS = 300, BESIDE = CLIENTS * 16 * 1024 + 4 * MIB };
-  (void)state;
   for (size_t way = 0; way < sizeof ways / sizeof *ways; way++) {
     struct bytes requests = {0};
     for (int i = 0; i < ways[way].pipelined; i++) bytes_append_string(&requests, ways[way].request);
@@ -147,9 +146,8 @@ static void memory_has_one_bound(void **state) {
 
 /* Parsed conditions take a hundred times their text. Streams keep them, and must not make their token wait.
  */
-static void conditions_of_streams_count(void **state) {
+TEST(conditions_of_streams_count) {
   struct bytes request = {0};
-  (void)state;
   bytes_append_string(&request, "GET /v1/changes?collection=blog&n:in=0");
   for (int i = 0; i < 2000; i++) bytes_append_string(&request, ",1");
   bytes_printf(&request, HEAD("", LINES WITH(BLOG)));
@@ -163,9 +161,8 @@ static void conditions_of_streams_count(void **state) {
 }
 
 /* The node keeps buffers for the next request only while there is room. */
-static void idle_clients_keep_little(void **state) {
+TEST(idle_clients_keep_little) {
   enum { CLIENTS = 600, BYTES = 60 * 1000 };
-  (void)state;
   start_shared(CONNECTIONS_MAX);
   const size_t before = used_bytes();
   for (int i = 0; i < CLIENTS; i++) {
@@ -180,10 +177,9 @@ static void idle_clients_keep_little(void **state) {
 }
 
 /* More uploads than fit come at once, and all succeed one after the other. */
-static void uploads_wait_for_memory(void **state) {
+TEST(uploads_wait_for_memory) {
   enum { CLIENTS = 60 };
   size_t sent[CLIENTS] = {0};
-  (void)state;
   start_shared(CONNECTIONS_MAX);
   struct connection *c = &connections[connections_n];
   for (int i = 0; i < CLIENTS; i++) ask(come(), UPLOAD("blog/large", WITH(BLOG)));
@@ -197,8 +193,7 @@ static void uploads_wait_for_memory(void **state) {
   node_free(node);
 }
 
-static void stalled_uploads_go_only_when_others_wait(void **state) {
-  (void)state;
+TEST(stalled_uploads_go_only_when_others_wait) {
   start_shared(CONNECTIONS_MAX);
   struct connection *first = come(), *last = first;
   ask(first, UPLOAD("blog/x", WITH(BLOG)));
@@ -212,9 +207,8 @@ static void stalled_uploads_go_only_when_others_wait(void **state) {
   node_free(node);
 }
 
-static void short_memory_lowers_the_bounds(void **state) {
+TEST(short_memory_lowers_the_bounds) {
   enum { CLIENTS = 20 };
-  (void)state;
   start_shared(CONNECTIONS_MAX);
   tell_memory(MEMORY, MEMORY / 16);
   const size_t before = used_bytes();
@@ -238,8 +232,7 @@ static const struct connection *send_table(const char *head, int megabytes) {
   return c;
 }
 
-static void tables_stay_within_the_bounds(void **state) {
-  (void)state;
+TEST(tables_stay_within_the_bounds) {
   start_shared(20);
   assert_int_equal(send_table(TABLE("shop", BLOG), 1)->status, 403);
   tell_memory(8 * (uint64_t)MEMORY, 4 * (uint64_t)MEMORY);
@@ -251,8 +244,7 @@ static void tables_stay_within_the_bounds(void **state) {
 }
 
 /* One of them is closing already, and cannot make room. */
-static void short_memory_closes_silent_clients(void **state) {
-  (void)state;
+TEST(short_memory_closes_silent_clients) {
   start_shared(CONNECTIONS_MAX);
   const struct connection *first = &connections[connections_n];
   for (int i = 0; i < 300; i++) come_from(1);
@@ -264,7 +256,7 @@ static void short_memory_closes_silent_clients(void **state) {
   node_free(node);
 }
 
-static void rights_are_checked_before_the_body(void **state) {
+TEST(rights_are_checked_before_the_body) {
   static const struct {
     const char *head;
     int status;
@@ -275,7 +267,6 @@ static void rights_are_checked_before_the_body(void **state) {
       {UPLOAD("blog/x", WITH(BLOG) "Origin: http://elsewhere.example\r\n"), 403},
       {HEAD("POST /v1/tokens", JSON CHUNKS WITH(BLOG)), 403},
   };
-  (void)state;
   start_shared(CONNECTIONS_MAX);
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
     const struct connection *c = ask_anew(cases[i].head);
@@ -297,14 +288,13 @@ static int count_open_from(const struct connection *first, int n) {
   return open_n;
 }
 
-static void tokens_share_the_connections(void **state) {
+TEST(tokens_share_the_connections) {
   enum { MANY = 10 };
   static const char *const ways[] = {
       HEAD("GET /v1/changes", LINES WITH(BLOG)),
       HEAD("GET /v1/collections/blog/x?min_revision=999999&wait_ms=60000", WITH(BLOG)),
       UPLOAD("blog/x", WITH(BLOG)),
   };
-  (void)state;
   for (size_t way = 0; way < sizeof ways / sizeof *ways; way++) {
     start_shared(MANY);
     const struct connection *blog = &connections[connections_n], *shop = blog + MANY;
@@ -318,8 +308,7 @@ static void tokens_share_the_connections(void **state) {
 }
 
 /* Also when streams of its own token have all connections. A command first needs the nonce of a 401. */
-static void the_right_to_manage_gets_in(void **state) {
-  (void)state;
+TEST(the_right_to_manage_gets_in) {
   start_shared(PLACES);
   const struct connection *streams = &connections[connections_n];
   for (int i = 0; i < PLACES; i++) ask_anew(HEAD("GET /v1/changes", LINES WITH(TOKEN)));
@@ -331,8 +320,7 @@ static void the_right_to_manage_gets_in(void **state) {
   node_free(node);
 }
 
-static void streams_without_a_token_give_way(void **state) {
-  (void)state;
+TEST(streams_without_a_token_give_way) {
   start_shared(PLACES);
   change_tokens("PUT", "/anyone", "{\"may\":\"read\"}");
   now_ms += ASKS_AGAIN_MS;
@@ -348,7 +336,7 @@ static void streams_without_a_token_give_way(void **state) {
 
 /* ---- Long requests ---- */
 
-static void tokens_share_the_long_requests(void **state) {
+TEST(tokens_share_the_long_requests) {
   static const struct {
     int max;
     const char *held, *of_shop, *of_manager;
@@ -360,7 +348,6 @@ static void tokens_share_the_long_requests(void **state) {
        HEAD("GET /v1/collections/c?n:eq=1", WITH(TOKEN))},
       {16, IMPORT("blog", BLOG), IMPORT("shop", SHOP) "0\r\n\r\n", IMPORT("c", TOKEN) "0\r\n\r\n"},
   };
-  (void)state;
   for (size_t k = 0; k < sizeof kinds / sizeof *kinds; k++) {
     start_shared(CONNECTIONS_MAX);
     tell_memory(UINT32_MAX, UINT32_MAX);
@@ -397,8 +384,7 @@ static int declare_indexes(const char *collection, const char *token) {
   return declared_n;
 }
 
-static void tokens_share_the_indexes(void **state) {
-  (void)state;
+TEST(tokens_share_the_indexes) {
   start_shared(CONNECTIONS_MAX);
   assert_int_equal(declare_indexes("blog", BLOG), 32);
   assert_int_equal(declare_indexes("shop", SHOP), 16);
@@ -407,11 +393,10 @@ static void tokens_share_the_indexes(void **state) {
 }
 
 /* Each small patch has a response of a megabyte. Patches wait until there is memory for it. */
-static void patches_of_a_large_document_wait_for_memory(void **state) {
+TEST(patches_of_a_large_document_wait_for_memory) {
   enum { CLIENTS = 40 };
   struct connection *patchers[CLIENTS];
   int answered_n = 0;
-  (void)state;
   start_shared(CONNECTIONS_MAX);
   for (int i = 0; i < CLIENTS; i++) {
     patchers[i] = come();
@@ -431,25 +416,4 @@ static void patches_of_a_large_document_wait_for_memory(void **state) {
     assert_int_equal(patchers[i]->status, 200);
   }
   node_free(node);
-}
-
-UNIT(accounts) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(memory_has_one_bound),
-      cmocka_unit_test(conditions_of_streams_count),
-      cmocka_unit_test(idle_clients_keep_little),
-      cmocka_unit_test(uploads_wait_for_memory),
-      cmocka_unit_test(stalled_uploads_go_only_when_others_wait),
-      cmocka_unit_test(short_memory_lowers_the_bounds),
-      cmocka_unit_test(tables_stay_within_the_bounds),
-      cmocka_unit_test(short_memory_closes_silent_clients),
-      cmocka_unit_test(rights_are_checked_before_the_body),
-      cmocka_unit_test(tokens_share_the_connections),
-      cmocka_unit_test(the_right_to_manage_gets_in),
-      cmocka_unit_test(streams_without_a_token_give_way),
-      cmocka_unit_test(tokens_share_the_long_requests),
-      cmocka_unit_test(tokens_share_the_indexes),
-      cmocka_unit_test(patches_of_a_large_document_wait_for_memory),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

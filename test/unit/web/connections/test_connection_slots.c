@@ -8,8 +8,7 @@
 
 /* ---- Who goes ---- */
 
-static void who_has_been_idle_for_longest_makes_room(void **state) {
-  (void)state;
+TEST(who_has_been_idle_for_longest_makes_room) {
   struct connection *c[PLACES], *newcomer;
   start(PLACES);
   for (int i = 0; i < PLACES; i++) ask(c[i] = come(), LIVEZ);
@@ -29,9 +28,8 @@ static void who_has_been_idle_for_longest_makes_room(void **state) {
 
 /* They come slowly or all at once, to an open cluster, or from the served client's address to a closed one.
  */
-static void clients_that_never_asked_go_first(void **state) {
+TEST(clients_that_never_asked_go_first) {
   enum { MANY = 100 };
-  (void)state;
   for (int round = 0; round < 4; round++) {
     if (round < 2)
       start(MANY);
@@ -48,8 +46,7 @@ static void clients_that_never_asked_go_first(void **state) {
 
 /* Part of a head, part of a body, a request without an answer, and an answer that its client does not read.
  */
-static void who_is_busy_stays(void **state) {
-  (void)state;
+TEST(who_is_busy_stays) {
   struct connection *c[PLACES];
   start(PLACES);
   for (int i = 0; i < PLACES; i++) c[i] = come();
@@ -77,8 +74,7 @@ static void who_is_busy_stays(void **state) {
 
 /* It may be about to ask again: where more clients are at work than there are slots, those who are in go on.
  */
-static void who_was_answered_a_moment_ago_stays(void **state) {
-  (void)state;
+TEST(who_was_answered_a_moment_ago_stays) {
   start(1);
   const struct connection *old = come();
   tell(NODE_RECEIVED, old->stream, LIVEZ);
@@ -94,8 +90,7 @@ static void who_was_answered_a_moment_ago_stays(void **state) {
 }
 
 /* Sockets are read in any order, so it may come behind the newcomer. */
-static void a_request_of_the_same_turn_is_answered(void **state) {
-  (void)state;
+TEST(a_request_of_the_same_turn_is_answered) {
   start(1);
   struct connection *old = come();
   end_turn();
@@ -107,8 +102,7 @@ static void a_request_of_the_same_turn_is_answered(void **state) {
   node_free(node);
 }
 
-static void who_goes_by_itself_leaves_its_place(void **state) {
-  (void)state;
+TEST(who_goes_by_itself_leaves_its_place) {
   start(2);
   const struct connection *idle = come(), *goes = come();
   end_turn();
@@ -120,8 +114,7 @@ static void who_goes_by_itself_leaves_its_place(void **state) {
 }
 
 /* Where nobody is idle. It has as much time as a guest, and a trickle does not renew that. */
-static void who_takes_long_to_ask_makes_room(void **state) {
-  (void)state;
+TEST(who_takes_long_to_ask_makes_room) {
   start(3);
   struct connection *waits = come(), *body = come(), *head = come();
   end_turn();
@@ -145,8 +138,7 @@ static void who_takes_long_to_ask_makes_room(void **state) {
 }
 
 /* Else they would have all slots for half a minute. */
-static void who_reads_nothing_makes_room(void **state) {
-  (void)state;
+TEST(who_reads_nothing_makes_room) {
   start(PLACES);
   for (int i = 0; i < PLACES; i++) {
     struct connection *c = come();
@@ -167,11 +159,10 @@ static void who_reads_nothing_makes_room(void **state) {
 
 /* Clients without a token make room, whether they send nothing, half a request, or one that is refused, or
  * read no answer. */
-static void who_has_no_token_makes_room_first(void **state) {
+TEST(who_has_no_token_makes_room_first) {
   enum { MANY = 60, KNOWN = 20 };
   static const char *const requests[] = {NULL, HALF_A_WRITE, "GET /", READ_WITH(GUESS),
                                          LARGE_ANSWER LARGE_ANSWER LARGE_ANSWER};
-  (void)state;
   struct connection *known[KNOWN];
   start_closed(MANY);
   for (int i = 0; i < KNOWN; i++) assert_int_equal(ask(known[i] = come_from(1), READ_WITH(TOKEN)), 200);
@@ -191,9 +182,8 @@ static void who_has_no_token_makes_room_first(void **state) {
 }
 
 /* All ask in one turn, for more than many turns can answer. */
-static void who_has_a_token_is_answered_first(void **state) {
+TEST(who_has_a_token_is_answered_first) {
   enum { MANY = 300 };
-  (void)state;
   start_closed(2 * MANY);
   struct connection *strangers = &connections[connections_n];
   for (int i = 0; i < MANY; i++) come_from(3);
@@ -214,8 +204,7 @@ static void who_has_a_token_is_answered_first(void **state) {
   node_free(node);
 }
 
-static void guesses_are_turned_away(void **state) {
-  (void)state;
+TEST(guesses_are_turned_away) {
   start_closed(PLACES);
   struct connection *guesser = come_from(1), *other = come_from(2), *known = come_from(1);
   for (int i = 0; i < REFUSED_MAX; i++) assert_int_equal(ask(guesser, READ_WITH(GUESS)), 401);
@@ -241,13 +230,12 @@ static void guesses_are_turned_away(void **state) {
 }
 
 /* A command on the node's host is told a nonce with the 401, and proves with that what it may do. */
-static void a_command_is_never_turned_away(void **state) {
+TEST(a_command_is_never_turned_away) {
   static const struct address loopback = {.family = ADDRESS_IP4, .ip = {127, 0, 0, 1}, .port = 1};
   static const char proof[] =
       "GET /v1/collections HTTP/1.1\r\nHost: localhost\r\nAuthorization: Coracle-Secret a:b\r\n\r\n";
   static const char proxied[] =
       "GET /v1/collections HTTP/1.1\r\nHost: localhost\r\nX-Forwarded-For: 192.0.2.1\r\n\r\n";
-  (void)state;
   start_closed(PLACES);
   struct connection *command = come(), *guesser = come();
   node_stream_set_client(command->stream, &loopback);
@@ -262,9 +250,8 @@ static void a_command_is_never_turned_away(void **state) {
 }
 
 /* One customer has 2^64 of them. */
-static void addresses_of_one_network_count_as_one(void **state) {
+TEST(addresses_of_one_network_count_as_one) {
   struct address address = {.family = ADDRESS_IP6, .ip = {0x20, 1, 0xd, 0xb8, 0, 0, 0, 1}, .port = 1};
-  (void)state;
   start_closed(PLACES);
   for (int i = 0; i <= REFUSED_MAX + 1; i++) {
     if (i == REFUSED_MAX + 1) address.ip[7]++; /* another network */
@@ -282,8 +269,7 @@ static void addresses_of_one_network_count_as_one(void **state) {
 /* ---- Guests ---- */
 
 /* Without them a full node would have no leader, and a full leader no writes of its followers. */
-static void other_nodes_need_no_place(void **state) {
-  (void)state;
+TEST(other_nodes_need_no_place) {
   start(1);
   struct connection *client = come();
   tell(NODE_RECEIVED, client->stream, WAITS_FOR_A_LEADER);
@@ -308,8 +294,7 @@ static void other_nodes_need_no_place(void **state) {
 /* An orchestrator restarts a node that does not answer them. Each gets one answer, so nobody can stay that
  * way.
  */
-static void probes_need_no_place(void **state) {
-  (void)state;
+TEST(probes_need_no_place) {
   static const struct {
     const char *request;
     int status;
@@ -338,9 +323,8 @@ static void probes_need_no_place(void **state) {
 
 /* Method: all slots have half a request. In each turn as many others come as the shell lets in, one of them
  * a probe, and the rest send nothing, or half a request. */
-static void half_a_request_keeps_no_probe_out(void **state) {
+TEST(half_a_request_keeps_no_probe_out) {
   static const char half[] = "GET /livez HTTP/1.1\r\nHost";
-  (void)state;
   start(PLACES);
   for (int i = 0; i < PLACES; i++) tell(NODE_RECEIVED, come()->stream, half);
   end_turn();
@@ -362,8 +346,7 @@ static void half_a_request_keeps_no_probe_out(void **state) {
   node_free(node);
 }
 
-static void a_slow_guest_is_closed_after_a_while(void **state) {
-  (void)state;
+TEST(a_slow_guest_is_closed_after_a_while) {
   start(1);
   struct connection *client = come();
   tell(NODE_RECEIVED, client->stream, WAITS_FOR_A_LEADER);
@@ -382,8 +365,7 @@ static void a_slow_guest_is_closed_after_a_while(void **state) {
 }
 
 /* It has the time of any client then. */
-static void a_slow_guest_gets_a_place_that_is_free(void **state) {
-  (void)state;
+TEST(a_slow_guest_gets_a_place_that_is_free) {
   start(1);
   const struct connection *client = ask_anew(WAITS_FOR_A_LEADER);
   const struct connection *slow = ask_anew("GET /li");
@@ -405,9 +387,8 @@ static void a_slow_guest_gets_a_place_that_is_free(void **state) {
 /* ---- Many ---- */
 
 /* There may be some guests, and never more than that. */
-static void any_number_of_idle_clients_keeps_nobody_out(void **state) {
+TEST(any_number_of_idle_clients_keeps_nobody_out) {
   enum { MANY = 100 };
-  (void)state;
   start(MANY);
   for (int i = 0; i < MANY; i++) come();
   while (connections_n < CONNECTIONS_MAX - NODE_TURN_ACCEPTS_MAX) {
@@ -427,8 +408,7 @@ static void any_number_of_idle_clients_keeps_nobody_out(void **state) {
 
 /* Whatever happens in whatever order: each request that comes is answered, of a client that was answered
  * before. */
-static void no_request_is_lost(void **state) {
-  (void)state;
+TEST(no_request_is_lost) {
   for (unsigned seed = 1; seed <= 50; seed++) {
     int asked[CONNECTIONS_MAX] = {0};
     srand(seed);
@@ -456,8 +436,7 @@ static void no_request_is_lost(void **state) {
 }
 
 /* More work waits than a turn takes, and the clock moves on between any two effects. */
-static void the_turn_of_a_slow_node_ends(void **state) {
-  (void)state;
+TEST(the_turn_of_a_slow_node_ends) {
   struct node_effect effect;
   int wakes_n = 0;
   start(CONNECTIONS_MAX);
@@ -470,31 +449,4 @@ static void the_turn_of_a_slow_node_ends(void **state) {
   assert_true(effect.type == NODE_WAKE && effect.at_ms <= now_ms);
   while (node_next_effect(node, ++now_ms, &effect)) assert_true(effect.type != NODE_WAKE || ++wakes_n < 10);
   node_free(node);
-}
-
-UNIT(connection_slots) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(who_has_been_idle_for_longest_makes_room),
-      cmocka_unit_test(who_is_busy_stays),
-      cmocka_unit_test(who_was_answered_a_moment_ago_stays),
-      cmocka_unit_test(a_request_of_the_same_turn_is_answered),
-      cmocka_unit_test(who_goes_by_itself_leaves_its_place),
-      cmocka_unit_test(who_takes_long_to_ask_makes_room),
-      cmocka_unit_test(who_reads_nothing_makes_room),
-      cmocka_unit_test(clients_that_never_asked_go_first),
-      cmocka_unit_test(who_has_no_token_makes_room_first),
-      cmocka_unit_test(who_has_a_token_is_answered_first),
-      cmocka_unit_test(guesses_are_turned_away),
-      cmocka_unit_test(a_command_is_never_turned_away),
-      cmocka_unit_test(addresses_of_one_network_count_as_one),
-      cmocka_unit_test(other_nodes_need_no_place),
-      cmocka_unit_test(probes_need_no_place),
-      cmocka_unit_test(half_a_request_keeps_no_probe_out),
-      cmocka_unit_test(a_slow_guest_is_closed_after_a_while),
-      cmocka_unit_test(a_slow_guest_gets_a_place_that_is_free),
-      cmocka_unit_test(any_number_of_idle_clients_keeps_nobody_out),
-      cmocka_unit_test(no_request_is_lost),
-      cmocka_unit_test(the_turn_of_a_slow_node_ends),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

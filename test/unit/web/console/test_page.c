@@ -13,8 +13,7 @@
 #define BROWSER                                                                                              \
   ACCEPT("text/html,application/xhtml+xml,application/xml;q=0.9,image/avif,image/webp,*/*;q=0.8")
 
-static void who_names_xhtml_gets_the_page(void **state) {
-  (void)state;
+TEST(who_names_xhtml_gets_the_page) {
   static const struct {
     const char *headers;
     bool is_page;
@@ -47,8 +46,7 @@ static void who_names_xhtml_gets_the_page(void **state) {
   client_close(&c);
 }
 
-static void it_comes_without_a_leader_or_a_cluster(void **state) {
-  (void)state;
+TEST(it_comes_without_a_leader_or_a_cluster) {
   struct client c;
   client_open(&c, LEADERLESS, API_REDIRECT);
   for (c.view.members_n = 3;; c.view.members_n = 0, c.view.has_cluster = false) {
@@ -61,8 +59,7 @@ static void it_comes_without_a_leader_or_a_cluster(void **state) {
   client_close(&c);
 }
 
-static void it_begins_with_who_leads(void **state) {
-  (void)state;
+TEST(it_begins_with_who_leads) {
   struct client c;
   char etag[128];
   client_open(&c, LEADER, API_REDIRECT);
@@ -80,8 +77,7 @@ static void it_begins_with_who_leads(void **state) {
   client_close(&c);
 }
 
-static void its_files_have_types_and_sizes(void **state) {
-  (void)state;
+TEST(its_files_have_types_and_sizes) {
   static const struct {
     const char *name, *type;
   } files[] = {
@@ -116,8 +112,7 @@ static void its_files_have_types_and_sizes(void **state) {
   client_close(&c);
 }
 
-static void what_a_browser_has_is_not_sent_again(void **state) {
-  (void)state;
+TEST(what_a_browser_has_is_not_sent_again) {
   static const char *const known[] = {"%s", "W/%s", "\"other\", %s", "*"};
   static const char *const unknown[] = {"\"other\"", "", "17"};
   struct client c;
@@ -149,8 +144,7 @@ static void what_a_browser_has_is_not_sent_again(void **state) {
   client_close(&c);
 }
 
-static void it_may_ask_the_members_and_nobody_else(void **state) {
-  (void)state;
+TEST(it_may_ask_the_members_and_nobody_else) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   ask(&c, "GET", "/", BROWSER, NULL);
@@ -179,8 +173,7 @@ static struct bytes file_read(const char *path) {
   return text;
 }
 
-static void it_is_the_file_on_every_node(void **state) {
-  (void)state;
+TEST(it_is_the_file_on_every_node) {
   struct bytes file = file_read(OPENAPI_FILE);
   char length[32];
   snprintf(length, sizeof length, "%zu", file.n);
@@ -201,8 +194,7 @@ static void it_is_the_file_on_every_node(void **state) {
   bytes_close(&file);
 }
 
-static void it_is_this_version(void **state) {
-  (void)state;
+TEST(it_is_this_version) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   ask(&c, "GET", "/openapi.json", NULL, NULL);
@@ -212,18 +204,4 @@ static void it_is_this_version(void **state) {
   assert_header(&c, "Server", "coracle/" CORACLE_VERSION);
   json_decref(root);
   client_close(&c);
-}
-
-UNIT(page) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(who_names_xhtml_gets_the_page),
-      cmocka_unit_test(it_comes_without_a_leader_or_a_cluster),
-      cmocka_unit_test(it_begins_with_who_leads),
-      cmocka_unit_test(its_files_have_types_and_sizes),
-      cmocka_unit_test(what_a_browser_has_is_not_sent_again),
-      cmocka_unit_test(it_may_ask_the_members_and_nobody_else),
-      cmocka_unit_test(it_is_the_file_on_every_node),
-      cmocka_unit_test(it_is_this_version),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

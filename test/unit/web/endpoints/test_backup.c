@@ -38,8 +38,7 @@ static void assert_stored(const struct client *c, const char *collection, const 
 
 /* ---- Taking one ---- */
 
-static void a_line_a_document(void **state) {
-  (void)state;
+TEST(a_line_a_document) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, "items/b", "{\"id\":\"b\" ,\"x\":1.10}");
@@ -64,8 +63,7 @@ static void a_line_a_document(void **state) {
   client_close(&c);
 }
 
-static void of_nothing_it_is_whole_too(void **state) {
-  (void)state;
+TEST(of_nothing_it_is_whole_too) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   ask(&c, "GET", ALL, ACCEPT, NULL);
@@ -118,8 +116,7 @@ static void assert_same_documents(const struct client *a, const struct client *b
   }
 }
 
-static void pieces_and_slices_of_any_size_give_the_same(void **state) {
-  (void)state;
+TEST(pieces_and_slices_of_any_size_give_the_same) {
   static const size_t pieces[] = {7, 1000, 0}, budgets[] = {40, 5000, 0};
   struct client from;
   client_open(&from, LEADER, API_REDIRECT);
@@ -146,8 +143,7 @@ static void pieces_and_slices_of_any_size_give_the_same(void **state) {
   client_close(&from);
 }
 
-static void lines_may_have_white_space(void **state) {
-  (void)state;
+TEST(lines_may_have_white_space) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   restore(&c, "",
@@ -163,8 +159,7 @@ static void lines_may_have_white_space(void **state) {
 
 /* ---- What is there already ---- */
 
-static void it_overwrites_only_where_that_is_said(void **state) {
-  (void)state;
+TEST(it_overwrites_only_where_that_is_said) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, "c/a", "{\"id\":\"a\",\"mine\":true}");
@@ -181,8 +176,7 @@ static void it_overwrites_only_where_that_is_said(void **state) {
 
 /* ---- What is none ---- */
 
-static void what_is_no_whole_backup_is_told(void **state) {
-  (void)state;
+TEST(what_is_no_whole_backup_is_told) {
   static const struct {
     const char *lines, *code, *detail;
     int status;
@@ -227,8 +221,7 @@ static void what_is_no_whole_backup_is_told(void **state) {
 }
 
 /* The offset is that in the line. */
-static void a_mistake_is_found(void **state) {
-  (void)state;
+TEST(a_mistake_is_found) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   restore(&c, "", FIRST "{\"collection\":\"c\",\"document\":{\"x\":}}\n");
@@ -273,8 +266,7 @@ static void back_up_closed(struct client *c, char admin[128], char shop[128], st
   bytes_append(lines, c->body, c->body_bytes + 1);
 }
 
-static void tokens_are_in_it_on_request(void **state) {
-  (void)state;
+TEST(tokens_are_in_it_on_request) {
   struct client c;
   struct bytes lines = {0};
   char admin[128], shop[128], headers[256];
@@ -310,8 +302,7 @@ static void tokens_are_in_it_on_request(void **state) {
 }
 
 /* A limited token's collections are counted one by one, and that must not take one long turn. */
-static void a_partial_one_says_so_and_is_counted_in_slices(void **state) {
-  (void)state;
+TEST(a_partial_one_says_so_and_is_counted_in_slices) {
   enum { COLLECTIONS = 200 };
   struct client c;
   char shop[128] = "", headers[256], path[32];
@@ -337,8 +328,7 @@ static void a_partial_one_says_so_and_is_counted_in_slices(void **state) {
 }
 
 /* The client that restores comes without a token, and may do nothing when it gets its answer. */
-static void a_closed_cluster_is_closed_again(void **state) {
-  (void)state;
+TEST(a_closed_cluster_is_closed_again) {
   struct client from;
   struct bytes lines = {0};
   char admin[128], shop[128];
@@ -370,8 +360,7 @@ static void a_closed_cluster_is_closed_again(void **state) {
 
 #define ELSEWHERE "0123456789abcdef0123456789abcdef"
 
-static void tokens_are_replaced_only_where_that_is_said(void **state) {
-  (void)state;
+TEST(tokens_are_replaced_only_where_that_is_said) {
   static const char other[] = "Authorization: Bearer " ELSEWHERE "\r\n";
   struct client from, to;
   struct bytes lines = {0};
@@ -424,8 +413,7 @@ static void tokens_are_replaced_only_where_that_is_said(void **state) {
 }
 
 /* Each case changes the token shop after the backup, and restores that a while later. */
-static void renewed_and_expired_tokens_stay_so(void **state) {
-  (void)state;
+TEST(renewed_and_expired_tokens_stay_so) {
   static const struct {
     bool is_renewing; /* at the time of the backup */
     const char *method, *path, *body;
@@ -472,8 +460,7 @@ static void renewed_and_expired_tokens_stay_so(void **state) {
 
 #define NOTHING "AQAAAAAAAAAAAAAAAA==" /* a record that allows nothing, with no token */
 
-static void what_is_no_token_is_told(void **state) {
-  (void)state;
+TEST(what_is_no_token_is_told) {
   static const char *const lines[] = {
       "{\"token\":\"shop\",\"expires_in\":5,\"record\":\"" NOTHING "\"}", /* this is one */
       "{\"token\":\"a b\",\"record\":\"" NOTHING "\"}",
@@ -502,8 +489,7 @@ static void what_is_no_token_is_told(void **state) {
 }
 
 /* More tokens than one entry takes, of which the second restore changes every other one. */
-static void many_tokens_are_restored(void **state) {
-  (void)state;
+TEST(many_tokens_are_restored) {
   enum { TOKENS = 600 };
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
@@ -523,8 +509,7 @@ static void many_tokens_are_restored(void **state) {
 
 /* ---- The log ---- */
 
-static void one_that_does_not_fit_says_how_much_it_needs(void **state) {
-  (void)state;
+TEST(one_that_does_not_fit_says_how_much_it_needs) {
   struct client c;
   client_open_limited(&c, 20);
   restore(&c, "", FIRST LINE_A LINE_B LAST);
@@ -555,8 +540,7 @@ static void restore_with_verdict(struct client *c, enum replica_verdict verdict)
   bytes_close(&lines);
 }
 
-static void a_lost_leader_ends_it(void **state) {
-  (void)state;
+TEST(a_lost_leader_ends_it) {
   struct client c;
   restore_with_verdict(&c, REPLICA_UNKNOWN);
   assert_problem(&c, 504, "outcome_unknown");
@@ -568,8 +552,7 @@ static void a_lost_leader_ends_it(void **state) {
   client_close(&c);
 }
 
-static void a_busy_one_does_not(void **state) {
-  (void)state;
+TEST(a_busy_one_does_not) {
   struct client c;
   restore_with_verdict(&c, REPLICA_BUSY);
   assert_int_equal(c.status, 200);
@@ -577,8 +560,7 @@ static void a_busy_one_does_not(void **state) {
   client_close(&c);
 }
 
-static void others_than_the_leader_send_it_there(void **state) {
-  (void)state;
+TEST(others_than_the_leader_send_it_there) {
   struct client c;
   client_open(&c, FOLLOWER, API_FORWARD_WRITES);
   restore(&c, "", FIRST);
@@ -589,28 +571,4 @@ static void others_than_the_leader_send_it_there(void **state) {
   assert_problem(&c, 415, "unsupported_media_type");
   assert_non_null(strstr(c.body, "/v1/collections/NAME"));
   client_close(&c);
-}
-
-UNIT(backup) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_line_a_document),
-      cmocka_unit_test(of_nothing_it_is_whole_too),
-      cmocka_unit_test(pieces_and_slices_of_any_size_give_the_same),
-      cmocka_unit_test(lines_may_have_white_space),
-      cmocka_unit_test(it_overwrites_only_where_that_is_said),
-      cmocka_unit_test(what_is_no_whole_backup_is_told),
-      cmocka_unit_test(a_mistake_is_found),
-      cmocka_unit_test(tokens_are_in_it_on_request),
-      cmocka_unit_test(a_partial_one_says_so_and_is_counted_in_slices),
-      cmocka_unit_test(a_closed_cluster_is_closed_again),
-      cmocka_unit_test(tokens_are_replaced_only_where_that_is_said),
-      cmocka_unit_test(renewed_and_expired_tokens_stay_so),
-      cmocka_unit_test(what_is_no_token_is_told),
-      cmocka_unit_test(many_tokens_are_restored),
-      cmocka_unit_test(one_that_does_not_fit_says_how_much_it_needs),
-      cmocka_unit_test(a_lost_leader_ends_it),
-      cmocka_unit_test(a_busy_one_does_not),
-      cmocka_unit_test(others_than_the_leader_send_it_there),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

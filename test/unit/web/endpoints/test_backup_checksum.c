@@ -28,8 +28,7 @@ static void open_with_documents(struct client *c) {
   ask(c, "PUT", ITEMS "/b", JSON, "{\"id\":\"b\"}");
 }
 
-static void the_checksum_is_that_of_xxhsum(void **state) {
-  (void)state;
+TEST(the_checksum_is_that_of_xxhsum) {
   struct client c;
   open_with_documents(&c);
   ask(&c, "GET", ALL, ACCEPT, NULL);
@@ -37,8 +36,7 @@ static void the_checksum_is_that_of_xxhsum(void **state) {
   client_close(&c);
 }
 
-static void only_the_lines_of_the_backup_are_restored(void **state) {
-  (void)state;
+TEST(only_the_lines_of_the_backup_are_restored) {
   static const struct {
     const char *text, *code; /* NULL: it is restored */
   } cases[] = {
@@ -77,8 +75,7 @@ static void assert_last_backup(struct client *c, const char *json) {
   if (strstr(c->body, field) == NULL) fail_msg("%s lacks %s", c->body, field);
 }
 
-static void only_a_whole_and_current_backup_is_recorded(void **state) {
-  (void)state;
+TEST(only_a_whole_and_current_backup_is_recorded) {
   struct client c;
   open_with_documents(&c);
   ask(&c, "GET", ITEMS, ACCEPT, NULL);
@@ -108,8 +105,7 @@ static void only_a_whole_and_current_backup_is_recorded(void **state) {
   client_close(&c);
 }
 
-static void the_latest_time_wins_unless_it_is_in_the_future(void **state) {
-  (void)state;
+TEST(the_latest_time_wins_unless_it_is_in_the_future) {
   static const uint8_t ours[CLUSTER_ID_BYTES] = {1}, other[CLUSTER_ID_BYTES] = {2};
   const uint64_t far_ms = NOW_MS + LAST_BACKUP_SKEW_MS + 1;
   struct last_backup last = {0};
@@ -124,14 +120,4 @@ static void the_latest_time_wins_unless_it_is_in_the_future(void **state) {
   assert_int_equal(last_backup_time_ms(&last, ours, NOW_MS), 0);
   last_backup_record(&last, ours, NOW_MS, NOW_MS);
   assert_int_equal(last_backup_time_ms(&last, ours, NOW_MS), NOW_MS);
-}
-
-UNIT(backup_checksum) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(the_checksum_is_that_of_xxhsum),
-      cmocka_unit_test(only_the_lines_of_the_backup_are_restored),
-      cmocka_unit_test(only_a_whole_and_current_backup_is_recorded),
-      cmocka_unit_test(the_latest_time_wins_unless_it_is_in_the_future),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,8 +7,7 @@
 
 #define UPGRADE "Connection: Upgrade\r\nUpgrade: coracle-replication/1\r\n"
 
-static void root_says_who_this_is(void **state) {
-  (void)state;
+TEST(root_says_who_this_is) {
   struct client c;
   client_open(&c, FOLLOWER, API_REDIRECT);
   ask(&c, "GET", "/", NULL, NULL);
@@ -35,8 +34,7 @@ static void root_says_who_this_is(void **state) {
   client_close(&c);
 }
 
-static void root_without_a_leader(void **state) {
-  (void)state;
+TEST(root_without_a_leader) {
   struct client c;
   client_open(&c, LEADERLESS, API_REDIRECT);
   c.view.role = CORACLE_RAFT_PRE_CANDIDATE;
@@ -59,8 +57,7 @@ static void assert_body_without_health(struct client *c, const char *expected) {
   json_decref(cluster);
 }
 
-static void cluster_shows_the_members(void **state) {
-  (void)state;
+TEST(cluster_shows_the_members) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   c.view.report.founded_wall_ms = UINT64_C(1700000000123);
@@ -104,8 +101,7 @@ static void cluster_shows_the_members(void **state) {
   client_close(&c);
 }
 
-static void cluster_of_a_fresh_node(void **state) {
-  (void)state;
+TEST(cluster_of_a_fresh_node) {
   struct client c;
   client_open(&c, LEADERLESS, API_REDIRECT);
   c.view.has_cluster = false;
@@ -128,8 +124,7 @@ static void cluster_of_a_fresh_node(void **state) {
 }
 
 /* Origins as browsers spell them, so that two nodes say the same when they mean the same. */
-static void cluster_tells_the_origins(void **state) {
-  (void)state;
+TEST(cluster_tells_the_origins) {
   static const struct {
     const char *option, *told;
   } cases[] = {{"HTTPS://App.example:443,http://localhost:3000",
@@ -150,8 +145,7 @@ static void cluster_tells_the_origins(void **state) {
 }
 
 /* By the rules that a write would meet, whichever it is that keeps it out. */
-static void the_leader_says_whether_it_takes_writes(void **state) {
-  (void)state;
+TEST(the_leader_says_whether_it_takes_writes) {
   struct client c;
   client_open_limited(&c, 1000);
   ask(&c, "GET", "/v1/cluster", NULL, NULL);
@@ -169,8 +163,7 @@ static void the_leader_says_whether_it_takes_writes(void **state) {
   client_close(&c);
 }
 
-static void names_are_escaped(void **state) {
-  (void)state;
+TEST(names_are_escaped) {
   struct client c;
   client_open(&c, FOLLOWER, API_REDIRECT);
   c.members[1].name = "b\"\\";
@@ -182,8 +175,7 @@ static void names_are_escaped(void **state) {
   client_close(&c);
 }
 
-static void livez_is_always_well(void **state) {
-  (void)state;
+TEST(livez_is_always_well) {
   for (int which = LEADER; which <= LEADERLESS; which++) {
     struct client c;
     client_open(&c, (enum client_view)which, API_REDIRECT);
@@ -194,8 +186,7 @@ static void livez_is_always_well(void **state) {
   }
 }
 
-static void readyz_says_why_not(void **state) {
-  (void)state;
+TEST(readyz_says_why_not) {
   struct client c;
   client_open(&c, LEADERLESS, API_REDIRECT);
   ask(&c, "GET", "/readyz", NULL, NULL);
@@ -208,8 +199,7 @@ static void readyz_says_why_not(void **state) {
 
 /* ---- The replication stream ---- */
 
-static void the_leader_with_the_token_gets_the_stream(void **state) {
-  (void)state;
+TEST(the_leader_with_the_token_gets_the_stream) {
   static const char *const authorizations[] = {"Authorization: Bearer " TOKEN "\r\n",
                                                "authorization: bearer " TOKEN "\r\n"};
   for (size_t i = 0; i < 2; i++) {
@@ -228,8 +218,7 @@ static void the_leader_with_the_token_gets_the_stream(void **state) {
   }
 }
 
-static void nobody_else_gets_it(void **state) {
-  (void)state;
+TEST(nobody_else_gets_it) {
   static const struct {
     const char *method, *headers;
     int status;
@@ -271,8 +260,7 @@ static void nobody_else_gets_it(void **state) {
   }
 }
 
-static void the_token_is_compared_as_written(void **state) {
-  (void)state;
+TEST(the_token_is_compared_as_written) {
   struct api_options options = {
       .routes = &endpoint_routes, .name = "a", .seed = 1, .document_bytes_max = 1024};
   struct client c;
@@ -294,8 +282,7 @@ static void the_token_is_compared_as_written(void **state) {
   client_close(&c);
 }
 
-static void a_stream_does_not_begin_with_a_body(void **state) {
-  (void)state;
+TEST(a_stream_does_not_begin_with_a_body) {
   struct client c;
   client_open(&c, FOLLOWER, API_REDIRECT);
   ask(&c, "GET", "/v1/replication", UPGRADE "Authorization: Bearer " TOKEN "\r\n", "x");
@@ -304,23 +291,4 @@ static void a_stream_does_not_begin_with_a_body(void **state) {
   assert_int_equal(c.action, API_RESPONDED);
   assert_int_equal(c.status, 426);
   client_close(&c);
-}
-
-UNIT(cluster) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(root_says_who_this_is),
-      cmocka_unit_test(root_without_a_leader),
-      cmocka_unit_test(cluster_shows_the_members),
-      cmocka_unit_test(cluster_of_a_fresh_node),
-      cmocka_unit_test(cluster_tells_the_origins),
-      cmocka_unit_test(the_leader_says_whether_it_takes_writes),
-      cmocka_unit_test(names_are_escaped),
-      cmocka_unit_test(livez_is_always_well),
-      cmocka_unit_test(readyz_says_why_not),
-      cmocka_unit_test(the_leader_with_the_token_gets_the_stream),
-      cmocka_unit_test(nobody_else_gets_it),
-      cmocka_unit_test(the_token_is_compared_as_written),
-      cmocka_unit_test(a_stream_does_not_begin_with_a_body),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

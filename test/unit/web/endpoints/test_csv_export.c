@@ -34,8 +34,7 @@ static void assert_csv(struct client *c, const char *query, const char *rows) {
   }
 }
 
-static void every_field_gets_a_column(void **state) {
-  (void)state;
+TEST(every_field_gets_a_column) {
   for (int which = LEADER; which <= FOLLOWER; which++) {
     struct client c;
     client_open(&c, (enum client_view)which, API_REDIRECT);
@@ -57,8 +56,7 @@ static void every_field_gets_a_column(void **state) {
   }
 }
 
-static void the_parameters_of_lists_choose_rows_and_columns(void **state) {
-  (void)state;
+TEST(the_parameters_of_lists_choose_rows_and_columns) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put_three(&c);
@@ -79,8 +77,7 @@ static void the_parameters_of_lists_choose_rows_and_columns(void **state) {
   client_close(&c);
 }
 
-static void text_stays_text(void **state) {
-  (void)state;
+TEST(text_stays_text) {
   static const char *const cells[][2] = {
       {"\"=1+1\"", "\"'=1+1\""},
       {"\"\\u003d1+1\"", "\"'=1+1\""},
@@ -115,8 +112,7 @@ static void text_stays_text(void **state) {
   client_close(&c);
 }
 
-static void white_space_and_signs_of_any_script_get_an_apostrophe(void **state) {
-  (void)state;
+TEST(white_space_and_signs_of_any_script_get_an_apostrophe) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, "a",
@@ -127,8 +123,7 @@ static void white_space_and_signs_of_any_script_get_an_apostrophe(void **state) 
   client_close(&c);
 }
 
-static void only_a_client_that_accepts_nothing_else_gets_csv(void **state) {
-  (void)state;
+TEST(only_a_client_that_accepts_nothing_else_gets_csv) {
   static const char *const others[] = {"", "Accept: */*\r\n", "Accept: text/csv, */*\r\n",
                                        "Accept: text/*, application/json;q=0.1\r\n"};
   struct client c;
@@ -148,8 +143,7 @@ static void write_meanwhile(struct client *c) {
   put(c, "d", "{\"id\":\"d\"}");
 }
 
-static void both_passes_see_one_revision(void **state) {
-  (void)state;
+TEST(both_passes_see_one_revision) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put_three(&c);
@@ -165,8 +159,7 @@ static void assert_short_piece(struct client *c) {
   assert_true(c->piece.n < 2 * API_STREAM_BYTES);
 }
 
-static void a_long_value_leaves_in_pieces(void **state) {
-  (void)state;
+TEST(a_long_value_leaves_in_pieces) {
   struct bytes body = {0}, rows = {0};
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
@@ -187,8 +180,7 @@ static void a_long_value_leaves_in_pieces(void **state) {
   client_close(&c);
 }
 
-static void too_many_columns_or_sorted_rows_are_errors(void **state) {
-  (void)state;
+TEST(too_many_columns_or_sorted_rows_are_errors) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   for (int i = 0; i <= 100000; i++) {
@@ -208,18 +200,4 @@ static void too_many_columns_or_sorted_rows_are_errors(void **state) {
   assert_problem(&c, 400, "invalid_parameter");
   assert_non_null(strstr(c.body, "Leave out sort"));
   client_close(&c);
-}
-
-UNIT(csv_export) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(every_field_gets_a_column),
-      cmocka_unit_test(the_parameters_of_lists_choose_rows_and_columns),
-      cmocka_unit_test(text_stays_text),
-      cmocka_unit_test(white_space_and_signs_of_any_script_get_an_apostrophe),
-      cmocka_unit_test(only_a_client_that_accepts_nothing_else_gets_csv),
-      cmocka_unit_test(both_passes_see_one_revision),
-      cmocka_unit_test(a_long_value_leaves_in_pieces),
-      cmocka_unit_test(too_many_columns_or_sorted_rows_are_errors),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -21,8 +21,7 @@ static void put(struct client *c, const char *target, const char *body) {
 
 /* ---- One document ---- */
 
-static void put_creates_then_replaces(void **state) {
-  (void)state;
+TEST(put_creates_then_replaces) {
   struct client c;
   open_leader(&c);
   ask(&c, "PUT", ITEMS "/a", JSON, "{\"id\":\"a\",\"x\":1.10}");
@@ -39,8 +38,7 @@ static void put_creates_then_replaces(void **state) {
   client_close(&c);
 }
 
-static void reading_gives_the_bytes_and_their_revision(void **state) {
-  (void)state;
+TEST(reading_gives_the_bytes_and_their_revision) {
   struct client c;
   open_leader(&c);
   put(&c, ITEMS "/a", "{\"x\":1}");
@@ -60,8 +58,7 @@ static void reading_gives_the_bytes_and_their_revision(void **state) {
   client_close(&c);
 }
 
-static void head_is_get_without_the_body(void **state) {
-  (void)state;
+TEST(head_is_get_without_the_body) {
   struct client c;
   open_leader(&c);
   put(&c, ITEMS "/a", "{\"x\":1}");
@@ -80,8 +77,7 @@ static void head_is_get_without_the_body(void **state) {
   client_close(&c);
 }
 
-static void what_is_not_there_is_404(void **state) {
-  (void)state;
+TEST(what_is_not_there_is_404) {
   struct client c;
   open_leader(&c);
   ask(&c, "GET", ITEMS "/a", NULL, NULL);
@@ -92,8 +88,7 @@ static void what_is_not_there_is_404(void **state) {
   client_close(&c);
 }
 
-static void delete_takes_it_away(void **state) {
-  (void)state;
+TEST(delete_takes_it_away) {
   struct client c;
   open_leader(&c);
   put(&c, ITEMS "/a", "{}");
@@ -109,8 +104,7 @@ static void delete_takes_it_away(void **state) {
 
 /* What is stored are the bytes that came, without white space around them, with "id" in front where it was
  * missing. */
-static void documents_keep_their_bytes(void **state) {
-  (void)state;
+TEST(documents_keep_their_bytes) {
   static const struct {
     const char *sent, *stored;
   } rows[] = {
@@ -138,8 +132,7 @@ static void documents_keep_their_bytes(void **state) {
 }
 
 /* An id may hold what a URL or a JSON string must escape. */
-static void ids_are_escaped_where_they_must_be(void **state) {
-  (void)state;
+TEST(ids_are_escaped_where_they_must_be) {
   struct client c;
   open_leader(&c);
   ask(&c, "PUT", ITEMS "/%22%5C%2F%20%C3%A9", JSON, "{}");
@@ -157,8 +150,7 @@ static void ids_are_escaped_where_they_must_be(void **state) {
   client_close(&c);
 }
 
-static void post_takes_the_id_of_the_body(void **state) {
-  (void)state;
+TEST(post_takes_the_id_of_the_body) {
   struct client c;
   open_leader(&c);
   ask(&c, "POST", ITEMS, JSON, "{\"id\":\"a\",\"x\":1}");
@@ -177,8 +169,7 @@ static void post_takes_the_id_of_the_body(void **state) {
 }
 
 /* An integer is kept as it was sent, and addressed by its digits. */
-static void integers_are_ids_too(void **state) {
-  (void)state;
+TEST(integers_are_ids_too) {
   static const struct {
     const char *body, *location;
   } rows[] = {
@@ -209,8 +200,7 @@ static void integers_are_ids_too(void **state) {
 }
 
 /* The check of a long body finds the id in one of its slices, and the endpoint gets it after the last. */
-static void the_id_of_a_long_body_is_found(void **state) {
-  (void)state;
+TEST(the_id_of_a_long_body_is_found) {
   struct client c;
   struct bytes body = {0};
   open_leader(&c);
@@ -230,8 +220,7 @@ static void the_id_of_a_long_body_is_found(void **state) {
   client_close(&c);
 }
 
-static void post_makes_ids_that_sort(void **state) {
-  (void)state;
+TEST(post_makes_ids_that_sort) {
   struct client c;
   char last[64] = "";
   open_leader(&c);
@@ -251,8 +240,7 @@ static void post_makes_ids_that_sort(void **state) {
   client_close(&c);
 }
 
-static void prefer_minimal_leaves_the_body_out(void **state) {
-  (void)state;
+TEST(prefer_minimal_leaves_the_body_out) {
   static const char *const minimal[] = {
       "Prefer: return=minimal\r\n",
       "Prefer: wait=10, Return = Minimal; x=y\r\n",
@@ -296,8 +284,7 @@ static void prefer_minimal_leaves_the_body_out(void **state) {
 }
 
 /* The limit counts the stored document, with the id put in front: 64 KiB here. */
-static void a_document_is_measured_with_its_id(void **state) {
-  (void)state;
+TEST(a_document_is_measured_with_its_id) {
   struct client c;
   enum { FRAME = sizeof "{\"id\":\"a\",\"x\":\"\"}" - 1 };
   char *text = malloc(CLIENT_DOCUMENT_BYTES_MAX + 1);
@@ -319,8 +306,7 @@ static void a_document_is_measured_with_its_id(void **state) {
 
 /* ---- Lists ---- */
 
-static void an_unknown_collection_is_empty(void **state) {
-  (void)state;
+TEST(an_unknown_collection_is_empty) {
   struct client c;
   open_leader(&c);
   ask(&c, "GET", ITEMS, NULL, NULL);
@@ -335,8 +321,7 @@ static void an_unknown_collection_is_empty(void **state) {
   client_close(&c);
 }
 
-static void collections_are_listed_with_their_counts(void **state) {
-  (void)state;
+TEST(collections_are_listed_with_their_counts) {
   struct client c;
   open_leader(&c);
   put(&c, ITEMS "/a", "{}");
@@ -354,8 +339,7 @@ static void collections_are_listed_with_their_counts(void **state) {
   client_close(&c);
 }
 
-static void documents_are_listed_in_the_order_of_ids(void **state) {
-  (void)state;
+TEST(documents_are_listed_in_the_order_of_ids) {
   struct client c;
   open_leader(&c);
   put(&c, ITEMS "/b", "{}");
@@ -380,8 +364,7 @@ static void documents_are_listed_in_the_order_of_ids(void **state) {
 
 /* In a query a space may come as '+', and a plus of an id, as Base64 and times with +01:00 have it, as %2B:
  * Link has the latter. In a path '+' is itself. */
-static void a_plus_in_a_query_is_a_space(void **state) {
-  (void)state;
+TEST(a_plus_in_a_query_is_a_space) {
   static const char *const ids[] = {"2026-01-01T00:00:00+01:00", "New York", "New+York", "a+/=", "b"};
   struct client c;
   char target[128];
@@ -409,8 +392,7 @@ static void a_plus_in_a_query_is_a_space(void **state) {
 }
 
 /* Following Link from page to page gives each document once; 100 to a page unless asked. */
-static void pages_follow_on_each_other(void **state) {
-  (void)state;
+TEST(pages_follow_on_each_other) {
   struct client c;
   char target[256];
   open_leader(&c);
@@ -436,8 +418,7 @@ static void pages_follow_on_each_other(void **state) {
 }
 
 /* A page ends early rather than grow beyond 2 MiB and a document. */
-static void pages_are_bounded_in_bytes(void **state) {
-  (void)state;
+TEST(pages_are_bounded_in_bytes) {
   struct client c;
   char target[256];
   char *text = malloc(CLIENT_DOCUMENT_BYTES_MAX);
@@ -452,29 +433,4 @@ static void pages_are_bounded_in_bytes(void **state) {
   assert_header(&c, "Link", "<" ITEMS "?limit=1000&after=032>; rel=\"next\"");
   free(text);
   client_close(&c);
-}
-
-UNIT(documents) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(put_creates_then_replaces),
-      cmocka_unit_test(reading_gives_the_bytes_and_their_revision),
-      cmocka_unit_test(head_is_get_without_the_body),
-      cmocka_unit_test(what_is_not_there_is_404),
-      cmocka_unit_test(delete_takes_it_away),
-      cmocka_unit_test(documents_keep_their_bytes),
-      cmocka_unit_test(ids_are_escaped_where_they_must_be),
-      cmocka_unit_test(post_takes_the_id_of_the_body),
-      cmocka_unit_test(integers_are_ids_too),
-      cmocka_unit_test(the_id_of_a_long_body_is_found),
-      cmocka_unit_test(post_makes_ids_that_sort),
-      cmocka_unit_test(prefer_minimal_leaves_the_body_out),
-      cmocka_unit_test(a_document_is_measured_with_its_id),
-      cmocka_unit_test(an_unknown_collection_is_empty),
-      cmocka_unit_test(collections_are_listed_with_their_counts),
-      cmocka_unit_test(documents_are_listed_in_the_order_of_ids),
-      cmocka_unit_test(a_plus_in_a_query_is_a_space),
-      cmocka_unit_test(pages_follow_on_each_other),
-      cmocka_unit_test(pages_are_bounded_in_bytes),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,8 +7,7 @@ static void put(struct client *c, const char *target) {
   assert_int_equal(c->status, 201);
 }
 
-static void all_of_it_goes(void **state) {
-  (void)state;
+TEST(all_of_it_goes) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, ITEMS "/a");
@@ -29,8 +28,7 @@ static void all_of_it_goes(void **state) {
   client_close(&c);
 }
 
-static void nothing_is_gone_too(void **state) {
-  (void)state;
+TEST(nothing_is_gone_too) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   ask(&c, "DELETE", ITEMS, NULL, NULL);
@@ -40,8 +38,7 @@ static void nothing_is_gone_too(void **state) {
   client_close(&c);
 }
 
-static void a_list_of_ids_is_not_the_collection(void **state) {
-  (void)state;
+TEST(a_list_of_ids_is_not_the_collection) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, ITEMS "/a");
@@ -57,8 +54,7 @@ static void a_list_of_ids_is_not_the_collection(void **state) {
 
 /* A URL that was to end with an id, and has none, never means the collection; with POST and GET it means what
  * it did. */
-static void a_missing_id_is_not_the_collection(void **state) {
-  (void)state;
+TEST(a_missing_id_is_not_the_collection) {
   static const char *const methods[] = {"DELETE", "PUT", "PATCH"};
   static const char *const targets[] = {ITEMS "/", ITEMS "/?", ITEMS "/?x",
                                         "http://127.0.0.1:8001" ITEMS "/"};
@@ -89,8 +85,7 @@ static void a_missing_id_is_not_the_collection(void **state) {
 }
 
 /* A condition that could not be kept is not passed over. */
-static void it_takes_no_conditions(void **state) {
-  (void)state;
+TEST(it_takes_no_conditions) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, ITEMS "/a");
@@ -107,8 +102,7 @@ static void it_takes_no_conditions(void **state) {
   client_close(&c);
 }
 
-static void it_is_a_write(void **state) {
-  (void)state;
+TEST(it_is_a_write) {
   struct client c;
   client_open(&c, FOLLOWER, API_REDIRECT);
   ask(&c, "DELETE", ITEMS, NULL, NULL);
@@ -123,16 +117,4 @@ static void it_is_a_write(void **state) {
   ask(&c, "DELETE", ITEMS, NULL, NULL);
   assert_problem(&c, 504, "outcome_unknown");
   client_close(&c);
-}
-
-UNIT(drop) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(all_of_it_goes),
-      cmocka_unit_test(nothing_is_gone_too),
-      cmocka_unit_test(a_list_of_ids_is_not_the_collection),
-      cmocka_unit_test(a_missing_id_is_not_the_collection),
-      cmocka_unit_test(it_takes_no_conditions),
-      cmocka_unit_test(it_is_a_write),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

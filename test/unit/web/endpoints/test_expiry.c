@@ -26,8 +26,7 @@ static void assert_left(struct client *c, const char *target, const char *second
 
 /* ---- Writes ---- */
 
-static void the_time_left_is_told(void **state) {
-  (void)state;
+TEST(the_time_left_is_told) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   send_to(&c, "PUT", A "?expires_in=30", JSON, "{}", 201);
@@ -49,8 +48,7 @@ static void the_time_left_is_told(void **state) {
   client_close(&c);
 }
 
-static void the_last_write_counts(void **state) {
-  (void)state;
+TEST(the_last_write_counts) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   send_to(&c, "PUT", A "?expires_in=30", JSON, "{}", 201);
@@ -69,8 +67,7 @@ static void the_last_write_counts(void **state) {
   client_close(&c);
 }
 
-static void a_put_can_keep_the_expiry(void **state) {
-  (void)state;
+TEST(a_put_can_keep_the_expiry) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   for (int i = 0; i < 2; i++) /* the replay has the same status */
@@ -90,8 +87,7 @@ static void a_put_can_keep_the_expiry(void **state) {
   client_close(&c);
 }
 
-static void without_renewal_only_a_new_document_gets_the_time(void **state) {
-  (void)state;
+TEST(without_renewal_only_a_new_document_gets_the_time) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   send_to(&c, "PUT", A "?expires_in=30&renew=false", JSON, "{}", 201);
@@ -109,8 +105,7 @@ static void without_renewal_only_a_new_document_gets_the_time(void **state) {
   client_close(&c);
 }
 
-static void kept_expiry_needs_version_10_everywhere(void **state) {
-  (void)state;
+TEST(kept_expiry_needs_version_10_everywhere) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   fake_replica_downgrade(c.replica);
@@ -127,8 +122,7 @@ static void kept_expiry_needs_version_10_everywhere(void **state) {
   client_close(&c);
 }
 
-static void operations_have_their_own(void **state) {
-  (void)state;
+TEST(operations_have_their_own) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   send_to(&c, "PUT", ITEMS "/kept?expires_in=30", JSON, "{}", 201);
@@ -146,8 +140,7 @@ static void operations_have_their_own(void **state) {
   client_close(&c);
 }
 
-static void all_documents_of_an_import_do(void **state) {
-  (void)state;
+TEST(all_documents_of_an_import_do) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   import(&c, "?expires_in=30", "", "{\"id\":\"a\"}\n{\"id\":\"b\"}\n");
@@ -160,8 +153,7 @@ static void all_documents_of_an_import_do(void **state) {
 }
 
 /* Its check takes several slices, and the endpoint is called when the request has gone. */
-static void so_does_a_large_document(void **state) {
-  (void)state;
+TEST(so_does_a_large_document) {
   enum { FILLING = 40000 };
   struct client c;
   struct bytes body = {0};
@@ -179,8 +171,7 @@ static void so_does_a_large_document(void **state) {
   client_close(&c);
 }
 
-static void a_key_is_for_one_time(void **state) {
-  (void)state;
+TEST(a_key_is_for_one_time) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   const char *headers = JSON "If-None-Match: *\r\nIdempotency-Key: k\r\n";
@@ -203,8 +194,7 @@ static void assert_refused(struct client *c, const char *code) {
     fail_msg("it does not say what is allowed: %s", c->body);
 }
 
-static void what_is_no_time_is_refused(void **state) {
-  (void)state;
+TEST(what_is_no_time_is_refused) {
   static const char *const wrong[] = {"0",  "3153600000", "1.5", "",
                                       "-1", "1e1",        "30s", "99999999999999999999"};
   struct client c;
@@ -238,8 +228,7 @@ static void what_is_no_time_is_refused(void **state) {
   client_close(&c);
 }
 
-static void older_nodes_are_not_given_any(void **state) {
-  (void)state;
+TEST(older_nodes_are_not_given_any) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, A, "{}");
@@ -266,8 +255,7 @@ static void older_nodes_are_not_given_any(void **state) {
 
 /* ---- Backups ---- */
 
-static void a_backup_has_what_is_left(void **state) {
-  (void)state;
+TEST(a_backup_has_what_is_left) {
   struct client from, to;
   client_open(&from, LEADER, API_REDIRECT);
   send_to(&from, "PUT", A "?expires_in=30", JSON, "{\"id\":\"a\"}", 201);
@@ -304,22 +292,4 @@ static void a_backup_has_what_is_left(void **state) {
   assert_non_null(strstr(from.body, "{\"coracle_backup\":1,"));
   client_close(&from);
   client_close(&to);
-}
-
-UNIT(expiry) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(the_time_left_is_told),
-      cmocka_unit_test(the_last_write_counts),
-      cmocka_unit_test(a_put_can_keep_the_expiry),
-      cmocka_unit_test(without_renewal_only_a_new_document_gets_the_time),
-      cmocka_unit_test(kept_expiry_needs_version_10_everywhere),
-      cmocka_unit_test(operations_have_their_own),
-      cmocka_unit_test(all_documents_of_an_import_do),
-      cmocka_unit_test(so_does_a_large_document),
-      cmocka_unit_test(a_key_is_for_one_time),
-      cmocka_unit_test(what_is_no_time_is_refused),
-      cmocka_unit_test(older_nodes_are_not_given_any),
-      cmocka_unit_test(a_backup_has_what_is_left),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

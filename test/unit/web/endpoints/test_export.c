@@ -43,8 +43,7 @@ static void assert_body(const struct client *c, const struct bytes *wanted) {
   fail_msg("%zu bytes are not the %zu wanted: %.300s", c->body_bytes, wanted->n, c->body);
 }
 
-static void a_collection_comes_line_by_line(void **state) {
-  (void)state;
+TEST(a_collection_comes_line_by_line) {
   for (int which = LEADER; which <= FOLLOWER; which++) {
     struct client c;
     client_open(&c, (enum client_view)which, API_REDIRECT);
@@ -69,8 +68,7 @@ static void a_collection_comes_line_by_line(void **state) {
   }
 }
 
-static void an_unknown_one_is_empty(void **state) {
-  (void)state;
+TEST(an_unknown_one_is_empty) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   ask(&c, "GET", ITEMS, NDJSON, NULL);
@@ -80,8 +78,7 @@ static void an_unknown_one_is_empty(void **state) {
   client_close(&c);
 }
 
-static void line_breaks_become_spaces(void **state) {
-  (void)state;
+TEST(line_breaks_become_spaces) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, "a", "{\r\n  \"id\": \"a\",\n\t\"x\": \"\\n\\r\"\r}");
@@ -91,8 +88,7 @@ static void line_breaks_become_spaces(void **state) {
   client_close(&c);
 }
 
-static void slices_of_any_size_give_the_same(void **state) {
-  (void)state;
+TEST(slices_of_any_size_give_the_same) {
   static const size_t budgets[] = {1, 2, 100, 257, 1000, 5000, 1024 * 1024};
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
@@ -120,8 +116,7 @@ static void write_behind(struct client *c) {
   put(c, id, "{\"new\":true}");
 }
 
-static void it_is_as_of_one_revision(void **state) {
-  (void)state;
+TEST(it_is_as_of_one_revision) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   struct bytes wanted = fill(&c, 400);
@@ -136,8 +131,7 @@ static void it_is_as_of_one_revision(void **state) {
   client_close(&c);
 }
 
-static void the_collection_may_be_dropped_meanwhile(void **state) {
-  (void)state;
+TEST(the_collection_may_be_dropped_meanwhile) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   struct bytes wanted = fill(&c, 100);
@@ -156,8 +150,7 @@ static void the_collection_may_be_dropped_meanwhile(void **state) {
   client_close(&c);
 }
 
-static void limit_and_after_bound_it(void **state) {
-  (void)state;
+TEST(limit_and_after_bound_it) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   struct bytes wanted = fill(&c, 2000);
@@ -188,8 +181,7 @@ static void limit_and_after_bound_it(void **state) {
   client_close(&c);
 }
 
-static void consistency_is_as_for_other_reads(void **state) {
-  (void)state;
+TEST(consistency_is_as_for_other_reads) {
   struct client c;
   client_open(&c, FOLLOWER, API_REDIRECT);
   struct bytes wanted = fill(&c, 3);
@@ -208,8 +200,7 @@ static void consistency_is_as_for_other_reads(void **state) {
   client_close(&c);
 }
 
-static void head_has_the_headers_alone(void **state) {
-  (void)state;
+TEST(head_has_the_headers_alone) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   struct bytes wanted = fill(&c, 3);
@@ -228,8 +219,7 @@ static void head_has_the_headers_alone(void **state) {
   client_close(&c);
 }
 
-static void one_that_knows_no_chunks_gets_none(void **state) {
-  (void)state;
+TEST(one_that_knows_no_chunks_gets_none) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   struct bytes wanted = fill(&c, 300);
@@ -252,8 +242,7 @@ static void one_that_knows_no_chunks_gets_none(void **state) {
 
 /* Ten documents of 60,000 bytes: what a slice gives is what may be ahead, and little more than that in all.
  */
-static void never_much_at_a_time(void **state) {
-  (void)state;
+TEST(never_much_at_a_time) {
   struct client c;
   struct bytes body = {0}, wanted = {0};
   client_open(&c, LEADER, API_REDIRECT);
@@ -278,8 +267,7 @@ static void never_much_at_a_time(void **state) {
 }
 
 /* What is in `out` already counts. */
-static void a_full_output_gets_no_more(void **state) {
-  (void)state;
+TEST(a_full_output_gets_no_more) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   struct bytes wanted = fill(&c, 10), out = {0};
@@ -301,8 +289,7 @@ static void a_full_output_gets_no_more(void **state) {
 }
 
 /* Whose clients go, at any moment, they leave nothing behind (the sanitizers would see it), and make room. */
-static void clients_that_go_make_room_for_others(void **state) {
-  (void)state;
+TEST(clients_that_go_make_room_for_others) {
   enum { EXPORTS_MAX = 32 };
   static struct client several[EXPORTS_MAX];
   struct client c;
@@ -341,23 +328,4 @@ static void clients_that_go_make_room_for_others(void **state) {
   bytes_close(&out);
   bytes_close(&wanted);
   client_close(&c);
-}
-
-UNIT(export) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_collection_comes_line_by_line),
-      cmocka_unit_test(an_unknown_one_is_empty),
-      cmocka_unit_test(line_breaks_become_spaces),
-      cmocka_unit_test(slices_of_any_size_give_the_same),
-      cmocka_unit_test(it_is_as_of_one_revision),
-      cmocka_unit_test(the_collection_may_be_dropped_meanwhile),
-      cmocka_unit_test(limit_and_after_bound_it),
-      cmocka_unit_test(consistency_is_as_for_other_reads),
-      cmocka_unit_test(head_has_the_headers_alone),
-      cmocka_unit_test(one_that_knows_no_chunks_gets_none),
-      cmocka_unit_test(never_much_at_a_time),
-      cmocka_unit_test(a_full_output_gets_no_more),
-      cmocka_unit_test(clients_that_go_make_room_for_others),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

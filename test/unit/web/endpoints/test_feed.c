@@ -60,8 +60,7 @@ static void write_aside(struct client *c, enum command_type type, const char *id
   while (ask_on(c)) continue;
 }
 
-static void an_event_stream_goes_on(void **state) {
-  (void)state;
+TEST(an_event_stream_goes_on) {
   struct client c;
   client_open(&c, FOLLOWER, API_REDIRECT);
   follow(&c, CHANGES "?collection=items", EVENTS);
@@ -90,8 +89,7 @@ static void an_event_stream_goes_on(void **state) {
 
 /* A browser that loses the connection right behind it does not go on from where it was before: another node
  * might tell it only what changed since then. */
-static void a_reset_takes_the_old_position_back(void **state) {
-  (void)state;
+TEST(a_reset_takes_the_old_position_back) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   follow(&c, CHANGES "?since=cd000000000000000000000000000001-5", EVENTS);
@@ -102,8 +100,7 @@ static void a_reset_takes_the_old_position_back(void **state) {
   client_close(&c);
 }
 
-static void a_node_that_stops_ends_it(void **state) {
-  (void)state;
+TEST(a_node_that_stops_ends_it) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   follow(&c, CHANGES, LINES);
@@ -124,8 +121,7 @@ static void assert_poll(struct client *c, const char *target, const char *wanted
   assert_string_equal(c->body, wanted);
 }
 
-static void polls_resume_at_each_position(void **state) {
-  (void)state;
+TEST(polls_resume_at_each_position) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   assert_poll(&c, CHANGES, "{\"changes\":[],\"position\":\"" AT(16) "\"}");
@@ -150,8 +146,7 @@ static void polls_resume_at_each_position(void **state) {
   client_close(&c);
 }
 
-static void a_poll_waits_for_a_change(void **state) {
-  (void)state;
+TEST(a_poll_waits_for_a_change) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   c.view.now_ms = 1000;
@@ -179,8 +174,7 @@ static void a_poll_waits_for_a_change(void **state) {
 }
 
 /* Method: a position that the log never had, at a node that has been up to date for long. */
-static void a_node_that_lacks_documents_waits(void **state) {
-  (void)state;
+TEST(a_node_that_lacks_documents_waits) {
   struct client c;
   client_open(&c, FOLLOWER, API_REDIRECT);
   c.view.incomplete = true;
@@ -201,8 +195,7 @@ static void a_node_that_lacks_documents_waits(void **state) {
   client_close(&c);
 }
 
-static void a_position_that_never_was_is_reset(void **state) {
-  (void)state;
+TEST(a_position_that_never_was_is_reset) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   follow(&c, CHANGES "?since=" AT(99), LINES);
@@ -215,8 +208,7 @@ static void a_position_that_never_was_is_reset(void **state) {
   client_close(&c);
 }
 
-static void conditions_choose(void **state) {
-  (void)state;
+TEST(conditions_choose) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   c.budget = 40; /* documents are judged, and cut down, in slices */
@@ -234,8 +226,7 @@ static void conditions_choose(void **state) {
 
 /* The reader has "a" at revision 17. It skips the deletion of "a", so it must hear that the new "a" has left.
  */
-static void only_a_document_that_the_reader_may_have_leaves(void **state) {
-  (void)state;
+TEST(only_a_document_that_the_reader_may_have_leaves) {
   for (int is_in_log = 0; is_in_log <= 1; is_in_log++) {
     struct client c;
     client_open(&c, LEADER, API_REDIRECT);
@@ -255,8 +246,7 @@ static void only_a_document_that_the_reader_may_have_leaves(void **state) {
 }
 
 /* A browser has six connections for all tabs of a site, so a page follows several collections over one. */
-static void several_collections_share_a_stream(void **state) {
-  (void)state;
+TEST(several_collections_share_a_stream) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, "cards/a", "{\"n\":1}");
@@ -278,8 +268,7 @@ static void several_collections_share_a_stream(void **state) {
   client_close(&c);
 }
 
-static void what_is_wrong_is_named(void **state) {
-  (void)state;
+TEST(what_is_wrong_is_named) {
   static const struct {
     const char *query, *headers, *code, *words;
   } cases[] = {
@@ -315,21 +304,4 @@ static void what_is_wrong_is_named(void **state) {
     }
   }
   client_close(&c);
-}
-
-UNIT(feed) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(an_event_stream_goes_on),
-      cmocka_unit_test(a_reset_takes_the_old_position_back),
-      cmocka_unit_test(a_node_that_stops_ends_it),
-      cmocka_unit_test(polls_resume_at_each_position),
-      cmocka_unit_test(a_poll_waits_for_a_change),
-      cmocka_unit_test(a_node_that_lacks_documents_waits),
-      cmocka_unit_test(a_position_that_never_was_is_reset),
-      cmocka_unit_test(conditions_choose),
-      cmocka_unit_test(only_a_document_that_the_reader_may_have_leaves),
-      cmocka_unit_test(several_collections_share_a_stream),
-      cmocka_unit_test(what_is_wrong_is_named),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

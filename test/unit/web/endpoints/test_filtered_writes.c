@@ -72,8 +72,7 @@ static void run_to_end(struct client *c) {
   ask_end(c);
 }
 
-static void matches_are_changed_up_to_the_limit(void **state) {
-  (void)state;
+TEST(matches_are_changed_up_to_the_limit) {
   struct client c;
   open_with_jobs(&c, 600);
   c.budget = 100;
@@ -90,8 +89,7 @@ static void matches_are_changed_up_to_the_limit(void **state) {
 }
 
 /* The patch moves each document to the end of the order, and leaves it matching. */
-static void each_document_is_patched_once(void **state) {
-  (void)state;
+TEST(each_document_is_patched_once) {
   struct client c;
   open_with_jobs(&c, 600);
   expect(&c, "PATCH", READY "&sort=due&limit=all", JSON, COUNT, 200, "{\"changed\":600}");
@@ -102,8 +100,7 @@ static void each_document_is_patched_once(void **state) {
   client_close(&c);
 }
 
-static void doubtful_requests_change_nothing(void **state) {
-  (void)state;
+TEST(doubtful_requests_change_nothing) {
   static const char *const queries[] = {
       "limit=all",
       "limit=",
@@ -161,8 +158,7 @@ static void doubtful_requests_change_nothing(void **state) {
   client_close(&c);
 }
 
-static void a_changed_document_is_evaluated_again(void **state) {
-  (void)state;
+TEST(a_changed_document_is_evaluated_again) {
   static const char *const targets[] = {READY "&limit=3&fields=id,n", READY "&sort=-due&limit=3&fields=id,n"};
   for (size_t i = 0; i < 4; i++) {
     struct client c;
@@ -180,8 +176,7 @@ static void a_changed_document_is_evaluated_again(void **state) {
   }
 }
 
-static void a_failure_names_the_document_and_the_count(void **state) {
-  (void)state;
+TEST(a_failure_names_the_document_and_the_count) {
   struct client c;
   open_with_jobs(&c, 300);
   put(&c, "last", "{\"id\":\"last\",\"state\":\"ready\",\"due\":\"soon\"}");
@@ -196,8 +191,7 @@ static void a_failure_names_the_document_and_the_count(void **state) {
 }
 
 /* A client repeats a request after 503, so a change that has begun must never get that status. */
-static void a_lost_leadership_tells_the_count(void **state) {
-  (void)state;
+TEST(a_lost_leadership_tells_the_count) {
   static const enum replica_verdict verdicts[] = {REPLICA_UNKNOWN, REPLICA_NOT_LEADER, REPLICA_BUSY};
   for (size_t i = 0; i < 3; i++) {
     struct client c;
@@ -223,8 +217,7 @@ static void open_with_unique_due(struct client *c, int jobs) {
 }
 
 /* The job that is due at `rejected` wants a value that another document has. */
-static void a_unique_index_stops_the_change_at_its_document(void **state) {
-  (void)state;
+TEST(a_unique_index_stops_the_change_at_its_document) {
   static const int positions[] = {1, 2, 77, 128, 129, 300};
   for (size_t i = 0; i < sizeof positions / sizeof *positions; i++) {
     const int rejected = positions[i];
@@ -243,8 +236,7 @@ static void a_unique_index_stops_the_change_at_its_document(void **state) {
 }
 
 /* Each job wants the value of the next. That works from the last job on, and takes few entries either way. */
-static void unique_values_are_shifted_in_few_entries(void **state) {
-  (void)state;
+TEST(unique_values_are_shifted_in_few_entries) {
   static const char shift[] = "[{\"op\":\"increment\",\"path\":\"/due\",\"value\":1}]";
   struct client c;
   open_with_unique_due(&c, 300);
@@ -255,8 +247,7 @@ static void unique_values_are_shifted_in_few_entries(void **state) {
   client_close(&c);
 }
 
-static void a_lost_race_under_a_unique_index_patches_each_once(void **state) {
-  (void)state;
+TEST(a_lost_race_under_a_unique_index_patches_each_once) {
   const struct command edit = put_of("j5", "{\"id\":\"j5\",\"state\":\"ready\",\"due\":15}");
   struct client c;
   open_with_unique_due(&c, 20);
@@ -266,8 +257,7 @@ static void a_lost_race_under_a_unique_index_patches_each_once(void **state) {
   client_close(&c);
 }
 
-static void a_patch_keeps_the_expiry_unless_asked(void **state) {
-  (void)state;
+TEST(a_patch_keeps_the_expiry_unless_asked) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   ask(&c, "PUT", A "?expires_in=30", JSON, "{}");
@@ -279,8 +269,7 @@ static void a_patch_keeps_the_expiry_unless_asked(void **state) {
   client_close(&c);
 }
 
-static void a_claim_skips_pending_writes(void **state) {
-  (void)state;
+TEST(a_claim_skips_pending_writes) {
   struct client c;
   struct replica_result other;
   const struct command pending = put_of("j2", "{\"id\":\"j2\",\"state\":\"ready\",\"due\":0}");
@@ -297,8 +286,7 @@ static void a_claim_skips_pending_writes(void **state) {
 }
 
 /* The only match has a pending write whenever the claim looks, and the first attempts to change it lose. */
-static void a_claim_gets_a_busy_document(void **state) {
-  (void)state;
+TEST(a_claim_gets_a_busy_document) {
   const struct command heartbeat = put_of("j0", "{\"id\":\"j0\",\"state\":\"ready\"}");
   for (int deletes = 0; deletes < 2; deletes++) {
     const char *method = deletes ? "DELETE" : "PATCH", *body = deletes ? NULL : RUN;
@@ -321,8 +309,7 @@ static void a_claim_gets_a_busy_document(void **state) {
   }
 }
 
-static void a_claim_is_replayed_while_its_document_is_unchanged(void **state) {
-  (void)state;
+TEST(a_claim_is_replayed_while_its_document_is_unchanged) {
   static const char *const ids[] = {"j", "sixteen-letters!", "sixteen-letters!b"};
   for (size_t i = 0; i < 3; i++) {
     struct client c;
@@ -343,8 +330,7 @@ static void a_claim_is_replayed_while_its_document_is_unchanged(void **state) {
 }
 
 /* Only a member of 0.2.0 needs the id, and the replay does not depend on it. */
-static void a_claims_key_holds_an_id_only_beside_an_older_node(void **state) {
-  (void)state;
+TEST(a_claims_key_holds_an_id_only_beside_an_older_node) {
   static const uint64_t versions[] = {PROTOCOL_VERSION, 0, PROTOCOL_HTTPS, PROTOCOL_FILTERED_WRITES};
   for (size_t i = 0; i < 4; i++) {
     struct client c;
@@ -362,8 +348,7 @@ static void a_claims_key_holds_an_id_only_beside_an_older_node(void **state) {
   }
 }
 
-static void a_lost_race_is_not_replayed(void **state) {
-  (void)state;
+TEST(a_lost_race_is_not_replayed) {
   for (int deletes = 0; deletes < 2; deletes++) {
     const char *method = deletes ? "DELETE" : "PATCH", *body = deletes ? NULL : RUN;
     struct client c;
@@ -384,8 +369,7 @@ static void assert_revision_before(struct client *c, uint64_t revision) {
 }
 
 /* The change has several batches, and the drop is replayed after another write. */
-static void the_response_names_the_revision_that_undoes_it(void **state) {
-  (void)state;
+TEST(the_response_names_the_revision_that_undoes_it) {
   struct client c;
   open_with_jobs(&c, 600);
   const struct store *store = replica_store(c.replica);
@@ -401,26 +385,4 @@ static void the_response_names_the_revision_that_undoes_it(void **state) {
     put(&c, "new", RUN);
   }
   client_close(&c);
-}
-
-UNIT(filtered_writes) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(matches_are_changed_up_to_the_limit),
-      cmocka_unit_test(each_document_is_patched_once),
-      cmocka_unit_test(doubtful_requests_change_nothing),
-      cmocka_unit_test(a_changed_document_is_evaluated_again),
-      cmocka_unit_test(a_failure_names_the_document_and_the_count),
-      cmocka_unit_test(a_lost_leadership_tells_the_count),
-      cmocka_unit_test(a_unique_index_stops_the_change_at_its_document),
-      cmocka_unit_test(unique_values_are_shifted_in_few_entries),
-      cmocka_unit_test(a_lost_race_under_a_unique_index_patches_each_once),
-      cmocka_unit_test(a_patch_keeps_the_expiry_unless_asked),
-      cmocka_unit_test(a_claim_skips_pending_writes),
-      cmocka_unit_test(a_claim_gets_a_busy_document),
-      cmocka_unit_test(a_claim_is_replayed_while_its_document_is_unchanged),
-      cmocka_unit_test(a_claims_key_holds_an_id_only_beside_an_older_node),
-      cmocka_unit_test(a_lost_race_is_not_replayed),
-      cmocka_unit_test(the_response_names_the_revision_that_undoes_it),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

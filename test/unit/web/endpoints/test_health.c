@@ -24,8 +24,7 @@ static void assert_health(struct client *c, const char *expected) {
 
 #define OPEN " | info open_access a"
 
-static void the_leader_reports_on_all_members(void **state) {
-  (void)state;
+TEST(the_leader_reports_on_all_members) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   c.view.report.size = 3, c.view.report.may_fail_known = true,
@@ -44,8 +43,7 @@ static void the_leader_reports_on_all_members(void **state) {
   client_close(&c);
 }
 
-static void other_nodes_report_on_themselves(void **state) {
-  (void)state;
+TEST(other_nodes_report_on_themselves) {
   struct client c;
   client_open(&c, LEADERLESS, API_REDIRECT);
   c.view.report.size = 2, c.view.report.undecrypted_n = 7, c.members[0].storage = STORAGE_FULL;
@@ -59,8 +57,7 @@ static void other_nodes_report_on_themselves(void **state) {
 
 #define FOLLOWS "size 2, 2 voters; only the leader knows how many voters may fail"
 
-static void a_token_that_expires_soon(void **state) {
-  (void)state;
+TEST(a_token_that_expires_soon) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   c.view.report.size = 2;
@@ -73,8 +70,7 @@ static void a_token_that_expires_soon(void **state) {
 }
 
 /* The finding has the size of all documents, and even its presence says something about that size. */
-static void a_limited_client_does_not_learn_the_size(void **state) {
-  (void)state;
+TEST(a_limited_client_does_not_learn_the_size) {
   struct client c;
   client_open_limited(&c, 10);
   c.view.report.size = 2;
@@ -89,14 +85,4 @@ static void a_limited_client_does_not_learn_the_size(void **state) {
   c.view.role = CORACLE_RAFT_FOLLOWER;
   assert_health(&c, FOLLOWS OPEN);
   client_close(&c);
-}
-
-UNIT(health) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(the_leader_reports_on_all_members),
-      cmocka_unit_test(other_nodes_report_on_themselves),
-      cmocka_unit_test(a_token_that_expires_soon),
-      cmocka_unit_test(a_limited_client_does_not_learn_the_size),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,8 +5,7 @@
 
 /* ---- Lines ---- */
 
-static void each_line_has_its_result(void **state) {
-  (void)state;
+TEST(each_line_has_its_result) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   import(&c, "", "", "{\"id\":\"a\",\"x\":1.10}\n { \"id\" : \"b\" } \n{\"id\":\"a\"}\n{\"id\":\"c\"}\n");
@@ -28,8 +27,7 @@ static void each_line_has_its_result(void **state) {
   client_close(&c);
 }
 
-static void existing_documents_are_replaced_on_demand(void **state) {
-  (void)state;
+TEST(existing_documents_are_replaced_on_demand) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   import(&c, "?existing=fail", "", "{\"id\":\"a\",\"x\":1}\n");
@@ -46,8 +44,7 @@ static void existing_documents_are_replaced_on_demand(void **state) {
   client_close(&c);
 }
 
-static void ids_come_from_the_line_or_are_made(void **state) {
-  (void)state;
+TEST(ids_come_from_the_line_or_are_made) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   import(&c, "", "",
@@ -74,8 +71,7 @@ static void ids_come_from_the_line_or_are_made(void **state) {
   client_close(&c);
 }
 
-static void a_bad_line_fails_alone(void **state) {
-  (void)state;
+TEST(a_bad_line_fails_alone) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   import(&c, "", "",
@@ -106,8 +102,7 @@ static void a_bad_line_fails_alone(void **state) {
   client_close(&c);
 }
 
-static void empty_lines_count_and_say_nothing(void **state) {
-  (void)state;
+TEST(empty_lines_count_and_say_nothing) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   import(&c, "", "", "\n\r\n{\"id\":\"a\"}\r\n \t\n\n{\"id\":\"b\"}");
@@ -124,8 +119,7 @@ static void empty_lines_count_and_say_nothing(void **state) {
   client_close(&c);
 }
 
-static void minimal_says_only_what_failed(void **state) {
-  (void)state;
+TEST(minimal_says_only_what_failed) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   import(&c, "", "Prefer: return=minimal\r\n", "{\"id\":\"a\"}\n{\n{\"id\":\"a\"}\n{\"id\":\"b\"}\n");
@@ -153,8 +147,7 @@ static void append_without_revisions(struct bytes *out, const char *text) {
 }
 
 /* Also that of what is stored. */
-static void pieces_and_slices_of_any_size_give_the_same(void **state) {
-  (void)state;
+TEST(pieces_and_slices_of_any_size_give_the_same) {
   static const size_t sizes[] = {1, 2, 3, 7, 64, 1000, 100000};
   struct bytes lines = {0}, first = {0}, text = {0};
   struct state_hash hash = {0};
@@ -190,8 +183,7 @@ static void pieces_and_slices_of_any_size_give_the_same(void **state) {
 }
 
 /* A thousand lines that come at once are four entries; long ones are batched by their bytes. */
-static void lines_share_entries_of_the_log(void **state) {
-  (void)state;
+TEST(lines_share_entries_of_the_log) {
   struct client c;
   struct bytes lines = {0};
   client_open(&c, LEADER, API_REDIRECT);
@@ -209,8 +201,7 @@ static void lines_share_entries_of_the_log(void **state) {
 
 /* A line of the limit is stored, one of a byte more is not, and of one that is much longer nothing is kept.
  */
-static void too_long_a_line_fails_alone(void **state) {
-  (void)state;
+TEST(too_long_a_line_fails_alone) {
   static const char *const ends[] = {"\n", "\r\n"};
   for (int i = 0; i < 2; i++) {
     for (size_t piece = 1000; piece <= 100000; piece *= 100) {
@@ -255,8 +246,7 @@ static void too_long_a_line_fails_alone(void **state) {
 
 /* ---- The head ---- */
 
-static void what_is_for_one_document_is_refused(void **state) {
-  (void)state;
+TEST(what_is_for_one_document_is_refused) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   import(&c, "", "If-None-Match: *\r\n", "{}\n");
@@ -271,8 +261,7 @@ static void what_is_for_one_document_is_refused(void **state) {
   client_close(&c);
 }
 
-static void others_than_the_leader_send_it_there(void **state) {
-  (void)state;
+TEST(others_than_the_leader_send_it_there) {
   for (int writes = API_REDIRECT; writes <= API_REJECT; writes++) {
     struct client c;
     client_open(&c, FOLLOWER, (enum api_follower_writes)writes);
@@ -295,8 +284,7 @@ static void others_than_the_leader_send_it_there(void **state) {
   client_close(&c);
 }
 
-static void it_is_for_collections_only(void **state) {
-  (void)state;
+TEST(it_is_for_collections_only) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   ask(&c, "PUT", ITEMS "/a", NDJSON, "{}\n");
@@ -314,8 +302,7 @@ static void it_is_for_collections_only(void **state) {
 }
 
 /* A client that waits for 100 Continue gets that before anything else. */
-static void nothing_is_said_before_there_is_something(void **state) {
-  (void)state;
+TEST(nothing_is_said_before_there_is_something) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   c.piece_bytes = 1;
@@ -330,23 +317,4 @@ static void nothing_is_said_before_there_is_something(void **state) {
   while (ask_on(&c)) continue;
   ask_end(&c);
   client_close(&c);
-}
-
-UNIT(import) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(each_line_has_its_result),
-      cmocka_unit_test(existing_documents_are_replaced_on_demand),
-      cmocka_unit_test(ids_come_from_the_line_or_are_made),
-      cmocka_unit_test(a_bad_line_fails_alone),
-      cmocka_unit_test(empty_lines_count_and_say_nothing),
-      cmocka_unit_test(minimal_says_only_what_failed),
-      cmocka_unit_test(pieces_and_slices_of_any_size_give_the_same),
-      cmocka_unit_test(lines_share_entries_of_the_log),
-      cmocka_unit_test(too_long_a_line_fails_alone),
-      cmocka_unit_test(what_is_for_one_document_is_refused),
-      cmocka_unit_test(others_than_the_leader_send_it_there),
-      cmocka_unit_test(it_is_for_collections_only),
-      cmocka_unit_test(nothing_is_said_before_there_is_something),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

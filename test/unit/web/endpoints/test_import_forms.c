@@ -48,8 +48,7 @@ static void append_results(const struct client *c, struct bytes *out) {
   json_decref(results);
 }
 
-static void each_form_in_any_pieces(void **state) {
-  (void)state;
+TEST(each_form_in_any_pieces) {
   for (size_t i = 0; i < ROWS; i++) {
     const size_t n = strlen(rows[i].text);
     for (size_t piece_bytes = 1; piece_bytes <= n + 1; piece_bytes++) {
@@ -69,8 +68,7 @@ static void each_form_in_any_pieces(void **state) {
   }
 }
 
-static void documents_keep_their_bytes(void **state) {
-  (void)state;
+TEST(documents_keep_their_bytes) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   import(&c, "", "", "[ { \"id\" : \"a\",\n \"x\" : 1.10 } ,\n {\"id\":\"b\"}]");
@@ -80,8 +78,7 @@ static void documents_keep_their_bytes(void **state) {
 }
 
 /* One element that is too long costs no other, and is not kept. */
-static void long_elements(void **state) {
-  (void)state;
+TEST(long_elements) {
   struct client c;
   struct bytes text = {0};
   client_open(&c, LEADER, API_REDIRECT);
@@ -102,8 +99,7 @@ static void long_elements(void **state) {
   client_close(&c);
 }
 
-static void utf_16_is_refused_as_a_whole(void **state) {
-  (void)state;
+TEST(utf_16_is_refused_as_a_whole) {
   static const struct slice texts[] = {{"\xff\xfe{\0}\0\n\0{\0}\0", 12},
                                        {"\xfe\xff\0{\0}\0\n\0{\0}", 12},
                                        {"{\0}\0\n\0", 6},
@@ -121,8 +117,7 @@ static void utf_16_is_refused_as_a_whole(void **state) {
 }
 
 /* Whoever sends a line and waits for its result gets it, however short the line is. */
-static void short_lines_are_answered_at_once(void **state) {
-  (void)state;
+TEST(short_lines_are_answered_at_once) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   c.piece_bytes = 3;
@@ -140,8 +135,7 @@ static void short_lines_are_answered_at_once(void **state) {
 
 /* ---- The summary ---- */
 
-static void a_last_line_sums_up(void **state) {
-  (void)state;
+TEST(a_last_line_sums_up) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   import(&c, "?summary=true", "", "{\"id\":\"a\"}\n{\"id\":\"a\"}\n{\"id\":}\n{\"id\":\"b\"}\n");
@@ -161,16 +155,4 @@ static void a_last_line_sums_up(void **state) {
   ask(&c, "POST", ITEMS "?summary=true", JSON, "{}");
   assert_problem(&c, 400, "invalid_parameter");
   client_close(&c);
-}
-
-UNIT(import_forms) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(each_form_in_any_pieces),
-      cmocka_unit_test(documents_keep_their_bytes),
-      cmocka_unit_test(long_elements),
-      cmocka_unit_test(utf_16_is_refused_as_a_whole),
-      cmocka_unit_test(short_lines_are_answered_at_once),
-      cmocka_unit_test(a_last_line_sums_up),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

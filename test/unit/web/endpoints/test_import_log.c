@@ -38,8 +38,7 @@ static void import_with_verdict(struct client *c, enum replica_verdict verdict) 
   bytes_close(&lines);
 }
 
-static void a_batch_of_unknown_outcome_ends_it(void **state) {
-  (void)state;
+TEST(a_batch_of_unknown_outcome_ends_it) {
   struct client c;
   import_with_verdict(&c, REPLICA_UNKNOWN);
   assert_results(&c, 0, 256, 201, "");
@@ -49,8 +48,7 @@ static void a_batch_of_unknown_outcome_ends_it(void **state) {
   client_close(&c);
 }
 
-static void without_the_lead_no_more_is_tried(void **state) {
-  (void)state;
+TEST(without_the_lead_no_more_is_tried) {
   struct client c;
   import_with_verdict(&c, REPLICA_NOT_LEADER);
   assert_results(&c, 0, 256, 201, "");
@@ -59,8 +57,7 @@ static void without_the_lead_no_more_is_tried(void **state) {
   client_close(&c);
 }
 
-static void what_was_too_much_may_be_sent_again(void **state) {
-  (void)state;
+TEST(what_was_too_much_may_be_sent_again) {
   struct client c;
   import_with_verdict(&c, REPLICA_BUSY);
   assert_results(&c, 0, 256, 201, "");
@@ -70,8 +67,7 @@ static void what_was_too_much_may_be_sent_again(void **state) {
 }
 
 /* An entry is applied in one go, and each index is one more thing to be changed. */
-static void indexes_make_batches_smaller(void **state) {
-  (void)state;
+TEST(indexes_make_batches_smaller) {
   struct client c;
   struct bytes lines = many_lines(300);
   client_open(&c, LEADER, API_REDIRECT);
@@ -113,8 +109,7 @@ static void elect_anew(struct client *c) {
 }
 
 /* What is known before anything is proposed. */
-static void a_leader_that_takes_none_says_so(void **state) {
-  (void)state;
+TEST(a_leader_that_takes_none_says_so) {
   static const struct {
     void (*between)(struct client *);
     int status;
@@ -139,8 +134,7 @@ static void a_leader_that_takes_none_says_so(void **state) {
   }
 }
 
-static void each_line_needs_room(void **state) {
-  (void)state;
+TEST(each_line_needs_room) {
   struct client c;
   client_open_limited(&c, 150);
   import(&c, "", "",
@@ -156,8 +150,7 @@ static void each_line_needs_room(void **state) {
 }
 
 /* ... in memory too; what takes the place of something else has some. */
-static void each_line_needs_memory(void **state) {
-  (void)state;
+TEST(each_line_needs_memory) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   import(&c, "", "", "{\"id\":\"a\",\"x\":1}\n");
@@ -172,8 +165,7 @@ static void each_line_needs_memory(void **state) {
 }
 
 /* What a batch needs is counted once. */
-static void all_batches_find_the_room_there_is(void **state) {
-  (void)state;
+TEST(all_batches_find_the_room_there_is) {
   struct client c;
   struct bytes lines = many_lines(1000);
   client_open_limited(&c, 1000 * (strlen("items") + strlen("0000") + strlen("{\"id\":\"0000\"}")));
@@ -187,8 +179,7 @@ static void all_batches_find_the_room_there_is(void **state) {
 
 /* ---- The client goes ---- */
 
-static void a_client_that_goes_ends_it(void **state) {
-  (void)state;
+TEST(a_client_that_goes_ends_it) {
   struct client c;
   struct replica_result result;
   struct bytes nobody = {0};
@@ -213,8 +204,7 @@ static void a_client_that_goes_ends_it(void **state) {
   client_close(&c);
 }
 
-static void only_so_many_at_a_time(void **state) {
-  (void)state;
+TEST(only_so_many_at_a_time) {
   enum { IMPORTS_MAX = 16 };
   struct client c;
   struct api_call calls[IMPORTS_MAX];
@@ -236,20 +226,4 @@ static void only_so_many_at_a_time(void **state) {
     assert_int_equal(c.status, 200);
   }
   client_close(&c);
-}
-
-UNIT(import_log) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_batch_of_unknown_outcome_ends_it),
-      cmocka_unit_test(without_the_lead_no_more_is_tried),
-      cmocka_unit_test(what_was_too_much_may_be_sent_again),
-      cmocka_unit_test(indexes_make_batches_smaller),
-      cmocka_unit_test(a_leader_that_takes_none_says_so),
-      cmocka_unit_test(each_line_needs_room),
-      cmocka_unit_test(each_line_needs_memory),
-      cmocka_unit_test(all_batches_find_the_room_there_is),
-      cmocka_unit_test(a_client_that_goes_ends_it),
-      cmocka_unit_test(only_so_many_at_a_time),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -17,8 +17,7 @@ static void assert_empty(const struct client *c) {
   assert_int_equal(store_documents(replica_store(c->replica)), 0);
 }
 
-static void each_row_has_the_result_of_its_line(void **state) {
-  (void)state;
+TEST(each_row_has_the_result_of_its_line) {
   for (size_t step = 0; step < 4; step++) {
     struct client c;
     client_open(&c, LEADER, API_REDIRECT);
@@ -39,8 +38,7 @@ static void each_row_has_the_result_of_its_line(void **state) {
   }
 }
 
-static void a_dry_run_shows_the_first_rows(void **state) {
-  (void)state;
+TEST(a_dry_run_shows_the_first_rows) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   post(&c, "?dry_run=true&rows=1", "id;n\na;1\nb;2\n");
@@ -56,8 +54,7 @@ static void a_dry_run_shows_the_first_rows(void **state) {
   client_close(&c);
 }
 
-static void all_questions_come_at_once(void **state) {
-  (void)state;
+TEST(all_questions_come_at_once) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   post(&c, "?dry_run=true&text=sku", UNCLEAR);
@@ -82,8 +79,7 @@ static void all_questions_come_at_once(void **state) {
   client_close(&c);
 }
 
-static void the_charset_is_the_encoding(void **state) {
-  (void)state;
+TEST(the_charset_is_the_encoding) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   ask(&c, "POST", ITEMS, "Content-Type: Text/CSV; charset=\"Windows-1250\"\r\n", "id,n\na,\xe8\n");
@@ -94,8 +90,7 @@ static void the_charset_is_the_encoding(void **state) {
   client_close(&c);
 }
 
-static void a_table_without_a_header_is_refused(void **state) {
-  (void)state;
+TEST(a_table_without_a_header_is_refused) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   ask(&c, "POST", ITEMS, "Content-Type: text/csv; charset=utf-8; Header=\"Absent\"\r\n", "a,x\nb,y\n");
@@ -106,8 +101,7 @@ static void a_table_without_a_header_is_refused(void **state) {
   client_close(&c);
 }
 
-static void wrong_parameters_store_nothing(void **state) {
-  (void)state;
+TEST(wrong_parameters_store_nothing) {
   static const char *const queries[] = {"?decimal=dot",   "?header=0", "?text=a&text=b", "?id=c",
                                         "?dry_run=maybe", "?rows=1",   "?dryrun=true",   "?encoding=x/../y"};
   struct client c;
@@ -124,8 +118,7 @@ static void wrong_parameters_store_nothing(void **state) {
   client_close(&c);
 }
 
-static void a_long_row_fails_alone(void **state) {
-  (void)state;
+TEST(a_long_row_fails_alone) {
   struct client c;
   struct bytes table = {0};
   client_open(&c, LEADER, API_REDIRECT);
@@ -140,8 +133,7 @@ static void a_long_row_fails_alone(void **state) {
   client_close(&c);
 }
 
-static void a_larger_table_is_for_the_command(void **state) {
-  (void)state;
+TEST(a_larger_table_is_for_the_command) {
   struct client c;
   struct bytes table = {0};
   memset(bytes_reserve(&table, API_TABLE_BYTES_MAX + 1), 'x', API_TABLE_BYTES_MAX + 1);
@@ -154,8 +146,7 @@ static void a_larger_table_is_for_the_command(void **state) {
   client_close(&c);
 }
 
-static void an_older_leader_gets_no_table(void **state) {
-  (void)state;
+TEST(an_older_leader_gets_no_table) {
   struct client c;
   client_open(&c, FOLLOWER, API_FORWARD_WRITES);
   c.members[1].level = PROTOCOL_CSV_IMPORT - 1;
@@ -164,8 +155,7 @@ static void an_older_leader_gets_no_table(void **state) {
   client_close(&c);
 }
 
-static void an_older_follower_keeps_its_connection(void **state) {
-  (void)state;
+TEST(an_older_follower_keeps_its_connection) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   c.by_follower = true;
@@ -173,20 +163,4 @@ static void an_older_follower_keeps_its_connection(void **state) {
   assert_problem(&c, 409, "cluster_too_old");
   assert_header(&c, "Connection", NULL);
   client_close(&c);
-}
-
-UNIT(import_table) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(each_row_has_the_result_of_its_line),
-      cmocka_unit_test(a_dry_run_shows_the_first_rows),
-      cmocka_unit_test(all_questions_come_at_once),
-      cmocka_unit_test(the_charset_is_the_encoding),
-      cmocka_unit_test(a_table_without_a_header_is_refused),
-      cmocka_unit_test(wrong_parameters_store_nothing),
-      cmocka_unit_test(a_long_row_fails_alone),
-      cmocka_unit_test(a_larger_table_is_for_the_command),
-      cmocka_unit_test(an_older_leader_gets_no_table),
-      cmocka_unit_test(an_older_follower_keeps_its_connection),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,8 +8,7 @@
 
 #define NDJSON "application/x-ndjson"
 
-static void indexes_are_declared_and_removed(void **state) {
-  (void)state;
+TEST(indexes_are_declared_and_removed) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   ask(&c, "PUT", ITEMS "/indexes", JSON, "{}"); /* a document like any other */
@@ -51,8 +50,7 @@ static void indexes_are_declared_and_removed(void **state) {
   client_close(&c);
 }
 
-static void what_cannot_be_is_refused(void **state) {
-  (void)state;
+TEST(what_cannot_be_is_refused) {
   static const char *const wrong[] = {"a..b", ".a", "a.", "%2Fa~2", "a%01b"};
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
@@ -76,8 +74,7 @@ static void what_cannot_be_is_refused(void **state) {
   client_close(&c);
 }
 
-static void only_new_indexes_must_have_no_direction(void **state) {
-  (void)state;
+TEST(only_new_indexes_must_have_no_direction) {
   static const char *const wrong[] = {
       "status,-created", "status,%20created",      "%2Bcreated", "a%20,b", "created%20DESC",
       "created:-1",      "created:asc?unique=true"};
@@ -108,8 +105,7 @@ static void only_new_indexes_must_have_no_direction(void **state) {
   client_close(&c);
 }
 
-static void a_backup_has_them(void **state) {
-  (void)state;
+TEST(a_backup_has_them) {
   struct client from, to;
   client_open(&from, LEADER, API_REDIRECT);
   ask(&from, "PUT", ITEMS "/a", JSON, "{\"id\":\"a\"}");
@@ -139,14 +135,4 @@ static void a_backup_has_them(void **state) {
   assert_problem(&to, 400, "invalid_backup");
   client_close(&from);
   client_close(&to);
-}
-
-UNIT(indexes) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(indexes_are_declared_and_removed),
-      cmocka_unit_test(what_cannot_be_is_refused),
-      cmocka_unit_test(only_new_indexes_must_have_no_direction),
-      cmocka_unit_test(a_backup_has_them),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -27,8 +27,7 @@ static void assert_b_leads(struct client *c) {
                "\"term\":8}");
 }
 
-static void a_named_node_takes_over(void **state) {
-  (void)state;
+TEST(a_named_node_takes_over) {
   struct client c;
   open_leader(&c);
   c.between = follow;
@@ -38,8 +37,7 @@ static void a_named_node_takes_over(void **state) {
   client_close(&c);
 }
 
-static void without_a_name_it_is_the_best(void **state) {
-  (void)state;
+TEST(without_a_name_it_is_the_best) {
   static const char *const bodies[] = {NULL, "{}"};
   for (size_t i = 0; i < 2; i++) {
     struct client c;
@@ -52,8 +50,7 @@ static void without_a_name_it_is_the_best(void **state) {
   }
 }
 
-static void the_leader_itself_leads_on(void **state) {
-  (void)state;
+TEST(the_leader_itself_leads_on) {
   struct client c;
   open_leader(&c);
   ask(&c, "POST", PATH, JSON, NAMED("a"));
@@ -63,8 +60,7 @@ static void the_leader_itself_leads_on(void **state) {
 }
 
 /* Within an election timeout: then this one leads on. */
-static void nobody_took_over(void **state) {
-  (void)state;
+TEST(nobody_took_over) {
   struct client c;
   open_leader(&c);
   ask_begin(&c, "POST", PATH, JSON, slice_of(NAMED("b")));
@@ -77,8 +73,7 @@ static void nobody_took_over(void **state) {
   client_close(&c);
 }
 
-static void who_cannot_lead_is_refused(void **state) {
-  (void)state;
+TEST(who_cannot_lead_is_refused) {
   static const struct {
     const char *body;
     int status;
@@ -101,8 +96,7 @@ static void who_cannot_lead_is_refused(void **state) {
   }
 }
 
-static void one_out_of_contact_is_refused(void **state) {
-  (void)state;
+TEST(one_out_of_contact_is_refused) {
   struct client c;
   open_leader(&c);
   c.members[1].up = false;
@@ -114,8 +108,7 @@ static void one_out_of_contact_is_refused(void **state) {
 }
 
 /* A leader that takes no writes is the one to be relieved. */
-static void a_full_leader_hands_on(void **state) {
-  (void)state;
+TEST(a_full_leader_hands_on) {
   struct client c;
   open_leader(&c);
   c.view.disk_full = "There is no room.";
@@ -125,22 +118,11 @@ static void a_full_leader_hands_on(void **state) {
   client_close(&c);
 }
 
-static void a_follower_redirects(void **state) {
-  (void)state;
+TEST(a_follower_redirects) {
   struct client c;
   client_open(&c, FOLLOWER, API_REDIRECT);
   ask(&c, "POST", PATH, NULL, NULL);
   assert_int_equal(c.status, 307);
   assert_header(&c, "Location", "http://127.0.0.1:8002" PATH);
   client_close(&c);
-}
-
-UNIT(leader) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_named_node_takes_over),    cmocka_unit_test(without_a_name_it_is_the_best),
-      cmocka_unit_test(the_leader_itself_leads_on), cmocka_unit_test(nobody_took_over),
-      cmocka_unit_test(who_cannot_lead_is_refused), cmocka_unit_test(one_out_of_contact_is_refused),
-      cmocka_unit_test(a_full_leader_hands_on),     cmocka_unit_test(a_follower_redirects),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

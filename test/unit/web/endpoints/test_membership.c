@@ -13,8 +13,7 @@ static void done(struct client *c) {
   if (order != NULL) order->state = ORDER_DONE;
 }
 
-static void a_member_goes_by_name_or_id(void **state) {
-  (void)state;
+TEST(a_member_goes_by_name_or_id) {
   static const char *const names[] = {"b", "000000000000000b", "000000000000000B"};
   for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
     struct client c;
@@ -33,8 +32,7 @@ static void a_member_goes_by_name_or_id(void **state) {
   }
 }
 
-static void the_size_is_set(void **state) {
-  (void)state;
+TEST(the_size_is_set) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   ask_begin(&c, "PUT", SIZE, JSON, slice_of("{\"size\": 5}"));
@@ -48,8 +46,7 @@ static void the_size_is_set(void **state) {
   client_close(&c);
 }
 
-static void what_is_refused_says_why(void **state) {
-  (void)state;
+TEST(what_is_refused_says_why) {
   for (int too_old = 0; too_old < 2; too_old++) {
     struct client c;
     client_open(&c, LEADER, API_REDIRECT);
@@ -66,8 +63,7 @@ static void what_is_refused_says_why(void **state) {
   }
 }
 
-static void with_the_leader_the_outcome_is_lost(void **state) {
-  (void)state;
+TEST(with_the_leader_the_outcome_is_lost) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   ask_begin(&c, "DELETE", MEMBERS "b", NULL, (struct slice){0});
@@ -78,8 +74,7 @@ static void with_the_leader_the_outcome_is_lost(void **state) {
   client_close(&c);
 }
 
-static void what_is_none_is_refused(void **state) {
-  (void)state;
+TEST(what_is_none_is_refused) {
   static const struct {
     const char *method, *target, *body;
     int status;
@@ -103,13 +98,4 @@ static void what_is_none_is_refused(void **state) {
     assert_null(fake_replica_order(c.replica));
     client_close(&c);
   }
-}
-
-UNIT(membership) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_member_goes_by_name_or_id), cmocka_unit_test(the_size_is_set),
-      cmocka_unit_test(what_is_refused_says_why),    cmocka_unit_test(with_the_leader_the_outcome_is_lost),
-      cmocka_unit_test(what_is_none_is_refused),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

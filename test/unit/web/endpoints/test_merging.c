@@ -5,8 +5,7 @@
 
 #define MERGE "?existing=merge"
 
-static void only_what_the_lines_have_is_changed(void **state) {
-  (void)state;
+TEST(only_what_the_lines_have_is_changed) {
   for (size_t budget = 1; budget < 10000000; budget *= 3000) {
     struct client c;
     client_open(&c, LEADER, API_REDIRECT);
@@ -31,8 +30,7 @@ static void only_what_the_lines_have_is_changed(void **state) {
   }
 }
 
-static void a_line_without_an_id_is_a_new_document(void **state) {
-  (void)state;
+TEST(a_line_without_an_id_is_a_new_document) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   import(&c, MERGE, "", "{\"price\":1}\n{\"price\":1}\n");
@@ -60,8 +58,7 @@ static void sell_between(struct client *c) {
 }
 
 /* What others write is there in the end, and so is what the line has. */
-static void both_changes_stay(void **state) {
-  (void)state;
+TEST(both_changes_stay) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   write_left(&c, "a", 100);
@@ -95,8 +92,7 @@ static void begin_behind_others(struct client *c, const char *lines, const char 
 }
 
 /* The document is changed, or made, by an entry that stands before the import's. */
-static void a_line_that_came_too_late_is_merged_again(void **state) {
-  (void)state;
+TEST(a_line_that_came_too_late_is_merged_again) {
   static const char *const ids[] = {"there", "made"};
   for (size_t i = 0; i < 2; i++) {
     struct client c;
@@ -120,8 +116,7 @@ static void a_line_that_came_too_late_is_merged_again(void **state) {
 }
 
 /* Hundreds of lines for a few documents, in batches. */
-static void many_lines_for_one_document(void **state) {
-  (void)state;
+TEST(many_lines_for_one_document) {
   struct client c;
   struct bytes lines = {0};
   client_open(&c, LEADER, API_REDIRECT);
@@ -137,8 +132,7 @@ static void many_lines_for_one_document(void **state) {
   client_close(&c);
 }
 
-static void who_is_left_over_hears_why(void **state) {
-  (void)state;
+TEST(who_is_left_over_hears_why) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   write_left(&c, "a", 1);
@@ -155,8 +149,7 @@ static void who_is_left_over_hears_why(void **state) {
   client_close(&c);
 }
 
-static void what_it_can_be(void **state) {
-  (void)state;
+TEST(what_it_can_be) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   import(&c, "?existing=merged", "", "{}");
@@ -166,17 +159,4 @@ static void what_it_can_be(void **state) {
   assert_problem(&c, 400, "invalid_parameter");
   assert_non_null(strstr(c.body, "fail (the default) or replace."));
   client_close(&c);
-}
-
-UNIT(merging) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(only_what_the_lines_have_is_changed),
-      cmocka_unit_test(a_line_without_an_id_is_a_new_document),
-      cmocka_unit_test(both_changes_stay),
-      cmocka_unit_test(a_line_that_came_too_late_is_merged_again),
-      cmocka_unit_test(many_lines_for_one_document),
-      cmocka_unit_test(who_is_left_over_hears_why),
-      cmocka_unit_test(what_it_can_be),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

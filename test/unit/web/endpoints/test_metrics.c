@@ -11,8 +11,7 @@ static bool has(const struct client *c, const char *text) {
   return strstr(c->body, text) != NULL;
 }
 
-static void whoever_scrapes_gets_it(void **state) {
-  (void)state;
+TEST(whoever_scrapes_gets_it) {
   static const char *const accepts[] = {
       NULL,
       /* Prometheus 2.42, 2.53 and 3, then with protobuf; vmagent, Telegraf; curl, a browser. */
@@ -41,8 +40,7 @@ static void whoever_scrapes_gets_it(void **state) {
   client_close(&c);
 }
 
-static void requests_are_counted_by_route(void **state) {
-  (void)state;
+TEST(requests_are_counted_by_route) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   struct api_request_counters *requests = api_request_counters_new(c.api);
@@ -80,8 +78,7 @@ static void requests_are_counted_by_route(void **state) {
   free(requests);
 }
 
-static void peers_are_told_by_name(void **state) {
-  (void)state;
+TEST(peers_are_told_by_name) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   c.members[1].name = "b\"\\\xff";
@@ -103,8 +100,7 @@ static void peers_are_told_by_name(void **state) {
 }
 
 /* Of those that came, the first was refused, and the second may still do what it does. */
-static void rights_are_told(void **state) {
-  (void)state;
+TEST(rights_are_told) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   struct api_request_counters *requests = api_request_counters_new(c.api);
@@ -152,14 +148,4 @@ static void rights_are_told(void **state) {
   assert_true(has(&c, "\ncoracle_open 0\n"));
   client_close(&c);
   free(requests);
-}
-
-UNIT(metrics) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(whoever_scrapes_gets_it),
-      cmocka_unit_test(requests_are_counted_by_route),
-      cmocka_unit_test(peers_are_told_by_name),
-      cmocka_unit_test(rights_are_told),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

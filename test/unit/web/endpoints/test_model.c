@@ -467,8 +467,7 @@ static void model_close(struct model *m) {
   client_close(&m->c);
 }
 
-static void random_writes_do_what_they_say(void **state) {
-  (void)state;
+TEST(random_writes_do_what_they_say) {
   static const int statuses[] = {200, 201, 204, 404, 409, 412, 422};
   struct totals totals = {0};
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
@@ -481,11 +480,4 @@ static void random_writes_do_what_they_say(void **state) {
   for (size_t i = 0; i < sizeof statuses / sizeof *statuses; i++)
     assert_true(totals.statuses[statuses[i]] >= SEEDS);
   assert_true(totals.replays >= SEEDS);
-}
-
-UNIT(model) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(random_writes_do_what_they_say),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -28,16 +28,14 @@ static struct id next(struct ulids *ulids, uint64_t wall_ms) {
 
 /* The first ten digits are the milliseconds. These are those of 2016-07-30T23:54:10.259Z in the ULID
  * specification. */
-static void time_comes_first(void **state) {
-  (void)state;
+TEST(time_comes_first) {
   struct ulids ulids;
   ulids_init(&ulids, 1);
   struct id text = next(&ulids, UINT64_C(1469922850259));
   assert_memory_equal(text.at, "01ARZ3NDEK", 10);
 }
 
-static void greater_in_one_millisecond(void **state) {
-  (void)state;
+TEST(greater_in_one_millisecond) {
   struct ulids ulids;
   ulids_init(&ulids, 2);
   struct id last = next(&ulids, 5000);
@@ -49,8 +47,7 @@ static void greater_in_one_millisecond(void **state) {
   }
 }
 
-static void greater_when_the_clock_goes_back(void **state) {
-  (void)state;
+TEST(greater_when_the_clock_goes_back) {
   struct ulids ulids;
   ulids_init(&ulids, 3);
   struct id first = next(&ulids, 9000), second = next(&ulids, 10), third = next(&ulids, 8999);
@@ -60,8 +57,7 @@ static void greater_when_the_clock_goes_back(void **state) {
 }
 
 /* The 80 random bits carry into the milliseconds rather than wrap. */
-static void greater_when_the_random_bits_are_used_up(void **state) {
-  (void)state;
+TEST(greater_when_the_random_bits_are_used_up) {
   struct ulids ulids;
   ulids_init(&ulids, 4);
   next(&ulids, 7000);
@@ -75,8 +71,7 @@ static void greater_when_the_random_bits_are_used_up(void **state) {
   assert_greater(next(&ulids, 7002), text);
 }
 
-static void seeds_differ(void **state) {
-  (void)state;
+TEST(seeds_differ) {
   struct ulids one, other;
   ulids_init(&one, 5);
   ulids_init(&other, 6);
@@ -85,8 +80,7 @@ static void seeds_differ(void **state) {
 
 /* In 16 bytes, most significant first: "01ARZ3NDEKTSV4RRFFQ69G5FAV" is the example of the ULID specification.
  */
-static void packed_into_16_bytes_and_back(void **state) {
-  (void)state;
+TEST(packed_into_16_bytes_and_back) {
   static const struct {
     const char *text;
     uint8_t bytes[ULID_BYTES];
@@ -109,8 +103,7 @@ static void packed_into_16_bytes_and_back(void **state) {
   }
 }
 
-static void their_time_is_read(void **state) {
-  (void)state;
+TEST(their_time_is_read) {
   static const char *const none[] = {"01ARZ3NDEKTSV4RRFFQ69G5FA",  "01ARZ3NDEKTSV4RRFFQ69G5FAVV",
                                      "81ARZ3NDEKTSV4RRFFQ69G5FAV", "01arz3ndektsv4rrffq69g5fav",
                                      "01ARZ3NDEKTSV4RRFFQ69G5FAU", ""};
@@ -124,8 +117,7 @@ static void their_time_is_read(void **state) {
     assert_false(ulid_read_ms(none[i], strlen(none[i]), &ms));
 }
 
-static void greater_than_a_millisecond_that_was_passed(void **state) {
-  (void)state;
+TEST(greater_than_a_millisecond_that_was_passed) {
   struct ulids ulids;
   struct id last = {{0}};
   ulids_init(&ulids, 7);
@@ -186,8 +178,7 @@ static void assert_by_the_clock(const struct client *c, struct id id) {
   assert_greater(to, id);
 }
 
-static void the_clock_is_set_back_over_a_restart(void **state) {
-  (void)state;
+TEST(the_clock_is_set_back_over_a_restart) {
   static const char *const collections[] = {"items", "another", "new"};
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
@@ -208,8 +199,7 @@ static void the_clock_is_set_back_over_a_restart(void **state) {
   client_close(&c);
 }
 
-static void an_ordinary_restart_changes_nothing(void **state) {
-  (void)state;
+TEST(an_ordinary_restart_changes_nothing) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   const struct id last = post(&c, "items");
@@ -221,8 +211,7 @@ static void an_ordinary_restart_changes_nothing(void **state) {
 }
 
 /* Its clock was ahead. In its own term a node follows nobody. */
-static void another_node_has_led(void **state) {
-  (void)state;
+TEST(another_node_has_led) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   c.view.commit = c.view.applied;
@@ -234,8 +223,7 @@ static void another_node_has_led(void **state) {
   client_close(&c);
 }
 
-static void a_client_draws_no_id_into_the_future(void **state) {
-  (void)state;
+TEST(a_client_draws_no_id_into_the_future) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put_ahead(&c, "items", (int64_t)25 * HOUR_MS);
@@ -251,8 +239,7 @@ static void a_client_draws_no_id_into_the_future(void **state) {
 }
 
 /* A few collections are looked at for each id, its own first. */
-static void there_are_many_collections(void **state) {
-  (void)state;
+TEST(there_are_many_collections) {
   enum { COLLECTIONS = 300 };
   struct client c;
   char name[16];
@@ -270,8 +257,7 @@ static void there_are_many_collections(void **state) {
 }
 
 /* After a restart the log may take some turns to be applied. */
-static void what_is_still_to_be_applied_is_looked_at_later(void **state) {
-  (void)state;
+TEST(what_is_still_to_be_applied_is_looked_at_later) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   restart(&c, 0);
@@ -303,8 +289,7 @@ static void propose_ahead(struct client *c, bool is_batch, int64_t ahead_ms, str
   replica_propose(c->replica, entry, 0, id);
 }
 
-static void what_is_in_the_log_counts_already(void **state) {
-  (void)state;
+TEST(what_is_in_the_log_counts_already) {
   for (int is_batch = 0; is_batch <= 1; is_batch++) {
     struct client c;
     struct replica_result result;
@@ -321,25 +306,4 @@ static void what_is_in_the_log_counts_already(void **state) {
     assert_true(strcmp(strrchr(header(&c, "Location"), '/') + 1, ahead.at) > 0);
     client_close(&c);
   }
-}
-
-UNIT(new_id) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(time_comes_first),
-      cmocka_unit_test(greater_in_one_millisecond),
-      cmocka_unit_test(greater_when_the_clock_goes_back),
-      cmocka_unit_test(greater_when_the_random_bits_are_used_up),
-      cmocka_unit_test(seeds_differ),
-      cmocka_unit_test(packed_into_16_bytes_and_back),
-      cmocka_unit_test(their_time_is_read),
-      cmocka_unit_test(greater_than_a_millisecond_that_was_passed),
-      cmocka_unit_test(the_clock_is_set_back_over_a_restart),
-      cmocka_unit_test(an_ordinary_restart_changes_nothing),
-      cmocka_unit_test(another_node_has_led),
-      cmocka_unit_test(a_client_draws_no_id_into_the_future),
-      cmocka_unit_test(there_are_many_collections),
-      cmocka_unit_test(what_is_still_to_be_applied_is_looked_at_later),
-      cmocka_unit_test(what_is_in_the_log_counts_already),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,8 +6,7 @@
 #define TRANSACTION(operation) "{\"operations\":[1,{\"path\":\"items/a\"," operation "}]}"
 #define SET_PATCH(op) "[1,{\"path\":\"/tags\",\"value\":1,\"op\":\"" op "\"}]"
 
-static void only_what_the_leader_lacks_is_rejected(void **state) {
-  (void)state;
+TEST(only_what_the_leader_lacks_is_rejected) {
   static const struct {
     const char *method, *target, *body;
     bool is_newer;
@@ -40,9 +39,4 @@ static void only_what_the_leader_lacks_is_rejected(void **state) {
         assert_int_equal(c.action, API_FORWARD);
       client_close(&c);
     }
-}
-
-UNIT(older_leader) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(only_what_the_leader_lacks_is_rejected)};
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,8 +8,7 @@
 
 /* ---- What it does ---- */
 
-static void members_not_named_keep_their_bytes(void **state) {
-  (void)state;
+TEST(members_not_named_keep_their_bytes) {
   struct client c;
   open_with(&c, "{\"id\": \"a\", \"price\": 0.1 , \"n\":12345678901234567890,\"u\":\"\\u0041\"}");
   ask(&c, "PATCH", A, MERGE, " {\"stock\": 7, \"u\": null} ");
@@ -24,8 +23,7 @@ static void members_not_named_keep_their_bytes(void **state) {
   client_close(&c);
 }
 
-static void plain_json_is_a_merge_patch(void **state) {
-  (void)state;
+TEST(plain_json_is_a_merge_patch) {
   struct client c;
   open_with(&c, "{\"tags\":[1],\"x\":{\"y\":1,\"z\":2}}");
   ask(&c, "PATCH", A, "Content-Type: Application/JSON; charset=utf-8\r\n",
@@ -35,8 +33,7 @@ static void plain_json_is_a_merge_patch(void **state) {
   client_close(&c);
 }
 
-static void operations_take_effect_together(void **state) {
-  (void)state;
+TEST(operations_take_effect_together) {
   struct client c;
   open_with(&c, "{\"tags\":[\"b\"],\"n\":1}");
   ask(&c, "PATCH", A, PATCH,
@@ -53,8 +50,7 @@ static void operations_take_effect_together(void **state) {
 }
 
 /* As a PUT of the same bytes is. */
-static void one_that_changes_nothing_is_a_write(void **state) {
-  (void)state;
+TEST(one_that_changes_nothing_is_a_write) {
   struct client c;
   open_with(&c, "{\"id\":\"a\",\"x\": 1}");
   ask(&c, "PATCH", A, MERGE, "{}");
@@ -66,8 +62,7 @@ static void one_that_changes_nothing_is_a_write(void **state) {
   client_close(&c);
 }
 
-static void minimal_is_honoured(void **state) {
-  (void)state;
+TEST(minimal_is_honoured) {
   struct client c;
   open_with(&c, "{}");
   ask(&c, "PATCH", A, MERGE "Prefer: return=minimal\r\n", "{\"x\":1}");
@@ -79,8 +74,7 @@ static void minimal_is_honoured(void **state) {
   client_close(&c);
 }
 
-static void names_with_escapes_are_found(void **state) {
-  (void)state;
+TEST(names_with_escapes_are_found) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   ask(&c, "PUT", ITEMS "/a%2Fb%20c", JSON, "{}");
@@ -90,8 +84,7 @@ static void names_with_escapes_are_found(void **state) {
   client_close(&c);
 }
 
-static void slices_make_no_difference(void **state) {
-  (void)state;
+TEST(slices_make_no_difference) {
   static const char *const patches[][2] = {
       {MERGE, "{\"x\":{\"a\":null,\"b\":[1,2],\"c\":{\"d\":null}},\"y\":1}"},
       {PATCH, "[{\"op\":\"copy\",\"from\":\"/x\",\"path\":\"/y\"},{\"op\":\"move\",\"from\":\"/x/"
@@ -115,8 +108,7 @@ static void slices_make_no_difference(void **state) {
 
 /* ---- What it refuses ---- */
 
-static void other_content_is_refused(void **state) {
-  (void)state;
+TEST(other_content_is_refused) {
   static const char *const headers[] = {NULL, "Content-Type: text/plain\r\n",
                                         "Content-Type: application/json-patch\r\n", MERGE PATCH};
   struct client c;
@@ -144,8 +136,7 @@ static void assert_member(struct client *c, const char *member, json_int_t value
   json_decref(problem);
 }
 
-static void what_is_no_json_is_refused(void **state) {
-  (void)state;
+TEST(what_is_no_json_is_refused) {
   struct client c;
   open_with(&c, "{}");
   ask(&c, "PATCH", A, MERGE, "{\"x\":01}");
@@ -157,8 +148,7 @@ static void what_is_no_json_is_refused(void **state) {
 }
 
 /* Malformed (400), or right and not possible (422): RFC 5789, 2.2. */
-static void what_cannot_be_done_is_refused(void **state) {
-  (void)state;
+TEST(what_cannot_be_done_is_refused) {
   static const struct {
     const char *type, *patch;
     int status;
@@ -192,8 +182,7 @@ static void what_cannot_be_done_is_refused(void **state) {
 }
 
 /* The answer says where, and what is there. A program tells by the code that the number is at its limit. */
-static void what_cannot_be_incremented_is_named(void **state) {
-  (void)state;
+TEST(what_cannot_be_incremented_is_named) {
   static const struct {
     const char *members, *code, *detail;
   } cases[] = {
@@ -231,8 +220,7 @@ static void what_cannot_be_incremented_is_named(void **state) {
   client_close(&c);
 }
 
-static void a_number_to_count_from_is_a_number(void **state) {
-  (void)state;
+TEST(a_number_to_count_from_is_a_number) {
   struct client c;
   open_with(&c, "{}");
   ask(&c, "PATCH", A, PATCH, "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":1,\"from\":\"0\"}]");
@@ -246,8 +234,7 @@ static void a_number_to_count_from_is_a_number(void **state) {
 }
 
 /* Numbers can be longer than an answer's sentence: it stays whole. */
-static void long_numbers_are_cut_in_the_sentence(void **state) {
-  (void)state;
+TEST(long_numbers_are_cut_in_the_sentence) {
   struct client c;
   struct bytes document = {0}, patch = {0};
   bytes_printf(&document, "{\"id\":\"a\",\"n\":1%0900d}", 0);
@@ -264,8 +251,7 @@ static void long_numbers_are_cut_in_the_sentence(void **state) {
 }
 
 /* It is part of where the document is, so it stays, and a patch need not know how it was spelled. */
-static void the_id_stays(void **state) {
-  (void)state;
+TEST(the_id_stays) {
   struct client c;
   open_with(&c, "{\"x\":1,\"id\":\"a\"}");
   ask(&c, "PATCH", A, MERGE, "{\"id\":\"\\u0061\"}");
@@ -280,8 +266,7 @@ static void the_id_stays(void **state) {
   client_close(&c);
 }
 
-static void the_limits_hold(void **state) {
-  (void)state;
+TEST(the_limits_hold) {
   enum { BYTES = CLIENT_DOCUMENT_BYTES_MAX / 2 };
   struct client c;
   char *patch = malloc(BYTES + 64);
@@ -309,8 +294,7 @@ static void the_limits_hold(void **state) {
 
 /* ---- Conditions ---- */
 
-static void conditions_are_judged_on_what_is_patched(void **state) {
-  (void)state;
+TEST(conditions_are_judged_on_what_is_patched) {
   struct client c;
   open_with(&c, "{\"x\":1}");
   ask(&c, "PATCH", A, MERGE "If-Match: \"17\"\r\n", "{\"x\":2}");
@@ -331,8 +315,7 @@ static void conditions_are_judged_on_what_is_patched(void **state) {
   client_close(&c);
 }
 
-static void there_has_to_be_a_document(void **state) {
-  (void)state;
+TEST(there_has_to_be_a_document) {
   struct client c;
   open_with(&c, "{}");
   ask(&c, "PATCH", ITEMS "/b", MERGE, "{\"x\":1}");
@@ -348,8 +331,7 @@ static void there_has_to_be_a_document(void **state) {
 
 /* ---- Retries ---- */
 
-static void a_key_makes_it_take_effect_once(void **state) {
-  (void)state;
+TEST(a_key_makes_it_take_effect_once) {
   static const char once[] =
       "[{\"op\":\"test\",\"path\":\"/n\",\"value\":1},{\"op\":\"replace\",\"path\":\"/n\",\"value\":2}]";
   struct client c;
@@ -370,8 +352,7 @@ static void a_key_makes_it_take_effect_once(void **state) {
 
 /* ---- A leader that is lost ---- */
 
-static void without_a_leader_it_is_refused(void **state) {
-  (void)state;
+TEST(without_a_leader_it_is_refused) {
   struct client c;
   open_with(&c, "{}");
   c.read_verdict = REPLICA_NOT_LEADER; /* only a refusal needs a read */
@@ -394,29 +375,4 @@ static void without_a_leader_it_is_refused(void **state) {
   ask(&c, "PATCH", A, MERGE, "{\"x\":1}");
   assert_problem(&c, 307, "not_leader");
   client_close(&c);
-}
-
-UNIT(patch) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(members_not_named_keep_their_bytes),
-      cmocka_unit_test(plain_json_is_a_merge_patch),
-      cmocka_unit_test(operations_take_effect_together),
-      cmocka_unit_test(one_that_changes_nothing_is_a_write),
-      cmocka_unit_test(minimal_is_honoured),
-      cmocka_unit_test(names_with_escapes_are_found),
-      cmocka_unit_test(slices_make_no_difference),
-      cmocka_unit_test(other_content_is_refused),
-      cmocka_unit_test(what_is_no_json_is_refused),
-      cmocka_unit_test(what_cannot_be_done_is_refused),
-      cmocka_unit_test(what_cannot_be_incremented_is_named),
-      cmocka_unit_test(a_number_to_count_from_is_a_number),
-      cmocka_unit_test(long_numbers_are_cut_in_the_sentence),
-      cmocka_unit_test(the_id_stays),
-      cmocka_unit_test(the_limits_hold),
-      cmocka_unit_test(conditions_are_judged_on_what_is_patched),
-      cmocka_unit_test(there_has_to_be_a_document),
-      cmocka_unit_test(a_key_makes_it_take_effect_once),
-      cmocka_unit_test(without_a_leader_it_is_refused),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -19,8 +19,7 @@ static void assert_none(struct client *c) {
 
 /* ---- What it does ---- */
 
-static void a_patch_makes_a_document(void **state) {
-  (void)state;
+TEST(a_patch_makes_a_document) {
   static const char *const patches[][3] = {
       {MERGE, "{\"x\": 1.0 ,\"y\":null,\"z\":{\"u\":null}}", "{\"id\":\"a\",\"x\":1.0,\"z\":{}}"},
       {MERGE, "{}", "{\"id\":\"a\"}"},
@@ -40,8 +39,7 @@ static void a_patch_makes_a_document(void **state) {
   }
 }
 
-static void one_that_is_there_is_patched(void **state) {
-  (void)state;
+TEST(one_that_is_there_is_patched) {
   struct client c;
   open_with(&c, "{\"n\":1}");
   ask(&c, "PATCH", CREATE, PATCH, COUNT);
@@ -51,8 +49,7 @@ static void one_that_is_there_is_patched(void **state) {
   client_close(&c);
 }
 
-static void it_has_to_be_asked_for(void **state) {
-  (void)state;
+TEST(it_has_to_be_asked_for) {
   struct client c;
   open_empty(&c);
   ask(&c, "PATCH", A "?create=false", MERGE, "{}");
@@ -66,8 +63,7 @@ static void it_has_to_be_asked_for(void **state) {
   client_close(&c);
 }
 
-static void what_does_not_fit_makes_none(void **state) {
-  (void)state;
+TEST(what_does_not_fit_makes_none) {
   struct client c;
   open_empty(&c);
   ask(&c, "PATCH", CREATE, PATCH, "[{\"op\":\"test\",\"path\":\"\",\"value\":{\"x\":1}}]");
@@ -80,8 +76,7 @@ static void what_does_not_fit_makes_none(void **state) {
   client_close(&c);
 }
 
-static void conditions_mean_what_they_do_with_put(void **state) {
-  (void)state;
+TEST(conditions_mean_what_they_do_with_put) {
   struct client c;
   open_empty(&c);
   ask(&c, "PATCH", CREATE, MERGE "If-Match: *\r\n", "{}");
@@ -97,8 +92,7 @@ static void conditions_mean_what_they_do_with_put(void **state) {
 }
 
 /* Its parameters are kept while it is checked in slices. */
-static void a_large_patch_makes_one_too(void **state) {
-  (void)state;
+TEST(a_large_patch_makes_one_too) {
   struct client c;
   struct bytes patch = {0};
   open_empty(&c);
@@ -120,8 +114,7 @@ static void create_between(struct client *c) {
   fake_replica_write(c->replica, &others);
 }
 
-static void what_was_created_meanwhile_is_patched(void **state) {
-  (void)state;
+TEST(what_was_created_meanwhile_is_patched) {
   struct client c;
   open_empty(&c);
   c.between = create_between;
@@ -138,8 +131,7 @@ static void delete_between(struct client *c) {
   fake_replica_write(c->replica, &command);
 }
 
-static void what_was_deleted_meanwhile_begins_anew(void **state) {
-  (void)state;
+TEST(what_was_deleted_meanwhile_begins_anew) {
   struct client c;
   open_with(&c, "{\"n\":7}");
   c.between = delete_between;
@@ -155,8 +147,7 @@ static void ask_too_late(struct client *c, const char *headers, const char *patc
   ask(c, "PATCH", CREATE, headers, patch);
 }
 
-static void what_is_on_its_way_is_patched(void **state) {
-  (void)state;
+TEST(what_is_on_its_way_is_patched) {
   struct client c;
   open_empty(&c);
   ask_too_late(&c, PATCH, COUNT);
@@ -166,8 +157,7 @@ static void what_is_on_its_way_is_patched(void **state) {
   client_close(&c);
 }
 
-static void a_condition_is_judged_on_that(void **state) {
-  (void)state;
+TEST(a_condition_is_judged_on_that) {
   struct client c;
   open_empty(&c);
   ask_too_late(&c, PATCH "If-None-Match: *\r\n", COUNT);
@@ -179,8 +169,7 @@ static void a_condition_is_judged_on_that(void **state) {
 
 /* ---- Keys ---- */
 
-static void a_key_makes_one_document(void **state) {
-  (void)state;
+TEST(a_key_makes_one_document) {
   struct client c;
   open_empty(&c);
   ask(&c, "PATCH", CREATE, PATCH KEY, COUNT);
@@ -198,8 +187,7 @@ static void a_key_makes_one_document(void **state) {
 }
 
 /* The creation that came too late has decided nothing, and its key counts all the same. */
-static void a_key_counts_once_after_a_race(void **state) {
-  (void)state;
+TEST(a_key_counts_once_after_a_race) {
   struct client c;
   open_empty(&c);
   ask_too_late(&c, PATCH KEY, COUNT);
@@ -216,22 +204,4 @@ static void a_key_counts_once_after_a_race(void **state) {
   assert_problem(&c, 422, "idempotency_key_reused");
   assert_document(&c, "{\"id\":\"a\",\"n\":8}", "\"19\"");
   client_close(&c);
-}
-
-UNIT(patch_create) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_patch_makes_a_document),
-      cmocka_unit_test(one_that_is_there_is_patched),
-      cmocka_unit_test(it_has_to_be_asked_for),
-      cmocka_unit_test(what_does_not_fit_makes_none),
-      cmocka_unit_test(conditions_mean_what_they_do_with_put),
-      cmocka_unit_test(a_large_patch_makes_one_too),
-      cmocka_unit_test(what_was_created_meanwhile_is_patched),
-      cmocka_unit_test(what_was_deleted_meanwhile_begins_anew),
-      cmocka_unit_test(what_is_on_its_way_is_patched),
-      cmocka_unit_test(a_condition_is_judged_on_that),
-      cmocka_unit_test(a_key_makes_one_document),
-      cmocka_unit_test(a_key_counts_once_after_a_race),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -57,8 +57,7 @@ static void assert_accepted(int way, const char *type, const char *patch, const 
 }
 
 /* No RFC has increment, so the type makes no difference. */
-static void misnamed_fields_of_an_increment_are_rejected(void **state) {
-  (void)state;
+TEST(misnamed_fields_of_an_increment_are_rejected) {
   static const char *const rows[][2] = {
       {INCREMENT("'minimum':0"), "'minimum'; did you mean min?"},
       {INCREMENT("'MIN':0"), "did you mean min?"},
@@ -77,8 +76,7 @@ static void misnamed_fields_of_an_increment_are_rejected(void **state) {
   }
 }
 
-static void mistakes_in_plain_json_get_advice(void **state) {
-  (void)state;
+TEST(mistakes_in_plain_json_get_advice) {
   static const struct {
     const char *patch, *advice;
     const char *advised; /* is in the document after the advice, if that is a patch */
@@ -108,8 +106,7 @@ static void mistakes_in_plain_json_get_advice(void **state) {
   assert_accepted(0, MERGE, "{'home.city':'B'}", "'home.city':'B'");
 }
 
-static void patches_that_mean_what_they_do_pass(void **state) {
-  (void)state;
+TEST(patches_that_mean_what_they_do_pass) {
   static const char *const rows[][2] = {
       {INCREMENT("'minutes':5,'admin':1,'fromUser':'ada','maximum':null,'':1"), "'n':-1"},
       {INCREMENT("'min':-5,'minimum':-5"), "'n':-1"},
@@ -130,13 +127,4 @@ static void patches_that_mean_what_they_do_pass(void **state) {
   };
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
     for (int way = 0; way < WAYS; way++) assert_accepted(way, JSON, rows[i][0], rows[i][1]);
-}
-
-UNIT(patch_mistakes) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(misnamed_fields_of_an_increment_are_rejected),
-      cmocka_unit_test(mistakes_in_plain_json_get_advice),
-      cmocka_unit_test(patches_that_mean_what_they_do_pass),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -17,8 +17,7 @@ static const struct command delete_a = {.type = COMMAND_DELETE, WRITE_A};
 
 /* ---- Writes that the leader has not foreseen ---- */
 
-static void a_patch_is_computed_again(void **state) {
-  (void)state;
+TEST(a_patch_is_computed_again) {
   struct client c;
   open_with(&c, "{\"n\":0}");
   fake_replica_overtake(c.replica, &put_seven, 3);
@@ -31,8 +30,7 @@ static void a_patch_is_computed_again(void **state) {
   client_close(&c);
 }
 
-static void a_patch_gives_up_after_16_attempts(void **state) {
-  (void)state;
+TEST(a_patch_gives_up_after_16_attempts) {
   struct client c;
   open_with(&c, "{}");
   fake_replica_overtake(c.replica, &put_seven, 100);
@@ -42,8 +40,7 @@ static void a_patch_gives_up_after_16_attempts(void **state) {
   client_close(&c);
 }
 
-static void each_attempt_can_be_refused(void **state) {
-  (void)state;
+TEST(each_attempt_can_be_refused) {
   struct client c;
   open_with(&c, "{\"n\":1}");
   fake_replica_overtake(c.replica, &put_seven, 1);
@@ -155,8 +152,7 @@ static const struct store_record *stored_a(void) {
 
 /* ---- Chains ---- */
 
-static void patches_and_transactions_share_one_commit_and_need_no_read(void **state) {
-  (void)state;
+TEST(patches_and_transactions_share_one_commit_and_need_no_read) {
   open_crowd(NULL);
   join("PATCH", A "?create=true", PATCH, INCREMENT);
   join("PATCH", A "?create=true", PATCH, INCREMENT);
@@ -172,8 +168,7 @@ static void patches_and_transactions_share_one_commit_and_need_no_read(void **st
   close_crowd();
 }
 
-static void a_patch_builds_on_plain_writes(void **state) {
-  (void)state;
+TEST(a_patch_builds_on_plain_writes) {
   static const struct command drop = {.type = COMMAND_DROP, .collection = TEXT("items")};
   const struct command *const writes[] = {&put_seven, &delete_a, &drop};
   for (size_t i = 0; i < 3; i++) {
@@ -187,8 +182,7 @@ static void a_patch_builds_on_plain_writes(void **state) {
 }
 
 /* Both writes of the batch have the same revision, so it would not show if the second one failed. */
-static void a_batch_is_no_base(void **state) {
-  (void)state;
+TEST(a_batch_is_no_base) {
   const struct command writes[] = {
       put_seven, {.type = COMMAND_PUT, .condition = COMMAND_IF_PRESENT, WRITE_A, .body = TEXT("{\"n\":50}")}};
   open_crowd("{}");
@@ -201,8 +195,7 @@ static void a_batch_is_no_base(void **state) {
   close_crowd();
 }
 
-static void if_match_never_names_a_pending_revision(void **state) {
-  (void)state;
+TEST(if_match_never_names_a_pending_revision) {
   open_crowd("{}");
   join("PATCH", A, PATCH, INCREMENT);
   join("PATCH", A, PATCH "If-Match: \"18\"\r\n", INCREMENT);
@@ -213,8 +206,7 @@ static void if_match_never_names_a_pending_revision(void **state) {
 }
 
 /* The first patch turns out to be a retry of a write that was not applied yet. */
-static void a_replayed_patch_is_no_base(void **state) {
-  (void)state;
+TEST(a_replayed_patch_is_no_base) {
   open_crowd("{}");
   struct client *retry = arrive("PATCH", A, PATCH KEY, INCREMENT);
   struct command original = put_seven;
@@ -230,8 +222,7 @@ static void a_replayed_patch_is_no_base(void **state) {
 }
 
 /* The chain breaks at its first patch, again and again. */
-static void broken_chains_cost_linear_work(void **state) {
-  (void)state;
+TEST(broken_chains_cost_linear_work) {
   open_crowd("{}");
   while (crowd_n < CROWD) join("PATCH", A, PATCH, INCREMENT);
   for (int round = 0; round < 30; round++) {
@@ -245,8 +236,7 @@ static void broken_chains_cost_linear_work(void **state) {
   close_crowd();
 }
 
-static void a_chain_is_bounded_in_bytes(void **state) {
-  (void)state;
+TEST(a_chain_is_bounded_in_bytes) {
   enum { BYTES = 60000, CHAINED = 2 * 1024 * 1024 / BYTES + 1 };
   char *document = malloc(BYTES);
   snprintf(document, BYTES, "{\"x\":\"%0*d\"}", BYTES - 20, 0);
@@ -266,8 +256,7 @@ static void a_chain_is_bounded_in_bytes(void **state) {
 
 #define LIMITER A "?create=true&expires_in=60&renew=false"
 
-static void a_chain_keeps_the_deadline_of_its_pending_base(void **state) {
-  (void)state;
+TEST(a_chain_keeps_the_deadline_of_its_pending_base) {
   open_crowd(NULL);
   const uint64_t clock_ms = replica_clock_ms(first.replica, first.view.now_ms);
   join("PATCH", LIMITER, PATCH, INCREMENT);
@@ -280,8 +269,7 @@ static void a_chain_keeps_the_deadline_of_its_pending_base(void **state) {
   close_crowd();
 }
 
-static void a_busy_document_still_expires(void **state) {
-  (void)state;
+TEST(a_busy_document_still_expires) {
   open_crowd(NULL);
   ask(&first, "PATCH", LIMITER, PATCH, INCREMENT);
   first.view.now_ms += 61000;
@@ -302,8 +290,7 @@ static void a_busy_document_still_expires(void **state) {
 
 /* ---- Refusals ---- */
 
-static void a_refusal_waits_for_the_write_that_causes_it(void **state) {
-  (void)state;
+TEST(a_refusal_waits_for_the_write_that_causes_it) {
   for (int is_committed = 0; is_committed <= 1; is_committed++) {
     open_crowd("{\"n\":1}");
     join("PATCH", A, PATCH, SELL);
@@ -319,8 +306,7 @@ static void a_refusal_waits_for_the_write_that_causes_it(void **state) {
 }
 
 /* The read has completed, and the store accepts the patch, but another pending write refuses it. */
-static void a_second_refusal_is_confirmed_too(void **state) {
-  (void)state;
+TEST(a_second_refusal_is_confirmed_too) {
   open_crowd("{\"n\":0}");
   const struct client *c = join("PATCH", A, PATCH, SELL);
   fake_replica_write(first.replica, &put_seven);
@@ -334,8 +320,7 @@ static void a_second_refusal_is_confirmed_too(void **state) {
 }
 
 /* The read brings what a newer leader has committed: new stock, or this very request. */
-static void a_refusal_waits_for_a_read(void **state) {
-  (void)state;
+TEST(a_refusal_waits_for_a_read) {
   for (int is_retry = 0; is_retry <= 1; is_retry++) {
     open_crowd("{\"n\":0}");
     struct client *c = join("PATCH", A, PATCH KEY, SELL);
@@ -366,8 +351,7 @@ static struct client *join_slowly(const char *method, const char *target, const 
   return c;
 }
 
-static void a_slow_transaction_over_two_documents_is_not_overtaken(void **state) {
-  (void)state;
+TEST(a_slow_transaction_over_two_documents_is_not_overtaken) {
   open_crowd("{}");
   ask(&first, "PUT", ITEMS "/b", JSON, "{}");
   const struct client *both = join_slowly("POST", "/v1/transactions", BOTH);
@@ -384,8 +368,7 @@ static void a_slow_transaction_over_two_documents_is_not_overtaken(void **state)
 }
 
 /* The pending base is refused while the patch is computed, and another write gets its index. */
-static void a_slow_patch_notices_that_its_base_was_replaced(void **state) {
-  (void)state;
+TEST(a_slow_patch_notices_that_its_base_was_replaced) {
   open_crowd("{}");
   join("PATCH", A, PATCH, INCREMENT);
   const struct client *slow = join_slowly("PATCH", A, INCREMENT);
@@ -399,8 +382,7 @@ static void a_slow_patch_notices_that_its_base_was_replaced(void **state) {
 }
 
 /* The import has lost twice. New patches then wait behind it, and it waits for the pending one. */
-static void a_merging_import_takes_its_turn(void **state) {
-  (void)state;
+TEST(a_merging_import_takes_its_turn) {
   open_crowd("{}");
   fake_replica_overtake(first.replica, &put_seven, 2);
   struct client *import = arrive("POST", ITEMS "?existing=merge", "Content-Type: " API_STREAMED_TYPE "\r\n",
@@ -416,8 +398,7 @@ static void a_merging_import_takes_its_turn(void **state) {
   close_crowd();
 }
 
-static void clients_may_leave_the_queue(void **state) {
-  (void)state;
+TEST(clients_may_leave_the_queue) {
   open_crowd("{}");
   join_slowly("PATCH", A, INCREMENT);
   for (int i = 0; i < 3; i++) join("PATCH", A, PATCH, INCREMENT);
@@ -432,8 +413,7 @@ static void clients_may_leave_the_queue(void **state) {
 }
 
 /* The leader would refuse the proposal. If nothing is applied any more, the patch gives up after 5 s. */
-static void a_patch_waits_while_leadership_is_handed_over(void **state) {
-  (void)state;
+TEST(a_patch_waits_while_leadership_is_handed_over) {
   open_crowd("{}");
   struct client *c = arrive("PATCH", A, PATCH, INCREMENT);
   c->view.is_transferring = true;
@@ -446,8 +426,7 @@ static void a_patch_waits_while_leadership_is_handed_over(void **state) {
   close_crowd();
 }
 
-static void only_16_patches_are_computed_at_a_time(void **state) {
-  (void)state;
+TEST(only_16_patches_are_computed_at_a_time) {
   enum { PLACES = 16 };
   char target[64];
   open_crowd(NULL);
@@ -461,31 +440,4 @@ static void only_16_patches_are_computed_at_a_time(void **state) {
   read_answer(&crowd[PLACES]);
   assert_int_equal(crowd[PLACES].status, 201);
   close_crowd();
-}
-
-UNIT(patch_races) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_patch_is_computed_again),
-      cmocka_unit_test(a_patch_gives_up_after_16_attempts),
-      cmocka_unit_test(each_attempt_can_be_refused),
-      cmocka_unit_test(patches_and_transactions_share_one_commit_and_need_no_read),
-      cmocka_unit_test(a_patch_builds_on_plain_writes),
-      cmocka_unit_test(a_batch_is_no_base),
-      cmocka_unit_test(if_match_never_names_a_pending_revision),
-      cmocka_unit_test(a_replayed_patch_is_no_base),
-      cmocka_unit_test(broken_chains_cost_linear_work),
-      cmocka_unit_test(a_chain_is_bounded_in_bytes),
-      cmocka_unit_test(a_chain_keeps_the_deadline_of_its_pending_base),
-      cmocka_unit_test(a_busy_document_still_expires),
-      cmocka_unit_test(a_refusal_waits_for_the_write_that_causes_it),
-      cmocka_unit_test(a_second_refusal_is_confirmed_too),
-      cmocka_unit_test(a_refusal_waits_for_a_read),
-      cmocka_unit_test(a_slow_transaction_over_two_documents_is_not_overtaken),
-      cmocka_unit_test(a_slow_patch_notices_that_its_base_was_replaced),
-      cmocka_unit_test(a_merging_import_takes_its_turn),
-      cmocka_unit_test(clients_may_leave_the_queue),
-      cmocka_unit_test(a_patch_waits_while_leadership_is_handed_over),
-      cmocka_unit_test(only_16_patches_are_computed_at_a_time),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

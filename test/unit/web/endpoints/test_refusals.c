@@ -62,8 +62,7 @@ static void assert_refusal_is_final(struct client *c, const char *method, const 
   client_close(c);
 }
 
-static void each_refusal_of_a_patch_is_final(void **state) {
-  (void)state;
+TEST(each_refusal_of_a_patch_is_final) {
   static const struct {
     const char *document, *patch, *sale;
     int status;
@@ -89,8 +88,7 @@ static void each_refusal_of_a_patch_is_final(void **state) {
 }
 
 /* The refusal takes revision 18, and the new stock 19. */
-static void a_failed_condition_is_final(void **state) {
-  (void)state;
+TEST(a_failed_condition_is_final) {
   struct client c;
   open_sold_out(&c);
   assert_refusal_is_final(&c, "PATCH", A, JSON KEY "If-Match: \"19\"\r\n", "{}", 412,
@@ -100,16 +98,14 @@ static void a_failed_condition_is_final(void **state) {
                           "precondition_failed");
 }
 
-static void the_refusal_of_a_claim_is_final(void **state) {
-  (void)state;
+TEST(the_refusal_of_a_claim_is_final) {
   struct client c;
   open_sold_out(&c);
   assert_refusal_is_final(&c, "PATCH", ITEMS "?n:gte=0&limit=1", JSON KEY, SELL, 422,
                           "\"id\":\"a\",\"changed\":0");
 }
 
-static void too_large_a_result_is_final(void **state) {
-  (void)state;
+TEST(too_large_a_result_is_final) {
   enum { DOCUMENTS = 70 }; /* they exceed a log entry */
   struct client c;
   struct bytes document = {0}, body = {0};
@@ -135,8 +131,7 @@ static void too_large_a_result_is_final(void **state) {
 }
 
 /* These patches are taken for mistakes only while "n" is an array or an object. */
-static void an_invalid_patch_is_final_if_the_document_makes_it_so(void **state) {
-  (void)state;
+TEST(an_invalid_patch_is_final_if_the_document_makes_it_so) {
 #define REMOVE "[{\"op\":\"remove\",\"path\":\"/n\",\"value\":5}]"
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
@@ -150,8 +145,7 @@ static void an_invalid_patch_is_final_if_the_document_makes_it_so(void **state) 
   assert_refusal_is_final(&c, "PATCH", A, JSON KEY, "{\"n.m\":2}", 400, "invalid_patch");
 }
 
-static void a_malformed_patch_leaves_its_key_free(void **state) {
-  (void)state;
+TEST(a_malformed_patch_leaves_its_key_free) {
   struct client c;
   open_sold_out(&c);
   ask(&c, "PATCH", A, JSON KEY, "[{\"op\":\"sell\",\"path\":\"/n\"}]");
@@ -163,8 +157,7 @@ static void a_malformed_patch_leaves_its_key_free(void **state) {
   client_close(&c);
 }
 
-static void a_refusal_without_a_key_writes_nothing(void **state) {
-  (void)state;
+TEST(a_refusal_without_a_key_writes_nothing) {
   struct client c;
   open_sold_out(&c);
   ask(&c, "PATCH", A, JSON, SELL);
@@ -186,8 +179,7 @@ static void run_to_end(struct client *c) {
 }
 
 /* An older node knows no notes of refusals, and replays the stored outcome. */
-static void the_record_is_a_failure_in_the_first_protocol(void **state) {
-  (void)state;
+TEST(the_record_is_a_failure_in_the_first_protocol) {
   for (int is_transaction = 0; is_transaction <= 1; is_transaction++) {
     struct client c;
     struct store_key key;
@@ -218,8 +210,7 @@ static void ask_overtaken(struct client *c, const char *target, enum command_con
   assert_true(ask_on(c));
 }
 
-static void a_copy_that_came_first_decides(void **state) {
-  (void)state;
+TEST(a_copy_that_came_first_decides) {
   struct client c;
   open_sold_out(&c);
   ask_overtaken(&c, A, COMMAND_ALWAYS);
@@ -230,8 +221,7 @@ static void a_copy_that_came_first_decides(void **state) {
 }
 
 /* The copy has lost a race to create the document, so the request continues under its next key. */
-static void a_copy_that_lost_a_race_decides_nothing(void **state) {
-  (void)state;
+TEST(a_copy_that_lost_a_race_decides_nothing) {
   struct client c;
   open_sold_out(&c);
   ask_overtaken(&c, A "?create=true", COMMAND_CREATE);
@@ -250,8 +240,7 @@ static void a_copy_that_lost_a_race_decides_nothing(void **state) {
   client_close(&c);
 }
 
-static void a_refusal_that_is_not_recorded_is_not_final(void **state) {
-  (void)state;
+TEST(a_refusal_that_is_not_recorded_is_not_final) {
   struct client c;
   open_sold_out(&c);
   const struct api_view healthy = c.view;
@@ -272,21 +261,4 @@ static void a_refusal_that_is_not_recorded_is_not_final(void **state) {
   ask(&c, "PATCH", A, JSON KEY, SELL);
   assert_int_equal(c.status, 200);
   client_close(&c);
-}
-
-UNIT(refusals) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(each_refusal_of_a_patch_is_final),
-      cmocka_unit_test(a_failed_condition_is_final),
-      cmocka_unit_test(the_refusal_of_a_claim_is_final),
-      cmocka_unit_test(too_large_a_result_is_final),
-      cmocka_unit_test(an_invalid_patch_is_final_if_the_document_makes_it_so),
-      cmocka_unit_test(a_malformed_patch_leaves_its_key_free),
-      cmocka_unit_test(a_refusal_without_a_key_writes_nothing),
-      cmocka_unit_test(the_record_is_a_failure_in_the_first_protocol),
-      cmocka_unit_test(a_copy_that_came_first_decides),
-      cmocka_unit_test(a_copy_that_lost_a_race_decides_nothing),
-      cmocka_unit_test(a_refusal_that_is_not_recorded_is_not_final),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -321,8 +321,7 @@ static void run_series(const struct slice_series *series, bool has_indexes, stru
   for (size_t i = 0; i < NODES_N; i++) client_close(&nodes[i]);
 }
 
-static void every_route_and_parameter_gives_the_same_bytes_in_any_slices(void **state) {
-  (void)state;
+TEST(every_route_and_parameter_gives_the_same_bytes_in_any_slices) {
   struct coverage coverage = {json_load_file(OPENAPI_FILE, 0, NULL), json_object()};
   note_request(&coverage, NULL, NULL);
   assert_non_null(json_object_get(coverage.unused, "get /v1/changes: fields"));
@@ -364,8 +363,7 @@ static void compare_with_drop(struct client *whole, const struct slice_request *
   client_close(&c);
 }
 
-static void a_read_survives_a_drop_between_its_slices(void **state) {
-  (void)state;
+TEST(a_read_survives_a_drop_between_its_slices) {
   for (int has_indexes = 0; has_indexes < 2; has_indexes++) {
     struct client whole;
     open_node(&whole, has_indexes);
@@ -376,12 +374,4 @@ static void a_read_survives_a_drop_between_its_slices(void **state) {
           compare_with_drop(&whole, request, accepts[k], has_indexes);
     client_close(&whole);
   }
-}
-
-UNIT(slices) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(every_route_and_parameter_gives_the_same_bytes_in_any_slices),
-      cmocka_unit_test(a_read_survives_a_drop_between_its_slices),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

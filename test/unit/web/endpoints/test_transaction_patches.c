@@ -24,8 +24,7 @@ static void overtake(struct client *c, unsigned times) {
 #define PATCH_B "{\"method\":\"patch\",\"path\":\"items/b\",\"body\":{\"x\":1}}"
 
 /* A patch is for the document as it is when it takes effect: it is calculated again when that has changed. */
-static void a_patch_is_calculated_again(void **state) {
-  (void)state;
+TEST(a_patch_is_calculated_again) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, ITEMS "/a", "{}");
@@ -36,8 +35,7 @@ static void a_patch_is_calculated_again(void **state) {
   client_close(&c);
 }
 
-static void not_for_ever(void **state) {
-  (void)state;
+TEST(not_for_ever) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, ITEMS "/a", "{}");
@@ -49,8 +47,7 @@ static void not_for_ever(void **state) {
 }
 
 /* What the client asks of the revision is asked again, too. */
-static void a_condition_is_judged_again(void **state) {
-  (void)state;
+TEST(a_condition_is_judged_again) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, ITEMS "/a", "{}"); /* 17 */
@@ -61,8 +58,7 @@ static void a_condition_is_judged_again(void **state) {
   client_close(&c);
 }
 
-static void slices_make_no_difference(void **state) {
-  (void)state;
+TEST(slices_make_no_difference) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, ITEMS "/a", "{\"x\":[1,2,3]}");
@@ -90,8 +86,7 @@ static char *large(size_t bytes) {
   return text;
 }
 
-static void documents_that_become_too_large(void **state) {
-  (void)state;
+TEST(documents_that_become_too_large) {
   struct client c;
   char *document = large(CLIENT_DOCUMENT_BYTES_MAX - 100);
   client_open(&c, LEADER, API_REDIRECT);
@@ -128,8 +123,7 @@ static void documents_that_become_too_large(void **state) {
 }
 
 /* Patches can make more of it than the request has: an entry of the log holds 4 MiB. */
-static void transactions_that_become_too_large(void **state) {
-  (void)state;
+TEST(transactions_that_become_too_large) {
   enum { DOCUMENTS = 70 };
   struct client c;
   struct bytes operations = {0};
@@ -152,8 +146,7 @@ static void transactions_that_become_too_large(void **state) {
 
 /* ---- No room, no leader ---- */
 
-static void there_has_to_be_room(void **state) {
-  (void)state;
+TEST(there_has_to_be_room) {
   struct client c;
   client_open_limited(&c, 60);
   transact(&c, "{\"method\":\"put\",\"path\":\"items/a\",\"body\":{\"x\":1}},"
@@ -170,8 +163,7 @@ static void there_has_to_be_room(void **state) {
   client_close(&c);
 }
 
-static void outcomes_that_are_not_known(void **state) {
-  (void)state;
+TEST(outcomes_that_are_not_known) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, ITEMS "/a", "{}");
@@ -197,8 +189,7 @@ static void outcomes_that_are_not_known(void **state) {
 }
 
 /* The client goes at any moment of it: nothing is left behind. */
-static void clients_go(void **state) {
-  (void)state;
+TEST(clients_go) {
   struct replica_result result;
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
@@ -235,8 +226,7 @@ static void transact_once(struct client *c, const char *key, const char *operati
   bytes_close(&body);
 }
 
-static void a_key_makes_it_take_effect_once(void **state) {
-  (void)state;
+TEST(a_key_makes_it_take_effect_once) {
   static const char patch[] =
       "{\"method\":\"patch\",\"path\":\"items/a\",\"body\":"
       "[{\"op\":\"test\",\"path\":\"/n\",\"value\":1},{\"op\":\"replace\",\"path\":\"/n\",\"value\":2}]}";
@@ -267,8 +257,7 @@ static void a_key_makes_it_take_effect_once(void **state) {
   client_close(&c);
 }
 
-static void a_key_remembers_what_failed(void **state) {
-  (void)state;
+TEST(a_key_remembers_what_failed) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   for (int i = 0; i < 2; i++) {
@@ -287,8 +276,7 @@ static void a_key_remembers_what_failed(void **state) {
 }
 
 /* What comes again to be calculated keeps its key, and decides nothing before. */
-static void a_key_waits_for_the_outcome(void **state) {
-  (void)state;
+TEST(a_key_waits_for_the_outcome) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, ITEMS "/a", "{}");
@@ -315,8 +303,7 @@ static uint64_t deadline_of_a(const struct client *c) {
   return store_record_expires_ms(store_get(replica_store(c->replica), slice_of("items"), slice_of("a")));
 }
 
-static void a_patch_may_create(void **state) {
-  (void)state;
+TEST(a_patch_may_create) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   transact(&c, COUNT_A("\"create\":false"));
@@ -329,8 +316,7 @@ static void a_patch_may_create(void **state) {
 }
 
 /* The store remembers the lost race under the key, but the client must never get that outcome. */
-static void a_lost_race_to_create_decides_nothing(void **state) {
-  (void)state;
+TEST(a_lost_race_to_create_decides_nothing) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   overtake(&c, 1);
@@ -343,8 +329,7 @@ static void a_lost_race_to_create_decides_nothing(void **state) {
   client_close(&c);
 }
 
-static void the_deadline_can_be_kept(void **state) {
-  (void)state;
+TEST(the_deadline_can_be_kept) {
   static const char limit[] = COUNT_A("\"create\":true,\"expires_in\":60,\"renew\":false");
   static const char keep[] = "{\"method\":\"put\",\"path\":\"items/a\",\"expires_in\":\"keep\",\"body\":{}}";
   static const char once[] =
@@ -367,8 +352,7 @@ static void the_deadline_can_be_kept(void **state) {
   client_close(&c);
 }
 
-static void misplaced_options_are_rejected(void **state) {
-  (void)state;
+TEST(misplaced_options_are_rejected) {
   static const char *const operations[] = {
       COUNT_A("\"create\":1"),
       COUNT_A("\"renew\":false"),
@@ -383,26 +367,4 @@ static void misplaced_options_are_rejected(void **state) {
     assert_problem(&c, 400, "invalid_transaction");
   }
   client_close(&c);
-}
-
-UNIT(transaction_patches) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_patch_is_calculated_again),
-      cmocka_unit_test(not_for_ever),
-      cmocka_unit_test(a_condition_is_judged_again),
-      cmocka_unit_test(slices_make_no_difference),
-      cmocka_unit_test(documents_that_become_too_large),
-      cmocka_unit_test(transactions_that_become_too_large),
-      cmocka_unit_test(there_has_to_be_room),
-      cmocka_unit_test(outcomes_that_are_not_known),
-      cmocka_unit_test(clients_go),
-      cmocka_unit_test(a_key_makes_it_take_effect_once),
-      cmocka_unit_test(a_key_remembers_what_failed),
-      cmocka_unit_test(a_key_waits_for_the_outcome),
-      cmocka_unit_test(a_patch_may_create),
-      cmocka_unit_test(a_lost_race_to_create_decides_nothing),
-      cmocka_unit_test(the_deadline_can_be_kept),
-      cmocka_unit_test(misplaced_options_are_rejected),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

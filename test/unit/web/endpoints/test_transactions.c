@@ -8,8 +8,7 @@
 
 /* ---- Success ---- */
 
-static void all_of_them_take_effect(void **state) {
-  (void)state;
+TEST(all_of_them_take_effect) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, ITEMS "/b", "{\"x\":1}"); /* 17 */
@@ -40,8 +39,7 @@ static void all_of_them_take_effect(void **state) {
   client_close(&c);
 }
 
-static void a_post_gets_an_id(void **state) {
-  (void)state;
+TEST(a_post_gets_an_id) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   transact(&c, "{\"method\":\"post\",\"path\":\"items\",\"body\":{}},"
@@ -57,8 +55,7 @@ static void a_post_gets_an_id(void **state) {
   client_close(&c);
 }
 
-static void minimal_is_204(void **state) {
-  (void)state;
+TEST(minimal_is_204) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   ask(&c, "POST", TRANSACTIONS, JSON "Prefer: return=minimal\r\n",
@@ -71,8 +68,7 @@ static void minimal_is_204(void **state) {
 }
 
 /* As behind /v1/collections/ in a URL. */
-static void paths_are_spelled_as_in_a_url(void **state) {
-  (void)state;
+TEST(paths_are_spelled_as_in_a_url) {
   static const struct {
     const char *path, *target, *answered;
   } rows[] = {
@@ -104,8 +100,7 @@ static void paths_are_spelled_as_in_a_url(void **state) {
 
 /* ---- Failure ---- */
 
-static void one_that_fails_fails_all(void **state) {
-  (void)state;
+TEST(one_that_fails_fails_all) {
   static const struct {
     const char *operation;
     int status;
@@ -167,8 +162,7 @@ static void one_that_fails_fails_all(void **state) {
 }
 
 /* However they are spelled. */
-static void members_may_be_escaped(void **state) {
-  (void)state;
+TEST(members_may_be_escaped) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   transact(&c,
@@ -181,8 +175,7 @@ static void members_may_be_escaped(void **state) {
 }
 
 /* Each is judged on the documents as they were before the transaction. */
-static void conditions_that_hold(void **state) {
-  (void)state;
+TEST(conditions_that_hold) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, ITEMS "/a", "{}");
@@ -198,8 +191,7 @@ static void conditions_that_hold(void **state) {
 
 /* ---- What is no transaction ---- */
 
-static void bodies_that_are_none(void **state) {
-  (void)state;
+TEST(bodies_that_are_none) {
   static const struct {
     const char *body, *code;
   } rows[] = {
@@ -232,8 +224,7 @@ static void bodies_that_are_none(void **state) {
   client_close(&c);
 }
 
-static void operations_that_are_none(void **state) {
-  (void)state;
+TEST(operations_that_are_none) {
   static const struct {
     const char *operation, *code;
   } rows[] = {
@@ -301,8 +292,7 @@ static void operations_that_are_none(void **state) {
 }
 
 /* It is a mistake in the request whatever the document is. */
-static void a_patch_that_is_none(void **state) {
-  (void)state;
+TEST(a_patch_that_is_none) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, ITEMS "/a", "{}");
@@ -324,8 +314,7 @@ static void transact_many(struct client *c, int n) {
   bytes_close(&operations);
 }
 
-static void there_are_128_operations_at_most(void **state) {
-  (void)state;
+TEST(there_are_128_operations_at_most) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   transact_many(&c, 129);
@@ -335,21 +324,4 @@ static void there_are_128_operations_at_most(void **state) {
   assert_int_equal(c.status, 200);
   assert_int_equal(store_documents(replica_store(c.replica)), 128);
   client_close(&c);
-}
-
-UNIT(transactions) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(all_of_them_take_effect),
-      cmocka_unit_test(a_post_gets_an_id),
-      cmocka_unit_test(minimal_is_204),
-      cmocka_unit_test(paths_are_spelled_as_in_a_url),
-      cmocka_unit_test(one_that_fails_fails_all),
-      cmocka_unit_test(members_may_be_escaped),
-      cmocka_unit_test(conditions_that_hold),
-      cmocka_unit_test(bodies_that_are_none),
-      cmocka_unit_test(operations_that_are_none),
-      cmocka_unit_test(a_patch_that_is_none),
-      cmocka_unit_test(there_are_128_operations_at_most),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -38,8 +38,7 @@ static void open_with_index(struct client *c) {
   assert_body_has(c, "\"unique\":\"caseless\"}");
 }
 
-static void every_write_names_the_other_document(void **state) {
-  (void)state;
+TEST(every_write_names_the_other_document) {
   static const struct {
     const char *method, *target, *headers, *body;
     int status;
@@ -80,8 +79,7 @@ static void every_write_names_the_other_document(void **state) {
   client_close(&c);
 }
 
-static void a_retry_is_rejected_again(void **state) {
-  (void)state;
+TEST(a_retry_is_rejected_again) {
   struct client c;
   open_with_index(&c);
   for (int round = 0; round < 2; round++) {
@@ -99,8 +97,7 @@ static void a_retry_is_rejected_again(void **state) {
   client_close(&c);
 }
 
-static void an_expression_is_not_taken_for_a_field(void **state) {
-  (void)state;
+TEST(an_expression_is_not_taken_for_a_field) {
   static const char *const targets[] = {
       ITEMS "/indexes/lower(mail)?unique=true", ITEMS "/indexes/team,%20number?unique=true",
       ITEMS "/indexes/team+number?unique=true", ITEMS "/indexes/mail:1?unique=true",
@@ -131,8 +128,7 @@ static void let_time_pass(struct client *c) {
   c->view.now_ms += 4000;
 }
 
-static void a_declaration_says_why_it_has_failed(void **state) {
-  (void)state;
+TEST(a_declaration_says_why_it_has_failed) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   ask(&c, "POST", ITEMS, NDJSON,
@@ -161,8 +157,7 @@ static void a_declaration_says_why_it_has_failed(void **state) {
   client_close(&c);
 }
 
-static void what_cannot_be_unique_is_rejected(void **state) {
-  (void)state;
+TEST(what_cannot_be_unique_is_rejected) {
   static const char *const names[] = {ITEMS "/indexes/*?unique=true", ITEMS "/indexes/a,a?unique=true",
                                       ITEMS "/indexes/a,b,c,d,e?unique=true"};
   struct client c;
@@ -186,8 +181,7 @@ static void what_cannot_be_unique_is_rejected(void **state) {
   client_close(&c);
 }
 
-static void a_backup_keeps_uniqueness(void **state) {
-  (void)state;
+TEST(a_backup_keeps_uniqueness) {
   struct client from, to;
   open_with_index(&from);
   ask_while(&from, "PUT", ITEMS "/indexes/a,b?unique=true", NULL, "", take_step);
@@ -209,16 +203,4 @@ static void a_backup_keeps_uniqueness(void **state) {
   assert_body_has(&to, "Nothing was stored");
   client_close(&from);
   client_close(&to);
-}
-
-UNIT(unique) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(every_write_names_the_other_document),
-      cmocka_unit_test(a_retry_is_rejected_again),
-      cmocka_unit_test(an_expression_is_not_taken_for_a_field),
-      cmocka_unit_test(a_declaration_says_why_it_has_failed),
-      cmocka_unit_test(what_cannot_be_unique_is_rejected),
-      cmocka_unit_test(a_backup_keeps_uniqueness),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

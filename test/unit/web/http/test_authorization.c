@@ -2,16 +2,9 @@
  * proof is good for one method, target and nonce. */
 #include "http/authorization.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "unit.h"
 
-static void credentials(void **state) {
+TEST(credentials) {
   static const struct {
     const char *value;
     enum http_scheme scheme;
@@ -34,7 +27,6 @@ static void credentials(void **state) {
       {"Basic bWU6YWJj=", HTTP_SCHEME_BASIC, ""},
       {"Basic !", HTTP_SCHEME_BASIC, ""},
   };
-  (void)state;
   for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
     char storage[HTTP_TOKEN_BYTES_MAX];
     struct slice token;
@@ -43,10 +35,9 @@ static void credentials(void **state) {
   }
 }
 
-static void long_ones(void **state) {
+TEST(long_ones) {
   char value[sizeof "Bearer " + HTTP_TOKEN_BYTES_MAX + 1] = "Bearer ", storage[HTTP_TOKEN_BYTES_MAX];
   struct slice token;
-  (void)state;
   memset(value + 7, 'x', HTTP_TOKEN_BYTES_MAX + 1);
   http_credentials((struct slice){value, 7 + HTTP_TOKEN_BYTES_MAX}, storage, &token);
   assert_int_equal(token.n, HTTP_TOKEN_BYTES_MAX);
@@ -54,9 +45,8 @@ static void long_ones(void **state) {
   assert_int_equal(token.n, 0);
 }
 
-static void the_longest_token_is_a_password_too(void **state) {
+TEST(the_longest_token_is_a_password_too) {
   static const char *const ends[] = {"eA==", "eHg="}; /* x, xx */
-  (void)state;
   for (size_t more = 0; more < 2; more++) {
     struct bytes value = {0};
     char storage[HTTP_TOKEN_BYTES_MAX];
@@ -78,11 +68,10 @@ static void assert_other(const uint8_t key[HTTP_PROOF_KEY_BYTES], const char *me
 }
 
 /* The expected texts were made with Python's hashlib. */
-static void proofs(void **state) {
+TEST(proofs) {
   static const char target[] = "/v1/collections/items/a?wait_ms=1";
   uint8_t secret[HTTP_SECRET_BYTES], key[HTTP_PROOF_KEY_BYTES];
   char proof[HTTP_PROOF_TEXT_BYTES];
-  (void)state;
   for (size_t i = 0; i < sizeof secret; i++) secret[i] = (uint8_t)i;
   http_proof_key(secret, key);
   assert_memory_equal(key, "\x55\xbb\x3d\x9b\x03\xad\xaf\x8e", 8);
@@ -95,14 +84,4 @@ static void proofs(void **state) {
   assert_other(key, "PUT/", target + 1, "00ff", proof); /* the same characters, divided in another way */
   key[0] ^= 1;
   assert_other(key, "PUT", target, "00ff", proof);
-}
-
-UNIT(authorization) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(credentials),
-      cmocka_unit_test(long_ones),
-      cmocka_unit_test(the_longest_token_is_a_password_too),
-      cmocka_unit_test(proofs),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,8 +11,7 @@
 #define PARAMETERS_128 PARAMETERS_32 "&" PARAMETERS_32 "&" PARAMETERS_32 "&" PARAMETERS_32
 #define PARAMETERS_256 PARAMETERS_128 "&" PARAMETERS_128
 
-static void bad_targets_are_refused(void **state) {
-  (void)state;
+TEST(bad_targets_are_refused) {
   ASSERT_EXAMPLES(
       {GET("//"), BAD}, {GET("//a"), BAD}, {GET("/a//b"), BAD}, {GET("/a//"), BAD}, {GET("/."), BAD},
       {GET("/.."), BAD}, {GET("/a/../b"), BAD}, {GET("/a/./b"), BAD}, {GET("/a/.."), BAD}, {GET("/%2e"), BAD},
@@ -33,8 +32,7 @@ static void bad_targets_are_refused(void **state) {
       {BYTES("OPTIONS ** HTTP/1.1\r\nHost: h\r\n\r\n"), BAD});
 }
 
-static void bad_request_lines_are_refused(void **state) {
-  (void)state;
+TEST(bad_request_lines_are_refused) {
 #define LINE(line) BYTES(line "\r\nHost: h\r\n\r\n")
 #define UNKNOWN "501 not_implemented\n"
 #define VERSION "505 http_version_not_supported\n"
@@ -61,8 +59,7 @@ static void bad_request_lines_are_refused(void **state) {
 #undef VERSION
 }
 
-static void bad_line_ends_are_refused(void **state) {
-  (void)state;
+TEST(bad_line_ends_are_refused) {
   ASSERT_EXAMPLES(
       {BYTES("GET / HTTP/1.1\nHost: h\r\n\r\n"), BAD}, {BYTES("GET / HTTP/1.1\r\nHost: h\n\r\n"), BAD},
       {BYTES("GET / HTTP/1.1\r\nHost: h\r\n\n"), BAD}, {BYTES("GET / HTTP/1.1\n\n"), BAD},
@@ -73,8 +70,7 @@ static void bad_line_ends_are_refused(void **state) {
       {BYTES("GET / HTTP/1.1\r\nHost: h\r\n\rX\r\n\r\n"), BAD});
 }
 
-static void bad_headers_are_refused(void **state) {
-  (void)state;
+TEST(bad_headers_are_refused) {
   ASSERT_EXAMPLES(
       {WITH("A : b"), BAD}, {WITH("A\t: b"), BAD}, {WITH("A b: c"), BAD}, {WITH(": b"), BAD},
       {WITH(":"), BAD}, {WITH("A"), BAD}, {WITH("A b"), BAD}, {WITH("A;: b"), BAD}, {WITH("A(: b"), BAD},
@@ -87,8 +83,7 @@ static void bad_headers_are_refused(void **state) {
 
 /* Every control character, in a value that nobody looks at and in those that decide about the message's end.
  */
-static void control_characters_are_refused_in_every_header(void **state) {
-  (void)state;
+TEST(control_characters_are_refused_in_every_header) {
   static const char *const fronts[] = {"A: b",
                                        "A: ",
                                        "Connection: ",
@@ -114,8 +109,7 @@ static void control_characters_are_refused_in_every_header(void **state) {
     }
 }
 
-static void hosts_are_checked(void **state) {
-  (void)state;
+TEST(hosts_are_checked) {
 #define HOST(headers) BYTES("GET / HTTP/1.1\r\n" headers "\r\n\r\n")
   ASSERT_EXAMPLES({HOST("Host: h"), "GET /\n"}, {BYTES("GET / HTTP/1.1\r\n\r\n"), BAD}, {HOST("A: b"), BAD},
                   {HOST("Host: h\r\nHost: h"), BAD}, {HOST("Host: h\r\nA: b\r\nhost: i"), BAD},
@@ -127,8 +121,7 @@ static void hosts_are_checked(void **state) {
 #undef HOST
 }
 
-static void bodies_of_uncertain_length_are_refused(void **state) {
-  (void)state;
+TEST(bodies_of_uncertain_length_are_refused) {
 #define UNKNOWN "501 not_implemented\n"
   ASSERT_EXAMPLES(
       {WITH("Content-Length: 1\r\nTransfer-Encoding: chunked"), BAD},
@@ -166,8 +159,7 @@ static void bodies_of_uncertain_length_are_refused(void **state) {
 #undef UNKNOWN
 }
 
-static void bad_chunks_are_refused(void **state) {
-  (void)state;
+TEST(bad_chunks_are_refused) {
   ASSERT_EXAMPLES({CHUNKED("\r\n"), BAD}, {CHUNKED("g\r\n"), BAD}, {CHUNKED("-1\r\n"), BAD},
                   {CHUNKED("+1\r\n"), BAD}, {CHUNKED("0x1\r\n"), BAD}, {CHUNKED(" 1\r\na\r\n0\r\n\r\n"), BAD},
                   {CHUNKED("1 \r\na\r\n0\r\n\r\n"), BAD}, {CHUNKED("1\t;a\r\na\r\n0\r\n\r\n"), BAD},
@@ -189,8 +181,7 @@ static void bad_chunks_are_refused(void **state) {
                   {CHUNKED("0\r\nGET / HTTP/1.1\r\nHost: h\r\n\r\n"), BAD});
 }
 
-static void other_expectations_fail(void **state) {
-  (void)state;
+TEST(other_expectations_fail) {
 #define FAILS "417 expectation_failed\n"
   ASSERT_EXAMPLES({WITH("Expect: 200-ok"), FAILS}, {WITH("Expect:"), FAILS},
                   {WITH("Expect: 100-continue, x"), FAILS},
@@ -198,19 +189,4 @@ static void other_expectations_fail(void **state) {
                   {BYTES("GET / HTTP/1.0\r\nExpect: x\r\n\r\n"), FAILS},
                   {WITH("Expect: 100-continue"), "GET / Expect=100-continue\n"});
 #undef FAILS
-}
-
-UNIT(hostile) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(bad_targets_are_refused),
-      cmocka_unit_test(bad_request_lines_are_refused),
-      cmocka_unit_test(bad_line_ends_are_refused),
-      cmocka_unit_test(bad_headers_are_refused),
-      cmocka_unit_test(control_characters_are_refused_in_every_header),
-      cmocka_unit_test(hosts_are_checked),
-      cmocka_unit_test(bodies_of_uncertain_length_are_refused),
-      cmocka_unit_test(bad_chunks_are_refused),
-      cmocka_unit_test(other_expectations_fail),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,8 +5,7 @@
 #include "http_examples.h"
 #include "unit.h"
 
-static void bodies_over_the_limit_are_refused(void **state) {
-  (void)state;
+TEST(bodies_over_the_limit_are_refused) {
 #define LARGE "413 document_too_large\n"
 #define TEXT_32 "0123456789abcdef0123456789abcdef"
   ASSERT_EXAMPLES(
@@ -22,8 +21,7 @@ static void bodies_over_the_limit_are_refused(void **state) {
       {CHUNKED("20\r\n" TEXT_32 "\r\n1\r\n"), LARGE});
 }
 
-static void the_limit_is_told(void **state) {
-  (void)state;
+TEST(the_limit_is_told) {
   static const char input[] = "PUT / HTTP/1.1\r\nHost: h\r\nContent-Length: 33\r\n\r\n";
   struct http_parser *parser = http_parser_new(EXAMPLE_BODY_BYTES_MAX, NULL);
   struct http_request request;
@@ -58,8 +56,7 @@ static void assert_long_trace(struct bytes *input, const char *status) {
   bytes_close(input);
 }
 
-static void request_lines_have_a_limit(void **state) {
-  (void)state;
+TEST(request_lines_have_a_limit) {
   enum { FIXED_BYTES = sizeof "GET / HTTP/1.1" - 1 };
   for (size_t beyond = 0; beyond <= 1; beyond++) {
     struct bytes input = {0};
@@ -73,8 +70,7 @@ static void request_lines_have_a_limit(void **state) {
   assert_long_trace(&endless, "414 uri_too_long\n");
 }
 
-static void heads_have_a_limit(void **state) {
-  (void)state;
+TEST(heads_have_a_limit) {
   enum { FIXED_BYTES = sizeof "GET / HTTP/1.1\r\nHost: h\r\nA: \r\n\r\n" - 1 };
   for (size_t beyond = 0; beyond <= 1; beyond++) {
     struct bytes input = {0};
@@ -89,8 +85,7 @@ static void heads_have_a_limit(void **state) {
   assert_long_trace(&endless, "431 headers_too_large\n");
 }
 
-static void headers_are_counted(void **state) {
-  (void)state;
+TEST(headers_are_counted) {
   for (size_t beyond = 0; beyond <= 1; beyond++) {
     struct bytes input = {0};
     bytes_append_string(&input, "GET / HTTP/1.1\r\nHost: h\r\n");
@@ -100,8 +95,7 @@ static void headers_are_counted(void **state) {
   }
 }
 
-static void chunk_extensions_have_a_limit(void **state) {
-  (void)state;
+TEST(chunk_extensions_have_a_limit) {
   for (size_t beyond = 0; beyond <= 1; beyond++) {
     struct bytes input = {0};
     bytes_append_string(&input, "PUT / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n1;");
@@ -111,8 +105,7 @@ static void chunk_extensions_have_a_limit(void **state) {
   }
 }
 
-static void trailers_have_a_limit(void **state) {
-  (void)state;
+TEST(trailers_have_a_limit) {
   for (size_t beyond = 0; beyond <= 1; beyond++) {
     struct bytes input = {0};
     bytes_append_string(&input, "PUT / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n");
@@ -125,8 +118,7 @@ static void trailers_have_a_limit(void **state) {
 }
 
 /* Each request has the whole of it. */
-static void trailers_of_one_request_do_not_count_for_the_next(void **state) {
-  (void)state;
+TEST(trailers_of_one_request_do_not_count_for_the_next) {
   struct http_trace t;
   trace_init(&t, EXAMPLE_BODY_BYTES_MAX);
   struct bytes input = {0};
@@ -140,8 +132,7 @@ static void trailers_of_one_request_do_not_count_for_the_next(void **state) {
 }
 
 /* The longest target there is, all of it to be decoded, in the two forms that it can have. */
-static void long_targets_are_decoded(void **state) {
-  (void)state;
+TEST(long_targets_are_decoded) {
   static const char *const fronts[] = {"GET /", "GET http://h?"};
   for (size_t i = 0; i < sizeof fronts / sizeof *fronts; i++) {
     struct bytes input = {0};
@@ -151,19 +142,4 @@ static void long_targets_are_decoded(void **state) {
     bytes_append_string(&input, " HTTP/1.1\r\nHost: h\r\n\r\n");
     assert_long_trace(&input, NULL);
   }
-}
-
-UNIT(limits) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(bodies_over_the_limit_are_refused),
-      cmocka_unit_test(the_limit_is_told),
-      cmocka_unit_test(request_lines_have_a_limit),
-      cmocka_unit_test(heads_have_a_limit),
-      cmocka_unit_test(headers_are_counted),
-      cmocka_unit_test(chunk_extensions_have_a_limit),
-      cmocka_unit_test(trailers_have_a_limit),
-      cmocka_unit_test(trailers_of_one_request_do_not_count_for_the_next),
-      cmocka_unit_test(long_targets_are_decoded),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -88,8 +88,7 @@ static struct bytes make_input(struct random *random, const char *const *corpus,
   return input;
 }
 
-static void requests_are_the_same_in_any_pieces(void **state) {
-  (void)state;
+TEST(requests_are_the_same_in_any_pieces) {
   struct random random = seed;
   size_t refused_n = 0;
   for (int round = 0; round < ROUNDS; round++) {
@@ -134,20 +133,11 @@ static uint64_t response_digest(const struct bytes *input, size_t piece_bytes) {
   return digest * 31 + (uint64_t)-result;
 }
 
-static void responses_are_the_same_in_any_pieces(void **state) {
-  (void)state;
+TEST(responses_are_the_same_in_any_pieces) {
   struct random random = seed;
   for (int round = 0; round < ROUNDS; round++) {
     struct bytes input = make_input(&random, responses, sizeof responses / sizeof *responses);
     assert_int_equal(response_digest(&input, input.n), response_digest(&input, 1 + below(&random, 16)));
     bytes_close(&input);
   }
-}
-
-UNIT(mutations) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(requests_are_the_same_in_any_pieces),
-      cmocka_unit_test(responses_are_the_same_in_any_pieces),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,8 +10,7 @@
 
 #include "unit.h"
 
-static void requests_are_read(void **state) {
-  (void)state;
+TEST(requests_are_read) {
   ASSERT_EXAMPLES(
       {BYTES(""), ""}, {BYTES("GET / HT"), "(in head)\n"}, {GET("/"), "GET /\n"},
       {BYTES("HEAD / HTTP/1.1\r\nHost: h\r\n\r\n"), "HEAD /\n"},
@@ -33,8 +32,7 @@ static void requests_are_read(void **state) {
       {BYTES("\r\n\r\n\r\n\r\nGET / HTTP/1.1\r\nHost: h\r\n\r\n\r\n"), "GET /\n"});
 }
 
-static void chunks_are_joined(void **state) {
-  (void)state;
+TEST(chunks_are_joined) {
 #define JOINED(body) "PUT / Transfer-Encoding=chunked" body "\n"
   ASSERT_EXAMPLES(
       {CHUNKED("0\r\n\r\n"), JOINED("")}, {CHUNKED("3\r\nabc\r\n0\r\n\r\n"), JOINED(" \"abc\"")},
@@ -53,8 +51,7 @@ static void chunks_are_joined(void **state) {
 #undef JOINED
 }
 
-static void pipelined_requests_come_one_by_one(void **state) {
-  (void)state;
+TEST(pipelined_requests_come_one_by_one) {
   ASSERT_EXAMPLES(
       {BYTES("GET /a HTTP/1.1\r\nHost: h\r\n\r\n"
              "PUT /b HTTP/1.1\r\nHost: h\r\nX: 1\r\nContent-Length: 3\r\n\r\nGET"
@@ -70,8 +67,7 @@ static void pipelined_requests_come_one_by_one(void **state) {
        "GET /a [a] Connection=close close\nGET /b [b]\n"});
 }
 
-static void connections_stay_or_close(void **state) {
-  (void)state;
+TEST(connections_stay_or_close) {
   ASSERT_EXAMPLES(
       {WITH("Connection: keep-alive"), "GET / Connection=keep-alive\n"},
       {WITH("Connection: closed"), "GET / Connection=closed\n"},
@@ -83,8 +79,7 @@ static void connections_stay_or_close(void **state) {
       {BYTES("GET / HTTP/1.0\r\nConnection: keep-alive\r\n\r\n"), "GET / Connection=keep-alive close\n"});
 }
 
-static void upgrades_are_asked_for_by_two_headers(void **state) {
-  (void)state;
+TEST(upgrades_are_asked_for_by_two_headers) {
 #define UPGRADE "Connection: Upgrade\r\nUpgrade: x/1"
 #define UPGRADED " Connection=Upgrade Upgrade=x/1"
   ASSERT_EXAMPLES(
@@ -105,8 +100,7 @@ static void upgrades_are_asked_for_by_two_headers(void **state) {
 }
 
 /* Granted: the bytes behind the request are still there for whoever speaks the other protocol. */
-static void nothing_behind_an_upgrade_is_taken(void **state) {
-  (void)state;
+TEST(nothing_behind_an_upgrade_is_taken) {
   static const char head[] = "GET / HTTP/1.1\r\nHost: h\r\n" UPGRADE "\r\n\r\n";
   static const char input[] = "GET / HTTP/1.1\r\nHost: h\r\n" UPGRADE "\r\n\r\n\x03\0\0\0frame";
   struct http_parser *parser = http_parser_new(EXAMPLE_BODY_BYTES_MAX, NULL);
@@ -123,8 +117,7 @@ static void nothing_behind_an_upgrade_is_taken(void **state) {
 #undef UPGRADED
 }
 
-static void targets_are_taken_apart(void **state) {
-  (void)state;
+TEST(targets_are_taken_apart) {
   ASSERT_EXAMPLES(
       {GET("/v1/collections/items/a%20b"), "GET /v1/collections/items/a%20b [v1][collections][items][a b]\n"},
       {GET("/a/"), "GET /a/ [a]\n"}, {GET("/%2f%2F/x"), "GET /%2f%2F/x [//][x]\n"},
@@ -153,8 +146,7 @@ static size_t continues_of(const char *first_piece, const char *second_piece) {
   return continues_n;
 }
 
-static void clients_that_wait_are_told_to_continue(void **state) {
-  (void)state;
+TEST(clients_that_wait_are_told_to_continue) {
 #define PUT "PUT / HTTP/1.1\r\nHost: h\r\n"
   assert_int_equal(continues_of(PUT "Expect: 100-continue\r\nContent-Length: 2\r\n\r\n", "ab"), 1);
   assert_int_equal(
@@ -169,8 +161,7 @@ static void clients_that_wait_are_told_to_continue(void **state) {
 #undef PUT
 }
 
-static void it_is_known_what_is_waited_for(void **state) {
-  (void)state;
+TEST(it_is_known_what_is_waited_for) {
   static const struct {
     const char *piece;
     enum http_waiting waiting;
@@ -204,8 +195,7 @@ static void it_is_known_what_is_waited_for(void **state) {
 }
 
 /* The answer to a request that failed may depend on what was read of it, and on nothing of the one before. */
-static void headers_of_what_failed_are_known(void **state) {
-  (void)state;
+TEST(headers_of_what_failed_are_known) {
 #define FIRST "GET / HTTP/1.1\r\nHost: h\r\nOrigin: http://first\r\n\r\n"
   static const struct {
     const char *input;
@@ -239,8 +229,7 @@ static void headers_of_what_failed_are_known(void **state) {
 #undef FIRST
 }
 
-static void headers_are_named_in_any_case(void **state) {
-  (void)state;
+TEST(headers_are_named_in_any_case) {
   static const enum http_header all[] = {
 #define X(symbol, name) HTTP_##symbol,
       HTTP_HEADERS(X)
@@ -264,8 +253,7 @@ static void headers_are_named_in_any_case(void **state) {
   assert_int_equal(http_header_of(slice_of(TOKENS_HEADER)), HTTP_CORACLE_HAS_TOKENS);
 }
 
-static void look_ups_find_the_first(void **state) {
-  (void)state;
+TEST(look_ups_find_the_first) {
   static const char input[] =
       "GET /?a=1&a=2&b HTTP/1.1\r\nHost: h\r\nPrefer: 1\r\npREFER: 2\r\nAccept:\r\n\r\n";
   struct http_parser *parser = http_parser_new(EXAMPLE_BODY_BYTES_MAX, NULL);
@@ -293,8 +281,7 @@ static void look_ups_find_the_first(void **state) {
   http_parser_free(parser);
 }
 
-static void methods_are_told_apart(void **state) {
-  (void)state;
+TEST(methods_are_told_apart) {
   static const struct {
     const char *name;
     enum http_method method;
@@ -314,23 +301,4 @@ static void methods_are_told_apart(void **state) {
     assert_true(slice_is(request.method_name, methods[i].name));
   }
   http_parser_free(parser);
-}
-
-UNIT(request) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(requests_are_read),
-      cmocka_unit_test(chunks_are_joined),
-      cmocka_unit_test(pipelined_requests_come_one_by_one),
-      cmocka_unit_test(connections_stay_or_close),
-      cmocka_unit_test(upgrades_are_asked_for_by_two_headers),
-      cmocka_unit_test(nothing_behind_an_upgrade_is_taken),
-      cmocka_unit_test(targets_are_taken_apart),
-      cmocka_unit_test(clients_that_wait_are_told_to_continue),
-      cmocka_unit_test(it_is_known_what_is_waited_for),
-      cmocka_unit_test(headers_of_what_failed_are_known),
-      cmocka_unit_test(headers_are_named_in_any_case),
-      cmocka_unit_test(look_ups_find_the_first),
-      cmocka_unit_test(methods_are_told_apart),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,8 +11,7 @@ static void assert_out(struct bytes *out, const char *expected) {
   bytes_close(out);
 }
 
-static void a_response_has_its_length(void **state) {
-  (void)state;
+TEST(a_response_has_its_length) {
   struct bytes out = {0};
   http_response_begin(&out, 200);
   http_response_header(&out, "ETag", slice_of("\"17\""));
@@ -27,16 +26,14 @@ static void a_response_has_its_length(void **state) {
                    "{\"a\":1}");
 }
 
-static void an_empty_body_has_a_length_too(void **state) {
-  (void)state;
+TEST(an_empty_body_has_a_length_too) {
   struct bytes out = {0};
   http_response_begin(&out, 404);
   http_response_end(&out, NULL, (struct slice){0}, false, false);
   assert_out(&out, "HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\nConnection: close\r\n\r\n");
 }
 
-static void head_gets_the_length_without_the_body(void **state) {
-  (void)state;
+TEST(head_gets_the_length_without_the_body) {
   struct bytes out = {0};
   http_response_begin(&out, 200);
   http_response_end(&out, "text/plain", slice_of("four"), true, true);
@@ -44,8 +41,7 @@ static void head_gets_the_length_without_the_body(void **state) {
 }
 
 /* 1xx, 204 and 304 have no body and no length, whatever stands before them in the buffer. */
-static void some_responses_have_no_length(void **state) {
-  (void)state;
+TEST(some_responses_have_no_length) {
   struct bytes out = {0};
   http_response_begin(&out, 200);
   http_response_end(&out, NULL, slice_of("\r\nHTTP/1.1 200 OK\r\n"), true, false);
@@ -69,8 +65,7 @@ static void some_responses_have_no_length(void **state) {
                    "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n");
 }
 
-static void statuses_have_reasons(void **state) {
-  (void)state;
+TEST(statuses_have_reasons) {
   assert_string_equal(http_reason(200), "OK");
   assert_string_equal(http_reason(412), "Precondition Failed");
   assert_string_equal(http_reason(431), "Request Header Fields Too Large");
@@ -89,8 +84,7 @@ static void assert_json(struct slice text, const char *expected) {
 #define ASSERT_JSON(literal, expected) assert_json((struct slice){literal, sizeof(literal) - 1}, expected)
 #define REPLACED "\xef\xbf\xbd"
 
-static void json_strings_are_escaped(void **state) {
-  (void)state;
+TEST(json_strings_are_escaped) {
   ASSERT_JSON("", "\"\"");
   ASSERT_JSON("plain", "\"plain\"");
   ASSERT_JSON("a\"b\\c/d", "\"a\\\"b\\\\c/d\"");
@@ -103,8 +97,7 @@ static void json_strings_are_escaped(void **state) {
 
 /* One replacement for each longest piece that could have begun a character, as the Unicode standard shows it.
  */
-static void what_is_not_utf8_is_replaced(void **state) {
-  (void)state;
+TEST(what_is_not_utf8_is_replaced) {
   ASSERT_JSON("a\x80z", "\"a" REPLACED "z\"");
   ASSERT_JSON("\xff\xfe", "\"" REPLACED REPLACED "\"");
   ASSERT_JSON("\xc3", "\"" REPLACED "\"");                           /* cut off */
@@ -117,24 +110,9 @@ static void what_is_not_utf8_is_replaced(void **state) {
   ASSERT_JSON("\xf4\x90\x80\x80", "\"" REPLACED REPLACED REPLACED REPLACED "\""); /* beyond U+10FFFF */
 }
 
-static void paths_are_percent_encoded(void **state) {
-  (void)state;
+TEST(paths_are_percent_encoded) {
   struct bytes out = {0};
   static const char raw[] = "AZaz09-._~ /?#%+&=:@\"\\\0\xc3\xa4\xff";
   percent_encode(&out, (struct slice){raw, sizeof raw - 1});
   assert_out(&out, "AZaz09-._~%20%2F%3F%23%25%2B%26%3D%3A%40%22%5C%00%C3%A4%FF");
-}
-
-UNIT(response) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_response_has_its_length),
-      cmocka_unit_test(an_empty_body_has_a_length_too),
-      cmocka_unit_test(head_gets_the_length_without_the_body),
-      cmocka_unit_test(some_responses_have_no_length),
-      cmocka_unit_test(statuses_have_reasons),
-      cmocka_unit_test(json_strings_are_escaped),
-      cmocka_unit_test(what_is_not_utf8_is_replaced),
-      cmocka_unit_test(paths_are_percent_encoded),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

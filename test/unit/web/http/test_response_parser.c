@@ -99,8 +99,7 @@ static void assert_examples(const struct example *examples, size_t n) {
   { (literal), sizeof(literal) - 1 }
 #define OK(headers_and_body) BYTES("HTTP/1.1 200 OK\r\n" headers_and_body)
 
-static void responses_are_read(void **state) {
-  (void)state;
+TEST(responses_are_read) {
   ASSERT_EXAMPLES(
       {OK("Content-Length: 3\r\nETag: \"1\"\r\n\r\nabc"), "G", "200 {ETag: \"1\"|} \"abc\"\n"},
       {OK("Content-Type: text/plain\r\nContent-Length: 0\r\n\r\n"), "G", "200 {Content-Type: text/plain|}\n"},
@@ -119,8 +118,7 @@ static void responses_are_read(void **state) {
       {BYTES(""), "G", ""});
 }
 
-static void responses_to_head_have_no_body(void **state) {
-  (void)state;
+TEST(responses_to_head_have_no_body) {
   ASSERT_EXAMPLES(
       {OK("Content-Length: 99\r\n\r\n"), "H", "200 {}\n"}, {OK("\r\n"), "H", "200 {}\n"},
       {OK("Transfer-Encoding: chunked\r\n\r\n"), "H", "200 {}\n"},
@@ -131,8 +129,7 @@ static void responses_to_head_have_no_body(void **state) {
       {BYTES("HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\n"), "H", "200 {}\n"});
 }
 
-static void pipelined_responses_come_in_order(void **state) {
-  (void)state;
+TEST(pipelined_responses_come_in_order) {
   ASSERT_EXAMPLES(
       {BYTES("HTTP/1.1 201 Created\r\nContent-Length: 1\r\n\r\na"
              "HTTP/1.1 204 No Content\r\n\r\n"
@@ -144,8 +141,7 @@ static void pipelined_responses_come_in_order(void **state) {
        "GGGG", "201 {} \"a\"\n204 {}\n412 {} \"b\"\n200 {} \"cd\"\n"});
 }
 
-static void hop_by_hop_headers_stay_behind(void **state) {
-  (void)state;
+TEST(hop_by_hop_headers_stay_behind) {
   ASSERT_EXAMPLES({OK("Connection: X-One, keep-alive ,x-two\r\nA:  b \r\nX-One: 1\r\nx-TWO: 2\r\nX-Three: "
                       "3\r\nKeep-Alive: timeout=5\r\n"
                       "TE: trailers\r\nTrailer: T\r\nUpgrade: x\r\nProxy-Authenticate: "
@@ -154,8 +150,7 @@ static void hop_by_hop_headers_stay_behind(void **state) {
                    "G", "200 {A: b|X-Three: 3|Proxied: q|Content-Type: t|}\n"});
 }
 
-static void what_is_no_response_is_refused(void **state) {
-  (void)state;
+TEST(what_is_no_response_is_refused) {
   ASSERT_EXAMPLES(
       {OK("\r\n"), "G", BAD},
       {OK("A: b\r\n\r\nuntil the end"), "G", BAD}, /* a body that ends with the connection */
@@ -182,8 +177,7 @@ static void what_is_no_response_is_refused(void **state) {
       {BYTES("HTTP/1.1 200 OK\nContent-Length: 0\n\n"), "G", BAD});
 }
 
-static void limits_hold(void **state) {
-  (void)state;
+TEST(limits_hold) {
   ASSERT_EXAMPLES({OK("Content-Length: 17\r\n\r\n"), "G", LIMIT},
                   {OK("Transfer-Encoding: chunked\r\n\r\n11\r\n"), "G", LIMIT},
                   {OK("Transfer-Encoding: chunked\r\n\r\n1\r\na\r\nffffffffffffffff\r\n"), "G", LIMIT});
@@ -196,16 +190,4 @@ static void limits_hold(void **state) {
   while (input.n <= HTTP_HEAD_BYTES_MAX) bytes_append_string(&input, "bbbbbbbb");
   assert_in_two(slice_of_bytes(&input), 1000, 1000, "G", LIMIT);
   bytes_close(&input);
-}
-
-UNIT(response_parser) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(responses_are_read),
-      cmocka_unit_test(responses_to_head_have_no_body),
-      cmocka_unit_test(pipelined_responses_come_in_order),
-      cmocka_unit_test(hop_by_hop_headers_stay_behind),
-      cmocka_unit_test(what_is_no_response_is_refused),
-      cmocka_unit_test(limits_hold),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }

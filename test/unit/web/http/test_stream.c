@@ -48,8 +48,7 @@ static void assert_streamed(const struct stream_example *examples, size_t exampl
 #define NEXT "GET /next HTTP/1.1\r\nHost: h\r\n\r\n"
 #define NEXT_SHOWN "GET /next [next]\n"
 
-static void bodies_come_whole_and_the_next_request_after_them(void **state) {
-  (void)state;
+TEST(bodies_come_whole_and_the_next_request_after_them) {
   ASSERT_STREAMED({STREAM("Content-Length: 6\r\n", "{}\n{}\n") NEXT,
                    SHOWN " Content-Length=6 \"{}\\x0a{}\\x0a\"\n" NEXT_SHOWN},
                   {STREAM(CODING, "1\r\na\r\n0002;x=y\r\nbc\r\n0\r\n\r\n") NEXT,
@@ -69,8 +68,7 @@ static void bodies_come_whole_and_the_next_request_after_them(void **state) {
 }
 
 /* Twice the limit of bodies that are kept, in one chunk, in many, and by length. */
-static void their_length_has_no_limit(void **state) {
-  (void)state;
+TEST(their_length_has_no_limit) {
   ASSERT_STREAMED(
       {STREAM("Content-Length: 64\r\n", "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"),
        SHOWN " Content-Length=64 \"0123456789abcdef0123456789abcdef0123456789abcdef"
@@ -85,8 +83,7 @@ static void their_length_has_no_limit(void **state) {
       {STREAM(CODING, "10000000000000000\r\na"), "400 malformed_request\n"});
 }
 
-static void only_the_streamed_type_streams(void **state) {
-  (void)state;
+TEST(only_the_streamed_type_streams) {
   struct {
     const char *type;
     bool streams;
@@ -121,8 +118,7 @@ static void only_the_streamed_type_streams(void **state) {
     }
 }
 
-static void hostile_framing_is_refused_as_ever(void **state) {
-  (void)state;
+TEST(hostile_framing_is_refused_as_ever) {
 #define REFUSED "400 malformed_request\n"
   ASSERT_STREAMED(
       {STREAM("Content-Length: 1\r\n" CODING, "0\r\n\r\n"), REFUSED},
@@ -145,8 +141,7 @@ static void hostile_framing_is_refused_as_ever(void **state) {
 }
 
 /* The pieces are the input's own bytes, and the parser keeps none: it would be felt with a large body. */
-static void pieces_are_those_that_came(void **state) {
-  (void)state;
+TEST(pieces_are_those_that_came) {
   struct http_parser *parser = http_parser_new(EXAMPLE_BODY_BYTES_MAX, TYPE);
   struct http_request request;
   struct http_error error;
@@ -174,8 +169,7 @@ static void pieces_are_those_that_came(void **state) {
 }
 
 /* HTTP_CONTINUE comes after the head was told, so that a caller may refuse the request instead. */
-static void those_who_wait_are_told_after_the_head(void **state) {
-  (void)state;
+TEST(those_who_wait_are_told_after_the_head) {
 #define WAITS "Expect: 100-continue\r\nContent-Length: 1\r\n"
   struct http_request request;
   struct http_error error;
@@ -199,8 +193,7 @@ static void those_who_wait_are_told_after_the_head(void **state) {
 #undef WAITS
 }
 
-static void none_is_an_upgrade(void **state) {
-  (void)state;
+TEST(none_is_an_upgrade) {
   ASSERT_STREAMED({STREAM("Connection: upgrade\r\nUpgrade: x\r\nContent-Length: 1\r\n", "a") NEXT,
                    SHOWN " Connection=upgrade Upgrade=x Content-Length=1 \"a\"\n" NEXT_SHOWN},
                   {STREAM("Connection: upgrade\r\nUpgrade: x\r\n" CODING, "1\r\na\r\n0\r\n\r\n") NEXT,
@@ -209,8 +202,7 @@ static void none_is_an_upgrade(void **state) {
 
 /* Whatever bytes come, in whatever pieces: a parser that streams and one that keeps bodies read the same
  * requests out of them, and refuse the same. */
-static void streaming_changes_nothing_about_framing(void **state) {
-  (void)state;
+TEST(streaming_changes_nothing_about_framing) {
   static const char *const seeds[] = {
       STREAM(CODING, "1\r\na\r\n2;x\r\nbc\r\n0\r\nT: x\r\n\r\n") NEXT,
       STREAM("Content-Length: 5\r\n", "abcde") NEXT,
@@ -255,8 +247,7 @@ static void streaming_changes_nothing_about_framing(void **state) {
 
 /* ---- Answers ---- */
 
-static void answers_are_written_in_chunks(void **state) {
-  (void)state;
+TEST(answers_are_written_in_chunks) {
   struct bytes out = {0};
   http_response_begin(&out, 200);
   http_response_stream(&out, TYPE, true, false);
@@ -281,8 +272,7 @@ static void answers_are_written_in_chunks(void **state) {
   bytes_close(&out);
 }
 
-static void answers_to_http_1_0_end_with_the_connection(void **state) {
-  (void)state;
+TEST(answers_to_http_1_0_end_with_the_connection) {
   struct bytes out = {0};
   http_response_begin(&out, 200);
   http_response_stream(&out, TYPE, false, true);
@@ -293,20 +283,4 @@ static void answers_to_http_1_0_end_with_the_connection(void **state) {
   assert_string_equal((char *)out.data,
                       "HTTP/1.1 200 OK\r\nContent-Type: " TYPE "\r\nConnection: close\r\n\r\nab");
   bytes_close(&out);
-}
-
-UNIT(stream) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(bodies_come_whole_and_the_next_request_after_them),
-      cmocka_unit_test(their_length_has_no_limit),
-      cmocka_unit_test(only_the_streamed_type_streams),
-      cmocka_unit_test(hostile_framing_is_refused_as_ever),
-      cmocka_unit_test(pieces_are_those_that_came),
-      cmocka_unit_test(those_who_wait_are_told_after_the_head),
-      cmocka_unit_test(none_is_an_upgrade),
-      cmocka_unit_test(streaming_changes_nothing_about_framing),
-      cmocka_unit_test(answers_are_written_in_chunks),
-      cmocka_unit_test(answers_to_http_1_0_end_with_the_connection),
-  };
-  return cmocka_run_group_tests(tests, NULL, NULL);
 }
