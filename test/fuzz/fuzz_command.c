@@ -145,7 +145,7 @@ static void apply(struct store *store, uint64_t index, const struct bytes *bytes
   if (store_apply(store, index, bytes->data, bytes->n, &result) != 0) return;
   FUZZ_CHECK(is_command && store_revision(store) == index);
   store_result_close(&result);
-  while (!store_go_on(store, 1)) FUZZ_CHECK(store_is_busy(store));
+  while (!store_step(store, 1)) FUZZ_CHECK(store_is_busy(store));
 }
 
 static void check_image(const struct store *store) {

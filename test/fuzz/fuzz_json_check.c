@@ -103,7 +103,7 @@ static void check_slices(struct slice text, size_t units, const struct json_erro
   enum json_checking checking;
   do {
     size_t budget = units;
-    checking = json_checker_go_on(checker, &budget, &error);
+    checking = json_checker_step(checker, &budget, &error);
   } while (checking == JSON_CHECK_MORE);
   json_checker_free(checker);
   FUZZ_CHECK((checking == JSON_CHECK_RIGHT) == (at_once->fault == JSON_FINE));

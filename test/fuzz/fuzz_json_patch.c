@@ -131,7 +131,7 @@ static struct outcome apply(enum json_patch_kind kind, struct slice document, st
   struct outcome outcome = {.progress = JSON_PATCH_MORE};
   while (outcome.progress == JSON_PATCH_MORE) {
     size_t budget = slice_units;
-    outcome.progress = json_patch_go_on(p, &budget);
+    outcome.progress = json_patch_step(p, &budget);
     FUZZ_CHECK(outcome.progress != JSON_PATCH_MORE || budget == 0);
   }
   outcome.fault = json_patch_fault(p);

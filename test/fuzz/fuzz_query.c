@@ -46,7 +46,7 @@ static enum judgement judge_in_slices(const struct query *query, struct slice do
   judge_begin(&judge, document);
   while (judgement == JUDGEMENT_MORE) {
     size_t budget = slice_units;
-    judgement = judge_go_on(&judge, &budget);
+    judgement = judge_step(&judge, &budget);
     FUZZ_CHECK(judgement != JUDGEMENT_MORE || budget == 0);
   }
   judge_place(&judge, place);

@@ -81,7 +81,7 @@ bool node_disk_is_full(const struct node *node) {
 /* ---- Streams ---- */
 
 size_t node_clients(const struct node *node) {
-  return clients_numbers(node->clients)->connections;
+  return connections_numbers(node->connections)->connections;
 }
 
 static void look_at_client(const struct client *client, struct stream_look *look) {

@@ -459,7 +459,7 @@ static bool may_have_snapshot(const struct replica *r) {
 static void free_dropped(struct replica *r) {
   if (!store_is_busy(r->store)) return;
   const size_t documents = r->snapshots.left_bytes == 0 ? r->work_left : (r->work_left + 1) / 2;
-  store_go_on(r->store, documents);
+  store_step(r->store, documents);
   spend_work(r, documents);
 }
 

@@ -87,8 +87,8 @@ bool replica_is_releasing(const struct replica *r) {
 static void release(struct snapshots *s, size_t records) {
   struct store_view **view = queue_at(&s->retired_views, 0);
   struct store **store = queue_at(&s->retired_stores, 0);
-  if (view != NULL && store_view_free_some(*view, records)) queue_pop(&s->retired_views);
-  if (store != NULL && store_free_some(*store, records)) queue_pop(&s->retired_stores);
+  if (view != NULL && store_view_free_step(*view, records)) queue_pop(&s->retired_views);
+  if (store != NULL && store_free_step(*store, records)) queue_pop(&s->retired_stores);
 }
 
 static void drop_image(struct replica *r, size_t i) {

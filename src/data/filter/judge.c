@@ -188,7 +188,7 @@ static size_t broken_bytes(const uint8_t *text, size_t n) {
 static size_t decode_piece(struct search *s) {
   enum { PIECE_BYTES = 4096 };
   const size_t before = s->decoded.n;
-  json_decode_some(&s->rest, s->wanted.n + PIECE_BYTES, &s->decoded);
+  json_decode_step(&s->rest, s->wanted.n + PIECE_BYTES, &s->decoded);
   if (s->place != SEARCH_ANYWHERE) {
     search_lower(s->decoded.data + before, s->decoded.n - before);
     return 0;
@@ -218,7 +218,7 @@ static bool is_there(const struct search *s) {
   return decoded.n > unsettled && memmem(decoded.at, decoded.n - unsettled, wanted.at, wanted.n) != NULL;
 }
 
-enum searched search_go_on(struct search *s, size_t *budget) {
+enum searched search_step(struct search *s, size_t *budget) {
   enum { STEP_UNITS = 6, BYTES_PER_UNIT = 4, OTHER_UNITS = 6 /* for a character that is not ASCII */ };
   for (;;) {
     if (*budget == 0) return SEARCHED_MORE;
@@ -246,7 +246,7 @@ static int compare_beginning(struct slice string, size_t bytes, struct slice tex
   const size_t n = inner.n < bytes ? inner.n : bytes;
   if (memchr(inner.at, '\\', n) == NULL) return slice_compare((struct slice){inner.at, n}, text);
   struct bytes decoded = {0};
-  json_decode_some(&inner, bytes, &decoded);
+  json_decode_step(&inner, bytes, &decoded);
   if (decoded.n > bytes) decoded.n = bytes;
   const int difference = slice_compare(slice_of_bytes(&decoded), text);
   bytes_close(&decoded);
@@ -280,7 +280,7 @@ static bool set_has(const struct condition *c, struct slice value, enum json_typ
   struct slice inner = {value.at + 1, value.n - 2};
   struct slice text = {inner.at, (size_t)smaller_of(inner.n, set->text_bytes_max + 1)};
   if (memchr(text.at, '\\', text.n) != NULL) {
-    json_decode_some(&inner, set->text_bytes_max + 1, &decoded);
+    json_decode_step(&inner, set->text_bytes_max + 1, &decoded);
     text = slice_of_bytes(&decoded);
   }
   const bool has =
@@ -460,7 +460,7 @@ static enum judgement judge_string(struct judge *j, const struct condition *c, s
   for (; j->operand < c->operands_n; j->operand++) {
     if (!j->is_within)
       search_begin(&j->search, place, slice_of_bytes(&c->operands[j->operand].folded), value);
-    const enum searched searched = search_go_on(&j->search, budget);
+    const enum searched searched = search_step(&j->search, budget);
     j->is_within = searched == SEARCHED_MORE;
     if (searched != SEARCHED_NOT_FOUND) return j->is_within ? JUDGEMENT_MORE : JUDGEMENT_HOLDS;
   }
@@ -533,7 +533,7 @@ static enum judgement judge_word(struct judge *j, size_t *budget) {
     /* Escapes are in strings only, so the whole document can be searched as if it were one string. Most
      * documents do not have the word, and need no closer look. */
     if (!j->is_within) search_begin(&j->search, SEARCH_ANYWHERE, word, j->document);
-    const enum searched searched = search_go_on(&j->search, budget);
+    const enum searched searched = search_step(&j->search, budget);
     j->is_within = searched == SEARCHED_MORE;
     j->is_likely = searched == SEARCHED_FOUND;
     j->rest = j->query->searched_n == 0 ? j->document : (struct slice){0};
@@ -543,7 +543,7 @@ static enum judgement judge_word(struct judge *j, size_t *budget) {
   for (;;) {
     if (*budget == 0) return JUDGEMENT_MORE;
     if (j->is_within) {
-      const enum searched searched = search_go_on(&j->search, budget);
+      const enum searched searched = search_step(&j->search, budget);
       if (searched == SEARCHED_FOUND) return JUDGEMENT_HOLDS;
       j->is_within = searched == SEARCHED_MORE;
       continue;
@@ -571,14 +571,14 @@ void judge_begin(struct judge *j, struct slice document) {
   j->alternative = NULL;
 }
 
-enum judgement judge_go_on(struct judge *j, size_t *budget) {
+enum judgement judge_step(struct judge *j, size_t *budget) {
   const struct query *q = j->query;
   if (!j->is_sifted) {
     if (!sift(j, budget)) return JUDGEMENT_FAILS;
     j->is_sifted = true;
     json_finder_begin(&j->finder, &q->paths, j->document);
   }
-  if (!json_finder_go_on(&j->finder, budget)) return JUDGEMENT_MORE;
+  if (!json_finder_step(&j->finder, budget)) return JUDGEMENT_MORE;
   for (; j->next < q->conditions_n + q->others_n; j->next++) {
     const struct condition *c =
         j->next < q->conditions_n ? &q->conditions[j->next] : &q->others[j->next - q->conditions_n];

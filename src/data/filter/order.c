@@ -12,7 +12,7 @@ static struct slice beginning(struct slice string, struct bytes *decoded) {
   struct slice inner = {string.at + 1, string.n - 2};
   const size_t n = inner.n < ORDER_STRING_BYTES_MAX ? inner.n : ORDER_STRING_BYTES_MAX;
   if (memchr(inner.at, '\\', n) == NULL) return (struct slice){inner.at, n};
-  json_decode_some(&inner, ORDER_STRING_BYTES_MAX, decoded);
+  json_decode_step(&inner, ORDER_STRING_BYTES_MAX, decoded);
   if (decoded->n > ORDER_STRING_BYTES_MAX) decoded->n = ORDER_STRING_BYTES_MAX;
   return slice_of_bytes(decoded);
 }
@@ -59,7 +59,7 @@ void judge_place(const struct judge *j, struct place *place) {
 static void write_beginning(struct slice string, struct bytes *out) {
   struct slice inner = {string.at + 1, string.n - 2};
   struct bytes decoded = {0};
-  json_decode_some(&inner, ORDER_STRING_BYTES_MAX + CHARACTER_BYTES_MAX, &decoded);
+  json_decode_step(&inner, ORDER_STRING_BYTES_MAX + CHARACTER_BYTES_MAX, &decoded);
   size_t n = (size_t)smaller_of(decoded.n, ORDER_STRING_BYTES_MAX);
   while (n < decoded.n && (decoded.data[n] & 0xc0) == 0x80) n++;
   name_quote((struct slice){(const char *)decoded.data, n}, out);
@@ -185,7 +185,7 @@ void value_key_of(struct value_key *key, struct slice value) {
       return;
     }
     struct bytes decoded = {0};
-    json_decode_some(&inner, VALUE_KEY_BYTES_MAX, &decoded);
+    json_decode_step(&inner, VALUE_KEY_BYTES_MAX, &decoded);
     key_of_text(key, slice_of_bytes(&decoded));
     bytes_close(&decoded);
     return;

@@ -177,7 +177,7 @@ struct search {
 /* `wanted` is folded; for SEARCH_BEGINNING and SEARCH_END it is in lower case. `string` has its quotes. */
 void search_begin(struct search *, enum search_place, struct slice wanted, struct slice string);
 /* Any budget but 0 makes progress. */
-enum searched search_go_on(struct search *, size_t *budget);
+enum searched search_step(struct search *, size_t *budget);
 void search_close(struct search *);
 
 /* ---- Judging a document ----
@@ -185,7 +185,7 @@ void search_close(struct search *);
  * One walk over the text finds the members of all conditions and keys, in slices:
  *
  *     judge_begin(&judge, text);
- *     while ((judgement = judge_go_on(&judge, &budget)) == JUDGEMENT_MORE) ...   // next turn
+ *     while ((judgement = judge_step(&judge, &budget)) == JUDGEMENT_MORE) ...   // next turn
  */
 
 enum judgement { JUDGEMENT_MORE, JUDGEMENT_HOLDS, JUDGEMENT_FAILS };
@@ -213,7 +213,7 @@ struct judge {
 
 void judge_begin(struct judge *, struct slice document);
 /* Any budget but 0 makes progress. The finder has the fields only after JUDGEMENT_HOLDS. */
-enum judgement judge_go_on(struct judge *, size_t *budget);
+enum judgement judge_step(struct judge *, size_t *budget);
 void judge_close(struct judge *);
 
 #endif

@@ -35,9 +35,9 @@ static void fold_string(struct slice inner, struct bytes *folded, size_t *units)
   folded->n = 0;
   while (inner.n > 0 && *units <= SIGNATURE_UNITS_MAX) {
     const size_t before = folded->n;
-    json_decode_some(&inner, PIECE_BYTES, folded);
+    json_decode_step(&inner, PIECE_BYTES, folded);
     while (inner.n > 0 && ((uint8_t)inner.at[0] & 0xc0) == 0x80) /* the piece has cut a character */
-      json_decode_some(&inner, 1, folded);
+      json_decode_step(&inner, 1, folded);
     const size_t piece_bytes = folded->n - before;
     *units += OTHER_UNITS * search_fold(folded, before);
     if (folded->n > before + piece_bytes) *units += GROWTH_UNITS * (folded->n - before - piece_bytes);

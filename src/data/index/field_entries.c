@@ -42,7 +42,7 @@ static uint64_t scan_for_values(struct json_finder *finder, const char *end, siz
   /* Stop at `end` even if the finder is not done: in a truncated text it would wait for more input. */
   for (bool is_through = false; !is_through && finder->at < end;) {
     size_t budget = WALK_UNITS;
-    is_through = json_finder_go_on(finder, &budget);
+    is_through = json_finder_step(finder, &budget);
     *units += WALK_UNITS - budget;
   }
   uint64_t unknown = 0;

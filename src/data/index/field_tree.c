@@ -371,7 +371,7 @@ static bool release_subtree_step(struct field_tree *tree, struct field_node *nod
   return true;
 }
 
-bool field_tree_free_some(struct field_tree *tree, size_t records) {
+bool field_tree_free_step(struct field_tree *tree, size_t records) {
   if (records == 0) records = 1;
   if (tree->root != NULL && !release_subtree_step(tree, tree->root, &records)) return false;
   *tree = (struct field_tree){0};

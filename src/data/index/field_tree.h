@@ -46,8 +46,9 @@ void field_batch_apply(struct field_batch *);
 uint64_t field_tree_entry_bytes(struct slice key);
 /* Returns a copy-on-write copy of the tree, in constant time. The caller must free it. */
 struct field_tree field_tree_share(const struct field_tree *);
-/* Frees the tree in steps, like index_free_some(). It reads no documents, so they may already be freed. */
-MUST_CHECK bool field_tree_free_some(struct field_tree *, size_t records);
+/* Frees the tree in steps, like record_tree_free_step(). It reads no documents, so they may already be freed.
+ */
+MUST_CHECK bool field_tree_free_step(struct field_tree *, size_t records);
 
 /* ---- Reading ---- */
 

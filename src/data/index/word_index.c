@@ -135,7 +135,7 @@ static bool release_blocks_step(struct word_node *node, size_t *records) {
   return true;
 }
 
-bool word_index_free_some(struct word_index *index, size_t records) {
+bool word_index_free_step(struct word_index *index, size_t records) {
   if (records == 0) records = 1;
   for (size_t i = 0; i < WORD_CLASSES; i++) {
     if (index->classes[i].root != NULL && !release_blocks_step(index->classes[i].root, &records))

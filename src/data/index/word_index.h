@@ -56,7 +56,7 @@ uint64_t word_index_estimate_bytes(const struct store_record *);
 /* Returns a read-only copy of the index, in constant time. The caller must free it. */
 struct word_index word_index_share(const struct word_index *);
 /* Frees part of the index, working about as long as freeing `records` records. Returns true when done. */
-MUST_CHECK bool word_index_free_some(struct word_index *, size_t records);
+MUST_CHECK bool word_index_free_step(struct word_index *, size_t records);
 
 /* ---- Searching ---- */
 

@@ -657,7 +657,7 @@ void json_checker_free(struct json_checker *c) {
   free(c);
 }
 
-enum json_checking json_checker_go_on(struct json_checker *c, size_t *budget, struct json_error *error) {
+enum json_checking json_checker_step(struct json_checker *c, size_t *budget, struct json_error *error) {
   c->units = 0;
   while (c->step < STEP_RIGHT && c->units < *budget) {
     c->units += STEP_UNITS;
@@ -688,7 +688,7 @@ bool json_check_and_find(struct slice text, const uint8_t seed[JSON_SEED_BYTES],
   size_t budget = SIZE_MAX;
   open_checker(&c, text, seed);
   json_checker_seek(&c, name);
-  const enum json_checking checking = json_checker_go_on(&c, &budget, error);
+  const enum json_checking checking = json_checker_step(&c, &budget, error);
   *value = json_checker_found(&c);
   close_checker(&c);
   return checking == JSON_CHECK_RIGHT;
@@ -698,7 +698,7 @@ bool json_check(struct slice text, const uint8_t seed[JSON_SEED_BYTES], struct j
   struct json_checker c;
   size_t budget = SIZE_MAX;
   open_checker(&c, text, seed);
-  const enum json_checking checking = json_checker_go_on(&c, &budget, error);
+  const enum json_checking checking = json_checker_step(&c, &budget, error);
   close_checker(&c);
   return checking == JSON_CHECK_RIGHT;
 }

@@ -22,7 +22,7 @@ struct pair {
   size_t left;       /* bytes of each rest, if neither has escapes */
 };
 enum pair_result { PAIR_MORE, PAIR_SAME, PAIR_DIFFERENT };
-/* Adds its work to *units, in the units of json_checker_go_on(). A step is always short. */
+/* Adds its work to *units, in the units of json_checker_step(). A step is always short. */
 enum pair_result pair_compare(struct pair *, size_t *units);
 
 /* ---- Names of members ---- */

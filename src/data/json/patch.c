@@ -284,7 +284,7 @@ static void remove_found(struct locator *l) {
 
 static enum json_patch_progress find_from(struct json_patch *p, size_t *budget) {
   struct locator *l = &p->operations.locator;
-  switch (locator_go_on(l, &p->tree, budget)) {
+  switch (locator_step(l, &p->tree, budget)) {
   case FOUND_MORE:
     return JSON_PATCH_MORE;
   case FOUND_VALUE:
@@ -300,7 +300,7 @@ static enum json_patch_progress find_from(struct json_patch *p, size_t *budget) 
 
 static enum json_patch_progress take(struct json_patch *p, size_t *budget) {
   struct operations *o = &p->operations;
-  if (!writer_go_on(&p->writer, o->locator.value, &p->tree.arena, budget)) return JSON_PATCH_MORE;
+  if (!writer_step(&p->writer, o->locator.value, &p->tree.arena, budget)) return JSON_PATCH_MORE;
   o->value = o->locator.value->text;
   o->levels_max = JSON_DEPTH_MAX - o->locator.path.depth;
   if (o->type == OPERATION_MOVE) {
@@ -442,7 +442,7 @@ static bool may_choose(const struct operations *o) {
 
 static enum json_patch_progress find_path(struct json_patch *p, size_t *budget) {
   struct operations *o = &p->operations;
-  const enum found found = locator_go_on(&o->locator, &p->tree, budget);
+  const enum found found = locator_step(&o->locator, &p->tree, budget);
   if (found == FOUND_MORE) return JSON_PATCH_MORE;
   if (found == FOUND_NOWHERE) return fail(p, JSON_PATCH_NO_TARGET, o->locator.detail);
   if (o->type == OPERATION_INCREMENT) return increment(p, found == FOUND_VALUE, budget);
@@ -489,7 +489,7 @@ static enum json_patch_progress begin_seek(struct json_patch *p) {
 
 static enum json_patch_progress take_tested(struct json_patch *p, size_t *budget) {
   struct operations *o = &p->operations;
-  if (!writer_go_on(&p->writer, o->locator.value, &p->tree.arena, budget)) return JSON_PATCH_MORE;
+  if (!writer_step(&p->writer, o->locator.value, &p->tree.arena, budget)) return JSON_PATCH_MORE;
   if (o->type == OPERATION_INCLUDE || o->type == OPERATION_EXCLUDE) return begin_seek(p);
   comparer_begin(&o->comparer, o->locator.value->text, o->value);
   return go_to(p, PHASE_TEST);
@@ -534,7 +534,7 @@ static enum json_patch_progress seek(struct json_patch *p, size_t *budget) {
     comparer_begin(&o->comparer, o->value, o->walker.item.value);
     budget_spend(budget, o->value.n / 4);
   }
-  const enum compared compared = comparer_go_on(&o->comparer, &p->tree, budget);
+  const enum compared compared = comparer_step(&o->comparer, &p->tree, budget);
   o->is_comparing = compared == COMPARED_MORE;
   if (compared == COMPARED_EQUAL) o->has_element = true;
   if (o->type != OPERATION_EXCLUDE) return o->has_element ? end_seek(p) : JSON_PATCH_MORE;
@@ -547,7 +547,7 @@ static enum json_patch_progress seek(struct json_patch *p, size_t *budget) {
 
 static enum json_patch_progress test(struct json_patch *p, size_t *budget) {
   struct operations *o = &p->operations;
-  switch (comparer_go_on(&o->comparer, &p->tree, budget)) {
+  switch (comparer_step(&o->comparer, &p->tree, budget)) {
   case COMPARED_MORE:
     return JSON_PATCH_MORE;
   case COMPARED_EQUAL:
@@ -732,7 +732,7 @@ void json_patch_reject_mistakes(struct json_patch *p) {
   p->rejects_mistakes = true;
 }
 
-enum json_patch_progress json_patch_go_on(struct json_patch *p, size_t *budget) {
+enum json_patch_progress json_patch_step(struct json_patch *p, size_t *budget) {
   const size_t before = *budget;
   enum json_patch_progress progress = JSON_PATCH_DONE;
   if (!p->changed) {
@@ -744,7 +744,7 @@ enum json_patch_progress json_patch_go_on(struct json_patch *p, size_t *budget) 
     }
     p->changed = progress == JSON_PATCH_DONE;
   }
-  if (p->changed && !writer_go_on(&p->writer, &p->tree.root, &p->tree.arena, budget))
+  if (p->changed && !writer_step(&p->writer, &p->tree.root, &p->tree.arena, budget))
     progress = JSON_PATCH_MORE;
 
   budget_spend(&p->work_left, before - *budget);

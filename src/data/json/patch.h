@@ -7,7 +7,7 @@
  * A large patch of a large document may take seconds, so it goes in slices:
  *
  *     struct json_patch *patch = json_patch_new(JSON_PATCH, document, operations, bytes_max, seed);
- *     while (json_patch_go_on(patch, &budget) == JSON_PATCH_MORE) ...   // next turn: a new budget
+ *     while (json_patch_step(patch, &budget) == JSON_PATCH_MORE) ...   // next turn: a new budget
  *     json_patch_result(patch) or json_patch_fault(patch)
  *
  * There is a result only when all operations have succeeded (RFC 6902, section 5). */
@@ -70,10 +70,10 @@ void json_patch_free(struct json_patch *); /* NULL is fine */
  * path such as "address.city" as the name of a new field. The fault shows the patch that works. */
 void json_patch_reject_mistakes(struct json_patch *);
 
-/* Does about *budget units of work and takes them off the budget, as json_checker_go_on() does. Called again
+/* Does about *budget units of work and takes them off the budget, as json_checker_step() does. Called again
  * while it returns MORE; any budget but 0 makes progress. The last step may take JSON_STEP_UNITS_MAX more
  * than there were, and a few for each byte of a name, a path or a number; 0 is left then. */
-enum json_patch_progress json_patch_go_on(struct json_patch *, size_t *budget);
+enum json_patch_progress json_patch_step(struct json_patch *, size_t *budget);
 
 /* After DONE: the text. Borrowed until the patch is freed. */
 struct slice json_patch_result(const struct json_patch *);

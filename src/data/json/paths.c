@@ -297,7 +297,7 @@ void json_finder_begin(struct json_finder *f, const struct json_paths *paths, st
   enter(f);
 }
 
-bool json_finder_go_on(struct json_finder *f, size_t *budget) {
+bool json_finder_step(struct json_finder *f, size_t *budget) {
   enum { RUN_BYTES = 4096 /* in one step */, STEP_UNITS = 4, BYTES_PER_UNIT = 4 };
   while (f->missing != 0 && f->depth > 0) {
     if (*budget == 0) return false;
@@ -312,7 +312,7 @@ bool json_finder_copy(struct json_finder *f, struct bytes *out, size_t *budget) 
   f->copy = out;
   if (!f->has_begun_copy) copy_bracket(f, false);
   f->has_begun_copy = true;
-  const bool is_done = json_finder_go_on(f, budget);
+  const bool is_done = json_finder_step(f, budget);
   for (; is_done && f->depth > 0; f->depth--) copy_bracket(f, true);
   f->copy = NULL;
   return is_done;

@@ -3,7 +3,7 @@
  *     struct json_paths paths = {0};
  *     json_paths_add(&paths, slice_of("address.city"));      // path 0
  *     json_finder_begin(&finder, &paths, object);
- *     while (!json_finder_go_on(&finder, &budget)) ...       // next turn
+ *     while (!json_finder_step(&finder, &budget)) ...       // next turn
  *     if (finder.found[0].at != NULL) ...                    // its value, as in the text
  *
  * The same walk can instead write a copy of the text that has nothing but these values: json_finder_copy().
@@ -73,9 +73,9 @@ struct json_finder {
 
 void json_finder_begin(struct json_finder *, const struct json_paths *, struct slice object);
 /* True: the walk is over, and `found` has the values. Any budget but 0 makes progress; the units are those of
- * json_checker_go_on(). */
-bool json_finder_go_on(struct json_finder *, size_t *budget);
-/* Use this instead of json_finder_go_on() to append a copy of the object that has only the values of the
+ * json_checker_step(). */
+bool json_finder_step(struct json_finder *, size_t *budget);
+/* Use this instead of json_finder_step() to append a copy of the object that has only the values of the
  * paths and what is around them, in the text's own bytes and order. Here a step * leads to every element
  * of an array. Each call may have another `out`. */
 bool json_finder_copy(struct json_finder *, struct bytes *out, size_t *budget);

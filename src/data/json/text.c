@@ -269,7 +269,7 @@ size_t character_take(const char **at, uint8_t out[CHARACTER_BYTES_MAX]) {
 }
 
 /* No character is longer decoded than escaped. */
-void json_decode_some(struct slice *rest, size_t bytes, struct bytes *out) {
+void json_decode_step(struct slice *rest, size_t bytes, struct bytes *out) {
   const char *at = rest->at, *end = at + rest->n;
   const size_t room = rest->n < bytes ? rest->n : bytes;
   uint8_t *to = bytes_reserve(out, room + CHARACTER_BYTES_MAX), *begin = to, *full = to + room;
@@ -291,7 +291,7 @@ void json_decode_some(struct slice *rest, size_t bytes, struct bytes *out) {
 
 void json_decode(struct slice string, struct bytes *out) {
   struct slice rest = {string.at + 1, string.n - 2};
-  json_decode_some(&rest, SIZE_MAX, out);
+  json_decode_step(&rest, SIZE_MAX, out);
 }
 
 bool json_strings_equal(struct slice a, struct slice b) {

@@ -55,7 +55,7 @@ bool json_check_and_find(struct slice text, const uint8_t seed[JSON_SEED_BYTES],
 /* The same check in slices, since a large text takes longer than a turn may:
  *
  *     struct json_checker *checker = json_checker_new(text, seed);
- *     while (json_checker_go_on(checker, &budget, &error) == JSON_CHECK_MORE) ...   // next turn
+ *     while (json_checker_step(checker, &budget, &error) == JSON_CHECK_MORE) ...   // next turn
  *     json_checker_free(checker);
  *
  * The text has less than 2 GiB, and stays where it is until json_checker_free(). The seed is copied. */
@@ -70,7 +70,7 @@ void json_checker_free(struct json_checker *); /* NULL is fine */
  * two to four nanoseconds of work, whatever the text: about a byte of numbers or small members, or 16 bytes
  * of a long string. The last step may take up to JSON_STEP_UNITS_MAX more than there were; 0 is left then. */
 enum { JSON_STEP_UNITS_MAX = 2048 };
-enum json_checking json_checker_go_on(struct json_checker *, size_t *budget, struct json_error *error);
+enum json_checking json_checker_step(struct json_checker *, size_t *budget, struct json_error *error);
 /* Makes a new checker find a member, as json_check_and_find() does. `name` is static. */
 void json_checker_seek(struct json_checker *, const char *name);
 /* Returns the value of that member, when the check is over. Takes time for the bytes of the value. */
@@ -113,7 +113,7 @@ bool json_next_string(struct slice *rest, struct slice *string, bool *is_name);
 void json_decode(struct slice string, struct bytes *out);
 /* Decodes the beginning of a string without quotes and takes it off *rest. Appends at least `bytes`, and at
  * most three more, unless the string ends before. */
-void json_decode_some(struct slice *rest, size_t bytes, struct bytes *out);
+void json_decode_step(struct slice *rest, size_t bytes, struct bytes *out);
 /* Compares two strings in quotes by their meaning. */
 bool json_strings_equal(struct slice a, struct slice b);
 /* Appends the text as a JSON string, with quotes. */

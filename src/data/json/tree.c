@@ -301,7 +301,7 @@ static enum found find_part(struct locator *l, struct tree *tree, size_t *budget
   return l->part != NULL ? FOUND_VALUE : FOUND_MORE;
 }
 
-enum found locator_go_on(struct locator *l, struct tree *tree, size_t *budget) {
+enum found locator_step(struct locator *l, struct tree *tree, size_t *budget) {
   while (l->looks || l->rest.n > 0) {
     if (!l->looks) {
       const enum json_type type = value_type(l->value);
@@ -378,7 +378,7 @@ static void write_some(struct writer *w, size_t *budget) {
   w->rest = (struct slice){w->rest.at + n, w->rest.n - n};
 }
 
-bool writer_go_on(struct writer *w, struct value *value, struct arena *arena, size_t *budget) {
+bool writer_step(struct writer *w, struct value *value, struct arena *arena, size_t *budget) {
   if (value->parts == NULL) return true;
   if (w->text == NULL) {
     w->text = w->end = arena_alloc(arena, value_bytes(value));
@@ -396,7 +396,7 @@ bool writer_go_on(struct writer *w, struct value *value, struct arena *arena, si
 }
 
 bool writer_move(struct writer *w, struct value *value, struct arena *arena, size_t *budget) {
-  if (value->parts != NULL) return writer_go_on(w, value, arena, budget);
+  if (value->parts != NULL) return writer_step(w, value, arena, budget);
   if (w->text == NULL) {
     w->text = w->end = arena_alloc(arena, value->text.n);
     w->rest = value->text;
@@ -478,7 +478,7 @@ void comparer_begin(struct comparer *c, struct slice a, struct slice b) {
   compare(c, a, b);
 }
 
-enum compared comparer_go_on(struct comparer *c, struct tree *tree, size_t *budget) {
+enum compared comparer_step(struct comparer *c, struct tree *tree, size_t *budget) {
   enum { STEP_UNITS = 4 };
   while (!c->different && (c->strings.a != NULL || c->depth > 0)) {
     if (*budget == 0) return COMPARED_MORE;

@@ -131,7 +131,7 @@ struct locator {
 
 /* `pointer` is valid, and stays until the locator is done with it. */
 void locator_begin(struct locator *, struct tree *, struct slice pointer);
-enum found locator_go_on(struct locator *, struct tree *, size_t *budget);
+enum found locator_step(struct locator *, struct tree *, size_t *budget);
 
 /* ---- Writing ---- */
 
@@ -150,7 +150,7 @@ struct writer {
 };
 
 /* Makes an opened value text again, in that arena. */
-bool writer_go_on(struct writer *, struct value *, struct arena *, size_t *budget);
+bool writer_step(struct writer *, struct value *, struct arena *, size_t *budget);
 /* Does the same, and also copies a value that is text into that arena. */
 bool writer_move(struct writer *, struct value *, struct arena *, size_t *budget);
 
@@ -174,6 +174,6 @@ enum compared { COMPARED_MORE, COMPARED_EQUAL, COMPARED_DIFFERENT };
 
 void comparer_begin(struct comparer *, struct slice a, struct slice b);
 /* Makes parts in the tree's arena. */
-enum compared comparer_go_on(struct comparer *, struct tree *, size_t *budget);
+enum compared comparer_step(struct comparer *, struct tree *, size_t *budget);
 
 #endif

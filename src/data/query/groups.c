@@ -160,7 +160,7 @@ static void append_string(struct groups *g, struct slice string, size_t characte
   const bool is_escaped = memchr(text.at, '\\', text.n) != NULL;
   if (is_escaped) {
     g->scratch.n = 0;
-    json_decode_some(&rest, GROUP_VALUE_BYTES_MAX + 1, &g->scratch);
+    json_decode_step(&rest, GROUP_VALUE_BYTES_MAX + 1, &g->scratch);
     text = slice_of_bytes(&g->scratch);
   }
   for (size_t i = 0, seen = 0; characters > 0 && i < text.n; i++)
@@ -223,7 +223,7 @@ static bool is_too_long(struct groups *g, struct slice value) {
     return value.n > GROUP_VALUE_BYTES_MAX;
   struct slice rest = {value.at + 1, value.n - 2};
   g->scratch.n = 0;
-  json_decode_some(&rest, GROUP_VALUE_BYTES_MAX + 1, &g->scratch);
+  json_decode_step(&rest, GROUP_VALUE_BYTES_MAX + 1, &g->scratch);
   return g->scratch.n > GROUP_VALUE_BYTES_MAX;
 }
 
@@ -311,7 +311,7 @@ static void add_to_group(struct groups *g, struct group *group, size_t *budget) 
 }
 
 bool groups_add_document(struct groups *g, size_t *budget) {
-  if (!json_finder_go_on(&g->finder, budget)) return false;
+  if (!json_finder_step(&g->finder, budget)) return false;
   for (; g->column < g->grouping->columns_n && g->error.n == 0; g->column++)
     if (!collect_column(g, budget)) return false;
   while (g->error.n == 0) {

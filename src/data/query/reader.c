@@ -147,7 +147,7 @@ void reader_open_ordered(struct range_reader *r, const struct store_view *view, 
     skip_to_cursor(r, query, after);
   } else {
     const uint64_t rank =
-        index_rank(r->documents, &(struct index_key){.collection = collection, .id = after->id});
+        record_tree_rank(r->documents, &(struct record_key){.collection = collection, .id = after->id});
     open_level_or_group(r, clamp(rank, range->at, range->end), range->end, true);
   }
 }
@@ -172,7 +172,7 @@ static void fill_batch(struct range_reader *r) {
       *slot = field_cursor_document(&r->cursor, first + i);
       continue;
     }
-    if (run_n == 0) run_n = index_run_at(r->documents, first + i, &run);
+    if (run_n == 0) run_n = record_tree_run_at(r->documents, first + i, &run);
     *slot = *run++;
     run_n--;
   }

@@ -86,7 +86,7 @@ void scan_open(struct scan *scan, const struct store *store, struct slice collec
 static void resume_at_short_cursor(struct scan *scan, size_t *budget) {
   struct bytes cursor = {0};
   if (scan->record != NULL) {
-    if (!json_finder_go_on(&scan->judge.finder, budget)) return;
+    if (!json_finder_step(&scan->judge.finder, budget)) return;
     judge_place(&scan->judge, &scan->place);
     selection_write_short_cursor(scan->selection, &scan->place, &cursor);
   }
@@ -233,7 +233,7 @@ static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget
       return handle_match(scan, budget);
     judge_begin(&scan->judge, store_record_body(scan->record));
   }
-  const enum judgement judgement = judge_go_on(&scan->judge, budget);
+  const enum judgement judgement = judge_step(&scan->judge, budget);
   scan->is_judging = judgement == JUDGEMENT_MORE;
   if (judgement != JUDGEMENT_HOLDS) return SCAN_MORE;
   if (!scan->has_matched) record_string_paths(scan);

@@ -136,7 +136,7 @@ static bool is_comparison(const struct condition *c) {
 /* ---- The tree of documents ---- */
 
 struct id_search {
-  const struct index *documents;
+  const struct record_tree *documents;
   struct slice collection;
   struct span whole; /* the collection */
   struct bytes id;   /* scratch space; owned */
@@ -146,12 +146,13 @@ struct id_search {
 /* Returns the rank of the first document whose id is greater than `id`. */
 static uint64_t rank_after_id(struct id_search *s, struct slice id) {
   s->searches++;
-  return index_rank(s->documents, &(struct index_key){.collection = s->collection, .id = id});
+  return record_tree_rank(s->documents, &(struct record_key){.collection = s->collection, .id = id});
 }
 
 static struct slice id_at(const struct id_search *s, uint64_t rank) {
   struct store_record *const *records;
-  return index_run_at(s->documents, rank, &records) > 0 ? store_record_id(records[0]) : (struct slice){0};
+  return record_tree_run_at(s->documents, rank, &records) > 0 ? store_record_id(records[0])
+                                                              : (struct slice){0};
 }
 
 /* Returns the rank of the first document whose id is not less than `id`. */
@@ -225,7 +226,7 @@ void source_open_collection(struct source *source, const struct store_view *view
   *source = (struct source){.type = SOURCE_COLLECTION};
   s.whole.at = rank_after_id(&s, (struct slice){0});
   s.whole.end =
-      index_rank(s.documents, &(struct index_key){.collection = collection, .past_collection = true});
+      record_tree_rank(s.documents, &(struct record_key){.collection = collection, .past_collection = true});
   spans_add(&spans, s.whole.at, s.whole.end, true);
   for (size_t i = 0; i < query->conditions_n && s.searches < ID_SEARCHES_MAX; i++) {
     const struct condition *c = &query->conditions[i];

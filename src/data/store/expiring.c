@@ -4,8 +4,8 @@
  * A document gets its time when it is written. Nothing expires by itself: the leader deletes the documents
  * whose time has come.
  *
- * These documents have entries in a tree of their own (struct index). The "collection" of an entry is the
- * time, big-endian, followed by the document's collection; its id is that of the document.
+ * These documents have entries in a tree of their own (struct record_tree). The "collection" of an entry is
+ * the time, big-endian, followed by the document's collection; its id is that of the document.
  *
  * Until the first count comes, older versions can read the state. After that the clock stays, also when
  * nothing expires any more. It tells a leader that all members can read such documents, even if one is out of
@@ -48,11 +48,11 @@ static uint64_t time_of(const struct store_record *entry) {
 void expiring_change(struct expiring *e, const struct store_record *old, const struct store_record *record) {
   if (old != NULL && old->expires) {
     const struct entry_key key = key_of(old);
-    index_remove_entry(&e->entries, (struct slice){key.bytes, key.n}, store_record_id(old));
+    record_tree_remove_entry(&e->entries, (struct slice){key.bytes, key.n}, store_record_id(old));
   }
   if (record != NULL && record->expires) {
     const struct entry_key key = key_of(record);
-    index_insert_entry(&e->entries, (struct slice){key.bytes, key.n}, store_record_id(record));
+    record_tree_insert_entry(&e->entries, (struct slice){key.bytes, key.n}, store_record_id(record));
   }
 }
 
@@ -92,7 +92,7 @@ uint64_t store_expiring_tokens(const struct store *store) {
 }
 
 uint64_t store_next_expiry_ms(const struct store *store) {
-  const struct store_record *first = index_after(&store->expiring.entries, &(struct index_key){0});
+  const struct store_record *first = record_tree_after(&store->expiring.entries, &(struct record_key){0});
   return first != NULL ? time_of(first) : UINT64_MAX;
 }
 
@@ -100,7 +100,7 @@ size_t store_expired(const struct store *store, uint64_t clock_ms, struct store_
                      size_t max) {
   struct store_record *const *entries;
   size_t n = 0, run;
-  for (uint64_t at = 0; (run = index_run_at(&store->expiring.entries, at, &entries)) > 0; at += run)
+  for (uint64_t at = 0; (run = record_tree_run_at(&store->expiring.entries, at, &entries)) > 0; at += run)
     for (size_t i = 0; i < run; i++) {
       if (at + i == max || time_of(entries[i]) >= clock_ms) return n;
       const struct slice key = store_record_collection(entries[i]);

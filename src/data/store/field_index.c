@@ -48,25 +48,25 @@ static struct index_contents contents_share(const struct index_contents *c) {
       .words = word_index_share(&c->words)};
 }
 
-static bool contents_free_some(struct index_contents *c, size_t records) {
-  return field_tree_free_some(&c->entries.values, records) &&
-         field_tree_free_some(&c->entries.elements, records) && word_index_free_some(&c->words, records);
+static bool contents_free_step(struct index_contents *c, size_t records) {
+  return field_tree_free_step(&c->entries.values, records) &&
+         field_tree_free_step(&c->entries.elements, records) && word_index_free_step(&c->words, records);
 }
 
 /* Estimates the index's mean bytes per document, from samples spread over the collection. Never returns 0. */
 static uint64_t estimate_mean_document_bytes(const struct declared_index *index,
-                                             const struct index *documents) {
+                                             const struct record_tree *documents) {
   enum { SAMPLES = 16 };
   const struct slice collection = declaration_collection(index->declaration);
-  const uint64_t first = index_rank(documents, &(struct index_key){.collection = collection});
-  const uint64_t n = index_count(documents, collection);
+  const uint64_t first = record_tree_rank(documents, &(struct record_key){.collection = collection});
+  const uint64_t n = record_tree_count(documents, collection);
   struct json_paths paths = {0};
   const struct field_span fields = add_index_fields_to_paths(&paths, index->declaration);
   uint64_t bytes = 0;
   for (uint64_t i = 0; n > 0 && i < SAMPLES; i++) {
     struct store_record *const *records;
     struct field_values values;
-    index_run_at(documents, first + n * i / SAMPLES, &records);
+    record_tree_run_at(documents, first + n * i / SAMPLES, &records);
     field_values_find(&values, &paths, records[0]);
     bytes += estimate_bytes_for_document(fields, &values);
   }
@@ -74,8 +74,9 @@ static uint64_t estimate_mean_document_bytes(const struct declared_index *index,
   return bytes / SAMPLES > bytes_min ? bytes / SAMPLES : bytes_min;
 }
 
-static uint64_t estimate_unbuilt_bytes(const struct declared_index *index, const struct index *documents) {
-  const uint64_t n = index_count(documents, declaration_collection(index->declaration));
+static uint64_t estimate_unbuilt_bytes(const struct declared_index *index,
+                                       const struct record_tree *documents) {
+  const uint64_t n = record_tree_count(documents, declaration_collection(index->declaration));
   const uint64_t entry_bytes =
       index->entry_bytes != 0 ? index->entry_bytes : estimate_mean_document_bytes(index, documents);
   return (n - index->documents) * entry_bytes;
@@ -210,7 +211,7 @@ enum store_outcome store_declare_index(struct store *store, struct slice collect
  * once, because a client can fill and drop small collections faster than there are steps. */
 static void discard_index_entries(struct declared_indexes *m, struct declared_index *index) {
   enum { FEW_DOCUMENTS = 512 };
-  if (index->documents > FEW_DOCUMENTS || !contents_free_some(&index->contents, SIZE_MAX)) {
+  if (index->documents > FEW_DOCUMENTS || !contents_free_step(&index->contents, SIZE_MAX)) {
     m->removed = memory_realloc(m->removed, (m->removed_n + 1) * sizeof *m->removed);
     m->removed[m->removed_n++] = index->contents;
   }
@@ -333,7 +334,7 @@ void declared_indexes_apply_write(struct declared_indexes *m, const struct store
 
 /* Adds documents to an index until m->work reaches `until`, the index is complete, or memory runs out. */
 static void continue_index_build(struct declared_indexes *m, struct declared_index *index,
-                                 const struct index *documents, size_t until) {
+                                 const struct record_tree *documents, size_t until) {
   const struct slice collection = declaration_collection(index->declaration);
   /* Estimate only now: while a snapshot loads, indexes are declared before the documents are verified. */
   if (index->entry_bytes == 0) index->entry_bytes = estimate_mean_document_bytes(index, documents);
@@ -347,9 +348,9 @@ static void continue_index_build(struct declared_indexes *m, struct declared_ind
   struct json_paths paths = {0};
   const struct field_span fields = add_index_fields_to_paths(&paths, index->declaration);
   while (m->work < until) {
-    const struct index_key key = {.collection = collection, .id = slice_of_bytes(&index->built)};
+    const struct record_key key = {.collection = collection, .id = slice_of_bytes(&index->built)};
     struct store_record *const *records;
-    const size_t n = index_run_after(documents, &key, &records);
+    const size_t n = record_tree_run_after(documents, &key, &records);
     size_t i = 0;
     for (; i < n && m->work < until && slice_equal(store_record_collection(records[i]), collection); i++) {
       struct field_values values;
@@ -396,7 +397,7 @@ size_t store_build_indexes_step(struct store *store, size_t operations) {
   const size_t until = m->work + operations;
   if (m->removed_n > 0) {
     m->work = until;
-    if (contents_free_some(&m->removed[m->removed_n - 1], operations * RELEASED_PER_OPERATION))
+    if (contents_free_step(&m->removed[m->removed_n - 1], operations * RELEASED_PER_OPERATION))
       m->removed_n--;
   }
   for (size_t i = 0; i < m->n; i++) sign_pending_documents(m, &m->all[i], until);
@@ -496,15 +497,15 @@ const struct word_index *store_view_word_index(const struct store_view *view, st
   return NULL;
 }
 
-bool declared_indexes_free_some(struct declared_indexes *m, size_t records) {
+bool declared_indexes_free_step(struct declared_indexes *m, size_t records) {
   for (; m->n > 0; m->n--) {
     struct declared_index *index = &m->all[m->n - 1];
-    if (!contents_free_some(&index->contents, records)) return false;
+    if (!contents_free_step(&index->contents, records)) return false;
     declaration_unref(index->declaration);
     bytes_close(&index->built);
   }
   for (; m->removed_n > 0; m->removed_n--)
-    if (!contents_free_some(&m->removed[m->removed_n - 1], records)) return false;
+    if (!contents_free_step(&m->removed[m->removed_n - 1], records)) return false;
   free(m->all);
   free(m->removed);
   m->all = NULL;

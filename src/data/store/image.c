@@ -42,18 +42,18 @@ struct image_encoder {
 };
 
 static void go_to(struct image_encoder *e, struct record_place place) {
-  struct index_key key = {0}; /* before all of them */
+  struct record_key key = {0}; /* before all of them */
   e->at = place;
   if (place.before != NULL)
-    key = (struct index_key){.collection = store_record_collection(place.before),
-                             .id = store_record_id(place.before)};
-  e->records_n = index_run_after(&e->view->index, &key, &e->records); /* with the tokens */
+    key = (struct record_key){.collection = store_record_collection(place.before),
+                              .id = store_record_id(place.before)};
+  e->records_n = record_tree_run_after(&e->view->index, &key, &e->records); /* with the tokens */
 }
 
 struct image_encoder *image_encoder_new(const struct store_view *view) {
   struct image_encoder *e = memory_zalloc(sizeof *e);
   e->view = view;
-  const bool has_tokens = index_count(&view->index, slice_of(TOKENS_COLLECTION)) > 0;
+  const bool has_tokens = record_tree_count(&view->index, slice_of(TOKENS_COLLECTION)) > 0;
   const bool has_unique = view->unique.n > 0, has_protocol = view->protocol.version != 0 || has_unique;
   if (view->clock_ms != 0 || has_tokens || has_protocol) put_u64(&e->rest, view->clock_ms);
   if (has_protocol) {

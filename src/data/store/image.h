@@ -108,7 +108,7 @@ struct store *image_decoder_store(const struct image_decoder *);
 /* Also frees the unfinished store. NULL is fine. */
 void image_decoder_free(struct image_decoder *);
 /* Frees the decoder in constant time, and hands over the unfinished store. The caller must release that with
- * store_free_some(), and use it for nothing else. NULL when there is none. */
+ * store_free_step(), and use it for nothing else. NULL when there is none. */
 MUST_CHECK struct store *image_decoder_abandon(struct image_decoder *);
 
 /* Takes the next bytes of the image, in pieces of any size, also empty ones. The work is that of the

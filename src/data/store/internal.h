@@ -6,7 +6,7 @@
  *   deletions.c     recent deletions, for clients that follow changes
  *   store.c         the documents: records, changes, reading, dropping
  *   table.c         the hash table that finds a record
- *   index.c         the tree in which records lie in order
+ *   record_tree.c   the tree in which records lie in order
  *   field_index.c   indexes on fields: declarations, builds and memory
  *   unique.c        unique indexes: their tables and checks
  *   unique_values.c the values of a document in a unique index
@@ -107,62 +107,64 @@ void table_remove(struct table *, uint64_t hash, const void *item);
 /* Takes out one item after the other, and then returns NULL. Only table_close() may follow. */
 void *table_take_any(struct table *);
 
-/* ---- The tree (index.c) ---- */
+/* ---- The tree (record_tree.c) ---- */
 
-/* An index holds records in byte order of (collection, id), in a B+-tree that counts.
+/* The records are in byte order of (collection, id), in a B+-tree that counts.
  *
  * It takes less memory than a skip list: 8 bytes a record in full leaves, 12 in random order, and nothing
  * inside the record, which can so be replaced without its neighbours. It also has fewer cache misses: four
  * levels hold a million records, and the upper ones stay in the cache. Each inner node knows the number of
  * records below each child, so the size of a collection is the difference of two ranks.
  *
- * Nodes are counted references, so an index can be shared in constant time. index_share() gives another index
- * with the same records. From then on, a change to either copies the nodes on its path that the other can see
- * too, once each
+ * Nodes are counted references, so a tree can be shared in constant time. record_tree_share() gives another
+ * tree with the same records. From then on, a change to either copies the nodes on its path that the other
+ * can see too, once each
  * ("path copying": Driscoll, Sarnak, Sleator and Tarjan, "Making data structures persistent", JCSS 38(1),
  * 1989). While nothing is shared, nothing is copied.
  *
- * Each leaf owns a reference to each of its records. All zero is an empty index. */
-struct index {
-  struct index_node *root; /* a reference; NULL when empty */
+ * Each leaf owns a reference to each of its records. All zero is an empty tree. */
+struct record_tree {
+  struct record_node *root; /* a reference; NULL when empty */
 };
 
-void index_close(struct index *);
-/* Closes the index in slices of about `records` records or shared nodes, and at least one. Returns whether it
+void record_tree_close(struct record_tree *);
+/* Closes the tree in slices of about `records` records or shared nodes, and at least one. Returns whether it
  * is closed; until then it must not be used for anything else. */
-MUST_CHECK bool index_free_some(struct index *, size_t records);
-/* Another index with the same records, which the caller closes. Constant time. */
-struct index index_share(const struct index *);
+MUST_CHECK bool record_tree_free_step(struct record_tree *, size_t records);
+/* Another tree with the same records, which the caller closes. Constant time. */
+struct record_tree record_tree_share(const struct record_tree *);
 
-/* Takes over a reference to a record. If its (collection, id) is in the index already, it comes after the
+/* Takes over a reference to a record. If its (collection, id) is in the tree already, it comes after the
  * other, and only the last of them can be found, replaced or removed. */
-void index_insert(struct index *, struct store_record *);
-/* Puts `record` in the place of `old`, which is in the index and has the same (collection, id). Takes over a
+void record_tree_insert(struct record_tree *, struct store_record *);
+/* Puts `record` in the place of `old`, which is in the tree and has the same (collection, id). Takes over a
  * reference to the new record, and drops the one to the old. */
-void index_replace(struct index *, struct store_record *old, struct store_record *record);
-/* Drops the reference to a record, which must be in the index. */
-void index_remove(struct index *, struct store_record *);
+void record_tree_replace(struct record_tree *, struct store_record *old, struct store_record *record);
+/* Drops the reference to a record, which must be in the tree. */
+void record_tree_remove(struct record_tree *, struct store_record *);
 
-/* Moves the records of a collection to an index of their own, which the caller closes. Only the nodes on the
+/* Moves the records of a collection to a tree of their own, which the caller closes. Only the nodes on the
  * paths to the first and the last record are changed. */
-struct index index_cut(struct index *, struct slice collection);
+struct record_tree record_tree_cut(struct record_tree *, struct slice collection);
 
 /* Other trees than that of the documents have entries: records without a body, with a key in place of the
  * collection, and the id of a document. These two make an entry, and remove one that is there. */
-void index_insert_entry(struct index *, struct slice key, struct slice id);
-void index_remove_entry(struct index *, struct slice key, struct slice id);
+void record_tree_insert_entry(struct record_tree *, struct slice key, struct slice id);
+void record_tree_remove_entry(struct record_tree *, struct slice key, struct slice id);
 
 /* The record of that collection and id; NULL when there is none. */
-struct store_record *index_find(const struct index *, struct slice collection, struct slice id);
+struct store_record *record_tree_find(const struct record_tree *, struct slice collection, struct slice id);
 /* The first record after the key; NULL at the end. */
-struct store_record *index_after(const struct index *, const struct index_key *);
+struct store_record *record_tree_after(const struct record_tree *, const struct record_key *);
 /* The first record of a collection after the id; NULL when there is none. */
-struct store_record *index_after_in(const struct index *, struct slice collection, struct slice after);
+struct store_record *record_tree_after_in(const struct record_tree *, struct slice collection,
+                                          struct slice after);
 /* Sets *records to the records after the key that lie in one leaf, and returns their number, 0 at the end.
- * The array is valid until the index is changed or closed. */
-size_t index_run_after(const struct index *, const struct index_key *, struct store_record *const **records);
+ * The array is valid until the tree is changed or closed. */
+size_t record_tree_run_after(const struct record_tree *, const struct record_key *,
+                             struct store_record *const **records);
 /* The number of records of a collection. */
-uint64_t index_count(const struct index *, struct slice collection);
+uint64_t record_tree_count(const struct record_tree *, struct slice collection);
 
 /* ---- Indexes on fields (field_index.c) ---- */
 
@@ -233,8 +235,8 @@ void declared_indexes_apply_write(struct declared_indexes *, const struct store_
 void declared_indexes_clear_entries(struct declared_indexes *, struct slice collection);
 /* The same indexes for a view. Without their contents they are not ready there. */
 struct declared_indexes declared_indexes_share(const struct declared_indexes *, bool with_contents);
-/* As index_free_some(). */
-MUST_CHECK bool declared_indexes_free_some(struct declared_indexes *, size_t records);
+/* As record_tree_free_step(). */
+MUST_CHECK bool declared_indexes_free_step(struct declared_indexes *, size_t records);
 
 /* ---- Unique indexes (unique.c, unique_values.c) ---- */
 
@@ -296,13 +298,13 @@ bool unique_indexes_read(struct store *, struct reader *);
 
 /* Free the discarded tables, or everything, for about so many documents. Return whether all is done. */
 bool unique_indexes_free_tables(struct unique_indexes *, size_t documents);
-MUST_CHECK bool unique_indexes_free_some(struct store *, size_t documents);
+MUST_CHECK bool unique_indexes_free_step(struct store *, size_t documents);
 
 /* ---- Documents that expire (expiring.c) ---- */
 
 /* All zero: none. */
 struct expiring {
-  struct index entries; /* in the order of time; also of dropped documents that are not freed yet */
+  struct record_tree entries; /* in the order of time; also of dropped documents that are not freed yet */
   uint64_t n;           /* documents that expire, without those */
   uint64_t clock_ms;    /* the highest count that the log has brought; 0: none */
 };
@@ -387,9 +389,10 @@ void store_set_forget_revision(struct store *, uint64_t revision);
 
 struct store {
   struct table table;
-  struct index index;       /* of the same records, without those of `dropped` */
-  struct index collections; /* a record for each: no id, and a struct totals (store.c) as its body */
-  struct queue dropped;     /* of struct index: the documents of dropped collections, until they are freed */
+  struct record_tree index;       /* of the same records, without those of `dropped` */
+  struct record_tree collections; /* a record for each: no id, and a struct totals (store.c) as its body */
+  struct queue
+      dropped; /* of struct record_tree: the documents of dropped collections, until they are freed */
   struct keys keys;
   struct declared_indexes indexes;
   struct unique_indexes unique;
@@ -407,7 +410,7 @@ struct store {
 };
 
 struct store_view {
-  struct index index; /* shared with the store and with other views, as far as they still agree */
+  struct record_tree index; /* shared with the store and with other views, as far as they still agree */
   struct keys_view keys;
   struct declared_indexes indexes;
   struct bytes unique; /* the unique indexes, as they stand in an image; owned */
@@ -434,7 +437,8 @@ void store_replace(struct store *, uint64_t hash, struct store_record *old, stru
 void store_remove(struct store *, uint64_t hash, struct store_record *);
 /* False: the collection has no documents. */
 bool store_drop(struct store *, struct slice collection);
-/* As index_run_after(), without tokens. */
-size_t documents_after(const struct index *, const struct index_key *, struct store_record *const **records);
+/* As record_tree_run_after(), without tokens. */
+size_t documents_after(const struct record_tree *, const struct record_key *,
+                       struct store_record *const **records);
 
 #endif

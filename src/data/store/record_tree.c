@@ -16,37 +16,37 @@ enum {
   MERGED_ENTRIES_MAX = ENTRIES_MAX * 3 / 4, /* less than ENTRIES_MAX, so that a merge is not undone at once */
 };
 
-struct index_child {
-  struct index_node *node; /* a reference; never empty */
+struct record_child {
+  struct record_node *node; /* a reference; never empty */
   uint64_t records;        /* below it */
 };
 
-struct index_node {
+struct record_node {
   uint32_t references; /* from parents and roots; only a node that has one may change */
   uint16_t n;          /* entries */
   uint16_t height;     /* 0: a leaf, which owns a reference to each of its records */
   struct store_record *first[ENTRIES_MAX];
-  struct index_child children[]; /* ENTRIES_MAX in an inner node; a leaf is allocated without them */
+  struct record_child children[]; /* ENTRIES_MAX in an inner node; a leaf is allocated without them */
 };
 
 static size_t node_bytes(uint16_t height) {
-  return sizeof(struct index_node) + (height > 0 ? ENTRIES_MAX * sizeof(struct index_child) : 0);
+  return sizeof(struct record_node) + (height > 0 ? ENTRIES_MAX * sizeof(struct record_child) : 0);
 }
 
-static void free_node(struct index_node *node) {
+static void free_node(struct record_node *node) {
   slab_free(SLAB_DOCUMENTS, node, node_bytes(node->height));
 }
 
 /* Nodes lie with the documents: they share their huge pages, and go back to the system as they do. */
-static struct index_node *new_node(uint16_t height) {
-  struct index_node *node = slab_alloc(SLAB_DOCUMENTS, node_bytes(height));
+static struct record_node *new_node(uint16_t height) {
+  struct record_node *node = slab_alloc(SLAB_DOCUMENTS, node_bytes(height));
   node->references = 1;
   node->n = 0;
   node->height = height;
   return node;
 }
 
-static struct index_node *node_ref(struct index_node *node) {
+static struct record_node *node_ref(struct record_node *node) {
   assert(node->references > 0 && node->references < UINT32_MAX);
   node->references++;
   return node;
@@ -54,8 +54,8 @@ static struct index_node *node_ref(struct index_node *node) {
 
 /* ---- Sharing ---- */
 
-static struct index_node *copy_of(const struct index_node *node) {
-  struct index_node *copy = new_node(node->height);
+static struct record_node *copy_of(const struct record_node *node) {
+  struct record_node *copy = new_node(node->height);
   copy->n = node->n;
   memcpy(copy->first, node->first, node->n * sizeof node->first[0]);
   if (node->height > 0) {
@@ -69,21 +69,21 @@ static struct index_node *copy_of(const struct index_node *node) {
 
 /* The node of a reference, made safe to change: if another index can see it, the reference gets a copy. All
  * nodes on the way to it must have been made safe before. */
-static struct index_node *own(struct index_node **reference) {
-  struct index_node *node = *reference;
+static struct record_node *own(struct record_node **reference) {
+  struct record_node *node = *reference;
   if (node->references == 1) return node;
   *reference = copy_of(node);
   node->references--;
   return *reference;
 }
 
-struct index index_share(const struct index *index) {
-  return (struct index){.root = index->root != NULL ? node_ref(index->root) : NULL};
+struct record_tree record_tree_share(const struct record_tree *index) {
+  return (struct record_tree){.root = index->root != NULL ? node_ref(index->root) : NULL};
 }
 
 /* Drops a reference to a node, from its last entry on, until *records is used up. Returns whether that is
  * done; if not, the next call continues. */
-static bool node_unref_some(struct index_node *node, size_t *records) {
+static bool node_unref_step(struct record_node *node, size_t *records) {
   if (node->references > 1) {
     node->references--;
     if (*records > 0) --*records;
@@ -92,7 +92,7 @@ static bool node_unref_some(struct index_node *node, size_t *records) {
   for (; node->n > 0; node->n--) {
     if (*records == 0) return false;
     if (node->height > 0) {
-      if (!node_unref_some(node->children[node->n - 1].node, records)) return false;
+      if (!node_unref_step(node->children[node->n - 1].node, records)) return false;
     } else {
       store_record_unref(node->first[node->n - 1]);
       --*records;
@@ -102,32 +102,32 @@ static bool node_unref_some(struct index_node *node, size_t *records) {
   return true;
 }
 
-bool index_free_some(struct index *index, size_t records) {
+bool record_tree_free_step(struct record_tree *index, size_t records) {
   if (records == 0) records = 1;
-  if (index->root != NULL && !node_unref_some(index->root, &records)) return false;
+  if (index->root != NULL && !node_unref_step(index->root, &records)) return false;
   index->root = NULL;
   return true;
 }
 
-void index_close(struct index *index) {
-  bool done = index_free_some(index, SIZE_MAX);
+void record_tree_close(struct record_tree *index) {
+  bool done = record_tree_free_step(index, SIZE_MAX);
   assert(done);
 }
 
 /* ---- Searching ---- */
 
-static struct index_key key_of(const struct store_record *record) {
-  return (struct index_key){.collection = store_record_collection(record), .id = store_record_id(record)};
+static struct record_key key_of(const struct store_record *record) {
+  return (struct record_key){.collection = store_record_collection(record), .id = store_record_id(record)};
 }
 
-static bool is_after(const struct store_record *record, const struct index_key *key) {
+static bool is_after(const struct store_record *record, const struct record_key *key) {
   int order = slice_compare(store_record_collection(record), key->collection);
   if (order != 0) return order > 0;
   return !key->past_collection && slice_compare(store_record_id(record), key->id) > 0;
 }
 
 /* The number of entries that start at or before the key. */
-static size_t entries_until(const struct index_node *node, const struct index_key *key) {
+static size_t entries_until(const struct record_node *node, const struct record_key *key) {
   size_t low = 0, high = node->n;
   while (low < high) {
     size_t middle = low + (high - low) / 2;
@@ -144,15 +144,15 @@ static size_t entries_until(const struct index_node *node, const struct index_ke
 
 /* The child of an inner node that has the place of the key: the last one that starts no later, or else the
  * first. */
-static size_t child_for(const struct index_node *node, const struct index_key *key) {
+static size_t child_for(const struct record_node *node, const struct record_key *key) {
   size_t n = entries_until(node, key);
   return n > 0 ? n - 1 : 0;
 }
 
 /* The entry of a node that leads to a record of the index. A leaf is searched for the pointer: comparing keys
  * would read other records, which are seldom in the cache. */
-static size_t entry_of(const struct index_node *node, const struct store_record *record,
-                       const struct index_key *key) {
+static size_t entry_of(const struct record_node *node, const struct store_record *record,
+                       const struct record_key *key) {
   if (node->height > 0) return child_for(node, key);
   size_t i = 0;
   while (i < node->n && node->first[i] != record) i++;
@@ -160,10 +160,10 @@ static size_t entry_of(const struct index_node *node, const struct store_record 
   return i;
 }
 
-size_t index_run_after(const struct index *index, const struct index_key *key,
-                       struct store_record *const **records) {
-  const struct index_node *node = index->root;
-  const struct index_node *next = NULL; /* the subtree to the right of the path */
+size_t record_tree_run_after(const struct record_tree *index, const struct record_key *key,
+                             struct store_record *const **records) {
+  const struct record_node *node = index->root;
+  const struct record_node *next = NULL; /* the subtree to the right of the path */
 
   if (node == NULL) return 0;
   while (node->height > 0) {
@@ -180,13 +180,13 @@ size_t index_run_after(const struct index *index, const struct index_key *key,
   return node->n - i;
 }
 
-struct store_record *index_after(const struct index *index, const struct index_key *key) {
+struct store_record *record_tree_after(const struct record_tree *index, const struct record_key *key) {
   struct store_record *const *records;
-  return index_run_after(index, key, &records) > 0 ? records[0] : NULL;
+  return record_tree_run_after(index, key, &records) > 0 ? records[0] : NULL;
 }
 
-uint64_t index_rank(const struct index *index, const struct index_key *key) {
-  const struct index_node *node = index->root;
+uint64_t record_tree_rank(const struct record_tree *index, const struct record_key *key) {
+  const struct record_node *node = index->root;
   uint64_t rank = 0;
 
   if (node == NULL) return 0;
@@ -198,9 +198,10 @@ uint64_t index_rank(const struct index *index, const struct index_key *key) {
   return rank + entries_until(node, key);
 }
 
-struct store_record *index_find(const struct index *index, struct slice collection, struct slice id) {
-  const struct index_key key = {.collection = collection, .id = id};
-  const struct index_node *node = index->root;
+struct store_record *record_tree_find(const struct record_tree *index, struct slice collection,
+                                      struct slice id) {
+  const struct record_key key = {.collection = collection, .id = id};
+  const struct record_node *node = index->root;
   if (node == NULL) return NULL;
   while (node->height > 0) node = node->children[child_for(node, &key)].node;
   struct store_record *record = node->first[child_for(node, &key)];
@@ -209,34 +210,36 @@ struct store_record *index_find(const struct index *index, struct slice collecti
   return is_it ? record : NULL;
 }
 
-struct store_record *index_after_in(const struct index *index, struct slice collection, struct slice after) {
-  struct index_key key = {.collection = collection, .id = after};
-  struct store_record *record = index_after(index, &key);
+struct store_record *record_tree_after_in(const struct record_tree *index, struct slice collection,
+                                          struct slice after) {
+  struct record_key key = {.collection = collection, .id = after};
+  struct store_record *record = record_tree_after(index, &key);
   return record != NULL && slice_equal(store_record_collection(record), collection) ? record : NULL;
 }
 
-uint64_t index_count(const struct index *index, struct slice collection) {
-  struct index_key first = {.collection = collection};
-  struct index_key last = {.collection = collection, .past_collection = true};
-  return index_rank(index, &last) - index_rank(index, &first);
+uint64_t record_tree_count(const struct record_tree *index, struct slice collection) {
+  struct record_key first = {.collection = collection};
+  struct record_key last = {.collection = collection, .past_collection = true};
+  return record_tree_rank(index, &last) - record_tree_rank(index, &first);
 }
 
 /* ---- By place ---- */
 
-static uint64_t records_in(const struct index_node *node) {
+static uint64_t records_in(const struct record_node *node) {
   uint64_t records = 0;
   if (node->height == 0) return node->n;
   for (size_t i = 0; i < node->n; i++) records += node->children[i].records;
   return records;
 }
 
-uint64_t index_records(const struct index *index) {
+uint64_t record_tree_records(const struct record_tree *index) {
   return index->root != NULL ? records_in(index->root) : 0;
 }
 
-size_t index_run_at(const struct index *index, uint64_t place, struct store_record *const **records) {
-  const struct index_node *node = index->root;
-  if (place >= index_records(index)) return 0;
+size_t record_tree_run_at(const struct record_tree *index, uint64_t place,
+                          struct store_record *const **records) {
+  const struct record_node *node = index->root;
+  if (place >= record_tree_records(index)) return 0;
   while (node->height > 0) {
     size_t i = 0;
     while (place >= node->children[i].records) place -= node->children[i++].records;
@@ -249,7 +252,7 @@ size_t index_run_at(const struct index *index, uint64_t place, struct store_reco
 /* ---- Changing one node ---- */
 
 /* Moves n entries, within one node or between two of one height; node.n is the caller's part. */
-static void move_entries(struct index_node *to, size_t to_at, struct index_node *from, size_t from_at,
+static void move_entries(struct record_node *to, size_t to_at, struct record_node *from, size_t from_at,
                          size_t n) {
   memmove(to->first + to_at, from->first + from_at, n * sizeof to->first[0]);
   if (to->height > 0) memmove(to->children + to_at, from->children + from_at, n * sizeof to->children[0]);
@@ -257,8 +260,8 @@ static void move_entries(struct index_node *to, size_t to_at, struct index_node 
 
 /* Opens a place for one entry at `at` and points *node and *at to it. If there was no room, the node is
  * split, and the new node to its right is returned; else NULL. `last`: the node is the last of its height. */
-static struct index_node *open_entry(struct index_node **node, size_t *at, bool last) {
-  struct index_node *right = NULL;
+static struct record_node *open_entry(struct record_node **node, size_t *at, bool last) {
+  struct record_node *right = NULL;
 
   if ((*node)->n == ENTRIES_MAX) {
     /* Ids are often made in ascending order, so a full node at the end of the index stays full. Anywhere else
@@ -278,39 +281,39 @@ static struct index_node *open_entry(struct index_node **node, size_t *at, bool 
   return right;
 }
 
-static void close_entry(struct index_node *node, size_t at) {
+static void close_entry(struct record_node *node, size_t at) {
   node->n--;
   move_entries(node, at, node, at + 1, node->n - at);
 }
 
-static void set_child(struct index_node *node, size_t at, struct index_node *child) {
+static void set_child(struct record_node *node, size_t at, struct record_node *child) {
   node->first[at] = child->first[0];
-  node->children[at] = (struct index_child){child, records_in(child)};
+  node->children[at] = (struct record_child){child, records_in(child)};
 }
 
 /* ---- Inserting and replacing ---- */
 
 /* As entries_until(). Ids are often made in ascending order, and an image has them so: at the end of the
  * index one comparison is tried first. */
-static size_t entries_before_new(const struct index_node *node, const struct index_key *key, bool last) {
+static size_t entries_before_new(const struct record_node *node, const struct record_key *key, bool last) {
   if (last && node->n > 0 && !is_after(node->first[node->n - 1], key)) return node->n;
   return entries_until(node, key);
 }
 
 /* Returns the node that was split off to the right of this one, or NULL. `last` as in open_entry(). The node
  * is safe to change. */
-static struct index_node *insert(struct index_node *node, struct store_record *record,
-                                 const struct index_key *key, bool last) {
+static struct record_node *insert(struct record_node *node, struct store_record *record,
+                                  const struct record_key *key, bool last) {
   size_t at = entries_before_new(node, key, last);
   if (node->height == 0) {
-    struct index_node *right = open_entry(&node, &at, last);
+    struct record_node *right = open_entry(&node, &at, last);
     node->first[at] = record;
     return right;
   }
 
   const size_t i = at > 0 ? at - 1 : 0;
-  struct index_node *child = own(&node->children[i].node);
-  struct index_node *split_off = insert(child, record, key, last && i + 1 == node->n);
+  struct record_node *child = own(&node->children[i].node);
+  struct record_node *split_off = insert(child, record, key, last && i + 1 == node->n);
   if (split_off == NULL) {
     node->first[i] = child->first[0];
     node->children[i].records++;
@@ -319,16 +322,16 @@ static struct index_node *insert(struct index_node *node, struct store_record *r
 
   set_child(node, i, child);
   at = i + 1;
-  struct index_node *right = open_entry(&node, &at, last);
+  struct record_node *right = open_entry(&node, &at, last);
   set_child(node, at, split_off);
   return right;
 }
 
-void index_insert(struct index *index, struct store_record *record) {
-  struct index_key key = key_of(record);
+void record_tree_insert(struct record_tree *index, struct store_record *record) {
+  struct record_key key = key_of(record);
 
   if (index->root == NULL) index->root = new_node(0);
-  struct index_node *left = own(&index->root), *right = insert(left, record, &key, true);
+  struct record_node *left = own(&index->root), *right = insert(left, record, &key, true);
   if (right != NULL) {
     index->root = new_node((uint16_t)(left->height + 1));
     index->root->n = 2;
@@ -337,13 +340,13 @@ void index_insert(struct index *index, struct store_record *record) {
   }
 }
 
-void index_replace(struct index *index, struct store_record *old, struct store_record *record) {
-  struct index_key key = key_of(old);
-  struct index_node **reference = &index->root;
+void record_tree_replace(struct record_tree *index, struct store_record *old, struct store_record *record) {
+  struct record_key key = key_of(old);
+  struct record_node **reference = &index->root;
 
   assert(index->root != NULL);
   for (;;) {
-    struct index_node *node = own(reference);
+    struct record_node *node = own(reference);
     size_t i = entry_of(node, old, &key);
     if (node->first[i] == old) node->first[i] = record;
     if (node->height == 0) {
@@ -354,21 +357,21 @@ void index_replace(struct index *index, struct store_record *old, struct store_r
   }
 }
 
-void index_insert_entry(struct index *index, struct slice key, struct slice id) {
+void record_tree_insert_entry(struct record_tree *index, struct slice key, struct slice id) {
   struct store_record *entry = record_new(key.n, id.n, 0, false);
   memcpy(entry->data, key.at, key.n);
   memcpy(entry->data + key.n, id.at, id.n);
-  index_insert(index, entry);
+  record_tree_insert(index, entry);
 }
 
 /* ---- Removing ---- */
 
 /* Merges child i + 1 into child i, if both exist and fit into one node. */
-static void merge(struct index_node *node, size_t i) {
+static void merge(struct record_node *node, size_t i) {
   if (i + 1 >= node->n) return;
   if (node->children[i].node->n + node->children[i + 1].node->n > MERGED_ENTRIES_MAX) return;
 
-  struct index_node *left = own(&node->children[i].node), *right = own(&node->children[i + 1].node);
+  struct record_node *left = own(&node->children[i].node), *right = own(&node->children[i + 1].node);
   move_entries(left, left->n, right, 0, right->n);
   left->n = (uint16_t)(left->n + right->n);
   free_node(right);
@@ -377,7 +380,8 @@ static void merge(struct index_node *node, size_t i) {
 }
 
 /* May leave the node itself empty. */
-static void remove_below(struct index_node *node, struct store_record *record, const struct index_key *key) {
+static void remove_below(struct record_node *node, struct store_record *record,
+                         const struct record_key *key) {
   size_t i = entry_of(node, record, key);
   if (node->height == 0) {
     close_entry(node, i);
@@ -385,7 +389,7 @@ static void remove_below(struct index_node *node, struct store_record *record, c
     return;
   }
 
-  struct index_node *child = own(&node->children[i].node);
+  struct record_node *child = own(&node->children[i].node);
   remove_below(child, record, key);
   if (child->n == 0) {
     free_node(child);
@@ -399,35 +403,35 @@ static void remove_below(struct index_node *node, struct store_record *record, c
 }
 
 /* Removes the levels at the top that have only one child. */
-static void lower_root(struct index *index) {
+static void lower_root(struct record_tree *index) {
   while (index->root->height > 0 && index->root->n == 1) {
-    struct index_node *root = own(&index->root);
+    struct record_node *root = own(&index->root);
     index->root = root->children[0].node;
     free_node(root);
   }
 }
 
-void index_remove(struct index *index, struct store_record *record) {
-  struct index_key key = key_of(record);
+void record_tree_remove(struct record_tree *index, struct store_record *record) {
+  struct record_key key = key_of(record);
 
   assert(index->root != NULL);
   remove_below(own(&index->root), record, &key);
   lower_root(index);
-  if (index->root->n == 0) index_close(index);
+  if (index->root->n == 0) record_tree_close(index);
 }
 
-void index_remove_entry(struct index *index, struct slice key, struct slice id) {
-  struct store_record *entry = index_find(index, key, id);
+void record_tree_remove_entry(struct record_tree *index, struct slice key, struct slice id) {
+  struct store_record *entry = record_tree_find(index, key, id);
   assert(entry != NULL);
-  index_remove(index, entry);
+  record_tree_remove(index, entry);
 }
 
 /* ---- Cutting a range out ---- */
 
 /* Moves the records of the places [from, to) below a node to a new node of the same height. They are some of
  * its records, but not all. The node is safe to change. */
-static struct index_node *cut(struct index_node *node, uint64_t from, uint64_t to) {
-  struct index_node *taken = new_node(node->height);
+static struct record_node *cut(struct record_node *node, uint64_t from, uint64_t to) {
+  struct record_node *taken = new_node(node->height);
   size_t kept = 0, seam = 0;
   uint64_t end = 0;
   for (size_t i = 0; i < node->n; i++) {
@@ -438,7 +442,7 @@ static struct index_node *cut(struct index_node *node, uint64_t from, uint64_t t
       continue;
     }
     if (from < end && begin < to) {
-      struct index_node *child = own(&node->children[i].node);
+      struct record_node *child = own(&node->children[i].node);
       set_child(taken, taken->n++, cut(child, from > begin ? from - begin : 0, to - begin));
       set_child(node, i, child);
     }
@@ -453,11 +457,11 @@ static struct index_node *cut(struct index_node *node, uint64_t from, uint64_t t
   return taken;
 }
 
-struct index index_cut(struct index *index, struct slice collection) {
-  const uint64_t from = index_rank(index, &(struct index_key){.collection = collection});
-  const uint64_t n = index_count(index, collection);
-  struct index taken = {0};
-  if (n == index_records(index)) {
+struct record_tree record_tree_cut(struct record_tree *index, struct slice collection) {
+  const uint64_t from = record_tree_rank(index, &(struct record_key){.collection = collection});
+  const uint64_t n = record_tree_count(index, collection);
+  struct record_tree taken = {0};
+  if (n == record_tree_records(index)) {
     taken = *index;
     index->root = NULL;
   } else if (n > 0) {

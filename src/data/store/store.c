@@ -15,21 +15,22 @@ struct store *store_new(const uint8_t key[STORE_HASH_KEY_BYTES]) {
   memcpy(store->keys.hash_key, key, STORE_HASH_KEY_BYTES);
   store->indexes.budget.bytes = UINT64_MAX;
   store->indexes.scans = QUEUE_OF(struct document_scan);
-  store->dropped = QUEUE_OF(struct index);
+  store->dropped = QUEUE_OF(struct record_tree);
   store->unique.discarded = QUEUE_OF(struct table *);
   return store;
 }
 
-bool store_free_some(struct store *store, size_t records) {
+bool store_free_step(struct store *store, size_t records) {
   if (!keys_free_step(&store->keys, records / RECORDS_PER_KEYS_CHUNK + 1)) return false;
-  if (!unique_indexes_free_some(store, records)) return false;
+  if (!unique_indexes_free_step(store, records)) return false;
   declared_indexes_end_scans(&store->indexes);
-  if (!declared_indexes_free_some(&store->indexes, records)) return false;
-  if (!index_free_some(&store->expiring.entries, records)) return false;
-  if (!index_free_some(&store->index, records)) return false;
-  if (!index_free_some(&store->collections, records)) return false;
-  for (struct index *dropped; (dropped = queue_at(&store->dropped, 0)) != NULL; queue_pop(&store->dropped))
-    if (!index_free_some(dropped, records)) return false;
+  if (!declared_indexes_free_step(&store->indexes, records)) return false;
+  if (!record_tree_free_step(&store->expiring.entries, records)) return false;
+  if (!record_tree_free_step(&store->index, records)) return false;
+  if (!record_tree_free_step(&store->collections, records)) return false;
+  for (struct record_tree *dropped; (dropped = queue_at(&store->dropped, 0)) != NULL;
+       queue_pop(&store->dropped))
+    if (!record_tree_free_step(dropped, records)) return false;
   queue_close(&store->dropped);
   table_close(&store->table);
   deletions_close(&store->deletions);
@@ -39,7 +40,7 @@ bool store_free_some(struct store *store, size_t records) {
 
 void store_free(struct store *store) {
   if (store == NULL) return;
-  bool done = store_free_some(store, SIZE_MAX);
+  bool done = store_free_step(store, SIZE_MAX);
   assert(done);
 }
 
@@ -221,25 +222,25 @@ static void count_change(struct store *store, const struct store_record *old, st
   store->bytes += change.bytes;
   store->expiring.n += change.expiring;
 
-  struct store_record *entry = index_find(&store->collections, collection, (struct slice){0});
+  struct store_record *entry = record_tree_find(&store->collections, collection, (struct slice){0});
   struct totals totals = {0};
   if (entry != NULL) {
     totals = totals_of(entry);
   } else {
     entry = record_new(collection.n, 0, sizeof totals, false);
     memcpy(entry->data, collection.at, collection.n);
-    index_insert(&store->collections, entry);
+    record_tree_insert(&store->collections, entry);
   }
   state_hash_add(&totals.hash, change.hash);
   totals.bytes += change.bytes;
   totals.expiring += change.expiring;
   memcpy(entry->data + collection.n, &totals, sizeof totals); /* no view shares this tree */
-  if (totals.bytes == 0) index_remove(&store->collections, entry);
+  if (totals.bytes == 0) record_tree_remove(&store->collections, entry);
 }
 
 void store_insert(struct store *store, uint64_t hash, struct store_record *record) {
   table_insert(&store->table, hash, record);
-  index_insert(&store->index, record);
+  record_tree_insert(&store->index, record);
   declared_indexes_apply_write(&store->indexes, NULL, record);
   expiring_change(&store->expiring, NULL, record);
   count_change(store, NULL, record);
@@ -252,7 +253,7 @@ void store_replace(struct store *store, uint64_t hash, struct store_record *old,
   declared_indexes_apply_write(&store->indexes, old, record);
   expiring_change(&store->expiring, old, record);
   table_replace(&store->table, hash, old, record);
-  index_replace(&store->index, old, record);
+  record_tree_replace(&store->index, old, record);
 }
 
 void store_remove(struct store *store, uint64_t hash, struct store_record *old) {
@@ -261,25 +262,25 @@ void store_remove(struct store *store, uint64_t hash, struct store_record *old) 
   declared_indexes_apply_write(&store->indexes, old, NULL);
   expiring_change(&store->expiring, old, NULL);
   table_remove(&store->table, hash, old);
-  index_remove(&store->index, old);
+  record_tree_remove(&store->index, old);
 }
 
 /* ---- Dropping a collection ---- */
 
 bool store_drop(struct store *store, struct slice collection) {
-  struct store_record *entry = index_find(&store->collections, collection, (struct slice){0});
+  struct store_record *entry = record_tree_find(&store->collections, collection, (struct slice){0});
   if (entry == NULL) return false;
   const struct totals totals = totals_of(entry);
-  const struct index documents = index_cut(&store->index, collection);
-  *(struct index *)queue_push(&store->dropped) = documents;
-  store->documents -= index_records(&documents);
+  const struct record_tree documents = record_tree_cut(&store->index, collection);
+  *(struct record_tree *)queue_push(&store->dropped) = documents;
+  store->documents -= record_tree_records(&documents);
   store->bytes -= totals.bytes;
   store->outdated_bytes += totals.bytes;
   store->expiring.n -= totals.expiring;
   state_hash_subtract(&store->state_hash, totals.hash);
   declared_indexes_clear_entries(&store->indexes, collection);
   unique_indexes_clear(store, collection);
-  index_remove(&store->collections, entry);
+  record_tree_remove(&store->collections, entry);
   return true;
 }
 
@@ -287,17 +288,17 @@ bool store_is_busy(const struct store *store) {
   return store->dropped.n > 0 || store->unique.discarded.n > 0;
 }
 
-bool store_go_on(struct store *store, size_t documents) {
+bool store_step(struct store *store, size_t documents) {
   enum { BYTES_LIKE_ONE_DOCUMENT = 4096 }; /* a long document takes longer: its pages go back to the system */
   size_t done = 0;
-  for (struct index *dropped; (dropped = queue_at(&store->dropped, 0)) != NULL;) {
+  for (struct record_tree *dropped; (dropped = queue_at(&store->dropped, 0)) != NULL;) {
     if (done > 0 && done >= documents) return false;
-    struct store_record *record = index_after(dropped, &(struct index_key){0});
+    struct store_record *record = record_tree_after(dropped, &(struct record_key){0});
     const uint64_t hash = table_hash(&store->table, store_record_collection(record), store_record_id(record));
     done += 1 + record->expires + record_bytes(record) / BYTES_LIKE_ONE_DOCUMENT;
     expiring_change(&store->expiring, record, NULL);
     table_remove(&store->table, hash, record);
-    index_remove(dropped, record);
+    record_tree_remove(dropped, record);
     if (dropped->root == NULL) queue_pop(&store->dropped);
   }
   return unique_indexes_free_tables(&store->unique, documents > done ? documents - done : 0);
@@ -309,7 +310,7 @@ struct store_record *store_find(const struct store *store, uint64_t hash, struct
                                 struct slice id) {
   struct store_record *record = table_find(&store->table, hash, collection, id);
   /* The table has dropped documents until they are freed. The tree is slower, but has none of them. */
-  return record != NULL && store->dropped.n > 0 ? index_find(&store->index, collection, id) : record;
+  return record != NULL && store->dropped.n > 0 ? record_tree_find(&store->index, collection, id) : record;
 }
 
 struct store_record *store_get(const struct store *store, struct slice collection, struct slice id) {
@@ -318,33 +319,33 @@ struct store_record *store_get(const struct store *store, struct slice collectio
 }
 
 struct store_record *store_after(const struct store *store, struct slice collection, struct slice after) {
-  return index_after_in(&store->index, collection, after);
+  return record_tree_after_in(&store->index, collection, after);
 }
 
-size_t documents_after(const struct index *index, const struct index_key *key,
+size_t documents_after(const struct record_tree *index, const struct record_key *key,
                        struct store_record *const **records) {
-  size_t n = index_run_after(index, key, records);
+  size_t n = record_tree_run_after(index, key, records);
   while (n > 0 && collection_is_tokens(store_record_collection((*records)[n - 1]))) n--;
   return n;
 }
 
 size_t store_records_after(const struct store *store, struct slice collection, struct slice id,
                            struct store_record *const **records) {
-  const struct index_key key = {.collection = collection, .id = id};
+  const struct record_key key = {.collection = collection, .id = id};
   return documents_after(&store->index, &key, records);
 }
 
 uint64_t store_count(const struct store *store, struct slice collection) {
-  return index_count(&store->index, collection);
+  return record_tree_count(&store->index, collection);
 }
 
 bool store_collection_after(const struct store *store, struct slice after, struct slice *name,
                             uint64_t *count) {
-  const struct index_key key = {.collection = after, .past_collection = true};
+  const struct record_key key = {.collection = after, .past_collection = true};
   struct store_record *const *records;
   if (documents_after(&store->index, &key, &records) == 0) return false;
   *name = store_record_collection(records[0]);
-  *count = index_count(&store->index, *name);
+  *count = record_tree_count(&store->index, *name);
   return true;
 }
 

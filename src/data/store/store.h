@@ -37,7 +37,7 @@ struct store *store_new(const uint8_t key[STORE_HASH_KEY_BYTES]);
 void store_free(struct store *); /* NULL is fine */
 /* Frees the store in slices of about `records` records, and at least one. Returns whether all is done; the
  * store no longer exists then. After the first call the store must not be used for anything else. */
-MUST_CHECK bool store_free_some(struct store *, size_t records);
+MUST_CHECK bool store_free_step(struct store *, size_t records);
 
 /* Tells whether a store keeps the body of that version of a document. */
 struct store_body_filter {
@@ -141,11 +141,11 @@ MUST_CHECK int store_apply_in_steps(struct store *, uint64_t index, const void *
 bool store_condition_holds(const struct command *, const struct store_record *current);
 
 /* A drop takes one short step, however large the collection is. Only the memory of its documents stays in
- * use: the store is busy until store_go_on() has freed it, about `documents` at a time and at least one. That
+ * use: the store is busy until store_step() has freed it, about `documents` at a time and at least one. That
  * function returns whether all is done. The table of a unique index is freed in the same way. A busy store
  * can be used like any other. */
 bool store_is_busy(const struct store *);
-bool store_go_on(struct store *, size_t documents);
+bool store_step(struct store *, size_t documents);
 
 /* ---- Reading ---- */
 

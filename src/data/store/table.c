@@ -113,14 +113,14 @@ void *table_search(const struct table *t, uint64_t hash, bool (*matches)(const v
 }
 
 static bool record_has_key(const void *record, const void *wanted) {
-  const struct index_key *key = wanted;
+  const struct record_key *key = wanted;
   return slice_equal(store_record_id(record), key->id) &&
          slice_equal(store_record_collection(record), key->collection);
 }
 
 struct store_record *table_find(const struct table *t, uint64_t hash, struct slice collection,
                                 struct slice id) {
-  return search(t, hash, record_has_key, &(struct index_key){.collection = collection, .id = id});
+  return search(t, hash, record_has_key, &(struct record_key){.collection = collection, .id = id});
 }
 
 void table_insert(struct table *t, uint64_t hash, void *item) {

@@ -316,12 +316,12 @@ void unique_indexes_forget_deleted_ids(struct store *store) {
   for (size_t i = 0; i < store->unique.n; i++) {
     struct unique_index *u = &store->unique.all[i];
     const struct slice collection = declaration_collection(u->declaration);
-    const struct index_key cursor = {.collection = collection, .id = slice_of_bytes(&u->cursor)};
-    const uint64_t passed = index_rank(&store->index, &cursor);
+    const struct record_key cursor = {.collection = collection, .id = slice_of_bytes(&u->cursor)};
+    const uint64_t passed = record_tree_rank(&store->index, &cursor);
     struct store_record *const *last;
     state_hash_subtract(&store->state_hash, index_state_hash(u));
     u->cursor.n = 0;
-    if (passed > 0 && index_run_at(&store->index, passed - 1, &last) > 0 &&
+    if (passed > 0 && record_tree_run_at(&store->index, passed - 1, &last) > 0 &&
         slice_equal(store_record_collection(*last), collection))
       bytes_append_slice(&u->cursor, store_record_id(*last));
     state_hash_add(&store->state_hash, index_state_hash(u));
@@ -341,9 +341,9 @@ static void check_documents(struct store *store, struct unique_index *u, size_t 
   const struct slice collection = declaration_collection(u->declaration);
   size_t done = 0;
   while (u->unchecked > 0 && done < work) {
-    const struct index_key key = {.collection = collection, .id = slice_of_bytes(&u->cursor)};
+    const struct record_key key = {.collection = collection, .id = slice_of_bytes(&u->cursor)};
     struct store_record *const *documents;
-    const size_t n = index_run_after(&store->index, &key, &documents);
+    const size_t n = record_tree_run_after(&store->index, &key, &documents);
     size_t i = 0;
     assert(n > 0); /* the unchecked documents are behind the cursor */
     for (; i < n && u->unchecked > 0 && done < work; i++, done++) {
@@ -517,7 +517,7 @@ bool unique_indexes_free_tables(struct unique_indexes *m, size_t documents) {
   return true;
 }
 
-bool unique_indexes_free_some(struct store *store, size_t documents) {
+bool unique_indexes_free_step(struct store *store, size_t documents) {
   struct unique_indexes *m = &store->unique;
   while (m->n > 0) remove_index(store, &m->all[m->n - 1]);
   if (!unique_indexes_free_tables(m, documents)) return false;

@@ -8,7 +8,7 @@
 
 static struct store_view *take(const struct store *store, bool with_index_contents) {
   struct store_view *view = memory_alloc(sizeof *view);
-  *view = (struct store_view){.index = index_share(&store->index),
+  *view = (struct store_view){.index = record_tree_share(&store->index),
                               .indexes = declared_indexes_share(&store->indexes, with_index_contents),
                               .numbers = {.revision = store->revision,
                                           .documents = store->documents,
@@ -32,10 +32,10 @@ struct store_view *store_view_take_documents(const struct store *store) {
   return take(store, true);
 }
 
-bool store_view_free_some(struct store_view *view, size_t records) {
+bool store_view_free_step(struct store_view *view, size_t records) {
   if (!keys_view_free_step(&view->keys, records / RECORDS_PER_KEYS_CHUNK + 1)) return false;
-  if (!declared_indexes_free_some(&view->indexes, records)) return false;
-  if (!index_free_some(&view->index, records)) return false;
+  if (!declared_indexes_free_step(&view->indexes, records)) return false;
+  if (!record_tree_free_step(&view->index, records)) return false;
   bytes_close(&view->unique);
   free(view);
   return true;
@@ -43,7 +43,7 @@ bool store_view_free_some(struct store_view *view, size_t records) {
 
 void store_view_free(struct store_view *view) {
   if (view == NULL) return;
-  bool done = store_view_free_some(view, SIZE_MAX);
+  bool done = store_view_free_step(view, SIZE_MAX);
   assert(done);
 }
 
@@ -51,39 +51,39 @@ void store_view_free(struct store_view *view) {
 
 size_t store_view_records(const struct store_view *view, const struct store_record *after,
                           struct store_record *const **records) {
-  struct index_key key = {0}; /* before all of them */
+  struct record_key key = {0}; /* before all of them */
   if (after != NULL)
-    key = (struct index_key){.collection = store_record_collection(after), .id = store_record_id(after)};
+    key = (struct record_key){.collection = store_record_collection(after), .id = store_record_id(after)};
   return documents_after(&view->index, &key, records);
 }
 
 size_t store_view_records_after(const struct store_view *view, struct slice collection, struct slice id,
                                 struct store_record *const **records) {
-  const struct index_key key = {.collection = collection, .id = id};
+  const struct record_key key = {.collection = collection, .id = id};
   return documents_after(&view->index, &key, records);
 }
 
 struct store_record *store_view_after(const struct store_view *view, struct slice collection,
                                       struct slice after) {
-  return index_after_in(&view->index, collection, after);
+  return record_tree_after_in(&view->index, collection, after);
 }
 
 uint64_t store_view_count(const struct store_view *view, struct slice collection) {
-  return index_count(&view->index, collection);
+  return record_tree_count(&view->index, collection);
 }
 
 struct store_record *store_view_get(const struct store_view *view, struct slice collection, struct slice id) {
-  return index_find(&view->index, collection, id);
+  return record_tree_find(&view->index, collection, id);
 }
 
 uint64_t store_view_total(const struct store_view *view) {
-  return view->numbers.documents - index_count(&view->index, slice_of(TOKENS_COLLECTION));
+  return view->numbers.documents - record_tree_count(&view->index, slice_of(TOKENS_COLLECTION));
 }
 
 const struct store_numbers *store_view_numbers(const struct store_view *view) {
   return &view->numbers;
 }
 
-const struct index *store_view_documents(const struct store_view *view) {
+const struct record_tree *store_view_documents(const struct store_view *view) {
   return &view->index;
 }

@@ -19,7 +19,7 @@
 struct store_view;
 
 /* Takes a view for an image. The caller owns it, and releases it with store_view_free() or
- * store_view_free_some(). Never NULL. */
+ * store_view_free_step(). Never NULL. */
 struct store_view *store_view_take(const struct store *);
 /* Takes a view for a list: without the idempotency keys, but with the contents of the indexes.
  * Lists may come thousands of times a second. Images live so long that writes would copy most of an index for
@@ -29,7 +29,7 @@ struct store_view *store_view_take_documents(const struct store *);
 void store_view_free(struct store_view *);
 /* Does the same in slices of about `records` records, and at least one. Returns whether all is done; the view
  * no longer exists then. After the first call the view must not be used for anything else. */
-MUST_CHECK bool store_view_free_some(struct store_view *, size_t records);
+MUST_CHECK bool store_view_free_step(struct store_view *, size_t records);
 
 /* The values of store_revision(), store_documents(), store_idempotency_key_count(), store_bytes() and
  * store_state_hash() when the view was taken. */
@@ -61,21 +61,21 @@ struct store_record *store_view_get(const struct store_view *, struct slice coll
 /* ---- Ranks ---- */
 
 /* A tree of records, in the order of (collection, id). */
-struct index;
+struct record_tree;
 /* The tree of all documents. It lives as long as the view. */
-const struct index *store_view_documents(const struct store_view *);
+const struct record_tree *store_view_documents(const struct store_view *);
 
 /* A point in the order, which need not be that of a record. */
-struct index_key {
+struct record_key {
   struct slice collection; /* not owned */
   struct slice id;         /* not owned; empty: before the first record of the collection */
   bool past_collection;    /* after the last record of the collection; `id` does not matter */
 };
 /* The number of records at or before the key. */
-uint64_t index_rank(const struct index *, const struct index_key *);
-uint64_t index_records(const struct index *); /* their number */
+uint64_t record_tree_rank(const struct record_tree *, const struct record_key *);
+uint64_t record_tree_records(const struct record_tree *); /* their number */
 /* Sets *records to the records from that place on, the first being 0, that lie in one leaf of the tree.
  * Returns their number, 0 at the end. The array is valid until the index is changed or closed. */
-size_t index_run_at(const struct index *, uint64_t place, struct store_record *const **records);
+size_t record_tree_run_at(const struct record_tree *, uint64_t place, struct store_record *const **records);
 
 #endif

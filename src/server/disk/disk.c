@@ -176,7 +176,7 @@ int disk_tidy(struct disk *disk, struct disk_fault *fault) {
   return error;
 }
 
-int disk_tidy_some(struct disk *disk, uint64_t bytes, bool *is_done, struct disk_fault *fault) {
+int disk_tidy_step(struct disk *disk, uint64_t bytes, bool *is_done, struct disk_fault *fault) {
   enum { FILE_BYTES_MIN = 256 * 1024 }; /* a rename or a small file counts as this much */
   const struct files *files = disk->files;
   /* The next segment comes first. Where there is no room for it, all is released at once. */
@@ -219,7 +219,7 @@ static enum forget_remainder look_for_hidden_files(struct disk *disk) {
 }
 
 /* Deleting gigabytes takes seconds, and all nodes would stop writing at once. So the first call leaves the
- * files to disk_tidy_some(). The call that finds it finished deletes what is left, and syncs the folders, so
+ * files to disk_tidy_step(). The call that finds it finished deletes what is left, and syncs the folders, so
  * that a power cut brings nothing back. An unfinished snapshot is no concern: the installed one has replaced
  * any that is older. */
 static int forget(struct disk *disk, uint64_t index, struct disk_fault *fault) {

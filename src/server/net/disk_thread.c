@@ -422,7 +422,7 @@ static void run(void *argument) {
       begun_ns = uv_hrtime();
       error = t->forgets
                   ? 0
-                  : disk_tidy_some(t->disk, TIDIED_BYTES_MIN + 2 * t->untidied_bytes, &is_tidy, &fault);
+                  : disk_tidy_step(t->disk, TIDIED_BYTES_MIN + 2 * t->untidied_bytes, &is_tidy, &fault);
       if (error != 0 && error != CORACLE_EFULL) heed_failure(t, &fault);
       set_full(t, error == CORACLE_EFULL,
                &fault); /* full until another segment has room, not only the one in use */

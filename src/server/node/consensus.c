@@ -25,7 +25,7 @@ enum {
 /* Tells the other modules which replica there is, and whether its core was started. */
 static void tell_rooms(struct node *node) {
   peers_set_core(node->peers, node->replica, node->member);
-  clients_set_replica(node->clients, node->replica);
+  connections_set_replica(node->connections, node->replica);
 }
 
 void consensus_start(struct node *node) {
@@ -164,7 +164,7 @@ static void carry_out(struct node *node, const struct coracle_raft_effects *effe
     struct coracle_raft_status status;
     node_status(node, &status);
     if (status.role != CORACLE_RAFT_LEADER) peers_close_followers(node->peers);
-    clients_leader_is(node->clients, node_view(node), status.leader);
+    connections_leader_is(node->connections, node_view(node), status.leader);
     consensus_take_upgraded(node);
   }
   if (effects->role_changed || new_members || committed) consensus_changed(node);
@@ -234,7 +234,7 @@ static bool answer_results(struct node *node) {
   while (replica_next_result(node->replica, &result)) {
     if (view == NULL) view = node_view(node);
     log_drop(node, &result);
-    clients_result(node->clients, view, &result);
+    connections_result(node->connections, view, &result);
   }
   if (view != NULL) consensus_take_upgraded(node);
   return view != NULL;
@@ -243,7 +243,7 @@ static bool answer_results(struct node *node) {
 void consensus_abandon(struct node *node) {
   do { /* an answer may let the next request of its connection in */
     replica_abandon(node->replica);
-    clients_abandon(node->clients, node_view(node));
+    connections_abandon(node->connections, node_view(node));
   } while (answer_results(node));
 }
 
@@ -487,7 +487,7 @@ static void lose_leader(struct node *node, const struct peers_event *event) {
   join_stream_ended(node->join, &situation, node->outbox.now_ms);
   /* One of the hosts has another address now, or was cut off. The connections for writes are as dead as the
    * stream, even if the leader leads on. */
-  if (event->is_silent) clients_leader_is(node->clients, node_view(node), 0);
+  if (event->is_silent) connections_leader_is(node->connections, node_view(node), 0);
 }
 
 void consensus_heed(struct node *node, struct peers_event *event) {
@@ -514,7 +514,8 @@ void consensus_heed(struct node *node, struct peers_event *event) {
       if (node->stop_deadline_ms != 0) peers_say_farewell(node->peers); /* the next leader has not heard it */
     }
     tell_link_up(node, event->peer);
-    if (event->is_again) clients_leader_is(node->clients, node_view(node), 0); /* as in lose_leader() */
+    if (event->is_again)
+      connections_leader_is(node->connections, node_view(node), 0); /* as in lose_leader() */
     return;
   case PEERS_LINK_DOWN:
     consensus_step(node, &down);
@@ -528,9 +529,9 @@ void consensus_heed(struct node *node, struct peers_event *event) {
     return;
   case PEERS_WRITES_UP:
     if (event->is_follower)
-      clients_serve_follower(node->clients, event->stream);
+      connections_serve_follower(node->connections, event->stream);
     else
-      clients_offer_leader(node->clients, event->stream, event->peer);
+      connections_offer_leader(node->connections, event->stream, event->peer);
     return;
   }
 }
@@ -546,7 +547,7 @@ void consensus_heed_paused(struct node *node) {
 }
 
 void consensus_take_upgraded(struct node *node) {
-  for (struct node_stream *stream; (stream = clients_next_upgraded(node->clients)) != NULL;) {
+  for (struct node_stream *stream; (stream = connections_next_upgraded(node->connections)) != NULL;) {
     node->view_is_shared = false;
     peers_accept(node->peers, stream);
     consensus_heed_stream(node, stream);
@@ -581,12 +582,12 @@ bool consensus_settle(struct node *node) {
     any = true;
   }
   while (tend_snapshots(node)) any = true;
-  any = forget_continue(node) || any;
+  any = forget_step(node) || any;
   any = resources_report_to_leader(node) || any;
   any = integrity_check_hashes(node) || any;
   any = answer_results(node) || any;
-  if (clients_have_work(node->clients) || clients_wait_for_leader(node->clients)) {
-    any = clients_work(node->clients, node_view(node)) || any;
+  if (connections_have_work(node->connections) || connections_wait_for_leader(node->connections)) {
+    any = connections_work(node->connections, node_view(node)) || any;
     consensus_take_upgraded(node);
   }
   peers_tell_waiting(node->peers, api_next_watcher_poll_ms(node->api) != UINT64_MAX);

@@ -42,7 +42,7 @@ enum forget_remainder forget_obstacle(const struct node *node) {
   return is_stuck ? f->obstacle : FORGET_REMAINDER_NONE;
 }
 
-bool forget_continue(struct node *node) {
+bool forget_step(struct node *node) {
   struct forget *f = &node->forget;
   if (f->deleting > f->done && storage_has(&node->storage, f->sequence)) f->done = f->deleting;
   if (f->done > f->logged) {

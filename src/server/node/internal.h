@@ -190,7 +190,7 @@ struct node {
   struct outbox outbox;
   struct storage storage;
   struct api *api; /* owned, as are the next four */
-  struct clients *clients;
+  struct connections *connections;
   struct peers *peers;
   struct join *join;
   struct replica *replica;
@@ -347,12 +347,12 @@ void unique_steps_propose_empty(struct node *);
 void forget_on_restore(struct node *);
 /* The disk has left something undone. To be called before its sequence counts as durable. */
 void forget_on_remainder(struct node *, enum forget_remainder);
-/* Returns when forget_continue() will ask the disk again; UINT64_MAX: it does not wait for a time. */
+/* Returns when forget_step() will ask the disk again; UINT64_MAX: it does not wait for a time. */
 uint64_t forget_wakeup_ms(const struct node *);
 /* Returns the kind of files that a person must delete to finish the last forget, or FORGET_REMAINDER_NONE. */
 enum forget_remainder forget_obstacle(const struct node *);
 /* Takes the next step of a forget. Returns true if it has given the disk something to do. */
-bool forget_continue(struct node *);
+bool forget_step(struct node *);
 
 /* events.c */
 void events_close(struct events *);

@@ -84,10 +84,11 @@ struct node *node_new(const struct node_options *options, uint64_t now_ms) {
   seal_forget(node->options.secret, sizeof node->options.secret);
   seal_forget(node->options.other_secret, sizeof node->options.other_secret);
   seal_forget(node->options.entropy, sizeof node->options.entropy);
-  node->clients = clients_new(&(struct clients_options){.outbox = &node->outbox,
-                                                        .api = node->api,
-                                                        .connections_max = settings->connections_max,
-                                                        .document_bytes_max = settings->document_bytes_max});
+  node->connections =
+      connections_new(&(struct connections_options){.outbox = &node->outbox,
+                                                    .api = node->api,
+                                                    .connections_max = settings->connections_max,
+                                                    .document_bytes_max = settings->document_bytes_max});
   consensus_start(node);
   if (restored != NULL && !cluster_id_is_none(restored->cluster)) consensus_restore(node, restored);
   return node;
@@ -100,7 +101,7 @@ static bool is_of_clients(const struct node_stream *stream) {
 static void release(struct node *node, struct node_stream *stream) {
   peers_forget_seal(node->peers, stream);
   if (is_of_clients(stream))
-    clients_release(node->clients, node_view(node), stream);
+    connections_release(node->connections, node_view(node), stream);
   else
     peers_release(node->peers, stream);
 }
@@ -111,9 +112,9 @@ void node_free(struct node *node) {
     release(node, CONTAINER_OF(first, struct node_stream, link));
   replica_abandon(node->replica); /* frees the calls whose clients have gone */
   for (struct replica_result result; replica_next_result(node->replica, &result);)
-    clients_result(node->clients, node_view(node), &result);
+    connections_result(node->connections, node_view(node), &result);
   peers_free(node->peers);
-  clients_free(node->clients);
+  connections_free(node->connections);
   storage_close(&node->storage);
   outbox_close(&node->outbox);
   queue_close(&node->progress.batches);
@@ -162,14 +163,14 @@ static void advance_time(struct node *node, uint64_t now_ms) {
 struct node_stream *node_accept(struct node *node, uint64_t now_ms) {
   advance_time(node, now_ms);
   node->view_is_shared = false;
-  return node->stopping ? NULL : clients_accept(node->clients);
+  return node->stopping ? NULL : connections_accept(node->connections);
 }
 
 /* The other side will send no more. A client still gets its answers. A stream between nodes is over. */
 static void end_stream(struct node *node, struct node_stream *stream) {
   struct peers_event event;
   if (is_of_clients(stream)) {
-    clients_ended(node->clients, node_view(node), stream);
+    connections_ended(node->connections, node_view(node), stream);
     consensus_take_upgraded(node);
     return;
   }
@@ -187,7 +188,7 @@ static const struct api_view *view_for_requests(struct node *node) {
 
 bool node_drained_quietly(struct node_stream *stream) {
   stream->undrained_bytes = 0;
-  return !is_of_clients(stream) || clients_is_at_rest(stream);
+  return !is_of_clients(stream) || connections_is_at_rest(stream);
 }
 
 static void receive(struct node *node, struct node_stream *stream, const uint8_t *data, size_t n) {
@@ -199,7 +200,8 @@ static void receive(struct node *node, struct node_stream *stream, const uint8_t
     peers_receive(node->peers, stream, data, n);
     consensus_heed_stream(node, stream);
   } else if (plain.n > 0) {
-    clients_receive(node->clients, view_for_requests(node), stream, (const uint8_t *)plain.at, plain.n);
+    connections_receive(node->connections, view_for_requests(node), stream, (const uint8_t *)plain.at,
+                        plain.n);
     consensus_take_upgraded(node);
   }
 }
@@ -217,7 +219,7 @@ static void check_deadlines(struct node *node) {
     if (stream->closing) continue;
     if (is_of_clients(stream)) {
       if (view == NULL) view = node_view(node);
-      clients_check_deadline(node->clients, view, stream);
+      connections_check_deadline(node->connections, view, stream);
     } else if (now_ms >= stream->deadline_ms && peers_end(node->peers, stream, &event)) {
       consensus_heed(node, &event);
       view = NULL;
@@ -240,7 +242,7 @@ void node_stop(struct node *node) {
   node->stop_deadline_ms = node->outbox.now_ms + STOP_MS;
   node->drain_deadline_ms = node->outbox.now_ms + STOP_MS / 2;
   node->deadline_check_ms = node->outbox.now_ms;
-  clients_drain(node->clients);
+  connections_drain(node->connections);
   if (!peers_node_leads(node->peers)) {
     peers_say_farewell(node->peers);
     if (!status.voter) peers_close_leader(node->peers); /* with a vote it would be missed */
@@ -279,14 +281,14 @@ static void stop_if_drained(struct node *node) {
     node->http_closed = true;
     outbox_push(&node->outbox, NODE_CLOSE_HTTP, NULL);
   }
-  const struct clients_numbers *numbers = clients_numbers(node->clients);
+  const struct connections_numbers *numbers = connections_numbers(node->connections);
   const bool has_clients = numbers->connections + numbers->followers > 0;
   /* A process that had no processor reads its sockets first, and writes the count a little later. */
   const bool owes_count = now_ms >= replica_expiry_wakeup_ms(node->replica);
   if (now_ms < node->drain_deadline_ms && (has_clients || hands_on || owes_count)) return;
   node->stopping = true;
   consensus_abandon(node);
-  clients_leader_is(node->clients, node_view(node), 0);
+  connections_leader_is(node->connections, node_view(node), 0);
   for (struct list_link *at = list_first(streams); at != NULL; at = list_next(streams, at))
     outbox_stream_close_after_flush(&node->outbox, CONTAINER_OF(at, struct node_stream, link));
 }
@@ -363,7 +365,7 @@ void node_step(struct node *node, const struct node_event *event) {
   const bool is_request = event->type == NODE_RECEIVED && stream->kind == STREAM_CLIENT;
   if (begins || now_ms != node->view.now_ms) node->view_is_shared = false;
   if (begins && !node->stopping) {
-    clients_begin_turn(node->clients, view_for_requests(node));
+    connections_begin_turn(node->connections, view_for_requests(node));
     consensus_take_upgraded(node);
   }
 
@@ -391,7 +393,7 @@ void node_step(struct node *node, const struct node_event *event) {
   case NODE_CONNECTED:
     if (stream->closing) break;
     if (is_of_clients(stream))
-      clients_connected(node->clients, stream);
+      connections_connected(node->connections, stream);
     else
       peers_connected(node->peers, stream);
     break;
@@ -400,7 +402,7 @@ void node_step(struct node *node, const struct node_event *event) {
     break;
   case NODE_DRAINED:
     if (node_drained_quietly(stream)) break;
-    clients_drained(node->clients, node_view(node), stream);
+    connections_drained(node->connections, node_view(node), stream);
     consensus_take_upgraded(node);
     break;
   case NODE_ENDED:
@@ -429,7 +431,7 @@ void node_step(struct node *node, const struct node_event *event) {
     integrity_set_directory_gone(node, event->gone);
     break;
   case NODE_MEMORY:
-    clients_limit_memory(node->clients, event->max_bytes, event->left_bytes);
+    connections_limit_memory(node->connections, event->max_bytes, event->left_bytes);
     if (resources_update_memory(node, event->max_bytes, event->left_bytes)) consensus_heed_paused(node);
     handover_consider(node);
     break;
@@ -465,10 +467,10 @@ static void set_wake(struct node *node) {
   at_ms = smaller_of(at_ms, replica_expiry_wakeup_ms(node->replica));
   at_ms = smaller_of(at_ms, unique_steps_wakeup_ms(node));
   at_ms = smaller_of(at_ms, forget_wakeup_ms(node));
-  at_ms = smaller_of(at_ms, clients_wakeup_ms(node->clients));
+  at_ms = smaller_of(at_ms, connections_wakeup_ms(node->connections));
   const bool builds_index = !store_index_work_is_done(replica_store(node->replica));
   if (replica_is_behind(node->replica) || replica_is_releasing(node->replica) || builds_index ||
-      clients_have_work(node->clients))
+      connections_have_work(node->connections))
     at_ms = node->outbox.now_ms;
   at_ms = smaller_of(at_ms, storage_wakeup_ms(&node->storage));
   if (!list_is_empty(&node->outbox.streams)) at_ms = smaller_of(at_ms, node->deadline_check_ms);
@@ -511,5 +513,5 @@ bool node_next_effect(struct node *node, uint64_t now_ms, struct node_effect *ef
 
 size_t node_turn_units(const struct node *node) {
   /* The replica limits the operations of a turn, so that each turn has room for requests too. */
-  return clients_numbers(node->clients)->turn_units + replica_turn_units(node->replica);
+  return connections_numbers(node->connections)->turn_units + replica_turn_units(node->replica);
 }

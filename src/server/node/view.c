@@ -213,12 +213,12 @@ const struct api_view *node_view(struct node *node) {
                         .measures = node->options.measures,
                         .report.progress = &node->progress.shown,
                         .report.events = &node->events.shown,
-                        .report.requests = clients_numbers(node->clients)->requests,
+                        .report.requests = connections_numbers(node->connections)->requests,
                         .report.drops = peers_faults(node->peers) + 1, /* the first is none */
                         .report.drop_reasons = drop_reasons + 1,
                         .report.drops_n = DATAGRAM_FAULTS_N - 1,
                         .report.undecrypted_n = peers_faults(node->peers)[DATAGRAM_SEAL],
-                        .report.connections = clients_numbers(node->clients)->connections,
+                        .report.connections = connections_numbers(node->connections)->connections,
                         .connections_max = node->options.settings.connections_max,
                         .is_transferring = replica_hands_on(node->replica, raft),
                         .is_stopping = node->stop_deadline_ms != 0,
@@ -260,7 +260,8 @@ const struct api_view *node_view(struct node *node) {
     view->leader_http_unreachable = peers_misses_leader(node->peers);
     if (level > 0 && level < PROTOCOL_WRITE_STREAMS)
       view->leader_token = join_leader_token(node->join, view->leader->id);
-    view->can_forward = view->leader_token != NULL || clients_reach_leader(node->clients, view->leader->id);
+    view->can_forward =
+        view->leader_token != NULL || connections_reach_leader(node->connections, view->leader->id);
   }
   if (view->leader == NULL || (!view->leader->self && !view->leader_linked))
     view->no_leader_reason = node->stopping

@@ -95,7 +95,7 @@ int state_apply(struct store *store, const struct log_record *entry, struct stor
   if (refused == NULL && entry->entry_type == CORACLE_RAFT_COMMAND &&
       store_apply(store, entry->index, entry->data.at, entry->data.n, result) != 0)
     refused = "cannot be applied";
-  while (store_is_busy(store)) store_go_on(store, DROPPED_AT_ONCE);
+  while (store_is_busy(store)) store_step(store, DROPPED_AT_ONCE);
   if (refused == NULL) return 0;
   disk_fault_set(fault, "entry %" PRIu64 " of the log %s: a newer version may have written the entry",
                  entry->index, refused);

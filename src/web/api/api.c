@@ -195,7 +195,7 @@ static enum api_action large_body_step(struct exchange *x, struct job *job, size
   enum { ENDPOINT_BYTES_PER_UNIT = 4 }; /* the endpoint reads the whole body again, but faster */
   struct large_body *large = CONTAINER_OF(job, struct large_body, job);
   struct json_error syntax;
-  if (json_checker_go_on(large->checker, budget, &syntax) == JSON_CHECK_MORE) return API_WORKING;
+  if (json_checker_step(large->checker, budget, &syntax) == JSON_CHECK_MORE) return API_WORKING;
   /* This job is finished. The endpoint may start a job of its own. */
   x->call->job = NULL;
   x->request = large->request;

@@ -68,7 +68,7 @@ void job_free_store_view(struct replica *replica, struct store_view *view) {
   enum { RECORDS_AT_ONCE = 64 };
   if (replica == NULL)
     store_view_free(view);
-  else if (!store_view_free_some(view, RECORDS_AT_ONCE))
+  else if (!store_view_free_step(view, RECORDS_AT_ONCE))
     replica_retire_view(replica, view);
 }
 

@@ -31,7 +31,7 @@ static const char no_memory[] =
 /* ---- Accounts ---- */
 
 /* Returns a reference. */
-static struct account *account_of(struct clients *c, const char *name) {
+static struct account *account_of(struct connections *c, const char *name) {
   for (struct list_link *at = list_first(&c->accounts); at != NULL; at = list_next(&c->accounts, at)) {
     struct account *account = CONTAINER_OF(at, struct account, link);
     if (strcmp(account->name, name) != 0) continue;
@@ -55,14 +55,14 @@ static void account_unref(struct account *account) {
 }
 
 /* Changes *counted, which is a part of the account, to `bytes`. */
-static void set_bytes(struct clients *c, struct account *account, size_t *counted, size_t bytes) {
+static void set_bytes(struct connections *c, struct account *account, size_t *counted, size_t bytes) {
   if (bytes < *counted && c->waiting_n > 0) c->may_resume = true;
   account->bytes += bytes - *counted;
   c->numbers.bytes += bytes - *counted;
   *counted = bytes;
 }
 
-static void stop_waiting(struct clients *c, struct client *client) {
+static void stop_waiting(struct connections *c, struct client *client) {
   if (!list_is_linked(&client->waiting_link)) return;
   list_remove(&client->waiting_link);
   client->account->waiting_bytes -= client->waiting_bytes;
@@ -84,7 +84,7 @@ static void count_waiting(struct client *client) {
   client->waiting_bytes = bytes;
 }
 
-void accounts_leave(struct clients *c, struct client *client) {
+void accounts_leave(struct connections *c, struct client *client) {
   struct account *account = client->account;
   if (account == NULL) return;
   stop_waiting(c, client);
@@ -95,7 +95,7 @@ void accounts_leave(struct clients *c, struct client *client) {
   client->account = NULL;
 }
 
-void accounts_enter(struct clients *c, struct client *client, const char *name) {
+void accounts_enter(struct connections *c, struct client *client, const char *name) {
   if (client->account != NULL && strcmp(client->account->name, name) == 0) return;
   accounts_leave(c, client);
   struct account *account = client->account = account_of(c, name);
@@ -103,7 +103,7 @@ void accounts_enter(struct clients *c, struct client *client, const char *name) 
   account->clients_n++;
 }
 
-void accounts_begin_call(struct clients *c, struct call *call) {
+void accounts_begin_call(struct connections *c, struct call *call) {
   const struct api_sender sender = api_sender_of(&call->api);
   struct client *client = call->client;
   accounts_enter(c, client, sender.name);
@@ -114,7 +114,7 @@ void accounts_begin_call(struct clients *c, struct call *call) {
   c->pipelined_n += call->is_pipelined;
 }
 
-void accounts_end_call(struct clients *c, struct call *call) {
+void accounts_end_call(struct connections *c, struct call *call) {
   if (call->account == NULL) return;
   set_bytes(c, call->account, &call->bytes, 0);
   call->account->stream_bytes -= call->stream_bytes;
@@ -123,14 +123,14 @@ void accounts_end_call(struct clients *c, struct call *call) {
   account_unref(call->account);
 }
 
-bool accounts_may_pipeline(const struct clients *c, const struct client *client) {
+bool accounts_may_pipeline(const struct connections *c, const struct client *client) {
   return c->pipelined_n < ALL_PIPELINES_MAX || client->is_shared ||
          client->account->pipelined_n < PIPELINE_MAX;
 }
 
 /* ---- Counting ---- */
 
-void accounts_count_call(struct clients *c, struct call *call) {
+void accounts_count_call(struct connections *c, struct call *call) {
   const size_t kept_bytes = sizeof *call + call->request_bytes + api_call_bytes(&call->api);
   size_t bytes = kept_bytes + call->answer.capacity;
   if (bytes <= UNCOUNTED_BYTES && !call->is_pipelined && call->client != NULL) bytes = 0;
@@ -162,7 +162,7 @@ static void trim(struct client *client) {
   client->has_request = false;
 }
 
-void accounts_count(struct clients *c, struct client *client) {
+void accounts_count(struct connections *c, struct client *client) {
   size_t bytes = buffer_bytes(client);
   if ((bytes == 0 && client->bytes == 0) || client->account == NULL) return;
   const bool trims = c->numbers.bytes > c->numbers.bytes_max / 4;
@@ -177,7 +177,7 @@ void accounts_count(struct clients *c, struct client *client) {
 
 /* ---- The bound ---- */
 
-void clients_limit_memory(struct clients *c, uint64_t max_bytes, uint64_t left_bytes) {
+void connections_limit_memory(struct connections *c, uint64_t max_bytes, uint64_t left_bytes) {
   /* The rest of the node needs what is left too, so clients take half of it, and nothing of its end. */
   const uint64_t end_bytes = max_bytes / 16 < END_BYTES_MAX ? max_bytes / 16 : END_BYTES_MAX;
   const uint64_t spare_bytes = left_bytes > end_bytes ? (left_bytes - end_bytes) / 2 : 0;
@@ -189,23 +189,23 @@ void clients_limit_memory(struct clients *c, uint64_t max_bytes, uint64_t left_b
   slots_limit_memory(c, spare_bytes);
 }
 
-bool accounts_are_tight(const struct clients *c) {
+bool accounts_are_tight(const struct connections *c) {
   return c->numbers.bytes > c->numbers.bytes_max / 2;
 }
 
 /* Only memory that will be freed counts here: not that of streams, nor of clients that wait, which would wait
  * for themselves. `own_bytes` are of one more such client. */
-static bool is_small(const struct clients *c, const struct account *account, size_t own_bytes) {
+static bool is_small(const struct connections *c, const struct account *account, size_t own_bytes) {
   return account->bytes <= account->stream_bytes + account->waiting_bytes + own_bytes +
                                c->numbers.bytes_max / SMALL_ACCOUNT_PART;
 }
 
-static bool has_room(const struct clients *c, const struct client *client, bool for_body) {
+static bool has_room(const struct connections *c, const struct client *client, bool for_body) {
   return c->numbers.bytes <= c->numbers.bytes_max / 4 * (for_body ? 2 : 3) ||
          is_small(c, client->account, list_is_linked(&client->waiting_link) ? 0 : waiting_bytes_of(client));
 }
 
-bool accounts_must_wait(struct clients *c, struct client *client, bool for_body) {
+bool accounts_must_wait(struct connections *c, struct client *client, bool for_body) {
   struct account *account = client->account;
   if (account == NULL) return false;
   if (client->is_shared || c->abandoning || has_room(c, client, for_body)) {
@@ -221,7 +221,7 @@ bool accounts_must_wait(struct clients *c, struct client *client, bool for_body)
   return true;
 }
 
-void accounts_resume(struct clients *c) {
+void accounts_resume(struct connections *c) {
   if (!c->may_resume) return;
   c->may_resume = false;
   for (struct list_link *at = list_first(&c->accounts); at != NULL;) {
@@ -248,7 +248,7 @@ void accounts_resume(struct clients *c) {
 
 /* ---- Closing clients ---- */
 
-static void evict(struct clients *c, struct client *client) {
+static void evict(struct connections *c, struct client *client) {
   const uint64_t now_ms = c->outbox->now_ms;
   if (c->cut_off_told_ms == 0 || now_ms >= c->cut_off_told_ms + REFUSALS_LOG_MS) {
     const char *name = client->account->name;
@@ -261,7 +261,7 @@ static void evict(struct clients *c, struct client *client) {
   client_evict(c, client, no_memory);
 }
 
-bool accounts_evict_stalled(struct clients *c, struct client *client) {
+bool accounts_evict_stalled(struct connections *c, struct client *client) {
   const struct node_stream *stream = client->stream;
   const uint64_t now_ms = c->outbox->now_ms;
   if (client->account == NULL || client->is_shared) return false;
@@ -285,7 +285,7 @@ bool accounts_evict_stalled(struct clients *c, struct client *client) {
 }
 
 /* Returns the client that is closed first: one of the largest account. NULL: that has none to close. */
-static struct client *find_largest(const struct clients *c) {
+static struct client *find_largest(const struct connections *c) {
   const struct account *largest = NULL;
   for (struct list_link *at = list_first(&c->accounts); at != NULL; at = list_next(&c->accounts, at)) {
     const struct account *account = CONTAINER_OF(at, struct account, link);
@@ -308,7 +308,7 @@ static struct client *find_largest(const struct clients *c) {
   return found;
 }
 
-void accounts_enforce(struct clients *c) {
+void accounts_enforce(struct connections *c) {
   for (struct call *call; (call = api_next_displaced(c->api)) != NULL;)
     if (call->client != NULL)
       client_evict(c, call->client,

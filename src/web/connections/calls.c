@@ -34,17 +34,17 @@ enum {
 /* ---- Timing ---- */
 
 /* Nothing here looks at a clock. The shell does so for every event, which is exact enough. */
-uint64_t timing_now_us(const struct clients *c) {
+uint64_t timing_now_us(const struct connections *c) {
   return measures_now_us(c->view->measures, c->outbox->now_ms);
 }
 
-static uint64_t slow_ms(const struct clients *c) {
+static uint64_t slow_ms(const struct connections *c) {
   const uint64_t ms = SLOW_HEARTBEATS * c->view->heartbeat_ms;
   return ms > SLOW_MS ? ms : SLOW_MS;
 }
 
 /* Logs how many slow requests were not named, when their minute is over. */
-static void log_slow_rest(struct clients *c) {
+static void log_slow_rest(struct connections *c) {
   if (c->slow_told == 0 || c->outbox->now_ms < c->slow_until_ms) return;
   if (c->slow_untold > 0)
     outbox_log(c->outbox, NODE_LOG_WARN, "%u more requests took longer than %" PRIu64 " ms within a minute",
@@ -55,7 +55,7 @@ static void log_slow_rest(struct clients *c) {
 /* Counts a request once: when it was answered, or when the answer of one that follows changes has begun. A
  * read ends with its result: afterwards it may wait until its client has taken the answers before. A slow
  * request is named in the log, with where its time went. */
-static void timing_end(struct clients *c, struct call *call) {
+static void timing_end(struct connections *c, struct call *call) {
   if (call->is_counted) return;
   call->is_counted = true;
   if (!call->was_long) c->yielding_units = YIELDING_UNITS;
@@ -114,12 +114,12 @@ static void append_plain(struct bytes *out, struct slice text, size_t n_max) {
   if (text.n > n_max) bytes_append_string(out, "...");
 }
 
-uint64_t tokenless_due_ms(const struct clients *c) {
+uint64_t tokenless_due_ms(const struct connections *c) {
   if (c->tokenless.n == 0) return UINT64_MAX;
   return c->tokenless.told_ms == 0 ? 0 : c->tokenless.told_ms + TOKENLESS_SPAN_MS;
 }
 
-static void log_tokenless(struct clients *c) {
+static void log_tokenless(struct connections *c) {
   const struct bytes *last = &c->tokenless.last;
   if (c->outbox->now_ms < tokenless_due_ms(c)) return;
   if (c->tokenless.n == 1)
@@ -133,7 +133,7 @@ static void log_tokenless(struct clients *c) {
   c->tokenless.told_ms = c->outbox->now_ms;
 }
 
-void tokenless_note(struct clients *c, const struct client *client) {
+void tokenless_note(struct connections *c, const struct client *client) {
   enum { PATH_BYTES = 160, HEADER_BYTES = 80 };
   const struct http_request *request = client->request;
   const struct address *address = &client->stream->client;
@@ -159,13 +159,13 @@ void tokenless_note(struct clients *c, const struct client *client) {
 
 /* ---- The room in a turn ---- */
 
-void turn_spend(struct clients *c, struct call *call, size_t units, size_t answer_bytes) {
+void turn_spend(struct connections *c, struct call *call, size_t units, size_t answer_bytes) {
   c->numbers.turn_units += units + call->api.units + answer_bytes / COPIED_PER_UNIT;
   call->api.units = 0;
   accounts_count_call(c, call);
 }
 
-bool turn_is_spent(struct clients *c, struct client *client) {
+bool turn_is_spent(struct connections *c, struct client *client) {
   const size_t units_max = client->rank == RANK_UNAUTHENTICATED ? UNAUTHENTICATED_UNITS : NODE_TURN_UNITS;
   if (c->numbers.turn_units < units_max) return false;
   if (!list_is_linked(&client->put_off)) list_append(&c->put_off[client->rank], &client->put_off);
@@ -195,7 +195,7 @@ static void detach(struct call *call) {
   call->client = NULL;
 }
 
-void call_free(struct clients *c, struct call *call) {
+void call_free(struct connections *c, struct call *call) {
   resend_forget(c, call);
   relay_end(c, call);
   detach(call);
@@ -225,12 +225,12 @@ static bool is_runnable(const struct call *call) {
   return call->state == CALL_WORKS || call->api.body_ended || call->api.body.n > call->starved_bytes;
 }
 
-void call_wake(struct clients *c, struct call *call) {
+void call_wake(struct connections *c, struct call *call) {
   if (is_runnable(call) && !list_is_linked(&call->runnable)) list_append(&c->runnable, &call->runnable);
 }
 
 /* A work that holds much memory continues in any case, since that is the way to free it. */
-static bool lacks_memory(struct clients *c, const struct call *call) {
+static bool lacks_memory(struct connections *c, const struct call *call) {
   return call->request_bytes + api_call_bytes(&call->api) <= HTTP_SMALL_BODY_BYTES && !call->body_streams &&
          !call->api.blocks_others && accounts_must_wait(c, call->client, false);
 }
@@ -269,7 +269,7 @@ void call_went_on(struct call *call, enum api_action action) {
   }
 }
 
-void call_hurry(struct clients *c, struct client *client) {
+void call_hurry(struct connections *c, struct client *client) {
   struct call *call = client_first_call(client);
   if (call == NULL || !call->api.is_watching) return;
   if (call->api.must_finish) return; /* if it sleeps all the same, it waits for the disk */
@@ -279,7 +279,7 @@ void call_hurry(struct clients *c, struct client *client) {
   call_wake(c, call);
 }
 
-bool call_stop(struct clients *c, struct call *call) {
+bool call_stop(struct connections *c, struct call *call) {
   struct client *client = call->client;
   if (call->relay != NULL) {
     relay_end(c, call);
@@ -294,7 +294,7 @@ bool call_stop(struct clients *c, struct call *call) {
   return true;
 }
 
-void calls_close(struct clients *c, struct client *client) {
+void calls_close(struct connections *c, struct client *client) {
   for (struct call *call; (call = client_first_call(client)) != NULL;) {
     if (call->state == CALL_IS_DONE || call->state == CALL_IS_DUE || list_is_linked(&call->unsent) ||
         call->relay != NULL || api_cancel(c->replica, &call->api)) {
@@ -308,13 +308,13 @@ void calls_close(struct clients *c, struct client *client) {
 
 /* ---- Results ---- */
 
-void call_tell(struct clients *c, struct call *call) {
+void call_tell(struct connections *c, struct call *call) {
   if (call->api.warning != NULL) outbox_log(c->outbox, NODE_LOG_WARN, "%s", call->api.warning);
   if (call->api.notice != NULL) outbox_log(c->outbox, NODE_LOG_INFO, "%s", call->api.notice);
   call->api.warning = call->api.notice = NULL;
 }
 
-static void complete(struct clients *c, struct call *call, struct replica_result *result) {
+static void complete(struct connections *c, struct call *call, struct replica_result *result) {
   const size_t before = call->answer.n;
   call_went_on(call, api_complete(c->api, c->view, c->replica, &call->api, call, result, &call->answer));
   call_tell(c, call);
@@ -322,7 +322,7 @@ static void complete(struct clients *c, struct call *call, struct replica_result
   if (call->client != NULL) call_wake(c, call);
 }
 
-static void complete_due(struct clients *c, struct call *call) {
+static void complete_due(struct connections *c, struct call *call) {
   struct replica_result result = call->api.result;
   call->api.result = (struct replica_result){0};
   complete(c, call, &result);
@@ -331,7 +331,7 @@ static void complete_due(struct clients *c, struct call *call) {
 /* Begins a write again that was refused because leadership was lost, or is being handed over, after the
  * request came: nothing of it was proposed. It then waits for the next leader. False: the request is not
  * there any more, or was refused for another reason. */
-static bool take_back(struct clients *c, struct call *call, const struct replica_result *result) {
+static bool take_back(struct connections *c, struct call *call, const struct replica_result *result) {
   struct client *client = call->client;
   const bool is_refused =
       result->verdict == REPLICA_NOT_LEADER || (result->verdict == REPLICA_BUSY && c->view->is_transferring);
@@ -346,7 +346,7 @@ static bool take_back(struct clients *c, struct call *call, const struct replica
   return true;
 }
 
-void clients_result(struct clients *c, const struct api_view *view, struct replica_result *result) {
+void connections_result(struct connections *c, const struct api_view *view, struct replica_result *result) {
   struct call *call = result->waiter;
   struct client *client = call->client;
   c->view = view;
@@ -371,7 +371,7 @@ void clients_result(struct clients *c, const struct api_view *view, struct repli
   accounts_enforce(c);
 }
 
-void call_complete(struct clients *c, struct call *call) {
+void call_complete(struct connections *c, struct call *call) {
   struct client *client = call->client;
   accounts_count_call(c, call);
   call_done(call);
@@ -389,7 +389,7 @@ int call_status(const struct call *call) {
 }
 
 /* Moves call->answer to the output of its connection. */
-static void put_out(struct clients *c, struct call *call) {
+static void put_out(struct connections *c, struct call *call) {
   struct bytes *out = &call->client->stream->out;
   if (call->answer.n == 0) return;
   if (!call->begun) {
@@ -408,7 +408,7 @@ static void put_out(struct clients *c, struct call *call) {
   if (call->answer.capacity > ANSWER_KEPT_BYTES) bytes_close(&call->answer);
 }
 
-void calls_release(struct clients *c, struct client *client) {
+void calls_release(struct connections *c, struct client *client) {
   bool any = false;
   for (struct call *call; (call = client_first_call(client)) != NULL;) {
     /* A read is answered only when it is first. So many reads, on a connection that takes its time, cost the
@@ -443,7 +443,7 @@ void calls_release(struct clients *c, struct client *client) {
 
 /* ---- Turns ---- */
 
-static void log_openness(struct clients *c) {
+static void log_openness(struct connections *c) {
   struct bytes line = {0};
   api_look_at_openness(c->api, c->view, c->replica, &line);
   if (line.n > 0) outbox_log(c->outbox, NODE_LOG_WARN, "%.*s", (int)line.n, (const char *)line.data);
@@ -451,7 +451,7 @@ static void log_openness(struct clients *c) {
 }
 
 /* Continues clients of that rank until so much of the turn is taken. */
-static void continue_put_off(struct clients *c, enum rank rank, size_t units_max) {
+static void continue_put_off(struct connections *c, enum rank rank, size_t units_max) {
   struct list *put_off = &c->put_off[rank];
   while (c->numbers.turn_units < units_max && !list_is_empty(put_off)) {
     struct client *client = CONTAINER_OF(list_first(put_off), struct client, put_off);
@@ -460,7 +460,7 @@ static void continue_put_off(struct clients *c, enum rank rank, size_t units_max
   }
 }
 
-void clients_begin_turn(struct clients *c, const struct api_view *view) {
+void connections_begin_turn(struct connections *c, const struct api_view *view) {
   c->view = view;
   c->numbers.turn_units = 0;
   c->turn_worked = c->turn_worked_long = false;
@@ -476,12 +476,12 @@ void clients_begin_turn(struct clients *c, const struct api_view *view) {
   accounts_enforce(c);
 }
 
-static bool gives_way(const struct clients *c, const struct call *call) {
+static bool gives_way(const struct connections *c, const struct call *call) {
   return c->yielding_units > 0 && call->worked_units >= SLICE_UNITS;
 }
 
 /* Returns the call to work at next in this turn, or NULL. Calls that are passed over keep their place. */
-static struct call *next_runnable(const struct clients *c) {
+static struct call *next_runnable(const struct connections *c) {
   enum { PASSED_MAX = 128 }; /* more than the lists, exports and imports that may be under way */
   if (c->numbers.turn_units >= NODE_TURN_UNITS && c->turn_worked) return NULL;
   struct list_link *at = list_first(&c->runnable);
@@ -492,13 +492,13 @@ static struct call *next_runnable(const struct clients *c) {
   return NULL;
 }
 
-static size_t slice_units(const struct clients *c, const struct call *call) {
+static size_t slice_units(const struct connections *c, const struct call *call) {
   const size_t others = c->numbers.turn_units;
   if (!gives_way(c, call)) return SLICE_UNITS;
   return others < YIELDING_SLICE_UNITS ? YIELDING_SLICE_UNITS : others < SLICE_UNITS ? others : SLICE_UNITS;
 }
 
-static void count_slice(struct clients *c, struct call *call, size_t units) {
+static void count_slice(struct connections *c, struct call *call, size_t units) {
   c->turn_worked = true;
   if (call->worked_units < SLICE_UNITS) {
     call->worked_units += units;
@@ -509,14 +509,14 @@ static void count_slice(struct clients *c, struct call *call, size_t units) {
   if (call->state != CALL_WORKS) call->worked_units = 0;
 }
 
-static void wake_sleepers(struct clients *c) {
+static void wake_sleepers(struct connections *c) {
   for (struct call *call; (call = api_next_woken_job(c->api)) != NULL;) {
     call->state = CALL_WORKS;
     call_wake(c, call);
   }
 }
 
-bool clients_work(struct clients *c, const struct api_view *view) {
+bool connections_work(struct connections *c, const struct api_view *view) {
   c->view = view;
   bool any = waiting_try(c);
   accounts_resume(c);
@@ -548,7 +548,7 @@ bool clients_work(struct clients *c, const struct api_view *view) {
   return any;
 }
 
-bool clients_have_work(const struct clients *c) {
+bool connections_have_work(const struct connections *c) {
   for (size_t i = 0; i < RANKS_N; i++)
     if (!list_is_empty(&c->put_off[i])) return true;
   return c->may_resume || !list_is_empty(&c->runnable) || !list_is_empty(&c->newcomers) ||
@@ -558,7 +558,7 @@ bool clients_have_work(const struct clients *c) {
 /* ---- The end ---- */
 
 /* Answers all calls of the client that wait for nothing but this node. */
-static void abandon(struct clients *c, struct client *client) {
+static void abandon(struct connections *c, struct client *client) {
   for (struct list_link *at = list_first(&client->calls); at != NULL; at = list_next(&client->calls, at)) {
     struct call *call = CONTAINER_OF(at, struct call, link);
     if (call->state == CALL_IS_DUE && !call->is_write) call->api.result.verdict = REPLICA_NOT_LEADER;
@@ -578,7 +578,7 @@ static void abandon(struct clients *c, struct client *client) {
   waiting_end(c, client);
 }
 
-void clients_abandon(struct clients *c, const struct api_view *view) {
+void connections_abandon(struct connections *c, const struct api_view *view) {
   struct list_link *next;
   c->view = view;
   c->abandoning = true;

@@ -5,7 +5,7 @@
  * its answer a moment ago is spared: it may be about to ask again, and where there are more busy clients than
  * slots, those inside go on. Where nobody is idle, a client makes room that has been sending one request for
  * a second, however much of it has come, or has taken nothing of its answers for as long
- * (clients_check_deadline()). In a cluster that needs tokens, the address with most connections that have
+ * (connections_check_deadline()). In a cluster that needs tokens, the address with most connections that have
  * shown none comes before all others (unauthenticated.c).
  *
  * The choice is made at the end of the turn. By then everything is read that the sockets had when the turn
@@ -30,26 +30,26 @@
  * go earlier, so that there is always room for the newcomers of the next turn. */
 #include "connections/internal.h"
 
-static size_t count_taken(const struct clients *c) {
+static size_t count_taken(const struct connections *c) {
   return c->numbers.connections - c->left_n - c->guests_n;
 }
 
-bool slots_are_free(const struct clients *c) {
+bool slots_are_free(const struct connections *c) {
   return count_taken(c) < c->slots_max;
 }
 
-void slots_end_guest(struct clients *c, struct client *client) {
+void slots_end_guest(struct connections *c, struct client *client) {
   if (client->is_guest) c->guests_n--;
   c->reserved_n -= client->is_reserved;
   client->is_guest = client->is_reserved = false;
 }
 
-void slots_take(struct clients *c, struct client *client) {
+void slots_take(struct connections *c, struct client *client) {
   slots_end_guest(c, client);
   client->stream->deadline_ms = client_deadline_ms(c, client->waiting);
 }
 
-void slots_leave(struct clients *c, struct client *client) {
+void slots_leave(struct connections *c, struct client *client) {
   if (client->stream->closing) return;
   if (client_has_output(client)) {
     outbox_stream_close_after_flush(c->outbox, client->stream);
@@ -58,7 +58,7 @@ void slots_leave(struct clients *c, struct client *client) {
   slots_cut_off(c, client);
 }
 
-void slots_cut_off(struct clients *c, struct client *client) {
+void slots_cut_off(struct connections *c, struct client *client) {
   if (client->stream->closing) return;
   unlink_if_linked(&client->idle);
   unauthenticated_remove(client);
@@ -72,7 +72,7 @@ void slots_cut_off(struct clients *c, struct client *client) {
 /* Refuses the client's request, for which there is no slot. The connection ends at once, since thousands of
  * others may follow. Only while a streamed body comes, which would reset the connection and could take the
  * answer with it, it waits for the client to close, as long as there are few guests. */
-static void slots_refuse(struct clients *c, struct client *client) {
+static void slots_refuse(struct connections *c, struct client *client) {
   const uint64_t now_ms = c->outbox->now_ms;
   if (c->refused_ms == 0 || now_ms >= c->refused_ms + REFUSALS_LOG_MS) {
     c->refused_ms = now_ms;
@@ -112,7 +112,7 @@ static struct client *find_dispensable(const struct account *account, bool only_
 }
 
 /* Closes a busy client of another token, or a stream without a token. False: nobody has to give way. */
-static bool displace(struct clients *c, const struct account *own, bool is_stream) {
+static bool displace(struct connections *c, const struct account *own, bool is_stream) {
   const struct api_sender asker = {own->name, own->manages};
   const struct account *most = NULL, *anyone = NULL;
   for (struct list_link *at = list_first(&c->accounts); at != NULL; at = list_next(&c->accounts, at)) {
@@ -131,7 +131,7 @@ static bool displace(struct clients *c, const struct account *own, bool is_strea
   return true;
 }
 
-bool slots_admit(struct clients *c, struct client *client) {
+bool slots_admit(struct connections *c, struct client *client) {
   unlink_if_linked(&client->idle);
   if (!client->is_guest) return true;
   if (slots_are_free(c)) {
@@ -163,7 +163,7 @@ bool slots_admit(struct clients *c, struct client *client) {
   return true;
 }
 
-void slots_rest(struct clients *c, struct client *client) {
+void slots_rest(struct connections *c, struct client *client) {
   const bool is_slow = client->waiting != HTTP_WAITING_IDLE;
   if (client->is_guest || list_is_linked(&client->idle) || (is_slow && client->has_token)) return;
   client->idle_since_ms = c->outbox->now_ms;
@@ -171,7 +171,7 @@ void slots_rest(struct clients *c, struct client *client) {
 }
 
 /* Returns the first client of the list, which has been there for longest, if that is so long; else NULL. */
-static struct client *first_for(const struct clients *c, const struct list *list, uint64_t ms) {
+static struct client *first_for(const struct connections *c, const struct list *list, uint64_t ms) {
   struct list_link *first = list_first(list);
   struct client *client = first != NULL ? CONTAINER_OF(first, struct client, idle) : NULL;
   return client != NULL && c->outbox->now_ms - client->idle_since_ms >= ms ? client : NULL;
@@ -179,7 +179,7 @@ static struct client *first_for(const struct clients *c, const struct list *list
 
 /* Returns the oldest client that has sent nothing, or NULL. A new one may be about to ask, and is spared
  * unless there are many of them. */
-static struct client *first_silent(const struct clients *c) {
+static struct client *first_silent(const struct connections *c) {
   const size_t many = c->slots_max / 8 + 2;
   struct client *client = first_for(c, &c->silent, ASKS_AGAIN_MS);
   size_t n = 0;
@@ -191,7 +191,7 @@ static struct client *first_silent(const struct clients *c) {
 
 /* Closes the client that makes room before all others. One whose answer is still leaving is passed over, and
  * is idle again when that has left. False: nobody may be closed. */
-static bool make_room(struct clients *c) {
+static bool make_room(struct connections *c) {
   struct client *unauthenticated = unauthenticated_find(c), *silent = first_silent(c);
   if (unauthenticated != NULL) {
     if (silent != NULL && silent->source == unauthenticated->source && !silent->stream->closing)
@@ -215,7 +215,7 @@ static bool make_room(struct clients *c) {
   }
 }
 
-void slots_limit_memory(struct clients *c, uint64_t bytes) {
+void slots_limit_memory(struct connections *c, uint64_t bytes) {
   /* An open connection can take so much at any time, which no account counts. */
   enum { PLAIN_BYTES = 8 * 1024, TLS_BYTES = 64 * 1024, SLOTS_MIN = 128 };
   const uint64_t n = bytes / (api_has_tls(c->api) ? TLS_BYTES : PLAIN_BYTES);
@@ -226,7 +226,7 @@ void slots_limit_memory(struct clients *c, uint64_t bytes) {
     while (count_taken(c) > c->slots_max && make_room(c)) continue;
 }
 
-void connection_slots_end_turn(struct clients *c) {
+void connection_slots_end_turn(struct connections *c) {
   for (struct list_link *at = list_first(&c->newcomers); at != NULL; at = list_next(&c->newcomers, at)) {
     struct client *client = CONTAINER_OF(at, struct client, idle);
     if (client->is_guest && (slots_are_free(c) || make_room(c))) slots_take(c, client);

@@ -17,8 +17,8 @@
 
 enum { STOP_UNDRAINED_MS = 500 }; /* a client that has taken nothing for so long may have gone */
 
-struct clients *clients_new(const struct clients_options *options) {
-  struct clients *c = memory_zalloc(sizeof *c);
+struct connections *connections_new(const struct connections_options *options) {
+  struct connections *c = memory_zalloc(sizeof *c);
   struct list *const lists[] = {&c->runnable, &c->upgraded, &c->leaderless, &c->unsent,
                                 &c->relays,   &c->offered,  &c->idle,       &c->silent,
                                 &c->slow,     &c->guests,   &c->newcomers,  &c->accounts};
@@ -34,24 +34,24 @@ struct clients *clients_new(const struct clients_options *options) {
   return c;
 }
 
-void clients_free(struct clients *c) {
+void connections_free(struct connections *c) {
   if (c == NULL) return;
   free(c->numbers.requests);
   bytes_close(&c->tokenless.last);
   free(c);
 }
 
-void clients_set_replica(struct clients *c, struct replica *replica) {
+void connections_set_replica(struct connections *c, struct replica *replica) {
   c->replica = replica;
 }
 
-const struct clients_numbers *clients_numbers(const struct clients *c) {
+const struct connections_numbers *connections_numbers(const struct connections *c) {
   return &c->numbers;
 }
 
 /* ---- Connections come ---- */
 
-uint64_t client_deadline_ms(const struct clients *c, enum http_waiting waiting) {
+uint64_t client_deadline_ms(const struct connections *c, enum http_waiting waiting) {
   static const uint64_t deadlines_ms[] = {[HTTP_WAITING_IDLE] = IDLE_DEADLINE_MS,
                                           [HTTP_WAITING_HEAD] = HEAD_DEADLINE_MS,
                                           [HTTP_WAITING_BODY] = BODY_DEADLINE_MS};
@@ -59,7 +59,7 @@ uint64_t client_deadline_ms(const struct clients *c, enum http_waiting waiting) 
   return c->outbox->now_ms + (is_drained ? DRAINED_IDLE_MS : deadlines_ms[waiting]);
 }
 
-static struct client *client_new(struct clients *c, struct node_stream *stream) {
+static struct client *client_new(struct connections *c, struct node_stream *stream) {
   struct client *client = memory_zalloc(sizeof *client);
   client->stream = stream;
   stream->kind = STREAM_CLIENT;
@@ -72,7 +72,7 @@ static struct client *client_new(struct clients *c, struct node_stream *stream) 
   return client;
 }
 
-struct node_stream *clients_accept(struct clients *c) {
+struct node_stream *connections_accept(struct connections *c) {
   const bool is_full = !slots_are_free(c);
   if (is_full && c->guests_n >= GUESTS_MAX) return NULL;
   struct client *client = client_new(c, outbox_stream_new(c->outbox, STREAM_CLIENT, NULL));
@@ -91,7 +91,7 @@ static void share(struct client *client) {
   http_parser_take_forwarded(client->parser, API_DOCUMENT_BYTES_LIMIT);
 }
 
-void clients_serve_follower(struct clients *c, struct node_stream *stream) {
+void connections_serve_follower(struct connections *c, struct node_stream *stream) {
   struct client *client = client_new(c, stream);
   client->is_follower = true;
   share(client);
@@ -102,7 +102,7 @@ void clients_serve_follower(struct clients *c, struct node_stream *stream) {
 
 /* Starts the time for the next STREAMED_PROGRESS_BYTES. A streamed body may take as long as it wants, as long
  * as so much of it comes each time. */
-static void begin_progress(struct clients *c, struct client *client) {
+static void begin_progress(struct connections *c, struct client *client) {
   client->progress_bytes = 0;
   client->progress_ms = c->outbox->now_ms;
   if (client->receiving == NULL) return;
@@ -110,7 +110,7 @@ static void begin_progress(struct clients *c, struct client *client) {
   client->paused_ms = c->outbox->now_ms;
 }
 
-static enum rank rank_of(const struct clients *c, const struct client *client) {
+static enum rank rank_of(const struct connections *c, const struct client *client) {
   const struct http_request *request = client->request;
   if (request->upgrade || slice_is(request->path, "/livez") || slice_is(request->path, "/readyz"))
     return RANK_FIRST;
@@ -118,7 +118,7 @@ static enum rank rank_of(const struct clients *c, const struct client *client) {
   return is_known || api_knows_token(c->api, request) ? RANK_USUAL : RANK_UNAUTHENTICATED;
 }
 
-static struct api_arrival arrival_of(struct clients *c, const struct client *client) {
+static struct api_arrival arrival_of(struct connections *c, const struct client *client) {
   return (struct api_arrival){.ms = client->ended || c->abandoning ? 0 : client->came_ms,
                               .by_follower = client->is_follower,
                               .is_encrypted = client->stream->is_encrypted,
@@ -129,7 +129,7 @@ static struct api_arrival arrival_of(struct clients *c, const struct client *cli
 }
 
 /* Only a lack of rights is answered here. Other mistakes are found again when the request is begun. */
-static bool end_head_check(struct clients *c, struct call *call) {
+static bool end_head_check(struct connections *c, struct call *call) {
   struct client *client = call->client;
   const int status = call->answer.n > 0 ? call_status(call) : 0;
   accounts_enter(c, client, api_sender_of(&call->api).name);
@@ -152,7 +152,7 @@ static bool end_head_check(struct clients *c, struct call *call) {
   return false;
 }
 
-bool client_check_head(struct clients *c, struct client *client, bool lacks_body, bool closes) {
+bool client_check_head(struct connections *c, struct client *client, bool lacks_body, bool closes) {
   struct http_request *request = client->request;
   const struct api_arrival arrival = arrival_of(c, client);
   const bool keep_alive = request->keep_alive;
@@ -169,7 +169,7 @@ bool client_check_head(struct clients *c, struct client *client, bool lacks_body
   return action != API_WAITING && end_head_check(c, call);
 }
 
-void client_head_answered(struct clients *c, struct call *call) {
+void client_head_answered(struct connections *c, struct call *call) {
   call->client->body = BODY_SMALL;
   end_head_check(c, call);
 }
@@ -192,7 +192,7 @@ static bool is_forwarded_apart(const struct call *call) {
 }
 
 /* Begins client->request, or defers it. The parser rests while a request is deferred, and keeps its texts. */
-static void take_request(struct clients *c, struct client *client) {
+static void take_request(struct connections *c, struct client *client) {
   struct http_request *request = client->request;
   const struct call *first = client_first_call(client);
   const bool is_write = request->method == HTTP_POST_ || request->method == HTTP_PUT_ ||
@@ -291,7 +291,7 @@ static void take_request(struct clients *c, struct client *client) {
   calls_release(c, client);
 }
 
-static void answer_malformed(struct clients *c, struct client *client, const struct http_error *error) {
+static void answer_malformed(struct connections *c, struct client *client, const struct http_error *error) {
   struct call *call = client->receiving;
   if (call == NULL && client->body != BODY_SKIPPED)
     call = call_new(client);
@@ -306,7 +306,7 @@ static void answer_malformed(struct clients *c, struct client *client, const str
   calls_release(c, client);
 }
 
-void client_evict(struct clients *c, struct client *client, const char *detail) {
+void client_evict(struct connections *c, struct client *client, const char *detail) {
   struct node_stream *stream = client->stream;
   const struct call *first = client_first_call(client);
   const bool has_asked = first != NULL || client->deferred || client->waiting != HTTP_WAITING_IDLE;
@@ -336,14 +336,14 @@ void client_evict(struct clients *c, struct client *client, const char *detail) 
 
 /* ---- Input ---- */
 
-static void send_continue(struct clients *c, struct client *client) {
+static void send_continue(struct connections *c, struct client *client) {
   bytes_append_string(&client->stream->out, "HTTP/1.1 100 Continue\r\n\r\n");
   outbox_stream_touch(c->outbox, client->stream);
 }
 
 /* The parser waits for a body that it keeps. Before more of it is read, the request's rights are checked, and
  * a large body gets its memory. */
-static void admit_body(struct clients *c, struct client *client) {
+static void admit_body(struct connections *c, struct client *client) {
   const bool is_large = http_parser_body_wanted(client->parser) > HTTP_SMALL_BODY_BYTES;
   if (client->body == BODY_NEW && client->is_shared) client->body = BODY_SMALL;
   if (client->body == BODY_NEW) {
@@ -365,7 +365,7 @@ static void admit_body(struct clients *c, struct client *client) {
   client->owes_continue = false;
 }
 
-static bool may_take_more(const struct clients *c, const struct client *client) {
+static bool may_take_more(const struct connections *c, const struct client *client) {
   const struct node_stream *stream = client->stream;
   const struct call *receiving = client->receiving;
   if (stream->closing || stream->close_when_flushed || client->last_request || client->deferred) return false;
@@ -387,7 +387,7 @@ static bool may_take_more(const struct clients *c, const struct client *client) 
 
 /* Parses data[0..n) as far as the client may go on, and returns how many bytes that took. While a body is
  * streamed, the parser may have something to tell without another byte. */
-static size_t parse(struct clients *c, struct client *client, const uint8_t *data, size_t n) {
+static size_t parse(struct connections *c, struct client *client, const uint8_t *data, size_t n) {
   size_t used = 0;
   while (!client->upgraded && may_take_more(c, client) && (used < n || client->receiving != NULL)) {
     struct call *receiving = client->receiving;
@@ -453,7 +453,7 @@ static bool is_finished(const struct client *client) {
 }
 
 /* Does what follows from the end of the input, if it has ended, and closes a connection that is finished. */
-static void settle_end(struct clients *c, struct client *client) {
+static void settle_end(struct connections *c, struct client *client) {
   if (client->ended && client->receiving != NULL && client->stream->in.n == 0) {
     call_stop(c, client->receiving); /* the rest of its body will not come */
     calls_release(c, client);
@@ -469,7 +469,7 @@ static void settle_end(struct clients *c, struct client *client) {
 /* After parsing: sets the deadline, pauses or resumes reading, and releases the buffers of an idle
  * connection. Input that could not be taken stays in stream->in, and the shell reads no more until it is
  * taken. */
-static void settle_buffers(struct clients *c, struct client *client) {
+static void settle_buffers(struct connections *c, struct client *client) {
   struct node_stream *stream = client->stream;
   if (stream->closing || client->upgraded) return;
   const enum http_waiting waiting = http_parser_waiting(client->parser);
@@ -512,17 +512,17 @@ static void settle_buffers(struct clients *c, struct client *client) {
   slots_rest(c, client);
 }
 
-static void settle_input(struct clients *c, struct client *client) {
+static void settle_input(struct connections *c, struct client *client) {
   settle_buffers(c, client);
   accounts_count(c, client);
 }
 
-static void take_kept_input(struct clients *c, struct client *client) {
+static void take_kept_input(struct connections *c, struct client *client) {
   bytes_consume(&client->stream->in, parse(c, client, client->stream->in.data, client->stream->in.n));
   settle_input(c, client);
 }
 
-void client_continue(struct clients *c, struct client *client) {
+void client_continue(struct connections *c, struct client *client) {
   if (client->stream->closing || client->upgraded) return;
   calls_release(c, client);
   if (client->deferred) take_request(c, client);
@@ -534,7 +534,7 @@ void client_continue(struct clients *c, struct client *client) {
     accounts_count(c, client);
 }
 
-void client_answered(struct clients *c, struct client *client, bool idle) {
+void client_answered(struct connections *c, struct client *client, bool idle) {
   /* The time that the answer took was not idle. */
   if (idle) client->stream->deadline_ms = client_deadline_ms(c, client->waiting);
   if (is_finished(client))
@@ -545,8 +545,8 @@ void client_answered(struct clients *c, struct client *client, bool idle) {
 
 /* ---- Events ---- */
 
-void clients_receive(struct clients *c, const struct api_view *view, struct node_stream *stream,
-                     const uint8_t *data, size_t n) {
+void connections_receive(struct connections *c, const struct api_view *view, struct node_stream *stream,
+                         const uint8_t *data, size_t n) {
   c->view = view;
   if (stream->kind == STREAM_FORWARD) {
     forward_receive(c, stream, data, n);
@@ -575,13 +575,13 @@ void clients_receive(struct clients *c, const struct api_view *view, struct node
   accounts_enforce(c);
 }
 
-bool clients_is_at_rest(const struct node_stream *stream) {
+bool connections_is_at_rest(const struct node_stream *stream) {
   if (stream->kind != STREAM_CLIENT) return false;
   const struct client *client = client_of(stream);
   return list_is_linked(&client->idle) && !stream->paused && !client->awaits_drain;
 }
 
-void clients_drained(struct clients *c, const struct api_view *view, struct node_stream *stream) {
+void connections_drained(struct connections *c, const struct api_view *view, struct node_stream *stream) {
   c->view = view;
   if (stream->kind == STREAM_FORWARD) {
     struct forward *f = stream->owner;
@@ -611,7 +611,7 @@ void clients_drained(struct clients *c, const struct api_view *view, struct node
   client->request = NULL;
 }
 
-void clients_ended(struct clients *c, const struct api_view *view, struct node_stream *stream) {
+void connections_ended(struct connections *c, const struct api_view *view, struct node_stream *stream) {
   c->view = view;
   if (stream->kind == STREAM_FORWARD) {
     forward_ended(c, stream);
@@ -622,7 +622,8 @@ void clients_ended(struct clients *c, const struct api_view *view, struct node_s
   settle_end(c, client_of(stream));
 }
 
-void clients_check_deadline(struct clients *c, const struct api_view *view, struct node_stream *stream) {
+void connections_check_deadline(struct connections *c, const struct api_view *view,
+                                struct node_stream *stream) {
   static const struct http_error timeout = {
       408, "request_timeout",
       "The request did not arrive in time; send its headers within 10 s and its body within 30 s."};
@@ -661,7 +662,7 @@ void clients_check_deadline(struct clients *c, const struct api_view *view, stru
   }
 }
 
-void clients_drain(struct clients *c) {
+void connections_drain(struct connections *c) {
   const uint64_t now_ms = c->outbox->now_ms, deadline_ms = now_ms + DRAINED_IDLE_MS;
   c->draining = true;
   for (struct list_link *at = list_first(&c->outbox->streams); at != NULL;
@@ -685,7 +686,7 @@ void clients_drain(struct clients *c) {
 
 /* ---- Connections go ---- */
 
-static void client_free(struct clients *c, struct client *client) {
+static void client_free(struct connections *c, struct client *client) {
   unlink_if_linked(&client->leaderless);
   unlink_if_linked(&client->idle);
   unlink_if_linked(&client->put_off);
@@ -700,7 +701,7 @@ static void client_free(struct clients *c, struct client *client) {
   free(client);
 }
 
-void clients_release(struct clients *c, const struct api_view *view, struct node_stream *stream) {
+void connections_release(struct connections *c, const struct api_view *view, struct node_stream *stream) {
   c->view = view;
   if (stream->kind == STREAM_FORWARD) {
     forward_release(c, stream);
@@ -711,7 +712,7 @@ void clients_release(struct clients *c, const struct api_view *view, struct node
   outbox_stream_free(c->outbox, stream);
 }
 
-struct node_stream *clients_next_upgraded(struct clients *c) {
+struct node_stream *connections_next_upgraded(struct connections *c) {
   struct list_link *first = list_first(&c->upgraded);
   if (first == NULL) return NULL;
   struct client *client = CONTAINER_OF(first, struct client, put_off);

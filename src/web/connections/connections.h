@@ -2,8 +2,8 @@
  * deadlines, and the writes that a follower sends on to its leader.
  *
  * This room does not change the consensus core. It queues requests with the replica, and their results come
- * back with clients_result(). `view` is the node as it is during the call. After each call
- * clients_next_upgraded() gives out the connections that have become replication streams. */
+ * back with connections_result(). `view` is the node as it is during the call. After each call
+ * connections_next_upgraded() gives out the connections that have become replication streams. */
 #ifndef CORACLE_CONNECTIONS_CONNECTIONS_H
 #define CORACLE_CONNECTIONS_CONNECTIONS_H
 
@@ -23,7 +23,7 @@ enum {
   UNDRAINED_BYTES_MAX = 256 * 1024, /* written to one client and not yet gone: no more requests are read */
   IMPORT_UNDRAINED_BYTES_MAX = 8 * 1024 * 1024, /* the same during an import; there are 16 of them at most */
   PIPELINE_BYTES_MAX = 8 * 1024 * 1024,         /* of a connection's unanswered requests: no more are read */
-  CLIENTS_BYTES_DEFAULT = 64 * 1024 * 1024,     /* the same until clients_limit_memory() is called */
+  CLIENTS_BYTES_DEFAULT = 64 * 1024 * 1024,     /* the same until connections_limit_memory() is called */
   CLIENT_BYTES_SPARED = 64 * 1024,          /* of buffers that an idle connection keeps while there is room */
   HELD_ANSWER_BYTES_MAX = 4 * 1024 * 1024,  /* results that wait for the end of an import's body */
   ANSWER_KEPT_BYTES = 2 * API_STREAM_BYTES, /* larger buffers of answers are released at once */
@@ -55,86 +55,86 @@ enum {
   DRAIN_DEADLINE_MS = 30000, /* for a client that reads nothing */
 };
 
-struct clients_options {
+struct connections_options {
   struct outbox *outbox; /* not owned, nor the next */
   struct api *api;
   size_t connections_max;
   size_t document_bytes_max;
 };
 
-struct clients;
-struct clients *clients_new(const struct clients_options *);
+struct connections;
+struct connections *connections_new(const struct connections_options *);
 /* Its streams must have been released. */
-void clients_free(struct clients *);
+void connections_free(struct connections *);
 /* Replaces the replica (not owned). Nothing may wait for a result of the one before. */
-void clients_set_replica(struct clients *, struct replica *);
+void connections_set_replica(struct connections *, struct replica *);
 /* The process may use so much memory, and has so much left. Clients get a part of it. */
-void clients_limit_memory(struct clients *, uint64_t max_bytes, uint64_t left_bytes);
+void connections_limit_memory(struct connections *, uint64_t max_bytes, uint64_t left_bytes);
 
-struct clients_numbers {
+struct connections_numbers {
   size_t connections;            /* open ones, of clients */
   size_t followers;              /* open ones of followers, which pass writes on */
   size_t bytes, bytes_max;       /* of memory that clients hold, and its bound */
   size_t turn_units;             /* taken by requests in this turn, or in the last one when it is over */
   struct api_request_counters *requests; /* for GET /metrics */
 };
-const struct clients_numbers *clients_numbers(const struct clients *); /* live */
+const struct connections_numbers *connections_numbers(const struct connections *); /* live */
 
 /* ---- Connections ---- */
 
 /* A client has connected. NULL: there are too many connections. When all slots are taken, the end of the
  * turn closes the client that has been idle for longest. */
-struct node_stream *clients_accept(struct clients *);
+struct node_stream *connections_accept(struct connections *);
 /* The connection to the leader is established. */
-void clients_connected(struct clients *, struct node_stream *);
-void clients_receive(struct clients *, const struct api_view *, struct node_stream *, const uint8_t *data,
-                     size_t n);
-/* The connection only waits for its next request, so clients_drained() has nothing to do. */
-bool clients_is_at_rest(const struct node_stream *);
+void connections_connected(struct connections *, struct node_stream *);
+void connections_receive(struct connections *, const struct api_view *, struct node_stream *,
+                         const uint8_t *data, size_t n);
+/* The connection only waits for its next request, so connections_drained() has nothing to do. */
+bool connections_is_at_rest(const struct node_stream *);
 /* Everything that was written has left. */
-void clients_drained(struct clients *, const struct api_view *, struct node_stream *);
+void connections_drained(struct connections *, const struct api_view *, struct node_stream *);
 /* The other side will send no more. */
-void clients_ended(struct clients *, const struct api_view *, struct node_stream *);
-void clients_check_deadline(struct clients *, const struct api_view *, struct node_stream *);
+void connections_ended(struct connections *, const struct api_view *, struct node_stream *);
+void connections_check_deadline(struct connections *, const struct api_view *, struct node_stream *);
 /* The shell has closed the stream. This frees it. */
-void clients_release(struct clients *, const struct api_view *, struct node_stream *);
+void connections_release(struct connections *, const struct api_view *, struct node_stream *);
 /* A connection on which a leader has asked for the replication stream, with this node's token; NULL: there is
  * none. The stream has no owner any more, and stream->in holds the bytes behind the request. */
-struct node_stream *clients_next_upgraded(struct clients *);
+struct node_stream *connections_next_upgraded(struct connections *);
 
 /* ---- Requests ---- */
 
 /* Gives result->waiter its result, and closes the result. */
-void clients_result(struct clients *, const struct api_view *, struct replica_result *);
+void connections_result(struct connections *, const struct api_view *, struct replica_result *);
 /* Ends all long requests and answers all reads at once, with the reason why this node does not serve them. */
-void clients_abandon(struct clients *, const struct api_view *);
+void connections_abandon(struct connections *, const struct api_view *);
 /* The node stops soon: the next answer of each connection says that it closes, and a connection that is idle
  * for DRAINED_IDLE_MS is closed. So clients learn of it and lose no request. */
-void clients_drain(struct clients *);
+void connections_drain(struct connections *);
 
 /* ---- The leader ---- */
 
 /* `leader` (0: nobody) leads now. Connections to any other leader end, and their requests get no answer. */
-void clients_leader_is(struct clients *, const struct api_view *, uint64_t leader);
+void connections_leader_is(struct connections *, const struct api_view *, uint64_t leader);
 /* A new stream, over which a follower will send the writes that it passes on. */
-void clients_serve_follower(struct clients *, struct node_stream *);
+void connections_serve_follower(struct connections *, struct node_stream *);
 /* A new stream, over which this node may pass writes on to that leader. */
-void clients_offer_leader(struct clients *, struct node_stream *, uint64_t leader);
+void connections_offer_leader(struct connections *, struct node_stream *, uint64_t leader);
 /* There is a connection over which writes can be passed on to that leader. */
-bool clients_reach_leader(const struct clients *, uint64_t leader);
+bool connections_reach_leader(const struct connections *, uint64_t leader);
 
 /* ---- Turns ---- */
 
 /* Continues the connections that found no room in the last turn, before anything new. */
-void clients_begin_turn(struct clients *, const struct api_view *);
+void connections_begin_turn(struct connections *, const struct api_view *);
 /* Works at long requests as far as this turn has room, then closes idle clients if others need their slots.
  * True: some request went on. */
-bool clients_work(struct clients *, const struct api_view *);
+bool connections_work(struct connections *, const struct api_view *);
 /* There is more to do in another turn. */
-bool clients_have_work(const struct clients *);
-/* Some requests wait for a leader: clients_work() looks whether there is one now. */
-bool clients_wait_for_leader(const struct clients *);
+bool connections_have_work(const struct connections *);
+/* Some requests wait for a leader: connections_work() looks whether there is one now. */
+bool connections_wait_for_leader(const struct connections *);
 /* When the next turn has to begin, since a request has waited long enough; UINT64_MAX: none waits. */
-uint64_t clients_wakeup_ms(const struct clients *);
+uint64_t connections_wakeup_ms(const struct connections *);
 
 #endif

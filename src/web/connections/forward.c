@@ -41,7 +41,7 @@ static struct forward *forward_new(struct node_stream *stream, uint64_t leader) 
   return f;
 }
 
-void clients_offer_leader(struct clients *c, struct node_stream *stream, uint64_t leader) {
+void connections_offer_leader(struct connections *c, struct node_stream *stream, uint64_t leader) {
   struct forward *f = forward_new(stream, leader);
   f->connected = true;
   stream->deadline_ms = UINT64_MAX;
@@ -50,7 +50,7 @@ void clients_offer_leader(struct clients *c, struct node_stream *stream, uint64_
 }
 
 /* A spare connection that this leader has opened; NULL: there is none. */
-static struct forward *find_offered(const struct clients *c, uint64_t leader) {
+static struct forward *find_offered(const struct connections *c, uint64_t leader) {
   for (struct list_link *at = list_first(&c->offered); at != NULL; at = list_next(&c->offered, at)) {
     struct forward *f = CONTAINER_OF(at, struct forward, offered);
     if (f->leader == leader && !f->stream->closing) return f;
@@ -58,14 +58,14 @@ static struct forward *find_offered(const struct clients *c, uint64_t leader) {
   return NULL;
 }
 
-bool clients_reach_leader(const struct clients *c, uint64_t leader) {
+bool connections_reach_leader(const struct connections *c, uint64_t leader) {
   for (size_t i = 0; i < SHARED_FORWARDS_MAX; i++)
     if (c->shared[i] != NULL && c->shared[i]->leader == leader) return true;
   return find_offered(c, leader) != NULL;
 }
 
 /* An unused connection to the leader, which takes writes; NULL: there is none now. */
-static struct forward *forward_open(struct clients *c) {
+static struct forward *forward_open(struct connections *c) {
   const struct api_member *leader = c->view->leader;
   if (leader == NULL || !c->view->can_forward) return NULL;
   if (c->view->leader_token == NULL) {
@@ -81,7 +81,7 @@ static struct forward *forward_open(struct clients *c) {
   return f;
 }
 
-void clients_connected(struct clients *c, struct node_stream *stream) {
+void connections_connected(struct connections *c, struct node_stream *stream) {
   struct forward *f = stream->owner;
   f->connected = true;
   stream->deadline_ms = c->outbox->now_ms + BODY_DEADLINE_MS;
@@ -90,7 +90,7 @@ void clients_connected(struct clients *c, struct node_stream *stream) {
 }
 
 /* Returns the connection's place in c->shared, or NULL if it gets no further writes. */
-static struct forward **find_shared(struct clients *c, const struct forward *f) {
+static struct forward **find_shared(struct connections *c, const struct forward *f) {
   for (size_t i = 0; i < SHARED_FORWARDS_MAX; i++)
     if (c->shared[i] == f) return &c->shared[i];
   return NULL;
@@ -98,7 +98,7 @@ static struct forward **find_shared(struct clients *c, const struct forward *f) 
 
 /* Returns the connection at that place of c->shared, and takes a spare one if necessary. NULL: there is none.
  */
-static struct forward *open_shared(struct clients *c, struct forward **place) {
+static struct forward *open_shared(struct connections *c, struct forward **place) {
   /* While the secret is replaced, writes move to a new connection. The old one ends with its last answer. */
   if (*place != NULL && (*place)->stream->is_outdated && find_offered(c, c->view->leader->id) != NULL) {
     if ((*place)->calls.n == 0) forward_end(c, (*place)->stream);
@@ -110,7 +110,7 @@ static struct forward *open_shared(struct clients *c, struct forward **place) {
 
 /* A slow write prefers the connection of its group, then an idle one, then a new one. If the leader has none
  * to spare, it shares any other rather than wait for the end of an import. */
-static struct forward *choose_shared(struct clients *c, uint64_t group) {
+static struct forward *choose_shared(struct connections *c, uint64_t group) {
   struct forward **idle = NULL, **unused = NULL, **busy = NULL;
   if (c->view->leader == NULL || !c->view->can_forward) return NULL;
   if (group == 0) return open_shared(c, &c->shared[0]);
@@ -133,7 +133,7 @@ static struct forward *choose_shared(struct clients *c, uint64_t group) {
 
 /* ---- Writes ---- */
 
-bool forward_has_connection(struct clients *c, const struct call *call) {
+bool forward_has_connection(struct connections *c, const struct call *call) {
   return choose_shared(c, call->api.forwarding_group) != NULL;
 }
 
@@ -149,7 +149,7 @@ static bool fits_older_leader(struct slice head) {
   return head.n <= HTTP_HEAD_BYTES_MAX && lines_n <= HTTP_HEADERS_MAX + 2;
 }
 
-bool forward_submit(struct clients *c, struct call *call, const struct http_request *request) {
+bool forward_submit(struct connections *c, struct call *call, const struct http_request *request) {
   struct forward *f = choose_shared(c, call->api.forwarding_group);
   if (f == NULL || f->calls.n >= FORWARDED_MAX) return false;
   struct bytes *out = &f->stream->out;
@@ -184,11 +184,11 @@ bool forward_submit(struct clients *c, struct call *call, const struct http_requ
   return true;
 }
 
-void forward_fail(struct clients *c, struct call *call) {
+void forward_fail(struct connections *c, struct call *call) {
   api_respond_forward_failed(c->api, c->view, &call->api, call->in_doubt, &call->answer);
 }
 
-void forward_receive(struct clients *c, struct node_stream *stream, const uint8_t *data, size_t n) {
+void forward_receive(struct connections *c, struct node_stream *stream, const uint8_t *data, size_t n) {
   struct forward *f = stream->owner;
   size_t used = 0;
   bytes_append(&stream->in, data, n);
@@ -231,7 +231,7 @@ void forward_receive(struct clients *c, struct node_stream *stream, const uint8_
 }
 
 /* No more answers come over this connection. A request may be sent again if it never left, or has a key. */
-static void fail_all(struct clients *c, struct forward *f) {
+static void fail_all(struct connections *c, struct forward *f) {
   struct call *import = f->import;
   if (import != NULL) { /* its client is told, or sees its answer end before the last chunk */
     import->relay = NULL;
@@ -254,17 +254,17 @@ static void fail_all(struct clients *c, struct forward *f) {
   }
 }
 
-void forward_end(struct clients *c, struct node_stream *stream) {
+void forward_end(struct connections *c, struct node_stream *stream) {
   outbox_stream_close(c->outbox, stream);
   fail_all(c, stream->owner);
 }
 
-void forward_ended(struct clients *c, struct node_stream *stream) {
+void forward_ended(struct connections *c, struct node_stream *stream) {
   fail_all(c, stream->owner);
   outbox_stream_close(c->outbox, stream);
 }
 
-void forward_release(struct clients *c, struct node_stream *stream) {
+void forward_release(struct connections *c, struct node_stream *stream) {
   struct forward *f = stream->owner;
   fail_all(c, f);
   unlink_if_linked(&f->offered);
@@ -277,7 +277,7 @@ void forward_release(struct clients *c, struct node_stream *stream) {
   free(f);
 }
 
-void forwards_leader_is(struct clients *c, uint64_t leader) {
+void forwards_leader_is(struct connections *c, uint64_t leader) {
   for (size_t i = 0; i < SHARED_FORWARDS_MAX; i++)
     if (c->shared[i] != NULL && c->shared[i]->leader != leader) forward_end(c, c->shared[i]->stream);
   for (struct list_link *at = list_first(&c->relays); at != NULL; at = list_next(&c->relays, at)) {
@@ -286,7 +286,7 @@ void forwards_leader_is(struct clients *c, uint64_t leader) {
   }
 }
 
-void clients_leader_is(struct clients *c, const struct api_view *view, uint64_t leader) {
+void connections_leader_is(struct connections *c, const struct api_view *view, uint64_t leader) {
   c->view = view;
   forwards_leader_is(c, leader);
   for (struct list_link *at = list_first(&c->offered); at != NULL; at = list_next(&c->offered, at)) {
@@ -297,7 +297,7 @@ void clients_leader_is(struct clients *c, const struct api_view *view, uint64_t 
 
 /* ---- Imports ---- */
 
-bool relay_begin(struct clients *c, struct call *call, const struct http_request *head) {
+bool relay_begin(struct connections *c, struct call *call, const struct http_request *head) {
   struct forward *f = c->relays_n < RELAYS_MAX ? forward_open(c) : NULL;
   if (f == NULL) return false;
   list_append(&c->relays, &f->relay);
@@ -315,7 +315,7 @@ bool relay_begin(struct clients *c, struct call *call, const struct http_request
   return true;
 }
 
-void relay_send(struct clients *c, struct forward *f) {
+void relay_send(struct connections *c, struct forward *f) {
   struct call *call = f->import;
   struct node_stream *stream = f->stream;
   if (call == NULL || !f->connected || f->has_all || stream->closing) return;
@@ -338,7 +338,7 @@ static bool relay_has_room(const struct call *call) {
   return call_is_held(call) || stream->undrained_bytes + stream->out.n + call->answer.n < RELAYED_BYTES_MAX;
 }
 
-void relay_take(struct clients *c, struct forward *f) {
+void relay_take(struct connections *c, struct forward *f) {
   struct node_stream *stream = f->stream;
   struct call *call = f->import;
   size_t used = 0;
@@ -389,7 +389,7 @@ void relay_take(struct clients *c, struct forward *f) {
   calls_release(c, call->client);
 }
 
-void relay_end(struct clients *c, struct call *call) {
+void relay_end(struct connections *c, struct call *call) {
   struct forward *f = call->relay;
   if (f == NULL) return;
   call->relay = NULL;
@@ -405,14 +405,14 @@ static void unlink_unsent(struct call *call) {
   call->client->unsent_n--;
 }
 
-static void link_unsent(struct clients *c, struct call *call, uint64_t again_ms) {
+static void link_unsent(struct connections *c, struct call *call, uint64_t again_ms) {
   list_append(&c->unsent, &call->unsent);
   call->client->unsent_n++;
   call->again_ms = again_ms < call->give_up_ms ? again_ms : call->give_up_ms;
   if (call->again_ms < c->again_ms) c->again_ms = call->again_ms;
 }
 
-void resend_forget(struct clients *c, struct call *call) {
+void resend_forget(struct connections *c, struct call *call) {
   unlink_unsent(call);
   if (call->request == NULL) return;
   c->kept_bytes -= bytes_of(call->request);
@@ -420,7 +420,7 @@ void resend_forget(struct clients *c, struct call *call) {
   call->request = NULL;
 }
 
-bool resend_later(struct clients *c, struct call *call) {
+bool resend_later(struct connections *c, struct call *call) {
   if (call->client == NULL || call->request == NULL || c->abandoning) return false;
   if (c->outbox->now_ms >= call->give_up_ms) return false;
   link_unsent(c, call, c->outbox->now_ms + RESEND_MS);
@@ -438,7 +438,7 @@ static bool follows_job(const struct call *call) {
 
 /* Gives the request to api/ once more. When its time is up, it gets the answer of a request that does not
  * wait. */
-static void submit_again(struct clients *c, struct call *call) {
+static void submit_again(struct connections *c, struct call *call) {
   const bool is_late = c->abandoning || c->outbox->now_ms >= call->give_up_ms;
   struct client *client = call->client;
   struct http_request *request = call->request;
@@ -481,7 +481,7 @@ static void submit_again(struct clients *c, struct call *call) {
   client_continue(c, client);
 }
 
-bool resend_try(struct clients *c, bool has_changed) {
+bool resend_try(struct connections *c, bool has_changed) {
   const uint64_t now_ms = c->outbox->now_ms;
   struct list_link *last = list_last(&c->unsent), *next;
   bool any = false;
@@ -503,8 +503,8 @@ bool resend_try(struct clients *c, bool has_changed) {
 
 /* ---- Requests that wait for a leader ---- */
 
-bool waiting_try(struct clients *c) {
-  if (!clients_wait_for_leader(c)) return false;
+bool waiting_try(struct connections *c) {
+  if (!connections_wait_for_leader(c)) return false;
   const struct api_view *view = c->view;
   const struct leadership old = c->tried;
   const struct leadership now = {.term = view->term,
@@ -544,17 +544,17 @@ bool waiting_try(struct clients *c) {
   return any;
 }
 
-void waiting_end(struct clients *c, struct client *client) {
+void waiting_end(struct connections *c, struct client *client) {
   if (!list_is_linked(&client->leaderless)) return;
   client->came_ms = 0;
   client_continue(c, client);
 }
 
-bool clients_wait_for_leader(const struct clients *c) {
+bool connections_wait_for_leader(const struct connections *c) {
   return !list_is_empty(&c->leaderless) || !list_is_empty(&c->unsent);
 }
 
-uint64_t clients_wakeup_ms(const struct clients *c) {
+uint64_t connections_wakeup_ms(const struct connections *c) {
   uint64_t at_ms = api_next_watcher_poll_ms(c->api);
   if (tokenless_due_ms(c) < at_ms) at_ms = tokenless_due_ms(c);
   if (!list_is_empty(&c->leaderless) && c->give_up_ms < at_ms) at_ms = c->give_up_ms;

@@ -185,15 +185,15 @@ struct leadership {
   uint64_t offers; /* streams that leaders have opened for writes so far */
 };
 
-struct clients {
-  struct clients_numbers numbers; /* `requests` is owned */
+struct connections {
+  struct connections_numbers numbers; /* `requests` is owned */
   struct outbox *outbox;          /* not owned, nor the next three */
   struct api *api;
   struct replica *replica;
   const struct api_view *view; /* during a call from outside */
   size_t connections_max, document_bytes_max;
-  bool draining;   /* clients_drain() was called */
-  bool abandoning; /* during clients_abandon(): no request waits */
+  bool draining;   /* connections_drain() was called */
+  bool abandoning; /* during connections_abandon(): no request waits */
 
   /* Connections and their slots. The lists are of struct client, linked by `idle`. */
   size_t slots_max;         /* connections_max, or fewer while memory is short */
@@ -274,67 +274,67 @@ static inline void unlink_if_linked(struct list_link *link) {
 
 /* connections.c */
 /* Does all that the connection can do now: after an answer, or when output has left. */
-void client_continue(struct clients *, struct client *);
+void client_continue(struct connections *, struct client *);
 /* If the call has begun as a job, counts it in client->jobs_n, so that later requests wait for it. */
 void call_count_job(struct call *);
 /* Answers were put out. `idle`: no call is left. */
-void client_answered(struct clients *, struct client *, bool idle);
+void client_answered(struct connections *, struct client *, bool idle);
 /* When a client that waits so, from now on, has waited for too long. */
-uint64_t client_deadline_ms(const struct clients *, enum http_waiting);
+uint64_t client_deadline_ms(const struct connections *, enum http_waiting);
 
 /* Checks the rights of client->request, a whole one or the head of one, and moves the client to the account
  * of its token. False: the request is refused and answered, or (BODY_ASKS) the leader is asked. `closes`: a
  * refusal ends the connection. */
-bool client_check_head(struct clients *, struct client *, bool lacks_body, bool closes);
+bool client_check_head(struct connections *, struct client *, bool lacks_body, bool closes);
 /* The leader's answer to BODY_ASKS is in the call. */
-void client_head_answered(struct clients *, struct call *);
+void client_head_answered(struct connections *, struct call *);
 /* Closes the client and frees its memory. If it waits for the answer to one request, it gets 503 with that
  * sentence, or 504 for a write that may have taken effect. Only for callers that are not in the middle of any
  * client's request. */
-void client_evict(struct clients *, struct client *, const char *detail);
+void client_evict(struct connections *, struct client *, const char *detail);
 
 /* accounts.c */
-void accounts_enter(struct clients *, struct client *, const char *name);
-void accounts_leave(struct clients *, struct client *);
+void accounts_enter(struct connections *, struct client *, const char *name);
+void accounts_leave(struct connections *, struct client *);
 /* The call, which api/ has seen, and its client count for the call's token from now on. */
-void accounts_begin_call(struct clients *, struct call *);
-void accounts_end_call(struct clients *, struct call *);
+void accounts_begin_call(struct connections *, struct call *);
+void accounts_end_call(struct connections *, struct call *);
 /* Count again after a change. accounts_count() may release the last request of a client that has no call. */
-void accounts_count_call(struct clients *, struct call *);
-void accounts_count(struct clients *, struct client *);
+void accounts_count_call(struct connections *, struct call *);
+void accounts_count(struct connections *, struct client *);
 /* False: the client's next request waits for its earlier ones. The queues of reads and of forwarded writes
  * are bounded, and must have room for the first request of each connection. */
-bool accounts_may_pipeline(const struct clients *, const struct client *);
+bool accounts_may_pipeline(const struct connections *, const struct client *);
 /* Some accounts may have to wait. */
-bool accounts_are_tight(const struct clients *);
+bool accounts_are_tight(const struct connections *);
 /* True: there is no memory for the client's body, or for its next request or answer. accounts_resume() calls
  * client_continue() when there is. */
-bool accounts_must_wait(struct clients *, struct client *, bool for_body);
-void accounts_resume(struct clients *);
+bool accounts_must_wait(struct connections *, struct client *, bool for_body);
+void accounts_resume(struct connections *);
 /* Evicts the client if it has stalled and others wait for its memory, or has itself waited too long. */
-bool accounts_evict_stalled(struct clients *, struct client *);
+bool accounts_evict_stalled(struct connections *, struct client *);
 /* Evicts clients until the memory is within its bound, and those that have lost their slots. To be called at
  * the end of each event that may take memory. */
-void accounts_enforce(struct clients *);
+void accounts_enforce(struct connections *);
 
 /* connection_slots.c */
 /* Connections may take so much more memory. Idle ones are closed if there are too many for that. */
-void slots_limit_memory(struct clients *, uint64_t bytes);
-bool slots_are_free(const struct clients *);
+void slots_limit_memory(struct connections *, uint64_t bytes);
+bool slots_are_free(const struct connections *);
 /* The client has a slot from now on, and the time that any client has. */
-void slots_take(struct clients *, struct client *);
+void slots_take(struct connections *, struct client *);
 /* Closes a client that waits for nothing. Its slot is free at once. */
-void slots_leave(struct clients *, struct client *);
+void slots_leave(struct connections *, struct client *);
 /* The same for any client, whatever it has not read. */
-void slots_cut_off(struct clients *, struct client *);
+void slots_cut_off(struct connections *, struct client *);
 /* The client's request is here. False: there is no slot for it, and the client is closed. */
-bool slots_admit(struct clients *, struct client *);
+bool slots_admit(struct connections *, struct client *);
 /* Counts the client among the guests no more, if it is one. */
-void slots_end_guest(struct clients *, struct client *);
+void slots_end_guest(struct connections *, struct client *);
 /* Gives slots to the newcomers of this turn, and closes idle clients for that. */
-void connection_slots_end_turn(struct clients *);
+void connection_slots_end_turn(struct connections *);
 /* The client waits for nothing but a next request, or the rest of it, and may make room for others. */
-void slots_rest(struct clients *, struct client *);
+void slots_rest(struct connections *, struct client *);
 /* The client is a guest whose first request is not here yet. */
 static inline bool is_waiting_guest(const struct client *client) {
   return client->is_guest && list_is_linked(&client->idle);
@@ -342,24 +342,24 @@ static inline bool is_waiting_guest(const struct client *client) {
 
 /* unauthenticated.c */
 /* The client has connected. It counts for its address until it shows a good token, or goes. */
-void unauthenticated_add(struct clients *, struct client *);
+void unauthenticated_add(struct connections *, struct client *);
 void unauthenticated_remove(struct client *);
 /* Returns a client that makes room before all others: the first that is slow or idle, of the address that has
  * most connections without a good token. NULL: no address has many. */
-struct client *unauthenticated_find(struct clients *);
+struct client *unauthenticated_find(struct connections *);
 /* Too many requests of the client's address were refused for want of a token, so this one will not be, but
  * turned away. */
-bool unauthenticated_are_turned_away(struct clients *, const struct client *);
+bool unauthenticated_are_turned_away(struct connections *, const struct client *);
 /* The call's answer has begun. */
-void unauthenticated_note(struct clients *, struct client *, const struct call *);
+void unauthenticated_note(struct connections *, struct client *, const struct call *);
 
 /* calls.c */
 struct call *call_new(struct client *);
-void call_free(struct clients *, struct call *);
+void call_free(struct connections *, struct call *);
 /* Returns the status of the answer, with which call->answer begins. */
 int call_status(const struct call *);
 /* Makes the call runnable, if it can be worked at. */
-void call_wake(struct clients *, struct call *);
+void call_wake(struct connections *, struct call *);
 /* Notes what api/ said of the call. */
 void call_went_on(struct call *, enum api_action);
 /* call->answer has the rest of the answer. */
@@ -372,64 +372,64 @@ static inline bool call_is_held(const struct call *call) {
 }
 /* Ends the call where it stands, and with it the connection. True: nothing of its answer has left, so
  * call->answer, which is empty, may get another. */
-bool call_stop(struct clients *, struct call *);
+bool call_stop(struct connections *, struct call *);
 /* call->answer has the rest of the leader's answer. */
-void call_complete(struct clients *, struct call *);
+void call_complete(struct connections *, struct call *);
 /* Tells a call that follows changes to end with what there is. */
-void call_hurry(struct clients *, struct client *);
+void call_hurry(struct connections *, struct client *);
 /* Moves the answers that are ready, in order, to the connection's output. */
-void calls_release(struct clients *, struct client *);
+void calls_release(struct connections *, struct client *);
 /* The connection has gone. */
-void calls_close(struct clients *, struct client *);
+void calls_close(struct connections *, struct client *);
 /* Logs the lines that the call has for the node's log. */
-void call_tell(struct clients *, struct call *);
+void call_tell(struct connections *, struct call *);
 /* Notes a request without a token. */
-void tokenless_note(struct clients *, const struct client *);
+void tokenless_note(struct connections *, const struct client *);
 /* Counts a call of api/: `units`, those in call->api.units, and an answer that grew by so many bytes. */
-void turn_spend(struct clients *, struct call *, size_t units, size_t answer_bytes);
+void turn_spend(struct connections *, struct call *, size_t units, size_t answer_bytes);
 /* True: the turn has no room for the client's next request or answer, and another will continue it. */
-bool turn_is_spent(struct clients *, struct client *);
+bool turn_is_spent(struct connections *, struct client *);
 /* The shell's last look at its clock. */
-uint64_t timing_now_us(const struct clients *);
+uint64_t timing_now_us(const struct connections *);
 /* When the log is to tell of requests without a token; UINT64_MAX: there are none. */
-uint64_t tokenless_due_ms(const struct clients *);
+uint64_t tokenless_due_ms(const struct connections *);
 
 /* forward.c */
 /* Returns true if there is a connection over which forward_submit() can send the call. */
-bool forward_has_connection(struct clients *, const struct call *);
+bool forward_has_connection(struct connections *, const struct call *);
 /* Sends a request to the leader, and keeps a copy if it may be repeated. False: that is not possible now.
  * A request that this leader can never take is answered, and its call is done. */
-bool forward_submit(struct clients *, struct call *, const struct http_request *);
+bool forward_submit(struct connections *, struct call *, const struct http_request *);
 /* Answers a call whose answer the leader cannot give any more. */
-void forward_fail(struct clients *, struct call *);
-void forward_receive(struct clients *, struct node_stream *, const uint8_t *data, size_t n);
+void forward_fail(struct connections *, struct call *);
+void forward_receive(struct connections *, struct node_stream *, const uint8_t *data, size_t n);
 /* Closes the connection, and answers at once the calls that wait for it. May be called again. */
-void forward_end(struct clients *, struct node_stream *);
+void forward_end(struct connections *, struct node_stream *);
 /* The same for a connection that the leader has ended. */
-void forward_ended(struct clients *, struct node_stream *);
-void forward_release(struct clients *, struct node_stream *);
+void forward_ended(struct connections *, struct node_stream *);
+void forward_release(struct connections *, struct node_stream *);
 
 /* Begins to pass on a request whose body is streamed. False: that is not possible now. */
-bool relay_begin(struct clients *, struct call *, const struct http_request *head);
+bool relay_begin(struct connections *, struct call *, const struct http_request *head);
 /* Passes on what there is of the body, as far as there is room. */
-void relay_send(struct clients *, struct forward *);
+void relay_send(struct connections *, struct forward *);
 /* Takes what there is of the leader's answer, as far as the client has room. */
-void relay_take(struct clients *, struct forward *);
+void relay_take(struct connections *, struct forward *);
 /* Nobody waits for the leader's answer any more. */
-void relay_end(struct clients *, struct call *);
+void relay_end(struct connections *, struct call *);
 /* Ends the connections that are in use, and go to any other leader. */
-void forwards_leader_is(struct clients *, uint64_t leader);
+void forwards_leader_is(struct connections *, uint64_t leader);
 
 /* Releases the copy of the call's request. */
-void resend_forget(struct clients *, struct call *);
+void resend_forget(struct connections *, struct call *);
 /* The leader is lost or has refused the call. True: it will be sent again. */
-bool resend_later(struct clients *, struct call *);
+bool resend_later(struct connections *, struct call *);
 /* Sends again the calls whose time has come, or all if the leader has changed. True: there were any. */
-bool resend_try(struct clients *, bool has_changed);
+bool resend_try(struct connections *, bool has_changed);
 
 /* Ends the wait of the client's next request for a leader, and answers it. */
-void waiting_end(struct clients *, struct client *);
+void waiting_end(struct connections *, struct client *);
 /* Tries again the requests that wait for a leader, where something has changed. True: there were any. */
-bool waiting_try(struct clients *);
+bool waiting_try(struct connections *);
 
 #endif

@@ -21,7 +21,7 @@ static struct address network_of(const struct address *address) {
   return network;
 }
 
-static struct source *find(struct clients *c, const struct address *address) {
+static struct source *find(struct connections *c, const struct address *address) {
   const struct address network = network_of(address);
   for (size_t i = 0; i < c->sources_n; i++)
     if (address_equal(&c->sources[i].network, &network)) return &c->sources[i];
@@ -30,7 +30,7 @@ static struct source *find(struct clients *c, const struct address *address) {
 
 /* Finds the address, or makes an entry for it, in place of the one with the fewest refusals if need be. NULL:
  * all entries have connections, or the address is not known. */
-static struct source *find_or_make(struct clients *c, const struct address *address) {
+static struct source *find_or_make(struct connections *c, const struct address *address) {
   if (address->family == ADDRESS_NONE) return NULL;
   struct source *s = find(c, address);
   if (s != NULL) return s;
@@ -48,7 +48,7 @@ static struct source *find_or_make(struct clients *c, const struct address *addr
 
 /* ---- Connections ---- */
 
-void unauthenticated_add(struct clients *c, struct client *client) {
+void unauthenticated_add(struct connections *c, struct client *client) {
   struct source *s = api_is_closed(c->api) ? find_or_make(c, &client->stream->client) : NULL;
   if (s == NULL) return;
   client->source = s;
@@ -63,7 +63,7 @@ void unauthenticated_remove(struct client *client) {
   client->source = NULL;
 }
 
-struct client *unauthenticated_find(struct clients *c) {
+struct client *unauthenticated_find(struct connections *c) {
   enum { CROWD = 16, LOOKS = 64 }; /* fewer connections are usual; hardly one is busy */
   struct source *most = NULL;
   for (struct source *each = c->sources; each < c->sources + c->sources_n; each++)
@@ -97,14 +97,14 @@ static bool is_command(const struct client *client) {
          (value.at == NULL || http_credentials(value, storage, &proof) == HTTP_SCHEME_PROOF);
 }
 
-bool unauthenticated_are_turned_away(struct clients *c, const struct client *client) {
+bool unauthenticated_are_turned_away(struct connections *c, const struct client *client) {
   const uint64_t now_ms = c->outbox->now_ms;
   if (now_ms >= c->turned_away_ms) return false; /* no address has had too many */
   const struct source *s = find(c, &client->stream->client);
   return s != NULL && s->forgotten_ms >= now_ms + REFUSED_SPAN_MS && !is_command(client);
 }
 
-void unauthenticated_note(struct clients *c, struct client *client, const struct call *call) {
+void unauthenticated_note(struct connections *c, struct client *client, const struct call *call) {
   enum { EACH_MS = REFUSED_SPAN_MS / REFUSED_MAX };
   const uint64_t now_ms = c->outbox->now_ms;
   if (client->is_follower) return;

@@ -215,7 +215,7 @@ static void write_document(struct feed *f, const struct selection *s, struct byt
   bool is_done;
   if (!f->is_begun) {
     const enum judgement judgement =
-        s != NULL && query_selects(&s->query) ? judge_go_on(&f->choice->judge, budget) : JUDGEMENT_HOLDS;
+        s != NULL && query_selects(&s->query) ? judge_step(&f->choice->judge, budget) : JUDGEMENT_HOLDS;
     if (judgement == JUDGEMENT_MORE) return;
     if (judgement == JUDGEMENT_FAILS && f->is_new) {
       end_document(f);

@@ -532,7 +532,7 @@ static enum api_action update_candidate(struct exchange *x, struct change *c,
 static enum api_action prepare_candidate(struct exchange *x, struct change *c, size_t *budget) {
   if (c->preparation == PREPARATION_NEW) return update_candidate(x, c, c->batch[c->ready_n].record, budget);
   if (c->preparation == PREPARATION_JUDGING) {
-    const enum judgement judgement = judge_go_on(&c->judge, budget);
+    const enum judgement judgement = judge_step(&c->judge, budget);
     if (judgement == JUDGEMENT_HOLDS) c->preparation = PREPARATION_PATCHING;
     return judgement == JUDGEMENT_FAILS ? drop_candidate(c) : API_WORKING;
   }

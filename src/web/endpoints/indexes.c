@@ -198,7 +198,7 @@ static enum api_action declaration_result(struct exchange *x, struct job *job, s
                            "The index is not unique yet: its check continues, with %" PRIu64
                            " documents left. Repeat the request to wait for the result.",
                            unique.unchecked);
-  const enum declaration_progress progress = index_declaration_continue(x, job, d, of, &error);
+  const enum declaration_progress progress = index_declaration_step(x, job, d, of, &error);
   if (progress == DECLARATION_WAITS) return API_WAITING;
   if (progress == DECLARATION_FAILED)
     return d->has_failed ? respond_check_failed(x, &error) : respond_error(&x->response, &error);

@@ -92,7 +92,7 @@ static void apply_to_both(struct scene *s) {
   struct coracle_raft_entry *entry = draw_entry(s);
   struct store_result result;
   assert_int_equal(store_apply(s->store, entry->index, entry->data, entry->bytes, &result), 0);
-  while (!store_go_on(s->store, 1)) continue;
+  while (!store_step(s->store, 1)) continue;
   s->seen[result.outcome]++;
   s->replayed += result.replayed;
   model_apply(s->world, &s->model, entry);

@@ -100,7 +100,7 @@ static bool write_piece(struct slice value, struct slice *rest, struct bytes *ou
   if (is_first) *rest = is_string ? (struct slice){value.at + 1, value.n - 2} : value;
   struct slice piece = {rest->at, rest->n < PIECE_BYTES ? rest->n : PIECE_BYTES};
   if (is_string) {
-    json_decode_some(rest, PIECE_BYTES, &decoded);
+    json_decode_step(rest, PIECE_BYTES, &decoded);
     piece = slice_of_bytes(&decoded);
   } else {
     *rest = (struct slice){rest->at + piece.n, rest->n - piece.n};
@@ -210,7 +210,7 @@ static bool gather_values(struct csv_export *e, struct column *column, struct sl
 /* Gives each column its value in the current document. False: the budget is used up, or e->error is set. */
 static bool find_values(struct csv_export *e, size_t *budget) {
   if (e->selection->query.fields.n > 0) {
-    if (!json_finder_go_on(&e->finder, budget)) return false;
+    if (!json_finder_step(&e->finder, budget)) return false;
     for (; e->found_n < e->columns_n; e->found_n++) {
       struct column *column = &e->columns[e->found_n];
       const struct slice found = e->finder.found[e->found_n];
@@ -251,7 +251,7 @@ static bool find_values(struct csv_export *e, size_t *budget) {
 /* ---- Documents ---- */
 
 /* Takes the next step towards e->sorted. */
-static void sort_some(struct csv_export *e, size_t *budget) {
+static void sort_step(struct csv_export *e, size_t *budget) {
   const struct selection *s = e->selection;
   struct scan *scan = &e->scans[0];
   const enum scan_result matching = scan_next(scan, budget);
@@ -316,7 +316,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   while (e->stage != CSV_IS_OVER && e->error == NULL && *budget > 0 && out->n + text.n < API_STREAM_BYTES) {
     const size_t before = text.n;
     if (e->stage < CSV_COLLECTS) {
-      sort_some(e, budget);
+      sort_step(e, budget);
     } else if (e->stage == CSV_WRITES && !x->call->streams) {
       begin_response(x, e, &text);
     } else if (e->has_row) {

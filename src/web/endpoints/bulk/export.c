@@ -150,7 +150,7 @@ static void append_token(struct export *e, struct bytes *out) {
 }
 
 /* Counts the documents in the collections of a limited grant. False: the budget is used up. */
-static bool count_some(struct export *e, size_t *budget) {
+static bool count_step(struct export *e, size_t *budget) {
   struct store_record *const *records;
   while (*budget > 0) {
     const struct slice from = grant_seek_allowed_collection(e->grant, slice_of(e->count_from));
@@ -189,7 +189,7 @@ static void record_backup(const struct exchange *x, uint64_t wall_ms) {
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct export *e = CONTAINER_OF(job, struct export, job);
   struct bytes *out = x->response.out, text = {0};
-  if (e->is_before_head && e->grant->collections.n > 0 && !count_some(e, budget)) return API_WORKING;
+  if (e->is_before_head && e->grant->collections.n > 0 && !count_step(e, budget)) return API_WORKING;
   if (e->is_before_head) append_head(e, &text);
   while (e->token != NULL && *budget > 0 && out->n + text.n < API_STREAM_BYTES) {
     const size_t before = text.n;

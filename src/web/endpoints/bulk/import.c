@@ -489,7 +489,7 @@ static enum api_action take_lines(struct exchange *x, struct import *i, size_t *
     struct slice text;
     if (i->checker != NULL) {
       struct json_error syntax;
-      if (json_checker_go_on(i->checker, budget, &syntax) == JSON_CHECK_MORE) continue;
+      if (json_checker_step(i->checker, budget, &syntax) == JSON_CHECK_MORE) continue;
       const struct slice own_id = json_checker_found(i->checker);
       json_checker_free(i->checker);
       i->checker = NULL;

@@ -231,8 +231,7 @@ static void begin_declaration(struct restore *r, const struct restored_index *in
 /* Continues with the index that is being declared. API_WORKING: that is done. `of` is NULL at first. */
 static enum api_action declare(struct exchange *x, struct restore *r, const struct replica_result *of) {
   struct error error;
-  const enum declaration_progress progress =
-      index_declaration_continue(x, &r->job, &r->declaration, of, &error);
+  const enum declaration_progress progress = index_declaration_step(x, &r->job, &r->declaration, of, &error);
   if (progress == DECLARATION_FAILED) return stop(x, r, 0, &error);
   if (progress == DECLARATION_WAITS) {
     r->awaited = AWAITS_INDEX;
@@ -468,7 +467,7 @@ static bool continue_document(struct exchange *x, struct restore *r, size_t *bud
     own_id = body_validate_and_find_id(x->api, text, &syntax);
   } else {
     if (r->document.checker == NULL) r->document.checker = body_checker_new(x->api, text);
-    if (json_checker_go_on(r->document.checker, budget, &syntax) == JSON_CHECK_MORE) return true;
+    if (json_checker_step(r->document.checker, budget, &syntax) == JSON_CHECK_MORE) return true;
     own_id = json_checker_found(r->document.checker);
     json_checker_free(r->document.checker);
     r->document.checker = NULL;

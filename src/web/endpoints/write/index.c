@@ -108,10 +108,9 @@ static bool await_check(struct exchange *x, struct job *job, bool is_stalled, st
   return true;
 }
 
-enum declaration_progress index_declaration_continue(struct exchange *x, struct job *job,
-                                                     struct index_declaration *d,
-                                                     const struct replica_result *result,
-                                                     struct error *error) {
+enum declaration_progress index_declaration_step(struct exchange *x, struct job *job,
+                                                 struct index_declaration *d,
+                                                 const struct replica_result *result, struct error *error) {
   const struct store *store = replica_store(x->replica);
   const bool is_stalled = result != NULL && !d->is_proposed && result->verdict != REPLICA_READABLE;
   if (result != NULL && d->is_proposed) {

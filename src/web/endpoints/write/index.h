@@ -1,5 +1,5 @@
 /* Declares an index, for PUT and for restores. A unique index takes many log entries (store/unique.h), so the
- * job calls index_declaration_continue() again after each result from the replica. */
+ * job calls index_declaration_step() again after each result from the replica. */
 #ifndef CORACLE_ENDPOINTS_WRITE_INDEX_H
 #define CORACLE_ENDPOINTS_WRITE_INDEX_H
 
@@ -24,9 +24,8 @@ bool index_admit_declaration(const struct exchange *, struct slice collection, s
                              struct error *);
 /* Proposes the declaration or waits for its check, unless the index is as wanted. The job must have no other
  * proposal pending. `result` is NULL at first. The caller handles a proposal that was not applied. */
-enum declaration_progress index_declaration_continue(struct exchange *, struct job *,
-                                                     struct index_declaration *,
-                                                     const struct replica_result *result, struct error *);
+enum declaration_progress index_declaration_step(struct exchange *, struct job *, struct index_declaration *,
+                                                 const struct replica_result *result, struct error *);
 
 /* Appends the field "unique": true or "caseless". Appends nothing for UNIQUE_NONE. */
 void field_uniqueness(struct bytes *out, enum uniqueness);

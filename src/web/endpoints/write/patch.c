@@ -186,7 +186,7 @@ enum json_patch_progress patcher_step(struct patcher *p, const struct exchange *
     return JSON_PATCH_FAILED;
   }
   if (!patcher_is_open(p) && !patcher_open(p, x->api, input, budget)) return JSON_PATCH_MORE;
-  enum json_patch_progress progress = json_patch_go_on(p->patch, budget);
+  enum json_patch_progress progress = json_patch_step(p->patch, budget);
   if (progress == JSON_PATCH_MORE) return progress;
   if (progress == JSON_PATCH_FAILED)
     explain_fault(p, input->kind, error);

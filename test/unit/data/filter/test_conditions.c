@@ -14,7 +14,7 @@ static bool judge(const struct query *query, const char *document, size_t slice)
   judge_begin(&judge, slice_of(document));
   do {
     size_t budget = slice;
-    judgement = judge_go_on(&judge, &budget);
+    judgement = judge_step(&judge, &budget);
   } while (judgement == JUDGEMENT_MORE);
   judge_close(&judge);
   return judgement == JUDGEMENT_HOLDS;

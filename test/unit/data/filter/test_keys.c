@@ -86,7 +86,7 @@ static bool meets(const struct query *query, const char *value) {
   judge_begin(&judge, slice_of(value[0] != '\0' ? document : "{}"));
   while (judgement == JUDGEMENT_MORE) {
     size_t budget = 1000;
-    judgement = judge_go_on(&judge, &budget);
+    judgement = judge_step(&judge, &budget);
   }
   judge_close(&judge);
   return judgement == JUDGEMENT_HOLDS;

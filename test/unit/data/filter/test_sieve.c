@@ -8,7 +8,7 @@ static size_t expect(const struct query *query, struct slice document, bool hold
   struct judge judge = {.query = query};
   size_t budget = SIZE_MAX;
   judge_begin(&judge, document);
-  if ((judge_go_on(&judge, &budget) == JUDGEMENT_HOLDS) != holds)
+  if ((judge_step(&judge, &budget) == JUDGEMENT_HOLDS) != holds)
     fail_msg("wrong judgement of %.*s", (int)document.n, document.at);
   judge_close(&judge);
   return SIZE_MAX - budget;

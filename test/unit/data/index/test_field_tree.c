@@ -86,7 +86,7 @@ static void check_and_share(struct fixture *f) {
   field_batch_apply(&f->batch);
   check(f, &f->now);
   check(f, &f->shared);
-  while (!field_tree_free_some(&f->shared.tree, 10)) continue;
+  while (!field_tree_free_step(&f->shared.tree, 10)) continue;
   f->shared = f->now;
   f->shared.tree = field_tree_share(&f->now.tree);
 }

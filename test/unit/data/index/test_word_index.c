@@ -61,7 +61,7 @@ static size_t check_search(const struct store_view *view, const char *words) {
        record != NULL; record = store_view_after(view, collection, store_record_id(record))) {
     size_t budget = SIZE_MAX;
     judge_begin(&judge, store_record_body(record));
-    if (judge_go_on(&judge, &budget) == JUDGEMENT_HOLDS) assert_true(is_given[number_of(record)]);
+    if (judge_step(&judge, &budget) == JUDGEMENT_HOLDS) assert_true(is_given[number_of(record)]);
   }
   judge_close(&judge);
   query_close(&query);
@@ -108,7 +108,7 @@ TEST(views_find_all_matches_while_writes_go_on) {
     if (round == 0) continue;
     while (!store_index_work_is_done(store)) store_build_indexes_step(store, 100);
     if (view != NULL) check_searches(view);
-    while (view != NULL && !store_view_free_some(view, 1)) continue;
+    while (view != NULL && !store_view_free_step(view, 1)) continue;
     view = store_view_take_documents(store);
     check_searches(view);
   }

@@ -17,7 +17,7 @@ struct patch_case patch_case_of(enum json_patch_kind kind, struct slice document
   struct json_error error;
   for (; c.progress == JSON_PATCH_MORE; c.slices++) {
     size_t budget = slice_units;
-    c.progress = json_patch_go_on(p, &budget);
+    c.progress = json_patch_step(p, &budget);
     assert_true(budget <= slice_units && (c.progress != JSON_PATCH_MORE || budget == 0));
   }
   c.fault = json_patch_fault(p);

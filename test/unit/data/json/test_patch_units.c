@@ -16,8 +16,8 @@ struct texts {
 static size_t units_after(const struct texts *texts, size_t first) {
   struct json_patch *patch = json_patch_new(texts->kind, texts->document, texts->patch, BYTES_MAX, seed);
   size_t left = SIZE_MAX;
-  if (json_patch_go_on(patch, &first) == JSON_PATCH_MORE)
-    assert_int_not_equal(json_patch_go_on(patch, &left), JSON_PATCH_MORE);
+  if (json_patch_step(patch, &first) == JSON_PATCH_MORE)
+    assert_int_not_equal(json_patch_step(patch, &left), JSON_PATCH_MORE);
   json_patch_free(patch);
   return SIZE_MAX - left;
 }

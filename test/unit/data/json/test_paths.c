@@ -83,7 +83,7 @@ TEST(values_are_found_wherever_a_step_ends) {
     size_t budget = SIZE_MAX;
     bytes_printf(&document, "{\"filling\":\"%*s%s", filling, "", fields);
     json_finder_begin(&finder, &paths, slice_of_bytes(&document));
-    assert_true(json_finder_go_on(&finder, &budget));
+    assert_true(json_finder_step(&finder, &budget));
     for (size_t i = 0; i < paths.n; i++) assert_true(slice_is(finder.found[i], rows[i][1]));
     bytes_close(&document);
   }

@@ -18,7 +18,7 @@ static void assert_sliced(struct slice text, const struct json_error *at_once) {
     enum json_checking checking = JSON_CHECK_MORE;
     while (checking == JSON_CHECK_MORE) {
       size_t budget = budgets[i];
-      checking = json_checker_go_on(checker, &budget, &error);
+      checking = json_checker_step(checker, &budget, &error);
       assert_true(budget <= budgets[i] && (checking != JSON_CHECK_MORE || budget == 0));
     }
     json_checker_free(checker);
@@ -438,8 +438,8 @@ static size_t units_after(struct slice text, size_t first) {
   struct json_error error;
   size_t left = SIZE_MAX;
   struct json_checker *checker = json_checker_new(text, seed);
-  if (json_checker_go_on(checker, &first, &error) == JSON_CHECK_MORE)
-    assert_int_not_equal(json_checker_go_on(checker, &left, &error), JSON_CHECK_MORE);
+  if (json_checker_step(checker, &first, &error) == JSON_CHECK_MORE)
+    assert_int_not_equal(json_checker_step(checker, &left, &error), JSON_CHECK_MORE);
   json_checker_free(checker);
   return SIZE_MAX - left;
 }
@@ -539,7 +539,7 @@ static void assert_id(const char *json, const char *expected) {
   for (size_t units = 1; units < 10; units++) {
     struct json_checker *checker = json_checker_new(text, seed);
     json_checker_seek(checker, "id");
-    for (size_t budget = units; json_checker_go_on(checker, &budget, &error) == JSON_CHECK_MORE;)
+    for (size_t budget = units; json_checker_step(checker, &budget, &error) == JSON_CHECK_MORE;)
       budget = units;
     assert_ptr_equal(json_checker_found(checker).at, id.at);
     assert_int_equal(json_checker_found(checker).n, id.n);

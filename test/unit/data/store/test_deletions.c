@@ -28,7 +28,7 @@ TEST(only_what_was_there_is_remembered) {
   assert_int_equal(outcome(store, 4, &no_drop), STORE_DROPPED);
   put(store, 5, "items", "c", "{}");
   assert_int_equal(outcome(store, 6, &drop), STORE_DROPPED);
-  while (!store_go_on(store, 1)) continue;
+  while (!store_step(store, 1)) continue;
   assert_int_equal(d->end, 2);
   assert_deletion(d, 0, 3, "items", "a");
   assert_deletion(d, 1, 6, "items", "");
@@ -100,7 +100,7 @@ TEST(what_was_sent_again_deleted_nothing) {
   drop.once = &once;
   put(store, 1, "items", "a", "{}");
   assert_int_equal(outcome(store, 2, &drop), STORE_DROPPED);
-  while (!store_go_on(store, 1)) continue;
+  while (!store_step(store, 1)) continue;
   put(store, 3, "items", "b", "{}");
   assert_int_equal(outcome(store, 4, &drop), STORE_DROPPED);
   assert_non_null(store_get(store, slice_of("items"), slice_of("b")));

@@ -88,14 +88,14 @@ TEST(gone_at_once_and_out_in_slices) {
   struct store_view *early = store_view_take(store), *late = NULL;
   size_t slices = 1;
   assert_readers_see_none(store);
-  for (; !store_go_on(store, 512); slices++) {
+  for (; !store_step(store, 512); slices++) {
     assert_true(store_is_busy(store));
     if (slices % 50 == 1) assert_readers_see_none(store);
     if (slices == 100) late = store_view_take(store);
   }
   assert_in_range(slices, LARGE / 512, LARGE / 512 + 2);
   assert_false(store_is_busy(store));
-  assert_true(store_go_on(store, 512)); /* there is nothing to do */
+  assert_true(store_step(store, 512)); /* there is nothing to do */
   assert_readers_see_none(store);
   assert_view_sees_none(early);
   assert_view_sees_none(late);
@@ -112,7 +112,7 @@ TEST(gone_at_once_and_out_in_slices) {
   store_free(store);
   store_free(without);
   assert_view_sees_none(late);
-  while (!store_view_free_some(late, 100)) continue;
+  while (!store_view_free_step(late, 100)) continue;
 }
 
 /* However few are asked for, each call gets further; and long documents are fewer at a time. */
@@ -124,12 +124,12 @@ TEST(slices_of_any_size) {
     put(store, i, "c", (char[]){(char)('a' + i), '\0'}, i <= 10 ? body : "{}");
   drop(store, 21, "c");
   size_t slices = 1;
-  while (!store_go_on(store, 0)) slices++;
+  while (!store_step(store, 0)) slices++;
   assert_int_equal(slices, 20);
   for (uint64_t i = 1; i <= 20; i++)
     put(store, 21 + i, "c", (char[]){(char)('a' + i), '\0'}, i <= 10 ? body : "{}");
   drop(store, 42, "c");
-  for (slices = 1; !store_go_on(store, 20);) slices++;
+  for (slices = 1; !store_step(store, 20);) slices++;
   assert_int_equal(slices, 6);
   assert_int_equal(store_documents(store), 0);
   assert_int_equal(store_bytes(store), 0);
@@ -151,7 +151,7 @@ TEST(the_only_collection) {
   struct store_record *const *records;
   assert_int_equal(store_view_records(view, NULL, &records), 0);
   store_view_free(view);
-  while (!store_go_on(store, 1)) continue;
+  while (!store_step(store, 1)) continue;
   assert_int_equal(store_documents(store), 0);
   store_free(store);
 }
@@ -162,9 +162,9 @@ TEST(released_while_busy) {
     uint64_t index;
     struct store *store = store_of_four(true, &index);
     drop(store, index + 1, "b");
-    assert_false(store_go_on(store, 1000));
+    assert_false(store_step(store, 1000));
     if (in_slices == 0) store_free(store);
-    while (in_slices == 1 && !store_free_some(store, 1000)) continue;
+    while (in_slices == 1 && !store_free_step(store, 1000)) continue;
   }
 }
 
@@ -202,7 +202,7 @@ TEST(a_drop_is_as_deleting_each) {
       put_or_delete(store, ++index, COMMAND_PUT, name, i, lasts_ms);
       put_or_delete(other, index, COMMAND_PUT, name, i, lasts_ms);
     }
-    store_go_on(store, random_below(&random, 2000));
+    store_step(store, random_below(&random, 2000));
     assert_same_stores(store, other);
     assert_int_equal(store_expiring(store), store_expiring(other));
     assert_int_equal(store_expired(store, UINT64_MAX, due, DUE_MAX), store_expiring(other));

@@ -165,7 +165,7 @@ TEST(a_collection_is_dropped_in_slices) {
   const struct command drop = drop_command("c");
   size_t slices = 1;
   assert_int_equal(next(store, &drop), STORE_DROPPED);
-  for (; !store_go_on(store, 100); slices++) assert_true(store_is_busy(store));
+  for (; !store_step(store, 100); slices++) assert_true(store_is_busy(store));
   assert_in_range(slices, 10, 40);
   assert_int_equal(store_expiring(store), 0);
   store_free(store);
@@ -289,7 +289,7 @@ TEST(a_store_from_an_image_goes_on) {
   for (size_t i = 0; i < n; i++) assert_int_equal(due[0][i]->revision, due[1][i]->revision);
   const struct command drop = drop_command("c");
   next(back, &drop);
-  while (!store_go_on(back, 1000)) continue;
+  while (!store_step(back, 1000)) continue;
   assert_int_equal(store_expiring(back), 0);
   bytes_close(&image);
   store_free(store);

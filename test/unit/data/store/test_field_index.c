@@ -165,7 +165,7 @@ static void change(struct store *store, struct random *r) {
   if (what >= 10 && what < 15) undeclare(store, "items", member);
   if (what >= 15 && what < 200) outcome(store, index, &removal);
   if (what >= 200) put(store, index, what < 250 ? "others" : "items", id, body);
-  while (!store_go_on(store, 5)) continue;
+  while (!store_step(store, 5)) continue;
   if (random_below(r, 2) == 0) store_build_indexes_step(store, 1 + random_below(r, 5));
 }
 
@@ -193,13 +193,13 @@ TEST(they_are_as_if_built_anew) {
       bytes_close(&wanted);
       bytes_close(&before[i]);
     }
-    while (!store_view_free_some(view, 10)) continue;
+    while (!store_view_free_step(view, 10)) continue;
     store_view_free(of_anew);
     store_free(anew);
     bytes_close(&image);
   }
   assert_true(compared > 30);
-  while (!store_free_some(store, 10)) continue;
+  while (!store_free_step(store, 10)) continue;
 }
 
 /* Goal: whoever puts a text into the store that ends too early keeps no node busy for ever. All ways there

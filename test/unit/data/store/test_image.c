@@ -401,7 +401,7 @@ TEST(abandoned_at_every_byte) {
     assert_int_equal(image_decoder_feed(decoder, image.data, n), 0);
     struct store *store = image_decoder_abandon(decoder);
     assert_non_null(store);
-    for (uint64_t left = store_documents(store); !store_free_some(store, 1);) assert_true(left-- > 0);
+    for (uint64_t left = store_documents(store); !store_free_step(store, 1);) assert_true(left-- > 0);
   }
   bytes_close(&image);
   assert_null(image_decoder_abandon(NULL));

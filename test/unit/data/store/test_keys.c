@@ -273,8 +273,8 @@ TEST(the_newest_million) {
 
   store_free(store);
   assert_true(store_view_numbers(view)->keys == STORE_KEYS_MAX);
-  while (!store_view_free_some(view, 100)) continue;
-  while (!store_free_some(back, 100)) continue;
+  while (!store_view_free_step(view, 100)) continue;
+  while (!store_free_step(back, 100)) continue;
 }
 
 /* Views of every moment around the end of a chunk, released in another order. */

@@ -277,7 +277,7 @@ static void step(struct world *w) {
   store_result_close(&result);
   while (store_is_busy(w->store)) {
     compare_documents(w);
-    store_go_on(w->store, 1 + random_below(&w->random, 4));
+    store_step(w->store, 1 + random_below(&w->random, 4));
   }
 }
 

@@ -15,7 +15,7 @@
 enum { COLLECTIONS = 3, RECORDS = 9000 };
 
 struct world {
-  struct index index;
+  struct record_tree index;
   struct store_record *records[RECORDS]; /* all that there can be, in order */
   bool in[RECORDS];
 };
@@ -39,19 +39,19 @@ static int setup(void **state) {
 
 static int teardown(void **state) {
   struct world *w = *state;
-  index_close(&w->index);
+  record_tree_close(&w->index);
   for (size_t i = 0; i < RECORDS; i++) store_record_unref(w->records[i]);
   free(w);
   return 0;
 }
 
 static void add(struct world *w, size_t i) {
-  index_insert(&w->index, store_record_ref(w->records[i]));
+  record_tree_insert(&w->index, store_record_ref(w->records[i]));
   w->in[i] = true;
 }
 
 static void take(struct world *w, size_t i) {
-  index_remove(&w->index, w->records[i]);
+  record_tree_remove(&w->index, w->records[i]);
   w->in[i] = false;
 }
 
@@ -60,7 +60,7 @@ struct shape {
   uint64_t records;
 };
 
-static void check_node(const struct index_node *node, struct shape *shape) {
+static void check_node(const struct record_node *node, struct shape *shape) {
   assert_in_range(node->n, 1, ENTRIES_MAX);
   if (node->height == 0) {
     shape->leaves++;
@@ -68,7 +68,7 @@ static void check_node(const struct index_node *node, struct shape *shape) {
     return;
   }
   for (size_t i = 0; i < node->n; i++) {
-    const struct index_node *child = node->children[i].node;
+    const struct record_node *child = node->children[i].node;
     uint64_t records_before = shape->records;
     assert_int_equal(child->height, node->height - 1);
     assert_ptr_equal(child->first[0], node->first[i]);
@@ -79,7 +79,7 @@ static void check_node(const struct index_node *node, struct shape *shape) {
 
 /* Beside a thin leaf stand filled ones: the changes made here leave them more than a quarter full on average.
  */
-static struct shape check_nodes(const struct index *index) {
+static struct shape check_nodes(const struct record_tree *index) {
   struct shape shape = {0};
   if (index->root == NULL) return shape;
   check_node(index->root, &shape);
@@ -92,27 +92,27 @@ static struct shape check_nodes(const struct index *index) {
 static void check(const struct world *w) {
   uint64_t rank = 0;
   struct store_record *next = NULL;
-  struct index_key start = {.collection = slice_of("")}, end = {.collection = slice_of("z")};
+  struct record_key start = {.collection = slice_of("")}, end = {.collection = slice_of("z")};
 
   check_nodes(&w->index);
   for (size_t i = RECORDS; i-- > 0;) {
-    struct index_key key = key_of(w->records[i]);
-    assert_ptr_equal(index_after(&w->index, &key), next);
+    struct record_key key = key_of(w->records[i]);
+    assert_ptr_equal(record_tree_after(&w->index, &key), next);
     if (w->in[i]) next = w->records[i];
   }
-  assert_ptr_equal(index_after(&w->index, &start), next);
-  assert_true(index_rank(&w->index, &start) == 0);
+  assert_ptr_equal(record_tree_after(&w->index, &start), next);
+  assert_true(record_tree_rank(&w->index, &start) == 0);
   for (size_t i = 0; i < RECORDS; i++) {
-    struct index_key key = key_of(w->records[i]);
-    struct index_key first = {.collection = key.collection};
-    struct index_key past = {.collection = key.collection, .id = slice_of("00"), .past_collection = true};
-    if (i % (RECORDS / COLLECTIONS) == 0) assert_true(index_rank(&w->index, &first) == rank);
+    struct record_key key = key_of(w->records[i]);
+    struct record_key first = {.collection = key.collection};
+    struct record_key past = {.collection = key.collection, .id = slice_of("00"), .past_collection = true};
+    if (i % (RECORDS / COLLECTIONS) == 0) assert_true(record_tree_rank(&w->index, &first) == rank);
     rank += w->in[i];
-    assert_true(index_rank(&w->index, &key) == rank);
-    if ((i + 1) % (RECORDS / COLLECTIONS) == 0) assert_true(index_rank(&w->index, &past) == rank);
+    assert_true(record_tree_rank(&w->index, &key) == rank);
+    if ((i + 1) % (RECORDS / COLLECTIONS) == 0) assert_true(record_tree_rank(&w->index, &past) == rank);
   }
-  assert_true(index_rank(&w->index, &end) == rank);
-  assert_null(index_after(&w->index, &end));
+  assert_true(record_tree_rank(&w->index, &end) == rank);
+  assert_null(record_tree_after(&w->index, &end));
   assert_int_equal(w->index.root == NULL, rank == 0);
 }
 
@@ -151,7 +151,7 @@ TEST_WITH(leaves_fill_up, setup, teardown) {
   struct world *w = *state;
   for (size_t i = 0; i < RECORDS; i++) add(w, i);
   assert_int_equal(check_nodes(&w->index).leaves, (RECORDS + ENTRIES_MAX - 1) / ENTRIES_MAX);
-  index_close(&w->index);
+  record_tree_close(&w->index);
   for (size_t i = RECORDS; i-- > 0;) add(w, i);
   assert_in_range(check_nodes(&w->index).leaves, 1, RECORDS / (ENTRIES_MAX / 2) + 1);
 }
@@ -213,7 +213,7 @@ TEST_WITH(replaced_everywhere, setup, teardown) {
   for (size_t i = 0; i < RECORDS; i++) {
     struct store_record *old = w->records[i];
     w->records[i] = new_record(i);
-    index_replace(&w->index, old, store_record_ref(w->records[i]));
+    record_tree_replace(&w->index, old, store_record_ref(w->records[i]));
     store_record_unref(old);
   }
   check(w);
@@ -228,7 +228,7 @@ TEST_WITH(replaced_everywhere, setup, teardown) {
 /* ---- Sharing ---- */
 
 /* The nodes that an index does not share. */
-static size_t own_nodes(const struct index_node *node) {
+static size_t own_nodes(const struct record_node *node) {
   size_t n = 1;
   if (node->references > 1) return 0;
   for (size_t i = 0; node->height > 0 && i < node->n; i++) n += own_nodes(node->children[i].node);
@@ -243,18 +243,18 @@ TEST_WITH(copies_the_path_once, setup, teardown) {
   size_t levels = w->index.root->height + 1u;
   assert_int_equal(levels, 3);
 
-  struct index shared = index_share(&w->index);
+  struct record_tree shared = record_tree_share(&w->index);
   assert_int_equal(own_nodes(w->index.root), 0);
   take(w, 4000);
   assert_int_equal(own_nodes(w->index.root), levels);
   assert_int_equal(own_nodes(shared.root), levels);
   add(w, 4001);
   take(w, 4001);
-  index_replace(&w->index, w->records[4002], store_record_ref(w->records[4002]));
+  record_tree_replace(&w->index, w->records[4002], store_record_ref(w->records[4002]));
   assert_int_equal(own_nodes(w->index.root), levels);
   take(w, 8900); /* elsewhere: only the root is its own already */
   assert_int_equal(own_nodes(w->index.root), 2 * levels - 1);
-  index_close(&shared);
+  record_tree_close(&shared);
   check(w);
 }
 
@@ -262,16 +262,16 @@ TEST_WITH(copies_the_path_once, setup, teardown) {
 TEST_WITH(closes_in_slices, setup, teardown) {
   struct world *w = *state;
   for (size_t i = 0; i < RECORDS; i++) add(w, i);
-  struct index shared = index_share(&w->index);
-  assert_true(index_free_some(&shared, 1)); /* it holds nothing alone */
+  struct record_tree shared = record_tree_share(&w->index);
+  assert_true(record_tree_free_step(&shared, 1)); /* it holds nothing alone */
   check(w);
 
-  shared = index_share(&w->index);
+  shared = record_tree_share(&w->index);
   for (size_t i = 0; i < RECORDS; i += 3) take(w, i);
   size_t slices = 1, expected = 0;
   for (size_t i = 0; i < RECORDS; i++) expected += w->records[i]->references - 1u;
   assert_in_range(expected, RECORDS, 2 * RECORDS);
-  while (!index_free_some(&shared, 100)) slices++;
+  while (!record_tree_free_step(&shared, 100)) slices++;
   assert_in_range(slices, RECORDS / 100, RECORDS / 100 + 1);
   for (size_t i = 0; i < RECORDS; i++) assert_int_equal(w->records[i]->references, 1 + w->in[i]);
   check(w);

@@ -211,7 +211,7 @@ TEST(tables_are_freed_in_steps) {
   index_command(store, COMMAND_REMOVE_INDEX, "v", UNIQUE_NONE, 0);
   assert_int_equal(write_document(store, "twin", body), STORE_CREATED);
   size_t steps = 1;
-  while (!store_go_on(store, 100)) steps++;
+  while (!store_step(store, 100)) steps++;
   assert_in_range(steps, 25, 35);
   assert_false(store_is_busy(store));
   store_free(store);
@@ -330,7 +330,7 @@ TEST(random_commands_agree_with_a_model) {
       run(store, drop_command("c"));
       memset(m.documents, 0, sizeof m.documents);
     } else if (choice < 98) {
-      store_go_on(store, 2);
+      store_step(store, 2);
     } else {
       struct bytes image = encode_store(store);
       store_free(store);

@@ -148,12 +148,12 @@ static void use_a_view(struct world *w) {
   if (shot->view == NULL) {
     take(w, shot);
   } else if (shot->leaving) {
-    if (store_view_free_some(shot->view, random_below(&w->random, 500))) shot->view = NULL;
+    if (store_view_free_step(shot->view, random_below(&w->random, 500))) shot->view = NULL;
   } else if (random_below(&w->random, 3) == 0) {
     compare(w, shot);
   } else if (random_below(&w->random, 2) == 0) {
     compare(w, shot);
-    shot->leaving = !store_view_free_some(shot->view, 1);
+    shot->leaving = !store_view_free_step(shot->view, 1);
     if (!shot->leaving) shot->view = NULL;
   } else {
     store_view_free(shot->view);
@@ -177,13 +177,13 @@ static void run(uint64_t seed) {
   if (seed % 2 == 0) {
     store_free(w->store);
   } else {
-    while (!store_free_some(w->store, 100)) continue;
+    while (!store_free_step(w->store, 100)) continue;
   }
   for (size_t i = 0; i < VIEWS; i++) {
     struct shot *shot = &w->shots[(i + seed) % VIEWS];
     if (shot->view == NULL) continue;
     if (!shot->leaving) compare(w, shot);
-    while (!store_view_free_some(shot->view, 1000)) continue;
+    while (!store_view_free_step(shot->view, 1000)) continue;
   }
 }
 

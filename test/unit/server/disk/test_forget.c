@@ -54,7 +54,7 @@ static bool delete_the_past(struct process *p) {
     error = disk_write(p->disk, batch, &p->fault);
     remainder = disk_forget_remainder(p->disk);
     assert_true(is_tidy || fake_files_count(p->files, FAKE_BIT(FAKE_REMOVE)) <= removed + 2); /* of spares */
-    if (error == 0) error = disk_tidy_some(p->disk, SEGMENT_BYTES, &is_tidy, &p->fault);
+    if (error == 0) error = disk_tidy_step(p->disk, SEGMENT_BYTES, &is_tidy, &p->fault);
     if (error == CORACLE_EFULL && is_tidy) error = 0; /* no space for the spare */
   }
   batch_free(batch);

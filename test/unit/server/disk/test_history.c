@@ -107,7 +107,7 @@ static int commit(void) {
 static int tidy(void) {
   int error = 0;
   for (bool is_done = false; error == 0 && !is_done;)
-    error = disk_tidy_some(s.disk, 4096, &is_done, &s.fault);
+    error = disk_tidy_step(s.disk, 4096, &is_done, &s.fault);
   return error;
 }
 
@@ -400,7 +400,7 @@ TEST_WITH(one_step_of_tidying_takes_several_files, begin, end) {
   bool is_done;
   append_uncommitted(ROUND);
   assert_int_equal(snapshot(s.last), 0);
-  assert_int_equal(disk_tidy_some(s.disk, 2 << 20, &is_done, &s.fault), 0);
+  assert_int_equal(disk_tidy_step(s.disk, 2 << 20, &is_done, &s.fault), 0);
   assert_true(is_done);
 }
 

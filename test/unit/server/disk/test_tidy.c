@@ -82,7 +82,7 @@ static int free_disk(void **state) {
 static int tidy_in_steps(void) {
   int steps = -1;
   for (bool is_done = false; !is_done; steps++)
-    assert_int_equal(disk_tidy_some(disk, STEP_BYTES, &is_done, &fault), 0);
+    assert_int_equal(disk_tidy_step(disk, STEP_BYTES, &is_done, &fault), 0);
   return steps;
 }
 
@@ -99,7 +99,7 @@ TEST_WITH(files_are_released_in_steps, make_disk, free_disk) {
 
 TEST_WITH(the_rest_can_be_released_at_once, make_disk, free_disk) {
   bool is_done;
-  assert_int_equal(disk_tidy_some(disk, STEP_BYTES, &is_done, &fault), 0);
+  assert_int_equal(disk_tidy_step(disk, STEP_BYTES, &is_done, &fault), 0);
   assert_true(exists("log/0000000000000001"));
   assert_int_equal(disk_tidy(disk, &fault), 0);
   assert_false(exists("log/0000000000000004"));

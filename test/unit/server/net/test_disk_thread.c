@@ -60,7 +60,7 @@ int disk_tidy(struct disk *disk, struct disk_fault *fault) {
   return note_fault(fault, error);
 }
 
-int disk_tidy_some(struct disk *disk, uint64_t bytes, bool *is_done, struct disk_fault *fault) {
+int disk_tidy_step(struct disk *disk, uint64_t bytes, bool *is_done, struct disk_fault *fault) {
   (void)bytes;
   *is_done = true;
   return disk_tidy(disk, fault);

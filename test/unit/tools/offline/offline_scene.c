@@ -132,7 +132,7 @@ static void write_entries(struct writing *w, struct coracle_raft_entry **entries
   for (size_t i = 0; i < n; i++) {
     assert_int_equal(store_apply(store, entries[i]->index, entries[i]->data, entries[i]->bytes, &result), 0);
     store_result_close(&result);
-    while (store_is_busy(store)) store_go_on(store, 1);
+    while (store_is_busy(store)) store_step(store, 1);
   }
   write_item(w, &(struct coracle_raft_persist){.sequence = 1, .entries = entries, .entries_n = n}, false);
   for (size_t i = 0; i < n; i++) coracle_raft_entry_unref(entries[i]);

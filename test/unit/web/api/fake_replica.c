@@ -97,7 +97,7 @@ bool fake_replica_finish(struct replica *replica, enum replica_verdict verdict,
     result->index = replica->applied;
     int error = store_apply(replica->store, result->index, entry->data, entry->bytes, &result->store);
     assert(error == 0);
-    while (store_is_busy(replica->store)) store_go_on(replica->store, 1);
+    while (store_is_busy(replica->store)) store_step(replica->store, 1);
     while (!store_index_work_is_done(replica->store)) store_build_indexes_step(replica->store, 1);
   }
   coracle_raft_entry_unref(entry);
