@@ -22,8 +22,8 @@ CTEST = python3 test/programs.py all ctest $(CTEST_OPTIONS) -C all
 FIXED_ADDRESSES = $$(setarch -R true 2>/dev/null && echo setarch -R)
 
 .DEFAULT_GOAL := help
-.PHONY: help setup setup-all setup-program demo build install uninstall package everything check test test-all test-release \
-  test-asan test-tsan test-clients lint asan tsan jitter coverage mutants model fuzz torture bench pictures format clean \
+.PHONY: help setup setup-all setup-program setup-ci demo build install uninstall package everything check test test-all test-release \
+  test-rest test-asan build-tsan test-tsan test-clients lint asan tsan jitter coverage mutants model fuzz torture bench pictures format clean \
   screenshots dist test-dist $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
 
 help:
@@ -146,13 +146,20 @@ test-all: setup-all
 test-release: everything | setup-all
 	$(CTEST) --test-dir $(BUILD)/release
 
+# What `make test` has left out on another system: the long tests, and those that the file SKIPPED names.
+test-rest: everything | setup-all
+	$(CTEST) --test-dir $(BUILD)/release -R "^($$({ cat $(SKIPPED) </dev/null; ctest --test-dir $(BUILD)/release -N -C all -L long | \
+	  sed -n 's/^ *Test *#[0-9]*: //p'; } | paste -sd '|'))\$$"
+
 # The sanitizers find what a release build hides. These two parts take little time; `make asan` and `make tsan` run all.
 test-asan: $(BUILD)/asan/CTestTestfile.cmake | setup-all
 	cmake --build $(BUILD)/asan --target unit_tests
 	$(CTEST) --test-dir $(BUILD)/asan -L unit
 
-test-tsan: $(BUILD)/tsan/CTestTestfile.cmake | setup-all
+build-tsan: $(BUILD)/tsan/CTestTestfile.cmake | setup-all
 	cmake --build $(BUILD)/tsan --target thread_tests
+
+test-tsan: build-tsan
 	$(FIXED_ADDRESSES) $(CTEST) --test-dir $(BUILD)/tsan -L threads
 
 # Packages come with npm the first time, and when their list has changed. Nothing of them is run in installing.
@@ -163,7 +170,11 @@ $(NODE_MODULES): test/clients/package.json test/clients/package-lock.json
 	@touch $@
 
 test-clients: everything $(NODE_MODULES)
-	test/clients/run.sh $(BUILD)/release
+	@sh cmake/setup.sh debian
+	ctest --test-dir $(BUILD)/release -C clients -L clients -j$$((2 * $(JOBS))) --output-on-failure --no-tests=error $(ARGS)
+
+setup-ci: setup-all $(NODE_MODULES)
+	@for list in old debian lint; do sh cmake/setup.sh $$list || exit; done
 
 lint: everything
 	@sh cmake/setup.sh lint

@@ -47,15 +47,18 @@ set(CORACLE_THREAD_TESTS test_net_disk_thread test_net_serve test_client_http_cl
 # coracle_test(NAME name LABEL label [LONG] COMMAND word...): a ctest entry. All tests are made with it, and so have one
 # limit. It ends those that hang, and judges none: no test takes a tenth of it, on a slow machine that others use too.
 # A LONG test runs only with `ctest -C all`, and has the label "long" too. A test that exits with 77 was skipped.
+# A test with CONFIGURATION NAME runs only with `ctest -C NAME`.
 set(CORACLE_TEST_SECONDS_MAX 900)
 function(coracle_test)
-  cmake_parse_arguments(PARSE_ARGV 0 arg "LONG" "NAME;LABEL" "COMMAND")
+  cmake_parse_arguments(PARSE_ARGV 0 arg "LONG" "NAME;LABEL;CONFIGURATION" "COMMAND")
   if(arg_UNPARSED_ARGUMENTS OR NOT arg_NAME OR NOT arg_LABEL OR NOT arg_COMMAND)
-    message(FATAL_ERROR "coracle_test(NAME name LABEL label [LONG] COMMAND word...)")
+    message(FATAL_ERROR "coracle_test(NAME name LABEL label [LONG | CONFIGURATION name] COMMAND word...)")
   endif()
   if(arg_LONG)
     set(configurations CONFIGURATIONS all)
     list(APPEND arg_LABEL long)
+  elseif(arg_CONFIGURATION)
+    set(configurations CONFIGURATIONS ${arg_CONFIGURATION})
   endif()
   add_test(NAME ${arg_NAME} ${configurations} COMMAND ${arg_COMMAND})
   string(REGEX REPLACE "_long$" "" name ${arg_NAME})
@@ -107,6 +110,7 @@ add_subdirectory(packaging)
 add_subdirectory(model)
 add_subdirectory(bench)
 add_subdirectory(cluster)
+add_subdirectory(clients)
 
 add_custom_target(thread_tests)
 add_dependencies(thread_tests coracle unit_net unit_net_disk_thread unit_client unit_cmd)

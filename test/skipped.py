@@ -1,4 +1,5 @@
 """Prints which cases a run of ctest has skipped, and why: skipped.py BUILD. Ctest runs this at its end.
+BUILD/skipped.txt gets the names of their tests.
 
 Under programs.py, a case that was skipped for a missing program fails the run, because the set-up should install it.
 """
@@ -29,6 +30,9 @@ def main(build):
     # Ctest gives the log its final name only after this has run.
     log = max(Path(build, "Testing/Temporary").glob("LastTest.log*"), key=lambda path: path.stat().st_mtime_ns)
     reasons = skipped_cases(log)
+    # Continuous integration runs these tests again, as root.
+    names = sorted({test for tests in reasons.values() for test in tests})
+    Path(build, "skipped.txt").write_text("".join(f"{name}\n" for name in names))
     if reasons:
         print(f"\nSkipped cases: {sum(sum(tests.values()) for tests in reasons.values())}")
     for reason, tests in sorted(reasons.items()):

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Run by debian_package.sh where zsh and fish are installed:
+# Run by take_package() of test/debian/systems.sh, where zsh and fish are installed:
 #
 #     completion.sh SOURCE
 #

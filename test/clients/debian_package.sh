@@ -1,19 +1,21 @@
 #!/bin/sh
 # Installs the Debian package on systems that have nothing else, as its users do:
 #
-#     debian_package.sh BUILD OLD_PROGRAM
+#     CORACLE_OLD_BIN=PROGRAM debian_package.sh BUILD RELEASE
 #
-# For each release of Debian a minimal system is made in BUILD/debian, once. In a fresh copy of it in_debian.sh installs a
-# package with OLD_PROGRAM, upgrades it to today's, removes and purges it; then again with systemd. For a release other than this machine's the
-# package is built on that system too, with `make package`. Takes root, through sudo where one is not.
+# A minimal system of that release of Debian is made in BUILD/debian, once. In a fresh copy of it in_debian.sh installs a
+# package with the old program, upgrades it to today's, removes and purges it; then again with systemd. For a release
+# other than this machine's the package is built on that system too, unless newcomer.sh has built it from the same source.
+# Takes root, through sudo where one is not.
 set -eu
 
-if [ "$(id -u)" != 0 ]; then exec sudo "$0" "$@"; fi
+if [ "$(id -u)" != 0 ]; then exec sudo --preserve-env=CORACLE_OLD_BIN "$0" "$@"; fi
 
 here=$(cd "$(dirname "$0")" && pwd)
 source=$(cd "$here/../.." && pwd)
 build=$(cd "$1" && pwd)
-old_program=$(realpath "$2")
+release=$2
+old_program=$(realpath "$CORACLE_OLD_BIN")
 folder=$build/debian
 # shellcheck source=test/debian/systems.sh
 . "$source/test/debian/systems.sh"
@@ -30,10 +32,11 @@ package_of() {
     mv "$folder"/package/coracle_*.deb "$folder/$1.deb"
     return
   fi
+  if cp "$folder/$1-$(last_commit --dirty).deb" "$folder/$1.deb" 2>/dev/null; then return; fi
   workshop=$folder/$1-workshop
   if [ ! -e "$workshop.complete" ]; then
     copy_system "$1" "$workshop"
-    run_in "$workshop" sh -c "apt-get -qq update && apt-get -qq install make zsh fish" >"$workshop.log" 2>&1
+    run_in "$workshop" sh -c "apt-get -qq update && apt-get -qq install make" >"$workshop.log" 2>&1
     touch "$workshop.complete"
   fi
   cp /etc/resolv.conf "$workshop/etc/"
@@ -44,8 +47,7 @@ package_of() {
     tail -n 30 "$workshop.log" >&2
     exit 1
   }
-  mv "$workshop"/source/build/package/coracle_*.deb "$folder/$1.deb"
-  run_in "$workshop" sh /source/test/clients/completion.sh /source
+  take_package "$workshop" /source "$folder/$1.deb"
 }
 
 # old_package RELEASE: the same with the older program, as version 0.0.1.
@@ -59,24 +61,22 @@ old_package() {
   dpkg-deb --root-owner-group -b "$folder/old" "$folder/$1-old.deb" >/dev/null
 }
 
-for release in ${RELEASES:-bookworm trixie}; do
-  echo "== The package on Debian, $release"
-  package_of "$release"
-  # Debian's helpers cannot list or stop the instances of a unit, so the package's scripts call systemctl for that.
-  lintian --allow-root --fail-on error,warning --suppress-tags maintainer-script-calls-systemctl "$folder/$release.deb"
-  old_package "$release"
-  root=$folder/$release-test
-  copy_system "$release" "$root"
-  mkdir "$root/packages"
-  cp "$folder/$release.deb" "$root/packages/new.deb"
-  cp "$folder/$release-old.deb" "$root/packages/old.deb"
-  cp "$here/in_debian.sh" "$root/packages/"
-  run_in "$root" bash /packages/in_debian.sh install
-  run_alone_in "$root" bash /packages/in_debian.sh use
-  check_service "$root"
-  if [ "$release" != bookworm ]; then # its docker-compose is of version 1, which has no secrets from variables
-    cp "$source/packaging/containers/compose.yaml" "$here/compose.sh" "$root/packages/"
-    run_in "$root" sh /packages/compose.sh /packages/compose.yaml
-  fi
-  rm -rf "$root"
-done
+echo "== The package on Debian, $release"
+package_of "$release"
+# Debian's helpers cannot list or stop the instances of a unit, so the package's scripts call systemctl for that.
+lintian --allow-root --fail-on error,warning --suppress-tags maintainer-script-calls-systemctl "$folder/$release.deb"
+old_package "$release"
+root=$folder/$release-test
+copy_system "$release" "$root"
+mkdir "$root/packages"
+cp "$folder/$release.deb" "$root/packages/new.deb"
+cp "$folder/$release-old.deb" "$root/packages/old.deb"
+cp "$here/in_debian.sh" "$root/packages/"
+run_in "$root" bash /packages/in_debian.sh install
+run_alone_in "$root" bash /packages/in_debian.sh use
+check_service "$root"
+if [ "$release" != bookworm ]; then # its docker-compose is of version 1, which has no secrets from variables
+  cp "$source/packaging/containers/compose.yaml" "$here/compose.sh" "$root/packages/"
+  run_in "$root" sh /packages/compose.sh /packages/compose.yaml
+fi
+rm -rf "$root"

@@ -1,5 +1,5 @@
 // Every status that openapi.json documents for an operation was seen in some test of this run
-// (lib/observed.js), but for those below; and every status that was seen is documented. run.sh runs it last.
+// (lib/observed.js), but for those below; and every status that was seen is documented. ctest runs it last.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -1,6 +1,6 @@
 """The clients of sdk/ and `coracle lock` while the leader is killed, paused and cut off. Each node and each program
 has a network namespace, and all programs report their events with the time of CLOCK_MONOTONIC. It needs root and
-Node.js, so test/clients/run.sh runs it.
+Node.js, so `make test-clients` runs it.
 
     CORACLE_TORTURE_ROUNDS=50     faults of the leader (3 if not set; make torture NAME=desk, NAME=holders)
     CORACLE_TORTURE_SEED=7        (1)"""

@@ -4,8 +4,9 @@
 #     newcomer.sh BUILD RELEASE
 #
 # An ordinary user of a minimal Debian (bookworm or trixie) with git, make and sudo clones the last commit, and types
-# `make demo ARGS=--once` and `make test`. The user then installs the program, with sudo and without. The system is made
-# in BUILD/debian. Takes root, through sudo where one is not.
+# `make demo ARGS=--once` and `make test`. The user then installs the program, with sudo and without, and makes its
+# package. The system is made in BUILD/debian. The package stays there for debian_package.sh, and RELEASE-skipped.txt
+# names the tests that have skipped cases. Takes root, through sudo where one is not.
 set -eu
 
 if [ "$(id -u)" != 0 ]; then exec sudo "$0" "$@"; fi
@@ -19,6 +20,7 @@ release=$2
 
 system=$folder/$release-newcomer
 copy_system_for_users "$release" "$system" newcomer
+clone=$(run_in "$system" sh -c 'echo ~newcomer')/coracle
 
 status=0
 times=
@@ -35,8 +37,11 @@ $outcome after $(($(date +%s) - begun)) s: $1"
 types 'git -c advice.detachedHead=false -c init.defaultBranch=main clone --quiet /srv/coracle.bundle .'
 types 'make demo ARGS=--once'
 types 'make test'
+cp "$system$clone/build/release/skipped.txt" "$folder/$release-skipped.txt" || status=1
 types 'sudo make install >/dev/null && coracle version && sudo make uninstall >/dev/null && ! test -e /usr/local/bin/coracle'
 types 'make install PREFIX=~/.local >/dev/null && ~/.local/bin/coracle version'
+types 'make package'
+take_package "$system" "$clone" "$folder/$release-$(last_commit).deb" || status=1
 
 echo "== A newcomer on Debian, $release:$times"
 if [ $status = 0 ]; then rm -rf "$system"; fi

@@ -67,6 +67,19 @@ check_service() {
   fi
 }
 
+# Prints the id of the last commit; the arguments go to git-describe(1).
+last_commit() {
+  git -c safe.directory="$source" -C "$source" describe --always --abbrev=40 --exclude='*' "$@"
+}
+
+# take_package ROOT SOURCE FILE: moves the package that was built in that system's folder SOURCE to FILE. Before that it
+# tries the completion for zsh and fish with that build.
+take_package() {
+  run_in "$1" sh -c 'apt-get -qq install --no-install-recommends zsh fish >/dev/null' &&
+    run_in "$1" sh "$2/test/clients/completion.sh" "$2" &&
+    mv "$1$2"/build/package/coracle_*.deb "$3"
+}
+
 # copy_system RELEASE ROOT: a minimal system, as if it had just been installed.
 copy_system() {
   if [ ! -e "$folder/$1.complete" ]; then

@@ -1,0 +1,74 @@
+# The suites of `make test-clients`: other people's clients and oracles, browsers, proxies, older releases and the Debian
+# package. They need more than `make test` installs, so they run only with `ctest -C clients -L clients`.
+
+set(pytest ${CORACLE_PYTHON} -m pytest -q -p no:cacheprovider)
+set(environment CORACLE_BIN=$<TARGET_FILE:coracle> CORACLE_PYTHON=${CORACLE_PYTHON} PYTHONDONTWRITEBYTECODE=1)
+
+# coracle_suite(NAME [OLD release] [OBSERVED] COMMAND word...) makes the entry clients_NAME, which runs in this folder.
+# With OLD, CORACLE_OLD_BIN is the program of that release. With OBSERVED, statuses.js reads which statuses it has seen.
+function(coracle_suite name)
+  cmake_parse_arguments(PARSE_ARGV 1 arg "OBSERVED" "OLD" "COMMAND")
+  coracle_test(NAME clients_${name} LABEL clients CONFIGURATION clients COMMAND ${arg_COMMAND})
+  if(arg_OLD)
+    list(APPEND environment CORACLE_OLD_BIN=${PROJECT_BINARY_DIR}/old-${commit_${arg_OLD}}/build/coracle)
+    set_tests_properties(clients_${name} PROPERTIES FIXTURES_REQUIRED ${arg_OLD})
+  endif()
+  if(arg_OBSERVED)
+    list(APPEND environment CORACLE_OBSERVED=${observed})
+    set_tests_properties(clients_${name} PROPERTIES FIXTURES_REQUIRED observed)
+    set(observers ${observers} clients_${name} PARENT_SCOPE)
+  endif()
+  set_tests_properties(clients_${name} PROPERTIES
+    WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR} ENVIRONMENT "${environment}")
+endfunction()
+
+# ---- Older releases, which are built from the repository's history ----
+
+foreach(commit 229a7cd16eea11ed7bfa739fa89012bf5a7d0bd5 69435ae02df2983bc9675d74591e11168df30c8a
+    e6aa1d3800cfe67668da38a831c79bd56bcda1b5 5e7177867a0fa613fda4c4633909c9f52ca4cedd)
+  string(SUBSTRING ${commit} 0 7 release)
+  set(commit_${release} ${commit})
+  coracle_suite(build_${release} COMMAND ./old_binary.sh ${PROJECT_BINARY_DIR} ${commit})
+  set_tests_properties(clients_build_${release} PROPERTIES FIXTURES_SETUP ${release} RESOURCE_LOCK old_binary)
+endforeach()
+
+set(nodes ../cluster/old_nodes.py)
+coracle_suite(old_229a7cd OLD 229a7cd COMMAND ${pytest} ${nodes})
+coracle_suite(old_69435ae OLD 69435ae COMMAND ${pytest} ${nodes} -k upgraded)
+coracle_suite(old_e6aa1d3 OLD e6aa1d3
+  COMMAND ${pytest} ${nodes}::test_upgraded_and_back ${nodes}::test_changes_by_filter_while_some_are_upgraded)
+foreach(name closed_nodes commands forget history sale unique)
+  coracle_suite(old_${name} OLD e6aa1d3 COMMAND ${pytest} ../cluster/old_${name}.py)
+endforeach()
+coracle_suite(old_5e71778 OLD 5e71778
+  COMMAND ${pytest} ../cluster/old_protocol_10.py ../cluster/old_claims.py "${nodes}::test_upgraded_and_back[forward]")
+coracle_suite(old_clients OLD 5e71778 COMMAND ./old_clients.sh ${commit_5e71778})
+foreach(release bookworm trixie)
+  coracle_suite(package_${release} OLD 229a7cd COMMAND ./debian_package.sh ${PROJECT_BINARY_DIR} ${release})
+  set_tests_properties(clients_package_${release} PROPERTIES RESOURCE_LOCK debian)
+endforeach()
+
+# ---- Today's nodes ----
+
+foreach(file sdk behind_nginx.py metrics.py ../cluster/in_a_browser.py ../cluster/clients_under_faults.py)
+  cmake_path(GET file STEM name)
+  coracle_suite(py_${name} COMMAND ${pytest} ${file})
+endforeach()
+
+set(observed ${CMAKE_CURRENT_BINARY_DIR}/observed)
+coracle_suite(clear_statuses COMMAND sh -c "rm -rf \"$0\" && mkdir \"$0\"" ${observed})
+set_tests_properties(clients_clear_statuses PROPERTIES FIXTURES_SETUP observed)
+
+file(GLOB files CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.test.js)
+foreach(file ${files})
+  string(REPLACE .test.js "" name ${file})
+  coracle_suite(${name} OBSERVED COMMAND node --test ${file})
+endforeach()
+
+# Every status in openapi.json must be seen in some test. These provoke those that need followers, dead nodes or full disks.
+file(GLOB files CONFIGURE_DEPENDS ../cluster/test_api_*.py)
+coracle_suite(provoke_statuses OBSERVED
+  COMMAND ${pytest} ${files} "../cluster/test_disk_full.py::test_all_are_full[SIGKILL]")
+set(all_observers ${observers})
+coracle_suite(statuses OBSERVED COMMAND node --test statuses.js)
+set_tests_properties(clients_statuses PROPERTIES DEPENDS "${all_observers}")
