@@ -41,7 +41,7 @@ cp "$system$clone/build/release/skipped.txt" "$folder/$release-skipped.txt" || s
 types 'sudo make install >/dev/null && coracle version && sudo make uninstall >/dev/null && ! test -e /usr/local/bin/coracle'
 types 'make install PREFIX=~/.local >/dev/null && ~/.local/bin/coracle version'
 types 'make package'
-take_package "$system" "$clone" "$folder/$release-$(last_commit).deb" || status=1
+take_package "$system" "$clone" "$folder/$release-$(last_commit HEAD).deb" || status=1
 
 echo "== A newcomer on Debian, $release:$times"
 if [ $status = 0 ]; then rm -rf "$system"; fi
