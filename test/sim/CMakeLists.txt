@@ -76,7 +76,7 @@ coracle_compile(coracle-sim)
 set_target_properties(coracle-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
 
 coracle_test(NAME sim_first_seeds LABEL sim COMMAND coracle-sim --first 20 --jobs 1)
-# Every bug of test/mutants/ that the simulator finds, it finds within the first 200 seeds, but for one.
+# The first 200 seeds find nearly every bug of test/mutants/ that the simulator finds at all.
 coracle_test(NAME sim_seeds LABEL sim LONG COMMAND coracle-sim --first 200 --jobs 2)
 set_tests_properties(sim_seeds PROPERTIES PROCESSORS 2)
 foreach(workload stock jobs signups)
