@@ -46,6 +46,17 @@ static void use_node(struct client *client, size_t at) {
   memcpy(client->current, client->node, sizeof client->current);
 }
 
+void client_use_members(struct client *client, const struct cluster_view *view) {
+  memcpy(client->nodes[0], client->node, sizeof client->node);
+  client->node_at = 0;
+  client->nodes_n = 1;
+  for (size_t i = 0; i < view->members_n && client->nodes_n <= CLIENT_NODES_MAX; i++) {
+    const char *address = view->members[i].http;
+    if (strcmp(address, client->node) != 0 && http_node_may_lead_to(client->node, address))
+      snprintf(client->nodes[client->nodes_n++], HTTP_NODE_MAX, "%s", address);
+  }
+}
+
 void client_next_node(struct client *client) {
   use_node(client, (client->node_at + 1) % client->nodes_n);
 }

@@ -66,7 +66,7 @@ const char *client_validate_node_option(const void *field);
 struct client {
   const char *command;             /* the subcommand's name, which prefixes error messages */
   const struct client_options *options;
-  char nodes[CLIENT_NODES_MAX][HTTP_NODE_MAX]; /* the addresses that the user gave */
+  char nodes[CLIENT_NODES_MAX + 1][HTTP_NODE_MAX]; /* the addresses of --node, or of client_use_members() */
   size_t nodes_n, node_at;
   char node[HTTP_NODE_MAX];        /* nodes[node_at], the one in use */
   char current[HTTP_NODE_MAX];     /* the address that the next request goes to */
@@ -101,7 +101,9 @@ bool client_request_cluster_view(struct client *, const char *method, const char
 /* Sends one request as client_request() does, with the caller's headers and timeout. `call.url` is a path. */
 bool client_send(struct client *, struct http_client_call call);
 
-/* Directs later requests to the next address of --node. */
+/* Replaces the addresses of --node by the one in use, followed by those of up to 16 members. */
+void client_use_members(struct client *, const struct cluster_view *);
+/* Directs later requests to the next address. */
 void client_next_node(struct client *);
 /* Directs later requests to the first address of --node that responds. A single address is not tested. */
 void client_choose_node(struct client *);

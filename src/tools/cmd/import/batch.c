@@ -75,23 +75,19 @@ static void refuse(struct import_target *target, struct import_item *item, struc
 
 /* ---- The cluster ---- */
 
-/* Looks at the cluster through one node, which leads to the leader. Another cluster may answer at an address
- * that a member has told: behind a tunnel 127.0.0.1 is another host. */
-static bool look_through(struct import_target *target, const char *node) {
+/* Finds the leader through the address in use. The first look learns the cluster's id and its members.
+ * Another cluster may answer at a member's address: behind a tunnel, 127.0.0.1 is another host. */
+static bool find_leader(struct import_target *target, bool is_first) {
   struct client *client = target->client;
   struct cluster_view view;
-  snprintf(client->node, sizeof client->node, "%s", node);
   memcpy(client->current, client->node, sizeof client->current);
   client->unreachable[0] = '\0';
   bool is_found = client_find_leader(client, &view);
-  if (is_found && target->nodes.n == 0) {
+  if (is_found && is_first) {
     snprintf(target->cluster_id, sizeof target->cluster_id, "%s", view.cluster_id);
-    bytes_append(&target->nodes, node, strlen(node) + 1);
-    for (size_t i = 0; i < view.members_n; i++)
-      if (strcmp(view.members[i].http, node) != 0 && http_node_may_lead_to(node, view.members[i].http))
-        bytes_append(&target->nodes, view.members[i].http, strlen(view.members[i].http) + 1);
+    client_use_members(client, &view);
   } else if (is_found && strcmp(view.cluster_id, target->cluster_id) != 0) {
-    is_found = client_fail(client, "%s belongs to another cluster", node);
+    is_found = client_fail(client, "%s belongs to another cluster", client->node);
   }
   cluster_view_close(&view);
   return is_found;
@@ -99,19 +95,14 @@ static bool look_through(struct import_target *target, const char *node) {
 
 /* Goes on to the next node that answers. */
 static void find_next(struct import_target *target) {
-  const char *nodes = (const char *)target->nodes.data;
-  const size_t first = target->asked;
-  do {
-    target->asked += strlen(nodes + target->asked) + 1;
-    if (target->asked == target->nodes.n) target->asked = 0;
-  } while (!look_through(target, nodes + target->asked) && target->asked != first && !import_is_ended());
+  const size_t first = target->client->node_at;
+  do client_next_node(target->client);
+  while (!find_leader(target, false) && target->client->node_at != first && !import_is_ended());
 }
 
 bool import_find_cluster(struct import_target *target) {
-  char node[HTTP_NODE_MAX];
   struct bytes path = {0};
-  memcpy(node, target->client->node, sizeof node);
-  if (!look_through(target, node)) return false;
+  if (!find_leader(target, true)) return false;
   /* A read waits for a leader during an election, and a cluster without a majority says so. */
   bytes_printf(&path, "/v1/collections/%s?limit=1&count=false&wait_ms=%d", target->collection, ELECTION_MS);
   const bool is_led = client_request(target->client, "GET", bytes_text(&path), NULL);
@@ -334,7 +325,6 @@ bool import_store(struct import_target *target, struct import_batch *batch) {
 }
 
 void import_target_close(struct import_target *target) {
-  bytes_close(&target->nodes);
   bytes_close(&target->body);
   bytes_close(&target->line);
   free(target->sent);

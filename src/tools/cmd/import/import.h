@@ -157,8 +157,6 @@ struct import_target {
   uint64_t done; /* documents that have an outcome */
   struct progress progress;
   char cluster_id[40];
-  struct bytes nodes; /* owned; the addresses of all members, each with its NUL */
-  size_t asked;       /* of `nodes`: the address that was asked last */
 
   /* The batch under way. */
   struct import_batch *batch;    /* not owned */
