@@ -11,7 +11,6 @@ enum coracle_error {
   CORACLE_EMALFORMED = -1,
   CORACLE_ELIMIT = -2, /* over a limit */
   CORACLE_ENOTFOUND = -3,
-  CORACLE_ENOTLEADER = -4,
   CORACLE_EBUSY = -5, /* try again */
   CORACLE_EIO = -6,   /* input or output failed */
   CORACLE_EFULL = -7, /* no space left */

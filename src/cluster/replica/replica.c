@@ -122,10 +122,6 @@ bool replica_next_result(struct replica *r, struct replica_result *result) {
   return true;
 }
 
-size_t replica_waiting(const struct replica *r) {
-  return r->queued.n + r->waiting.n + r->results.n + r->reads.waiting;
-}
-
 /* ---- Proposals ---- */
 
 void replica_propose(struct replica *r, struct coracle_raft_entry *entry, uint64_t growth_bytes, void *tag) {

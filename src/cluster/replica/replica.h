@@ -229,8 +229,6 @@ void replica_refuse(struct replica *);
 /* The node stops, or leaves its cluster. Every request gets its result now: UNKNOWN if it was proposed,
  * NOT_LEADER for reads. */
 void replica_abandon(struct replica *);
-/* The number of proposals, queued or in the log, and of reads, that wait for their result. */
-size_t replica_waiting(const struct replica *);
 
 /* ---- Reads ---- */
 

@@ -298,7 +298,6 @@ enum {
   DELETIONS_NAMES_BYTES = 5 * 1024 * 1024,
   DELETIONS_NAMES_CHUNK_BYTES = 16 * 1024,
   DELETIONS_NAMES_CHUNKS = DELETIONS_NAMES_BYTES / DELETIONS_NAMES_CHUNK_BYTES,
-  DELETIONS_BYTES = DELETIONS_NAMES_BYTES + DELETIONS_MAX * 24, /* of both, at most */
 };
 
 /* All zero: there was no deletion yet, and all after revision 0 are known. Deletions are numbered from 0 on.

@@ -72,10 +72,6 @@ uint64_t store_view_count(const struct store_view *view, struct slice collection
   return record_tree_count(&view->index, collection);
 }
 
-struct store_record *store_view_get(const struct store_view *view, struct slice collection, struct slice id) {
-  return record_tree_find(&view->index, collection, id);
-}
-
 uint64_t store_view_total(const struct store_view *view) {
   return view->numbers.documents - record_tree_count(&view->index, slice_of(TOKENS_COLLECTION));
 }

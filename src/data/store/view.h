@@ -55,8 +55,6 @@ size_t store_view_records_after(const struct store_view *, struct slice collecti
 /* As store_after() and store_count(); records are borrowed while the view lives. */
 struct store_record *store_view_after(const struct store_view *, struct slice collection, struct slice after);
 uint64_t store_view_count(const struct store_view *, struct slice collection);
-/* As store_get(). */
-struct store_record *store_view_get(const struct store_view *, struct slice collection, struct slice id);
 
 /* ---- Ranks ---- */
 

@@ -4,6 +4,7 @@
  * records, and waiters at the end. */
 #include "replica/replica.h"
 
+#include "replica_look.h"
 #include "store_commands.h"
 
 #include <stdio.h>

@@ -4,6 +4,7 @@
 #include "replica_scene.h"
 
 #include "replica/internal.h"
+#include "replica_look.h"
 
 #include <fcntl.h>
 #include <signal.h>

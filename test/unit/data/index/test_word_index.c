@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "store/field_index.h"
+#include "store/internal.h"
 #include "store_images.h"
 #include "unit.h"
 
@@ -52,7 +53,8 @@ static size_t check_search(const struct store_view *view, const char *words) {
     size_t budget = 1;
     const struct store_record *record = word_reader_next(&reader, &budget);
     if (record == NULL) continue;
-    assert_ptr_equal(record, store_view_get(view, collection, store_record_id(record)));
+    assert_ptr_equal(record,
+                     record_tree_find(store_view_documents(view), collection, store_record_id(record)));
     assert_false(is_given[number_of(record)]);
     is_given[number_of(record)] = true;
     n++;

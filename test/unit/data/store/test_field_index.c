@@ -4,6 +4,7 @@
 
 #include "base/random.h"
 #include "store/field_index.h"
+#include "store/internal.h"
 #include "store_images.h"
 #include "unit.h"
 #include "json/paths.h"
@@ -116,7 +117,8 @@ static void append_entries(const struct store_view *view, const struct field_tre
     const struct store_record *document = field_cursor_document(&cursor, rank);
     struct field_key key;
     field_cursor_key(&cursor, rank, &key);
-    assert_ptr_equal(store_view_get(view, slice_of("items"), store_record_id(document)), document);
+    assert_ptr_equal(
+        record_tree_find(store_view_documents(view), slice_of("items"), store_record_id(document)), document);
     bytes_append_slice(lines, field_key_slice(&key));
     bytes_append_slice(lines, store_record_id(document));
     bytes_append_string(lines, "\n");

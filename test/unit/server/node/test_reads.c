@@ -5,6 +5,7 @@
 #include "world.h"
 
 #include "node_look.h"
+#include "replica_look.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -7,6 +7,7 @@
 #include "base/random.h"
 #include "offline_scene.h"
 #include "store/image.h"
+#include "store/internal.h"
 #include "store_commands.h"
 #include "unit.h"
 
@@ -257,8 +258,8 @@ struct follower {
 /* Checks that the document orders/a had the follower's version up to that revision. */
 static void follow_until(struct follower *follower, uint64_t until) {
   for (; !follower->is_lost && follower->revision <= until; follower->revision++) {
-    const struct store_record *record =
-        store_view_get(follower->node->views[follower->revision], slice_of("orders"), slice_of("a"));
+    const struct store_record *record = record_tree_find(
+        store_view_documents(follower->node->views[follower->revision]), slice_of("orders"), slice_of("a"));
     assert_int_equal(follower->version, record != NULL ? record->revision : 0);
   }
 }
