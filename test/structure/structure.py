@@ -7,6 +7,7 @@ SOURCE is the project's folder, BUILD a folder in which everything is built. The
 - A module includes and calls only the modules that target_link_libraries() names in its CMakeLists.txt.
 - A module uses no module of a higher layer. Modules do not use each other in a circle, and do not
   include each other's private headers.
+- The files of a module in ORDERED_MODULES do not call each other in a circle.
 - A third-party library is used only by the modules that LIBRARIES names for it.
 - Every source file is built, with asserts. No file names a path on one person's machine.
 - No file and no folder is too long.
@@ -25,6 +26,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 Uses = dict[str, set[str]]  # for each module, the other modules that it may use
+Calls = list[tuple[Path, str, Path]]  # the calling file, the symbol, and the file that defines the symbol
 Violations = Iterator[str]
 
 RAFT_H = "coracle/raft.h"  # the only header of raft/ that other modules may include
@@ -32,6 +34,7 @@ VERSION_H = "coracle/version.h"  # holds only a number, so every module may incl
 PRIVATE_HEADERS = {"internal.h", "core.h"}  # shared by the files of one module, and hidden from other modules
 
 LAYERS = ["base", "data", "cluster", "web", "server", "tools"]  # from the bottom up
+ORDERED_MODULES = {"api"}  # the files of these modules call each other in one direction only
 
 # The modules that may include a library's header.
 LIBRARIES = {
@@ -149,26 +152,44 @@ def object_of(arguments: list[str], folder: Path) -> Path:
     return (folder / arguments[arguments.index("-o") + 1]).resolve()
 
 
-def check_calls(source: Path, build: Path, uses: Uses) -> Violations:
+def calls_between_files(source: Path, build: Path) -> Calls:
     """A header may bring another module's functions along, so calls are read from the objects."""
-    modules = {
-        object_of(arguments, folder): module_of(name)
+    files = {
+        str(object_of(arguments, folder)): name
         for name, arguments, folder in compile_commands(source, build)
         if name.parts[0] == "src"
     }
-    names = {str(path): path for path in modules}
-    nm = [os.environ.get("NM", "nm"), "--extern-only", "--format=posix", "--print-file-name", *names]
-    owners, calls = {}, set()
+    nm = [os.environ.get("NM", "nm"), "--extern-only", "--format=posix", "--print-file-name", *files]
+    owners, used = {}, set()
     for line in subprocess.run(nm, check=True, capture_output=True, text=True).stdout.splitlines():
         path, _, symbol = line.partition(": ")
         name, kind, *_ = symbol.split()
-        module = modules[names[path]]
         if kind == "U":
-            calls.add((module, name))
+            used.add((files[path], name))
         else:
-            owners[name] = module
-    for module, name in sorted(calls):
-        owner = owners.get(name, module)
+            owners[name] = files[path]
+    return sorted((file, name, owners[name]) for file, name in used if name in owners)
+
+
+def check_file_order(calls: Calls) -> Violations:
+    """Reports one circle for each module in ORDERED_MODULES that has any."""
+    for module in sorted(ORDERED_MODULES):
+        order: graphlib.TopologicalSorter[Path] = graphlib.TopologicalSorter()
+        names = {}
+        for caller, name, owner in calls:
+            if module_of(caller) == module == module_of(owner):
+                order.add(owner, caller)
+                names[caller, owner] = name
+        try:
+            order.prepare()
+        except graphlib.CycleError as error:
+            circle = error.args[1]
+            steps = sorted(f"{a.name} calls {names[a, b]}() of {b.name}" for a, b in zip(circle, circle[1:]))
+            yield f"{module}/ has a circle: {', '.join(steps)}"
+
+
+def check_calls(calls: Calls, uses: Uses) -> Violations:
+    for module, name, owner in sorted({(module_of(caller), name, module_of(file)) for caller, name, file in calls}):
         if owner != module and owner not in uses[module]:
             yield f"{module}/ calls {name}(), but does not link Coracle::{owner}"
         elif owner == "raft" != module and not name.startswith("coracle_raft_"):
@@ -215,7 +236,9 @@ def check(source: Path, build: Path) -> Violations:
     graphlib.TopologicalSorter(uses).prepare()  # raises an error if the modules use each other in a circle
     yield from check_layers(source, uses)
     yield from check_include_lines(source, uses)
-    yield from check_calls(source, build, uses)
+    calls = calls_between_files(source, build)
+    yield from check_calls(calls, uses)
+    yield from check_file_order(calls)
     yield from check_all_is_built(source, build)
     yield from check_lengths(source)
     yield from check_no_personal_paths(source)

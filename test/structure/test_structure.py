@@ -103,6 +103,18 @@ class Structure(unittest.TestCase):
         with self.assertRaises(graphlib.CycleError):
             self.violations()
 
+    def test_files_of_api_that_call_each_other_in_a_circle(self):
+        def write_call(folder, caller, called):
+            self.write(f"src/{folder}/{caller}.c", f"int {called}(void); int {caller}(void) {{ return {called}(); }}\n")
+
+        write_call("web/api", "a", "b")
+        write_call("web/api", "b", "c")
+        write_call("web/http", "x", "y")  # http is not in ORDERED_MODULES
+        write_call("web/http", "y", "x")
+        self.expect()
+        write_call("web/api", "c", "a")
+        self.expect("api/ has a circle: a.c calls b() of b.c, b.c calls c() of c.c, c.c calls a() of a.c")
+
     def test_a_module_of_a_higher_layer(self):
         self.link(store="base raft")
         self.expect("src/data/store/: must not use cluster/raft/, which is in a higher layer")

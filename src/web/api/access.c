@@ -199,16 +199,6 @@ static bool is_browser(const struct http_request *request) {
          (agent.n > 0 && memmem(agent.at, agent.n, "Gecko", strlen("Gecko")) != NULL);
 }
 
-void access_challenge(const struct response *r) {
-  char nonce[NONCE_TEXT_BYTES], challenge[NONCE_TEXT_BYTES + 40];
-  nonce_make(&r->api->nonces, r->view->now_ms | HTTP_NONCE_TAKES_DIGEST, nonce);
-  snprintf(challenge, sizeof challenge, HTTP_PROOF_SCHEME " nonce=\"%s\"", nonce);
-  http_response_header(r->out, "WWW-Authenticate", slice_of("Bearer realm=\"coracle\""));
-  http_response_header(r->out, "WWW-Authenticate", slice_of(challenge));
-  /* Basic must come last, or Wget 1.21 aborts. */
-  if (r->offers_basic) http_response_header(r->out, "WWW-Authenticate", slice_of("Basic realm=\"coracle\""));
-}
-
 static void respond_unauthorized(struct exchange *x, enum token_status status) {
   static const char *const details[] = {
       [TOKEN_VALID] = "",

@@ -28,8 +28,6 @@ bool access_check(const struct exchange *, enum required_right, struct slice col
 struct grant *access_default_grant(const struct api *, const struct api_view *);
 /* Makes the grant the request's own, and releases the previous one. */
 void access_hold(struct exchange *, struct grant *);
-/* Writes the WWW-Authenticate headers. */
-void access_challenge(const struct response *);
 
 /* Logs who requests a change, as in "token shop drops the collection items". Logs nothing while the cluster
  * has no tokens, unless the route has ROUTE_ALWAYS_AUDITED. */

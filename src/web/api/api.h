@@ -88,59 +88,64 @@ enum api_action {
 /* The state of a request until its response is complete. The caller owns the struct, must not move it, and
  * releases it with api_call_close(). */
 struct api_call {
-  const struct route *route;     /* NULL if no route matches */
-  struct saved_read *saved;      /* the request data of a read that waits; owned */
-  struct request_attachment *attachment; /* data that the endpoint keeps with the request; owned, or NULL */
-  struct job *job;               /* the job of a long request; owned, or NULL */
-  struct slot *slot;             /* the concurrency slot that the job holds; owned, or NULL */
-  struct replica_read read;      /* the pending read at the replica */
-  struct command_once once;      /* hashes of the Idempotency-Key and of the request */
-  uint8_t shared_key[COMMAND_DIGEST_BYTES]; /* hash of the Idempotency-Key without the token's name */
-  struct list_link in_flight; /* linked while a write with an idempotency key has no response yet */
-  struct bytes location;      /* the Location header for a replay of this write; owned */
-  const char *origin;         /* value of Access-Control-Allow-Origin, or NULL; not owned */
+  /* Set from the request's head, by dispatch.c. An endpoint may clear `keep_alive`. */
+  const struct route *route; /* the route is NULL if none matches */
+  const char *origin;        /* the value of Access-Control-Allow-Origin, or NULL; not owned */
   char *member_origin; /* the storage of `origin` if another member served the web page; owned, or NULL */
   struct bytes prefix; /* the path prefix that a reverse proxy adds, such as "/db"; owned */
+  struct address client; /* the client's address, for the log; its family is NONE if it is unknown */
   bool by_https;       /* the client uses HTTPS, so URLs in the response do too */
+  bool keep_alive;
+  bool head_only;
+  bool http_1_0;
+  bool minimal;     /* the client sent Prefer: return=minimal */
+  bool is_shared;   /* the request came over a follower's shared connection, which must stay open */
+  bool lacks_token; /* the request was allowed without a token, although tokens exist */
 
+  /* Set by access.c. */
   struct grant *grant;             /* the client's rights; a counted reference */
   bool has_token;                  /* the client sent a token, which this node may not know */
-  uint8_t token[TOKEN_HASH_BYTES]; /* hash of that token, or of the key with which it proved the secret */
+  uint8_t token[TOKEN_HASH_BYTES]; /* the hash of the client's token, or of the key of its proof */
   bool needs_token_check;          /* the token's rights are unknown until the leader has been asked */
   bool is_proven;                  /* the client has proved that it can read the cluster's secret */
   bool needs_own_rights;           /* a bad token gets 401, not the partial data of an anonymous request */
   bool offers_basic;               /* a 401 also offers Basic authentication; never set for browsers */
-  struct address client;           /* the client's address, for the log; family NONE if unknown */
-  bool lacks_token;                /* the request was allowed without a token, although tokens exist */
   const char *notice;  /* an audit line for the node's log, or NULL; valid until the next request */
   const char *warning; /* a warning for the node's log, or NULL; valid until the next request */
-  struct bytes advice; /* why a list was costly, for the log if it was also slow; owned */
-  bool is_shared;      /* the request came over a follower's shared connection, which must stay open */
-  bool is_pipelined;   /* set by the caller: the leader must finish the requests forwarded before this one */
-  bool forwards_alone; /* set by a route's check: a follower forwards this long write on a new connection */
-  /* Set by a route's check, for a write that may be slow, but is too frequent for a new connection. A
-   * follower forwards it only together with writes of the same group. Group 0 has all quick writes. */
+
+  /* Set by idempotency.c. */
+  struct command_once once;                 /* the hashes of the Idempotency-Key and of the request */
+  uint8_t shared_key[COMMAND_DIGEST_BYTES]; /* the hash of the Idempotency-Key without the token's name */
+  struct list_link in_flight; /* a write with an idempotency key is in api->in_flight until it ends */
+  struct bytes location;      /* the Location header for a replay of this write; owned */
+
+  /* Set by the framework when the request waits, or runs as a job. */
+  struct saved_read *saved; /* the request data of a read that waits; owned */
+  struct replica_read read; /* the pending read at the replica */
+  struct job *job;          /* the job of a long request; owned, or NULL */
+  struct slot *slot;        /* the concurrency slot that the job holds; owned, or NULL */
+  uint64_t give_up_ms; /* the time at which the request stops waiting for a leader; 0 if it does not wait */
+
+  /* Set by an endpoint or a route's check, to tell the caller how to treat the request. What only the
+   * endpoint reads belongs in its job, or in an attachment. */
+  struct attachment *attachments; /* the endpoint's own state (api/call.h); owned */
+  bool forwards_alone;            /* a follower forwards this long write on a new connection */
+  /* A write that may be slow, but is too frequent for a new connection, has a group. A follower forwards it
+   * only together with writes of the same group. Group 0 has all quick writes. */
   uint64_t forwarding_group;
-  bool keep_alive;
-  bool head_only;
-  bool http_1_0;
-  bool minimal;        /* the client sent Prefer: return=minimal */
   bool streams;        /* the response may be sent in parts, before it is complete */
   bool has_no_effect;  /* the write has stored nothing so far, so it may still be rejected with 503 */
   bool is_watching;    /* the request waits for changes, and may never end by itself */
   bool blocks_others;  /* other requests wait for this job, so the caller must not hold it back */
-  bool must_finish;    /* set by the caller to make a watching request end with the changes that it has */
-  uint64_t changed_n;  /* documents that a change by filter has written; it must not be restarted then */
-  uint64_t revision_before; /* the revision before the first of those writes; 0 until then */
-  size_t units;        /* work done outside api_step_job(), in its units; the caller charges it to the turn */
-  uint64_t give_up_ms; /* the time at which the request stops waiting for a leader; 0 if it does not wait */
+  size_t units;        /* the caller charges this work, done outside api_step_job(), to the turn */
+  size_t body_bytes_max; /* the caller fills `body` up to this size; 0 means the rest is not needed */
 
+  /* Set by the caller. */
+  struct bytes body;            /* a streamed request body, which the job consumes from the front; owned */
+  bool body_ended;              /* the whole body has arrived */
+  bool is_pipelined;            /* the leader must finish the requests that were forwarded before this one */
+  bool must_finish;             /* a watching request must end with the changes that it has */
   struct replica_result result; /* the caller may park a result here until it calls api_complete(); owned */
-
-  /* The caller appends a streamed request body here, and the job consumes it from the front. */
-  struct bytes body;     /* owned */
-  size_t body_bytes_max; /* the caller stops appending at this size; 0 means the rest is not needed */
-  bool body_ended;       /* set by the caller when the whole body has arrived */
 };
 
 /* Facts about the connection on which a request arrived. */
@@ -177,6 +182,8 @@ enum api_action api_step_job(struct api *, const struct api_view *, struct repli
 /* Cancels a request whose client has disconnected. Returns false if the request has a write in the log: its
  * result must then still be passed to api_complete(). */
 bool api_cancel(struct replica *, struct api_call *);
+/* Returns true if some of the request's writes have taken effect, so that it must not be restarted. */
+bool api_call_is_partly_done(const struct api_call *);
 /* Writes the error response for a request that was cancelled because this node discarded its state. */
 void api_abandoned(struct api *, const struct api_view *, const struct api_call *, struct bytes *out);
 void api_call_close(struct api_call *);
@@ -248,12 +255,14 @@ bool api_reject_connection(struct api *, const struct api_view *, const struct h
 
 /* ---- Forwarding a write to the leader ---- */
 
-#define FORWARDED_BY "Coracle-Forwarded-By"       /* header with the name of the follower */
-#define FORWARDED_TOKEN "Coracle-Forwarded-Token" /* header with the hash of the client's token, in hex */
-#define FORWARDED_PIPELINED                                                                                  \
-  "Coracle-Pipelined"                             /* header of a request that follows one of the same client \
-                                                   */
-#define FORWARDED_TOKEN_HOST "host"               /* its value if the client proved the cluster's secret */
+/* This header has the name of the follower. */
+#define FORWARDED_BY "Coracle-Forwarded-By"
+/* This header has the hash of the client's token in hex, or FORWARDED_TOKEN_HOST if the client proved the
+ * cluster's secret. */
+#define FORWARDED_TOKEN "Coracle-Forwarded-Token"
+#define FORWARDED_TOKEN_HOST "host"
+/* This header marks a request that follows another one of the same client. */
+#define FORWARDED_PIPELINED "Coracle-Pipelined"
 
 static inline bool request_is_forwarded(const struct http_request *request) {
   return http_request_header(request, HTTP_CORACLE_FORWARDED_BY).at != NULL;
@@ -295,5 +304,7 @@ void api_record_response_metrics(struct api_request_counters *, const struct api
 bool api_call_get_route(const struct api_call *, const char **method, const char **pattern);
 /* Returns true for a document request that should be fast: it neither streams nor waits for a revision. */
 bool api_call_should_be_fast(const struct api_call *);
+/* Returns the endpoint's reason why the request was costly, for the log. It is empty if there is none. */
+struct slice api_call_explain_cost(const struct api_call *);
 
 #endif

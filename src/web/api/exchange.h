@@ -92,12 +92,6 @@ static inline bool api_is_open_without_token(const struct api *api) {
   return !api->loopback && api->grants.anyone->may == RIGHT_MANAGE;
 }
 
-/* An endpoint embeds this struct in data that must live as long as the request (api_call.attachment). */
-struct request_attachment {
-  size_t bytes; /* estimated size, which counts against the memory limit for clients */
-  void (*release)(struct request_attachment *);
-};
-
 /* How current the store must be for a read, according to the query parameters. */
 struct read_consistency {
   bool stale;            /* ?consistency=stale: read local data without asking the leader */

@@ -6,104 +6,8 @@
 
 #include "api/access.h"
 #include "api/content.h"
+#include "api/leader.h"
 #include "api/origin.h"
-#include "api/writes.h"
-
-bool leader_can_write(const struct api_view *view, struct error *error) {
-  if (view->role != CORACLE_RAFT_LEADER)
-    return view->leader != NULL
-               ? error_set(error, PROBLEM_NOT_LEADER,
-                           "This node is no longer the leader; send the write to the leader.")
-               : error_set(error, PROBLEM_NO_LEADER, "%s", view->no_leader_reason);
-  if (view->writes_stopped != NULL)
-    return error_set(error, PROBLEM_WRITES_STOPPED, "%s", view->writes_stopped);
-  /* Check for a full disk before the next check, because a full disk can keep a leader from committing. */
-  if (view->disk_full != NULL) return error_set(error, PROBLEM_DISK_FULL, "%s", view->disk_full);
-  /* A new leader may serve only after committing an entry of its own term. Until then it does not know which
-   * earlier entries are committed (Raft dissertation, section 6.4). */
-  return view->committed_own_term ||
-         error_set(error, PROBLEM_NOT_READY,
-                   "This node was just elected and has not committed anything in its term yet; try again.");
-}
-
-/* ---- No leader ---- */
-
-/* Adds the fields "leader" and "term" to the JSON error in `body`, and ends the response. */
-static void end_problem_with_leader(const struct response *r, struct bytes *body) {
-  field_leader(body, r->view);
-  field_u64(body, "term", r->view->term);
-  response_end_problem(r, body);
-}
-
-enum api_action respond_not_leader(const struct response *r) {
-  const enum problem problem = r->view->leader ? PROBLEM_NOT_LEADER : PROBLEM_NO_LEADER;
-  struct bytes body = {0};
-  if (r->hides_node_details)
-    return respond_problem(
-        r, problem,
-        "This node cannot reach a leader; try again. The reason is shown only to requests with a token.");
-  if (r->view->leader)
-    problem_begin_body(&body, problem,
-                       "This node is not the leader. Send the request to %s%s, or try again in a moment.",
-                       api_url_scheme_prefix(r->view->leader->has_tls), r->view->leader->http);
-  else
-    problem_begin_body(&body, problem, "%s", r->view->no_leader_reason);
-  response_begin_problem(r, problem);
-  end_problem_with_leader(r, &body);
-  return API_RESPONDED;
-}
-
-uint64_t leader_wait_deadline_ms(const struct exchange *x) {
-  const uint64_t request_deadline_ms = x->arrival->ms + x->consistency.wait_ms,
-                 cluster_deadline_ms = x->api->leader_seen_ms + WAIT_DEFAULT_MS;
-  if (x->arrival->ms == 0) return 0;
-  return x->consistency.has_wait_ms || request_deadline_ms < cluster_deadline_ms ? request_deadline_ms
-                                                                                 : cluster_deadline_ms;
-}
-
-bool try_wait_for_leader(struct exchange *x, enum api_action *action) {
-  const uint64_t until_ms = leader_wait_deadline_ms(x);
-  if (x->view->now_ms >= until_ms) return false;
-  x->call->give_up_ms = until_ms;
-  *action = API_LEADERLESS;
-  return true;
-}
-
-enum api_action respond_outcome_unknown(const struct response *r) {
-  struct bytes body = {0};
-  problem_begin_body(&body, PROBLEM_OUTCOME_UNKNOWN,
-                     "Contact with the leader was lost before it confirmed the write. The write may or may "
-                     "not take effect. Read the document to find out before you try again.");
-  field_text(&body, "outcome", "unknown");
-  return respond_problem_body(r, PROBLEM_OUTCOME_UNKNOWN, &body);
-}
-
-enum api_action respond_change_interrupted(const struct response *r, const struct api_call *call) {
-  struct bytes body = {0};
-  problem_begin_body(
-      &body, PROBLEM_OUTCOME_UNKNOWN,
-      "The change was interrupted, because the node is stopping or no longer leads, or the token "
-      "has lost its right. At least %" PRIu64 " documents were changed, and others may be. Read "
-      "them to find out before you try again.",
-      call->changed_n);
-  field_text(&body, "outcome", "unknown");
-  field_u64(&body, "changed", call->changed_n);
-  return respond_problem_body(r, PROBLEM_OUTCOME_UNKNOWN, &body);
-}
-
-void api_respond_evicted_write(struct api *api, const struct api_view *view, const struct api_call *call,
-                               struct bytes *out) {
-  struct response r = response_new(api, view, call, out);
-  struct bytes body = {0};
-  r.keep_alive = false;
-  problem_begin_body(
-      &body, PROBLEM_OUTCOME_UNKNOWN,
-      "This node is overloaded, and has ended the request before it could confirm the write. The "
-      "write may or may not take effect. Read the documents to find out before you try again.");
-  field_text(&body, "outcome", "unknown");
-  if (call->changed_n > 0) field_u64(&body, "changed", call->changed_n);
-  respond_problem_body(&r, PROBLEM_OUTCOME_UNKNOWN, &body);
-}
 
 /* ---- Redirecting, forwarding or rejecting a write on a follower ---- */
 
@@ -184,18 +88,6 @@ bool require_leader(struct exchange *x, enum api_action *action) {
   else if (is_forwarded || !try_wait_for_leader(x, action))
     respond_not_leader(&x->response);
   return false;
-}
-
-bool leader_may_have_version(const struct api_view *view, uint64_t version) {
-  return view->leader == NULL || view->leader->level == 0 || view->leader->level >= version;
-}
-
-bool require_leader_version(const struct exchange *x, uint64_t version, const char *feature) {
-  return leader_may_have_version(x->view, version) ||
-         reject_request(
-             x, PROBLEM_CLUSTER_TOO_OLD,
-             "The leader, %s, runs an older version, which does not support %s. Upgrade that node.",
-             x->view->leader->name, feature);
 }
 
 /* ---- Forwarding a request ---- */

@@ -1,9 +1,11 @@
-/* Reads idempotency keys, and responds to a retried request with the outcome of the original request. */
+/* Reads idempotency keys, and looks them up. outcomes.c responds to a retried request. */
+#include "api/idempotency.h"
+
 #include <sodium.h>
 
+#include "api/leader.h"
 #include "api/parameters.h"
-#include "api/refusal.h"
-#include "api/writes.h"
+#include "api/preconditions.h"
 #include "base/ulid.h"
 
 #define KEY_HEADER "Idempotency-Key"
@@ -40,7 +42,7 @@ static bool parse_idempotency_key(struct slice text, struct bytes *key) {
       if (!is_printable(text.at[i])) return false;
       bytes_append(key, &text.at[i], 1);
     }
-    i++; /* skips the closing quote, which must be the last byte */
+    i++; /* the closing quote must be the last byte */
   } else {
     while (i < text.n && is_printable(text.at[i])) i++;
     bytes_append_slice(key, text);
@@ -170,81 +172,4 @@ void idempotency_rekey_after_conflict(struct exchange *x,
     crypto_generichash(next, sizeof next, key, sizeof next, NULL, 0);
     memcpy(key, next, sizeof next);
   }
-}
-
-/* ---- Responding to a retry with the original outcome ---- */
-
-/* Repeats the original request's successful response, but without a body, since bodies are not stored. */
-static void replay_success_response(const struct response *a, const struct api_call *call,
-                                    const struct store_result *first) {
-  const int status = outcome_http_status(first->outcome);
-  static const uint8_t none[COMMAND_DIGEST_BYTES];
-  response_begin(a, status_for_prefer_header(call, status), CACHE_NO_STORE);
-  http_response_header(a->out, "Idempotency-Replayed", slice_of("true"));
-  if (first->outcome == STORE_DROPPED)
-    http_response_header_u64(a->out, "Coracle-Revision-Before", first->revision - 1);
-  if (status != 204 && call->minimal)
-    http_response_header(a->out, "Preference-Applied", slice_of("return=minimal"));
-  if (status != 204) response_write_etag(a, first->revision);
-  if (status == 201 && call->location.n > 0) {
-    struct bytes location = {0};
-    char made[ULID_CHARACTERS];
-    bytes_append_slice(&location, slice_of_bytes(&call->location));
-    /* `location` ends with an id generated for this retry. Restore the original id from first->note. */
-    if (memcmp(first->note, none, sizeof none) != 0) {
-      ulid_unpack(first->note, made);
-      memcpy(&location.data[location.n - sizeof made], made, sizeof made);
-    }
-    http_response_header(a->out, "Location", slice_of_bytes(&location));
-    bytes_close(&location);
-  }
-  response_end_empty(a);
-}
-
-static const char replayed_error_detail[] =
-    "The original request with this Idempotency-Key failed with this error. To try again, use a new key.";
-
-/* Repeats the original error. It leaves out the "current" document, which may have changed since then. */
-static void replay_error_response(const struct response *a, const struct store_result *first) {
-  const bool is_of_operation = first->outcome == STORE_REFUSED;
-  size_t operation = is_of_operation ? first->failed : REFUSAL_NO_OPERATION;
-  struct bytes body = {0};
-  struct error error;
-  error_set(&error, outcome_to_problem(is_of_operation ? first->failed_outcome : first->outcome), "%s",
-            replayed_error_detail);
-  refusal_read_note(first->note, &error, &operation);
-
-  const bool is_nested = operation != REFUSAL_NO_OPERATION;
-  const enum problem problem = is_nested ? PROBLEM_TRANSACTION_FAILED : error.problem;
-  if (is_nested) {
-    problem_begin_body(&body, problem, "%s", replayed_error_detail);
-    field_u64(&body, "operation", operation);
-    field_name(&body, "problem");
-  }
-  error_append_json(&error, &body);
-  if (is_nested) bytes_append_string(&body, "}");
-  response_begin_problem(a, problem);
-  http_response_header(a->out, "Idempotency-Replayed", slice_of("true"));
-  response_end_problem(a, &body);
-}
-
-bool replay_response_if_retry(const struct response *a, const struct api_call *call,
-                              const struct store_result *result) {
-  struct error error;
-  if (result->outcome == STORE_KEY_REUSED) {
-    outcome_to_error(result->outcome, NULL, &error);
-    respond_error(a, &error);
-    return true;
-  }
-  if (!result->replayed) return false;
-  if (outcome_http_status(result->outcome) < 400)
-    replay_success_response(a, call, result);
-  else
-    replay_error_response(a, result);
-  return true;
-}
-
-bool replay_response_if_key_known(struct exchange *x) {
-  struct store_result first;
-  return idempotency_find_outcome(x, &first) && replay_response_if_retry(&x->response, x->call, &first);
 }

@@ -5,8 +5,9 @@
 #include <inttypes.h>
 
 #include "api/access.h"
+#include "api/call.h"
+#include "api/proposals.h"
 #include "api/reads.h"
-#include "api/writes.h"
 #include "watch/watchers.h"
 
 enum api_action job_begin(struct exchange *x, struct job *job, const struct job_type *type) {
@@ -95,7 +96,7 @@ static enum api_action end_unauthorized_job(struct exchange *x, struct job *job)
   x->call->body_bytes_max = 0;
   if (job->proposals_n > 0) return API_WAITING;
   if (job->abandoned) return API_RESPONDED;
-  if (x->call->changed_n > 0 && !x->call->streams) return respond_change_interrupted(&x->response, x->call);
+  if (!x->call->streams && respond_if_partly_done(&x->response, x->call, NULL)) return API_RESPONDED;
   access_end(x);
   return API_RESPONDED;
 }

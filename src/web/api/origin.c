@@ -1,11 +1,9 @@
-/* Checks a request's Origin and Host headers, writes CORS headers, and requires HTTPS from other hosts. */
+/* Parses origins and hosts, decides which of them are allowed, and writes the CORS headers of a response. */
 #include "api/origin.h"
 
 #include <ctype.h>
 #include <strings.h>
 
-#include "api/access.h"
-#include "api/content.h"
 #include "base/memory.h"
 
 /* ---- Origins ----
@@ -50,6 +48,11 @@ static bool is_host_name(struct slice s) {
   return s.n > 0;
 }
 
+struct slice valid_host_of(struct slice authority) {
+  struct slice port, host = split_host_and_port(authority, &port);
+  return is_host_name(host) ? host : (struct slice){0};
+}
+
 /* Splits SCHEME://HOST[:PORT] into its parts. Returns NULL, or an error message if it is malformed. */
 static const char *split_origin(struct slice origin, struct slice *scheme, struct slice *host,
                                 struct slice *port) {
@@ -68,6 +71,11 @@ static const char *split_origin(struct slice origin, struct slice *scheme, struc
   for (size_t i = 1; i < scheme->n; i++)
     if (!isalnum((unsigned char)scheme->at[i]) && strchr("+-.", scheme->at[i]) == NULL) return malformed;
   return NULL;
+}
+
+bool origin_is_well_formed(struct slice origin) {
+  struct slice scheme, host, port;
+  return split_origin(origin, &scheme, &host, &port) == NULL;
 }
 
 static bool next_origin(const char **list, struct slice *origin) {
@@ -140,9 +148,7 @@ static bool is_localhost(struct slice host) {
          (host.n > n && strncasecmp(host.at + host.n - n, end, n) == 0);
 }
 
-/* Returns true if `authority` is localhost, a loopback address, or this node's configured name or address. A
- * DNS rebinding attack cannot make a browser send any of these as Host. */
-static bool is_name_of_this_host(const struct api *api, struct slice authority) {
+bool is_name_of_this_host(const struct api *api, struct slice authority) {
   if (slice_is(authority, api->http_text)) return true;
   struct slice port, host = split_host_and_port(authority, &port);
   struct address address;
@@ -193,10 +199,7 @@ bool host_header_names_this_node(const struct exchange *x) {
          (api->loopback && is_name_of_this_host(api, authority));
 }
 
-/* Returns true for a same-origin request: Origin equals the request's scheme and Host. A proxy may change
- * both, so Sec-Fetch-Site: same-origin is accepted too. Browsers send that header only over HTTPS and on
- * loopback, where the page's name cannot be spoofed (Fetch Metadata, 2.3 and 4). */
-static bool is_same_origin_request(const struct http_request *request, struct slice origin, bool by_https) {
+bool is_same_origin_request(const struct http_request *request, struct slice origin, bool by_https) {
   const char *scheme = api_url_scheme_prefix(by_https);
   const size_t n = strlen(scheme);
   if (slice_is(http_request_header(request, HTTP_SEC_FETCH_SITE), "same-origin")) return true;
@@ -247,60 +250,6 @@ const char *cors_allowed_origin(const struct api *api, const struct api_view *vi
   return NULL;
 }
 
-bool require_allowed_origin_and_host(struct exchange *x) {
-  enum { WARNED_NAME_BYTES_MAX = 160 }; /* longer hosts and origins are not logged */
-  const struct http_request *request = x->request;
-  const size_t origins_n = http_request_header_count(request, HTTP_ORIGIN);
-  const struct slice origin = http_request_header(request, HTTP_ORIGIN);
-  const struct slice authority = http_request_header(request, HTTP_HOST);
-  const bool is_host_allowed =
-      !x->api->loopback || is_name_of_this_host(x->api, authority) ||
-      http_request_header_count(request, HTTP_HOST) == 0; /* HTTP/1.0 may omit Host; browsers never do */
-  const bool is_origin_allowed =
-      origins_n == 0 || (origins_n == 1 && (x->call->origin != NULL ||
-                                            is_same_origin_request(request, origin, x->call->by_https)));
-  if ((is_host_allowed && is_origin_allowed) || is_from_member(x)) return true;
-
-  struct slice scheme, host, port;
-  const int n = (int)origin.n;
-  if (origins_n > 1)
-    return reject_request(x, PROBLEM_MALFORMED_REQUEST,
-                          "The request has the Origin header twice; send it once or not at all.");
-  if (!is_host_allowed) {
-    respond_problem(&x->response, PROBLEM_HOST_NOT_ALLOWED,
-                    "This node listens on loopback only, and does not accept the Host header \"%.*s\". Use "
-                    "localhost or the node's IP address.",
-                    (int)authority.n, authority.at);
-    host = split_host_and_port(authority, &port);
-    if (authority.n <= WARNED_NAME_BYTES_MAX && is_host_name(host))
-      access_warn(x,
-                  "a request with the Host header %.*s was refused, because this node listens on loopback "
-                  "only. A reverse proxy must send Host: localhost",
-                  (int)host.n, host.at);
-    return false;
-  }
-  respond_problem(
-      &x->response, PROBLEM_ORIGIN_NOT_ALLOWED,
-      "Web pages from \"%.*s\" may not use this node. To allow them, add the origin to --cors-origin.", n,
-      origin.at);
-  if (slice_is(origin, "null"))
-    access_warn(x, "a request from a web page with the origin null, such as a local file, was refused: to "
-                   "allow such pages, pass --cors-origin '*'");
-  else if (origin.n > WARNED_NAME_BYTES_MAX || split_origin(origin, &scheme, &host, &port) != NULL)
-    return false;
-  else if (x->api->origins.text.n == 0)
-    access_warn(x,
-                "a web page of %.*s was refused: to allow this origin (CORS), start each node with "
-                "--cors-origin %.*s",
-                n, origin.at, n, origin.at);
-  else
-    access_warn(
-        x,
-        "a web page of %.*s was refused: to allow this origin (CORS), add it to --cors-origin on each node",
-        n, origin.at);
-  return false;
-}
-
 void cors_write_headers(const struct cors_origin_list *origins, const char *granted, struct bytes *out) {
   /* Vary: Origin stops a cache from serving one origin's response to another. Without --cors-origin, only
    * responses that allow an origin need it. Other responses are safe without it, because Cache-Control:
@@ -315,89 +264,4 @@ void cors_write_headers(const struct cors_origin_list *origins, const char *gran
                "Coracle-Revision, Coracle-Revision-Before, Coracle-Role, "
                "Coracle-Staleness-Ms, Coracle-Term, Date, ETag, Idempotency-Replayed, Link, "
                "Location, Preference-Applied, Retry-After, Server, Server-Timing, X-Total-Count"));
-}
-
-/* Allows the API's own request headers and any others that the page asks for, because libraries add their own
- * (X-Requested-With, traceparent, ...). This is safe, because only allowed origins get here and no header
- * gives them more rights: there are no cookies, and no page knows the token that nodes send each other. The
- * wildcard "*" is not used because it does not cover Authorization. */
-void cors_write_preflight_headers(const struct exchange *x, struct slice methods) {
-  enum { PREFLIGHT_MAX_AGE_S = 7200 }; /* the largest value that all browsers accept */
-  const struct http_request *request = x->request;
-  const struct slice known =
-      slice_of("Accept, Authorization, Content-Type, Idempotency-Key, If-Match, If-None-Match, "
-               "Last-Event-ID, Prefer");
-  struct bytes headers = {0};
-  if (x->call->origin == NULL || http_request_header(request, HTTP_ACCESS_CONTROL_REQUEST_METHOD).at == NULL)
-    return;
-  bytes_append_slice(&headers, known);
-  struct slice requested, name;
-  for (size_t i = 0;
-       http_request_next_header(request, HTTP_ACCESS_CONTROL_REQUEST_HEADERS, &i, &requested);) {
-    while (http_list_next(&requested, &name)) {
-      if (!http_is_token(name) || header_has_item(known, name)) continue;
-      bytes_append_string(&headers, ", ");
-      bytes_append_slice(&headers, name);
-    }
-  }
-  http_response_header(x->response.out, "Access-Control-Allow-Methods", methods);
-  http_response_header(x->response.out, "Access-Control-Allow-Headers", slice_of_bytes(&headers));
-  http_response_header_u64(x->response.out, "Access-Control-Max-Age", PREFLIGHT_MAX_AGE_S);
-  bytes_close(&headers);
-}
-
-/* ---- HTTPS ----
- *
- * A node with a certificate accepts both TLS and plain HTTP on its port. Programs on its own host, such as
- * commands, probes and proxies, may use plain HTTP. Other hosts may not, so that a misconfigured client does
- * not send documents and tokens unencrypted without anyone noticing. */
-
-/* Returns true if a browser is opening a URL of this node, or loading one of the web console's files. */
-static bool is_browser_navigation(const struct exchange *x) {
-  const enum http_method method = x->request->method;
-  if ((method != HTTP_GET_ && method != HTTP_HEAD_) || x->request->http_1_0) return false;
-  return x->route->flags & ROUTE_FOR_BROWSERS ||
-         preferred_media(x->request, MEDIA_JSON | MEDIA_PAGE) == MEDIA_PAGE;
-}
-
-bool require_https_if_remote(struct exchange *x) {
-  const struct http_request *request = x->request;
-  const struct api_arrival *arrival = x->arrival;
-  struct bytes url = {0}, body = {0};
-  if (!x->api->has_tls || arrival->is_encrypted || arrival->is_local || arrival->by_follower) return true;
-  /* Health probes may use plain HTTP, because they reveal nothing. So may other nodes that send this node's
-   * token, because followers do not encrypt status queries, and old versions do not encrypt writes. */
-  if (x->route->flags & ROUTE_PLAIN_HTTP) return true;
-  if (request_is_forwarded(request) || authorization_of(x->api, request) == AUTHORIZATION_RIGHT) return true;
-
-  const bool is_from_proxy = http_request_is_of_proxy(request),
-             redirects = !is_from_proxy && is_browser_navigation(x);
-  const char *advice =
-      access_report_exposed_token(x)
-          ? " The token was sent unencrypted and may have leaked: replace it with 'coracle token renew'."
-          : "";
-  const enum problem problem = redirects ? PROBLEM_HTTPS_REDIRECT : PROBLEM_HTTPS_REQUIRED;
-  x->call->by_https = true;
-  request_append_url(x, &url);
-  if (is_from_proxy)
-    problem_begin_body(
-        &body, problem,
-        "A proxy on another host forwarded this request unencrypted. Configure the proxy to connect "
-        "to this node over HTTPS.%s",
-        advice);
-  else
-    problem_begin_body(&body, problem,
-                       "This node requires HTTPS for requests from other hosts. Send the request to %.*s.%s",
-                       (int)url.n, (const char *)url.data, advice);
-  response_begin_problem(&x->response, problem);
-  if (redirects) {
-    url.n = 0;
-    bytes_append_string(&url, api_url_scheme_prefix(true));
-    bytes_append_slice(&url, http_request_header(request, HTTP_HOST));
-    bytes_append_slice(&url, request->target);
-    http_response_header(x->response.out, "Location", slice_of_bytes(&url));
-  }
-  response_end_problem(&x->response, &body);
-  bytes_close(&url);
-  return false;
 }

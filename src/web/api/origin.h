@@ -1,4 +1,5 @@
-/* Checks a request's Origin and Host headers and its use of HTTPS, and handles CORS and proxy prefixes. */
+/* Interprets the headers Origin, Host and X-Forwarded-Prefix. api/source_checks.h rejects requests by them.
+ */
 #ifndef CORACLE_API_ORIGIN_H
 #define CORACLE_API_ORIGIN_H
 
@@ -6,12 +7,20 @@
 
 /* Parses the value of --cors-origin, which has passed api_origins_validate(). `list` may be NULL or empty. */
 void origins_init(struct cors_origin_list *, const char *list);
-/* Rejects a request from a web page that may not use this node. */
-bool require_allowed_origin_and_host(struct exchange *);
+/* Returns true if the origin has the form SCHEME://HOST or SCHEME://HOST:PORT. */
+bool origin_is_well_formed(struct slice origin);
+/* Returns true for a same-origin request: Origin equals the request's scheme and Host. A proxy may change
+ * both, so Sec-Fetch-Site: same-origin is accepted too. Browsers send that header only over HTTPS and on
+ * loopback, where the page's name cannot be spoofed (Fetch Metadata, 2.3 and 4). */
+bool is_same_origin_request(const struct http_request *, struct slice origin, bool by_https);
+
+/* Returns the host of HOST[:PORT]; .at is NULL unless it is a valid name or IP address. */
+struct slice valid_host_of(struct slice authority);
+/* Returns true if `authority` is localhost, a loopback address, or this node's configured name or address. A
+ * DNS rebinding attack cannot make a browser send any of these as Host. */
+bool is_name_of_this_host(const struct api *, struct slice authority);
 /* Returns true if the Host header names this node's own address and port, so no proxy is in between. */
 bool host_header_names_this_node(const struct exchange *);
-/* Rejects or redirects plain HTTP from another host, if this node has a certificate. */
-bool require_https_if_remote(struct exchange *);
 
 /* Returns the value for Access-Control-Allow-Origin, or NULL. An origin is allowed if --cors-origin lists it,
  * or if it is another cluster member. In the second case the caller must free() *member_origin. */
@@ -19,8 +28,6 @@ const char *cors_allowed_origin(const struct api *, const struct api_view *, con
                                 char **member_origin);
 /* Writes the headers that let a page of the `granted` origin read the response. `granted` may be NULL. */
 void cors_write_headers(const struct cors_origin_list *, const char *granted, struct bytes *out);
-/* Writes the headers of a response to a CORS preflight request. `methods` is the value of Allow. */
-void cors_write_preflight_headers(const struct exchange *, struct slice methods);
 
 /* Appends the path prefixes from X-Forwarded-Prefix, without a trailing slash. Appends nothing if they
  * contain special characters or dot segments, which could make a Location or Link lead to another host. */

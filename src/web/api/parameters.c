@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "api/content.h"
-#include "api/writes.h"
+#include "api/leader.h"
 
 const struct parameter staleness_parameters[] = {
     {"consistency", PARAMETER_CHOICE, .choices = "stale,linearizable",

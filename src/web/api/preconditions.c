@@ -1,7 +1,7 @@
 /* Parses If-Match and If-None-Match, and turns them into conditions of commands. */
-#include <ctype.h>
+#include "api/preconditions.h"
 
-#include "api/writes.h"
+#include <ctype.h>
 
 /* The parsed ETags from all lines of an If-Match or If-None-Match header.
  *

@@ -112,6 +112,9 @@ enum { PROBLEM_DETAIL_BYTES_MAX = 1024 }; /* a longer detail is truncated */
 /* Appends the problem as a JSON object without its closing brace, so that the caller can add fields. */
 __attribute__((format(printf, 3, 4))) void problem_begin_body(struct bytes *, enum problem,
                                                               const char *detail, ...);
+/* Like problem_begin_body(), for an error that is not in API_PROBLEMS, such as one of the HTTP parser. */
+void problem_begin_custom_body(struct bytes *, int status, const char *code, const char *title,
+                               const char *detail);
 
 /* Describes why a request, or one write within it, has failed. */
 struct error {

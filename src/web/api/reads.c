@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "api/access.h"
-#include "api/writes.h"
+#include "api/leader.h"
 #include "base/memory.h"
 
 /* ---- Reporting this node's progress ---- */

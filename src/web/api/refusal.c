@@ -6,7 +6,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "api/writes.h"
+#include "api/idempotency.h"
+#include "api/proposals.h"
 #include "base/codec.h"
 #include "base/memory.h"
 

@@ -1,9 +1,8 @@
 /* Writes what all responses share: the status line, common headers, JSON fields, and problem details. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
-#include "api/access.h"
+#include "api/call.h"
 #include "api/origin.h"
 #include "api/parameters.h"
 #include "coracle/version.h"
@@ -108,17 +107,18 @@ void field_leader(struct bytes *out, const struct api_view *view) {
 
 struct response response_new(struct api *api, const struct api_view *view, const struct api_call *call,
                              struct bytes *out) {
-  return (struct response){.api = api,
-                           .view = view,
-                           .keep_alive = call->keep_alive,
-                           .head_only = call->head_only,
-                           .http_1_0 = call->http_1_0,
-                           .out = out,
-                           .origin = call->origin,
-                           .hides_node_details = call->grant != NULL && call->grant->may == RIGHT_NOTHING,
-                           .offers_basic = call->offers_basic,
-                           .prefix = slice_of_bytes(&call->prefix),
-                           .revision_before = call->revision_before};
+  struct response r = {.api = api,
+                       .view = view,
+                       .keep_alive = call->keep_alive,
+                       .head_only = call->head_only,
+                       .http_1_0 = call->http_1_0,
+                       .out = out,
+                       .origin = call->origin,
+                       .hides_node_details = call->grant != NULL && call->grant->may == RIGHT_NOTHING,
+                       .offers_basic = call->offers_basic,
+                       .prefix = slice_of_bytes(&call->prefix)};
+  attachments_prepare_response(call, &r);
+  return r;
 }
 
 void response_begin(const struct response *r, int status, enum cache_policy cache) {
@@ -248,7 +248,7 @@ const char *problem_code(enum problem problem) {
   return problems[problem].code;
 }
 
-static void begin_problem_json(struct bytes *out, int status, const char *code, const char *title,
+void problem_begin_custom_body(struct bytes *out, int status, const char *code, const char *title,
                                const char *detail) {
   bytes_append_string(out, "{");
   field_text(out, "type", "about:blank");
@@ -262,7 +262,8 @@ __attribute__((format(printf, 3, 0))) static void open_problem(struct bytes *out
                                                                const char *detail, va_list arguments) {
   char text[PROBLEM_DETAIL_BYTES_MAX + 1];
   vsnprintf(text, sizeof text, detail, arguments);
-  begin_problem_json(out, problems[problem].status, problems[problem].code, problems[problem].title, text);
+  problem_begin_custom_body(out, problems[problem].status, problems[problem].code, problems[problem].title,
+                            text);
 }
 
 void problem_begin_body(struct bytes *out, enum problem problem, const char *detail, ...) {
@@ -270,6 +271,16 @@ void problem_begin_body(struct bytes *out, enum problem problem, const char *det
   va_start(arguments, detail);
   open_problem(out, problem, detail, arguments);
   va_end(arguments);
+}
+
+static void write_authentication_challenges(const struct response *r) {
+  char nonce[NONCE_TEXT_BYTES], challenge[NONCE_TEXT_BYTES + 40];
+  nonce_make(&r->api->nonces, r->view->now_ms | HTTP_NONCE_TAKES_DIGEST, nonce);
+  snprintf(challenge, sizeof challenge, HTTP_PROOF_SCHEME " nonce=\"%s\"", nonce);
+  http_response_header(r->out, "WWW-Authenticate", slice_of("Bearer realm=\"coracle\""));
+  http_response_header(r->out, "WWW-Authenticate", slice_of(challenge));
+  /* Basic must come last, or Wget 1.21 aborts. */
+  if (r->offers_basic) http_response_header(r->out, "WWW-Authenticate", slice_of("Basic realm=\"coracle\""));
 }
 
 void response_begin_problem(const struct response *r, enum problem problem) {
@@ -281,7 +292,8 @@ void response_begin_problem(const struct response *r, enum problem problem) {
   response_begin(r, status, CACHE_NO_STORE);
   if (status == 503 || status == 429) http_response_header_u64(r->out, "Retry-After", RETRY_AFTER_S);
   /* While this node lacks the access tokens, a 503 invites the CLI to authenticate by cluster secret. */
-  if (problem == PROBLEM_TOKEN_NEEDED || (status == 503 && r->view->lacks_tokens)) access_challenge(r);
+  if (problem == PROBLEM_TOKEN_NEEDED || (status == 503 && r->view->lacks_tokens))
+    write_authentication_challenges(r);
 }
 
 void response_end_problem(const struct response *r, struct bytes *body) {
@@ -358,29 +370,4 @@ enum api_action respond_error(const struct response *r, const struct error *erro
   if (error->current != NULL) response_write_document_headers(r, error->current);
   response_end_problem(r, &body);
   return API_RESPONDED;
-}
-
-/* Responds to a request that is not valid HTTP. The HTTP parser supplies the status and the error code. */
-void api_reject_malformed(struct api *api, const struct api_view *view, const struct http_request *head,
-                          const struct http_error *failure, struct bytes *out) {
-  char *member_origin;
-  const char *origin = cors_allowed_origin(api, view, head, &member_origin);
-  const struct response r = {.api = api,
-                             .view = view,
-                             .out = out,
-                             .origin = origin,
-                             .hides_node_details = access_default_grant(api, view)->may == RIGHT_NOTHING};
-  const bool is_too_large = failure->status == 413;
-  struct bytes body = {0};
-  char too_large[320];
-  snprintf(too_large, sizeof too_large,
-           "%s The limit is set by --max-document-bytes, and applies to transactions too. To store many "
-           "documents, import them, one per line, as " API_STREAMED_TYPE ".",
-           failure->detail);
-  begin_problem_json(&body, failure->status, failure->code, http_reason(failure->status),
-                     is_too_large ? too_large : failure->detail);
-  if (is_too_large) field_u64(&body, "limit", api->document_bytes_max);
-  response_begin(&r, failure->status, CACHE_NO_STORE);
-  response_end_problem(&r, &body);
-  free(member_origin);
 }

@@ -1,14 +1,15 @@
 /* A route connects a method and a path to an endpoint, and declares what is checked before the endpoint runs.
  *
  * To add an endpoint, write its function and its table of query parameters in a file of endpoints/, declare
- * them in endpoints/endpoints.h, and add a row to endpoints/routes.c. Before it calls the endpoint, api.c:
+ * them in endpoints/endpoints.h, and add a row to endpoints/routes.c. Before it calls the endpoint,
+ * dispatch.c:
  *
- * 1. checks the origin of a web page (origin.c), and finds the route (router.c);
+ * 1. checks the origin of a web page (source_checks.c), and finds the route (router.c);
  * 2. chooses the response's media type (content.c), and checks the client's rights (access.c);
  * 3. validates the query parameters (parameters.c) and the path, and calls the route's `check`;
  * 4. lets a read wait until the store is current (reads.c), or sends a write to the leader (forwarding.c).
  *
- * The endpoint then responds (response.h), proposes a write (writes.h), or starts a job (job.h). */
+ * The endpoint then responds (response.h), proposes a write (proposals.h), or starts a job (job.h). */
 #ifndef CORACLE_API_ROUTE_H
 #define CORACLE_API_ROUTE_H
 

@@ -2,7 +2,6 @@
 #include "api/access.h"
 #include "api/content.h"
 #include "api/exchange.h"
-#include "api/origin.h"
 #include "base/memory.h"
 
 /* Removes the next segment from a path pattern, and returns it; .at is NULL at the end. */
@@ -36,6 +35,35 @@ static bool path_lacks_id(const char *pattern, const struct http_request *reques
   const struct slice path = request->path;
   return path.at[path.n - 1] == '/' && strcmp(strrchr(pattern, '/'), "/{collection}") == 0 &&
          (request->method == HTTP_DELETE_ || request->method == HTTP_PUT_ || request->method == HTTP_PATCH_);
+}
+
+/* Allows the API's own request headers and any others that the page asks for, because libraries add their own
+ * (X-Requested-With, traceparent, ...). This is safe, because only allowed origins get here and no header
+ * gives them more rights: there are no cookies, and no page knows the token that nodes send each other. The
+ * wildcard "*" is not used because it does not cover Authorization. */
+static void cors_write_preflight_headers(const struct exchange *x, struct slice methods) {
+  enum { PREFLIGHT_MAX_AGE_S = 7200 }; /* the largest value that all browsers accept */
+  const struct http_request *request = x->request;
+  const struct slice known =
+      slice_of("Accept, Authorization, Content-Type, Idempotency-Key, If-Match, If-None-Match, "
+               "Last-Event-ID, Prefer");
+  struct bytes headers = {0};
+  if (x->call->origin == NULL || http_request_header(request, HTTP_ACCESS_CONTROL_REQUEST_METHOD).at == NULL)
+    return;
+  bytes_append_slice(&headers, known);
+  struct slice requested, name;
+  for (size_t i = 0;
+       http_request_next_header(request, HTTP_ACCESS_CONTROL_REQUEST_HEADERS, &i, &requested);) {
+    while (http_list_next(&requested, &name)) {
+      if (!http_is_token(name) || header_has_item(known, name)) continue;
+      bytes_append_string(&headers, ", ");
+      bytes_append_slice(&headers, name);
+    }
+  }
+  http_response_header(x->response.out, "Access-Control-Allow-Methods", methods);
+  http_response_header(x->response.out, "Access-Control-Allow-Headers", slice_of_bytes(&headers));
+  http_response_header_u64(x->response.out, "Access-Control-Max-Age", PREFLIGHT_MAX_AGE_S);
+  bytes_close(&headers);
 }
 
 static void respond_options_or_405(struct exchange *x, const char *pattern) {
@@ -116,28 +144,6 @@ enum api_class api_classify_request(const struct api *api, const struct http_req
     return route->need == NEED_MANAGE ? API_CLASS_TOKENS : API_CLASS_DATA;
   }
   return API_CLASS_DATA;
-}
-
-const char *route_method_name(const struct route *route, bool head_only) {
-  static const char *const names[] = {[HTTP_GET_] = "GET",
-                                      [HTTP_POST_] = "POST",
-                                      [HTTP_PUT_] = "PUT",
-                                      [HTTP_PATCH_] = "PATCH",
-                                      [HTTP_DELETE_] = "DELETE"};
-  return head_only ? "HEAD" : names[route->method];
-}
-
-bool api_call_get_route(const struct api_call *call, const char **method, const char **pattern) {
-  if (call->route == NULL) return false;
-  *method = route_method_name(call->route, call->head_only);
-  *pattern = call->route->pattern;
-  return true;
-}
-
-bool api_call_should_be_fast(const struct api_call *call) {
-  if (call->route == NULL || call->streams || call->forwards_alone || call->read.min_revision != 0)
-    return false;
-  return call->route->responder == BY_READER || call->route->responder == BY_WRITER;
 }
 
 /* ---- Counters ---- */

@@ -59,7 +59,8 @@ static void timing_end(struct connections *c, struct call *call) {
   if (call->is_counted) return;
   call->is_counted = true;
   if (!call->was_long) c->yielding_units = YIELDING_UNITS;
-  const bool has_scanned = call->api.advice.n > 0; /* a long list does its work after the read's result */
+  const struct slice cost = api_call_explain_cost(&call->api);
+  const bool has_scanned = cost.n > 0; /* a long list does its work after the read's result */
   const uint64_t end_us = call->due_us != 0 && !has_scanned ? call->due_us : timing_now_us(c);
   const uint64_t took_us = call->read_us != 0 ? end_us - call->read_us : 0; /* 0: it was malformed */
   const char *method, *pattern;
@@ -84,7 +85,7 @@ static void timing_end(struct connections *c, struct call *call) {
     bytes_append_string(&why, ": the request waited for the leader's response");
   } else if (has_scanned && (call->due_us == 0 || end_us - call->due_us > took_us / 2)) {
     bytes_append_string(&why, ": ");
-    bytes_append_slice(&why, slice_of_bytes(&call->api.advice));
+    bytes_append_slice(&why, cost);
   } else if (call->due_us != 0) {
     bytes_append_string(&why, ": the read waited for the leader to confirm the commit index");
   } else if (call->is_write && call->status < 300 && progress != NULL && progress->commit_us >= took_us / 2) {
@@ -336,7 +337,7 @@ static bool take_back(struct connections *c, struct call *call, const struct rep
   const bool is_refused =
       result->verdict == REPLICA_NOT_LEADER || (result->verdict == REPLICA_BUSY && c->view->is_transferring);
   if (client == NULL || !call->is_write || !is_refused || call->body_streams || call->begun) return false;
-  if (call->api.changed_n > 0) return false;
+  if (api_call_is_partly_done(&call->api)) return false;
   if (call->request != NULL) return resend_later(c, call);
   if (!client->has_request || client->taken_back || list_last(&client->calls) != &call->link) return false;
   client->is_proven = call->api.is_proven; /* the nonce of its proof is used up */

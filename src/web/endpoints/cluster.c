@@ -4,9 +4,10 @@
 
 #include "api/access.h"
 #include "api/last_backup.h"
+#include "api/leader.h"
 #include "api/parameters.h"
+#include "api/proposals.h"
 #include "api/reads.h"
-#include "api/writes.h"
 #include "base/commit.h"
 #include "coracle/version.h"
 #include "endpoints/endpoints.h"

@@ -1,14 +1,18 @@
-/* GET, PUT, POST and DELETE of one document, and DELETE of a whole collection. PATCH is in transactions.c.
+/* GET, PUT, POST, PATCH and DELETE of one document, and DELETE of a whole collection.
  *
  * A read copies the document's bytes without parsing them. A write proposes a command, and
- * respond_to_write_result() responds when the command has been applied. */
+ * respond_to_write_result() responds when the command has been applied. A patch runs as a transaction. */
 #include "api/access.h"
 #include "api/content.h"
+#include "api/idempotency.h"
+#include "api/outcomes.h"
 #include "api/parameters.h"
-#include "api/writes.h"
+#include "api/preconditions.h"
+#include "api/proposals.h"
 #include "endpoints/bulk/bulk.h"
 #include "endpoints/endpoints.h"
 #include "endpoints/write/document.h"
+#include "endpoints/write/patch.h"
 
 enum api_action document_get(struct exchange *x) {
   const struct response *a = &x->response;
@@ -91,6 +95,27 @@ bool document_post_validate(struct exchange *x) {
 enum api_action document_post(struct exchange *x) {
   if (content_type_is_one_of(x->request, API_STREAMED_TYPES)) return collection_import(x);
   return store_document(x, (struct slice){0});
+}
+
+const struct parameter patch_parameters[] = {
+    {"create", .kind = PARAMETER_BOOLEAN},
+    {0},
+};
+
+enum api_action document_patch(struct exchange *x) {
+  const bool creates = parameter_equals(x, "create", "true");
+  struct command command = {.type = COMMAND_PUT,
+                            .condition = COMMAND_ALWAYS,
+                            .collection = x->collection,
+                            .id = x->id,
+                            .lasts_ms = parameter_ttl_ms(x)};
+  enum json_patch_kind kind;
+  bool is_plain;
+  if (!patch_read_body(x, &kind, &is_plain)) return API_RESPONDED;
+  if (!preconditions_set_from_headers(x, &command) || !idempotency_claim_key(x, creates ? "create" : NULL))
+    return API_RESPONDED;
+  if (creates) idempotency_set_location(x, x->id, false);
+  return transaction_begin_patch(x, &command, kind, is_plain, creates);
 }
 
 /* Returns true if the body of a DELETE seems to hold a condition, or to select part of the document. Other

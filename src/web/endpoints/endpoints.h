@@ -2,18 +2,22 @@
 #ifndef CORACLE_ENDPOINTS_ENDPOINTS_H
 #define CORACLE_ENDPOINTS_ENDPOINTS_H
 
-#include "api/exchange.h"
+#include "api/call.h"
 #include "query/selection.h"
+#include "json/patch.h"
 
 /* Single documents, and dropping a collection: documents.c */
-endpoint document_get, document_post, document_put, document_delete, collection_drop;
+endpoint document_get, document_post, document_put, document_patch, document_delete, collection_drop;
 bool document_post_validate(struct exchange *), document_delete_validate(struct exchange *);
 bool collection_drop_validate(struct exchange *);
-extern const struct parameter drop_parameters[];
+extern const struct parameter patch_parameters[], drop_parameters[];
 
-/* PATCH and transactions: transactions.c */
-endpoint document_patch, transaction_post;
-extern const struct parameter patch_parameters[];
+/* Transactions: transactions.c */
+endpoint transaction_post;
+/* Runs a validated PATCH as a transaction of one operation. The patch is x->body. `command` is the PUT of the
+ * result, without a body. `is_plain` means that the patch was sent as plain application/json. */
+enum api_action transaction_begin_patch(struct exchange *, const struct command *, enum json_patch_kind,
+                                        bool is_plain, bool creates);
 
 /* PATCH and DELETE by filter: filtered_writes.c */
 endpoint filtered_write;
@@ -68,7 +72,7 @@ extern const struct parameter paging_parameters[], order_parameters[], change_pa
 
 /* The parsed query of a list request. It exists only if the request filters, sorts or selects fields. */
 struct list_parameters {
-  struct request_attachment attachment;
+  struct attachment attachment;
   struct selection selection;
   struct bytes link;         /* the request's URL without its paging parameters, for the Link header; owned */
   bool has_json_server_page; /* the request uses json-server's paging: _start, _end, _page or _limit */

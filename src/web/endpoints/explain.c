@@ -1,7 +1,10 @@
 #include "endpoints/explain.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
+#include "api/call.h"
+#include "base/memory.h"
 #include "query/advice.h"
 
 /* Appends an index's name, percent-encoded so that no field name can end a header value or a log line. */
@@ -113,10 +116,29 @@ void explain_write_plan(const struct exchange *x, const struct scan *scan, size_
   bytes_close(&advice);
 }
 
+/* The slow-request log is written after the list's job has ended, so its text is an attachment. */
+struct log_advice {
+  struct attachment attachment;
+  struct bytes line;
+};
+
+static void log_advice_release(struct attachment *attachment) {
+  struct log_advice *advice = CONTAINER_OF(attachment, struct log_advice, attachment);
+  bytes_close(&advice->line);
+  free(advice);
+}
+
+static struct slice log_advice_text(struct attachment *attachment) {
+  return slice_of_bytes(&CONTAINER_OF(attachment, struct log_advice, attachment)->line);
+}
+
 void explain_save_log_advice(const struct exchange *x, const struct scan *scan) {
   enum { EXAMINED_MIN = 1000 }; /* below this, a missing index is not what makes a list slow */
-  struct bytes *line = &x->call->advice;
+  static const struct attachment_type type = {.release = log_advice_release, .explain_cost = log_advice_text};
   if (scan->examined < EXAMINED_MIN) return;
+  struct log_advice *advice = memory_zalloc(sizeof *advice);
+  struct bytes *line = &advice->line;
+  attachment_add(x->call, &advice->attachment, &type);
   bytes_printf(line, "it examined %" PRIu64 " documents ", scan->examined);
   bytes_append_string(line, scan->source->index.n > 0 ? "with the index " : "without an index");
   append_encoded_index_name(line, scan->source->index);

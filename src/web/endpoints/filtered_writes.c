@@ -14,10 +14,14 @@
 #include <stdlib.h>
 
 #include "api/content.h"
+#include "api/idempotency.h"
 #include "api/job.h"
+#include "api/leader.h"
+#include "api/outcomes.h"
 #include "api/parameters.h"
+#include "api/preconditions.h"
+#include "api/proposals.h"
 #include "api/refusal.h"
-#include "api/writes.h"
 #include "base/memory.h"
 #include "endpoints/claims.h"
 #include "endpoints/endpoints.h"
@@ -96,6 +100,60 @@ bool filtered_write_validate(struct exchange *x) {
   return require_leader_version(x, PROTOCOL_FILTERED_WRITES, "changes by filter");
 }
 
+/* ---- What the change has done so far ---- */
+
+/* This is an attachment, because an interrupted change gets its response after the job has been released. */
+struct progress {
+  struct attachment attachment;
+  uint64_t changed_n;       /* the number of documents that have been written */
+  uint64_t revision_before; /* the revision that undoes the change; it is 0 until the first write */
+};
+
+static struct progress *progress_of(struct attachment *attachment) {
+  return CONTAINER_OF(attachment, struct progress, attachment);
+}
+
+static void progress_release(struct attachment *attachment) {
+  free(progress_of(attachment));
+}
+
+static void set_revision_before(struct attachment *attachment, struct response *r) {
+  r->revision_before = progress_of(attachment)->revision_before;
+}
+
+static bool has_changed_documents(struct attachment *attachment) {
+  return progress_of(attachment)->changed_n > 0;
+}
+
+/* Responds with 504, and the number of documents that are known to have changed. */
+static enum api_action respond_interrupted(struct attachment *attachment, const struct response *r,
+                                           const char *detail) {
+  const uint64_t changed_n = progress_of(attachment)->changed_n;
+  struct bytes body = {0};
+  if (detail != NULL)
+    problem_begin_body(&body, PROBLEM_OUTCOME_UNKNOWN, "%s", detail);
+  else
+    problem_begin_body(
+        &body, PROBLEM_OUTCOME_UNKNOWN,
+        "The change was interrupted, because the node is stopping or no longer leads, or the token "
+        "has lost its right. At least %" PRIu64 " documents were changed, and others may be. Read "
+        "them to find out before you try again.",
+        changed_n);
+  field_text(&body, "outcome", "unknown");
+  field_u64(&body, "changed", changed_n);
+  return respond_problem_body(r, PROBLEM_OUTCOME_UNKNOWN, &body);
+}
+
+static struct progress *progress_new(struct api_call *call) {
+  static const struct attachment_type type = {.release = progress_release,
+                                              .prepare_response = set_revision_before,
+                                              .is_partly_done = has_changed_documents,
+                                              .respond_interrupted = respond_interrupted};
+  struct progress *progress = memory_zalloc(sizeof *progress);
+  attachment_add(call, &progress->attachment, &type);
+  return progress;
+}
+
 /* ---- The job's state ---- */
 
 /* A document that has matched, and is not written yet. */
@@ -111,7 +169,8 @@ enum awaited { AWAITED_READ, AWAITED_ENTRY, AWAITED_OUTCOME };
 
 struct change {
   struct job job;
-  const struct selection *selection; /* belongs to the call */
+  const struct selection *selection; /* the call owns the selection */
+  struct progress *progress;         /* the call owns the progress */
   struct bytes collection;           /* owned */
   struct bytes patch;                /* the request's body; empty for a DELETE; owned */
   enum json_patch_kind kind;
@@ -209,7 +268,7 @@ static enum api_action await(struct exchange *x, struct change *c, enum awaited 
  * that nothing was written, so after the first write it is wrapped in change_incomplete. */
 static enum api_action fail(struct exchange *x, struct change *c, const struct store_record *document,
                             const struct error *error) {
-  const uint64_t changed_n = x->call->changed_n;
+  const uint64_t changed_n = c->progress->changed_n;
   const enum problem problem = changed_n > 0 ? PROBLEM_CHANGE_INCOMPLETE : error->problem;
   struct bytes body = {0};
   if (changed_n > 0 && error->problem == PROBLEM_BUSY && x->view->now_ms < c->give_up_ms) {
@@ -236,8 +295,8 @@ static enum api_action begin_response(struct exchange *x, struct change *c) {
   close_scan(x->replica, c);
   for (size_t i = 0; i < c->documents_n; i++) c->documents_bytes += c->documents[i]->body_bytes;
   bytes_append_string(&c->body, "{");
-  field_u64(&c->body, "changed", x->call->changed_n);
-  if (x->call->minimal || c->documents_n < x->call->changed_n || c->documents == NULL)
+  field_u64(&c->body, "changed", c->progress->changed_n);
+  if (x->call->minimal || c->documents_n < c->progress->changed_n || c->documents == NULL)
     c->written_n = SIZE_MAX;
   else
     field_open_nested(&c->body, "documents", "[");
@@ -289,7 +348,7 @@ static enum api_action find_claimed_document(struct exchange *x, struct change *
     return API_WORKING;
   if (record != NULL) {
     c->documents[c->documents_n++] = store_record_ref(record);
-    x->call->changed_n = 1;
+    c->progress->changed_n = 1;
     return begin_response(x, c);
   }
   struct bytes body = {0};
@@ -316,9 +375,9 @@ static enum api_action begin_claim_attempt(struct exchange *x, struct change *c)
   idempotency_rekey_after_conflict(x, was_lost_race, NULL);
   if (!idempotency_find_outcome(x, &c->replay)) return API_WORKING;
   if (c->replay.outcome == STORE_DELETED || c->replay.outcome == STORE_REPLACED)
-    x->response.revision_before = x->call->revision_before = c->replay.revision - 1;
+    x->response.revision_before = c->progress->revision_before = c->replay.revision - 1;
   if (c->replay.outcome == STORE_DELETED) {
-    x->call->changed_n = 1;
+    c->progress->changed_n = 1;
     return begin_response(x, c);
   }
   if (c->replay.outcome != STORE_REPLACED) {
@@ -398,7 +457,8 @@ static enum api_action handle_outcomes(struct exchange *x, struct change *c, uin
     struct candidate candidate = c->batch[i];
     const bool was_proposed = i < operations_n;
     if (was_proposed && outcome_http_status(operations[i].outcome) < 400) {
-      if (x->call->changed_n++ == 0) x->response.revision_before = x->call->revision_before = revision - 1;
+      if (c->progress->changed_n++ == 0)
+        x->response.revision_before = c->progress->revision_before = revision - 1;
       if (c->contested != NULL) release_latch(c);
       if (c->documents != NULL)
         c->documents[c->documents_n++] =
@@ -445,9 +505,9 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   if (c->awaited != AWAITED_OUTCOME) return is_claim(c) ? begin_claim_attempt(x, c) : API_WORKING;
 
   if (reply->verdict == REPLICA_UNKNOWN && !is_claim(c))
-    return respond_change_interrupted(&x->response, x->call);
+    return respond_interrupted(&c->progress->attachment, &x->response, NULL);
   if (reply->verdict != REPLICA_APPLIED) {
-    if (x->call->changed_n == 0) return respond_write_unconfirmed(&x->response, reply->verdict);
+    if (c->progress->changed_n == 0) return respond_write_unconfirmed(&x->response, reply->verdict);
     if (leader_can_write(x->view, &error))
       error_set(&error, PROBLEM_BUSY, "The leader accepts no more writes at the moment.");
     return fail(x, c, NULL, &error);
@@ -548,7 +608,7 @@ static enum api_action prepare_candidate(struct exchange *x, struct change *c, s
  * out, the number doubles, since each request may cost a pass over the collection. */
 static uint64_t matches_wanted(const struct exchange *x, const struct change *c) {
   const uint64_t max = c->selection->query.keys_n > 0 ? SELECTION_SORTED_MAX : PLAN_PASS_MAX;
-  uint64_t n = c->limit - x->call->changed_n - c->batch_n;
+  uint64_t n = c->limit - c->progress->changed_n - c->batch_n;
   if (skips_pending_writes(c)) n += claim_permits_in_use(x->api, slice_of_bytes(&c->collection));
   if (c->is_scanning && n < 2 * c->scan.given) n = 2 * c->scan.given;
   return n < max ? n : max;
@@ -614,10 +674,10 @@ static enum api_action change_documents(struct exchange *x, struct change *c, si
   }
   if (c->cut_n > 0 && c->ready_n == c->cut_n) return propose(x, c);
   if (c->ready_n < c->batch_n) return prepare_candidate(x, c, budget);
-  if (c->batch_n < c->batch_max && x->call->changed_n + c->batch_n < c->limit && !c->is_exhausted)
+  if (c->batch_n < c->batch_max && c->progress->changed_n + c->batch_n < c->limit && !c->is_exhausted)
     return find_candidate(x, c, budget);
   if (c->batch_n > 0) return propose(x, c);
-  if (is_claim(c) && x->call->changed_n == 0) {
+  if (is_claim(c) && c->progress->changed_n == 0) {
     if (!c->is_current) return await(x, c, AWAITED_READ);
     /* A pending write need not be another claim, so its document may still match afterwards. */
     if (c->has_skipped) {
@@ -700,6 +760,7 @@ enum api_action filtered_write(struct exchange *x) {
   const size_t batch_max = batch_max_for(x, limit);
   struct change *c = memory_zalloc(sizeof *c + batch_max * sizeof c->batch[0]);
   c->selection = &list_parameters_of(x)->selection;
+  c->progress = progress_new(x->call);
   c->judge.query = &c->selection->query;
   bytes_append_slice(&c->collection, x->collection);
   if (patches) bytes_append_slice(&c->patch, json_trim(x->body));

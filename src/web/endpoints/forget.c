@@ -3,8 +3,12 @@
 #include <stdlib.h>
 
 #include "api/access.h"
+#include "api/idempotency.h"
 #include "api/job.h"
-#include "api/writes.h"
+#include "api/leader.h"
+#include "api/outcomes.h"
+#include "api/preconditions.h"
+#include "api/proposals.h"
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
 

@@ -13,26 +13,32 @@
 enum { LIMIT_DEFAULT = 100, LIMIT_MAX = 1000, JSON_SERVER_LIMIT_DEFAULT = 10 };
 enum { CURSOR_BYTES_USUAL = 1024 }; /* space that a link leaves for its paging parameters, if it can */
 
-static void list_parameters_release(struct request_attachment *attachment) {
+static void list_parameters_release(struct attachment *attachment) {
   struct list_parameters *listing = CONTAINER_OF(attachment, struct list_parameters, attachment);
   selection_close(&listing->selection);
   bytes_close(&listing->link);
   free(listing);
 }
 
+static const struct attachment_type list_parameters_type = {.release = list_parameters_release};
+
+static struct list_parameters *find_list_parameters(const struct exchange *x) {
+  struct attachment *found = attachment_find(x->call, &list_parameters_type);
+  return found != NULL ? CONTAINER_OF(found, struct list_parameters, attachment) : NULL;
+}
+
 const struct list_parameters *list_parameters_of(const struct exchange *x) {
-  return x->call->attachment != NULL ? CONTAINER_OF(x->call->attachment, struct list_parameters, attachment)
-                                     : NULL;
+  return find_list_parameters(x);
 }
 
 /* Returns the struct for the request's parsed list parameters, and creates it on first use. */
 static struct list_parameters *ensure_list_parameters(struct exchange *x) {
-  if (x->call->attachment == NULL) {
-    struct list_parameters *listing = memory_zalloc(sizeof *listing);
-    listing->attachment.release = list_parameters_release;
-    x->call->attachment = &listing->attachment;
+  struct list_parameters *listing = find_list_parameters(x);
+  if (listing == NULL) {
+    listing = memory_zalloc(sizeof *listing);
+    attachment_add(x->call, &listing->attachment, &list_parameters_type);
   }
-  return CONTAINER_OF(x->call->attachment, struct list_parameters, attachment);
+  return listing;
 }
 
 uint64_t list_max_documents(const struct exchange *x) {

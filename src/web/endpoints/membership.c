@@ -8,7 +8,7 @@
 #include "api/access.h"
 #include "api/content.h"
 #include "api/job.h"
-#include "api/writes.h"
+#include "api/leader.h"
 #include "base/memory.h"
 #include "base/protocol.h"
 #include "endpoints/endpoints.h"

@@ -4,8 +4,8 @@
  * Two newer features are left to the leader, because subcommands act on its errors: the PATCH of a token, and
  * the parameter tokens of a restore. */
 #include "api/content.h"
+#include "api/leader.h"
 #include "api/parameters.h"
-#include "api/writes.h"
 #include "endpoints/endpoints.h"
 
 /* Returns false if the body need not be checked, or is no JSON, which the leader will report. */

@@ -9,9 +9,12 @@
 
 #include "api/access.h"
 #include "api/content.h"
+#include "api/idempotency.h"
 #include "api/job.h"
+#include "api/leader.h"
+#include "api/outcomes.h"
 #include "api/parameters.h"
-#include "api/writes.h"
+#include "api/preconditions.h"
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
 

@@ -1,5 +1,5 @@
-/* PATCH (RFC 5789) and transactions, whose operations take effect together or not at all. A PATCH is a
- * transaction with one operation and a different response.
+/* Transactions, whose operations take effect together or not at all. A PATCH (RFC 5789, documents.c) runs as
+ * a transaction with one operation and a different response.
  *
  * The leader applies each patch to the newest version of its document, which may be a write that is still
  * pending. It proposes the result on condition of that version's revision, and starts again if the condition
@@ -17,10 +17,14 @@
 
 #include "api/access.h"
 #include "api/content.h"
+#include "api/idempotency.h"
 #include "api/job.h"
+#include "api/leader.h"
+#include "api/outcomes.h"
 #include "api/parameters.h"
+#include "api/preconditions.h"
+#include "api/proposals.h"
 #include "api/refusal.h"
-#include "api/writes.h"
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
 #include "endpoints/write/document.h"
@@ -712,30 +716,14 @@ static struct transaction *transaction_new(struct exchange *x, size_t operations
   return c;
 }
 
-const struct parameter patch_parameters[] = {
-    {"create", .kind = PARAMETER_BOOLEAN},
-    {0},
-};
-
-enum api_action document_patch(struct exchange *x) {
-  const bool creates = parameter_equals(x, "create", "true");
-  struct command command = {.type = COMMAND_PUT,
-                            .condition = COMMAND_ALWAYS,
-                            .collection = x->collection,
-                            .id = x->id,
-                            .lasts_ms = parameter_ttl_ms(x)};
-  enum json_patch_kind kind;
-  bool is_plain;
-  if (!patch_read_body(x, &kind, &is_plain)) return API_RESPONDED;
-  if (!preconditions_set_from_headers(x, &command) || !idempotency_claim_key(x, creates ? "create" : NULL))
-    return API_RESPONDED;
-
+enum api_action transaction_begin_patch(struct exchange *x, const struct command *command,
+                                        enum json_patch_kind kind, bool is_plain, bool creates) {
   struct transaction *c = transaction_new(x, 1);
   struct operation *op = &c->operations[0];
   bytes_append_slice(&op->names, x->collection);
   bytes_append_slice(&op->names, x->id);
   const char *names = (const char *)op->names.data;
-  op->command = command;
+  op->command = *command;
   op->command.collection = (struct slice){names, x->collection.n};
   op->command.id = (struct slice){names + x->collection.n, x->id.n};
   op->is_patch = true;
@@ -745,7 +733,6 @@ enum api_action document_patch(struct exchange *x) {
   op->creates = creates;
   c->operations_n = 1;
   c->stage = STAGE_BUILDING;
-  if (creates) idempotency_set_location(x, x->id, false);
   return job_begin(x, &c->job, &change_type);
 }
 

@@ -19,8 +19,12 @@
 #include <stdlib.h>
 
 #include "api/content.h"
+#include "api/idempotency.h"
+#include "api/leader.h"
+#include "api/outcomes.h"
 #include "api/parameters.h"
-#include "api/writes.h"
+#include "api/preconditions.h"
+#include "api/proposals.h"
 #include "base/memory.h"
 #include "endpoints/bulk/backup.h"
 #include "endpoints/bulk/bulk.h"

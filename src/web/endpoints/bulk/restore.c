@@ -22,8 +22,9 @@
 
 #include "api/access.h"
 #include "api/content.h"
+#include "api/leader.h"
+#include "api/outcomes.h"
 #include "api/parameters.h"
-#include "api/writes.h"
 #include "base/memory.h"
 #include "endpoints/bulk/backup.h"
 #include "endpoints/bulk/bulk.h"

@@ -4,7 +4,8 @@
 #include <inttypes.h>
 
 #include "api/access.h"
-#include "api/writes.h"
+#include "api/leader.h"
+#include "api/outcomes.h"
 #include "store/unique.h"
 
 /* The number of indexes is limited, and an index cannot be taken away when another client needs one. So an

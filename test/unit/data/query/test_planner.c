@@ -303,9 +303,11 @@ TEST(explain_names_the_index_that_would_help) {
   assert_advice(c, "sort=-created&status:eq=open", "status,created");
   ask_begin(c, "GET", ORDERS "?sort=-created&status:eq=open&limit=5", NULL, (struct slice){0});
   while (ask_on(c)) continue;
-  assert_string_equal(bytes_text(&c->call.advice),
-                      "it examined 1400 documents without an index; this index would "
-                      "help: PUT /v1/collections/orders/indexes/status,created");
+  struct bytes cost = {0};
+  bytes_append_slice(&cost, api_call_explain_cost(&c->call));
+  assert_string_equal(bytes_text(&cost), "it examined 1400 documents without an index; this index would "
+                                         "help: PUT /v1/collections/orders/indexes/status,created");
+  bytes_close(&cost);
   ask_end(c);
   assert_advice(c, "total:gt=5&status:in=open,paid&sort=created", "status,total");
   assert_advice(c, "total:gt=5&status:in=open,paid&sort=created&count=false", "status,created");

@@ -207,6 +207,27 @@ TEST(a_lost_leadership_tells_the_count) {
   }
 }
 
+/* The job is released before these responses are written. */
+TEST(a_cancelled_change_still_tells_the_count) {
+  for (int is_evicted = 0; is_evicted < 2; is_evicted++) {
+    struct client c;
+    open_with_jobs(&c, 300);
+    run_to_proposal(&c, "PATCH", READY "&limit=all", JSON, RUN);
+    assert_false(api_call_is_partly_done(&c.call));
+    ask_on(&c);
+    assert_true(api_cancel(c.replica, &c.call));
+    assert_true(api_call_is_partly_done(&c.call));
+    (is_evicted ? api_respond_evicted_write : api_abandoned)(c.api, &c.view, &c.call, &c.answer);
+    api_call_close(&c.call);
+    read_answer(&c);
+    assert_problem(&c, 504, "outcome_unknown");
+    assert_non_null(strstr(c.body, is_evicted ? "is overloaded" : "At least 256 documents"));
+    assert_non_null(strstr(c.body, "\"outcome\":\"unknown\",\"changed\":256}"));
+    assert_non_null(header(&c, "Coracle-Revision-Before"));
+    client_close(&c);
+  }
+}
+
 static void open_with_unique_due(struct client *c, int jobs) {
   open_with_jobs(c, jobs);
   fake_replica_write(c->replica, &(struct command){.type = COMMAND_DECLARE_UNIQUE,

@@ -1,121 +1,19 @@
 /* Dispatches a request: checks it step by step, and calls its endpoint. api/route.h lists the steps. */
-#include <assert.h>
-#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "api/access.h"
+#include "api/call.h"
 #include "api/content.h"
+#include "api/idempotency.h"
 #include "api/job.h"
+#include "api/leader.h"
 #include "api/origin.h"
+#include "api/outcomes.h"
 #include "api/parameters.h"
 #include "api/reads.h"
-#include "api/writes.h"
+#include "api/source_checks.h"
 #include "base/memory.h"
-#include "watch/watchers.h"
-
-struct api *api_new(const struct api_options *options) {
-  struct api *api = memory_zalloc(sizeof *api);
-  assert(options->document_bytes_max <= API_DOCUMENT_BYTES_LIMIT);
-  api->routes = options->routes;
-  api->seed = options->seed;
-  api->name = memory_strndup(options->name, strlen(options->name));
-  api->document_bytes_max = options->document_bytes_max;
-  api->data_bytes_max = options->data_bytes_max;
-  api->follower_writes = options->follower_writes;
-  api->http = options->http;
-  address_format(&api->http, api->http_text);
-  api->host = options->host;
-  api->loopback = options->loopback;
-  api->has_tls = options->has_tls;
-  api->level = options->level;
-  origins_init(&api->origins, options->cors_origins);
-  sodium_bin2hex(api->token, sizeof api->token, options->token, sizeof options->token);
-  grants_init(&api->grants);
-  /* The seed cannot serve as the secret, because clients can derive it from generated ids. */
-  crypto_generichash(api->secret, sizeof api->secret, (const uint8_t *)"api", 3, options->token,
-                     sizeof options->token);
-  api->watchers = watchers_new(api->secret);
-  for (size_t i = 0; i < IN_FLIGHT_BUCKETS; i++) list_init(&api->in_flight[i]);
-  list_init(&api->woken);
-  list_init(&api->slots);
-  list_init(&api->displaced);
-  return api;
-}
-
-void api_set_secrets(struct api *api, const uint8_t *secret, const uint8_t *other) {
-  /* An all-zero secret means that there is none, and must never be accepted as a proof. */
-  const bool has_other = !sodium_is_zero(other, HTTP_SECRET_BYTES);
-  http_proof_key(secret, api->proof_keys[0]);
-  http_proof_key(has_other ? other : secret, api->proof_keys[1]);
-  /* The write token is sent unencrypted, so it must not be enough to predict the tokens that this process
-   * generates. */
-  crypto_generichash(api->token_key, sizeof api->token_key, (const uint8_t *)api->token, sizeof api->token,
-                     api->proof_keys[0], sizeof api->proof_keys[0]);
-  _Static_assert(sizeof api->nonces.key == sizeof api->token_key, "one is a copy of the other");
-  memcpy(api->nonces.key, api->token_key, sizeof api->nonces.key);
-}
-
-struct state {
-  struct state *next;
-  const struct endpoint_state_type *type;
-  max_align_t data[];
-};
-
-void *api_endpoint_state(struct api *api, const struct endpoint_state_type *type) {
-  for (struct state *state = api->states; state != NULL; state = state->next)
-    if (state->type == type) return state->data;
-  struct state *state = memory_zalloc(sizeof *state + type->bytes);
-  state->next = api->states;
-  state->type = type;
-  api->states = state;
-  if (type->init != NULL) type->init(api, state->data);
-  return state->data;
-}
-
-void api_free(struct api *api) {
-  if (api == NULL) return;
-  for (struct state *state; (state = api->states) != NULL; free(state)) api->states = state->next;
-  grants_close(&api->grants);
-  sodium_memzero(api->token, sizeof api->token);
-  sodium_memzero(api->proof_keys, sizeof api->proof_keys);
-  sodium_memzero(api->token_key, sizeof api->token_key);
-  sodium_memzero(&api->nonces, sizeof api->nonces);
-  sodium_memzero(api->secret, sizeof api->secret);
-  bytes_close(&api->origins.text);
-  watchers_free(api->watchers);
-  free(api->name);
-  free(api);
-}
-
-bool api_has_tls(const struct api *api) {
-  return api->has_tls;
-}
-
-uint64_t api_keyed_hash(const struct api *api, const void *data, size_t n) {
-  uint64_t hash;
-  _Static_assert(API_SECRET_BYTES == crypto_shorthash_KEYBYTES, "the secret is a key");
-  _Static_assert(sizeof hash == crypto_shorthash_BYTES, "the hash has 64 bits");
-  crypto_shorthash((uint8_t *)&hash, data, n, api->secret);
-  return hash;
-}
-
-void api_poll_leader(struct api *api, const struct api_view *view) {
-  if (view->leader != NULL || api->leader_seen_ms == 0) api->leader_seen_ms = view->now_ms;
-}
-
-void api_look_at_openness(struct api *api, const struct api_view *view, const struct replica *replica,
-                          struct bytes *out) {
-  /* A node that has just started or joined does not know yet whether the cluster requires tokens. */
-  if (api->loopback || view->leader == NULL || view->lacks_tokens || !view->freshness_known) return;
-  grants_refresh(&api->grants, replica_store(replica));
-  if (api_is_open_without_token(api) && !api->has_logged_open)
-    bytes_printf(out,
-                 "anyone who can reach port %u may read and write everything; to require tokens, run "
-                 "'coracle token set anyone --may nothing' once all nodes have joined",
-                 (unsigned)api->http.port);
-  api->has_logged_open = api_is_open_without_token(api);
-}
 
 /* ---- Whether the leader accepts a write ---- */
 
@@ -157,6 +55,31 @@ static void reject_head(struct api *api, const struct api_view *view, const stru
   free(member_origin);
 }
 
+/* Responds to a request that is not valid HTTP. The HTTP parser supplies the status and the error code. */
+void api_reject_malformed(struct api *api, const struct api_view *view, const struct http_request *head,
+                          const struct http_error *failure, struct bytes *out) {
+  char *member_origin;
+  const char *origin = cors_allowed_origin(api, view, head, &member_origin);
+  const struct response r = {.api = api,
+                             .view = view,
+                             .out = out,
+                             .origin = origin,
+                             .hides_node_details = access_default_grant(api, view)->may == RIGHT_NOTHING};
+  const bool is_too_large = failure->status == 413;
+  struct bytes body = {0};
+  char too_large[320];
+  snprintf(too_large, sizeof too_large,
+           "%s The limit is set by --max-document-bytes, and applies to transactions too. To store many "
+           "documents, import them, one per line, as " API_STREAMED_TYPE ".",
+           failure->detail);
+  problem_begin_custom_body(&body, failure->status, failure->code, http_reason(failure->status),
+                            is_too_large ? too_large : failure->detail);
+  if (is_too_large) field_u64(&body, "limit", api->document_bytes_max);
+  response_begin(&r, failure->status, CACHE_NO_STORE);
+  response_end_problem(&r, &body);
+  free(member_origin);
+}
+
 bool api_reject_connection(struct api *api, const struct api_view *view, const struct http_request *request,
                            struct bytes *out) {
   char detail[PROBLEM_DETAIL_BYTES_MAX];
@@ -180,8 +103,8 @@ void api_reject_busy(struct api *api, const struct api_view *view, const struct 
  * does for a small body, with the result of the validation in x->checked. */
 struct large_body {
   struct job job;
-  struct http_request *request; /* a copy, because the parser reuses its buffers; owned */
-  struct json_checker *checker; /* owned */
+  struct http_request *request; /* the job owns this copy, because the parser reuses its buffers */
+  struct json_checker *checker; /* the job owns the checker */
 };
 
 static void large_body_release(struct job *job) {
@@ -202,7 +125,7 @@ static enum api_action large_body_step(struct exchange *x, struct job *job, size
   x->body = body_without_bom(large->request->body);
   x->checked = &syntax;
   x->body_id = json_checker_found(large->checker);
-  route_find(x); /* points the collection and the id into the copy */
+  route_find(x); /* this makes x->collection and x->id point into the copy */
   x->call->units += x->body.n / ENDPOINT_BYTES_PER_UNIT;
   enum api_action action = API_RESPONDED;
   if (x->view->role != CORACLE_RAFT_LEADER)
@@ -356,24 +279,6 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
 
 /* ---- Continuing and ending a request ---- */
 
-struct exchange exchange_new(struct api *api, const struct api_view *view, struct replica *replica,
-                             struct api_call *call, void *waiter, struct bytes *out) {
-  static const struct api_arrival no_arrival;
-  struct exchange x = {
-      .response = response_new(api, view, call, out),
-      .api = api,
-      .view = view,
-      .replica = replica,
-      .call = call,
-      .route = call->route,
-      .waiter = waiter,
-      .arrival = &no_arrival,
-  };
-  x.response.clock_ms = replica_clock_ms(replica, view->now_ms);
-  grants_refresh(&api->grants, replica_store(replica));
-  return x;
-}
-
 enum api_action api_complete(struct api *api, const struct api_view *view, struct replica *replica,
                              struct api_call *call, void *waiter, struct replica_result *result,
                              struct bytes *out) {
@@ -403,15 +308,21 @@ void api_abandoned(struct api *api, const struct api_view *view, const struct ap
                    struct bytes *out) {
   struct response r = response_new(api, view, call, out);
   r.keep_alive = false;
-  if (call->changed_n > 0)
-    respond_change_interrupted(&r, call);
-  else
-    respond_not_leader(&r);
+  if (!respond_if_partly_done(&r, call, NULL)) respond_not_leader(&r);
 }
 
-size_t api_call_bytes(const struct api_call *call) {
-  return call->body.capacity + (call->job != NULL ? call->job->bytes : 0) +
-         (call->attachment != NULL ? call->attachment->bytes : 0);
+void api_respond_evicted_write(struct api *api, const struct api_view *view, const struct api_call *call,
+                               struct bytes *out) {
+  static const char detail[] =
+      "This node is overloaded, and has ended the request before it could confirm the write. The "
+      "write may or may not take effect. Read the documents to find out before you try again.";
+  struct response r = response_new(api, view, call, out);
+  struct bytes body = {0};
+  r.keep_alive = false;
+  if (respond_if_partly_done(&r, call, detail)) return;
+  problem_begin_body(&body, PROBLEM_OUTCOME_UNKNOWN, "%s", detail);
+  field_text(&body, "outcome", "unknown");
+  respond_problem_body(&r, PROBLEM_OUTCOME_UNKNOWN, &body);
 }
 
 void api_call_close(struct api_call *call) {
@@ -419,15 +330,13 @@ void api_call_close(struct api_call *call) {
   idempotency_release_key(call);
   store_result_close(&call->result.store);
   bytes_close(&call->body);
-  if (call->attachment != NULL) call->attachment->release(call->attachment);
-  call->attachment = NULL;
+  attachments_release(call);
   free(call->saved);
   call->saved = NULL;
   if (call->member_origin != NULL) call->origin = NULL;
   free(call->member_origin);
   call->member_origin = NULL;
   bytes_close(&call->prefix);
-  bytes_close(&call->advice);
   grant_unref(call->grant);
   call->grant = NULL;
 }

@@ -1,135 +1,12 @@
-/* Checks that a write fits, proposes it, and maps its outcome to a response. */
-#include "api/writes.h"
+/* Maps the outcome of a write to a response. A retry gets the outcome of the original request. */
+#include "api/outcomes.h"
 
 #include <assert.h>
-#include <inttypes.h>
 
-/* ---- Free space ---- */
-
-enum { REPLACEMENT_GROWTH = 1 }; /* bytes charged for a write that does not grow, while memory is full */
-
-/* Returns true for a delete that would free nothing, but whose idempotency key would take memory. */
-static bool only_adds_a_key(const struct exchange *x, const struct command *command) {
-  const struct store *store = replica_store(x->replica);
-  if (idempotency_get_key_and_hash(x->call) == NULL) return false;
-  return command->type == COMMAND_DROP ? store_count(store, command->collection) == 0
-                                       : store_get(store, command->collection, command->id) == NULL;
-}
-
-uint64_t write_store_growth_bytes(const struct exchange *x, const struct command *command) {
-  if (command->type != COMMAND_PUT)
-    return x->view->memory_full && only_adds_a_key(x, command) ? REPLACEMENT_GROWTH : 0;
-  const struct store_record *current = store_get(replica_store(x->replica), command->collection, command->id);
-  const uint64_t replaced = current != NULL ? current->body_bytes : 0;
-  const uint64_t names = current != NULL ? 0 : command->collection.n + command->id.n;
-  const uint64_t least = x->view->memory_full ? REPLACEMENT_GROWTH : 0;
-  return command->body.n > replaced ? names + command->body.n - replaced : least;
-}
-
-/* The leader checks the limits before it proposes. They cannot be checked when the write is applied, because
- * all nodes must apply it in the same way, whatever their own limits. Pending writes count as if they all
- * succeed, so the limit is approximate. */
-bool write_has_space(const struct exchange *x, uint64_t growth_bytes) {
-  if (x->view->disk_full != NULL || (x->view->memory_short != NULL && growth_bytes > 0)) return false;
-  const uint64_t bytes = store_bytes(replica_store(x->replica)) + replica_pending_bytes(x->replica);
-  const uint64_t limit = x->api->data_bytes_max;
-  return growth_bytes == 0 || limit == 0 || (bytes <= limit && growth_bytes <= limit - bytes);
-}
-
-/* A token that is limited to some collections must not learn the size of the others. */
-static bool sees_total_size(const struct exchange *x) {
-  return x->call->grant != NULL && x->call->grant->collections.n == 0;
-}
-
-void write_explain_no_space(const struct exchange *x, uint64_t growth_bytes, struct error *error) {
-  if (x->view->disk_full != NULL)
-    error_set(error, PROBLEM_DISK_FULL, "%s", x->view->disk_full);
-  else if (x->view->memory_short != NULL && store_is_busy(replica_store(x->replica)))
-    error_set(error, PROBLEM_BUSY,
-              "Memory is short while a dropped collection is still being freed; try again.");
-  else if (x->view->memory_short != NULL)
-    error_set(error,
-              x->view->memory_full && growth_bytes <= REPLACEMENT_GROWTH ? PROBLEM_BUSY : PROBLEM_STORE_FULL,
-              "%s", x->view->memory_short);
-  else if (!sees_total_size(x))
-    error_set(error, PROBLEM_STORE_FULL,
-              "The database has reached its size limit (--max-data-bytes); delete some documents, or ask "
-              "its operator to raise the limit.");
-  else
-    error_set(error, PROBLEM_STORE_FULL,
-              "With this write the documents would take %" PRIu64 " bytes, but the limit is %" PRIu64
-              " (--max-data-bytes); delete some documents, or raise the limit.",
-              store_bytes(replica_store(x->replica)) + replica_pending_bytes(x->replica) + growth_bytes,
-              x->api->data_bytes_max);
-}
-
-bool write_require_space(const struct exchange *x, uint64_t growth_bytes) {
-  struct bytes body = {0};
-  struct error error;
-  if (write_has_space(x, growth_bytes)) return true;
-  write_explain_no_space(x, growth_bytes, &error);
-  error_append_json(&error, &body);
-  if (error.problem == PROBLEM_STORE_FULL && sees_total_size(x)) {
-    field_u64(&body, "data_bytes", store_bytes(replica_store(x->replica)));
-    field_u64(&body, "data_bytes_max", x->api->data_bytes_max);
-  }
-  respond_problem_body(&x->response, error.problem, &body);
-  return false;
-}
-
-/* ---- The protocol version ---- */
-
-/* Only the leader knows the members' versions. A member that is out of contact has version 0 here, since it
- * may come back with any version. */
-bool cluster_supports_protocol_version(const struct exchange *x, uint64_t version) {
-  if (version == PROTOCOL_FIRST || version <= replica_protocol_version(x->replica)) return true;
-  for (size_t i = 0; i < x->view->members_n; i++)
-    if (x->view->members[i].level < version) return false;
-  return x->view->role == CORACLE_RAFT_LEADER;
-}
-
-bool require_protocol_version(const struct exchange *x, uint64_t version, struct error *error) {
-  struct bytes names = {0};
-  if (cluster_supports_protocol_version(x, version)) return true;
-  if (x->view->role != CORACLE_RAFT_LEADER) return leader_can_write(x->view, error);
-  for (size_t i = 0; i < x->view->members_n; i++) {
-    const struct api_member *member = &x->view->members[i];
-    if (member->level >= version) continue;
-    bytes_printf(&names, "%s%s (%s)", names.n > 0 ? ", " : "", member->name,
-                 member->level > 0 ? "older version" : "out of contact");
-  }
-  error_set(error, PROBLEM_CLUSTER_TOO_OLD,
-            "This request uses a feature that needs protocol version %" PRIu64
-            " on every node. Upgrade, start or remove these nodes first: %.*s.",
-            version, (int)names.n, (const char *)names.data);
-  bytes_close(&names);
-  return false;
-}
-
-/* ---- Proposing ---- */
-
-bool writes_try_propose(struct exchange *x, const struct command *command, uint64_t growth_bytes,
-                        struct error *error) {
-  struct command whole = *command;
-  idempotency_add_key_to_command(x, &whole);
-  whole.clock_ms = replica_clock_ms(x->replica, x->view->now_ms);
-  const uint64_t version = command_protocol(&whole);
-  if (!require_protocol_version(x, version, error)) return false;
-  struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, command_size(&whole));
-  if (entry == NULL)
-    return error_set(error, PROBLEM_BUSY, "The node has no memory for this write now. Try again.");
-  command_encode(&whole, entry->data);
-  replica_raise_protocol_version(x->replica, version);
-  replica_propose(x->replica, entry, growth_bytes, x->waiter);
-  return true;
-}
-
-bool writes_propose(struct exchange *x, const struct command *command, uint64_t growth_bytes) {
-  struct error error;
-  if (writes_try_propose(x, command, growth_bytes, &error)) return true;
-  respond_error(&x->response, &error);
-  return false;
-}
+#include "api/idempotency.h"
+#include "api/leader.h"
+#include "api/refusal.h"
+#include "base/ulid.h"
 
 /* ---- Outcomes ---- */
 
@@ -271,4 +148,81 @@ enum api_action respond_to_write_result(struct exchange *x, const struct replica
   if (x->route->method == HTTP_DELETE_) outcome = delete_outcome_for_client(x->call, outcome, stored->record);
   outcome_to_error(outcome, stored->record, &error);
   return respond_error(&x->response, &error);
+}
+
+/* ---- Responding to a retry with the original outcome ---- */
+
+/* Repeats the original request's successful response, but without a body, since bodies are not stored. */
+static void replay_success_response(const struct response *a, const struct api_call *call,
+                                    const struct store_result *first) {
+  const int status = outcome_http_status(first->outcome);
+  static const uint8_t none[COMMAND_DIGEST_BYTES];
+  response_begin(a, status_for_prefer_header(call, status), CACHE_NO_STORE);
+  http_response_header(a->out, "Idempotency-Replayed", slice_of("true"));
+  if (first->outcome == STORE_DROPPED)
+    http_response_header_u64(a->out, "Coracle-Revision-Before", first->revision - 1);
+  if (status != 204 && call->minimal)
+    http_response_header(a->out, "Preference-Applied", slice_of("return=minimal"));
+  if (status != 204) response_write_etag(a, first->revision);
+  if (status == 201 && call->location.n > 0) {
+    struct bytes location = {0};
+    char made[ULID_CHARACTERS];
+    bytes_append_slice(&location, slice_of_bytes(&call->location));
+    /* `location` ends with an id generated for this retry. Restore the original id from first->note. */
+    if (memcmp(first->note, none, sizeof none) != 0) {
+      ulid_unpack(first->note, made);
+      memcpy(&location.data[location.n - sizeof made], made, sizeof made);
+    }
+    http_response_header(a->out, "Location", slice_of_bytes(&location));
+    bytes_close(&location);
+  }
+  response_end_empty(a);
+}
+
+static const char replayed_error_detail[] =
+    "The original request with this Idempotency-Key failed with this error. To try again, use a new key.";
+
+/* Repeats the original error. It leaves out the "current" document, which may have changed since then. */
+static void replay_error_response(const struct response *a, const struct store_result *first) {
+  const bool is_of_operation = first->outcome == STORE_REFUSED;
+  size_t operation = is_of_operation ? first->failed : REFUSAL_NO_OPERATION;
+  struct bytes body = {0};
+  struct error error;
+  error_set(&error, outcome_to_problem(is_of_operation ? first->failed_outcome : first->outcome), "%s",
+            replayed_error_detail);
+  refusal_read_note(first->note, &error, &operation);
+
+  const bool is_nested = operation != REFUSAL_NO_OPERATION;
+  const enum problem problem = is_nested ? PROBLEM_TRANSACTION_FAILED : error.problem;
+  if (is_nested) {
+    problem_begin_body(&body, problem, "%s", replayed_error_detail);
+    field_u64(&body, "operation", operation);
+    field_name(&body, "problem");
+  }
+  error_append_json(&error, &body);
+  if (is_nested) bytes_append_string(&body, "}");
+  response_begin_problem(a, problem);
+  http_response_header(a->out, "Idempotency-Replayed", slice_of("true"));
+  response_end_problem(a, &body);
+}
+
+bool replay_response_if_retry(const struct response *a, const struct api_call *call,
+                              const struct store_result *result) {
+  struct error error;
+  if (result->outcome == STORE_KEY_REUSED) {
+    outcome_to_error(result->outcome, NULL, &error);
+    respond_error(a, &error);
+    return true;
+  }
+  if (!result->replayed) return false;
+  if (outcome_http_status(result->outcome) < 400)
+    replay_success_response(a, call, result);
+  else
+    replay_error_response(a, result);
+  return true;
+}
+
+bool replay_response_if_key_known(struct exchange *x) {
+  struct store_result first;
+  return idempotency_find_outcome(x, &first) && replay_response_if_retry(&x->response, x->call, &first);
 }

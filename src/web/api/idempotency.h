@@ -1,0 +1,33 @@
+/* A write with an Idempotency-Key (draft-ietf-httpapi-idempotency-key-header) takes effect once, however
+ * often and to whichever node it is sent. The store records keys as it applies the log, and detects retries
+ * there. The API also looks the key up beforehand. Otherwise a retry could be rejected because of the first
+ * request's own changes, such as a PATCH whose test no longer holds. */
+#ifndef CORACLE_API_IDEMPOTENCY_H
+#define CORACLE_API_IDEMPOTENCY_H
+
+#include "api/exchange.h"
+
+/* Reads the Idempotency-Key header, if any, hashes the request, and marks the key as in use. `variant` names
+ * an option that changes the write's effect, or is NULL. Rejects a malformed key with 400. Responds with 409
+ * if a running request on this node has the same key, so the client learns that its timeout is too short. */
+bool idempotency_claim_key(struct exchange *, const char *variant);
+/* Saves the new document's path, for the Location header in case this request turns out to be a retry. A
+ * generated id is also stored with the idempotency key, because each retry generates a different id. */
+void idempotency_set_location(struct exchange *, struct slice id, bool is_generated);
+/* Call this before each attempt of a patch that may create its document. If another write created it first,
+ * the store has recorded that failure under the idempotency key; `is_conflict` recognises it. This then
+ * switches the request to a new key, a hash of the old one, so that every retry arrives at the same new key.
+ */
+void idempotency_rekey_after_conflict(struct exchange *,
+                                      bool (*is_conflict)(const struct store_result *, const void *context),
+                                      const void *context);
+void idempotency_add_key_to_command(struct exchange *, struct command *);
+/* Returns the request's idempotency key and request hash, or NULL if it has no key. */
+const struct command_once *idempotency_get_key_and_hash(const struct api_call *);
+bool idempotency_require_no_key(struct exchange *, const char *detail);
+/* Removes the request's idempotency key from the table of keys in flight, when the request ends. */
+void idempotency_release_key(struct api_call *);
+/* Returns true, and fills in the original outcome, if the request's idempotency key is in the store. */
+bool idempotency_find_outcome(struct exchange *, struct store_result *first);
+
+#endif

@@ -1,0 +1,33 @@
+/* If-Match and If-None-Match (RFC 9110, 13) compare against a document's ETag. A read evaluates them at once.
+ * A write turns them into its command's condition, which the store evaluates when it applies the command.
+ * Documents have no date, so If-Modified-Since and If-Unmodified-Since are ignored (13.1.3 and 13.1.4). */
+#ifndef CORACLE_API_PRECONDITIONS_H
+#define CORACLE_API_PRECONDITIONS_H
+
+#include "api/exchange.h"
+
+enum preconditions {
+  PRECONDITIONS_HOLD,
+  PRECONDITIONS_NOT_MODIFIED, /* If-None-Match names the document's revision: respond with 304 */
+  PRECONDITIONS_FAILED,       /* If-Match does not name the document's revision: respond with 412 */
+  PRECONDITIONS_INVALID,      /* a header is malformed, and the error response is already written */
+};
+
+/* Evaluates the preconditions of GET and HEAD against a document's revision. */
+enum preconditions preconditions_evaluate_for_read(struct exchange *, uint64_t revision);
+/* Sets the command's condition from If-Match and If-None-Match. Leaves it unchanged if both are missing. */
+bool preconditions_set_from_headers(struct exchange *, struct command *);
+/* Sets the command's condition from the precondition fields of one operation in a transaction. A missing
+ * field has .at == NULL. Returns NULL, or an error message. */
+const char *preconditions_set_from_fields(struct slice if_match, struct slice if_none_match,
+                                          struct command *);
+/* A DELETE of a missing document must get 404 whatever its If-Match says (RFC 9110, 13.2.1), but the store
+ * checks the condition first. This replaces the condition by an equivalent one that lets the store report
+ * the missing document. Other commands are unchanged. preconditions_set_from_headers() already calls this. */
+void preconditions_allow_delete_404(const struct exchange *, struct command *);
+/* Rejects the request with `detail` if it has If-Match or If-None-Match. Use this where there is no ETag. */
+bool preconditions_require_none(struct exchange *, const char *detail);
+/* Appends a list of ETags without the changes that proxies make to them, such as W/ or a -gzip suffix. */
+void etags_append_normalized(struct bytes *out, struct slice value);
+
+#endif

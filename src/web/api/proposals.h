@@ -1,0 +1,22 @@
+/* Checks that the store has space for a write, and proposes the write to Raft. */
+#ifndef CORACLE_API_PROPOSALS_H
+#define CORACLE_API_PROPOSALS_H
+
+#include "api/exchange.h"
+
+/* Returns the number of bytes by which the command would grow the store. While memory is full, it returns at
+ * least 1 for a PUT, so that the PUT is rejected: a replaced document stays in memory for a while. */
+uint64_t write_store_growth_bytes(const struct exchange *, const struct command *);
+/* Returns true if the disk, the memory and --max-data-bytes let the store grow by `growth_bytes`. */
+bool write_has_space(const struct exchange *, uint64_t growth_bytes);
+/* Describes why write_has_space() returned false. */
+void write_explain_no_space(const struct exchange *, uint64_t growth_bytes, struct error *);
+/* Rejects the request if the store has no room for `growth_bytes`: with 507, or 503 if it will have soon. */
+bool write_require_space(const struct exchange *, uint64_t growth_bytes);
+/* Proposes the command with the request's idempotency key. Rejects the request if a member is too old for
+ * the command, or if memory runs out. */
+bool writes_propose(struct exchange *, const struct command *, uint64_t growth_bytes);
+/* Like writes_propose(), but writes no response on failure. */
+bool writes_try_propose(struct exchange *, const struct command *, uint64_t growth_bytes, struct error *);
+
+#endif

@@ -1,0 +1,129 @@
+/* Creates and frees struct api, the state that all requests of a node share, and makes exchanges from it. */
+#include <assert.h>
+#include <sodium.h>
+#include <stdlib.h>
+
+#include "api/origin.h"
+#include "base/memory.h"
+#include "watch/watchers.h"
+
+struct api *api_new(const struct api_options *options) {
+  struct api *api = memory_zalloc(sizeof *api);
+  assert(options->document_bytes_max <= API_DOCUMENT_BYTES_LIMIT);
+  api->routes = options->routes;
+  api->seed = options->seed;
+  api->name = memory_strndup(options->name, strlen(options->name));
+  api->document_bytes_max = options->document_bytes_max;
+  api->data_bytes_max = options->data_bytes_max;
+  api->follower_writes = options->follower_writes;
+  api->http = options->http;
+  address_format(&api->http, api->http_text);
+  api->host = options->host;
+  api->loopback = options->loopback;
+  api->has_tls = options->has_tls;
+  api->level = options->level;
+  origins_init(&api->origins, options->cors_origins);
+  sodium_bin2hex(api->token, sizeof api->token, options->token, sizeof options->token);
+  grants_init(&api->grants);
+  /* The seed cannot serve as the secret, because clients can derive it from generated ids. */
+  crypto_generichash(api->secret, sizeof api->secret, (const uint8_t *)"api", 3, options->token,
+                     sizeof options->token);
+  api->watchers = watchers_new(api->secret);
+  for (size_t i = 0; i < IN_FLIGHT_BUCKETS; i++) list_init(&api->in_flight[i]);
+  list_init(&api->woken);
+  list_init(&api->slots);
+  list_init(&api->displaced);
+  return api;
+}
+
+void api_set_secrets(struct api *api, const uint8_t *secret, const uint8_t *other) {
+  /* An all-zero secret means that there is none, and must never be accepted as a proof. */
+  const bool has_other = !sodium_is_zero(other, HTTP_SECRET_BYTES);
+  http_proof_key(secret, api->proof_keys[0]);
+  http_proof_key(has_other ? other : secret, api->proof_keys[1]);
+  /* The write token is sent unencrypted, so it must not be enough to predict the tokens that this process
+   * generates. */
+  crypto_generichash(api->token_key, sizeof api->token_key, (const uint8_t *)api->token, sizeof api->token,
+                     api->proof_keys[0], sizeof api->proof_keys[0]);
+  _Static_assert(sizeof api->nonces.key == sizeof api->token_key, "one is a copy of the other");
+  memcpy(api->nonces.key, api->token_key, sizeof api->nonces.key);
+}
+
+struct state {
+  struct state *next;
+  const struct endpoint_state_type *type;
+  max_align_t data[];
+};
+
+void *api_endpoint_state(struct api *api, const struct endpoint_state_type *type) {
+  for (struct state *state = api->states; state != NULL; state = state->next)
+    if (state->type == type) return state->data;
+  struct state *state = memory_zalloc(sizeof *state + type->bytes);
+  state->next = api->states;
+  state->type = type;
+  api->states = state;
+  if (type->init != NULL) type->init(api, state->data);
+  return state->data;
+}
+
+void api_free(struct api *api) {
+  if (api == NULL) return;
+  for (struct state *state; (state = api->states) != NULL; free(state)) api->states = state->next;
+  grants_close(&api->grants);
+  sodium_memzero(api->token, sizeof api->token);
+  sodium_memzero(api->proof_keys, sizeof api->proof_keys);
+  sodium_memzero(api->token_key, sizeof api->token_key);
+  sodium_memzero(&api->nonces, sizeof api->nonces);
+  sodium_memzero(api->secret, sizeof api->secret);
+  bytes_close(&api->origins.text);
+  watchers_free(api->watchers);
+  free(api->name);
+  free(api);
+}
+
+bool api_has_tls(const struct api *api) {
+  return api->has_tls;
+}
+
+uint64_t api_keyed_hash(const struct api *api, const void *data, size_t n) {
+  uint64_t hash;
+  _Static_assert(API_SECRET_BYTES == crypto_shorthash_KEYBYTES, "the secret is a key");
+  _Static_assert(sizeof hash == crypto_shorthash_BYTES, "the hash has 64 bits");
+  crypto_shorthash((uint8_t *)&hash, data, n, api->secret);
+  return hash;
+}
+
+void api_poll_leader(struct api *api, const struct api_view *view) {
+  if (view->leader != NULL || api->leader_seen_ms == 0) api->leader_seen_ms = view->now_ms;
+}
+
+void api_look_at_openness(struct api *api, const struct api_view *view, const struct replica *replica,
+                          struct bytes *out) {
+  /* A node that has just started or joined does not know yet whether the cluster requires tokens. */
+  if (api->loopback || view->leader == NULL || view->lacks_tokens || !view->freshness_known) return;
+  grants_refresh(&api->grants, replica_store(replica));
+  if (api_is_open_without_token(api) && !api->has_logged_open)
+    bytes_printf(out,
+                 "anyone who can reach port %u may read and write everything; to require tokens, run "
+                 "'coracle token set anyone --may nothing' once all nodes have joined",
+                 (unsigned)api->http.port);
+  api->has_logged_open = api_is_open_without_token(api);
+}
+
+struct exchange exchange_new(struct api *api, const struct api_view *view, struct replica *replica,
+                             struct api_call *call, void *waiter, struct bytes *out) {
+  static const struct api_arrival no_arrival;
+  struct exchange x = {
+      .response = response_new(api, view, call, out),
+      .api = api,
+      .view = view,
+      .replica = replica,
+      .call = call,
+      .route = call->route,
+      .waiter = waiter,
+      .arrival = &no_arrival,
+  };
+  x.response.clock_ms = replica_clock_ms(replica, view->now_ms);
+  grants_refresh(&api->grants, replica_store(replica));
+  return x;
+}
