@@ -15,57 +15,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { PIECES = 4096 };
-
-struct piece {
-  uint8_t *at; /* NULL: there is none */
-  size_t bytes;
-  uint8_t filled;
-};
-
-/* Most are small; a few are greater than what lies in slots. */
-static size_t any_size(struct random *random) {
-  const uint64_t most = 1ull << (1 + random_next(random) % 16);
-  return 1 + (size_t)(random_next(random) % most);
-}
-
-static void check_and_free(struct piece *piece) {
-  for (size_t i = 0; i < piece->bytes; i++) assert_int_equal(piece->at[i], piece->filled);
-  slab_free(SLAB_DOCUMENTS, piece->at, piece->bytes);
-  piece->at = NULL;
-}
-
-TEST(in_any_order) {
-  static struct piece pieces[PIECES];
-  struct random random = {.state = 1};
-  const uint64_t before = slab_used_bytes();
-  for (int i = 0; i < 200000; i++) {
-    struct piece *piece = &pieces[random_next(&random) % PIECES];
-    if (piece->at != NULL) {
-      check_and_free(piece);
-      continue;
-    }
-    piece->bytes = any_size(&random);
-    piece->filled = (uint8_t)i;
-    piece->at = slab_alloc(SLAB_DOCUMENTS, piece->bytes);
-    assert_true((uintptr_t)piece->at % 8 == 0);
-    memset(piece->at, piece->filled, piece->bytes);
-  }
-  for (size_t i = 0; i < PIECES; i++)
-    if (pieces[i].at != NULL) check_and_free(&pieces[i]);
-  assert_true(slab_used_bytes() == before);
-}
-
-TEST(sizes_up_to_the_greatest) {
-  for (size_t bytes = 1; bytes <= SLAB_SLOT_BYTES_MAX + 1; bytes++) {
-    uint8_t *a = slab_alloc(SLAB_DOCUMENTS, bytes), *b = slab_alloc(SLAB_DOCUMENTS, bytes);
-    assert_true(a + bytes <= b || b + bytes <= a);
-    a[bytes - 1] = b[bytes - 1] = 1;
-    slab_free(SLAB_DOCUMENTS, a, bytes);
-    slab_free(SLAB_DOCUMENTS, b, bytes);
-  }
-}
-
 /* In pages of this process that are in memory. */
 static unsigned long resident(void) {
   unsigned long size, pages;
@@ -83,45 +32,6 @@ static bool is_watched(void) {
   const bool is_counted = slab_used_bytes() > used;
   slab_free(SLAB_DOCUMENTS, piece, 1);
   return !is_counted;
-}
-
-/* 64 MiB in pieces of a kibibyte, released as they came, but for a few that stay. */
-TEST(goes_back) {
-  enum { N = 65536, BYTES = 1024, KEPT_EVERY = 4096, PAGES = N / 4 };
-  static uint8_t *pieces[N];
-  const uint64_t used = slab_used_bytes();
-  if (is_watched()) SKIP("sanitizers switch the allocator off");
-  const unsigned long before = resident();
-  const uint64_t free_before = slab_resident_free_bytes();
-  for (size_t i = 0; i < N; i++) memset(pieces[i] = slab_alloc(SLAB_DOCUMENTS, BYTES), 1, BYTES);
-  assert_true(slab_used_bytes() - used == (uint64_t)N * BYTES);
-  assert_true(resident() + free_before / 4096 >= before + PAGES); /* what was free is used first */
-  for (size_t i = 0; i < N; i++)
-    if (i % KEPT_EVERY != 0) slab_free(SLAB_DOCUMENTS, pieces[i], BYTES);
-  assert_true(resident() < before + PAGES / 8);
-  assert_true(slab_resident_free_bytes() < free_before + (uint64_t)N * BYTES / 8);
-  for (size_t i = 0; i < N; i += KEPT_EVERY) slab_free(SLAB_DOCUMENTS, pieces[i], BYTES);
-  assert_true(slab_used_bytes() == used);
-}
-
-/* In a process of its own, since the pace stays. The exit status is the number of turns. */
-TEST(goes_back_a_little_in_each_turn) {
-  enum { N = 16384, BYTES = 1024 };
-  static void *pieces[N];
-  int status, turns = 0;
-  if (is_watched()) SKIP("sanitizers switch the allocator off");
-  const pid_t child = fork();
-  if (child == 0) {
-    for (size_t i = 0; i < N; i++) pieces[i] = slab_alloc(SLAB_LOG, BYTES);
-    const uint64_t free_before = slab_resident_free_bytes();
-    slab_release_empty_slabs();
-    for (size_t i = 0; i < N; i++) slab_free(SLAB_LOG, pieces[i], BYTES);
-    while (slab_release_empty_slabs()) turns++;
-    _exit(slab_resident_free_bytes() < free_before + (uint64_t)N * BYTES / 8 ? turns : 0);
-  }
-  assert_int_equal(waitpid(child, &status, 0), child);
-  assert_true(WIFEXITED(status));
-  assert_in_range(WEXITSTATUS(status), 2, 4);
 }
 
 /* ---- Huge pages ---- */
@@ -215,6 +125,98 @@ TEST(free_huge_pages_are_counted) {
   assert_int_equal(slab_count_free_huge_pages(path), 1 + 2 * 3 + 20 + 2 * 100);
   unlink(path);
   assert_int_equal(slab_count_free_huge_pages(path), 0);
+}
+
+/* ---- Pieces of all sizes ---- */
+
+enum { PIECES = 4096 };
+
+struct piece {
+  uint8_t *at; /* NULL: there is none */
+  size_t bytes;
+  uint8_t filled;
+};
+
+/* Most are small; a few are greater than what lies in slots. */
+static size_t any_size(struct random *random) {
+  const uint64_t most = 1ull << (1 + random_next(random) % 16);
+  return 1 + (size_t)(random_next(random) % most);
+}
+
+static void check_and_free(struct piece *piece) {
+  for (size_t i = 0; i < piece->bytes; i++) assert_int_equal(piece->at[i], piece->filled);
+  slab_free(SLAB_DOCUMENTS, piece->at, piece->bytes);
+  piece->at = NULL;
+}
+
+TEST(in_any_order) {
+  static struct piece pieces[PIECES];
+  struct random random = {.state = 1};
+  const uint64_t before = slab_used_bytes();
+  for (int i = 0; i < 200000; i++) {
+    struct piece *piece = &pieces[random_next(&random) % PIECES];
+    if (piece->at != NULL) {
+      check_and_free(piece);
+      continue;
+    }
+    piece->bytes = any_size(&random);
+    piece->filled = (uint8_t)i;
+    piece->at = slab_alloc(SLAB_DOCUMENTS, piece->bytes);
+    assert_true((uintptr_t)piece->at % 8 == 0);
+    memset(piece->at, piece->filled, piece->bytes);
+  }
+  for (size_t i = 0; i < PIECES; i++)
+    if (pieces[i].at != NULL) check_and_free(&pieces[i]);
+  assert_true(slab_used_bytes() == before);
+}
+
+TEST(sizes_up_to_the_greatest) {
+  for (size_t bytes = 1; bytes <= SLAB_SLOT_BYTES_MAX + 1; bytes++) {
+    uint8_t *a = slab_alloc(SLAB_DOCUMENTS, bytes), *b = slab_alloc(SLAB_DOCUMENTS, bytes);
+    assert_true(a + bytes <= b || b + bytes <= a);
+    a[bytes - 1] = b[bytes - 1] = 1;
+    slab_free(SLAB_DOCUMENTS, a, bytes);
+    slab_free(SLAB_DOCUMENTS, b, bytes);
+  }
+}
+
+/* 64 MiB in pieces of a kibibyte, released as they came, but for a few that stay. */
+TEST(goes_back) {
+  enum { N = 65536, BYTES = 1024, KEPT_EVERY = 4096, PAGES = N / 4 };
+  static uint8_t *pieces[N];
+  const uint64_t used = slab_used_bytes();
+  if (is_watched()) SKIP("sanitizers switch the allocator off");
+  const unsigned long before = resident();
+  const uint64_t free_before = slab_resident_free_bytes();
+  for (size_t i = 0; i < N; i++) memset(pieces[i] = slab_alloc(SLAB_DOCUMENTS, BYTES), 1, BYTES);
+  assert_true(slab_used_bytes() - used == (uint64_t)N * BYTES);
+  assert_true(resident() + free_before / 4096 >= before + PAGES); /* what was free is used first */
+  for (size_t i = 0; i < N; i++)
+    if (i % KEPT_EVERY != 0) slab_free(SLAB_DOCUMENTS, pieces[i], BYTES);
+  assert_true(resident() < before + PAGES / 8);
+  assert_true(slab_resident_free_bytes() < free_before + (uint64_t)N * BYTES / 8);
+  for (size_t i = 0; i < N; i += KEPT_EVERY) slab_free(SLAB_DOCUMENTS, pieces[i], BYTES);
+  assert_true(slab_used_bytes() == used);
+}
+
+/* In a process of its own, since the pace stays. The exit status is the number of turns. */
+TEST(goes_back_a_little_in_each_turn) {
+  enum { N = 16384, BYTES = 1024 };
+  static void *pieces[N];
+  int status, turns = 0;
+  if (is_watched()) SKIP("sanitizers switch the allocator off");
+  const pid_t child = fork();
+  if (child == 0) {
+    for (size_t i = 0; i < N; i++) pieces[i] = slab_alloc(SLAB_LOG, BYTES);
+    const uint64_t free_before = slab_resident_free_bytes();
+    slab_release_empty_slabs();
+    for (size_t i = 0; i < N; i++) slab_free(SLAB_LOG, pieces[i], BYTES);
+    while (slab_release_empty_slabs()) turns++;
+    _exit(slab_resident_free_bytes() < free_before + (uint64_t)N * BYTES / 8 ? turns : 0);
+  }
+  assert_int_equal(waitpid(child, &status, 0), child);
+  assert_true(WIFEXITED(status));
+  assert_in_range(WEXITSTATUS(status), 2, 4);
 }
 
 /* ---- Threads ---- */
