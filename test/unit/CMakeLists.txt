@@ -15,6 +15,9 @@
 
 add_custom_target(unit_tests) # builds them all
 
+# The tests' own code compiles in half the time this way. The preset "debug" has all that a debugger needs.
+add_compile_options("$<$<CONFIG:RelWithDebInfo>:-O1;-g1>")
+
 # coracle_support(NAME FILES file... USES target...): helpers that several programs link, and that are compiled once. They
 # come before the modules, so their functions replace those of the same name.
 function(coracle_support name)
