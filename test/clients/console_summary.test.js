@@ -78,7 +78,7 @@ test('sums are exact and live, and many groups are cut', OPTIONS, async (t) => {
   await page.goto(address('tickets?group=id'));
   await see(page, 'The 100 largest of 588 groups.');
   await put('exact/d', '{"kind": 1e999}');
-  await page.goto(address('exact?group=kind'));
+  await page.goto(address('exact?group=kind&sum=kind'));
   await label(page, 'Summary').getByText(/45 digits/).waitFor();
 });
 
