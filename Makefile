@@ -101,7 +101,7 @@ uninstall: setup-program
 # Its libraries are those of the Debian that it is built on.
 package: build
 	@sh cmake/setup.sh package
-	cd $(BUILD)/release && cpack -G DEB -B ../package
+	cd $(BUILD)/release && umask 022 && cpack -G DEB -B ../package
 	@ls -l $(BUILD)/package/*.deb
 
 # Static programs with musl. Their libraries take minutes, so they are kept, and `make clean` leaves them.
