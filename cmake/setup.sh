@@ -109,6 +109,7 @@ clients='
 openssl
 nginx
 chromium
+chromium-headless-shell
 libnss3-tools
 caddy
 prometheus

@@ -20,8 +20,8 @@ export const QUIET = [
   ...(isRoot ? ['--no-sandbox'] : []),
 ];
 
-export function chromiumOfTheSystem() {
-  const found = ['chromium', 'chromium-browser', 'google-chrome']
+export function chromiumOfTheSystem(preferred = []) {
+  const found = [...preferred, 'chromium', 'chromium-browser', 'google-chrome']
     .flatMap((name) => process.env.PATH.split(':').map((folder) => join(folder, name)))
     .find(existsSync);
   assert.ok(found, 'there is no Chromium here (Debian: chromium)');
@@ -30,6 +30,6 @@ export function chromiumOfTheSystem() {
 
 export const launch = () =>
   chromium.launch({
-    executablePath: chromiumOfTheSystem(),
+    executablePath: chromiumOfTheSystem(['chromium-headless-shell']), // it takes a third less processor time
     args: [`--host-resolver-rules=${RULES}`],
   });
