@@ -22,6 +22,7 @@ enum {
   UNCOUNTED_BYTES = 4 * 1024,       /* of a connection's buffers, and of its only call */
   SMALL_ACCOUNT_PART = 16,          /* of the bound */
   END_BYTES_MAX = 64 * 1024 * 1024, /* of the node's memory, which clients leave alone */
+  IN_DOUBT_FACTOR = 16,             /* see find_largest() */
   UNREAD_BYTES_PER_MS = 1024,       /* a client that reads slower has stalled */
 };
 
@@ -299,7 +300,9 @@ static struct client *find_largest(const struct connections *c) {
   for (struct list_link *at = list_first(&largest->clients); at != NULL;
        at = list_next(&largest->clients, at)) {
     struct client *client = CONTAINER_OF(at, struct client, of_account);
-    const size_t bytes = client->bytes + client->calls_bytes;
+    size_t bytes = client->bytes + client->calls_bytes;
+    /* Other clients can simply try again, so a write that may take effect goes only if it is much larger. */
+    if (client_has_write_in_doubt(client)) bytes = (bytes + IN_DOUBT_FACTOR - 1) / IN_DOUBT_FACTOR;
     if (bytes < found_bytes || client->is_shared || client->stream->closing || client->upgraded) continue;
     if (of_waiting && !list_is_linked(&client->waiting_link)) continue;
     found = client;

@@ -306,6 +306,11 @@ static void answer_malformed(struct connections *c, struct client *client, const
   calls_release(c, client);
 }
 
+bool client_has_write_in_doubt(struct client *client) {
+  const struct call *first = client_first_call(client);
+  return first != NULL && first->is_write && !first->is_head && !first->api.has_no_effect;
+}
+
 void client_evict(struct connections *c, struct client *client, const char *detail) {
   struct node_stream *stream = client->stream;
   const struct call *first = client_first_call(client);
@@ -314,7 +319,7 @@ void client_evict(struct connections *c, struct client *client, const char *deta
       first != NULL ? client->calls_n == 1 && !first->begun && client->parser != NULL : !client->last_request;
   const bool is_told =
       has_asked && awaits_answer && client->body != BODY_SKIPPED && !client_has_output(client);
-  const bool is_in_doubt = first != NULL && first->is_write && !first->is_head && !first->api.has_no_effect;
+  const bool is_in_doubt = client_has_write_in_doubt(client);
   if (is_told && is_in_doubt) api_respond_evicted_write(c->api, c->view, &first->api, &stream->out);
   calls_close(c, client);
   client->deferred = false;

@@ -288,6 +288,8 @@ uint64_t client_deadline_ms(const struct connections *, enum http_waiting);
 bool client_check_head(struct connections *, struct client *, bool lacks_body, bool closes);
 /* The leader's answer to BODY_ASKS is in the call. */
 void client_head_answered(struct connections *, struct call *);
+/* Returns true if the client's oldest request is a write that may take effect even if it is ended now. */
+bool client_has_write_in_doubt(struct client *);
 /* Closes the client and frees its memory. If it waits for the answer to one request, it gets 503 with that
  * sentence, or 504 for a write that may have taken effect. Only for callers that are not in the middle of any
  * client's request. */

@@ -160,6 +160,31 @@ TEST(an_evicted_claim_gets_an_answer) {
   world_free(w);
 }
 
+TEST(waiting_claims_are_evicted_before_proposed_ones) {
+  enum { EARLY = 100, LATE = 500 };
+  int follower;
+  size_t busy_n = 0;
+  struct world *w = formed_with(1, true, &follower);
+  import(w, EARLY + LATE, 2000);
+  connections_limit_memory(world_node(w, world_leader(w))->connections, 0, 1024 * 1024 * 1024);
+  for (int node = 0; node < 3; node++) world_hang_disk(w, node, 300);
+  struct client *early = claim_at_once(w, EARLY, "{\"taken\":true}");
+  world_run(w, 50);
+  struct client *late = claim_at_once(w, LATE, "{\"taken\":true}");
+  for (size_t i = 0; i < EARLY + LATE; i++) {
+    struct client *client = i < EARLY ? &early[i] : &late[i - EARLY];
+    WORLD_UNTIL(w, client_answers(client) == 1, 20000);
+    const struct answer_seen *answer = client_answer(client, 0);
+    busy_n += answer_is(answer, "busy");
+    assert_true(answer->status == 200 || (i >= EARLY && answer_is(answer, "busy")));
+    client_close(client);
+  }
+  assert_true(busy_n > 0);
+  free(early);
+  free(late);
+  world_free(w);
+}
+
 static void forget(struct world *w, const char *expected, uint64_t version) {
   const int leader = world_leader(w);
   const struct store *store = replica_store(node_replica(world_node(w, leader)));
