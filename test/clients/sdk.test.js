@@ -75,10 +75,7 @@ test('the Python package, from a wheel and from a git URL', async () => {
   }
 });
 
-test('a node serves both sources unchanged', async () => {
-  for (const [path, file] of [['/client.js', 'js/coracle.js'], ['/client.py', 'python/coracle/__init__.py']]) {
-    assert.equal((await ask(cluster.followers[0], 'GET', path)).text, readFileSync(join(root, 'sdk', file), 'utf8'));
-  }
+test('the served Python file', async () => {
   const folder = newFolder('served');
   writeFileSync(join(folder, 'coracle.py'), (await ask(cluster.leader, 'GET', '/client.py')).body);
   await expectPythonClient(folder);

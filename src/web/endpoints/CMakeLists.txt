@@ -4,5 +4,16 @@ target_link_libraries(coracle_endpoints
   PRIVATE Coracle::auth Coracle::base Coracle::console Coracle::csv Coracle::filter Coracle::http Coracle::json
     Coracle::raft Coracle::replica Coracle::store Coracle::watch PkgConfig::libsodium PkgConfig::libxxhash)
 coracle_embed(coracle_endpoints ${CMAKE_CURRENT_SOURCE_DIR}/openapi.json openapi_json)
-coracle_embed(coracle_endpoints ${PROJECT_SOURCE_DIR}/sdk/js/coracle.js client_js AS_IS)
-coracle_embed(coracle_endpoints ${PROJECT_SOURCE_DIR}/sdk/python/coracle/__init__.py client_py AS_IS)
+
+# Each client is served as one file.
+foreach(main js/coracle.js python/coracle/__init__.py)
+  set(main ${PROJECT_SOURCE_DIR}/sdk/${main})
+  cmake_path(GET main PARENT_PATH folder)
+  string(REGEX MATCH "[a-z]+$" language ${main})
+  file(GLOB sources CONFIGURE_DEPENDS ${folder}/*.${language} ${folder}/src/*.${language})
+  set(joined ${CMAKE_CURRENT_BINARY_DIR}/client.${language})
+  set(script ${PROJECT_SOURCE_DIR}/cmake/join_sources.cmake)
+  add_custom_command(OUTPUT ${joined} COMMAND ${CMAKE_COMMAND} -DINPUT=${main} -DOUTPUT=${joined} -P ${script}
+    DEPENDS ${sources} ${script} VERBATIM)
+  coracle_embed(coracle_endpoints ${joined} client_${language} AS_IS)
+endforeach()

@@ -1,7 +1,7 @@
 // A user's folder, with the clients of sdk/ under the names that the manual imports.
 
-import { execFile } from 'node:child_process';
-import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { execFile, execFileSync } from 'node:child_process';
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -9,7 +9,17 @@ import { promisify } from 'node:util';
 
 const sdk = (path) => new URL(`../../../sdk/${path}`, import.meta.url);
 
-export const CLIENT_JS = readFileSync(sdk('js/coracle.js'), 'utf8');
+/** Returns the one file that a node makes of a client's sources. */
+function joined(main) {
+  const folder = mkdtempSync(join(tmpdir(), 'coracle-client-'));
+  const script = fileURLToPath(new URL('../../../cmake/join_sources.cmake', import.meta.url));
+  execFileSync('cmake', [`-DINPUT=${fileURLToPath(sdk(main))}`, '-DOUTPUT=client', '-P', script], { cwd: folder });
+  const text = readFileSync(join(folder, 'client'), 'utf8');
+  rmSync(folder, { recursive: true });
+  return text;
+}
+
+export const CLIENT_JS = joined('js/coracle.js');
 export const PYTHONPATH = fileURLToPath(sdk('python'));
 
 /** A request handler with this page at every path, and the client beside it. */
@@ -22,8 +32,8 @@ export function newProject(t) {
   const folder = mkdtempSync(join(tmpdir(), 'coracle-project-'));
   t.after(() => rmSync(folder, { recursive: true }));
   cpSync(sdk('js'), join(folder, 'node_modules/coracle'), { recursive: true });
-  cpSync(sdk('js/coracle.js'), join(folder, 'coracle.mjs'));
-  cpSync(sdk('python/coracle/__init__.py'), join(folder, 'coracle.py'));
+  writeFileSync(join(folder, 'coracle.mjs'), CLIENT_JS);
+  writeFileSync(join(folder, 'coracle.py'), joined('python/coracle/__init__.py'));
   return folder;
 }
 

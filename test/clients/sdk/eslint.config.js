@@ -1,5 +1,3 @@
-// The console's rules, except that the client is one file.
+// The console's rules.
 
-import rules from '../console/eslint.config.js';
-
-export default [...rules, { rules: { 'max-lines': 'off' } }];
+export { default } from '../console/eslint.config.js';

@@ -1,0 +1,35 @@
+// The errors that the client throws.
+
+/** @import * as api from '../coracle.js' */
+
+export class CoracleError extends Error {
+  name = 'CoracleError';
+  outcomeUnknown = false;
+  /** @type {number | undefined} */
+  revision;
+
+  /** @param {api.Problem} problem @param {ErrorOptions} [options] */
+  constructor(problem, options) {
+    super(problem.problem ? `${problem.detail} ${problem.problem.detail}` : problem.detail, options);
+    this.code = problem.code;
+    this.status = problem.status;
+    this.problem = problem;
+  }
+}
+
+export class Conflict extends CoracleError {
+  name = 'Conflict';
+}
+
+export class Unavailable extends CoracleError {
+  name = 'Unavailable';
+}
+
+/** @param {unknown} error @param {string[]} codes @returns {error is CoracleError} */
+export const hasCode = (error, ...codes) => error instanceof CoracleError && codes.includes(error.code);
+
+/** A proxy that compresses the response puts W/ before the ETag. @param {{headers: Headers}} response */
+export const revisionOf = ({ headers }) => Number(headers.get('ETag')?.replace(/\D/g, ''));
+
+/** These codes say that a document is not the one that a conditional write has expected. @param {unknown} code */
+export const isMismatch = (code) => ['precondition_failed', 'document_not_found', 'patch_test_failed'].includes(`${code}`);
