@@ -2,11 +2,15 @@
 # Lints the sources, tests too, that are newer than these linters: clang-tidy for C, shellcheck for shell, flake8 for
 # Python. The files that came before them are named in older_files.txt; one that is moved or split is renamed there.
 #
-#     test/lint/run.sh BUILD     a build folder with compile_commands.json
+#     test/lint/run.sh BUILD [STATES]
+#
+# BUILD is a build folder with compile_commands.json. STATES limits how many states of each function clang's analyzer
+# explores, which is nearly all of the time. The default is the analyzer's own.
 #
 # Prints what is wrong and ends with 1, or says how many files it has read.
 set -euo pipefail
 build=$(cd "$1" && pwd)
+states=${2:-225000}
 here=$(cd "$(dirname "$0")" && pwd)
 cd "$here/../.."
 
@@ -33,6 +37,7 @@ if [ ${#c[@]} -gt 0 ]; then
     case $file in test/*) echo "--checks=-clang-analyzer-*" ;; *) echo "--checks=" ;; esac
     echo "$file"
   done | xargs -d '\n' -n 2 -P "$(nproc)" clang-tidy --quiet -p "$build" --extra-arg=-w \
+    --extra-arg={-Xclang,-analyzer-config,-Xclang,max-nodes="$states"} \
     --config-file="$here/clang_tidy.yaml" --header-filter="(${filter%|})\$" 2>/dev/null || status=1
 fi
 if [ ${#shell[@]} -gt 0 ]; then shellcheck "${shell[@]}" || status=1; fi
