@@ -25,6 +25,8 @@ DRIVERS = {
     "js": [os.environ.get("CORACLE_SDK_NODE", "node"), HERE / "driver.js"],
     "python": [os.environ.get("CORACLE_SDK_PYTHON", sys.executable), "-B", HERE / "driver.py"],
 }
+if "AsyncCoracle" in (HERE / "driver.py").read_text():
+    DRIVERS["async"] = [*DRIVERS["python"], "async"]
 
 
 @pytest.fixture(scope="session")
@@ -88,7 +90,7 @@ def connect(language, cluster):
     clients = []
 
     def start(nodes=None, other=False, **options):
-        clients.append(Client(next(each for each in DRIVERS if (each != language) == other)))
+        clients.append(Client(("python" if language == "js" else "js") if other else language))
         # A follower comes first, so the first write is redirected.
         clients[-1].connect([node.url for node in nodes or [*cluster.followers, cluster.leader]], **options)
         return clients[-1]
@@ -113,12 +115,13 @@ class Proxy(http.server.ThreadingHTTPServer):
     keep     the connection is closed, and the request waits in `kept` for the test to send it
     A function is called after the request has taken effect, and then the response is lost.
 
-    After cut(), no request gets a response."""
+    After cut(), no request gets a response. `seen` has the method and path of each request."""
 
     def __init__(self, node):
         super().__init__((LOOPBACK, 0), ProxyHandler)
         self.node, self.url = node, f"http://{LOOPBACK}:{self.server_port}"
         self.rules, self.kept, self.is_cut, self.closed = [], queue.Queue(), False, threading.Event()
+        self.seen = []
 
     def once(self, pattern, fault):
         self.rules.append((pattern, fault))
@@ -134,6 +137,7 @@ class Proxy(http.server.ThreadingHTTPServer):
 class ProxyHandler(http.server.BaseHTTPRequestHandler):
     def handle_any(self):
         proxy, body = self.server, self.rfile.read(int(self.headers.get("Content-Length", 0))) or None
+        proxy.seen.append(f"{self.command} {self.path}")
         rule = next((rule for rule in proxy.rules if re.match(rule[0], f"{self.command} {self.path}")), None)
         fault = rule and proxy.rules.pop(proxy.rules.index(rule))[1]
 

@@ -12,23 +12,40 @@ const VALUES = {
   $date: (text) => new Date(text),
   $undefined: () => undefined,
   $nan: () => NaN,
+  $infinity: () => Infinity,
+  $time: (text) => new Date(text),
+  $zoned: (text) => Object.assign(new Date(text), { toJSON: () => text }), // as libraries for time zones make them
+  $enum: (text) => text,
+  $set: (values) => new Set(values),
+  $promise: async (value) => value,
+  $instance: (fields) => Object.assign(new (class Fields {})(), fields),
+  $toJSON: (value) => Object.create({ toJSON: () => value }),
+  $symbol: (fields) => ({ ...fields, [Symbol('or')]: 1 }),
+  $excludeEach: (values) => exclude(...values),
 };
 
 function decode(value) {
   if (Array.isArray(value)) return value.map(decode);
   if (typeof value !== 'object' || value === null) return value;
   const [[name, inner] = []] = Object.entries(value);
-  if (Object.hasOwn(VALUES, name)) return VALUES[name](inner);
+  if (Object.hasOwn(VALUES, name)) return VALUES[name](decode(inner));
   return Object.fromEntries(Object.entries(value).map(([field, each]) => [field, decode(each)]));
 }
 
 const camelCase = (name) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
-const encode = (_, value) => (typeof value === 'bigint' || value instanceof ExactNumber ? { $exact: `${value}` } : value);
+
+function encode(_, value) {
+  if (value === Infinity) return { $infinity: true };
+  return typeof value === 'bigint' || value instanceof ExactNumber ? { $exact: `${value}` } : value;
+}
+
 const say = (event) => console.log(JSON.stringify(event, encode));
 const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
-const hear = async () => decode(JSON.parse((await lines.next()).value ?? process.exit()));
+const hear = async () => JSON.parse((await lines.next()).value ?? process.exit());
 
 let db, lock, job;
+const warnings = [];
+console.warn = (text) => warnings.push(text);
 
 const COMMANDS = {
   connect(nodes, options) {
@@ -36,14 +53,21 @@ const COMMANDS = {
   },
   async collection(name, method, ...rest) {
     const result = await db.collection(name)[camelCase(method)](...rest);
-    if (method === 'read') return [result.document, result.revision];
+    if (['read', 'claim'].includes(method)) return result && [result.document, result.revision];
+    if (method === 'page') return [result.documents, result.total];
     return method === 'list' ? result.toArray() : result;
   },
-  update: (name, id) =>
-    db.collection(name).update(id, async (document) => {
+  update(name, id, options) {
+    const change = async (document) => {
       say({ read: document });
-      return { ...document, ...(await hear()) };
-    }),
+      return { ...document, ...decode(await hear()) };
+    };
+    return db.collection(name).update(id, change, options);
+  },
+  async changes(name, filter, options) {
+    for await (const batch of db.collection(name).changes(filter, options)) say(batch);
+  },
+  warnings: () => warnings,
   live: (name, filter) => db.collection(name).live(filter, (shown) => say({ shown }), { onError() {} }).done,
   transaction: (operations) => db.transaction((tx) => collect(tx, operations)),
   push: (name, data, options) => db.queue(name).push(data, options),
@@ -84,7 +108,7 @@ async function obey() {
     if (command === 'end') return named;
     const options = Object.fromEntries(Object.entries(named).map(([name, value]) => [camelCase(name), value]));
     try {
-      say({ result: (await COMMANDS[command](...values, options)) ?? null });
+      say({ result: (await COMMANDS[command](...decode(values), decode(options))) ?? null });
     } catch (error) {
       const { name, code, message, outcomeUnknown: unknown, problem } = error;
       say({ error: error instanceof CoracleError ? name : 'misuse', code, message, unknown, problem });

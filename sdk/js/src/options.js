@@ -1,0 +1,163 @@
+// Checks arguments and options before anything is sent. The client checks types; names of fields and ranges are left
+// to the node. Numbers may come as text, as they do from a URL or the environment.
+
+/** The values that an argument takes. `takes` says so in an error.
+ *  @typedef {{takes: string, test: (value: any) => boolean}} Kind */
+
+/** @param {any} value */
+const isCount = (value) =>
+  typeof value === 'number'
+    ? Number.isSafeInteger(value) && value >= 0
+    : (typeof value === 'string' || typeof value === 'bigint') && /^\d+$/.test(`${value}`);
+/** @param {any} value */
+const asNumber = (value) => (typeof value === 'number' ? value : typeof value === 'string' && value.trim() ? +value : NaN);
+/** @param {any} value */
+const isField = (value) => typeof value === 'string' || isCount(value);
+
+/** @param {Kind} kind @returns {Kind} */
+export const orNull = ({ takes, test }) => ({ takes, test: (value) => value === null || test(value) });
+/** @param {Kind} kind @param {string} word @returns {Kind} */
+export const orWord = ({ takes, test }, word) => ({ takes: `${takes}, or '${word}'`, test: (v) => v === word || test(v) });
+
+/** @type {Kind} */
+export const COUNT = { takes: 'a whole number that is not negative', test: isCount };
+/** @type {Kind} */
+export const POSITIVE = { takes: 'a whole number above 0', test: (value) => isCount(value) && value > 0 };
+/** @type {Kind} */
+export const NUMBER = { takes: 'a number', test: (value) => Number.isFinite(asNumber(value)) };
+/** @type {Kind} */
+export const SECONDS = { takes: 'a number of seconds', test: (value) => asNumber(value) >= 0 };
+/** @type {Kind} */
+export const TEXT = { takes: 'a string', test: (value) => typeof value === 'string' };
+/** @type {Kind} */
+export const FUNCTION = { takes: 'a function', test: (value) => typeof value === 'function' };
+/** A path with one of these strings would name something else, which no node could notice. @type {Kind} */
+export const ID = {
+  takes: 'an integer, or a string other than "", "." and ".."',
+  test: (value) =>
+    typeof value === 'string'
+      ? value !== '' && value !== '.' && value !== '..'
+      : typeof value === 'bigint' || Number.isSafeInteger(value),
+};
+/** @type {Kind} */
+export const FIELD_NAMES = {
+  takes: "a field's name or an array of names, such as ['team', 'created']",
+  test: (value) => (Array.isArray(value) ? Array.from(value).every(isField) : isField(value)),
+};
+export const FIELDS = orNull(FIELD_NAMES);
+export const ORDER = { ...FIELDS, takes: "a field's name or an array of names, such as ['team', '-created']. A minus descends" };
+export const SEARCH = { q: orNull(TEXT), search: FIELDS };
+
+/** @param {unknown} flag */
+export const isOn = (flag) => flag === true || flag === 1 || flag === 'true';
+export const FLAG = orNull({ takes: 'true or false', test: (v) => isOn(v) || v === false || v === 0 || v === 'false' });
+const SIGNAL = orNull({ takes: 'an AbortSignal', test: (value) => typeof value?.addEventListener === 'function' });
+
+/** Names a value in an error. Of an object it tells only the class, since its fields may be secret.
+ *  @param {any} value */
+export function describeValue(value) {
+  if (typeof value === 'string') return JSON.stringify(value.length > 40 ? `${value.slice(0, 40)}…` : value);
+  if (typeof value === 'function') return 'a function';
+  if (typeof value !== 'object' || value === null) return String(value);
+  if (typeof value.then === 'function') return 'a promise that was not awaited';
+  if (value instanceof Date) return Number.isNaN(+value) ? 'an invalid Date' : 'a Date';
+  if (Array.isArray(value)) return 'an array';
+  const name = Object.getPrototypeOf(value)?.constructor?.name;
+  return name && name !== 'Object' ? `an instance of ${name}` : 'an object';
+}
+
+/** @template V @param {string} what @param {Kind} kind @param {V} value */
+export function check(what, kind, value) {
+  if (kind.test(value)) return value;
+  throw new TypeError(`${what} is ${describeValue(value)}, but must be ${kind.takes}.`);
+}
+
+// ---- The options of a call
+
+/** What other libraries and the HTTP API call our options, in lower case and without underscores.
+ *  @type {Record<string, RegExp | undefined>} */
+const OTHER_NAMES = {
+  expiresIn: /^(expir(e|es|y|ation)(in|at|after)?(seconds|ms)?|ttl(seconds|ms)?|expirationttl|timetolive|maxage|[ep]x)$/,
+  ifRevision: /^(if(match|rev|version)|etag|rev|revision)$/,
+  ifMissing: /^(if(nonematch|notexists|absent)|nx)$/,
+  create: /^upsert$/,
+  existing: /^(upsert|replace|merge|overwrite)$/,
+  sort: /^(order|orderby|sortby)$/,
+  limit: /^(take|pagesize|perpage)$/,
+  offset: /^skip$/,
+  fields: /^(select|projection)$/,
+  by: /^group(by)?$/,
+  avg: /^average$/,
+  min: /^minimum$/,
+  max: /^maximum$/,
+  from: /^(start|initial|default)$/,
+  since: /^(position|after|from)$/,
+  seconds: /^ttl(seconds)?$/,
+  waitSeconds: /^(wait|timeout)(ms)?$/,
+  delaySeconds: /^delay(ms)?$/,
+  tries: /^(max)?(retries|attempts)$/,
+  signal: /^abortsignal$/,
+};
+
+/** The options of all calls. One object may serve several calls, so none of these counts as a misspelling. */
+const knownOptions = new Set();
+const NO_OPTIONS = Object.freeze({});
+
+/** @typedef {{call: string, kinds: Map<string, Kind>, advice?: string}} Signature */
+
+/** Declares the options of a call, beside `signal`. With `advice`, any other option is an error that ends with it.
+ *  @param {string} call @param {Record<string, Kind>} kinds @param {string} [advice] @returns {Signature} */
+export function optionsOf(call, kinds, advice) {
+  for (const name in kinds) knownOptions.add(name);
+  return { call, kinds: new Map(Object.entries({ ...kinds, signal: SIGNAL })), advice };
+}
+
+/** Returns the options, unless one has a wrong value or seems to be misspelt.
+ *  @template {object} O @param {Signature} signature @param {O | undefined} options @returns {Partial<O>} */
+export function checkOptions(signature, options) {
+  if (options === undefined) return NO_OPTIONS;
+  const { call, kinds, advice } = signature;
+  if (!canHoldOptions(options)) {
+    const remedy = advice ?? `Pass an object with some of these: ${[...kinds.keys()].join(', ')}.`;
+    throw new TypeError(`${call} has got ${describeValue(options)} in place of its options. ${remedy}`);
+  }
+  for (const name in options) {
+    const kind = kinds.get(name);
+    const value = options[name];
+    if (kind) {
+      if (value !== undefined && !kind.test(value)) check(`The option ${name} of ${call}`, kind, value);
+    } else if (advice) {
+      // An unknown name without a value may be the field of a filter.
+      if (value !== undefined || !knownOptions.has(name)) throw new TypeError(`${call} has no option "${name}". ${advice}`);
+    } else if (value !== undefined && !knownOptions.has(name)) {
+      rejectNearMiss(signature, options, name);
+    }
+  }
+  return options;
+}
+
+/** @param {any} value */
+const canHoldOptions = (value) =>
+  typeof value === 'object' &&
+  value !== null &&
+  (value.constructor === Object || !(value[Symbol.iterator] || value.then || value instanceof Date || 'aborted' in value));
+
+/** @param {Signature} signature @param {any} options @param {string} name */
+function rejectNearMiss({ call, kinds }, options, name) {
+  const given = name.toLowerCase().replace(/[^a-z]/g, '');
+  for (const meant of kinds.keys()) {
+    if (options[meant] === undefined && (isTypo(given, meant.toLowerCase()) || OTHER_NAMES[meant]?.test(given))) {
+      throw new TypeError(`${call} has no option "${name}". Did you mean ${meant}?`);
+    }
+  }
+}
+
+/** Allows one letter that is wrong, missing, added or swapped. In a short name, or at the start, that would too often
+ *  be another word. @param {string} given @param {string} meant */
+function isTypo(given, meant) {
+  if (meant.length < 4 || given[0] !== meant[0]) return given === meant;
+  let at = 0;
+  while (at < meant.length && given[at] === meant[at]) at++;
+  const [a, b] = [given.slice(at), meant.slice(at)];
+  return a.slice(1) === b.slice(1) || a.slice(1) === b || a === b.slice(1) || a === b[1] + b[0] + b.slice(2);
+}
