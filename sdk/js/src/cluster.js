@@ -23,6 +23,11 @@ function errorOfResponse(response, text) {
   return error;
 }
 
+/** @typedef {'read' | 'write' | 'slow' | 'poll' | 'urgent'} Lane
+ *  @typedef {api.RequestOptions & {lane?: Lane, encoded?: string, raw?: boolean}} Options
+ *  The client's own calls have three more options. `lane` says which connections to use. `encoded` is a body that is
+ *  sent as it is. With `raw`, the body of a successful response stays text. */
+
 export const MINIMAL = { Prefer: 'return=minimal' };
 const NOT_SENT = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN'];
 
@@ -34,13 +39,13 @@ function nodeUrl(node) {
 
 const isWrite = (/** @type {string} */ method) => method !== 'GET' && method !== 'HEAD';
 
-/** Returns what all attempts of a request share. @param {string} method @param {api.RequestOptions} options */
-function prepare(method, { body, headers: given, retry = 'key' }) {
+/** Returns what all attempts of a request share. @param {string} method @param {Options} options */
+function prepare(method, { body, encoded = body === undefined ? undefined : stringify(body), headers: given, retry = 'key', raw }) {
   /** @type {Record<string, string>} */
   const headers = { ...given };
-  if (body !== undefined) headers['Content-Type'] ??= 'application/json';
+  if (encoded !== undefined) headers['Content-Type'] ??= 'application/json';
   if (isWrite(method) && retry === 'key') headers['Idempotency-Key'] ??= environment.crypto?.randomUUID?.() ?? newId();
-  return { method, headers, body: body === undefined ? undefined : stringify(body) };
+  return { method, headers, body: encoded, raw };
 }
 
 /** @param {Record<string, string>} headers @param {string | null} [token] */
@@ -84,7 +89,7 @@ export class Cluster {
     this.attemptSeconds = attemptSeconds;
   }
 
-  /** @type {api.Coracle['request']} */
+  /** @param {string} method @param {string} path @param {Options} [options] @returns {Promise<api.Reply>} */
   async request(method, path, options = {}) {
     const { signal, retrySeconds = this.retrySeconds, attemptSeconds = this.attemptSeconds } = options;
     const request = prepare(method, options);
@@ -109,7 +114,7 @@ export class Cluster {
     }
   }
 
-  /** @param {string} node @param {string} path @param {RequestInit} request @param {number} seconds
+  /** @param {string} node @param {string} path @param {RequestInit & {raw?: boolean}} request @param {number} seconds
    *  @param {AbortSignal} [signal] @returns {Promise<api.Reply>} */
   async #attempt(node, path, request, seconds, signal) {
     const controller = new AbortController();
@@ -122,7 +127,7 @@ export class Cluster {
       const response = await fetch(node + path, { ...request, redirect, signal: controller.signal });
       const { status, headers } = response;
       const text = await response.text();
-      if (response.ok) return { status, headers, body: text === '' ? undefined : parse(text) };
+      if (response.ok) return { status, headers, body: request.raw ? text : text === '' ? undefined : parse(text) };
       const leader = status === 307 && /^https?:\/\/[^/]+/.exec(headers.get('Location') ?? '')?.[0];
       if (leader && (leader.startsWith('https:') || node.startsWith('http:'))) this.#node = leader;
       throw errorOfResponse(response, text);
