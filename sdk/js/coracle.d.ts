@@ -5,6 +5,8 @@ export class Coracle {
   /** A node is `HOST:PORT` or a URL. In a web page, `''` is the page's own origin. */
   constructor(nodes: string | readonly string[], options?: ClientOptions);
   token: ClientOptions['token'];
+  /** A field of the type `Date` is written as a Date or a string, and read as a string. */
+  collection<T extends object = Untyped>(name: IfDated<T, string>): DatedCollection<T>;
   collection<T extends object = Untyped>(name: string): Collection<T>;
   queue<Data = any>(name: string): Queue<Data>;
   /** Sends the writes that `build` has collected, all or none, and returns the result of `build`. */
@@ -22,6 +24,8 @@ export interface ClientOptions {
   retrySeconds?: number;
   /** How long to wait for one node. The default is 8. */
   attemptSeconds?: number;
+  /** The default, `auto`, uses sockets in Node.js, unless `fetch` was replaced or has a dispatcher or a proxy. */
+  transport?: 'auto' | 'sockets' | 'fetch';
 }
 
 export interface Abortable {
@@ -29,7 +33,7 @@ export interface Abortable {
   signal?: AbortSignal;
 }
 
-export interface RequestOptions extends Abortable, Omit<ClientOptions, 'token'> {
+export interface RequestOptions extends Abortable, Omit<ClientOptions, 'token' | 'transport'> {
   body?: unknown;
   headers?: Record<string, string>;
   /** How to repeat a write that may have taken effect: with an idempotency key (the default), without, or never. */
@@ -56,7 +60,8 @@ export interface Problem {
 
 export class CoracleError extends Error {
   constructor(problem: Problem, options?: { cause?: unknown });
-  /** A code of the API, or `unavailable`, `unexpected_response`, `lock_held`, `lock_lost` or `job_lost`. */
+  /** A code of the API, or `unavailable`, `unexpected_response`, `import_incomplete`, `lock_held`, `lock_lost` or
+   *  `job_lost`. */
   code: string;
   status: number | undefined;
   /** The whole response, with fields such as `other_id`. */
@@ -88,6 +93,16 @@ export type Stored<T> = T & { id: 'id' extends keyof T ? NonNullable<T['id' & ke
 /** A document as it is written. It may lack its id. */
 export type Draft<T> = { [K in keyof T as K extends 'id' ? never : K]: T[K] } & { id?: Stored<T>['id'] };
 
+/** `V` with `As` in place of each `Date`. */
+type Dates<V, As> = V extends Date ? As
+  : V extends Numeric | string | Function ? V
+  : V extends object ? { [K in keyof V]: Dates<V[K], As> }
+  : V;
+/** `Then` if `T` has a `Date`. Nothing can be passed as it if `T` is a type parameter, so generic code gets plain `T`. */
+type IfDated<T, Then> = [T] extends [Dates<T, never>] ? never : Then;
+/** The collection of documents that have fields of the type `Date`. */
+export type DatedCollection<T> = Collection<Dates<T, Date | string>, Dates<T, string>>;
+
 export interface Conditions {
   /** Write only if the document has this revision. */
   ifRevision?: number;
@@ -95,49 +110,79 @@ export interface Conditions {
   ifMissing?: boolean;
 }
 
-export interface PutOptions extends Conditions {
-  /** The time to live in seconds. Without it, `put` makes a document permanent, and `patch` keeps its time. */
+export interface Expiry {
+  /** The time to live in seconds. Without it, `put` makes a document permanent, and other calls keep its time. */
   expiresIn?: number | 'keep';
   /** With `false`, only a new document gets `expiresIn`. */
   renew?: boolean;
 }
+
+export interface PutOptions extends Conditions, Expiry {}
 
 export interface PatchOptions extends PutOptions {
   /** Patch an empty document if there is none. */
   create?: boolean;
 }
 
-export interface Collection<T> {
+export interface AddAllOptions extends Abortable {
+  expiresIn?: number;
+  /** What to do with a document whose id exists. The default is to refuse it. */
+  existing?: 'replace' | 'merge';
+}
+
+/** Documents are written as `T`, and read as `Read`. */
+export interface Collection<T, Read = T> {
   readonly name: string;
-  get(id: Id, options?: Abortable): Promise<Stored<T> | undefined>;
+  get(id: Id, options?: Abortable): Promise<Stored<Read> | undefined>;
   /** Like `get`, with the revision for `ifRevision`. */
-  read(id: Id, options?: Abortable): Promise<{ document: Stored<T>; revision: number } | undefined>;
+  read(id: Id, options?: Abortable): Promise<{ document: Stored<Read>; revision: number } | undefined>;
+  /** The seconds until the document expires: `Infinity` if it is permanent, `undefined` if it is missing. */
+  timeLeft(id: Id, options?: Abortable): Promise<number | undefined>;
   /** Stores a new document. The cluster makes an id if it has none. */
-  add(document: Draft<T>, options?: { expiresIn?: number } & Abortable): Promise<Stored<T>>;
-  put(id: Id, document: Draft<T>, options?: PutOptions & Abortable): Promise<Stored<T>>;
+  add(document: Draft<T>, options?: { expiresIn?: number } & Abortable): Promise<Stored<Read>>;
+  /** Stores many documents, and returns their ids. This is no transaction: if some are refused, it stores the others,
+   *  and throws `import_incomplete`. The error's `problem` has `failures`, and `ids` with `null` for those not stored. */
+  addAll(documents: Iterable<Draft<T>>, options?: AddAllOptions): Promise<Stored<Read>['id'][]>;
+  put(id: Id, document: Draft<T>, options?: PutOptions & Abortable): Promise<Stored<Read>>;
   /** Returns the patched document. It is `undefined` if the response was lost and that version is gone already. */
-  patch(id: Id, changes: Patch<T>, options?: PatchOptions & Abortable): Promise<Stored<T> | undefined>;
+  patch(id: Id, changes: Patch<T>, options?: PatchOptions & Abortable): Promise<Stored<Read> | undefined>;
   /** Replaces the document by the result of `change`, which runs again if another write came in between. */
-  update(id: Id, change: (old: Stored<T>) => Draft<T> | Promise<Draft<T>>, options?: Abortable): Promise<Stored<T>>;
+  update(
+    id: Id,
+    change: (old: Stored<Read>) => Draft<T> | Promise<Draft<T>>,
+    options?: Expiry & Abortable,
+  ): Promise<Stored<Read>>;
   /** Returns whether the document existed. */
   delete(id: Id, options?: Pick<Conditions, 'ifRevision'> & Abortable): Promise<boolean>;
 
   /** All matching documents. Pages are fetched as they are needed. */
-  list(filter?: Filter<T>, options?: ListOptions<T>): List<Stored<T>>;
+  list(filter?: Filter<T>, options?: ListOptions<T>): List<Stored<Read>>;
+  /** One page of the matches, 100 by default, and the number of all matches. */
+  page(filter?: Filter<T>, options?: ListOptions<T>): Promise<{ documents: Stored<Read>[]; total: number }>;
   count(filter?: Filter<T>, options?: Search<T> & Abortable): Promise<number>;
   groups(filter: Filter<T>, options: GroupOptions<T>): Promise<Group[]>;
+  /** The changes of matching documents, without end. The first batch comes at once, even if it has only a position. */
+  changes(filter?: Filter<T>, options?: ChangesOptions<T>): AsyncGenerator<Changes<Stored<Read>>, void>;
   /** Calls `show` with all matching documents in the order of their ids, now and after each change. */
   live(
     filter: Filter<T>,
-    show: (documents: Stored<T>[], revisions: Map<string, number>) => void,
+    show: (documents: Stored<Read>[], revisions: Map<string, number>) => void,
     options?: Search<T> & Pick<ListOptions<T>, 'fields'> & TaskOptions,
   ): Task;
 
   /** Returns the number of changed documents. This is no transaction. Unlike other writes, it is not repeated if a
    *  node fails meanwhile: it throws `outcome_unknown`. */
-  patchAll(filter: Filter<T>, changes: Patch<T>, options?: ChangeAllOptions<T>): Promise<number>;
+  patchAll(filter: Filter<T>, changes: Patch<T>, options?: PatchAllOptions<T>): Promise<number>;
   /** Like `patchAll`. An empty filter is an error. */
   deleteAll(filter: Filter<T>, options?: ChangeAllOptions<T>): Promise<number>;
+  /** Patches the first match, and returns it like `read`. Concurrent claims get different documents, provided that the
+   *  patch makes a document stop matching. */
+  claim(
+    filter: Filter<T>,
+    changes: Patch<T>,
+    options?: ClaimOptions<T>,
+  ): Promise<{ document: Stored<Read>; revision: number } | undefined>;
+  /** Deletes all documents. */
   drop(options?: Abortable): Promise<void>;
   /** Declares an index, unless it exists. `'*'` is the index of words. */
   index(fields: Some<Field<T> | '*'>, options?: { unique?: boolean | 'caseless' } & Abortable): Promise<void>;
@@ -165,10 +210,12 @@ export function include<const V>(value: V): Change<V[]>;
 export function exclude<const V>(value: V): Change<V[]>;
 
 /** New values of fields, where `null` removes a field and objects are merged; or the operations of a JSON patch. */
-export type Patch<T> = Merge<T> | readonly { op: string; path: string; [field: string]: unknown }[];
+export type Patch<T> = Merge<T> | readonly Operation[];
+export type Operation = { op: string; path: string; [field: string]: unknown };
 type Merge<T> = { [K in keyof T]?: NewValue<NonNullable<T[K]>> | null };
 type NewValue<V> = V extends Numeric ? V | Change<'number'>
   : V extends readonly (infer Element)[] ? V | Change<Element[]>
+  : V extends Date ? V
   : V extends object ? Merge<V>
   : V;
 
@@ -184,20 +231,22 @@ type Operand<V> = unknown extends V ? string | Numeric | boolean | null | Date
   : V extends Numeric ? Numeric
   : V extends string ? string | Date
   : Extract<V, boolean | null>;
+type Bound<V> = Exclude<Operand<V>, boolean | null>;
+type Values<V> = readonly V[] | ReadonlySet<V>;
 type Part<V> = unknown extends V ? Operand<V> : V extends readonly (infer Element)[] ? Operand<Element> : string;
 
 export interface Operators<V> {
   eq?: Operand<V>;
   ne?: Operand<V>;
-  lt?: Operand<V>;
-  lte?: Operand<V>;
-  gt?: Operand<V>;
-  gte?: Operand<V>;
-  in?: readonly Operand<V>[];
-  notIn?: readonly Operand<V>[];
-  contains?: Part<V>;
-  notContains?: Part<V>;
-  containsAny?: readonly Part<V>[];
+  lt?: Bound<V>;
+  lte?: Bound<V>;
+  gt?: Bound<V>;
+  gte?: Bound<V>;
+  in?: Values<Operand<V>>;
+  notIn?: Values<Operand<V>>;
+  contains?: NonNullable<Part<V>>;
+  notContains?: NonNullable<Part<V>>;
+  containsAny?: Values<NonNullable<Part<V>>>;
   prefix?: string;
   startsWith?: string;
   endsWith?: string;
@@ -240,6 +289,7 @@ export interface GroupOptions<T> extends Search<T>, Abortable {
   /** Columns, such as `'-count'` or `'sum.billed'`. */
   sort?: Some<string>;
   limit?: number;
+  offset?: number;
 }
 
 /** Of the totals, a group has only those that were asked for. */
@@ -252,10 +302,36 @@ export interface Group {
   avg: Record<string, number | null>;
 }
 
-export interface ChangeAllOptions<T> extends Pick<ListOptions<T>, 'sort' | 'signal'> {
+export interface ChangeAllOptions<T> extends Pick<ListOptions<T>, 'q' | 'search' | 'sort' | 'signal'> {
   limit?: number | 'all';
   /** How long to wait for the response. The default is 300. */
   timeoutSeconds?: number;
+}
+
+export interface PatchAllOptions<T> extends ChangeAllOptions<T>, Expiry {}
+export interface ClaimOptions<T> extends Omit<PatchAllOptions<T>, 'limit' | 'timeoutSeconds'> {}
+
+export interface ChangesOptions<T> extends Pick<ListOptions<T>, 'q' | 'search' | 'fields' | 'signal'> {
+  /** The position of an earlier batch, or 0 to begin with all documents. The default is from now on. */
+  since?: string | 0 | null;
+}
+
+export interface Changes<D> {
+  changes: ChangeEvent<D>[];
+  /** Keep it when the batch is handled, to continue from there. */
+  position: string;
+}
+
+/** An event has one of `document`, `deleted`, `left`, `dropped` and `reset`. docs/changes.md says what each means. */
+export interface ChangeEvent<D> {
+  collection?: string;
+  id?: string;
+  revision?: number;
+  document?: D;
+  deleted?: true;
+  left?: true;
+  dropped?: true;
+  reset?: true;
 }
 
 export interface TaskOptions extends Abortable {
@@ -274,7 +350,7 @@ export interface Task {
 // ---- Transactions ----
 
 /** With a collection in place of its name, the document's type is checked. */
-type Target<T> = string | Collection<T>;
+type Target<T> = string | Collection<T, any>;
 type Given<T> = [T][T extends unknown ? 0 : never]; // keeps a wrong document from changing what T is taken to be
 
 export interface Transaction {

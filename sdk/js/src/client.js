@@ -3,14 +3,42 @@
 import { Cluster } from './cluster.js';
 import { Collection } from './collection.js';
 import { waitForLock } from './lock.js';
+import { ANY, FUNCTION, check, checkOptions, optionsOf, refused } from './options.js';
 import { Queue } from './queue.js';
 import { forwardAbort } from './time.js';
 import { Transaction } from './transaction.js';
 
 /** @import * as api from '../coracle.js' */
+/** @import { Options } from './cluster.js' */
 /** @import { Lock } from './lock.js' */
 
+// Cluster checks the values of these options.
+const TIMES = { retrySeconds: ANY, attemptSeconds: ANY };
+const CLIENT = optionsOf('new Coracle()', { ...TIMES, token: ANY, transport: ANY });
+// A DELETE that has lost its query would drop the collection.
+const IN_PATH = refused('Write the query into the path');
+const REQUEST = optionsOf('request()', {
+  ...TIMES,
+  ...{ body: ANY, headers: ANY, retry: ANY, lane: ANY, encoded: ANY, raw: ANY },
+  ...{ query: IN_PATH, params: IN_PATH, searchParams: IN_PATH },
+});
+const TRANSACTION = optionsOf('transaction()', {});
+
 export class Coracle extends Cluster {
+  /** @param {string | readonly string[]} nodes @param {api.ClientOptions} [options] */
+  constructor(nodes, options) {
+    super(nodes, checkOptions(CLIENT, options));
+  }
+
+  /** @param {string} method @param {string} path @param {Options} [options] */
+  request(method, path, options) {
+    try {
+      return super.request(method, path, checkOptions(REQUEST, options));
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
   /** @param {string} name */
   collection(name) {
     return new Collection(this, name);
@@ -22,7 +50,9 @@ export class Coracle extends Cluster {
   }
 
   /** @template R @param {(tx: Transaction) => R} build @param {api.Abortable} [options] */
-  async transaction(build, { signal } = {}) {
+  async transaction(build, options) {
+    const { signal } = checkOptions(TRANSACTION, options);
+    check('The first argument of transaction()', FUNCTION, build);
     const tx = new Transaction();
     const result = await build(tx);
     await tx.commit(this, signal);

@@ -1,15 +1,59 @@
 // The documents of one collection.
 
-import { MINIMAL, findCurrentNode } from './cluster.js';
-import { conditionHeaders, encodeFilter, encodePatch, query, searchParameters, segment } from './encode.js';
+import { followChanges } from './changes.js';
+import { hasDottedName, rejectPathsInDocument } from './dotted.js';
+import {
+  conditionHeaders, copyAsJson, documentOf, encodeFilter, encodePatch, newDocumentOf, query, searchParameters, segment,
+  writeParameters,
+} from './encode.js';
 import { hasCode, revisionOf } from './errors.js';
+import { claimMatch, deleteMatches, patchMatches } from './filtered.js';
+import { importDocuments } from './import.js';
 import { live } from './live.js';
+import {
+  COUNT, EXPIRY, FIELDS, FIELD_NAMES, FLAG, FUNCTION, ORDER, SEARCH, WRITE, check, checkOptions, isOn, optionsOf,
+  orNull, orWord, refused,
+} from './options.js';
 import { backoffMs, pause } from './time.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
 
 /** @typedef {api.Collection<any>} Methods */
+
+const PAGE_MAX = 1000;
+const RANGE = {
+  ...SEARCH,
+  sort: ORDER,
+  limit: { ...COUNT, test: (/** @type {unknown} */ value) => value === Infinity || COUNT.test(value) },
+  offset: orNull(COUNT),
+};
+const CALLS = {
+  get: optionsOf('get()', {}),
+  read: optionsOf('read()', {}),
+  timeLeft: optionsOf('timeLeft()', {}),
+  add: optionsOf('add()', WRITE),
+  put: optionsOf('put()', WRITE),
+  patch: optionsOf('patch()', WRITE),
+  delete: optionsOf('delete()', WRITE),
+  update: optionsOf('update()', { ...EXPIRY, ifRevision: refused('Use put() to write only over one revision') }),
+  list: optionsOf('list()', { ...RANGE, fields: FIELDS }),
+  page: optionsOf('page()', { ...RANGE, fields: FIELDS }),
+  count: optionsOf('count()', SEARCH),
+  groups: optionsOf('groups()', { ...RANGE, by: FIELDS, sum: FIELDS, min: FIELDS, max: FIELDS, avg: FIELDS }),
+  drop: optionsOf('drop()', {}, 'It deletes all documents, and takes no filter. Use deleteAll() to delete some.'),
+  index: optionsOf('index()', { unique: orWord(FLAG, 'caseless') }),
+};
+
+/** In ids.map(collection.get, collection), an index and the array follow the first argument.
+ *  @template O @param {O} options @param {unknown} next */
+const unlessMapped = (options, next) => (typeof options === 'number' && Array.isArray(next) ? undefined : options);
+
+/** Returns nothing for a missing document, and throws any other error. @param {unknown} error */
+function ignoreMissing(error) {
+  if (hasCode(error, 'document_not_found')) return undefined;
+  throw error;
+}
 
 export class Collection {
   #db;
@@ -22,52 +66,77 @@ export class Collection {
   }
 
   /** @type {Methods['get']} */
-  async get(id, options) {
-    return (await this.read(id, options))?.document;
-  }
-
-  /** @type {Methods['read']} */
-  async read(id, { signal } = {}) {
+  async get(id, options, next = undefined) {
     try {
-      const reply = await this.#db.request('GET', `${this.path}/${segment(id)}`, { signal });
-      return { document: reply.body, revision: revisionOf(reply) };
+      return (await this.#read(id, checkOptions(CALLS.get, unlessMapped(options, next)))).body;
     } catch (error) {
-      if (hasCode(error, 'document_not_found')) return undefined;
-      throw error;
+      return ignoreMissing(error);
     }
   }
 
+  /** @type {Methods['read']} */
+  async read(id, options, next = undefined) {
+    const reply = await this.#read(id, checkOptions(CALLS.read, unlessMapped(options, next))).catch(ignoreMissing);
+    return reply && { document: reply.body, revision: revisionOf(reply) };
+  }
+
+  /** @type {Methods['timeLeft']} */
+  async timeLeft(id, options) {
+    const reply = await this.#read(id, checkOptions(CALLS.timeLeft, options)).catch(ignoreMissing);
+    return reply && Number(reply.headers.get('Coracle-Expires-In') ?? Infinity);
+  }
+
+  /** @param {api.Id} id @param {api.Abortable} options */
+  #read(id, { signal }) {
+    return this.#db.request('GET', `${this.path}/${segment(id)}`, signal ? { signal } : undefined);
+  }
+
   /** @type {Methods['add']} */
-  async add(document, options = {}) {
-    const { body, headers } = await this.#write('POST', this.path, document, options);
+  async add(given, options, next = undefined) {
+    const document = newDocumentOf(given);
+    const checked = checkOptions(CALLS.add, unlessMapped(options, next));
+    const { body, headers } = await this.#write('POST', this.path, document, checked);
     // A replayed response has no body.
-    return body ?? { ...document, id: document.id ?? headers.get('Location')?.split('/').pop() };
+    return body ?? { id: headers.get('Location')?.split('/').pop(), ...copyAsJson(document) };
+  }
+
+  /** @type {Methods['addAll']} */
+  addAll(documents, options) {
+    return importDocuments(this.#db, this, documents, options);
   }
 
   /** @type {Methods['put']} */
-  async put(id, document, options = {}) {
-    const { body } = await this.#write('PUT', `${this.path}/${segment(id)}`, document, options);
-    return body ?? { id: String(id), ...document };
+  async put(id, given, options) {
+    const document = documentOf(given);
+    const { body } = await this.#write('PUT', `${this.path}/${segment(id)}`, document, checkOptions(CALLS.put, options));
+    return body ?? { id: String(id), ...copyAsJson(document) };
   }
 
   /** @type {Methods['patch']} */
-  async patch(id, changes, options = {}) {
-    const reply = await this.#write('PATCH', `${this.path}/${segment(id)}`, encodePatch(changes), options);
+  async patch(id, changes, given) {
+    const options = checkOptions(CALLS.patch, given);
+    const path = `${this.path}/${segment(id)}`;
+    const patch = encodePatch(changes);
+    if (hasDottedName(changes, patch)) await rejectPathsInDocument(this.#db, path, patch, options.signal);
+    const reply = await this.#write('PATCH', path, patch, options);
     if (reply.body) return reply.body;
     // The response is a replay. A later version would be wrong here, such as another client's number of a counter.
-    const current = await this.read(id, options).catch(() => undefined);
-    return current?.revision === revisionOf(reply) ? current.document : undefined;
+    const current = await this.#read(id, options).catch(() => undefined);
+    return current && revisionOf(current) === revisionOf(reply) ? current.body : undefined;
   }
 
   /** @type {Methods['update']} */
-  async update(id, change, { signal } = {}) {
+  async update(id, change, options) {
+    const { expiresIn = 'keep', renew, signal } = checkOptions(CALLS.update, options);
+    check('The second argument of update()', FUNCTION, change);
     const deadline = performance.now() + this.#db.retrySeconds * 1000;
     for (let failures = 0; ; failures++) {
-      const reply = await this.#db.request('GET', `${this.path}/${segment(id)}`, { signal });
+      const reply = await this.#read(id, { signal });
       const document = await change(reply.body);
       if (!document) throw new TypeError('The function of update() must return the new document.');
+      const expiry = expiresIn === 'keep' ? { expiresIn } : { expiresIn, renew };
       try {
-        return await this.put(id, document, { ifRevision: revisionOf(reply), expiresIn: 'keep', signal });
+        return await this.put(id, document, { ifRevision: revisionOf(reply), ...expiry, signal });
       } catch (error) {
         if (!hasCode(error, 'precondition_failed') || performance.now() >= deadline) throw error;
         await pause(backoffMs(failures), signal);
@@ -76,43 +145,53 @@ export class Collection {
   }
 
   /** @type {Methods['delete']} */
-  async delete(id, options = {}) {
-    try {
-      await this.#write('DELETE', `${this.path}/${segment(id)}`, undefined, options);
-      return true;
-    } catch (error) {
-      if (hasCode(error, 'document_not_found')) return false;
-      throw error;
-    }
+  async delete(id, options, next = undefined) {
+    const checked = checkOptions(CALLS.delete, unlessMapped(options, next));
+    return Boolean(await this.#write('DELETE', `${this.path}/${segment(id)}`, undefined, checked).catch(ignoreMissing));
   }
 
   /** @param {string} method @param {string} path @param {unknown} body
    *  @param {api.PatchOptions & api.Abortable} options */
   #write(method, path, body, options) {
-    const { expiresIn, renew, create, signal } = options;
-    const parameters = query({ expires_in: expiresIn, renew, create });
-    return this.#db.request(method, path + parameters, { body, headers: conditionHeaders(options), signal });
+    const request = { body, headers: conditionHeaders(options), signal: options.signal };
+    return this.#db.request(method, path + query(writeParameters(options)), request);
   }
 
   /** @type {Methods['list']} */
-  list(filter = {}, { sort, limit = Infinity, offset, fields, q, search, signal } = {}) {
+  list(filter = {}, options = undefined) {
+    const { sort, limit = Infinity, offset, fields, q, search, signal } = checkOptions(CALLS.list, options);
     const parameters = { sort, offset, fields, ...searchParameters(q, search) };
     const filters = encodeFilter(filter);
-    const documents = () => paginate(this.#db, this.path, filters, parameters, limit, signal);
+    const documents = () => paginate(this.#db, this.path, filters, parameters, Number(limit), signal);
     return { [Symbol.asyncIterator]: documents, toArray: () => toArray(documents()) };
   }
 
+  /** @type {Methods['page']} */
+  async page(filter = {}, options = undefined) {
+    const { sort, limit: given = 100, offset, fields, q, search, signal } = checkOptions(CALLS.page, options);
+    const limit = Number(given);
+    const parameters = { sort, offset, fields, limit: Math.min(limit || 1, PAGE_MAX), ...searchParameters(q, search) };
+    let reply = await this.#db.request('GET', this.path + query(parameters, encodeFilter(filter)), { signal });
+    const [documents, total] = [reply.body, Number(reply.headers.get('X-Total-Count'))];
+    // A node ends a response early if the documents are large.
+    for (let next; documents.length < limit && (next = nextPageOf(reply)); documents.push(...reply.body)) {
+      reply = await this.#db.request('GET', this.path + next, { signal });
+    }
+    return { documents: documents.slice(0, limit), total };
+  }
+
   /** @type {Methods['count']} */
-  async count(filter = {}, { q, search, signal } = {}) {
-    const parameters = query({ limit: 1, fields: 'id', ...searchParameters(q, search) }, encodeFilter(filter));
-    const { headers } = await this.#db.request('GET', this.path + parameters, { signal });
-    return Number(headers.get('X-Total-Count'));
+  async count(filter = {}, options = undefined) {
+    const { q, search, signal } = checkOptions(CALLS.count, options);
+    return (await this.page(filter, { limit: 0, fields: 'id', q, search, signal })).total;
   }
 
   /** @type {Methods['groups']} */
-  async groups(filter, { by, sum, min, max, avg, sort, limit, q, search, signal }) {
+  async groups(filter, options) {
+    const { by, sum, min, max, avg, sort, limit, offset, q, search, signal } = checkOptions(CALLS.groups, options);
     if (!(by ?? sum ?? min ?? max ?? avg)) throw new TypeError('groups() needs by, sum, min, max or avg.');
-    const parameters = { group: by, sum, min, max, avg, sort, limit, ...searchParameters(q, search) };
+    const range = { sort, offset, limit: limit === Infinity ? undefined : limit };
+    const parameters = { group: by, sum, min, max, avg, ...range, ...searchParameters(q, search) };
     const { body } = await this.#db.request('GET', this.path + query(parameters, encodeFilter(filter)), { signal });
     // An average is rounded anyway, so it is a plain number.
     for (const { avg: averages = {} } of body) {
@@ -122,33 +201,36 @@ export class Collection {
   }
 
   /** @type {Methods['patchAll']} */
-  patchAll(filter, changes, options = {}) {
-    return this.#changeAll('PATCH', filter, encodePatch(changes), options);
+  patchAll(filter, changes, options) {
+    return patchMatches(this.#db, this, filter, changes, options);
   }
 
   /** @type {Methods['deleteAll']} */
-  deleteAll(filter, options = {}) {
-    return this.#changeAll('DELETE', filter, undefined, options);
+  deleteAll(filter, options) {
+    return deleteMatches(this.#db, this, filter, options);
   }
 
-  /** A change by filter takes no idempotency key, so it is not repeated once it may have begun.
-   *  @param {string} method @param {unknown} filter @param {unknown} body @param {api.ChangeAllOptions<any>} options */
-  async #changeAll(method, filter, body, { sort, limit = 'all', timeoutSeconds: attemptSeconds = 300, signal }) {
-    const path = this.path + query({ sort, limit }, encodeFilter(filter));
-    await findCurrentNode(this.#db, this.name, { signal });
-    const options = { body, headers: MINIMAL, attemptSeconds, signal };
-    return (await this.#db.request(method, path, { ...options, retry: 'never' })).body.changed;
+  /** @type {Methods['claim']} */
+  claim(filter, changes, options) {
+    return claimMatch(this.#db, this, filter, changes, options);
   }
 
   /** @type {Methods['drop']} */
-  async drop(options = {}) {
-    await this.#write('DELETE', this.path, undefined, options);
+  async drop(options) {
+    await this.#db.request('DELETE', this.path, { signal: checkOptions(CALLS.drop, options).signal });
   }
 
   /** @type {Methods['index']} */
-  async index(fields, { unique, signal } = {}) {
-    const path = `${this.path}/indexes/${segment(String(fields))}${query({ unique: unique || undefined })}`;
-    await this.#db.request('PUT', path, { retry: 'plain', signal });
+  async index(fields, options) {
+    const { unique, signal } = checkOptions(CALLS.index, options);
+    const name = segment(String(check('The first argument of index()', FIELD_NAMES, fields)));
+    const parameters = query({ unique: unique === 'caseless' ? unique : isOn(unique) || undefined });
+    await this.#db.request('PUT', `${this.path}/indexes/${name}${parameters}`, { retry: 'plain', signal });
+  }
+
+  /** @type {Methods['changes']} */
+  changes(filter = {}, options = undefined) {
+    return followChanges(this.#db, this.name, filter, options);
   }
 
   /** @type {Methods['live']} */
@@ -157,17 +239,19 @@ export class Collection {
   }
 }
 
+/** Returns the query of the next page, if there is one. @param {api.Reply} reply */
+const nextPageOf = ({ headers }) => /(\?[^>]*)>; rel="next"/.exec(headers.get('Link') ?? '')?.[1];
+
 /** @param {Coracle} db @param {string} path @param {string[]} filters @param {object} parameters @param {number} limit
  *  @param {AbortSignal} [signal] */
 export async function* paginate(db, path, filters, parameters, limit, signal) {
   /** @type {string | undefined} */
-  let next = query({ ...parameters, limit: Math.min(limit, 1000), count: false }, filters);
+  let next = query({ ...parameters, limit: Math.min(limit, PAGE_MAX), count: false }, filters);
   for (let left = limit; next && left !== 0; ) {
-    /** @type {api.Reply} */
-    const { body, headers } = await db.request('GET', path + next, { signal });
-    yield* body.slice(0, left);
-    left -= Math.min(left, body.length);
-    next = /(\?[^>]*)>; rel="next"/.exec(headers.get('Link') ?? '')?.[1];
+    const reply = await db.request('GET', path + next, { signal });
+    yield* reply.body.slice(0, left);
+    left -= Math.min(left, reply.body.length);
+    next = nextPageOf(reply);
   }
 }
 

@@ -10,15 +10,24 @@ const isCount = (value) =>
     ? Number.isSafeInteger(value) && value >= 0
     : (typeof value === 'string' || typeof value === 'bigint') && /^\d+$/.test(`${value}`);
 /** @param {any} value */
-const asNumber = (value) => (typeof value === 'number' ? value : typeof value === 'string' && value.trim() ? +value : NaN);
+const asNumber = (value) => (typeof value === 'number' || (typeof value === 'string' && value.trim()) ? +value : NaN);
 /** @param {any} value */
 const isField = (value) => typeof value === 'string' || isCount(value);
 
 /** @param {Kind} kind @returns {Kind} */
 export const orNull = ({ takes, test }) => ({ takes, test: (value) => value === null || test(value) });
 /** @param {Kind} kind @param {string} word @returns {Kind} */
-export const orWord = ({ takes, test }, word) => ({ takes: `${takes}, or '${word}'`, test: (v) => v === word || test(v) });
+export const orWord = ({ takes, test }, word) => ({
+  takes: `${takes}, or '${word}'`,
+  test: (value) => value === word || test(value),
+});
 
+const never = () => false;
+/** The kind of an option that a call can neither obey nor safely ignore. @param {string} remedy @returns {Kind} */
+export const refused = (remedy) => ({ takes: `left out. ${remedy}`, test: never });
+
+/** The kind of an option that is checked where it is used. @type {Kind} */
+export const ANY = { takes: 'any value', test: () => true };
 /** @type {Kind} */
 export const COUNT = { takes: 'a whole number that is not negative', test: isCount };
 /** @type {Kind} */
@@ -45,12 +54,14 @@ export const FIELD_NAMES = {
   test: (value) => (Array.isArray(value) ? Array.from(value).every(isField) : isField(value)),
 };
 export const FIELDS = orNull(FIELD_NAMES);
-export const ORDER = { ...FIELDS, takes: "a field's name or an array of names, such as ['team', '-created']. A minus descends" };
+export const ORDER = { ...FIELDS, takes: "a field's name or an array of names, such as ['team', '-created']" };
 export const SEARCH = { q: orNull(TEXT), search: FIELDS };
 
 /** @param {unknown} flag */
 export const isOn = (flag) => flag === true || flag === 1 || flag === 'true';
 export const FLAG = orNull({ takes: 'true or false', test: (v) => isOn(v) || v === false || v === 0 || v === 'false' });
+export const EXPIRY = { expiresIn: orWord(COUNT, 'keep'), renew: FLAG };
+export const WRITE = { ...EXPIRY, ifRevision: COUNT, ifMissing: FLAG, create: FLAG };
 const SIGNAL = orNull({ takes: 'an AbortSignal', test: (value) => typeof value?.addEventListener === 'function' });
 
 /** Names a value in an error. Of an object it tells only the class, since its fields may be secret.
@@ -77,14 +88,18 @@ export function check(what, kind, value) {
 /** What other libraries and the HTTP API call our options, in lower case and without underscores.
  *  @type {Record<string, RegExp | undefined>} */
 const OTHER_NAMES = {
-  expiresIn: /^(expir(e|es|y|ation)(in|at|after)?(seconds|ms)?|ttl(seconds|ms)?|expirationttl|timetolive|maxage|[ep]x)$/,
+  expiresIn: /^(expir(es?|y|ation)(in|at|after|ttl)?|ttl|timetolive|maxage|[ep]x)(seconds|ms)?$/,
   ifRevision: /^(if(match|rev|version)|etag|rev|revision)$/,
   ifMissing: /^(if(nonematch|notexists|absent)|nx)$/,
   create: /^upsert$/,
   existing: /^(upsert|replace|merge|overwrite)$/,
   sort: /^(order|orderby|sortby)$/,
   limit: /^(take|pagesize|perpage)$/,
-  offset: /^skip$/,
+  offset: /^(skip|after)$/,
+  q: /^query$/,
+  body: /^(json|data)$/,
+  retrySeconds: /^retry(ms)?$/,
+  attemptSeconds: /^attemptms$/,
   fields: /^(select|projection)$/,
   by: /^group(by)?$/,
   avg: /^average$/,
@@ -108,7 +123,7 @@ const NO_OPTIONS = Object.freeze({});
 /** Declares the options of a call, beside `signal`. With `advice`, any other option is an error that ends with it.
  *  @param {string} call @param {Record<string, Kind>} kinds @param {string} [advice] @returns {Signature} */
 export function optionsOf(call, kinds, advice) {
-  for (const name in kinds) knownOptions.add(name);
+  for (const name in kinds) if (kinds[name].test !== never) knownOptions.add(name);
   return { call, kinds: new Map(Object.entries({ ...kinds, signal: SIGNAL })), advice };
 }
 
@@ -118,7 +133,7 @@ export function checkOptions(signature, options) {
   if (options === undefined) return NO_OPTIONS;
   const { call, kinds, advice } = signature;
   if (!canHoldOptions(options)) {
-    const remedy = advice ?? `Pass an object with some of these: ${[...kinds.keys()].join(', ')}.`;
+    const remedy = advice ?? `Pass an object with some of these: ${[...kinds.keys()].filter((name) => kinds.get(name)?.test !== never).join(', ')}.`;
     throw new TypeError(`${call} has got ${describeValue(options)} in place of its options. ${remedy}`);
   }
   for (const name in options) {
@@ -128,7 +143,8 @@ export function checkOptions(signature, options) {
       if (value !== undefined && !kind.test(value)) check(`The option ${name} of ${call}`, kind, value);
     } else if (advice) {
       // An unknown name without a value may be the field of a filter.
-      if (value !== undefined || !knownOptions.has(name)) throw new TypeError(`${call} has no option "${name}". ${advice}`);
+      if (value === undefined && knownOptions.has(name)) continue;
+      throw new TypeError(`${call} has no option "${name}". ${advice}`);
     } else if (value !== undefined && !knownOptions.has(name)) {
       rejectNearMiss(signature, options, name);
     }
@@ -137,16 +153,19 @@ export function checkOptions(signature, options) {
 }
 
 /** @param {any} value */
-const canHoldOptions = (value) =>
-  typeof value === 'object' &&
-  value !== null &&
-  (value.constructor === Object || !(value[Symbol.iterator] || value.then || value instanceof Date || 'aborted' in value));
+function canHoldOptions(value) {
+  if (typeof value !== 'object' || value === null) return false;
+  if (value.constructor === Object) return true;
+  const isSignal = 'aborted' in value && !('signal' in value);
+  return !(value[Symbol.iterator] || value.then || value instanceof Date || isSignal);
+}
 
 /** @param {Signature} signature @param {any} options @param {string} name */
 function rejectNearMiss({ call, kinds }, options, name) {
   const given = name.toLowerCase().replace(/[^a-z]/g, '');
-  for (const meant of kinds.keys()) {
-    if (options[meant] === undefined && (isTypo(given, meant.toLowerCase()) || OTHER_NAMES[meant]?.test(given))) {
+  for (const [meant, { test }] of kinds) {
+    if (test === never || options[meant] !== undefined) continue;
+    if (isTypo(given, meant.toLowerCase()) || OTHER_NAMES[meant]?.test(given)) {
       throw new TypeError(`${call} has no option "${name}". Did you mean ${meant}?`);
     }
   }

@@ -113,6 +113,7 @@ class Proxy(http.server.ThreadingHTTPServer):
     lose     it takes effect, but the connection is closed in place of its response
     504      it takes effect, but the response is 504
     keep     the connection is closed, and the request waits in `kept` for the test to send it
+    Bytes are sent as the body of a 200, in place of the response of the request, which has taken effect.
     A function is called after the request has taken effect, and then the response is lost.
 
     After cut(), no request gets a response. `seen` has the method and path of each request."""
@@ -153,6 +154,11 @@ class ProxyHandler(http.server.BaseHTTPRequestHandler):
             fault()
         elif fault == 504:
             self.send_error(504)
+        elif isinstance(fault, bytes):
+            self.send_response_only(200)
+            self.send_header("Content-Length", len(fault))
+            self.end_headers()
+            self.wfile.write(fault)
         elif not fault:
             self.send_response_only(answer.status)
             for header in answer.headers.keys() - {"transfer-encoding", "connection"}:

@@ -115,6 +115,7 @@ REFUSED = [
     Call("groups", {}, by={"user": 1}).names("by"),
     Call("groups", {}, by="user", sum=True).names("sum"),
     Call("delete_all", ADA, q=" ").names("q"),
+    Call("delete_all", ADA, search="spam").names("q"),
     *(Call("delete_all", ADA, timeout_seconds=wrong).names("timeout_seconds") for wrong in (0, NAN, "soon")),
     Call("changes", {}, since=17).names("since"),
     *(Call("index", wrong).names("field") for wrong in (None, {"n": 1}, [["n", 1]])),

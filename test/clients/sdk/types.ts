@@ -1,6 +1,6 @@
 // A program for tsc, which is never run. Each line after @ts-expect-error is a mistake that the types must catch.
 
-import { Conflict, Coracle, exclude, include, increment } from '../../../sdk/js/coracle.js';
+import { type Collection, Conflict, Coracle, exclude, include, increment } from '../../../sdk/js/coracle.js';
 
 interface Ticket {
   subject: string;
@@ -74,3 +74,45 @@ await tickets.put(1, ticket, { expires: 5 });
 await db.transaction((tx) => tx.add(tickets, { subject }));
 // @ts-expect-error
 await db.queue<{ to: string }>('mail').push({ too: to });
+// @ts-expect-error
+tickets.list({}, { sort: { created: -1 } });
+// @ts-expect-error
+await tickets.deleteAll({ 'address.zip': { lt: null } });
+// @ts-expect-error
+await tickets.deleteAll({ team }, { offset: 3 });
+// @ts-expect-error
+await tickets.drop({ team });
+// @ts-expect-error
+await tickets.addAll([{ subject }]);
+
+const ids: string[] = await tickets.addAll([{ subject, team }], { existing: 'merge' });
+const { documents, total } = await tickets.page({ id: { in: new Set(ids) } }, { sort: '-created', limit: 20 });
+show(documents.slice(0, total));
+const claimed = await tickets.claim({ status: 'open' }, { status: 'waiting' }, { sort: 'created', expiresIn: 60 });
+if (claimed) await tickets.delete(claimed.document.id, { ifRevision: claimed.revision });
+await tickets.deleteAll({ team }, { q: 'spam', limit: await tickets.timeLeft(1) });
+for await (const { changes } of tickets.changes({ team }, { since: 0 })) changes.map(({ document: t }) => t && show(t));
+
+// A Date is written, and a string is read.
+interface Booking {
+  starts: Date;
+  ends?: Date | null;
+  changes: { at: Date }[];
+}
+const bookings = db.collection<Booking>('bookings');
+const booking = await bookings.add({ starts: new Date(), changes: [{ at: new Date() }] });
+const starts: string = booking.starts;
+await bookings.update(booking.id, (old) => ({ ...old, ends: new Date(starts) }));
+await bookings.patchAll({ starts: { lt: new Date() } }, { ends: new Date() });
+await db.transaction((tx) => tx.put(bookings, 1, booking));
+// @ts-expect-error
+booking.starts.getTime();
+// @ts-expect-error
+booking.changes[0].at.getTime();
+// @ts-expect-error
+(await db.collection<{ ends?: Date }>('optional').get(1))?.ends?.getTime();
+
+// Types without a Date stay what they are, also generic and recursive ones.
+type Tree = { value: unknown; any: any; children: Tree[] };
+export const trees: Collection<Tree> = db.collection<Tree>('trees');
+export const load = <T extends object>(name: string): Promise<T | undefined> => db.collection<T>(name).get(1);

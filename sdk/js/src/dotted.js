@@ -1,0 +1,58 @@
+// Finds paths such as "address.city" that a patch uses as the name of a field.
+//
+// A node refuses them in a merge patch. But a patch with increment(), include() or exclude() is sent as a JSON patch,
+// in which any name is allowed. Only the stored document tells a path from a name such as "example.com", so the
+// client reads it first, and applies the node's rule.
+
+import { encodeFilter, query } from './encode.js';
+import { hasCode } from './errors.js';
+
+/** @import * as api from '../coracle.js' */
+/** @import { Coracle } from './client.js' */
+
+const DOTTED = /^([^.[\]]+)[.[\]]+([^.[\]])/;
+
+/** @param {api.Operation} operation */
+const isDotted = ({ path }) => path.includes('.') || path.includes('[');
+
+/** @param {unknown} changes @param {any} patch the result of encodePatch() @returns {boolean} */
+export const hasDottedName = (changes, patch) => patch !== changes && patch.some(isDotted);
+
+/** @param {any} document @param {api.Operation[]} patch */
+function rejectPaths(document, patch) {
+  for (const { path } of patch.filter(isDotted)) {
+    let object = document;
+    for (const step of path.split('/').slice(1)) {
+      if (typeof object !== 'object' || object === null) break;
+      const name = step.replaceAll('~1', '/').replaceAll('~0', '~');
+      const [, first, next] = DOTTED.exec(name) ?? [];
+      const inner = first && !Object.hasOwn(object, name) && Object.hasOwn(object, first) && object[first];
+      if (Array.isArray(inner) ? /\d/.test(next) : inner && Object.getPrototypeOf(inner) === Object.prototype) {
+        const remedy = Array.isArray(inner) ? 'an array of JSON patch operations' : `{ "${first}": { … } }`;
+        throw new TypeError(`"${name}" is the name of a field, not a path. To change "${first}", write ${remedy}.`);
+      }
+      object = Object.hasOwn(object, name) ? object[name] : undefined;
+    }
+  }
+}
+
+/** @param {Coracle} db @param {string} path of a document @param {api.Operation[]} patch
+ *  @param {AbortSignal} [signal] */
+export async function rejectPathsInDocument(db, path, patch, signal) {
+  try {
+    rejectPaths((await db.request('GET', path, { signal })).body, patch);
+  } catch (error) {
+    if (!hasCode(error, 'document_not_found')) throw error;
+  }
+}
+
+/** Looks at one page of the matches that have the field with which a path would begin.
+ *  @param {Coracle} db @param {string} path of a collection @param {string[]} filters @param {api.Operation[]} patch
+ *  @param {api.RequestOptions} options */
+export async function rejectPathsInMatches(db, path, filters, patch, options) {
+  const pointers = patch.filter(isDotted).map((operation) => operation.path.replace(/[.[].*/s, ''));
+  for (const pointer of new Set(pointers)) {
+    const parameters = query({ count: false }, [...filters, ...encodeFilter({ [pointer]: { exists: true } })]);
+    for (const document of (await db.request('GET', path + parameters, options)).body) rejectPaths(document, patch);
+  }
+}

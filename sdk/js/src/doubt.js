@@ -1,0 +1,29 @@
+// Writes whose response means something else if an earlier attempt may have taken effect.
+
+import { CoracleError, Unavailable } from './errors.js';
+
+/** @import * as api from '../coracle.js' */
+/** @import { Coracle } from './client.js' */
+/** @import { Options } from './cluster.js' */
+
+/** @param {string} detail @param {unknown} [cause] */
+export const unknownOutcome = (detail, cause) =>
+  Object.assign(new Unavailable({ code: 'outcome_unknown', detail }, { cause }), { outcomeUnknown: true });
+
+/** Like request() with `retry: 'plain'`. `isRepeat` tells that an earlier attempt may have taken effect.
+ *  @param {Coracle} db @param {string} method @param {string} path @param {Options} options
+ *  @returns {Promise<{reply: api.Reply, isRepeat: boolean}>} */
+export async function sendNotingDoubt(db, method, path, options) {
+  try {
+    return { reply: await db.request(method, path, { ...options, retry: 'never' }), isRepeat: false };
+  } catch (error) {
+    if (!(error instanceof Unavailable && error.outcomeUnknown && db.retrySeconds > 0)) throw error;
+  }
+  try {
+    return { reply: await db.request(method, path, { ...options, retry: 'plain' }), isRepeat: true };
+  } catch (error) {
+    if (!(error instanceof CoracleError) || error.outcomeUnknown || error.status === 409) throw error;
+    if (error instanceof Unavailable) throw unknownOutcome(`${error.message} An earlier attempt may have taken effect.`, error);
+    throw Object.assign(error, { outcomeUnknown: true });
+  }
+}

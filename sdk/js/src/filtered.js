@@ -1,0 +1,105 @@
+// Changes by filter, and claims. They obey each of their options, or throw: a dropped one could widen the change.
+
+import { MINIMAL, findCurrentNode } from './cluster.js';
+import { hasDottedName, rejectPathsInMatches } from './dotted.js';
+import { sendNotingDoubt, unknownOutcome } from './doubt.js';
+import { encodeFilter, encodePatch, query, writeParameters } from './encode.js';
+import { revisionOf } from './errors.js';
+import { stringify } from './json.js';
+import {
+  COUNT, EXPIRY, FIELDS, FUNCTION, ORDER, SEARCH, SECONDS, checkOptions, optionsOf, orNull, orWord,
+} from './options.js';
+import { newId } from './time.js';
+
+/** @import * as api from '../coracle.js' */
+/** @import { Coracle } from './client.js' */
+/** @import { Collection } from './collection.js' */
+/** @import { Kind } from './options.js' */
+
+const SELECTION = { ...SEARCH, sort: ORDER };
+/** @type {Record<string, Kind>} */
+const CHANGE_ALL = {
+  ...SELECTION,
+  limit: orNull(orWord(COUNT, 'all')),
+  timeoutSeconds: { takes: 'a number of seconds above 0', test: (value) => SECONDS.test(value) && value > 0 },
+  // The options of a list may have these. They do not change which documents match.
+  offset: orNull({ takes: '0, since a change cannot skip documents', test: (value) => value === 0 || value === '0' }),
+  fields: FIELDS,
+  onError: FUNCTION,
+};
+const STRICT = 'Leave it out: a change by filter ignores no option. Conditions belong in the filter.';
+const DELETE_ALL = optionsOf('deleteAll()', CHANGE_ALL, STRICT);
+const PATCH_ALL = optionsOf('patchAll()', { ...CHANGE_ALL, ...EXPIRY }, STRICT);
+const CLAIM = optionsOf('claim()', { ...SELECTION, ...EXPIRY }, STRICT);
+
+/** Returns the query parameters that choose the documents. @param {unknown} filter @param {api.Search<any>} options */
+function encodeSelection(filter, options) {
+  const { q, search } = options;
+  if (q?.trim() === '' || (search && !('q' in options))) {
+    throw new TypeError('The option q has no words, so it selects everything. Add words, or leave out q and search.');
+  }
+  return [...encodeFilter(filter), ...(q ? [query({ q: q.trim(), search }).slice(1)] : [])];
+}
+
+let hasWarnedOfNe = false;
+
+/** An id is never missing, and never an array. @param {any} filter a valid one @returns {boolean} */
+const hasNe = (filter) =>
+  Object.entries(filter).some(([field, condition]) =>
+    field === '$or' ? condition.some(hasNe) : field !== 'id' && (condition?.ne !== undefined || condition?.notIn),
+  );
+
+/** @param {Coracle} db @param {Collection} collection @param {unknown} filter
+ *  @param {api.ChangeAllOptions<any>} [given] */
+export async function deleteMatches(db, collection, filter, given) {
+  const options = checkOptions(DELETE_ALL, given);
+  const filters = encodeSelection(filter, options);
+  if (!hasWarnedOfNe && hasNe(filter)) {
+    hasWarnedOfNe = true;
+    console.warn(
+      `coracle: deleteAll() in "${collection.name}" uses ne or notIn. These also match a missing field, and any array. ` +
+        'In place of ne: null, use isNull: false. To test the elements of an array, use notContains.',
+    );
+  }
+  return changeMatches(db, collection, filters, undefined, options);
+}
+
+/** @param {Coracle} db @param {Collection} collection @param {unknown} filter @param {unknown} changes
+ *  @param {api.PatchAllOptions<any>} [given] */
+export async function patchMatches(db, collection, filter, changes, given) {
+  const options = checkOptions(PATCH_ALL, given);
+  const [filters, patch] = [encodeSelection(filter, options), encodePatch(changes)];
+  if (hasDottedName(changes, patch)) {
+    const { timeoutSeconds = 300, signal } = options;
+    await rejectPathsInMatches(db, collection.path, filters, patch, { attemptSeconds: +timeoutSeconds, signal });
+  }
+  return changeMatches(db, collection, filters, patch, options);
+}
+
+/** A change by filter takes no idempotency key, so it is not repeated once it may have begun.
+ *  @param {Coracle} db @param {Collection} collection @param {string[]} filters @param {any} patch none to delete
+ *  @param {api.PatchAllOptions<any>} options @returns {Promise<number>} */
+async function changeMatches(db, collection, filters, patch, options) {
+  const { sort, limit = 'all', timeoutSeconds = 300, signal } = options;
+  // The limit is always sent, since a DELETE without any parameter would drop the collection. The node refuses null.
+  const path = collection.path + query({ sort, limit: String(limit), ...writeParameters(options) }, filters);
+  const request = { encoded: patch && stringify(patch), headers: MINIMAL, attemptSeconds: +timeoutSeconds, signal };
+  await findCurrentNode(db, collection.name, { signal });
+  return (await db.request(patch ? 'PATCH' : 'DELETE', path, { ...request, retry: 'never' })).body.changed;
+}
+
+/** @param {Coracle} db @param {Collection} collection @param {unknown} filter @param {unknown} changes
+ *  @param {api.ClaimOptions<any>} [given] */
+export async function claimMatch(db, collection, filter, changes, given) {
+  const options = checkOptions(CLAIM, given);
+  const { sort, signal } = options;
+  const [filters, patch] = [encodeSelection(filter, options), encodePatch(changes)];
+  const request = { encoded: stringify(patch), headers: { 'Idempotency-Key': newId() }, signal };
+  if (hasDottedName(changes, patch)) await rejectPathsInMatches(db, collection.path, filters, patch, { signal });
+  const path = collection.path + query({ sort, limit: 1, ...writeParameters(options) }, filters);
+  const { reply, isRepeat } = await sendNotingDoubt(db, 'PATCH', path, request);
+  if (reply.body.changed > 0) return { document: reply.body.documents[0], revision: revisionOf(reply) };
+  // A node does not remember that a key has found nothing.
+  if (isRepeat) throw unknownOutcome('No document matches now, but a lost attempt of this claim may still get one.');
+  return undefined;
+}

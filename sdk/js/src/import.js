@@ -1,0 +1,130 @@
+// Stores many documents as an import.
+//
+// An import takes no idempotency key. So every document has its id before it is sent, and a repeated line cannot store
+// a second copy.
+
+import { sendNotingDoubt, unknownOutcome } from './doubt.js';
+import { newDocumentOf, query } from './encode.js';
+import { Conflict, CoracleError, Unavailable } from './errors.js';
+import { parse, stringify } from './json.js';
+import { COUNT, ID, check, checkOptions, describeValue, optionsOf } from './options.js';
+import { backoffMs, newId, pause } from './time.js';
+
+/** @import * as api from '../coracle.js' */
+/** @import { Coracle } from './client.js' */
+/** @import { Collection } from './collection.js' */
+
+/** `result` is the node's last word on the line. With `isInDoubt`, an attempt may have stored it unnoticed.
+ *  @typedef {{id: api.Id, text: string, hasNewId: boolean, isInDoubt: boolean, result?: any}} Line */
+
+// A batch must fit into the time of one attempt.
+const BATCH_LINES = 1000;
+const BATCH_CHARACTERS = 512 * 1024;
+
+const ADD_ALL = optionsOf('addAll()', {
+  expiresIn: COUNT,
+  existing: { takes: "'replace' or 'merge'", test: (value) => value === 'replace' || value === 'merge' },
+});
+
+/** @param {unknown} given @param {number} index @returns {Line} */
+function lineOf(given, index) {
+  try {
+    const document = newDocumentOf(given);
+    const hasNewId = document.id === undefined;
+    const id = hasNewId ? newId() : check('Its id', ID, document.id);
+    return { id, text: stringify({ ...document, id }), hasNewId, isInDoubt: false };
+  } catch (error) {
+    if (!(error instanceof TypeError)) throw error;
+    throw new TypeError(`addAll() has stored nothing, because of the document at index ${index}. ${error.message}`);
+  }
+}
+
+/** @param {Line[]} lines */
+function* batchesOf(lines) {
+  for (let end = 0; end < lines.length; ) {
+    const start = end;
+    for (let size = 0; end < lines.length && end - start < BATCH_LINES && size < BATCH_CHARACTERS; end++) {
+      size += lines[end].text.length;
+    }
+    yield lines.slice(start, end);
+  }
+}
+
+const isStored = (/** @type {Line} */ { result }) => result?.status < 300;
+const needsRetry = (/** @type {Line} */ { result }) =>
+  !result || result.status === 503 || result.status === 504 || ['not_leader', 'write_conflict'].includes(result.code);
+
+/** Sends the lines, and gives each its result.
+ *  @param {Coracle} db @param {string} path @param {Line[]} lines @param {AbortSignal} [signal] */
+async function sendLines(db, path, lines, signal) {
+  const encoded = lines.map(({ text }) => `${text}\n`).join('');
+  const headers = { 'Content-Type': 'application/x-ndjson' };
+  const { reply, isRepeat } = await sendNotingDoubt(db, 'POST', path, { encoded, headers, raw: true, signal });
+  for (const line of lines) line.result = undefined;
+  // If a proxy has cut the response, its last line is incomplete.
+  for (const text of reply.body.split('\n').slice(0, -1)) {
+    const result = JSON.parse(text);
+    lines[result.line - 1].result = result;
+  }
+  for (const line of lines) line.isInDoubt ||= isRepeat || !line.result || line.result.status === 504;
+}
+
+/** Finds out whether a document that exists is the one that an earlier attempt has stored.
+ *  @param {Collection} collection @param {Line} line @param {AbortSignal} [signal] */
+async function recognizeOwn(collection, line, signal) {
+  const read = async () => stringify((await collection.get(line.id, { signal })) ?? null);
+  if (line.hasNewId || (await read()) === stringify(parse(line.text))) line.result = { status: 201 };
+}
+
+/** @param {Coracle} db @param {Collection} collection @param {string} path @param {Line[]} batch
+ *  @param {AbortSignal} [signal] */
+async function storeBatch(db, collection, path, batch, signal) {
+  let deadline;
+  for (let lines = batch, failures = 0; ; failures++) {
+    await sendLines(db, path, lines, signal);
+    const existing = lines.filter(({ isInDoubt, result }) => isInDoubt && result?.code === 'document_exists');
+    await Promise.all(existing.map((line) => recognizeOwn(collection, line, signal)));
+    lines = lines.filter(needsRetry);
+    if (lines.length === 0) return;
+    deadline ??= performance.now() + db.retrySeconds * 1000;
+    if (performance.now() >= deadline) {
+      const detail = `addAll() has stopped. ${lines[0].result?.detail ?? 'The response was incomplete.'}`;
+      throw new Unavailable({ code: 'unavailable', detail });
+    }
+    await pause(backoffMs(failures), signal);
+  }
+}
+
+/** Adds to an error which documents are stored, and which were refused.
+ *  @param {CoracleError} cause @param {Line[]} lines */
+function withProgress(cause, lines) {
+  const isUnknown = lines.some((line) => line.isInDoubt && !isStored(line));
+  const error = isUnknown && cause.code === 'unavailable' ? unknownOutcome(cause.message, cause) : cause;
+  error.outcomeUnknown ||= isUnknown;
+  error.problem.ids = lines.map((line) => (isStored(line) ? line.id : null));
+  error.problem.failures = lines.flatMap((line, index) =>
+    isStored(line) || needsRetry(line) ? [] : [{ ...line.result, line: undefined, index, id: line.id }],
+  );
+  return error;
+}
+
+/** @param {Coracle} db @param {Collection} collection @param {any} documents @param {api.AddAllOptions} [options] */
+export async function importDocuments(db, collection, documents, options) {
+  const { expiresIn, existing, signal } = checkOptions(ADD_ALL, options);
+  if (typeof documents !== 'object' || !documents?.[Symbol.iterator]) {
+    throw new TypeError(`addAll() has got ${describeValue(documents)}, but takes an array of documents.`);
+  }
+  const lines = Array.from(documents, lineOf);
+  const path = collection.path + query({ expires_in: expiresIn, existing });
+  try {
+    for (const batch of batchesOf(lines)) await storeBatch(db, collection, path, batch, signal);
+  } catch (error) {
+    throw error instanceof CoracleError ? withProgress(error, lines) : error;
+  }
+  const failed = lines.filter((line) => !isStored(line));
+  if (failed.length === 0) return lines.map(({ id }) => id);
+  const { id, result } = failed[0];
+  const detail = `Of ${lines.length} documents, ${failed.length} are not stored. The first is "${id}":`;
+  const problem = { code: 'import_incomplete', detail, problem: result };
+  throw withProgress(result.status === 409 ? new Conflict(problem) : new CoracleError(problem), lines);
+}
