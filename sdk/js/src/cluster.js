@@ -1,19 +1,33 @@
 // Sends a request to the nodes, and retries it.
 
 import { segment } from './encode.js';
-import { Conflict, CoracleError, Unavailable, revisionOf } from './errors.js';
-import { parse, stringify } from './json.js';
-import { backoffMs, environment, forwardAbort, newId, pause } from './time.js';
+import { Conflict, CoracleError, NoResponse, Unavailable, revisionOf } from './errors.js';
+import { fetchTransport, hasPlainNodeFetch } from './fetch.js';
+import { parse } from './json.js';
+import { Nodes } from './nodes.js';
+import { Places } from './places.js';
+import { authorize, isQuickLane, prepare } from './request.js';
+import { SocketTransport } from './sockets.js';
+import { backoffMs, environment, pause } from './time.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
+/** @import { Lane, Options, Prepared, Received, Transport } from './request.js' */
 
-/** @param {Response} response @param {string} text */
-function errorOfResponse(response, text) {
+/** @typedef {{signal?: AbortSignal, isRepeatable: boolean, retrySeconds: number, attemptSeconds: number}} Limits */
+
+export const MINIMAL = { Prefer: 'return=minimal' };
+const SLOW_CALLS_MAX = 16;
+
+// All clients share the connections, as they do with fetch().
+const socketTransport = new SocketTransport();
+
+/** @param {Received} response */
+function errorOfResponse(response) {
   const { status } = response;
   let problem = { status, code: 'unexpected_response', detail: `The response has the status ${status}.` };
   try {
-    problem = { ...problem, ...parse(text), status };
+    problem = { ...problem, ...parse(response.text), status };
   } catch {
     // A proxy's error page is no JSON.
   }
@@ -23,48 +37,17 @@ function errorOfResponse(response, text) {
   return error;
 }
 
-/** @typedef {'read' | 'write' | 'slow' | 'poll' | 'urgent'} Lane
- *  @typedef {api.RequestOptions & {lane?: Lane, encoded?: string, raw?: boolean}} Options
- *  The client's own calls have three more options. `lane` says which connections to use. `encoded` is a body that is
- *  sent as it is. With `raw`, the body of a successful response stays text. */
-
-export const MINIMAL = { Prefer: 'return=minimal' };
-const NOT_SENT = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN'];
-
-/** @param {string} node */
-function nodeUrl(node) {
-  const isOwnOrigin = environment.location && /^(\/|$)/.test(node);
-  return (isOwnOrigin ? node : new URL(node.includes('://') ? node : `http://${node}`).href).replace(/\/+$/, '');
-}
-
-const isWrite = (/** @type {string} */ method) => method !== 'GET' && method !== 'HEAD';
-
-/** Returns what all attempts of a request share. @param {string} method @param {Options} options */
-function prepare(method, { body, encoded = body === undefined ? undefined : stringify(body), headers: given, retry = 'key', raw }) {
-  /** @type {Record<string, string>} */
-  const headers = { ...given };
-  if (encoded !== undefined) headers['Content-Type'] ??= 'application/json';
-  if (isWrite(method) && retry === 'key') headers['Idempotency-Key'] ??= environment.crypto?.randomUUID?.() ?? newId();
-  return { method, headers, body: encoded, raw };
-}
-
-/** @param {Record<string, string>} headers @param {string | null} [token] */
-function authorize(headers, token) {
-  if (!token) return;
-  // The error of fetch() would look like a network failure, and would quote the token.
-  if (/[^!-~]/.test(token.trim())) throw new TypeError('The token has a character that no token has.');
-  headers.Authorization = `Bearer ${token.trim()}`;
-}
-
-/** 409 and 412 are final. After any other error, an earlier attempt may still take effect.
- *  @param {CoracleError} error @param {boolean} isUnknown */
-const markOutcome = (error, isUnknown) =>
-  Object.assign(error, { outcomeUnknown: isUnknown && error.status !== 409 && error.status !== 412 });
+/** The cluster remembers these refusals for a key. After any other error, an earlier attempt may still take effect.
+ *  @param {CoracleError} error @param {Prepared} request */
+const isFinalRefusal = ({ status, code }, { headers }) =>
+  headers.has('idempotency-key') &&
+  (status === 412 || (status === 409 && code !== 'cluster_too_old' && code !== 'write_conflict'));
 
 /** Says what a failed attempt means: whether it may have taken effect, and where to retry it.
  *  @param {any} error @returns {{isUnknown: boolean, retry?: 'here' | 'elsewhere'}} */
 function classify(error) {
-  if (!(error instanceof CoracleError)) return { isUnknown: !NOT_SENT.includes(error.cause?.code), retry: 'elsewhere' };
+  if (error instanceof NoResponse) return { isUnknown: error.mayHaveArrived, retry: 'elsewhere' };
+  if (!(error instanceof CoracleError)) return { isUnknown: true, retry: 'elsewhere' };
   const { code, status = 0 } = error;
   if ([500, 502, 504].includes(status)) return { isUnknown: true, retry: 'elsewhere' };
   if (status === 503 || status === 408 || code === 'not_leader') return { isUnknown: false, retry: 'elsewhere' };
@@ -72,90 +55,157 @@ function classify(error) {
   return { isUnknown: false, retry: code === 'write_conflict' ? 'here' : undefined };
 }
 
-export class Cluster {
-  #nodes;
-  #turn = 0;
-  #node; // Requests go here until it fails. After a redirect this is the leader, which need not be in #nodes.
-
-  /** @param {string | readonly string[]} nodes @param {api.ClientOptions} [options] */
-  constructor(nodes, { token = environment.process?.env?.CORACLE_TOKEN, retrySeconds = 30, attemptSeconds = 8 } = {}) {
-    this.#nodes = (typeof nodes === 'string' ? nodes.split(',') : nodes).map((node) => nodeUrl(node.trim()));
-    if (this.#nodes.length === 0) throw new TypeError('Name at least one node, such as "127.0.0.1:8001".');
-    this.#node = this.#nodes[0];
-    /** @type {api.ClientOptions['token']} */
-    this.token = token;
-    Object.defineProperty(this, 'token', { enumerable: false }); // so that it stays out of logs
-    this.retrySeconds = retrySeconds;
-    this.attemptSeconds = attemptSeconds;
-  }
-
-  /** @param {string} method @param {string} path @param {Options} [options] @returns {Promise<api.Reply>} */
-  async request(method, path, options = {}) {
-    const { signal, retrySeconds = this.retrySeconds, attemptSeconds = this.attemptSeconds } = options;
-    const request = prepare(method, options);
-    const deadline = performance.now() + retrySeconds * 1000;
-    for (let failures = 0, outcomeUnknown = false; ; failures++) {
-      authorize(request.headers, typeof this.token === 'function' ? await this.token() : this.token);
-      const node = this.#node;
-      try {
-        return await this.#attempt(node, path, request, attemptSeconds, signal);
-      } catch (/** @type {any} */ error) {
-        signal?.throwIfAborted();
-        const { isUnknown, retry } = classify(error);
-        outcomeUnknown ||= isWrite(method) && isUnknown;
-        if (!retry) throw markOutcome(error, outcomeUnknown);
-        if (retry === 'elsewhere') this.#leave(node);
-        if (failures === 0 && error.status === 307) continue;
-        if (performance.now() >= deadline || (outcomeUnknown && options.retry === 'never')) {
-          throw unavailable(`${method} ${node}${path.split('?')[0]}`, error, outcomeUnknown);
-        }
-        if (failures > 0) await pause(backoffMs(failures), signal);
-      }
-    }
-  }
-
-  /** @param {string} node @param {string} path @param {RequestInit & {raw?: boolean}} request @param {number} seconds
-   *  @param {AbortSignal} [signal] @returns {Promise<api.Reply>} */
-  async #attempt(node, path, request, seconds, signal) {
-    const controller = new AbortController();
-    const unlink = forwardAbort(signal, controller);
-    const ms = Math.min(seconds * 1000, 2 ** 31 - 1); // a longer timer would fire at once
-    const timer = setTimeout(() => controller.abort(new Error(`No response within ${seconds} s.`)), ms);
-    try {
-      // fetch() would drop the token in a redirect. Browsers do not show where a redirect leads.
-      const redirect = environment.location ? 'follow' : 'manual';
-      const response = await fetch(node + path, { ...request, redirect, signal: controller.signal });
-      const { status, headers } = response;
-      const text = await response.text();
-      if (response.ok) return { status, headers, body: request.raw ? text : text === '' ? undefined : parse(text) };
-      const leader = status === 307 && /^https?:\/\/[^/]+/.exec(headers.get('Location') ?? '')?.[0];
-      if (leader && (leader.startsWith('https:') || node.startsWith('http:'))) this.#node = leader;
-      throw errorOfResponse(response, text);
-    } finally {
-      clearTimeout(timer);
-      unlink();
-    }
-  }
-
-  /** Of several requests that fail at one node, only the first moves on. @param {string} node */
-  #leave(node) {
-    for (let i = 0; i < this.#nodes.length && this.#node === node; i++) {
-      this.#node = this.#nodes[++this.#turn % this.#nodes.length];
-    }
-  }
-}
-
-/** @param {string} request @param {any} cause @param {boolean} outcomeUnknown */
-function unavailable(request, cause, outcomeUnknown) {
-  const reason = cause.cause?.message || cause.cause?.code || cause.message;
-  const detail = `${request} failed${outcomeUnknown ? ', but may have taken effect' : ''}: ${reason}`;
+/** @param {Prepared} request @param {string} node @param {any} cause @param {boolean} outcomeUnknown */
+function unavailable({ method, path }, node, cause, outcomeUnknown) {
+  const outcome = outcomeUnknown ? ', but may have taken effect' : '';
+  const detail = `${method} ${node}${path.split('?')[0]} failed${outcome}: ${cause.message}`;
   const problem = { ...cause.problem, code: outcomeUnknown ? 'outcome_unknown' : 'unavailable', detail };
   return Object.assign(new Unavailable(problem, { cause }), { outcomeUnknown });
 }
 
+/** Text of a number counts too, since settings often come from the environment.
+ *  @param {string} name @param {unknown} value */
+function checkedSeconds(name, value) {
+  const seconds = typeof value === 'string' && value.trim() !== '' ? Number(value) : value;
+  if (typeof seconds === 'number' && !Number.isNaN(seconds)) return seconds;
+  throw new TypeError(`${name} must be a number of seconds.`);
+}
+
+/** What the failed attempts of one request add up to. */
+class Failures {
+  count = 0;
+  outcomeUnknown = false;
+  /** The nodes whose certificates were refused. @type {Set<string>} */
+  untrusted = new Set();
+}
+
+export class Cluster {
+  #nodes;
+  #transportName;
+  /** @type {Partial<Record<Lane, Places>>} */
+  #places = { read: new Places(), write: new Places(), slow: new Places() };
+
+  /** @param {string | readonly string[]} nodes @param {api.ClientOptions} [options] */
+  constructor(nodes, options = {}) {
+    const { token = environment.process?.env?.CORACLE_TOKEN, retrySeconds = 30, attemptSeconds = 8 } = options;
+    this.#nodes = new Nodes(nodes);
+    this.#transportName = options.transport ?? 'auto';
+    if (!['auto', 'sockets', 'fetch'].includes(this.#transportName)) {
+      throw new TypeError('transport must be "auto", "sockets" or "fetch".');
+    }
+    if (this.#transportName === 'sockets' && !environment.process?.versions?.node) {
+      throw new TypeError('The transport "sockets" needs Node.js. Leave the option out.');
+    }
+    /** @type {api.ClientOptions['token']} */
+    this.token = token;
+    Object.defineProperty(this, 'token', { enumerable: false }); // so that it stays out of logs
+    this.retrySeconds = checkedSeconds('retrySeconds', retrySeconds);
+    this.attemptSeconds = checkedSeconds('attemptSeconds', attemptSeconds);
+  }
+
+  /** @returns {Transport} */
+  get #transport() {
+    const usesSockets = this.#transportName === 'auto' ? hasPlainNodeFetch() : this.#transportName === 'sockets';
+    return usesSockets ? socketTransport : fetchTransport;
+  }
+
+  /** @param {string} method @param {string} path @param {Options} [options] @returns {Promise<api.Reply>} */
+  async request(method, path, options = {}) {
+    const request = prepare(method, path, options);
+    const limits = this.#limitsOf(options);
+    const transport = this.#transport;
+    const places = this.#places[request.lane];
+    if (places && !places.take(isQuickLane(request.lane) ? transport.quickCallsMax : SLOW_CALLS_MAX)) {
+      await this.#waitForPlace(places, request, limits);
+    }
+    const began = performance.now();
+    try {
+      for (let failures; ; ) {
+        authorize(request, typeof this.token === 'function' ? await this.token() : this.token);
+        limits.signal?.throwIfAborted();
+        const node = this.#nodes.current;
+        try {
+          return this.#replyOf(await this.#send(transport, node, request, limits), node, places, options.raw);
+        } catch (error) {
+          failures ??= new Failures();
+          await this.#beforeRetry(error, failures, node, request, limits, began);
+        }
+      }
+    } finally {
+      places?.leave();
+    }
+  }
+
+  /** @param {Options} options */
+  #limitsOf({ signal, retry, retrySeconds = this.retrySeconds, attemptSeconds = this.attemptSeconds }) {
+    if (signal && typeof signal.throwIfAborted !== 'function') {
+      throw new TypeError('signal must be an AbortSignal, such as controller.signal.');
+    }
+    signal?.throwIfAborted();
+    return {
+      signal,
+      isRepeatable: retry !== 'never',
+      retrySeconds: checkedSeconds('retrySeconds', retrySeconds),
+      attemptSeconds: checkedSeconds('attemptSeconds', attemptSeconds),
+    };
+  }
+
+  /** A call that has waited through a whole outage fails unsent. Otherwise a long line of calls would take hours to
+   *  fail, one batch after another. @param {Places} places @param {Prepared} request @param {Limits} limits */
+  async #waitForPlace(places, request, { signal, retrySeconds, attemptSeconds }) {
+    const arrived = performance.now();
+    await places.wait(signal);
+    const { outage } = places;
+    if (!outage) return;
+    if (performance.now() < Math.max(arrived, outage.since) + Math.max(retrySeconds, attemptSeconds) * 1000) return;
+    places.leave();
+    throw unavailable(request, this.#nodes.current, outage.error, false);
+  }
+
+  /** @param {Transport} transport @param {string} node @param {Prepared} request @param {Limits} limits */
+  #send(transport, node, request, { attemptSeconds, signal, isRepeatable }) {
+    if (!this.#nodes.isUntried || !isRepeatable) return transport.send(node, request, attemptSeconds, signal);
+    return this.#nodes.sendFirst(transport, node, request, attemptSeconds, signal);
+  }
+
+  /** @param {Received} response @param {string} node @param {Places} [places] @param {boolean} [isRaw] */
+  #replyOf(response, node, places, isRaw) {
+    const { status, headers, text } = response;
+    if (places && status < 500) places.outage = undefined;
+    if (status >= 200 && status < 300) {
+      return { status, headers, body: isRaw ? text : text === '' ? undefined : parse(text) };
+    }
+    if (status === 307) this.#nodes.follow(node, headers.get('Location'));
+    throw errorOfResponse(response);
+  }
+
+  /** Returns when the next attempt is due, or throws the call's error.
+   *  @param {any} error @param {Failures} failures @param {string} node @param {Prepared} request
+   *  @param {Limits} limits @param {number} began */
+  async #beforeRetry(error, failures, node, request, { signal, retrySeconds, isRepeatable }, began) {
+    signal?.throwIfAborted();
+    const { isUnknown, retry } = classify(error);
+    const outcomeUnknown = (failures.outcomeUnknown ||= request.isWrite && isUnknown);
+    if (!retry) throw Object.assign(error, { outcomeUnknown: outcomeUnknown && !isFinalRefusal(error, request) });
+    if (retry === 'elsewhere') this.#nodes.leave(node);
+    const count = failures.count++;
+    if (count === 0 && error.status === 307) return;
+    if (error.isUntrusted) failures.untrusted.add(node);
+    if (performance.now() >= began + retrySeconds * 1000) {
+      const places = this.#places[request.lane];
+      if (places) places.outage = { error, since: places.outage?.since ?? began };
+      throw unavailable(request, node, error, outcomeUnknown);
+    }
+    if ((outcomeUnknown && !isRepeatable) || this.#nodes.areAllIn(failures.untrusted)) {
+      throw unavailable(request, node, error, outcomeUnknown);
+    }
+    if (count > 0) await pause(backoffMs(count), signal);
+  }
+}
 
 /** Only a node that is in contact with the leader can answer a read.
- *  @param {Coracle} db @param {string} collection @param {api.RequestOptions} options */
+ *  @param {Coracle} db @param {string} collection @param {Options} options */
 export function findCurrentNode(db, collection, options) {
-  return db.request('GET', `/v1/collections/${segment(collection)}?limit=1&count=false&fields=id`, options);
+  const path = `/v1/collections/${segment(collection)}?limit=1&count=false&fields=id`;
+  return db.request('GET', path, { lane: 'read', ...options });
 }

@@ -25,6 +25,22 @@ export class Unavailable extends CoracleError {
   name = 'Unavailable';
 }
 
+/** An attempt has got no response. Callers see this only as the cause of `Unavailable`. */
+export class NoResponse extends Error {
+  name = 'NoResponse';
+
+  /** @param {any} cause @param {boolean} mayHaveArrived */
+  constructor(cause, mayHaveArrived) {
+    super(cause.message || cause.code, { cause });
+    /** A retry at the same node would not help. */
+    this.isUntrusted = /CERT|^UNABLE_TO_VERIFY|^INVALID_(CA|PURPOSE)$|^ERR_SSL_WRONG_VERSION/.test(cause.code);
+    this.mayHaveArrived = mayHaveArrived && !this.isUntrusted;
+  }
+}
+
+/** @param {number} seconds */
+export const timeoutError = (seconds) => new Error(`No response within ${seconds} s.`);
+
 /** @param {unknown} error @param {string[]} codes @returns {error is CoracleError} */
 export const hasCode = (error, ...codes) => error instanceof CoracleError && codes.includes(error.code);
 

@@ -15,40 +15,115 @@ export class ExactNumber extends Number {
   }
 }
 
-// JSON.parse() and JSON.stringify() see a long number as a string that begins with this random mark.
-const MARK = newId();
-const MARKED = new RegExp(`"${MARK}([^"]+)"`, 'g');
+// JSON.parse() and JSON.stringify() see an exact number as a string that begins with a random mark. It is drawn at
+// its first use, since Cloudflare's workers give no random numbers while they load.
+let drawnMark = '';
+const numberMark = () => (drawnMark ||= newId());
+
+// A double keeps every number that has at most 15 digits and no exponent.
 const LONG_NUMBER = /[:,[]\s*-?(?:[\d.]{16}|[\d.]+e)/i;
+const LONG_NUMBERS = /[:,[]\s*(-?(?:[\d.]{16}|[\d.]+e)[\d.e+-]*)/gi;
+const LONG_INTEGER = /[:,[]-?\d{16}/;
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.e+-]*/gi;
 
-/** @param {string} text */
-function parseNumber(text) {
+const significantDigits = (/** @type {string} */ text) => text.replace(/e.*|\D/gi, '').replace(/^0+|0+$/g, '');
+
+/** Returns whether a double keeps the number. @param {string} text */
+function fitsDouble(text) {
   const number = Number(text);
-  const digits = (/** @type {string} */ of) => of.replace(/e.*|\D/gi, '').replace(/^0+|0+$/g, '');
-  if (text.length > 1000) return new ExactNumber(text);
-  if (/^-?\d+$/.test(text)) return Number.isSafeInteger(number) ? number : BigInt(text);
-  return digits(text) === digits(String(number)) ? number : new ExactNumber(text);
+  if (text.length > 1000) return false;
+  if (Math.abs(number) > Number.MAX_SAFE_INTEGER && /^-?\d+$/.test(text)) return false;
+  const shortest = String(number);
+  return shortest === text || (Number.isFinite(number) && significantDigits(text) === significantDigits(shortest));
+}
+
+/** A number inside a string may make this true, which costs only time.
+ *  @param {string} text @param {unknown} value what JSON.parse() has made of the text */
+function mayHaveLostDigits(text, value) {
+  if (!LONG_NUMBER.test(text)) return false;
+  if (JSON.stringify(value) === text.trimEnd() && !LONG_INTEGER.test(text)) return false;
+  for (const [, number] of text.matchAll(LONG_NUMBERS)) {
+    if (!fitsDouble(number)) return true;
+  }
+  return false;
 }
 
 /** @param {string} text @returns {any} */
 export function parse(text) {
-  if (!LONG_NUMBER.test(text)) return JSON.parse(text);
-  const marked = text.replace(STRING_OR_NUMBER, (token) => (token[0] === '"' ? token : `"${MARK}${token}"`));
-  return JSON.parse(marked, (_, value) =>
-    typeof value === 'string' && value.startsWith(MARK) ? parseNumber(value.slice(MARK.length)) : value,
+  const plain = JSON.parse(text);
+  if (!mayHaveLostDigits(text, plain)) return plain;
+  const mark = numberMark();
+  const marked = text.replace(STRING_OR_NUMBER, (token) =>
+    token[0] === '"' || fitsDouble(token) ? token : `"${mark}${token}"`,
   );
+  return JSON.parse(marked, (_, value) => {
+    if (typeof value !== 'string' || !value.startsWith(mark)) return value;
+    const number = value.slice(mark.length);
+    return /^-?\d+$/.test(number) && number.length <= 1000 ? BigInt(number) : new ExactNumber(number);
+  });
 }
 
-/** @param {unknown} whole */
+/** Returns whether JSON.stringify() needs no help with the value. The depth ends the search in a circle.
+ *  @param {any} value @param {number} depth @returns {boolean} */
+function isPlainData(value, depth) {
+  if (typeof value === 'string' || typeof value === 'boolean' || value === null) return true;
+  if (typeof value !== 'object') return Number.isFinite(value);
+  if (depth === 0) return false;
+  if (Array.isArray(value)) {
+    for (let i = 0; i < value.length; i++) {
+      if (!isPlainData(value[i], depth - 1)) return false;
+    }
+    return !('toJSON' in value);
+  }
+  const prototype = Object.getPrototypeOf(value);
+  if (prototype !== Object.prototype) return prototype === Date.prototype && !Number.isNaN(value.getTime());
+  for (const field in value) {
+    if (value[field] !== undefined && !isPlainData(value[field], depth - 1)) return false;
+  }
+  return !value.toJSON;
+}
+
+/** Says why JSON would lose an object's contents, if it would. @param {any} value */
+function objectLoss(value) {
+  if (typeof value.then === 'function') return 'JSON has no promise. Use await.';
+  const kind = Object.prototype.toString.call(value).slice('[object '.length, -1);
+  if (['Array', 'String', 'Boolean'].includes(kind)) return undefined;
+  if (kind === 'Number') return Number.isFinite(Number(value)) ? undefined : `JSON has no ${value}.`;
+  if (kind === 'Map') return 'JSON has no Map. Use Object.fromEntries().';
+  if (kind === 'Set' || ArrayBuffer.isView(value)) return `JSON has no ${kind}. Use Array.from().`;
+  if (kind === 'Error') return 'JSON has no Error. Use its message.';
+  if (Object.keys(value).length > 0) return undefined;
+  const members = Object.entries(Object.getOwnPropertyDescriptors(Object.getPrototypeOf(value) ?? {}));
+  const hasGetter = members.some(([name, { get }]) => get && name !== '__proto__');
+  if (kind === 'Object' && !hasGetter && !value[Symbol.iterator]) return undefined;
+  return `JSON would store this ${value.constructor?.name || kind} as {}. Convert it, or give it a toJSON().`;
+}
+
+/** Says why JSON would lose or change a value, if it would. Most would become null, which removes a field in a patch.
+ *  @param {any} holder @param {string} field @param {any} value the result of toJSON(), if there is one */
+function valueLoss(holder, field, value) {
+  if (value instanceof Change) return `${value.operation.op}() works only in a patch.`;
+  if (value === null) return Number.isNaN(holder[field]?.valueOf?.()) ? 'The date is invalid.' : undefined;
+  if (value === undefined) return Array.isArray(holder) ? 'An array cannot hold undefined. Use null.' : undefined;
+  if (typeof value === 'number') return Number.isFinite(value) ? undefined : `JSON has no ${value}.`;
+  if (typeof value === 'object') return objectLoss(value);
+  // An instance's own function is a method, not data.
+  if (typeof value === 'function' && !['Object', 'Array', undefined].includes(holder.constructor?.name)) return undefined;
+  return ['function', 'symbol'].includes(typeof value) ? `JSON has no ${typeof value}.` : undefined;
+}
+
+/** Throws a TypeError for a value that JSON cannot hold. @param {unknown} whole @returns {string} */
 export function stringify(whole) {
-  const text = JSON.stringify(whole, (field, value) => {
-    if (typeof value === 'bigint' || value instanceof ExactNumber) return MARK + value.toString();
-    if (value instanceof Change) throw new TypeError(`"${field}": ${value.operation.op}() works only in a patch.`);
-    // JSON.stringify() would write null, which removes the field in a patch.
-    if (typeof value === 'number' && !Number.isFinite(value)) throw new TypeError(`"${field}": JSON has no ${value}.`);
+  if (isPlainData(whole, 64)) return JSON.stringify(whole);
+  const mark = numberMark();
+  const text = JSON.stringify(whole, function replace(field, value) {
+    if (typeof value === 'bigint' || value instanceof ExactNumber) return mark + value.toString();
+    const loss = valueLoss(this, field, value);
+    if (loss) throw new TypeError(field === '' ? loss : `"${field}": ${loss}`);
     return value;
   });
-  return text.replace(MARKED, '$1');
+  if (text === undefined) throw new TypeError('JSON has no undefined.');
+  return text.replace(new RegExp(`"${mark}([^"]+)"`, 'g'), '$1');
 }
 
 /** An operation of a JSON patch that does not know its path yet. */

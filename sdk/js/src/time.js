@@ -23,25 +23,50 @@ export function stopwatch() {
   return () => Math.max(performance.now() - monotonic, Date.now() - wall);
 }
 
+/** @type {WeakMap<AbortSignal, Set<() => void>>} */
+const abortListeners = new WeakMap();
+
+/** Calls `listener` at an abort, until the returned function is called. Many calls may share a signal. It gets only
+ *  one listener of its own, since Node.js warns of more than ten, and searches them all to add one.
+ *  @param {AbortSignal} signal @param {() => void} listener */
+export function onAbort(signal, listener) {
+  const listeners = abortListeners.get(signal) ?? new Set();
+  if (listeners.size === 0) {
+    abortListeners.set(signal, listeners);
+    signal.addEventListener('abort', callAbortListeners);
+  }
+  listeners.add(listener);
+  return () => {
+    if (listeners.delete(listener) && listeners.size === 0) signal.removeEventListener('abort', callAbortListeners);
+  };
+}
+
+/** @this {AbortSignal} */
+function callAbortListeners() {
+  for (const listener of abortListeners.get(this) ?? []) listener();
+}
+
 /** Passes an abort on to the controller, until the returned function is called.
  *  @param {AbortSignal | undefined} signal @param {AbortController} controller */
 export function forwardAbort(signal, controller) {
   const abort = () => controller.abort(signal?.reason);
   if (signal?.aborted) abort();
-  signal?.addEventListener('abort', abort);
-  return () => signal?.removeEventListener('abort', abort);
+  return signal ? onAbort(signal, abort) : () => {};
 }
+
+/** A longer timer would fire at once. @param {() => void} callback @param {number} ms */
+export const startTimer = (callback, ms) => setTimeout(callback, Math.min(ms, 2 ** 31 - 1));
 
 /** Ends early if the signal is aborted. @param {number} ms @param {AbortSignal} [signal] @returns {Promise<void>} */
 export function pause(ms, signal) {
   return new Promise((resolve) => {
     const end = () => {
       clearTimeout(timer);
-      signal?.removeEventListener('abort', end);
+      unlink?.();
       resolve();
     };
-    const timer = setTimeout(end, signal?.aborted ? 0 : ms);
-    signal?.addEventListener('abort', end);
+    const timer = startTimer(end, signal?.aborted ? 0 : ms);
+    const unlink = signal && onAbort(signal, end);
   });
 }
 

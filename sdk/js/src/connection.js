@@ -1,0 +1,249 @@
+// One connection of Node.js to a node. The calls of one tick leave in one write, and responses come in their order.
+//
+// A call that is aborted or late keeps its position, so its response is read and dropped. The connection is closed
+// when only such calls are left.
+
+import { NoResponse, timeoutError } from './errors.js';
+import { ResponseReader } from './response.js';
+import { environment, startTimer } from './time.js';
+
+/** @import { Prepared, Received } from './request.js' */
+/** @import { Pool } from './sockets.js' */
+
+const IDLE_MS = 4000; // servers and proxies close later, so no request meets their close
+const BATCH_CALLS = 32; // so many leave at once, and the node works on them while the program makes more
+
+/** One attempt of a request. */
+export class Call {
+  isSettled = false;
+  isSent = false;
+  /** By performance.now(). It is set when the call is sent, or begins to wait for the handshake. */
+  deadline = Infinity;
+  /** @type {Connection | undefined} */
+  connection;
+  /** @type {(() => void) | undefined} */
+  unlink;
+
+  /** @param {Prepared} request @param {number} seconds
+   *  @param {(response: Received) => void} resolve @param {(error: NoResponse) => void} reject */
+  constructor(request, seconds, resolve, reject) {
+    this.request = request;
+    this.seconds = seconds;
+    this.resolve = resolve;
+    this.reject = reject;
+  }
+
+  /** @param {Received} response */
+  succeed(response) {
+    this.isSettled = true;
+    this.unlink?.();
+    this.resolve(response);
+  }
+
+  /** @param {unknown} cause */
+  fail(cause) {
+    if (this.isSettled) return;
+    this.isSettled = true;
+    this.unlink?.();
+    this.reject(new NoResponse(cause, this.isSent));
+  }
+}
+
+/** Bundlers must not see the module's name. @param {string} name */
+const loadBuiltin = (name) =>
+  environment.process.getBuiltinModule?.(name) ?? import(/* webpackIgnore: true */ /* @vite-ignore */ name);
+
+/** All connections read into this, since each makes a string of it at once. @type {any} */
+let readBuffer;
+
+export class Connection {
+  #pool;
+  /** @type {any} */
+  #socket;
+  /** @type {'connecting' | 'open' | 'closed'} */
+  #state = 'connecting';
+  #reader = new ResponseReader();
+  /** @type {Call[]} */
+  #unsent = [];
+  /** @type {Call[]} */
+  #sent = [];
+  #unsettled = 0;
+  /** How many calls may be under way. It is 0 until the first response has told. */
+  #depth = 0;
+  #isFlushDue = false;
+  /** One timer serves all calls. It is moved only to an earlier time, which is rare. @type {any} */
+  #timer;
+  #timerAt = Infinity;
+  #lastSentAt = 0;
+
+  /** @param {Pool} pool */
+  constructor(pool) {
+    this.#pool = pool;
+    this.#connect(pool.url).catch((error) => this.#close(error));
+  }
+
+  /** @param {URL} url */
+  async #connect({ protocol, hostname, port }) {
+    const isSecure = protocol === 'https:';
+    const { connect } = await loadBuiltin(isSecure ? 'node:tls' : 'node:net');
+    if (this.#state === 'closed') return;
+    const host = hostname.replace(/^\[|\]$/g, '');
+    readBuffer ??= environment.Buffer.allocUnsafe(64 * 1024);
+    this.#socket = connect({
+      host,
+      port: Number(port) || (isSecure ? 443 : 80),
+      servername: /^[\d.]+$|:/.test(host) ? undefined : host,
+      autoSelectFamily: true,
+      onread: { buffer: readBuffer, callback: (/** @type {number} */ n) => this.#read(readBuffer.latin1Slice(0, n)) },
+    });
+    this.#socket.on('error', (/** @type {Error} */ error) => this.#close(error));
+    this.#socket.on('end', () => this.#readEnd());
+    this.#socket.on(isSecure ? 'secureConnect' : 'connect', () => {
+      // Probes keep a firewall from forgetting the connection of a long call.
+      this.#socket.setNoDelay(true).setKeepAlive(true, 60000);
+      this.#state = 'open';
+      this.#flush();
+    });
+  }
+
+  get hasRoom() {
+    return this.#sent.length + this.#unsent.length < (this.#depth || 1);
+  }
+
+  /** @param {Call} call */
+  add(call) {
+    call.connection = this;
+    if (this.#unsettled++ === 0) this.#socket?.ref();
+    if (this.#unsent.push(call) >= BATCH_CALLS) this.#flush();
+    else if (!this.#isFlushDue) {
+      this.#isFlushDue = true;
+      environment.process.nextTick(this.#flushAfterTick);
+    }
+  }
+
+  /** @param {Call} call @param {unknown} cause */
+  abandon(call, cause) {
+    if (call.isSettled) return;
+    call.fail(cause);
+    if (--this.#unsettled === 0) this.#close();
+  }
+
+  #flushAfterTick = () => {
+    this.#isFlushDue = false;
+    this.#flush();
+  };
+
+  #flush() {
+    if (this.#unsent.length === 0) return;
+    const now = (this.#lastSentAt = performance.now());
+    for (const call of this.#unsent) {
+      call.deadline = Math.min(call.deadline, now + call.seconds * 1000);
+      this.#wakeAt(call.deadline);
+    }
+    if (this.#state === 'connecting') return;
+    let output = '';
+    for (const call of this.#unsent) {
+      if (call.isSettled) continue;
+      call.isSent = true;
+      this.#sent.push(call);
+      output += this.#format(call.request);
+    }
+    this.#unsent = [];
+    this.#socket.write(output, 'latin1');
+  }
+
+  /** @param {Prepared} request */
+  #format({ method, path, headers, body, isWrite }) {
+    let head = `${method} ${this.#pool.prefix}${path}${this.#pool.afterPath}`;
+    // Calls that are under way together have no order anyway.
+    let prefer = this.#depth > 1 ? 'order=any' : '';
+    for (const [name, value] of headers) {
+      if (name !== 'prefer') head += `${name}: ${value}\r\n`;
+      else prefer = prefer ? `${value}, ${prefer}` : value;
+    }
+    if (prefer) head += `prefer: ${prefer}\r\n`;
+    if (body === undefined) return isWrite ? `${head}content-length: 0\r\n\r\n` : `${head}\r\n`;
+    const { Buffer } = environment;
+    const bytes = Buffer.byteLength(body) === body.length ? body : Buffer.from(body).latin1Slice();
+    return `${head}content-length: ${bytes.length}\r\n\r\n${bytes}`;
+  }
+
+  /** @param {string} bytes */
+  #read(bytes) {
+    try {
+      this.#reader.add(bytes);
+      while (this.#sent.length > 0) {
+        const response = this.#reader.next(this.#sent[0].request.method);
+        if (!response) break;
+        this.#deliver(response);
+        if (this.#reader.isLast) return this.#close(this.#closedByNode());
+      }
+      if (this.#sent.length === 0 && this.#reader.hasInput) throw new Error('A response has come without a request.');
+    } catch (error) {
+      return this.#close(error);
+    }
+    if (this.#unsettled === 0) {
+      if (this.#sent.length > 0) return this.#close();
+      this.#socket.unref();
+      this.#wakeAt(this.#lastSentAt + IDLE_MS);
+    }
+    return this.#pool.admit();
+  }
+
+  #readEnd() {
+    const response = this.#reader.end();
+    if (response && this.#sent.length > 0) this.#deliver(response);
+    this.#close(this.#closedByNode());
+  }
+
+  #closedByNode() {
+    return this.#unsettled > 0 ? new Error('The node has closed the connection.') : undefined;
+  }
+
+  /** @param {Received} response */
+  #deliver(response) {
+    this.#depth ||= this.#pool.learnDepth(response);
+    const call = /** @type {Call} */ (this.#sent.shift());
+    if (call.isSettled) return;
+    this.#unsettled--;
+    call.succeed(response);
+  }
+
+  /** @param {number} time */
+  #wakeAt(time) {
+    if (time >= this.#timerAt) return;
+    clearTimeout(this.#timer);
+    this.#timerAt = time;
+    // A busy program runs its timers before it reads. A response that has already arrived is not late.
+    this.#timer = startTimer(() => environment.setImmediate(() => this.#checkTimes()), time - performance.now());
+    this.#timer.unref?.();
+  }
+
+  #checkTimes() {
+    const now = performance.now();
+    this.#timerAt = Infinity;
+    for (const call of [...this.#sent, ...this.#unsent]) {
+      if (call.isSettled) continue;
+      if (call.deadline > now) {
+        this.#wakeAt(call.deadline);
+        continue;
+      }
+      const error = timeoutError(call.seconds);
+      this.#pool.remove(this, error); // the connection may be dead, so it gets no further call
+      this.abandon(call, error);
+    }
+    if (this.#unsettled > 0 || this.#state === 'closed') return;
+    if (now >= this.#lastSentAt + IDLE_MS) this.#close();
+    else this.#wakeAt(this.#lastSentAt + IDLE_MS);
+  }
+
+  /** @param {unknown} [error] why the calls that are left fail */
+  #close(error) {
+    if (this.#state === 'closed') return;
+    this.#state = 'closed';
+    clearTimeout(this.#timer);
+    this.#socket?.destroy();
+    for (const call of [...this.#sent.splice(0), ...this.#unsent.splice(0)]) call.fail(error);
+    this.#pool.remove(this, this.#unsettled > 0 ? error : undefined);
+  }
+}

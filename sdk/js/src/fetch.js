@@ -1,0 +1,89 @@
+// The transport of browsers and workers, and of programs that have changed fetch().
+
+import { NoResponse, timeoutError } from './errors.js';
+import { environment, forwardAbort, startTimer } from './time.js';
+
+/** @import { Transport } from './request.js' */
+
+// Node.js keeps the dispatcher of fetch() under these names, one for each version of its interface.
+const DISPATCHER_1 = Symbol.for('undici.globalDispatcher.1');
+const DISPATCHER_2 = Symbol.for('undici.globalDispatcher.2');
+const DISPATCHER_TIMEOUT_SECONDS = 300;
+const NOT_CONNECTED = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT', 'ConnectionRefused'];
+
+/** The usual dispatcher, without its own timeouts. */
+const patientDispatcher = {
+  /** @param {object} options @param {any} handler */
+  dispatch(options, handler) {
+    const usual = (handler.onRequestStart && environment[DISPATCHER_2]) || environment[DISPATCHER_1];
+    return usual.dispatch({ ...options, headersTimeout: 0, bodyTimeout: 0 }, handler);
+  },
+};
+
+/** @param {any} error */
+function fetchFailure(error) {
+  const cause = error?.cause ?? error ?? new Error('fetch() has failed.');
+  const isUnsent = NOT_CONNECTED.includes(cause.code) || cause.syscall === 'connect' || cause.message === 'bad port';
+  return new NoResponse(cause, !isUnsent);
+}
+
+/** @type {Transport} */
+export const fetchTransport = {
+  quickCallsMax: 64,
+
+  async send(node, { method, path, headers, body, lane }, seconds, signal) {
+    const controller = new AbortController();
+    const unlink = forwardAbort(signal, controller);
+    const timer = startTimer(() => controller.abort(timeoutError(seconds)), seconds * 1000);
+    try {
+      const response = await fetch(node + path, {
+        method,
+        // Wrappers of fetch() look for the usual spelling.
+        headers: Object.fromEntries([...headers].map(([name, value]) => [capitalize(name), value])),
+        body,
+        // fetch() would drop the token in a redirect. Browsers do not show where a redirect leads.
+        redirect: environment.location ? 'follow' : 'manual',
+        signal: controller.signal,
+        ...(lane === 'urgent' && { priority: 'high' }),
+        ...(seconds > DISPATCHER_TIMEOUT_SECONDS && { dispatcher: patientDispatcher }),
+      });
+      return { status: response.status, headers: response.headers, text: await response.text() };
+    } catch (error) {
+      throw fetchFailure(error);
+    } finally {
+      clearTimeout(timer);
+      unlink();
+    }
+  },
+};
+
+const capitalize = (/** @type {string} */ name) => name.replace(/\b[a-z]/g, (letter) => letter.toUpperCase());
+
+/** Node.js makes an Agent without options when fetch() is first used. @param {any} dispatcher */
+function isDefaultDispatcher(dispatcher) {
+  if (!dispatcher) return true;
+  if (dispatcher.constructor?.name !== 'Agent') return false;
+  const hidden = (/** @type {string} */ name) =>
+    dispatcher[Object.getOwnPropertySymbols(dispatcher).find(({ description }) => description === name) ?? ''];
+  const isUnset = (/** @type {unknown} */ value) => value === undefined || value === Infinity;
+  return (
+    dispatcher.dispatch === Object.getPrototypeOf(dispatcher).dispatch &&
+    hidden('factory')?.name === 'defaultFactory' &&
+    Object.values(hidden('options') ?? {}).every(isUnset)
+  );
+}
+
+/** @type {{fetch?: unknown, dispatcher?: unknown, isPlain?: boolean}} */
+let lastSeen = {};
+
+/** Returns whether fetch() is that of Node.js, with no wrapper, dispatcher or proxy. Only then do sockets reach the
+ *  same nodes in the same way. Programs change these at any time, so every call asks. */
+export function hasPlainNodeFetch() {
+  const { fetch } = environment;
+  const dispatcher = environment[DISPATCHER_2] ?? environment[DISPATCHER_1];
+  if (fetch !== lastSeen.fetch || dispatcher !== lastSeen.dispatcher) {
+    const isOfNode = /lazyUndici\(|internal\/deps\/undici/.test(String(fetch));
+    lastSeen = { fetch, dispatcher, isPlain: isOfNode && isDefaultDispatcher(dispatcher) };
+  }
+  return lastSeen.isPlain;
+}

@@ -1,0 +1,98 @@
+// Knows the nodes, and which of them gets the requests.
+
+import { prepare } from './request.js';
+import { environment, forwardAbort } from './time.js';
+
+/** @import { Prepared, Transport } from './request.js' */
+
+const PROBE_AFTER_MS = 250;
+const PROBE_SECONDS = 0.75;
+
+/** No message quotes the address, which may hold a password. @param {unknown} given */
+function nodeUrl(given) {
+  const node = typeof given === 'string' ? given.trim() : undefined;
+  if (node !== undefined && environment.location && /^(\/|$)/.test(node)) return node.replace(/\/+$/, '');
+  let url;
+  try {
+    if (node) url = new URL(node.includes('://') ? node : `http://${node}`);
+  } catch {
+    // The error below names the remedy.
+  }
+  if (url?.username || url?.password) throw new TypeError('The URL of a node cannot hold a password. Use the option token.');
+  if (!url || !/^https?:[^?#]+$/.test(url.href)) {
+    throw new TypeError('A node is "HOST:PORT", or a URL that begins with http:// or https:// and has no query.');
+  }
+  return url.href.replace(/\/+$/, '');
+}
+
+export class Nodes {
+  #urls;
+  #turn = 0;
+  /** @type {Map<string, Promise<string | undefined>>} */
+  #probes = new Map();
+
+  /** @param {string | readonly string[]} nodes */
+  constructor(nodes) {
+    this.#urls = Array.from(typeof nodes === 'string' ? nodes.split(',') : (nodes ?? []), nodeUrl);
+    if (this.#urls.length === 0) throw new TypeError('Name at least one node, such as "127.0.0.1:8001".');
+    /** Requests go here until it fails. After a redirect this is the leader, which need not be in the list. */
+    this.current = this.#urls[0];
+    /** No node has responded yet, and there is a choice. */
+    this.isUntried = this.#urls.length > 1;
+  }
+
+  /** Of several requests that fail at one node, only the first moves on. @param {string} node */
+  leave(node) {
+    for (let i = 0; i < this.#urls.length && this.current === node; i++) {
+      this.current = this.#urls[++this.#turn % this.#urls.length];
+    }
+  }
+
+  /** @param {Set<string>} nodes */
+  areAllIn(nodes) {
+    return this.#urls.every((url) => nodes.has(url));
+  }
+
+  /** A redirect never leads from HTTPS to HTTP. @param {string} node @param {string | null} location */
+  follow(node, location) {
+    const leader = /^https?:\/\/[^/]+/.exec(location ?? '')?.[0];
+    if (leader && (leader.startsWith('https:') || node.startsWith('http:'))) this.current = leader;
+  }
+
+  /** Sends a request of a new client. A frozen node accepts connections, so every short-lived program would wait a
+   *  whole attempt for it. A probe tells such a node from a slow request.
+   *  @param {Transport} transport @param {string} node @param {Prepared} request @param {number} seconds
+   *  @param {AbortSignal} [signal] */
+  async sendFirst(transport, node, request, seconds, signal) {
+    const controller = new AbortController();
+    const unlink = forwardAbort(signal, controller);
+    const timer = setTimeout(async () => {
+      if (!this.#probes.has(node)) this.#probes.set(node, this.#findBetter(transport, node));
+      const better = await this.#probes.get(node);
+      if (!better) return;
+      if (this.current === node) this.current = better;
+      controller.abort(new Error('The node is silent, while another one responds.'));
+    }, PROBE_AFTER_MS);
+    try {
+      const response = await transport.send(node, request, seconds, controller.signal);
+      this.isUntried = false;
+      return response;
+    } finally {
+      clearTimeout(timer);
+      unlink();
+    }
+  }
+
+  /** Returns a node that responds, if this one does not. @param {Transport} transport @param {string} node */
+  async #findBetter(transport, node) {
+    const controller = new AbortController();
+    const request = prepare('GET', '/livez', { lane: 'urgent' });
+    const probe = (/** @type {string} */ url) =>
+      transport.send(url, request, PROBE_SECONDS, controller.signal).then(() => url);
+    const other = Promise.any(this.#urls.filter((url) => url !== node).map(probe)).catch(() => undefined);
+    const better = await probe(node).then(() => undefined, () => other);
+    controller.abort();
+    this.#probes.delete(node);
+    return better;
+  }
+}

@@ -1,0 +1,179 @@
+// Reads HTTP/1.1 responses from the bytes of a connection. Bytes are Latin-1 strings here, which JavaScript searches
+// and cuts faster than buffers.
+
+import { environment } from './time.js';
+
+/** @import { Received } from './request.js' */
+
+const HEAD_BYTES_MAX = 256 * 1024;
+const STATUS_LINE = /^HTTP\/1\.[01] [1-5]\d\d[ \r]/;
+
+/** The reading half of Headers. It searches the response's head only for the fields that somebody asks for. */
+class ResponseHeaders {
+  #head;
+  #lowerCase;
+
+  /** @param {string} head each line with its end */
+  constructor(head) {
+    this.#head = head;
+    this.#lowerCase = head.toLowerCase();
+  }
+
+  /** @param {string} name */
+  get(name) {
+    return this.find(`\n${name.toLowerCase()}:`);
+  }
+
+  /** @param {string} start a line break, the name in lower case, and a colon */
+  find(start) {
+    let values = null;
+    for (let at = this.#lowerCase.indexOf(start); at >= 0; at = this.#lowerCase.indexOf(start, at + 1)) {
+      const value = this.#head.slice(at + start.length, this.#head.indexOf('\r', at)).trim();
+      values = values === null ? value : `${values}, ${value}`;
+    }
+    return values;
+  }
+
+  /** @param {string} name */
+  has(name) {
+    return this.get(name) !== null;
+  }
+
+  /** @returns {Headers} */
+  #all() {
+    return new Headers(Array.from(this.#head.matchAll(/\n([^:\r]+):([^\r]*)/g), ([, name, value]) => [name, value]));
+  }
+
+  entries() {
+    return this.#all().entries();
+  }
+
+  keys() {
+    return this.#all().keys();
+  }
+
+  values() {
+    return this.#all().values();
+  }
+
+  getSetCookie() {
+    return this.#all().getSetCookie();
+  }
+
+  /** @param {Parameters<Headers['forEach']>} given */
+  forEach(...given) {
+    this.#all().forEach(...given);
+  }
+
+  [Symbol.iterator]() {
+    return this.entries();
+  }
+
+  [Symbol.for('nodejs.util.inspect.custom')]() {
+    return this.#all();
+  }
+}
+
+/** @param {string} bytes @returns {string} */
+const decodeUtf8 = (bytes) => (/[^\0-\x7f]/.test(bytes) ? environment.Buffer.from(bytes, 'latin1').toString() : bytes);
+
+export class ResponseReader {
+  /** What comes next: the head, so many bytes of the body, the size of a chunk, so many bytes of a chunk, the trailer
+   *  after the last chunk, or a body that ends with the connection.
+   *  @type {'head' | 'body' | 'size' | 'chunk' | 'trailer' | 'rest'} */
+  #state = 'head';
+  #input = '';
+  #at = 0;
+  #bytesLeft = 0;
+  #status = 0;
+  /** @type {any} */
+  #headers;
+  #body = '';
+  /** The server takes no further request on this connection. */
+  isLast = false;
+
+  /** @param {string} bytes */
+  add(bytes) {
+    this.#input = this.#input.slice(this.#at) + bytes;
+    this.#at = 0;
+  }
+
+  get hasInput() {
+    return this.#at < this.#input.length;
+  }
+
+  /** Returns the next response if it is complete. Throws if the bytes are no HTTP.
+   *  @param {string} method of the request @returns {Received | undefined} */
+  next(method) {
+    for (;;) {
+      if (this.#state === 'head') {
+        const head = this.#takeThrough('\r\n\r\n');
+        if (!head) return undefined;
+        this.#begin(head, method);
+      } else if (this.#state === 'size') {
+        const line = this.#takeThrough('\r\n');
+        if (!line) return undefined;
+        this.#beginChunk(line);
+      } else if (this.#state === 'trailer') {
+        const line = this.#takeThrough('\r\n');
+        if (!line) return undefined;
+        if (line === '\r\n') return this.#finish();
+      } else {
+        const piece = this.#input.slice(this.#at, this.#at + this.#bytesLeft);
+        this.#body += piece;
+        this.#at += piece.length;
+        this.#bytesLeft -= piece.length;
+        if (this.#bytesLeft > 0) return undefined;
+        if (this.#state === 'body') return this.#finish();
+        this.#state = 'size';
+      }
+    }
+  }
+
+  /** Returns the response that the end of the connection completes, if there is one. */
+  end() {
+    return this.#state === 'rest' ? this.#finish() : undefined;
+  }
+
+  /** @param {string} ending */
+  #takeThrough(ending) {
+    const found = this.#input.indexOf(ending, this.#at);
+    if (found >= 0) return this.#input.slice(this.#at, (this.#at = found + ending.length));
+    if (this.#input.length - this.#at > HEAD_BYTES_MAX) throw new Error('The head of the response is too long.');
+    return undefined;
+  }
+
+  /** RFC 9112, section 6.3, says where a body ends. @param {string} head @param {string} method */
+  #begin(head, method) {
+    if (!STATUS_LINE.test(head)) throw new Error('The response is not HTTP/1.1.');
+    const status = (this.#status = Number(head.slice(9, 12)));
+    if (status < 200) return;
+    const headers = (this.#headers = new ResponseHeaders(head));
+    const connection = headers.find('\nconnection:');
+    this.isLast = head[7] === '0' || (connection !== null && /close/i.test(connection));
+    const hasNoBody = method === 'HEAD' || status === 204 || status === 304;
+    if (!hasNoBody && headers.find('\ntransfer-encoding:') !== null) {
+      this.#state = 'size';
+      return;
+    }
+    const length = hasNoBody ? '0' : headers.find('\ncontent-length:');
+    if (length !== null && !/^\d+$/.test(length)) throw new Error('The response has an invalid Content-Length.');
+    this.#state = length === null ? 'rest' : 'body';
+    this.#bytesLeft = length === null ? Infinity : Number(length);
+  }
+
+  /** @param {string} line */
+  #beginChunk(line) {
+    if (line === '\r\n') return; // the end of the chunk before
+    if (!/^[\da-f]+[;\s]/i.test(line)) throw new Error('The response has an invalid chunk.');
+    this.#bytesLeft = parseInt(line, 16);
+    this.#state = this.#bytesLeft > 0 ? 'chunk' : 'trailer';
+  }
+
+  #finish() {
+    const text = decodeUtf8(this.#body);
+    this.#state = 'head';
+    this.#body = '';
+    return { status: this.#status, headers: this.#headers, text };
+  }
+}
