@@ -20,6 +20,7 @@
 
 #include <assert.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* Requests that take very long are named in the log. A healthy node never gets there, however slow its
@@ -389,6 +390,22 @@ int call_status(const struct call *call) {
   return (digits[0] - '0') * 100 + (digits[1] - '0') * 10 + (digits[2] - '0');
 }
 
+/* Tells the client, in the first response of its connection, how many requests it may pipeline. Connection
+ * names the header, so that it ends at the next hop (RFC 9110, 7.6.1). */
+static void offer_pipeline(struct call *call) {
+  struct bytes *answer = &call->answer;
+  call->client->owes_pipeline_offer = false;
+  if (!call->api.keep_alive || call->client->last_request || call->status < 200) return;
+  char lines[64];
+  const size_t n = (size_t)snprintf(lines, sizeof lines,
+                                    "Connection: keep-alive\r\nKeep-Alive: pipeline=%d\r\n", PIPELINE_MAX);
+  const uint8_t *end = bytes_reserve(answer, n);
+  uint8_t *headers = (uint8_t *)memchr(answer->data, '\n', answer->n) + 1;
+  memmove(headers + n, headers, (size_t)(end - headers));
+  memcpy(headers, lines, n);
+  answer->n += n;
+}
+
 /* Moves call->answer to the output of its connection. */
 static void put_out(struct connections *c, struct call *call) {
   struct bytes *out = &call->client->stream->out;
@@ -397,6 +414,7 @@ static void put_out(struct connections *c, struct call *call) {
     call->status = call_status(call);
     call->begun = true;
     unauthenticated_note(c, call->client, call);
+    if (call->client->owes_pipeline_offer) offer_pipeline(call);
   }
   if (out->n == 0 && call->answer.n > ANSWER_KEPT_BYTES) { /* too much to copy */
     bytes_close(out);
