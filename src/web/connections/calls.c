@@ -7,8 +7,7 @@
  * (api/job.h) is worked at in slices. These requests take turns, with the units that short ones leave,
  * but get one slice in any case. Only the first call of a connection is worked at, and only while the
  * connection's output has room. So an answer that streams takes no more memory than its client has left
- * unread. The independent jobs of a follower's connection are worked at side by side, within
- * PIPELINE_BYTES_MAX.
+ * unread. Independent jobs (connections.c) are worked at side by side, within PIPELINE_BYTES_MAX.
  *
  * A short request needs several turns, and would wait for the long ones in each. So long requests give way
  * for a while after each short one: a turn then has one slice for them, about as large as its other work.
@@ -193,6 +192,7 @@ static void detach(struct call *call) {
   list_remove(&call->link);
   client->calls_n--;
   client->jobs_n -= call->is_job;
+  client->any_order_n -= call->allows_any_order;
   client->calls_bytes -= call->bytes;
   call->client = NULL;
 }
@@ -406,6 +406,18 @@ static void offer_pipeline(struct call *call) {
   answer->n += n;
 }
 
+/* "Connection: close" tells a client that its later requests were not begun (RFC 9112, 9.6). Behind a job
+ * that ends early they may have been, so the header is removed, and the connection ends after their answers.
+ */
+static void postpone_close(struct bytes *answer) {
+  static const char end[] = "\r\nConnection: close\r\n\r\n";
+  enum { END_BYTES = sizeof end - 1, LINE_BYTES = END_BYTES - 4 };
+  uint8_t *line = memmem(answer->data, answer->n, end, END_BYTES);
+  if (line == NULL) return;
+  answer->n -= LINE_BYTES;
+  memmove(line, line + LINE_BYTES, (size_t)(answer->data + answer->n - line));
+}
+
 /* Moves call->answer to the output of its connection. */
 static void put_out(struct connections *c, struct call *call) {
   struct bytes *out = &call->client->stream->out;
@@ -415,6 +427,8 @@ static void put_out(struct connections *c, struct call *call) {
     call->begun = true;
     unauthenticated_note(c, call->client, call);
     if (call->client->owes_pipeline_offer) offer_pipeline(call);
+    if (call->client->last_request && call->allows_any_order && call->client->calls_n > 1)
+      postpone_close(&call->answer);
   }
   if (out->n == 0 && call->answer.n > ANSWER_KEPT_BYTES) { /* too much to copy */
     bytes_close(out);
@@ -452,7 +466,8 @@ void calls_release(struct connections *c, struct client *client) {
     call_free(c, call);
     any = true;
   }
-  if (client->has_held_jobs && client->calls_bytes < PIPELINE_BYTES_MAX) {
+  if (client->has_held_jobs && client->calls_bytes < PIPELINE_BYTES_MAX &&
+      !list_is_linked(&client->waiting_link)) {
     client->has_held_jobs = false;
     for (struct list_link *at = list_first(&client->calls); at != NULL; at = list_next(&client->calls, at))
       call_wake(c, CONTAINER_OF(at, struct call, link));
@@ -548,7 +563,11 @@ bool connections_work(struct connections *c, const struct api_view *view) {
     const size_t units = slice_units(c, call), before = call->answer.n;
     size_t left = units;
     list_remove(&call->runnable);
-    if (!is_runnable(call) || lacks_memory(c, call)) continue;
+    if (!is_runnable(call)) continue;
+    if (lacks_memory(c, call)) {
+      client->has_held_jobs = client->has_held_jobs || call->is_independent;
+      continue;
+    }
     call_went_on(call, api_step_job(c->api, view, c->replica, &call->api, call, &left, &call->answer));
     call_tell(c, call);
     turn_spend(c, call, CALL_UNITS + units - left, call->answer.n - before);

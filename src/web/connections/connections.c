@@ -4,11 +4,13 @@
  * may wait together. But a read begins only when the writes before it are answered, and a write only when the
  * reads are. So a client that pipelines reads the state between its writes (RFC 9112, 9.3.2).
  *
- * Nothing begins behind a job, such as a patch, since it proposes its write later. The exception is the
- * connection over which a follower forwards the writes of all its clients. The follower marks the requests
- * that a client has pipelined, and all others run side by side.
+ * Nothing begins behind a job, such as a patch, since it proposes its write later. Independent writes are
+ * the exception, and run side by side. A client's write is independent if it says Prefer: order=any, and so
+ * do all unanswered requests before it. On the connection over which a follower forwards the writes of all
+ * its clients, the follower marks the requests that have to wait, and all others are independent.
  *
  * A deadline starts with the thing that it limits, and a trickle of bytes does not renew it. */
+#include "api/content.h"
 #include "base/memory.h"
 #include "base/protocol.h"
 #include "connections/internal.h"
@@ -182,8 +184,14 @@ void client_head_answered(struct connections *c, struct call *call) {
   end_head_check(c, call);
 }
 
+/* Returns true if the call may have gone to the leader over another connection than its client's next write.
+ */
+static bool is_forwarded_apart(const struct call *call) {
+  return call->is_forwarded && call->api.forwarding_group != 0;
+}
+
 void call_count_job(struct call *call) {
-  if (call->is_job || call->api.job == NULL) return;
+  if (call->is_job || (call->api.job == NULL && !is_forwarded_apart(call))) return;
   call->is_job = true;
   call->client->jobs_n++;
 }
@@ -193,10 +201,12 @@ static bool marks_pipelined_requests(const struct client *client) {
   return client->is_follower && client->stream->peer_level >= PROTOCOL_PIPELINE_MARKS;
 }
 
-/* Returns true if the call may have gone to the leader over another connection than its client's next write.
- */
-static bool is_forwarded_apart(const struct call *call) {
-  return call->relay != NULL || (call->is_forwarded && call->api.forwarding_group != 0);
+static bool prefers_any_order(const struct http_request *request) {
+  struct slice list, item;
+  for (size_t i = 0; http_request_next_header(request, HTTP_PREFER, &i, &list);)
+    while (header_next_item(&list, &item))
+      if (slice_is_caseless(item, "order=any")) return true;
+  return false;
 }
 
 /* Begins client->request, or defers it. The parser rests while a request is deferred, and keeps its texts. */
@@ -205,13 +215,15 @@ static void take_request(struct connections *c, struct client *client) {
   const struct call *first = client_first_call(client);
   const bool is_write = request->method == HTTP_POST_ || request->method == HTTP_PUT_ ||
                         request->method == HTTP_PATCH_ || request->method == HTTP_DELETE_;
-  const bool is_independent =
+  const bool allows_any_order =
+      is_write && !request->streams && !client->is_follower && prefers_any_order(request);
+  const bool is_unmarked =
       marks_pipelined_requests(client) && http_request_header(request, HTTP_CORACLE_PIPELINED).at == NULL;
+  const bool is_independent = is_unmarked || (allows_any_order && client->any_order_n == client->calls_n);
   /* All unanswered requests are of one kind, and an upgrade begins when there are none. */
   const bool may_begin =
-      first == NULL || (client->unsent_n == 0 && !request->upgrade && !is_forwarded_apart(first) &&
-                        (is_independent || client->jobs_n == 0) && first->is_write == is_write &&
-                        accounts_may_pipeline(c, client));
+      first == NULL || (client->unsent_n == 0 && !request->upgrade && first->is_write == is_write &&
+                        (is_independent || client->jobs_n == 0) && accounts_may_pipeline(c, client));
   if (!list_is_linked(&client->put_off)) client->rank = rank_of(c, client);
   client->deferred = !may_begin || turn_is_spent(c, client);
   if (client->deferred) return;
@@ -223,7 +235,6 @@ static void take_request(struct connections *c, struct client *client) {
 
   struct call *call = call_new(client);
   call->is_pipelined = first != NULL;
-  call->is_independent = is_independent;
   call->request_bytes = request->target.n + 2 * request->body.n;
   call->read_us = client->read_us;
   call->begun_us = timing_now_us(c);
@@ -243,6 +254,10 @@ static void take_request(struct connections *c, struct client *client) {
   const enum api_action action =
       api_request(c->api, c->view, c->replica, request, &arrival, &call->api, call, &call->answer);
   client->is_proven = false;
+  /* Long writes take turns whatever the client prefers: a node runs only a few of them at a time. */
+  call->is_independent = is_independent && !call->api.forwards_alone;
+  call->allows_any_order = allows_any_order && !call->api.forwards_alone;
+  client->any_order_n += call->allows_any_order;
   accounts_begin_call(c, call);
   if (call->api.is_shared) share(client);
   if (call->body_streams || call->api.forwards_alone) client->is_shared = false;
@@ -253,13 +268,14 @@ static void take_request(struct connections *c, struct client *client) {
 
   const bool needs_relay = action == API_FORWARD && (call->body_streams || call->api.forwards_alone);
   const bool goes_apart = needs_relay || (action == API_FORWARD && call->api.forwarding_group != 0);
-  if (goes_apart && !call->body_streams && first != NULL) { /* it must not overtake the earlier writes */
+  const bool would_overtake = goes_apart && !call->body_streams && first != NULL && !call->is_independent;
+  if (would_overtake) {
     client->deferred = true;
     client->is_proven = call->api.is_proven;
     call_free(c, call);
     return;
   }
-  if (needs_relay && relay_begin(c, call, request)) return;
+  if (needs_relay && relay_begin(c, call, request)) return; /* nothing is read behind it */
   /* The leader opens another connection when its last spare one is used, so the request can wait for it. */
   const bool awaits_connection = action == API_FORWARD && c->view->leader != NULL &&
                                  c->view->leader_token == NULL && c->outbox->now_ms < call->api.give_up_ms &&
@@ -281,6 +297,7 @@ static void take_request(struct connections *c, struct client *client) {
       forward_fail(c, call);
       call_done(call);
     }
+    call_count_job(call);
   } else if (action == API_UPGRADE) {
     call_done(call);
     client->last_request = false;
@@ -317,7 +334,8 @@ static void answer_malformed(struct connections *c, struct client *client, const
 
 bool client_has_write_in_doubt(struct client *client) {
   const struct call *first = client_first_call(client);
-  return first != NULL && first->is_write && !first->is_head && !first->api.has_no_effect;
+  if (first == NULL || !first->is_write || first->is_head) return false;
+  return !first->api.has_no_effect || client->calls_n > 1;
 }
 
 void client_evict(struct connections *c, struct client *client, const char *detail) {
@@ -392,7 +410,9 @@ static bool may_take_more(const struct connections *c, const struct client *clie
   if (client->calls_n > 0) {
     /* Nothing is read behind a long request: the next may have a large body too, and one is enough. */
     const struct call *last = CONTAINER_OF(list_last(&client->calls), struct call, link);
-    if (last->api.job != NULL && !marks_pipelined_requests(client)) return false;
+    if (last->api.job != NULL && !last->allows_any_order && !marks_pipelined_requests(client)) return false;
+    /* Another request could take the client out of the queue for memory, and nothing would wake its jobs. */
+    if (client->jobs_n > 0 && list_is_linked(&client->waiting_link)) return false;
     if (last->relay != NULL || client->calls_n >= PIPELINE_MAX) return false;
     if (client->calls_bytes >= PIPELINE_BYTES_MAX) return false;
   }

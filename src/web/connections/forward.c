@@ -154,8 +154,8 @@ bool forward_submit(struct connections *c, struct call *call, const struct http_
   if (f == NULL || f->calls.n >= FORWARDED_MAX) return false;
   struct bytes *out = &f->stream->out;
   const size_t before = out->n;
-  call->api.is_pipelined =
-      f->stream->peer_level >= PROTOCOL_PIPELINE_MARKS && client_first_call(call->client) != call;
+  call->api.is_pipelined = f->stream->peer_level >= PROTOCOL_PIPELINE_MARKS && !call->is_independent &&
+                           client_first_call(call->client) != call;
   api_write_forwarded_request(c->api, c->view, &call->api, request, out);
   const struct slice head = {(const char *)out->data + before, out->n - before - request->body.n};
   if (f->stream->peer_level < PROTOCOL_LONG_FORWARDED_HEADS && !fits_older_leader(head)) {
@@ -447,7 +447,8 @@ static void submit_again(struct connections *c, struct call *call) {
     call_complete(c, call);
     return;
   }
-  if (!is_late && follows_job(call)) { /* this node leads now, and keeps the order of a pipeline */
+  /* If this node leads now, it keeps the order of a pipeline. */
+  if (!is_late && !call->is_independent && follows_job(call)) {
     link_unsent(c, call, c->outbox->now_ms + RESEND_MS);
     return;
   }

@@ -37,8 +37,9 @@ struct call {
   size_t stream_bytes;       /* the part of them that it keeps as long as it follows changes */
   size_t request_bytes;      /* of the copies of its request: in a work, in the log, or at the leader */
   bool is_pipelined;         /* it began behind another one */
-  bool is_job;               /* it began as a job, and counts in client->jobs_n */
-  bool is_independent;       /* it shares its connection, and no call before it is of the same client */
+  bool is_job;               /* it is a job, or was forwarded apart, and counts in client->jobs_n */
+  bool allows_any_order;     /* the client sent Prefer: order=any; it counts in client->any_order_n */
+  bool is_independent;       /* it need not wait for any earlier call of its connection */
   bool is_head;              /* it only checks the rights of a request: api_request_head() */
   bool is_write;
   bool body_streams;            /* the request's body comes piece by piece */
@@ -119,8 +120,9 @@ struct client {
   bool upgraded;               /* it is a replication stream from here on */
   struct list calls;           /* of struct call */
   size_t calls_n;
-  size_t jobs_n;                /* calls that began as jobs */
-  bool has_held_jobs;           /* independent jobs wait until `calls_bytes` has fallen */
+  size_t jobs_n;                /* calls that a later write could overtake */
+  size_t any_order_n;           /* calls that allow any order */
+  bool has_held_jobs;           /* independent jobs wait for memory */
   size_t unsent_n;              /* calls that wait to be sent again: no other request begins before them */
   struct call *receiving;       /* the last call, while its body is streamed; NULL: none */
   size_t progress_bytes;        /* of a request, that have come since `progress_ms` */
@@ -276,7 +278,7 @@ static inline void unlink_if_linked(struct list_link *link) {
 /* connections.c */
 /* Does all that the connection can do now: after an answer, or when output has left. */
 void client_continue(struct connections *, struct client *);
-/* If the call has begun as a job, counts it in client->jobs_n, so that later requests wait for it. */
+/* Counts the call in client->jobs_n if a later write could overtake it, so that such writes wait. */
 void call_count_job(struct call *);
 /* Answers were put out. `idle`: no call is left. */
 void client_answered(struct connections *, struct client *, bool idle);
@@ -289,7 +291,7 @@ uint64_t client_deadline_ms(const struct connections *, enum http_waiting);
 bool client_check_head(struct connections *, struct client *, bool lacks_body, bool closes);
 /* The leader's answer to BODY_ASKS is in the call. */
 void client_head_answered(struct connections *, struct call *);
-/* Returns true if the client's oldest request is a write that may take effect even if it is ended now. */
+/* Returns true if the client has a write under way that may take effect even if it is ended now. */
 bool client_has_write_in_doubt(struct client *);
 /* Closes the client and frees its memory. If it waits for the answer to one request, it gets 503 with that
  * sentence, or 504 for a write that may have taken effect. Only for callers that are not in the middle of any
