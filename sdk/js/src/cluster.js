@@ -40,7 +40,7 @@ function errorOfResponse(response) {
 /** The cluster remembers these refusals for a key. After any other error, an earlier attempt may still take effect.
  *  @param {CoracleError} error @param {Prepared} request */
 const isFinalRefusal = ({ status, code }, { headers }) =>
-  headers.has('idempotency-key') &&
+  headers.has('Idempotency-Key') &&
   (status === 412 || (status === 409 && code !== 'cluster_too_old' && code !== 'write_conflict'));
 
 /** Says what a failed attempt means: whether it may have taken effect, and where to retry it.

@@ -158,14 +158,14 @@ export class Connection {
     // Calls that are under way together have no order anyway.
     let prefer = this.#depth > 1 ? 'order=any' : '';
     for (const [name, value] of headers) {
-      if (name !== 'prefer') head += `${name}: ${value}\r\n`;
+      if (name !== 'Prefer') head += `${name}: ${value}\r\n`;
       else prefer = prefer ? `${value}, ${prefer}` : value;
     }
-    if (prefer) head += `prefer: ${prefer}\r\n`;
-    if (body === undefined) return isWrite ? `${head}content-length: 0\r\n\r\n` : `${head}\r\n`;
+    if (prefer) head += `Prefer: ${prefer}\r\n`;
+    if (body === undefined) return isWrite ? `${head}Content-Length: 0\r\n\r\n` : `${head}\r\n`;
     const { Buffer } = environment;
     const bytes = Buffer.byteLength(body) === body.length ? body : Buffer.from(body).latin1Slice();
-    return `${head}content-length: ${bytes.length}\r\n\r\n${bytes}`;
+    return `${head}Content-Length: ${bytes.length}\r\n\r\n${bytes}`;
   }
 
   /** @param {string} bytes */

@@ -38,8 +38,7 @@ export const fetchTransport = {
     try {
       const response = await fetch(node + path, {
         method,
-        // Wrappers of fetch() look for the usual spelling.
-        headers: Object.fromEntries([...headers].map(([name, value]) => [capitalize(name), value])),
+        headers: Object.fromEntries(headers),
         body,
         // fetch() would drop the token in a redirect. Browsers do not show where a redirect leads.
         redirect: environment.location ? 'follow' : 'manual',
@@ -56,8 +55,6 @@ export const fetchTransport = {
     }
   },
 };
-
-const capitalize = (/** @type {string} */ name) => name.replace(/\b[a-z]/g, (letter) => letter.toUpperCase());
 
 /** Node.js makes an Agent without options when fetch() is first used. @param {any} dispatcher */
 function isDefaultDispatcher(dispatcher) {

@@ -108,8 +108,8 @@ function valueLoss(holder, field, value) {
   if (typeof value === 'number') return Number.isFinite(value) ? undefined : `JSON has no ${value}.`;
   if (typeof value === 'object') return objectLoss(value);
   // An instance's own function is a method, not data.
-  if (typeof value === 'function' && !['Object', 'Array', undefined].includes(holder.constructor?.name)) return undefined;
-  return ['function', 'symbol'].includes(typeof value) ? `JSON has no ${typeof value}.` : undefined;
+  const isMethod = typeof value === 'function' && !['Object', 'Array', undefined].includes(holder.constructor?.name);
+  return ['function', 'symbol'].includes(typeof value) && !isMethod ? `JSON has no ${typeof value}.` : undefined;
 }
 
 /** Throws a TypeError for a value that JSON cannot hold. @param {unknown} whole @returns {string} */

@@ -18,7 +18,7 @@ function nodeUrl(given) {
   } catch {
     // The error below names the remedy.
   }
-  if (url?.username || url?.password) throw new TypeError('The URL of a node cannot hold a password. Use the option token.');
+  if (url?.username || url?.password) throw new TypeError("A node's URL takes no password. Use the option token.");
   if (!url || !/^https?:[^?#]+$/.test(url.href)) {
     throw new TypeError('A node is "HOST:PORT", or a URL that begins with http:// or https:// and has no query.');
   }

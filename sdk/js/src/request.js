@@ -17,7 +17,7 @@ import { environment, newId } from './time.js';
  *  is a body that is sent as it is. With `raw`, the body of a successful response stays text.
  *  @typedef {api.RequestOptions & {lane?: Lane, encoded?: string, raw?: boolean}} Options */
 
-/** The names of `headers` are in lower case. The path and the headers hold nothing that could end a line.
+/** The names of `headers` are spelled like Content-Type. No path or header holds anything that could end a line.
  *  @typedef {object} Prepared
  *  @property {string} method
  *  @property {string} path
@@ -40,9 +40,10 @@ const DOCUMENT_PATH = /^\/v1\/collections\/[^/?]+\/[^/?]+(?:\?|$)/;
 const POST_PATH = /^\/v1\/(?:collections\/[^/?]+|transactions)(?:\?|$)/;
 const UNUSUAL_PATH = /^(?!\/)|[^\w%/?&=:,.~!*'()+-]|\/(?:\.|%2e)/i;
 
+const USUAL_HEADERS = ['Prefer', 'If-Match', 'If-None-Match', 'Idempotency-Key'];
 // The transport sets the former itself. The latter would change how the connection works.
-const IGNORED_HEADERS = ['host', 'content-length', 'connection', 'accept-encoding'];
-const REFUSED_HEADERS = ['transfer-encoding', 'keep-alive', 'upgrade', 'expect'];
+const IGNORED_HEADERS = ['Host', 'Content-Length', 'Connection', 'Accept-Encoding'];
+const REFUSED_HEADERS = ['Transfer-Encoding', 'Keep-Alive', 'Upgrade', 'Expect'];
 
 /** @param {unknown} method */
 function checkedMethod(method) {
@@ -60,14 +61,18 @@ function escapedPath(path) {
   return pathname + search;
 }
 
+/** @param {string} given */
+function headerName(given) {
+  const name = String(given).toLowerCase().replace(/\b[a-z]/g, (letter) => letter.toUpperCase());
+  if (/^[\w!#$%&'*+.^`|~-]+$/.test(given) && !REFUSED_HEADERS.includes(name)) return name;
+  throw new TypeError(`A request cannot have the header ${JSON.stringify(given)}.`);
+}
+
 /** No message quotes a value, which may be a secret. @param {Map<string, string>} headers
  *  @param {string} given @param {unknown} value */
 function addHeader(headers, given, value) {
-  const name = String(given).toLowerCase();
-  if (!/^[\w!#$%&'*+.^`|~-]+$/.test(name) || REFUSED_HEADERS.includes(name)) {
-    throw new TypeError(`A request cannot have the header ${JSON.stringify(given)}.`);
-  }
-  const asksForDefault = (value ?? null) === null && (name === 'idempotency-key' || name === 'content-type');
+  const name = USUAL_HEADERS.includes(given) ? given : headerName(given);
+  const asksForDefault = (value ?? null) === null && (name === 'Idempotency-Key' || name === 'Content-Type');
   if (asksForDefault || IGNORED_HEADERS.includes(name)) return;
   const isText = ['string', 'number', 'bigint', 'boolean'].includes(typeof value) || Array.isArray(value);
   const text = isText ? String(value).trim() : undefined;
@@ -90,7 +95,7 @@ function checkedHeaders(given) {
 /** @param {Prepared} request @returns {Lane} */
 function suggestedLane({ method, path, headers, isWrite }) {
   if (DOCUMENT_PATH.test(path)) return isWrite ? 'write' : 'read';
-  if (method === 'POST' && POST_PATH.test(path) && headers.get('content-type') === 'application/json') return 'write';
+  if (method === 'POST' && POST_PATH.test(path) && headers.get('Content-Type') === 'application/json') return 'write';
   return /^\/v1\/changes|[?&]wait_ms=/.test(path) ? 'poll' : 'slow';
 }
 
@@ -107,9 +112,9 @@ export function prepare(givenMethod, givenPath, options) {
   const body = options.body === undefined ? options.encoded : stringify(options.body);
   if (body !== undefined) {
     if (!isWrite) throw new TypeError(`A ${method} request cannot have a body.`);
-    if (!headers.has('content-type')) headers.set('content-type', 'application/json');
+    if (!headers.has('Content-Type')) headers.set('Content-Type', 'application/json');
   }
-  if (isWrite && retry === 'key' && !headers.has('idempotency-key')) headers.set('idempotency-key', newKey());
+  if (isWrite && retry === 'key' && !headers.has('Idempotency-Key')) headers.set('Idempotency-Key', newKey());
   /** @type {Prepared} */
   const request = { method, path, headers, body, lane: 'slow', isWrite };
   request.lane = chooseLane(request, options);
@@ -133,5 +138,5 @@ export function authorize({ headers }, token) {
   if (!token) return;
   if (typeof token !== 'string') throw new TypeError('The token must be a string, or a function that returns one.');
   if (/[^!-~]/.test(token.trim())) throw new TypeError('The token has a character that no token has.');
-  headers.set('authorization', `Bearer ${token.trim()}`);
+  headers.set('Authorization', `Bearer ${token.trim()}`);
 }

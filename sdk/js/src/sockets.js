@@ -22,7 +22,7 @@ export class Pool {
   constructor(node, lane) {
     this.url = new URL(node);
     this.prefix = this.url.pathname.replace(/\/$/, '');
-    this.afterPath = ` HTTP/1.1\r\nhost: ${this.url.host}\r\nuser-agent: node\r\n`;
+    this.afterPath = ` HTTP/1.1\r\nHost: ${this.url.host}\r\nUser-Agent: node\r\n`;
     this.#isQuick = isQuickLane(lane);
     this.#connectionsMax = this.#isQuick ? PIPELINES_MAX : Infinity;
   }
@@ -62,7 +62,8 @@ export class Pool {
    *  pass on the node's sign, since Keep-Alive is a hop-by-hop header. @param {Received} response its first one */
   learnDepth({ headers }) {
     if (!this.#isQuick) return 1;
-    const depth = Number(/\bpipeline=(\d+)/.exec(headers.get('Keep-Alive') ?? '')?.[1]) || 1;
+    const sign = /keep-alive/i.test(headers.get('Connection') ?? '') && headers.get('Keep-Alive');
+    const depth = Number(/\bpipeline=(\d+)/.exec(sign || '')?.[1]) || 1;
     this.#connectionsMax = depth > 1 ? PIPELINES_MAX : PLAIN_CONNECTIONS_MAX;
     return depth;
   }
