@@ -4,35 +4,69 @@ import { findCurrentNode } from './cluster.js';
 import { encodeFilter, query, searchParameters } from './encode.js';
 import { startTask } from './task.js';
 import { environment, pause } from './time.js';
+import { Watch } from './watch.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
+/** @import { Notice } from './watch.js' */
 
 /** @param {Coracle} db @param {string} collection @param {unknown} filter
  *  @param {Parameters<api.Collection<any>['live']>[1]} show
  *  @param {Parameters<api.Collection<any>['live']>[2]} options */
 export function live(db, collection, filter, show, { fields, q, search, ...options } = {}) {
-  const filters = encodeFilter(filter);
+  const selection = query(searchParameters(q, search), encodeFilter(filter)).slice(1);
+  const filters = selection ? [selection] : [];
   const [documents, revisions] = [new Map(), new Map()];
   const retrySeconds = Math.min(db.retrySeconds, 2); // onError hears soon that the list may be old
   let since = '0';
+
+  /** Returns whether the documents have changed. @param {Notice} notice @param {AbortSignal} signal */
+  async function catchUp({ from, to }, signal) {
+    if (to === since || isEarlier(to, since)) return false;
+    // A node that is cut off reports no changes, and no error either.
+    if (!to) await findCurrentNode(db, collection, { retrySeconds, signal });
+    if (from && isEarlier(since, from)) since = from;
+    const path = `/v1/changes${query({ collection, since, fields, wait_ms: 0 }, filters)}`;
+    const attemptSeconds = db.attemptSeconds + (since === '0' ? 60 : 5);
+    const { body } = await db.request('GET', path, { attemptSeconds, retrySeconds, signal, lane: 'slow' });
+    since = body.position;
+    return applyChanges(body.changes, documents, revisions);
+  }
+
   return startTask(options, async (signal) => {
-    for (let isShown = false, isQuiet = true; ; isShown = true) {
-      // Browsers have six connections to an origin for all tabs, so a hidden page gives its own up.
-      while (environment.document?.hidden && !signal.aborted) await pause(250, signal);
-      // A node that is cut off reports no changes, and no error either.
-      if (isQuiet) await findCurrentNode(db, collection, { retrySeconds, signal });
-      const parameters = query({ collection, since, fields, ...searchParameters(q, search) }, filters);
-      const attemptSeconds = db.attemptSeconds + (since === '0' ? 60 : 5);
-      const path = `/v1/changes${parameters}&wait_ms=${isShown ? 5000 : 0}`;
-      const { body } = await db.request('GET', path, { attemptSeconds, retrySeconds, signal });
-      const hasChanged = applyChanges(body.changes, documents, revisions);
-      since = body.position;
-      isQuiet = body.changes.length === 0;
-      if (!hasChanged && isShown) continue;
-      show([...documents.keys()].sort().map((id) => documents.get(id)), new Map(revisions));
+    /** @type {Watch | undefined} */
+    let watch;
+    try {
+      /** @type {Notice | undefined} */
+      let notice = {};
+      for (let isShown = false; !signal.aborted; isShown = true) {
+        // Browsers have six connections to an origin for all tabs, so a hidden page gives its own up.
+        while (environment.document?.hidden && !signal.aborted) {
+          watch?.close();
+          [watch, notice] = [undefined, {}];
+          await pause(250, signal);
+        }
+        if (notice && ((await catchUp(notice, signal)) || !isShown)) {
+          show([...documents.keys()].sort().map((id) => documents.get(id)), new Map(revisions));
+        }
+        watch ??= new Watch(db, collection, filters);
+        if (isEarlier(since, notice?.to)) {
+          notice = { to: notice?.to }; // this node lags behind the one that has answered the poll
+          await pause(50, signal);
+        } else {
+          notice = await watch.next(5000, signal);
+        }
+      }
+    } finally {
+      watch?.close();
     }
   });
+}
+
+/** A position is CLUSTER-REVISION. Those of different clusters have no order. @param {string} [a] @param {string} [b] */
+function isEarlier(a = '', b = '') {
+  const [[cluster, revision], [otherCluster, otherRevision]] = [a.split('-'), b.split('-')];
+  return cluster === otherCluster && Number(revision) < Number(otherRevision);
 }
 
 /** Returns whether the documents have changed.
@@ -52,21 +86,4 @@ function applyChanges(changes, documents, revisions) {
     }
   }
   return hasChanged;
-}
-
-/** Returns a function that waits until a matching document may have changed, for at most a second. Its first call
- *  returns at once. It hides errors, since its callers look for themselves afterwards.
- *  @param {Coracle} db @param {string} collection @param {object} filter @param {AbortSignal} [signal] */
-export function watch(db, collection, filter, signal) {
-  /** @type {string | undefined} */
-  let since;
-  return async (ms = 1000) => {
-    const parameters = { collection, since, fields: 'id', wait_ms: Math.ceil(Math.min(ms, 1000)) };
-    const path = `/v1/changes${query(parameters, encodeFilter(filter))}`;
-    try {
-      since = (await db.request('GET', path, { retrySeconds: 0, attemptSeconds: 3, signal })).body.position;
-    } catch {
-      await pause(250, signal);
-    }
-  };
 }

@@ -1,39 +1,29 @@
 // Locks follow docs/locks.md, so they work together with other clients.
 
-import { conditionHeaders, query, segment } from './encode.js';
-import { Conflict, Unavailable, isMismatch, revisionOf } from './errors.js';
-import { watch } from './live.js';
-import { newId, pause, stopwatch } from './time.js';
+import { conditionHeaders, encodeFilter, query, segment } from './encode.js';
+import { Conflict, Unavailable, hasCode, isMismatch, revisionOf } from './errors.js';
+import { Lease } from './lease.js';
+import { newId } from './time.js';
+import { Watch } from './watch.js';
 
-/** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
+/** @import { Options } from './cluster.js' */
 
-// These are parts of a lock's time to live.
-export const RENEW_AFTER = 1 / 4;
-const ATTEMPT_FOR = 1 / 5;
-const LOST_AFTER = 4 / 5;
+const FAILOVER_SECONDS = 3; // even the shortest wait has this long to find a node that answers
 
-export class Lock {
-  controller = new AbortController();
-  signal = this.controller.signal;
+export class Lock extends Lease {
   holder = newId();
   test = [{ op: 'test', path: '/holder', value: this.holder }];
   token = 0;
-  /** @type {Conflict | undefined} */
-  loss;
   #db;
   #seconds;
   #path;
   #revision = 0;
-  #age = stopwatch(); // since the take, or the last successful renewal, was sent
-  #isRenewing = false;
-  /** @type {unknown} */
-  #renewalError;
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
-  #timer;
 
   /** @param {Coracle} db @param {string} collection @param {string} name @param {number} seconds */
   constructor(db, collection, name, seconds) {
+    const detail = `The lock "${name}" is no longer held. Another client may have it now.`;
+    super(db, seconds, () => ({ code: 'lock_lost', detail }), (options) => this.#write('PATCH', this.test, options));
     this.#db = db;
     this.#seconds = seconds;
     this.#path = `/v1/collections/${segment(collection)}/${segment(name)}`;
@@ -41,35 +31,26 @@ export class Lock {
     this.name = name;
   }
 
-  /** This reads the clock, since a busy program runs its timers late. */
-  get held() {
-    if (this.#age() >= this.#seconds * 1000 * LOST_AFTER) this.lose(this.#renewalError);
-    return !this.loss;
-  }
-
-  /** Returns false if somebody else has the lock. @param {AbortSignal} [signal] */
-  async take(signal) {
+  /** Returns false if somebody else has the lock.
+   *  @param {AbortSignal} [signal] @param {number} [deadline] in the time of performance.now() */
+  async take(signal, deadline = Infinity) {
     const headers = { 'If-None-Match': '*', 'Idempotency-Key': this.holder };
+    const options = () => ({ ...limitsUntil(deadline, this.#db, this.urgently.attemptSeconds), signal });
     try {
-      const reply = await this.#send('PUT', { body: { holder: this.holder }, headers, signal });
-      this.token = this.#revision = revisionOf(reply);
-      while (this.#age() >= this.#seconds * 1000 * RENEW_AFTER) await this.#renew({ signal });
+      await this.#write('PUT', { holder: this.holder }, { ...options(), headers });
+      this.token = this.#revision;
+      for (let isLate = false; this.isRenewalDue && !isLate; isLate = performance.now() >= deadline) {
+        await this.renew(options());
+      }
     } catch (/** @type {any} */ error) {
       if (isMismatch(error?.code)) return false;
-      if (signal?.aborted) await this.#delete(0); // the request may have arrived
+      // The request may have arrived. A node that has just failed is not waited for again.
+      if (signal?.aborted) await this.#delete(0);
+      else if (error?.outcomeUnknown) this.#delete(0);
       throw error;
     }
-    this.#tick();
-    return true;
-  }
-
-  /** @param {unknown} [cause] */
-  lose(cause) {
-    const detail = `The lock "${this.name}" is no longer held. Another client may have it now.`;
-    this.loss ??= new Conflict({ code: 'lock_lost', detail }, { cause });
-    clearTimeout(this.#timer);
-    this.controller.abort(this.loss);
-    return this.loss;
+    this.keepRenewing();
+    return this.held;
   }
 
   async release() {
@@ -83,70 +64,64 @@ export class Lock {
     // Renewals and transactions change the revision, and their responses may be lost.
     for (let ifRevision = this.#revision || 1; ifRevision; ) {
       try {
-        await this.#send('DELETE', { headers: conditionHeaders({ ifRevision }), retry: 'plain', retrySeconds });
+        const headers = conditionHeaders({ ifRevision });
+        await this.#db.request('DELETE', this.#path, { ...this.urgently, headers, retry: 'plain', retrySeconds });
         return;
       } catch (/** @type {any} */ error) {
-        ifRevision = error.problem?.current?.holder === this.holder ? error.revision : 0;
+        ifRevision = error?.problem?.current?.holder === this.holder ? error.revision : 0;
       }
     }
   }
 
-  /** The timer never waits for a renewal. It runs at least once a second, to notice that the machine has slept. */
-  #tick() {
-    clearTimeout(this.#timer);
-    if (!this.held) return;
-    const renewInMs = this.#seconds * 1000 * RENEW_AFTER - this.#age();
-    const lostInMs = this.#seconds * 1000 * LOST_AFTER - this.#age();
-    this.#timer = setTimeout(() => this.#tick(), Math.min(renewInMs > 0 ? renewInMs : lostInMs, 1000));
-    if (renewInMs <= 0 && !this.#isRenewing) this.#keep();
+  /** @param {string} method @param {unknown} body @param {Options} options */
+  async #write(method, body, options) {
+    const path = this.#path + query({ expires_in: this.#seconds });
+    this.#revision = revisionOf(await this.#db.request(method, path, { ...options, body }));
   }
+}
 
-  /** Each attempt is a request of its own, so that the new time counts from the attempt that has succeeded. */
-  async #keep() {
-    this.#isRenewing = true;
-    try {
-      await this.#renew({ retrySeconds: 0 });
-    } catch (/** @type {any} */ error) {
-      this.#renewalError = error;
-      if (isMismatch(error.code)) this.lose(error);
-      else await pause(Math.min(this.#seconds * 20, 250));
-    }
-    this.#isRenewing = false;
-    this.#tick();
-  }
-
-  /** @param {api.RequestOptions} options */
-  async #renew(options) {
-    const age = stopwatch();
-    this.#revision = revisionOf(await this.#send('PATCH', { body: this.test, retry: 'plain', ...options }));
-    this.#age = age;
-  }
-
-  /** @param {string} method @param {api.RequestOptions} options */
-  #send(method, options) {
-    const path = this.#path + query({ expires_in: options.body && this.#seconds });
-    const attemptSeconds = Math.min(Math.max(this.#seconds, 1) * ATTEMPT_FOR, this.#db.attemptSeconds);
-    return this.#db.request(method, path, { ...options, attemptSeconds });
-  }
+/** Returns the options of a request that should end near the deadline, and still get past a node that hangs.
+ *  @param {number} deadline @param {Coracle} db @param {number} attemptSeconds */
+function limitsUntil(deadline, db, attemptSeconds) {
+  const left = Math.max((deadline - performance.now()) / 1000, FAILOVER_SECONDS);
+  return { retrySeconds: Math.min(left, db.retrySeconds), attemptSeconds: Math.min(left / 2, attemptSeconds) };
 }
 
 /** @param {Coracle} db @param {string} name @param {number} seconds @param {number} waitSeconds
  *  @param {AbortSignal} [signal] */
 export async function waitForLock(db, name, seconds, waitSeconds, signal) {
   const deadline = performance.now() + waitSeconds * 1000;
-  const changed = watch(db, 'locks', { id: String(name) }, signal);
-  for (let isFirst = true; ; isFirst = false) {
-    try {
-      // A take that fails is still a write, so a client that waits reads first.
-      if (isFirst || !(await db.collection('locks').get(name, { signal }))) {
-        const lock = new Lock(db, 'locks', name, seconds);
-        if (await lock.take(signal)) return lock;
+  const path = `/v1/collections/locks/${segment(name)}`;
+  /** @type {Watch | undefined} */
+  let watch;
+  try {
+    for (;;) {
+      try {
+        // A take that fails is still a write, so a client that waits reads first.
+        if (!watch || (await isMissing(db, path, { ...limitsUntil(deadline, db, db.attemptSeconds), signal }))) {
+          const lock = new Lock(db, 'locks', name, seconds);
+          if (await lock.take(signal, deadline)) return lock;
+        }
+      } catch (error) {
+        if (!(error instanceof Unavailable) || performance.now() >= deadline) throw error;
       }
-    } catch (error) {
-      if (!(error instanceof Unavailable) || performance.now() >= deadline) throw error;
+      const leftMs = deadline - performance.now();
+      if (leftMs <= 0) throw new Conflict({ code: 'lock_held', detail: `Another client holds the lock "${name}".` });
+      watch ??= new Watch(db, 'locks', encodeFilter({ id: String(name) }), String(name));
+      await watch.next(Math.min(leftMs, 1000), signal);
     }
-    const leftMs = deadline - performance.now();
-    if (leftMs <= 0) throw new Conflict({ code: 'lock_held', detail: `Another client holds the lock "${name}".` });
-    await changed(leftMs);
+  } finally {
+    watch?.close();
+  }
+}
+
+/** @param {Coracle} db @param {string} path @param {Options} options */
+async function isMissing(db, path, options) {
+  try {
+    await db.request('GET', path, options);
+    return false;
+  } catch (error) {
+    if (hasCode(error, 'document_not_found')) return true;
+    throw error;
   }
 }

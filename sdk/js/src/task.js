@@ -6,8 +6,9 @@ import { forwardAbort, pause } from './time.js';
 /** @import * as api from '../coracle.js' */
 
 /** Repeats `step` until it is stopped. Only a malformed request ends it, since no retry would help.
- *  @param {api.TaskOptions} options @param {(signal: AbortSignal) => Promise<void>} step @returns {api.Task} */
-export function startTask({ signal: given, onError = console.error }, step) {
+ *  @param {api.TaskOptions} options @param {(signal: AbortSignal) => Promise<unknown>} step
+ *  @param {() => Promise<void>} [close] Runs after the last step. @returns {api.Task} */
+export function startTask({ signal: given, onError = console.error }, step, close) {
   const controller = new AbortController();
   const { signal } = controller;
   const run = async () => {
@@ -23,7 +24,7 @@ export function startTask({ signal: given, onError = console.error }, step) {
     }
   };
   const unlink = forwardAbort(given, controller);
-  const done = run().finally(unlink);
+  const done = run().finally(unlink).finally(close);
   const stop = () => {
     controller.abort();
     return done;

@@ -1,0 +1,170 @@
+// One long poll tells all live lists, workers and waiting locks of a client when to look again.
+//
+// The poll carries only ids. Each reader fetches what it needs by itself, so readers may have different filters, and
+// one reader's errors stay its own.
+
+import { findCurrentNode } from './cluster.js';
+import { query } from './encode.js';
+import { pause } from './time.js';
+
+/** @import { Coracle } from './client.js' */
+
+/** Something may have changed up to the position `to`, but nothing did until `from`. Without `to`, the poll has failed.
+ *  @typedef {{from?: string, to?: string}} Notice */
+
+const POLL_SECONDS = 5;
+const POLL_COLLECTIONS_MAX = 48; // so that the longest names fit into a URL
+
+/** @type {WeakMap<Coracle, Poll[]>} */
+const pollsOfClient = new WeakMap();
+
+/** Follows one collection until it is closed. Its first notice says that it has begun. */
+export class Watch {
+  /** @type {Notice | undefined} */
+  #notice;
+  /** Is set while next() waits. @type {(() => void) | undefined} */
+  wake;
+  #poll;
+
+  /** Make a watch only after a request for the collection has succeeded, since a bad one makes the shared poll fail.
+   *  @param {Coracle} db @param {string} collection
+   *  @param {string[]} filters The reader's query parameters. They apply while no other reader needs more.
+   *  @param {string} [id] The only document of interest. */
+  constructor(db, collection, filters, id) {
+    this.collection = String(collection);
+    this.filters = filters;
+    this.id = id;
+    const polls = pollsOfClient.get(db) ?? [];
+    pollsOfClient.set(db, polls);
+    let poll = polls.find((each) => each.has(this.collection)) ?? polls.find((each) => each.hasRoom());
+    if (!poll) polls.push((poll = new Poll(db)));
+    this.#poll = poll;
+    poll.add(this);
+  }
+
+  /** Returns the notice of all changes since the last call, or nothing if there is none in time.
+   *  @param {number} ms @param {AbortSignal} [signal] */
+  async next(ms, signal) {
+    if (!this.#notice && !signal?.aborted) {
+      await new Promise((resolve) => {
+        const wake = () => {
+          clearTimeout(timer);
+          signal?.removeEventListener('abort', wake);
+          this.wake = undefined;
+          resolve(undefined);
+        };
+        const timer = setTimeout(wake, ms);
+        signal?.addEventListener('abort', wake);
+        this.wake = wake;
+        this.#poll.run();
+      });
+    }
+    const notice = this.#notice;
+    this.#notice = undefined;
+    return notice;
+  }
+
+  /** @param {Notice} notice */
+  notify({ from, to }) {
+    this.#notice = { from: this.#notice ? this.#notice.from : from, to };
+    this.wake?.();
+  }
+
+  close() {
+    this.#poll.remove(this);
+  }
+}
+
+class Poll {
+  #db;
+  /** @type {Map<string, Set<Watch>>} */
+  #watches = new Map();
+  /** @type {string | undefined} */
+  #position;
+  /** @type {{collections: string[], filters: string[], controller: AbortController} | undefined} */
+  #request;
+  #isRunning = false;
+
+  /** @param {Coracle} db */
+  constructor(db) {
+    this.#db = db;
+  }
+
+  /** @param {string} collection */
+  has(collection) {
+    return this.#watches.has(collection);
+  }
+
+  hasRoom() {
+    return this.#watches.size < POLL_COLLECTIONS_MAX;
+  }
+
+  /** @param {Watch} watch */
+  add(watch) {
+    this.#watches.set(watch.collection, (this.#watches.get(watch.collection) ?? new Set()).add(watch));
+    if (this.#position) watch.notify({ to: this.#position });
+    if (!this.#request) return;
+    const { collections, filters, controller } = this.#request;
+    const isCovered = collections.includes(watch.collection) && ['', `${watch.filters}`].includes(`${filters}`);
+    if (!isCovered) controller.abort();
+  }
+
+  /** @param {Watch} watch */
+  remove(watch) {
+    const watches = this.#watches.get(watch.collection);
+    if (watches?.delete(watch) && watches.size === 0) this.#watches.delete(watch.collection);
+    if (this.#watches.size > 0) return;
+    this.#request?.controller.abort();
+    this.#position = undefined;
+  }
+
+  #all() {
+    return [...this.#watches.values()].flatMap((watches) => [...watches]);
+  }
+
+  /** Polls for as long as a reader waits. */
+  async run() {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    for (let isQuiet = false, all; (all = this.#all()).some(({ wake }) => wake); ) {
+      const collections = [...this.#watches.keys()];
+      const isUniform = collections.length === 1 && all.every(({ filters }) => `${filters}` === `${all[0].filters}`);
+      const controller = new AbortController();
+      this.#request = { collections, filters: isUniform ? all[0].filters : [], controller };
+      try {
+        isQuiet = await this.#ask(collections, this.#request.filters, isQuiet, controller.signal);
+      } catch {
+        // Each reader now looks for itself, and so learns whether the error concerns it.
+        await pause(250, controller.signal);
+        if (controller.signal.aborted) continue;
+        this.#position = undefined;
+        for (const watch of this.#all()) watch.notify({});
+      }
+    }
+    this.#request = undefined;
+    this.#isRunning = false;
+  }
+
+  /** Returns whether the node has kept quiet for the whole time.
+   *  @param {string[]} collections @param {string[]} filters @param {boolean} wasQuiet @param {AbortSignal} signal */
+  async #ask(collections, filters, wasQuiet, signal) {
+    const from = this.#position;
+    // A node that is cut off reports no changes, and no error either.
+    if (wasQuiet) await findCurrentNode(this.#db, collections[0], { retrySeconds: 0, signal });
+    const parameters = { collection: collections, since: from, fields: 'id', wait_ms: from ? POLL_SECONDS * 1000 : 0 };
+    const options = { attemptSeconds: this.#db.attemptSeconds + POLL_SECONDS, retrySeconds: 0, signal };
+    const { body } = await this.#db.request('GET', `/v1/changes${query(parameters, filters)}`, options);
+    signal.throwIfAborted();
+    const notice = { from, to: body.position };
+    this.#position = body.position;
+    /** @type {Map<string, Set<string | undefined>>} */
+    const changed = new Map();
+    for (const { collection, id } of body.changes) changed.set(collection, (changed.get(collection) ?? new Set()).add(id));
+    const concernsAll = !from || body.changes.some((/** @type {any} */ { reset }) => reset);
+    for (const watch of this.#all()) {
+      const ids = changed.get(watch.collection); // a dropped collection has no id
+      if (concernsAll || (ids && (!watch.id || ids.has(watch.id) || ids.has(undefined)))) watch.notify(notice);
+    }
+    return Boolean(from) && body.changes.length === 0;
+  }
+}
