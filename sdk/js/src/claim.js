@@ -4,11 +4,12 @@ import { MINIMAL } from './cluster.js';
 import { conditionHeaders, segment } from './encode.js';
 import { Conflict, hasCode, isMismatch, revisionOf } from './errors.js';
 import { jobLost } from './job.js';
+import { FUNCTION, check } from './options.js';
 import { Transaction } from './transaction.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
-/** @import { Options } from './cluster.js' */
+/** @import { Options } from './request.js' */
 /** @import { Collection } from './collection.js' */
 
 const WRITE_ATTEMPTS_MAX = 100;
@@ -36,6 +37,7 @@ export class Claim {
 
   /** Deletes the job, in one transaction with the writes of `build`. @type {api.Job<unknown>['finish']} */
   async finish(build) {
+    if (build) check('The argument of finish()', FUNCTION, build);
     const tx = new Transaction();
     let expected = this.#revision;
     tx.finishJob(this.#jobs.name, this.job.id, expected);

@@ -4,7 +4,7 @@ import { Conflict, hasCode, isMismatch } from './errors.js';
 import { pause, stopwatch } from './time.js';
 
 /** @import * as api from '../coracle.js' */
-/** @import { Options } from './cluster.js' */
+/** @import { Options } from './request.js' */
 
 // These are parts of the time to live.
 export const RENEW_AFTER = 1 / 4;

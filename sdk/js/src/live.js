@@ -2,6 +2,7 @@
 
 import { findCurrentNode } from './cluster.js';
 import { encodeFilter, query, searchParameters } from './encode.js';
+import { FIELDS, FUNCTION, SEARCH, check, checkOptions, optionsOf } from './options.js';
 import { startTask } from './task.js';
 import { environment, pause } from './time.js';
 import { Watch } from './watch.js';
@@ -10,10 +11,14 @@ import { Watch } from './watch.js';
 /** @import { Coracle } from './client.js' */
 /** @import { Notice } from './watch.js' */
 
+const LIVE_OPTIONS = optionsOf('live()', { ...SEARCH, fields: FIELDS, onError: FUNCTION });
+
 /** @param {Coracle} db @param {string} collection @param {unknown} filter
  *  @param {Parameters<api.Collection<any>['live']>[1]} show
  *  @param {Parameters<api.Collection<any>['live']>[2]} options */
-export function live(db, collection, filter, show, { fields, q, search, ...options } = {}) {
+export function live(db, collection, filter, show, options) {
+  check('The second argument of live()', FUNCTION, show);
+  const { fields, q, search, onError, signal: stop } = checkOptions(LIVE_OPTIONS, options);
   const selection = query(searchParameters(q, search), encodeFilter(filter)).slice(1);
   const filters = selection ? [selection] : [];
   const [documents, revisions] = [new Map(), new Map()];
@@ -33,7 +38,7 @@ export function live(db, collection, filter, show, { fields, q, search, ...optio
     return applyChanges(body.changes, documents, revisions);
   }
 
-  return startTask(options, async (signal) => {
+  return startTask({ onError, signal: stop }, async (signal) => {
     /** @type {Watch | undefined} */
     let watch;
     try {
@@ -63,7 +68,8 @@ export function live(db, collection, filter, show, { fields, q, search, ...optio
   });
 }
 
-/** A position is CLUSTER-REVISION. Those of different clusters have no order. @param {string} [a] @param {string} [b] */
+/** A position is CLUSTER-REVISION. Those of different clusters have no order.
+ *  @param {string} [a] @param {string} [b] */
 function isEarlier(a = '', b = '') {
   const [[cluster, revision], [otherCluster, otherRevision]] = [a.split('-'), b.split('-')];
   return cluster === otherCluster && Number(revision) < Number(otherRevision);

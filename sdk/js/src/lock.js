@@ -3,13 +3,21 @@
 import { conditionHeaders, encodeFilter, query, segment } from './encode.js';
 import { Conflict, Unavailable, hasCode, isMismatch, revisionOf } from './errors.js';
 import { Lease } from './lease.js';
-import { newId } from './time.js';
+import { FUNCTION, ID, NUMBER, POSITIVE, SECONDS, check, checkOptions, optionsOf } from './options.js';
+import { forwardAbort, newId } from './time.js';
 import { Watch } from './watch.js';
 
+/** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
-/** @import { Options } from './cluster.js' */
+/** @import { Options } from './request.js' */
 
 const FAILOVER_SECONDS = 3; // even the shortest wait has this long to find a node that answers
+
+const LOCK_OPTIONS = optionsOf('lock()', {
+  seconds: POSITIVE,
+  // The time until a deadline is negative once that has passed.
+  waitSeconds: { ...SECONDS, test: (value) => SECONDS.test(value) || NUMBER.test(value) },
+});
 
 export class Lock extends Lease {
   holder = newId();
@@ -85,6 +93,24 @@ export class Lock extends Lease {
 function limitsUntil(deadline, db, attemptSeconds) {
   const left = Math.max((deadline - performance.now()) / 1000, FAILOVER_SECONDS);
   return { retrySeconds: Math.min(left, db.retrySeconds), attemptSeconds: Math.min(left / 2, attemptSeconds) };
+}
+
+/** @template R
+ *  @param {Coracle} db @param {string} name @param {api.LockOptions} options @param {(lock: Lock) => R} work */
+export async function withLock(db, name, options, work) {
+  check('The name of a lock', ID, name);
+  const { seconds = 30, waitSeconds = Infinity, signal } = checkOptions(LOCK_OPTIONS, options);
+  check('The third argument of lock()', FUNCTION, work);
+  const lock = await waitForLock(db, name, Number(seconds), Number(waitSeconds), signal);
+  const unlink = forwardAbort(signal, lock.controller);
+  try {
+    const result = await work(lock);
+    if (!lock.held) throw lock.loss;
+    return result;
+  } finally {
+    unlink();
+    await lock.release();
+  }
 }
 
 /** @param {Coracle} db @param {string} name @param {number} seconds @param {number} waitSeconds

@@ -3,11 +3,21 @@
 import { segment } from './encode.js';
 import { hasCode, isMismatch } from './errors.js';
 import { newJob } from './job.js';
+import { FUNCTION, POSITIVE, check, checkOptions, optionsOf } from './options.js';
 import { startTask } from './task.js';
 import { QueueWorker } from './worker.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
+
+const RETRY_OPTIONS = optionsOf('retry()', {}, 'It only takes the id of a job that has failed.');
+const RETRY_ALL_OPTIONS = optionsOf('retryAll()', {}, 'It retries all failed jobs. Use retry(id) for some of them.');
+const WORK_OPTIONS = optionsOf('work()', {
+  tries: { ...POSITIVE, test: (value) => value === Infinity || POSITIVE.test(value) },
+  seconds: POSITIVE,
+  concurrency: POSITIVE,
+  onError: FUNCTION,
+});
 
 export class Queue {
   #db;
@@ -19,12 +29,13 @@ export class Queue {
   }
 
   /** @type {api.Queue<any>['push']} */
-  async push(data, options = {}) {
-    return (await this.jobs.add(newJob(data, options), { signal: options.signal })).id;
+  async push(data, options) {
+    return (await this.jobs.add(newJob(data, options), { signal: options?.signal })).id;
   }
 
   /** @type {api.Queue<any>['retry']} */
-  async retry(id, { signal } = {}) {
+  async retry(id, options) {
+    const { signal } = checkOptions(RETRY_OPTIONS, options);
     try {
       await this.#db.request('PATCH', `${this.jobs.path}/${segment(id)}`, { body: retryPatch(), signal });
       return true;
@@ -35,14 +46,19 @@ export class Queue {
   }
 
   /** @type {api.Queue<any>['retryAll']} */
-  async retryAll({ signal } = {}) {
+  async retryAll(options) {
+    const { signal } = checkOptions(RETRY_ALL_OPTIONS, options);
     const failed = { state: 'failed', due: { exists: true }, tries: { exists: true } };
     return this.jobs.patchAll(failed, retryPatch(), { signal });
   }
 
   /** @type {api.Queue<any>['work']} */
-  work(handler, { tries = 5, seconds = 30, concurrency = 1, onError = console.error, signal } = {}) {
-    const worker = new QueueWorker(this.#db, this.jobs, handler, { tries, seconds, concurrency, onError });
+  work(handler, options) {
+    check('The handler of work()', FUNCTION, handler);
+    const given = checkOptions(WORK_OPTIONS, options);
+    const { tries = 5, seconds = 30, concurrency = 1, onError = console.error, signal } = given;
+    const numbers = { tries: Number(tries), seconds: Number(seconds), concurrency: Number(concurrency) };
+    const worker = new QueueWorker(this.#db, this.jobs, handler, { ...numbers, onError });
     return startTask({ onError, signal }, (stop) => worker.step(stop), () => worker.close());
   }
 }

@@ -5,7 +5,7 @@
 
 import { findCurrentNode } from './cluster.js';
 import { query } from './encode.js';
-import { pause } from './time.js';
+import { onAbort, pause } from './time.js';
 
 /** @import { Coracle } from './client.js' */
 
@@ -49,12 +49,12 @@ export class Watch {
       await new Promise((resolve) => {
         const wake = () => {
           clearTimeout(timer);
-          signal?.removeEventListener('abort', wake);
+          unlink?.();
           this.wake = undefined;
           resolve(undefined);
         };
         const timer = setTimeout(wake, ms);
-        signal?.addEventListener('abort', wake);
+        const unlink = signal && onAbort(signal, wake);
         this.wake = wake;
         this.#poll.run();
       });
@@ -159,7 +159,9 @@ class Poll {
     this.#position = body.position;
     /** @type {Map<string, Set<string | undefined>>} */
     const changed = new Map();
-    for (const { collection, id } of body.changes) changed.set(collection, (changed.get(collection) ?? new Set()).add(id));
+    for (const { collection, id } of body.changes) {
+      changed.set(collection, (changed.get(collection) ?? new Set()).add(id));
+    }
     const concernsAll = !from || body.changes.some((/** @type {any} */ { reset }) => reset);
     for (const watch of this.#all()) {
       const ids = changed.get(watch.collection); // a dropped collection has no id

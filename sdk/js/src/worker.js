@@ -65,7 +65,8 @@ export class QueueWorker {
       await this.#prepare(stop);
       if (stop.aborted) return;
       // All claims end before the next look, which would take their jobs for abandoned.
-      const claims = await Promise.allSettled(Array.from({ length: Math.min(free, this.#claimsAtOnce) }, this.#startJob));
+      const length = Math.min(free, this.#claimsAtOnce);
+      const claims = await Promise.allSettled(Array.from({ length }, () => this.#startJob()));
       const found = claims.filter((claim) => claim.status === 'fulfilled' && claim.value).length;
       this.#claimsAtOnce = found === claims.length ? Math.min(2 * this.#claimsAtOnce, 64) : 1;
       for (const claim of claims) if (claim.status === 'rejected') throw claim.reason;
@@ -116,12 +117,9 @@ export class QueueWorker {
   }
 
   /** Returns whether there was a job. */
-  #startJob = async () => {
+  async #startJob() {
     let hasTurn = !isSuspectsTurnTaken;
     isSuspectsTurnTaken = true;
-    const endTurn = () => {
-      if (hasTurn) isSuspectsTurnTaken = hasTurn = false;
-    };
     try {
       const claimed = await this.#claim(hasTurn);
       if (!claimed) return false;
@@ -146,9 +144,9 @@ export class QueueWorker {
       await this.#setAside(error.problem.id, error);
       return true;
     } finally {
-      endTurn();
+      if (hasTurn) isSuspectsTurnTaken = false;
     }
-  };
+  }
 
   /** A collection of the queue's name may have documents that are no jobs. */
   #claimable() {
@@ -204,7 +202,7 @@ export class QueueWorker {
     const claim = new Claim(this.#db, this.#jobs, stored.document, stored.revision);
     try {
       // A unique index may allow the job later, when another one has ended.
-      if (hasCode(error, 'not_unique')) return await claim.giveUp({ state: 'ready', due: Date.now() + 1000 });
+      if (error.code === 'not_unique') return await claim.giveUp({ state: 'ready', due: Date.now() + 1000 });
       await claim.giveUp({ state: 'failed' }, `It cannot be claimed. ${error.message}`);
     } catch (failure) {
       if (!concernsOneJob(failure)) throw failure;

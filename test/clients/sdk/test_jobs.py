@@ -286,7 +286,8 @@ def test_a_bad_list_does_not_stop_the_others(connect, make_cluster):
         wait_until("the rights change", lambda: node.request("PUT", "/v1/tokens/anyone", body, admin).status == 200)
 
     body = '{"name":"admin","may":"manage"}'
-    admin = {"Authorization": "Bearer " + wait_until("a token", lambda: node.request("POST", "/v1/tokens", body).json()["token"])}
+    token = wait_until("a token", lambda: node.request("POST", "/v1/tokens", body).json()["token"])
+    admin = {"Authorization": f"Bearer {token}"}
     allow("good", "revoked")
     client, seen = connect([node]), {}
 
@@ -298,12 +299,43 @@ def test_a_bad_list_does_not_stop_the_others(connect, make_cluster):
 
     for name in ("good", "revoked", "secret"):
         client.begin("follow", name, name, {})
-    client.begin("follow", "malformed", "good", {"a..": {"exists": True}, "b": {"lt": True}})
+    client.begin("follow", "malformed", "good", {"a": {"greater": 1}})
     wait_for(good=0, revoked=0, secret="token_needed", malformed="invalid_parameter")
     allow("good")
     for count, id in enumerate("ab", 1):
         node.request("PUT", document_path("good", id), "{}", admin)
         wait_for(good=count, revoked="token_needed")
+
+
+# ---- Arguments
+
+
+def test_wrong_arguments_are_refused_before_anything_is_sent(connect, proxy, name):
+    nan, date, promise = {"$nan": True}, {"$date": "2026-06-01"}, {"$promise": 1}
+    no_counts = (0, -1, 1.5, True, None, nan, date, "soon")
+    calls = [
+        *(("name", "lock", [wrong], {}) for wrong in (None, "", 1.5, ["a"])),
+        *(("seconds", command, [name], {"seconds": wrong}) for command in ("lock", "work") for wrong in no_counts),
+        *(("wait", "lock", [name], {"wait_seconds": wrong}) for wrong in (True, nan, date, "soon")),
+        *(("tries", "work", [name], {"tries": wrong}) for wrong in no_counts),
+        *(("concurrency", "serve", [name], {"concurrency": wrong}) for wrong in no_counts),
+        *(("delay", "push", [name, 1], {"delay_seconds": wrong}) for wrong in (True, nan, date, "soon")),
+        *(("id", "push", [name, 1], {"id": wrong}) for wrong in ("", 1.5, True)),
+        *(("JSON", "push", [name, wrong], {}) for wrong in (nan, promise)),
+        ("delay", "transaction", [[["push", name, 1, {"delay_seconds": date}]]], {}),
+        ("delay", "push", [name, 1], {"delay": 60}),
+        ("timeout", "lock", [name], {"timeout": 1}),
+        ("retries", "work", [name], {"retries": 1}),
+        ("id", "queue", [name, "retry", None], {}),
+        ("retry", "queue", [name, "retry_all", {"data": 1}], {}),
+        ("filter", "live", [name, None], {}),
+    ]
+    client = connect([proxy], retry_seconds=0, attempt_seconds=1)
+    proxy.once(".", "keep")
+    for word, command, values, options in calls:
+        error = client.begin(command, *values, **options).error()
+        assert error["error"] == "misuse" and word in error["message"], (command, values, options, error)
+    assert proxy.rules.pop(), "a request was sent"
 
 
 # ---- Released workers
@@ -314,16 +346,13 @@ def test_released_and_new_workers_share_a_queue(connect, cluster, language, name
     node, old_tree, count = cluster.leader, Path(os.environ["CORACLE_OLD_TREE"]), 30
     job = b'{"id":"%02d","data":%d,"state":"ready","due":1000000000000,"tries":0}\n'
     import_lines(node, name, b"".join(job % (n, n) for n in range(count)))
-    workers = [connect()]
+    workers, dying = [connect()], [connect()]
     monkeypatch.setattr(conftest, "ROOT", old_tree)
-    for command in (["node", "driver.js"], [sys.executable, "driver.py"]):
-        monkeypatch.setitem(conftest.DRIVERS, language, [command[0], old_tree / "test/clients/sdk" / command[1]])
+    for program, driver in (("node", "driver.js"), (sys.executable, "driver.py")):
+        monkeypatch.setitem(conftest.DRIVERS, language, [program, old_tree / "test/clients/sdk" / driver])
         workers.append(connect())
-
-    # A new and a released worker die in a job.
-    dying = [connect()]
-    monkeypatch.undo()
     dying.append(connect())
+
     for worker in dying:
         worker.begin("work", name, seconds=1).event()
         worker.process.kill()
