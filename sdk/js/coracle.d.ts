@@ -8,6 +8,7 @@ export class Coracle {
   /** A field of the type `Date` is written as a Date or a string, and read as a string. */
   collection<T extends object = Untyped>(name: IfDated<T, string>): DatedCollection<T>;
   collection<T extends object = Untyped>(name: string): Collection<T>;
+  queue<Data = any>(name: IfDated<Data, string>): Queue<Dates<Data, Date | string>, Dates<Data, string>>;
   queue<Data = any>(name: string): Queue<Data>;
   /** Sends the writes that `build` has collected, all or none, and returns the result of `build`. */
   transaction<R>(build: (tx: Transaction) => R, options?: Abortable): Promise<Awaited<R>>;
@@ -343,7 +344,7 @@ export interface TaskOptions extends Abortable {
 export interface Task {
   /** Resolves when the task has stopped. Rejects if the cluster finds its requests malformed. */
   done: Promise<void>;
-  /** A worker ends its current job first. */
+  /** A worker ends its current jobs first. */
   stop(): Promise<void>;
 }
 
@@ -383,13 +384,18 @@ export interface Lock {
 
 // ---- Queues ----
 
-export interface Queue<Data> {
+/** A job's data is pushed as `Data`, and read as `Read`. */
+export interface Queue<Data, Read = Data> {
   /** The jobs that are not finished. */
-  readonly jobs: Collection<StoredJob<Data>>;
+  readonly jobs: Collection<StoredJob<Data>, StoredJob<Read>>;
   /** Returns the job's id. */
   push(data: Data, options?: PushOptions & Abortable): Promise<string>;
-  /** Starts a worker, which runs one job at a time. A job is finished when `handler` returns, and fails if it throws. */
-  work(handler: Handler<Data>, options?: WorkOptions): Task;
+  /** Makes a failed job ready again, with all its tries. Returns false if no job with this id has failed. */
+  retry(id: Id, options?: Abortable): Promise<boolean>;
+  /** Retries all failed jobs, and returns their number. */
+  retryAll(options?: Abortable): Promise<number>;
+  /** Starts a worker. A job is finished when `handler` returns, and fails if it throws. */
+  work(handler: Handler<Read>, options?: WorkOptions): Task;
 }
 
 export type Handler<Data> = (data: Data, job: Job<Data>) => unknown;
@@ -403,6 +409,8 @@ export interface PushOptions {
 export interface WorkOptions extends Abortable {
   /** How often a job is tried. The default is 5. */
   tries?: number;
+  /** How many jobs run at once. The default is 1. */
+  concurrency?: number;
   /** A worker counts as dead when it was silent for so long. The default is 30. */
   seconds?: number;
   /** Gets the errors of jobs, and of the worker itself. The default is `console.error`. */

@@ -2,14 +2,13 @@
 
 import { Cluster } from './cluster.js';
 import { Collection } from './collection.js';
-import { waitForLock } from './lock.js';
+import { withLock } from './lock.js';
 import { ANY, FUNCTION, check, checkOptions, optionsOf, refused } from './options.js';
 import { Queue } from './queue.js';
-import { forwardAbort } from './time.js';
 import { Transaction } from './transaction.js';
 
 /** @import * as api from '../coracle.js' */
-/** @import { Options } from './cluster.js' */
+/** @import { Options } from './request.js' */
 /** @import { Lock } from './lock.js' */
 
 // Cluster checks the values of these options.
@@ -60,16 +59,7 @@ export class Coracle extends Cluster {
   }
 
   /** @template R @param {string} name @param {api.LockOptions} options @param {(lock: Lock) => R} work */
-  async lock(name, { seconds = 30, waitSeconds = Infinity, signal }, work) {
-    const lock = await waitForLock(this, name, seconds, waitSeconds, signal);
-    const unlink = forwardAbort(signal, lock.controller);
-    try {
-      const result = await work(lock);
-      if (!lock.held) throw lock.loss;
-      return result;
-    } finally {
-      unlink();
-      await lock.release();
-    }
+  lock(name, options, work) {
+    return withLock(this, name, options, work);
   }
 }

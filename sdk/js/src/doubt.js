@@ -4,7 +4,7 @@ import { CoracleError, Unavailable } from './errors.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
-/** @import { Options } from './cluster.js' */
+/** @import { Options } from './request.js' */
 
 /** @param {string} detail @param {unknown} [cause] */
 export const unknownOutcome = (detail, cause) =>

@@ -4,7 +4,7 @@ import { MINIMAL } from './cluster.js';
 import { hasDottedName, rejectPathsInDocument } from './dotted.js';
 import { copyAsJson, documentOf, encodePatch, segment, writeParameters } from './encode.js';
 import { Conflict, hasCode, isMismatch } from './errors.js';
-import { newJob } from './job.js';
+import { jobLost, newJob } from './job.js';
 import { ID, WRITE, check, checkOptions, isOn, optionsOf } from './options.js';
 import { newId } from './time.js';
 
@@ -72,9 +72,13 @@ export class Transaction {
 
   /** @param {string} queue @param {string} id @param {number} revision */
   finishJob(queue, id, revision) {
-    const detail = `The job "${id}" was put back or changed, so this worker cannot finish it.`;
-    this.#errors.set(this.#operations.length, () => new Conflict({ code: 'job_lost', detail }));
+    this.#errors.set(this.#operations.length, () => new Conflict(jobLost(id)));
     this.delete(queue, id, { ifRevision: revision });
+  }
+
+  /** Prepares another commit, after the job has changed. Its finish is the first operation. @param {number} revision */
+  expectJobRevision(revision) {
+    this.#operations[0] = { ...this.#operations[0], if_match: `"${revision}"` };
   }
 
   /** @param {keyof typeof OPERATIONS} method @param {string | {name: string}} collection @param {string} idPath

@@ -46,6 +46,7 @@ const hear = async () => JSON.parse((await lines.next()).value ?? process.exit()
 let db, lock, job;
 const warnings = [];
 console.warn = (text) => warnings.push(text);
+const runningJobs = new Map();
 
 const COMMANDS = {
   connect(nodes, options) {
@@ -90,6 +91,21 @@ const COMMANDS = {
     };
     const worker = db.queue(name).work(handle, { ...options, onError() {} });
     return worker.done;
+  },
+  queue: (name, method, ...rest) => db.queue(name)[camelCase(method)](...rest),
+  // The next commands start and end work in the background.
+  serve(name, options) {
+    const handle = (data, { tries }) =>
+      new Promise((resolve) => {
+        runningJobs.set(data, resolve);
+        say({ job: data, tries });
+      });
+    db.queue(name).work(handle, { ...options, onError() {} });
+  },
+  release: (data) => runningJobs.get(data)(),
+  follow(key, name, filter) {
+    const onError = ({ code }) => say({ list: key, failed: code });
+    db.collection(name).live(filter, (shown) => say({ list: key, shown }), { onError }).done.catch(onError);
   },
 };
 

@@ -52,12 +52,16 @@ def test_add_all_and_changes_outlive_the_leader(connect, make_cluster, name):
     writer, reader = connect([leader, *followers]), connect([leader, *followers])
     reader.begin("changes", name, {}, fields="id").event()
     writer.begin("collection", name, "add_all", [{"n": n} for n in range(5000)])
-    seen = {change["id"] for change in reader.event()["changes"]}
+
+    def next_ids():
+        return {change["id"] for change in reader.event()["changes"] if "document" in change}
+
+    seen = next_ids()
     leader.kill()
     ids = writer.result()
     assert writer.collection(name, "count") == len(ids) == 5000
     while seen != set(ids):
-        seen |= {change["id"] for change in reader.event()["changes"]}
+        seen |= next_ids()
 
 
 def test_page(connect, cluster, name):

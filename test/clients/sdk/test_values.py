@@ -68,12 +68,13 @@ REFUSED = [
     Call("patch_all", ADA, None).names("patch"),
     Call("claim", ADA, None).names("patch"),
     *(Call("patch", "a", {"tags": wrong, **more}).names("JSON")
-      for wrong in (NAN, INFINITY, SET, PROMISE, [UNDEFINED]) for more in ({}, {"n": increment(1)})),
+      for wrong in (NAN, INFINITY, SET, PROMISE) for more in ({}, {"n": increment(1)})),
     *(Call("patch", "a", {"n": increment(wrong)}).names("increment") for wrong in ("1", None, True, NAN)),
     Call("patch", "a", {"n": increment(1, max="5")}).names("max"),
     Call("update", "a", {"n": 1}).names("function"),
     *js(
         *(Call("patch", "a", {"at": BAD_DATE, **more}).names("Date") for more in ({}, {"n": increment(1)})),
+        Call("patch", "a", {"tags": [UNDEFINED]}).names("undefined"),
         Call("patch", "a", {"n": increment(1, maximum=5)}).names("max"),
         Call("patch", "a", {"tags": {"$exclude": UNDEFINED}}).names("exclude"),
         Call("patch", "a", {"tags": {"$excludeEach": ["x", "y"]}}).names("one value"),

@@ -33,7 +33,8 @@ await db.transaction((tx) => {
   tx.patch('counters', 1, { n: increment(1) });
   tx.queue('mail').push({ to });
 });
-db.queue('mail').work(send, { tries: 5 });
+db.queue('mail').work(send, { tries: 5, concurrency: 4 });
+if (!(await db.queue('mail').retry('a'))) await db.queue('mail').retryAll();
 const result: number = await db.lock('scheduler', { seconds: 30 }, async ({ signal, token }) => run(signal, token));
 tickets.live(open, show);
 await db.collection('any').patch(result, { n: increment(1), a: { b: 1 } });
@@ -111,6 +112,8 @@ booking.starts.getTime();
 booking.changes[0].at.getTime();
 // @ts-expect-error
 (await db.collection<{ ends?: Date }>('optional').get(1))?.ends?.getTime();
+// @ts-expect-error
+db.queue<{ at: Date }>('reminders').work(({ at }) => at.getTime());
 
 // Types without a Date stay what they are, also generic and recursive ones.
 type Tree = { value: unknown; any: any; children: Tree[] };
