@@ -252,6 +252,8 @@ export interface Operators<V> {
   startsWith?: string;
   endsWith?: string;
   exists?: boolean;
+  /** Null or missing. This needs nodes of 0.3.0. */
+  isNull?: boolean;
 }
 
 type Condition<V> = Operand<V> | Operators<V>;

@@ -7,7 +7,7 @@ import { FIELDS, SEARCH, checkOptions, optionsOf, orNull } from './options.js';
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
 
-const POLL_SECONDS = 5;
+const CHANGES_WAIT_SECONDS = 5;
 const CHANGES = optionsOf('changes()', {
   ...SEARCH,
   fields: FIELDS,
@@ -28,9 +28,9 @@ async function* pollChanges(db, collection, path, start, signal) {
   for (let since = start, isFirst = true, isQuiet = true; ; isFirst = false) {
     // A node that is cut off reports no changes, and no error either.
     if (isQuiet) await findCurrentNode(db, collection, { signal });
-    const parameters = query({ since, wait_ms: isFirst ? 0 : POLL_SECONDS * 1000 }).slice(1);
+    const parameters = query({ since, wait_ms: isFirst ? 0 : CHANGES_WAIT_SECONDS * 1000 }).slice(1);
     // The first response may have all documents.
-    const attemptSeconds = db.attemptSeconds + (isFirst && `${since}` === '0' ? 60 : POLL_SECONDS);
+    const attemptSeconds = db.attemptSeconds + (isFirst && `${since}` === '0' ? 60 : CHANGES_WAIT_SECONDS);
     const { changes, position } = (await db.request('GET', `${path}&${parameters}`, { attemptSeconds, signal })).body;
     since = position;
     isQuiet = changes.length === 0;

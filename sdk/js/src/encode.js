@@ -31,13 +31,14 @@ export const copyAsJson = (value, field = '') => parse(stringify({ [field]: valu
 /** @param {any} name */
 export const segment = (name) => encodeURIComponent(check('A name or an id', ID, name));
 
-/** Leaves out undefined and null, and joins arrays with commas.
+/** Leaves out undefined, null and a `sort` of false. Joins arrays with commas.
  *  @param {Record<string, unknown>} parameters @param {string[]} [filters] */
 export function query(parameters, filters) {
   let text = filters ? filters.join('&') : '';
   for (const name in parameters) {
     const value = parameters[name];
-    if (value !== undefined && value !== null) text += `${text && '&'}${name}=${encodeURIComponent(String(value))}`;
+    if (value === undefined || value === null || (value === false && name === 'sort')) continue;
+    text += `${text && '&'}${name}=${encodeURIComponent(String(value))}`;
   }
   return text && `?${text}`;
 }
@@ -74,6 +75,7 @@ export function conditionHeaders({ ifRevision, ifMissing }) {
 // ---- Filters
 
 const TAKES_LIST = ['in', 'notIn', 'containsAny'];
+const TAKES_BOOLEAN = ['exists', 'isNull'];
 const COMPARES = ['lt', 'lte', 'gt', 'gte'];
 const NEEDS_TEXT = [...COMPARES, 'prefix', 'startsWith', 'endsWith'];
 const SEARCHES = ['contains', 'notContains', 'containsAny'];
@@ -134,7 +136,7 @@ function encodeOperand(field, operator, value) {
  *  @param {string} field @param {string} operator @param {any} value */
 function adviceOnOperand(field, operator, value) {
   if (value === undefined) return 'Give it a value, or leave the field out.';
-  if (operator === 'exists') return typeof value === 'boolean' ? '' : 'Use true or false.';
+  if (TAKES_BOOLEAN.includes(operator)) return typeof value === 'boolean' ? '' : 'Use true or false.';
   if (value === null && SEARCHES.includes(operator)) return `To find null in an array, filter on "${field}.*".`;
   // A node would compare with the text "null" or "false", which is greater than any date.
   if (value === null || typeof value === 'boolean') {
@@ -155,7 +157,7 @@ export const searchParameters = (q, search) => (q?.trim() ? { q, search } : {});
 
 const AMOUNT = {
   takes: 'a number',
-  test: (/** @type {unknown} */ n) => Number.isFinite(n) || typeof n === 'bigint' || n instanceof ExactNumber,
+  test: (/** @type {unknown} */ n) => Number.isFinite(jsonOf(n)) || typeof n === 'bigint' || n instanceof ExactNumber,
 };
 const INCREMENT = optionsOf('increment()', { min: AMOUNT, max: AMOUNT, from: AMOUNT });
 

@@ -54,7 +54,11 @@ export const FIELD_NAMES = {
   test: (value) => (Array.isArray(value) ? Array.from(value).every(isField) : isField(value)),
 };
 export const FIELDS = orNull(FIELD_NAMES);
-export const ORDER = { ...FIELDS, takes: "a field's name or an array of names, such as ['team', '-created']" };
+/** With false, as in `isNewest && '-created'`, there is no order. @type {Kind} */
+export const ORDER = {
+  takes: "a field's name or an array of names, such as ['team', '-created']",
+  test: (value) => value === false || FIELDS.test(value),
+};
 export const SEARCH = { q: orNull(TEXT), search: FIELDS };
 
 /** @param {unknown} flag */
@@ -130,8 +134,9 @@ export function optionsOf(call, kinds, advice) {
 /** Returns the options, unless one has a wrong value or seems to be misspelt.
  *  @template {object} O @param {Signature} signature @param {O | undefined} options @returns {Partial<O>} */
 export function checkOptions(signature, options) {
-  if (options === undefined) return NO_OPTIONS;
   const { call, kinds, advice } = signature;
+  // `ttl && { expiresIn: ttl }` may be any false value. With `advice`, that could also be a missing filter or id.
+  if (advice ? options === undefined || /** @type {unknown} */ (options) === false : !options) return NO_OPTIONS;
   if (!canHoldOptions(options)) {
     const remedy = advice ?? `Pass an object with some of these: ${[...kinds.keys()].filter((name) => kinds.get(name)?.test !== never).join(', ')}.`;
     throw new TypeError(`${call} has got ${describeValue(options)} in place of its options. ${remedy}`);
@@ -149,7 +154,7 @@ export function checkOptions(signature, options) {
       rejectNearMiss(signature, options, name);
     }
   }
-  return options;
+  return /** @type {O} */ (options);
 }
 
 /** @param {any} value */

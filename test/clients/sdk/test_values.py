@@ -129,7 +129,7 @@ REFUSED = [
     Call("claim", ADA, {"n": 0}, limit=2).names("limit"),
     Call("update", "a", UNDEFINED, if_revision=1).names("if_revision"),
     Call("drop", ADA).names("drop"),
-    Call("drop", "a").names("drop"),
+    *(Call("drop", wrong).names("drop") for wrong in ("a", "", None)),
     *(Call(method, "a", {}, ttl=60).names("ttl") for method in ("put", "patch", "tx.put")),
     Call("add", {}, expire_in=60).names("expire_in"),
     Call("delete", "a", if_match=1).names("if_match"),
@@ -179,6 +179,8 @@ UNDERSTOOD = [
         Call("put", "a", {}, ttl=60, expires_in=60, limit=1).gives({"id": "a"}),
         Call("delete_all", ADA, sort="-n", limit=1, offset=0, fields="n", if_revision=UNDEFINED).leaves("ac"),
         Call("get", "c", 0, ["c"]).gives(DOCUMENTS[2]),  # as in ids.map(collection.get, collection)
+        *(Call("put", "a", {}, nothing).gives({"id": "a"}) for nothing in (False, 0)),  # as in ttl && { expiresIn }
+        Call("list", ADA, sort=False, fields="n").gives([{"n": 1}, {"n": 2}]),
         Call("list", ADA, limit=INFINITY, fields="n").gives([{"n": 1}, {"n": 2}]),
         Call("tx.add", {"$toJSON": {"id": "z"}}).leaves("abcz"),
         Call("patch", "b", {"address": {"$toJSON": {"zip": None}}, "n": increment(1)}).gives(
