@@ -56,7 +56,8 @@ def for_language(calls, language):
 
 REFUSED = [
     # Ids, documents and patches
-    *(Call(method, id).names("id") for method in ("get", "delete", "time_left") for id in (None, True, 1.5, DATE, ["a"])),
+    *(Call(method, id).names("id")
+      for method in ("get", "delete", "time_left") for id in (None, True, 1.5, DATE, ["a"])),
     *(Call(method, "a", wrong).names("document") for method in ("put", "tx.put") for wrong in (None, "a", [], PROMISE)),
     *(Call(method, wrong).names("document") for method in ("add", "tx.add") for wrong in (None, "a", SET, PROMISE)),
     Call("add", [{"n": 1}]).names("add_all"),
