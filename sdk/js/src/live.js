@@ -56,8 +56,9 @@ export function live(db, collection, filter, show, options) {
         }
         watch ??= new Watch(db, collection, filters);
         if (isEarlier(since, notice?.to)) {
-          notice = { to: notice?.to }; // this node lags behind the one that has answered the poll
-          await pause(50, signal);
+          // This node lags behind the one that has answered the poll.
+          notice = { to: notice?.to };
+          await findCurrentNode(db, collection, { retrySeconds, signal });
         } else {
           notice = await watch.next(5000, signal);
         }
