@@ -75,8 +75,8 @@ struct transaction {
   size_t patched_bytes;    /* total size of the documents patched so far */
   struct patcher patcher;  /* applies the patch of operation `at` */
   struct refusal refusal;  /* set if the proposal is the record of a refusal */
-  size_t operations_n;
-  struct operation operations[]; /* room for one operation (PATCH) or COMMAND_TRANSACTION_MAX */
+  size_t operations_n, operations_max;
+  struct operation operations[]; /* has room for operations_max */
 };
 
 /* ---- Reading an operation of a transaction ----
@@ -622,7 +622,7 @@ static enum api_action read_operations(struct exchange *x, struct transaction *c
   struct slice value;
   struct error error;
   bool has_patches = false;
-  while (c->operations_n < COMMAND_TRANSACTION_MAX && json_next_element(&c->left, &value)) {
+  while (c->operations_n < c->operations_max && json_next_element(&c->left, &value)) {
     const size_t i = c->operations_n++;
     if (!read_operation(x, value, &c->operations[i], &error))
       return reject_invalid_operation(x, c, i, &error);
@@ -646,14 +646,18 @@ static enum api_action read_operations(struct exchange *x, struct transaction *c
   return replay_response_if_key_known(x) ? API_RESPONDED : propose(x, c);
 }
 
+/* Patched documents count twice: for the log and for the response. */
+static void count_memory(struct transaction *c) {
+  const size_t working_bytes = c->patcher.text_bytes + 2 * c->patched_bytes;
+  c->job.bytes = c->operations_max * sizeof c->operations[0] + c->text.capacity +
+                 (working_bytes > 2 * c->reserved_bytes ? working_bytes : 2 * c->reserved_bytes);
+}
+
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct transaction *c = CONTAINER_OF(job, struct transaction, job);
   const enum api_action action =
       c->stage == STAGE_PARSING ? read_operations(x, c, budget) : apply_patches(x, c, budget);
-  /* Patched documents count twice: for the log and for the response. */
-  const size_t working_bytes = c->patcher.text_bytes + 2 * c->patched_bytes;
-  job->bytes =
-      c->text.capacity + (working_bytes > 2 * c->reserved_bytes ? working_bytes : 2 * c->reserved_bytes);
+  count_memory(c);
   return action;
 }
 
@@ -713,6 +717,8 @@ static struct transaction *transaction_new(struct exchange *x, size_t operations
   struct transaction *c = memory_zalloc(sizeof *c + operations_max * sizeof c->operations[0]);
   bytes_append_slice(&c->text, json_trim(x->body));
   c->began_ms = x->view->now_ms;
+  c->operations_max = operations_max;
+  count_memory(c);
   return c;
 }
 
@@ -756,7 +762,9 @@ enum api_action transaction_post(struct exchange *x) {
                                   "if_none_match in its operations.") ||
       !body_require_json(x))
     return API_RESPONDED;
-  struct transaction *c = transaction_new(x, COMMAND_TRANSACTION_MAX);
+  /* Parsing ends at the first invalid operation, and no valid one is as short as this. */
+  const size_t operations_max = x->body.n / strlen("{'method':'put','path':'c/d'}") + 1;
+  struct transaction *c = transaction_new(x, smaller_of(operations_max, COMMAND_TRANSACTION_MAX));
   c->is_transaction = true;
   if (!find_operations(x, slice_of_bytes(&c->text), &operations) || !idempotency_claim_key(x, NULL)) {
     release(&c->job);
