@@ -241,14 +241,17 @@ static enum http_fault read_head(struct http_response_parser *p, bool streams) {
 
 /* True for headers that are for this connection only (RFC 9110, 7.6.1), and for Content-Length, which is set
  * anew from the body when the response is passed on. */
-static bool is_hop_by_hop(const struct message *m, struct slice name) {
+static bool is_hop_by_hop(struct slice name) {
   static const char *const names[] = {"Connection", "Content-Length", "Keep-Alive",       "TE",
                                       "Trailer",    "Upgrade",        "Transfer-Encoding"};
   static const char proxy[] = "Proxy-";
   for (size_t i = 0; i < sizeof names / sizeof *names; i++)
     if (slice_is_caseless(name, names[i])) return true;
-  if (name.n >= sizeof proxy - 1 && slice_is_caseless((struct slice){name.at, sizeof proxy - 1}, proxy))
-    return true;
+  return name.n >= sizeof proxy - 1 && slice_is_caseless((struct slice){name.at, sizeof proxy - 1}, proxy);
+}
+
+/* A Connection header lists further headers that are for this connection only. */
+static bool is_connection_option(const struct message *m, struct slice name) {
   for (size_t i = 0; i < m->fields_n; i++) {
     if (!slice_is_caseless(message_slice(m, m->fields[i].name), "Connection")) continue;
     struct slice options = message_slice(m, m->fields[i].value), option;
@@ -261,9 +264,17 @@ static bool is_hop_by_hop(const struct message *m, struct slice name) {
 static void fill_response(struct http_response_parser *p, struct http_response *r) {
   struct message *m = &p->message;
   *r = (struct http_response){.status = p->status, .keep_alive = p->keep_alive};
+  bool has_options = false;
+  size_t head_bytes = 0;
+  for (size_t i = 0; i < m->fields_n; i++) {
+    const struct slice name = message_slice(m, m->fields[i].name);
+    has_options = has_options || slice_is_caseless(name, "Connection");
+    head_bytes += name.n + message_slice(m, m->fields[i].value).n + strlen(": \r\n");
+  }
+  if (head_bytes > 0) bytes_reserve(&r->head, head_bytes);
   for (size_t i = 0; i < m->fields_n; i++) {
     struct slice name = message_slice(m, m->fields[i].name);
-    if (is_hop_by_hop(m, name)) continue;
+    if (is_hop_by_hop(name) || (has_options && is_connection_option(m, name))) continue;
     bytes_append_slice(&r->head, name);
     bytes_append_string(&r->head, ": ");
     bytes_append_slice(&r->head, message_slice(m, m->fields[i].value));
