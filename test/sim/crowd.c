@@ -9,7 +9,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { RUSH_REQUESTS_MAX = 6, RETRY_MS = 50, PATIENCE_MS = 3000 };
+enum { RUSH_REQUESTS_MAX = 6, RETRY_MS = 50, PATIENCE_MS = 3000, SHARING_CLIENTS = 4 };
 
 void crowd_begin(struct sim *s) {
   if (s->plan.workload == WORKLOAD_MIXED) return;
@@ -34,9 +34,18 @@ void crowd_free(struct sim *s) {
 
 /* ---- One client ---- */
 
-static void disconnect(struct crowd_client *c) {
-  if (c->is_open) client_close(&c->client);
-  c->is_open = c->is_waiting = false;
+static bool is_pipelining(const struct sim *s) {
+  return s->plan.seed % 3 == 0;
+}
+
+static struct crowd_connection *connection_of(const struct sim *s, const struct crowd_client *c) {
+  return &s->crowd->connections[(c - s->crowd->clients) / (is_pipelining(s) ? SHARING_CLIENTS : 1)];
+}
+
+static void disconnect(struct crowd_connection *connection) {
+  if (connection->is_open) client_close(&connection->client);
+  connection->is_open = false;
+  connection->closed_n++;
 }
 
 /* A paused node gets requests too. It reads them when it wakes, perhaps as a deposed leader. */
@@ -60,18 +69,22 @@ static struct crowd_request *new_request(struct sim *s) {
 
 static void send_request(struct sim *s, struct crowd_client *c) {
   const uint64_t now_ms = world_now_ms(s->world);
-  if (c->is_open && (c->client.wire->ended || !may_send_to(s, c->client.node))) disconnect(c);
-  if (!c->is_open) {
+  struct crowd_connection *connection = connection_of(s, c);
+  struct client *client = &connection->client;
+  if (connection->is_open && (client->wire->ended || !may_send_to(s, client->node))) disconnect(connection);
+  if (!connection->is_open) {
     const int leader = world_leader(s->world);
     const int node = leader >= 0 && happens(s, 50) ? leader : (int)sim_dice(s, (uint64_t)s->plan.nodes);
     c->next_ms = now_ms + RETRY_MS;
     if (!may_send_to(s, node)) return;
-    workload_connect(s, &c->client, node);
-    c->is_open = true;
+    workload_connect(s, client, node);
+    connection->is_open = true;
   }
   if (c->request == NULL) c->request = new_request(s);
   c->request->last_index = crowd_model(s)->applied;
-  crowd_send(&c->client, c->request);
+  c->closed_n = connection->closed_n;
+  c->position = client->asked.n;
+  crowd_send(client, c->request, is_pipelining(s) && happens(s, 85));
   c->is_waiting = true;
   c->sent_ms = now_ms;
   c->next_ms = now_ms + 1;
@@ -92,18 +105,22 @@ static void finish_try(struct sim *s, struct crowd_client *c, enum crowd_verdict
 }
 
 static void poll_response(struct sim *s, struct crowd_client *c) {
-  struct client *client = &c->client;
+  struct crowd_connection *connection = connection_of(s, c);
+  struct client *client = &connection->client;
   const uint64_t waited_ms = world_now_ms(s->world) - c->sent_ms;
   c->next_ms = world_now_ms(s->world) + 1 + waited_ms / 8;
-  if (client_answers(client) == client->asked.n) {
+  if (c->closed_n != connection->closed_n) {
+    finish_try(s, c, CROWD_UNKNOWN);
+  } else if (client_answers(client) > c->position) {
     const enum crowd_verdict verdict =
-        crowd_check_response(s, c->request, queue_at(&client->answers, client->answers.n - 1));
-    if (verdict == CROWD_DECIDED && c->request->has_key) late_copies_keep(s, client);
+        crowd_check_response(s, c->request, client_answer(client, c->position));
+    const bool is_last = c->position + 1 == client->asked.n;
+    if (verdict == CROWD_DECIDED && c->request->has_key && is_last) late_copies_keep(s, client);
     finish_try(s, c, verdict);
-    if (verdict != CROWD_DECIDED || happens(s, 10)) disconnect(c);
+    if (verdict != CROWD_DECIDED || happens(s, 10)) disconnect(connection);
   } else if (client->wire->ended || waited_ms >= c->patience_ms) {
     finish_try(s, c, CROWD_UNKNOWN);
-    disconnect(c);
+    disconnect(connection);
   }
 }
 
@@ -147,7 +164,7 @@ uint64_t crowd_next_ms(const struct sim *s) {
 
 static void dismiss_clients(struct crowd *crowd) {
   for (int i = 0; i < CROWD_CLIENTS; i++) {
-    disconnect(&crowd->clients[i]);
+    disconnect(&crowd->connections[i]);
     crowd->clients[i] = (struct crowd_client){0};
   }
 }
@@ -183,7 +200,7 @@ void crowd_end(struct sim *s) {
       if (c->is_waiting && c->request->form != CROWD_IMPORT &&
           s->counts[COUNT_CROWD_WRITES] - c->sent_writes > OVERTAKEN_MAX)
         world_fail(s->world, "v %" PRIu64 " starves at %c: %d other writes have passed it",
-                   c->request->writes[0].value, 'a' + c->client.node, OVERTAKEN_MAX);
+                   c->request->writes[0].value, 'a' + connection_of(s, c)->client.node, OVERTAKEN_MAX);
     }
     if (world_now_ms(s->world) >= end_ms)
       world_fail(s->world, "%d ms after all was healed the crowd still lacks responses", CALM_MS);

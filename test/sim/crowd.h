@@ -68,9 +68,17 @@ struct crowd_request {
   uint64_t first_index, last_index; /* the commit index when it was first sent, and last */
 };
 
-struct crowd_client {
+/* In some seeds several clients pipeline their requests over one connection. */
+struct crowd_connection {
   struct client client;
-  bool is_open, is_waiting;
+  bool is_open;
+  uint64_t closed_n; /* how often it was closed */
+};
+
+struct crowd_client {
+  bool is_waiting;
+  uint64_t closed_n;             /* of its connection, when the request was sent */
+  size_t position;               /* of the request among those of that connection */
   struct crowd_request *request; /* unfinished, or NULL; owned by the crowd */
   unsigned requests_left;        /* in this rush */
   uint64_t next_ms, sent_ms, patience_ms;
@@ -79,6 +87,7 @@ struct crowd_client {
 
 struct crowd {
   struct crowd_client clients[CROWD_CLIENTS];
+  struct crowd_connection connections[CROWD_CLIENTS];
   uint64_t rush_ms;                      /* when the next rush begins */
   bool is_calm;                          /* the last rush, without faults, is under way */
   struct queue requests;                 /* of struct crowd_request *: all so far; owned */
@@ -90,7 +99,7 @@ struct crowd {
 
 /* crowd_request.c */
 void crowd_draw(struct sim *, struct crowd_request *);
-void crowd_send(struct client *, const struct crowd_request *);
+void crowd_send(struct client *, const struct crowd_request *, bool allows_any_order);
 
 /* crowd_check.c */
 /* Returns the model of the established cluster. Its `applied` is the commit index. */

@@ -185,7 +185,7 @@ static void append_operation(struct bytes *out, const struct crowd_write *write)
   bytes_append_string(out, "}");
 }
 
-void crowd_send(struct client *client, const struct crowd_request *r) {
+void crowd_send(struct client *client, const struct crowd_request *r, bool allows_any_order) {
   const struct crowd_write *first = &r->writes[0];
   const char *method = "POST";
   struct bytes target = {0}, headers = {0}, body = {0};
@@ -236,6 +236,7 @@ void crowd_send(struct client *client, const struct crowd_request *r) {
     break;
   }
   if (r->has_key) bytes_printf(&headers, "Idempotency-Key: \"crowd-%" PRIu64 "\"\r\n", first->value);
+  if (allows_any_order) bytes_append_string(&headers, "Prefer: order=any\r\n");
   world_trace(client->world, client->node, "is sent %s %s, v %" PRIu64, method, bytes_text(&target),
               first->value);
   client_ask_if(client, method, bytes_text(&target), body.n > 0 ? bytes_text(&body) : NULL,
