@@ -192,7 +192,6 @@ static void detach(struct call *call) {
   list_remove(&call->link);
   client->calls_n--;
   client->jobs_n -= call->is_job;
-  client->any_order_n -= call->allows_any_order;
   client->calls_bytes -= call->bytes;
   call->client = NULL;
 }
@@ -214,13 +213,18 @@ static bool has_room(const struct call *call) {
   return call->client->stream->undrained_bytes + call->client->stream->out.n < undrained_bytes_max;
 }
 
+/* Unread answers count too, or the jobs of a client that reads nothing would never stop. */
+static bool has_room_for_jobs(const struct client *client) {
+  return client->calls_bytes + client->stream->undrained_bytes + client->stream->out.n < PIPELINE_BYTES_MAX;
+}
+
 static bool is_runnable(const struct call *call) {
   struct client *client = call->client;
   if (call->state != CALL_WORKS && call->state != CALL_STARVES) return false;
   if (call->api.blocks_others) return true; /* it has counted the memory of its answer already */
   if (client->stream->closing || client->stream->close_when_flushed) return false;
   if (call->is_independent && list_first(&client->calls) != &call->link) {
-    if (client->calls_bytes < PIPELINE_BYTES_MAX) return true;
+    if (has_room_for_jobs(client)) return true;
     client->has_held_jobs = true;
   }
   if (list_first(&client->calls) != &call->link || !has_room(call)) return false;
@@ -286,6 +290,7 @@ bool call_stop(struct connections *c, struct call *call) {
   if (call->relay != NULL) {
     relay_end(c, call);
   } else if (!api_cancel(c->replica, &call->api)) { /* its result is still to come */
+    call->state = CALL_WAITS;
     outbox_stream_close_after_flush(c->outbox, client->stream);
     return false;
   }
@@ -466,8 +471,7 @@ void calls_release(struct connections *c, struct client *client) {
     call_free(c, call);
     any = true;
   }
-  if (client->has_held_jobs && client->calls_bytes < PIPELINE_BYTES_MAX &&
-      !list_is_linked(&client->waiting_link)) {
+  if (client->has_held_jobs && has_room_for_jobs(client) && !list_is_linked(&client->waiting_link)) {
     client->has_held_jobs = false;
     for (struct list_link *at = list_first(&client->calls); at != NULL; at = list_next(&client->calls, at))
       call_wake(c, CONTAINER_OF(at, struct call, link));

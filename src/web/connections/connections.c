@@ -5,9 +5,9 @@
  * reads are. So a client that pipelines reads the state between its writes (RFC 9112, 9.3.2).
  *
  * Nothing begins behind a job, such as a patch, since it proposes its write later. Independent writes are
- * the exception, and run side by side. A client's write is independent if it says Prefer: order=any, and so
- * do all unanswered requests before it. On the connection over which a follower forwards the writes of all
- * its clients, the follower marks the requests that have to wait, and all others are independent.
+ * the exception, and run side by side. A client's write is independent if it says Prefer: order=any, and it
+ * begins only behind such writes. On the connection over which a follower forwards the writes of all its
+ * clients, the follower marks the requests that have to wait, and all others are independent.
  *
  * A deadline starts with the thing that it limits, and a trickle of bytes does not renew it. */
 #include "api/content.h"
@@ -201,6 +201,12 @@ static bool marks_pipelined_requests(const struct client *client) {
   return client->is_follower && client->stream->peer_level >= PROTOCOL_PIPELINE_MARKS;
 }
 
+static bool may_write(const struct http_request *request) {
+  if (request->method == HTTP_POST_) /* /v1/reads is a POST only because it has a body */
+    return request->segments_n != 2 || !slice_is(request->segments[1], "reads");
+  return request->method == HTTP_PUT_ || request->method == HTTP_PATCH_ || request->method == HTTP_DELETE_;
+}
+
 static bool prefers_any_order(const struct http_request *request) {
   struct slice list, item;
   for (size_t i = 0; http_request_next_header(request, HTTP_PREFER, &i, &list);)
@@ -213,17 +219,17 @@ static bool prefers_any_order(const struct http_request *request) {
 static void take_request(struct connections *c, struct client *client) {
   struct http_request *request = client->request;
   const struct call *first = client_first_call(client);
-  const bool is_write = request->method == HTTP_POST_ || request->method == HTTP_PUT_ ||
-                        request->method == HTTP_PATCH_ || request->method == HTTP_DELETE_;
+  const bool is_write = may_write(request);
   const bool allows_any_order =
       is_write && !request->streams && !client->is_follower && prefers_any_order(request);
   const bool is_unmarked =
       marks_pipelined_requests(client) && http_request_header(request, HTTP_CORACLE_PIPELINED).at == NULL;
-  const bool is_independent = is_unmarked || (allows_any_order && client->any_order_n == client->calls_n);
+  const bool is_in_order = allows_any_order ? first == NULL || client_last_call(client)->allows_any_order
+                                            : is_unmarked || client->jobs_n == 0;
   /* All unanswered requests are of one kind, and an upgrade begins when there are none. */
   const bool may_begin =
       first == NULL || (client->unsent_n == 0 && !request->upgrade && first->is_write == is_write &&
-                        (is_independent || client->jobs_n == 0) && accounts_may_pipeline(c, client));
+                        is_in_order && accounts_may_pipeline(c, client));
   if (!list_is_linked(&client->put_off)) client->rank = rank_of(c, client);
   client->deferred = !may_begin || turn_is_spent(c, client);
   if (client->deferred) return;
@@ -255,9 +261,8 @@ static void take_request(struct connections *c, struct client *client) {
       api_request(c->api, c->view, c->replica, request, &arrival, &call->api, call, &call->answer);
   client->is_proven = false;
   /* Long writes take turns whatever the client prefers: a node runs only a few of them at a time. */
-  call->is_independent = is_independent && !call->api.forwards_alone;
   call->allows_any_order = allows_any_order && !call->api.forwards_alone;
-  client->any_order_n += call->allows_any_order;
+  call->is_independent = call->allows_any_order || is_unmarked;
   accounts_begin_call(c, call);
   if (call->api.is_shared) share(client);
   if (call->body_streams || call->api.forwards_alone) client->is_shared = false;
@@ -409,7 +414,7 @@ static bool may_take_more(const struct connections *c, const struct client *clie
   }
   if (client->calls_n > 0) {
     /* Nothing is read behind a long request: the next may have a large body too, and one is enough. */
-    const struct call *last = CONTAINER_OF(list_last(&client->calls), struct call, link);
+    const struct call *last = client_last_call(client);
     if (last->api.job != NULL && !last->allows_any_order && !marks_pipelined_requests(client)) return false;
     /* Another request could take the client out of the queue for memory, and nothing would wake its jobs. */
     if (client->jobs_n > 0 && list_is_linked(&client->waiting_link)) return false;

@@ -38,7 +38,7 @@ struct call {
   size_t request_bytes;      /* of the copies of its request: in a work, in the log, or at the leader */
   bool is_pipelined;         /* it began behind another one */
   bool is_job;               /* it is a job, or was forwarded apart, and counts in client->jobs_n */
-  bool allows_any_order;     /* the client sent Prefer: order=any; it counts in client->any_order_n */
+  bool allows_any_order;     /* the client sent Prefer: order=any with it, and with all calls before it */
   bool is_independent;       /* it need not wait for any earlier call of its connection */
   bool is_head;              /* it only checks the rights of a request: api_request_head() */
   bool is_write;
@@ -121,7 +121,6 @@ struct client {
   struct list calls;           /* of struct call */
   size_t calls_n;
   size_t jobs_n;                /* calls that a later write could overtake */
-  size_t any_order_n;           /* calls that allow any order */
   bool has_held_jobs;           /* independent jobs wait for memory */
   size_t unsent_n;              /* calls that wait to be sent again: no other request begins before them */
   struct call *receiving;       /* the last call, while its body is streamed; NULL: none */
@@ -264,6 +263,12 @@ static inline struct client *client_of(const struct node_stream *stream) {
 static inline struct call *client_first_call(const struct client *client) {
   struct list_link *first = list_first(&client->calls);
   return first != NULL ? CONTAINER_OF(first, struct call, link) : NULL;
+}
+
+/* The call that began last; NULL: there is none. */
+static inline struct call *client_last_call(const struct client *client) {
+  struct list_link *last = list_last(&client->calls);
+  return last != NULL ? CONTAINER_OF(last, struct call, link) : NULL;
 }
 
 /* Some of its answers has not left. */

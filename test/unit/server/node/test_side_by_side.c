@@ -1,8 +1,10 @@
 /* Goal: the patches that a follower forwards for different clients run side by side at the leader, and the
- * pipelined requests of one client keep their order, whichever of the two nodes is of an older version. */
+ * pipelined requests of one client keep their order, whichever of the two nodes is of an older version. With
+ * Prefer: order=any they run side by side too, but never overtake a request without it. */
 #include "world.h"
 
 #include "base/protocol.h"
+#include "connections/connections.h"
 #include "unit.h"
 
 #define COUNTER "/v1/collections/c/counter"
@@ -60,4 +62,149 @@ TEST(pipelined_requests_keep_their_order) {
     client_close(&client);
     world_free(w);
   }
+}
+
+/* ---- Prefer: order=any ---- */
+
+#define ANY_ORDER "Prefer: order=any\r\n"
+#define CLAIM "/v1/collections/jobs?taken:exists=false&limit=1"
+#define TAKE "{\"taken\":true}"
+
+static void expect_answers(struct client *client, size_t n) {
+  WORLD_UNTIL(client->world, client_answers(client) == n, 10000);
+}
+
+static void expect_body(struct client *client, size_t i, const char *text) {
+  const char *body = (const char *)client_answer(client, i)->body.data;
+  if (strstr(body, text) == NULL) fail_msg("response %zu lacks %s: %s", i, text, body);
+}
+
+/* Returns the simulated milliseconds that n such requests take on one connection. */
+static uint64_t time_pipeline_ms(struct world *w, int node, size_t n, const char *method, const char *target,
+                                 const char *body, const char *headers) {
+  const uint64_t began_ms = world_now_ms(w);
+  struct client client;
+  client_open(&client, w, node);
+  for (size_t i = 0; i < n; i++) client_ask_if(&client, method, target, body, headers);
+  expect_answers(&client, n);
+  for (size_t i = 0; i < n; i++) assert_in_range(client_answer(&client, i)->status, 200, 204);
+  client_close(&client);
+  return world_now_ms(w) - began_ms;
+}
+
+TEST(jobs_of_any_order_share_their_commits) {
+  static const struct {
+    const char *method, *target, *body;
+  } jobs[] = {{"PATCH", COUNTER, INCREMENT},
+              {"POST", "/v1/transactions",
+               "{\"operations\":[{\"method\":\"patch\",\"path\":\"c/counter\",\"body\":" INCREMENT "}]}"},
+              {"PATCH", CLAIM, TAKE}};
+  for (int hops = 0; hops <= 1; hops++) {
+    struct world *w = formed_with_older(0);
+    const int node = (world_leader(w) + hops) % 3;
+    time_pipeline_ms(w, node, 60, "POST", "/v1/collections/jobs", "{}", "");
+    for (size_t i = 0; i < sizeof jobs / sizeof *jobs; i++) {
+      const uint64_t ten_ms = time_pipeline_ms(w, node, 10, jobs[i].method, jobs[i].target, jobs[i].body,
+                                               "Prefer: order=strict\r\n");
+      assert_in_range(time_pipeline_ms(w, node, 50, jobs[i].method, jobs[i].target, jobs[i].body,
+                                       "Prefer: return=minimal, Order=Any\r\n"),
+                      1, ten_ms);
+    }
+    assert_answer(w, node, "GET", COUNTER, NULL, 200, "\"n\":120}");
+    assert_answer(w, node, "PATCH", CLAIM, TAKE, 200, "\"changed\":0");
+    world_free(w);
+  }
+}
+
+/* Every second request has the preference, so each depends on the one before. A claim does not see a pending
+ * document, and goes to the leader over another connection. */
+TEST(a_request_without_the_preference_keeps_its_place) {
+  static const struct {
+    const char *method, *target, *body, *answer;
+  } steps[] = {{"PATCH", COUNTER, INCREMENT, "\"n\":1}"},  {"PUT", COUNTER, "{\"n\":10}", "\"n\":10}"},
+               {"PATCH", COUNTER, INCREMENT, "\"n\":11}"}, {"PUT", COUNTER, "{\"n\":0}", "\"n\":0}"},
+               {"GET", COUNTER, NULL, "\"n\":0}"},         {"PUT", "/v1/collections/jobs/a", "{}", "\"a\""},
+               {"PATCH", CLAIM, TAKE, "\"changed\":1"},    {"PUT", "/v1/collections/jobs/a", "{}", "\"a\""},
+               {"PATCH", CLAIM, TAKE, "\"changed\":1"}};
+  enum { STEPS = sizeof steps / sizeof *steps };
+  struct world *w = formed_with_older(0);
+  for (size_t round = 0; round < 12; round++) {
+    struct client client;
+    client_open(&client, w, (int)(round % 3));
+    for (size_t i = 0; i < STEPS; i++)
+      client_ask_if(&client, steps[i].method, steps[i].target, steps[i].body,
+                    (i + round) % 2 == 0 ? ANY_ORDER : "");
+    expect_answers(&client, STEPS);
+    for (size_t i = 0; i < STEPS; i++) expect_body(&client, i, steps[i].answer);
+    client_close(&client);
+  }
+  world_free(w);
+}
+
+/* The pipeline is longer than the node takes at once, so it is never empty. */
+TEST(one_request_in_order_does_not_slow_down_the_rest) {
+  struct world *w = formed_with_older(0);
+  const int follower = (world_leader(w) + 1) % 3;
+  const uint64_t ten_ms = time_pipeline_ms(w, follower, 10, "PATCH", COUNTER, INCREMENT, "");
+  struct client client;
+  client_open(&client, w, follower);
+  for (int i = 0; i < 2 * PIPELINE_MAX; i++)
+    client_ask_if(&client, "PATCH", COUNTER, INCREMENT, i == 0 ? "" : ANY_ORDER);
+  WORLD_UNTIL(w, client_answers(&client) == 2 * PIPELINE_MAX, 4 * ten_ms);
+  client_close(&client);
+  world_free(w);
+}
+
+TEST(the_preference_is_no_part_of_a_key) {
+  struct world *w = formed_with_older(0);
+  time_pipeline_ms(w, 0, 1, "PATCH", COUNTER, INCREMENT, "Idempotency-Key: k\r\n" ANY_ORDER);
+  time_pipeline_ms(w, 1, 1, "PATCH", COUNTER, INCREMENT, "Idempotency-Key: k\r\n");
+  assert_answer(w, 2, "GET", COUNTER, NULL, 200, "\"n\":1}");
+  world_free(w);
+}
+
+TEST(a_refusal_is_final_only_if_it_closes_the_connection) {
+  for (int hops = 0; hops <= 1; hops++) {
+    struct world *w = formed_with_older(0);
+    struct bytes large = {0};
+    struct client client;
+    bytes_printf(&large, "{\"text\":\"%*s\"}", DOCUMENT_BYTES_MAX, "");
+    client_open(&client, w, (world_leader(w) + hops) % 3);
+    client_ask_if(&client, "PATCH", COUNTER, INCREMENT, ANY_ORDER);
+    client_ask_if(&client, "PATCH", "/v1/collections/c/missing", INCREMENT, ANY_ORDER);
+    client_ask_if(&client, "PATCH", COUNTER, INCREMENT, ANY_ORDER);
+    client_ask_if(&client, "PATCH", COUNTER, bytes_text(&large), ANY_ORDER);
+    client_ask_if(&client, "PATCH", COUNTER, INCREMENT, ANY_ORDER);
+    WORLD_UNTIL(w, client.wire->ended, 10000);
+    assert_int_equal(client_answers(&client), 4);
+    for (size_t i = 0; i < 4; i++)
+      assert_int_equal(client_answer(&client, i)->status, ((int[]){200, 404, 200, 413})[i]);
+    assert_true(wire_has(client.wire, "Connection: close"));
+    assert_answer(w, 0, "GET", COUNTER, NULL, 200, "\"n\":2}");
+    client_close(&client);
+    bytes_close(&large);
+    world_free(w);
+  }
+}
+
+/* ---- The offer ---- */
+
+TEST(only_the_first_response_offers_pipelining) {
+  static const char offer[] = "\r\nConnection: keep-alive\r\nKeep-Alive: pipeline=256\r\n";
+  static const char *const headers[] = {"", "X-Forwarded-For: 192.0.2.1\r\n", "Connection: close\r\n"};
+  struct world *w = formed_with_older(0);
+  for (int i = 0; i < 9; i++) {
+    struct client client;
+    client_open(&client, w, i % 3);
+    client_ask_if(&client, "PUT", COUNTER, "{}", headers[i / 3]);
+    expect_answers(&client, 1);
+    assert_int_equal(wire_has(client.wire, offer), i < 3);
+    assert_int_equal(wire_has(client.wire, "Keep-Alive"), i < 3);
+    client.parsed = client.wire->received.n = 0;
+    if (i < 6) client_ask(&client, "PUT", COUNTER, "{}");
+    expect_answers(&client, i < 6 ? 2 : 1);
+    assert_false(wire_has(client.wire, "Keep-Alive"));
+    client_close(&client);
+  }
+  world_free(w);
 }

@@ -15,6 +15,9 @@
 #define UPLOAD(path, headers) HEAD("PUT /v1/collections/" path, JSON "Content-Length: 1000000\r\n" headers)
 #define SMALL_WRITE(path, headers)                                                                           \
   HEAD("PUT /v1/collections/" path, JSON "Content-Length: 2\r\n" headers) "{}"
+#define SMALL_PATCH(path, headers)                                                                           \
+  HEAD("PATCH /v1/collections/" path, JSON "Content-Length: 2\r\n" headers) "{}"
+#define ANY_ORDER "Prefer: order=any\r\n"
 #define IMPORT(path, token)                                                                                  \
   HEAD("POST /v1/collections/" path, "Content-Type: application/x-ndjson\r\n" CHUNKS WITH(token))
 #define TABLE(path, token) HEAD("POST /v1/collections/" path, "Content-Type: text/csv\r\n" CHUNKS WITH(token))
@@ -121,6 +124,7 @@ TEST(memory_has_one_bound) {
       {HEAD("GET /v1/collections/blog?consistency=stale", WITH(BLOG)), 20, 0},
       {HEAD("GET /v1/collections/blog/x?min_revision=999999&wait_ms=60000", WITH(BLOG)), PIPELINE_MAX, 0},
       {SMALL_WRITE("blog/large", "If-Match: \"1\"\r\n" WITH(BLOG)), 100, 0}, /* 412, with the document */
+      {SMALL_PATCH("blog/large", "If-Match: \"1\"\r\n" ANY_ORDER WITH(BLOG)), 100, 0},
       {HEAD("GET /v1/changes?since=0", LINES WITH(BLOG)), 1, 0},
       {IMPORT("blog", BLOG) "f4240\r\n", 1, BODY_BYTES - 1},
   };
@@ -142,6 +146,65 @@ TEST(memory_has_one_bound) {
     bytes_close(&requests);
     node_free(node);
   }
+}
+
+static struct connection *hold_patches(int n) {
+  struct bytes requests = {0};
+  for (int i = 0; i < n; i++) bytes_append_string(&requests, SMALL_PATCH("blog/large", ANY_ORDER WITH(BLOG)));
+  struct connection *c = hold(bytes_text(&requests));
+  bytes_close(&requests);
+  return c;
+}
+
+static void expect_answers(const struct connection *c, int n) {
+  for (int i = 0; i < 1000 && c->answers_n < n; i++) settle();
+  assert_int_equal(c->answers_n, n);
+  assert_int_equal(c->status, 200);
+}
+
+/* Each response has a megabyte, and all patches need the latch of the same document. */
+TEST(unread_patches_of_any_order_wait_and_block_nobody) {
+  enum { PATCHES = 24 };
+  start_shared(PLACES);
+  struct connection *unread = hold_patches(PATCHES), *leaving = hold_patches(PATCHES);
+  for (int i = 0; i < 20; i++) settle();
+  assert_in_range(unread->answers_n, 1, PATCHES / 2);
+  assert_true(is_open(unread) && is_open(leaving));
+  tell(NODE_CLOSED, leaving->stream, NULL);
+  leaving->stream = NULL;
+  expect_answers(ask_anew(SMALL_PATCH("blog/large", WITH(BLOG))), 1);
+  unread->reads = true;
+  expect_answers(unread, PATCHES);
+  node_free(node);
+}
+
+/* The unread responses of other clients take the token's memory after the first patches have begun. */
+TEST(patches_of_any_order_continue_when_memory_is_free) {
+  enum { READERS = 22, PATCHES = 12 };
+  struct connection *readers[READERS];
+  start_shared(CONNECTIONS_MAX);
+  for (int i = 0; i < READERS; i++) readers[i] = hold(HEAD("GET /v1/collections/blog/large", WITH(BLOG)));
+  settle();
+  struct connection *c = hold_patches(PATCHES);
+  for (int i = 0; i < 10; i++) settle();
+  assert_true(c->answers_n < PATCHES);
+  for (int i = 0; i < READERS; i++) readers[i]->reads = true;
+  c->reads = true;
+  expect_answers(c, PATCHES);
+  node_free(node);
+}
+
+/* The token is revoked while the patch is at work, and the PUT behind it has taken effect. */
+TEST(a_response_closes_only_before_requests_that_have_not_begun) {
+  start_shared(PLACES);
+  struct connection *c = come();
+  ask(c, SMALL_PATCH("blog/large", ANY_ORDER WITH(BLOG)) SMALL_WRITE("blog/small", ANY_ORDER WITH(BLOG)));
+  assert_int_equal(c->answers_n, 0);
+  assert_int_equal(ask_anew(HEAD("DELETE /v1/tokens/b", WITH(TOKEN)))->status, 204);
+  settle();
+  assert_true(c->status == 401 && c->answers_n == 2 && !c->is_ended && !is_open(c));
+  assert_int_equal(ask_anew(HEAD("GET /v1/collections/blog/small", WITH(TOKEN)))->status, 200);
+  node_free(node);
 }
 
 /* Parsed conditions take a hundred times their text. Streams keep them, and must not make their token wait.
