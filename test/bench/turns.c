@@ -391,6 +391,13 @@ static void write_small(struct bench *b) {
                 200);
 }
 
+static void patch_small(struct bench *b) {
+  ask_pipelined(b,
+                "PATCH /v1/collections/small/a HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n"
+                "Prefer: order=any\r\nContent-Length: 7\r\n\r\n{\"a\":2}",
+                200);
+}
+
 /* ---- Documents that are hard to check ---- */
 
 static void put_body(struct bench *b, struct bytes *body) {
@@ -717,6 +724,7 @@ static const struct kind kinds[] = {
     {"an export broken off, all of it written over", fill_second, leave_an_export},
     {"6000 small reads at once", NULL, read_small},
     {"6000 small writes at once", NULL, write_small},
+    {"6000 small patches at once, in any order", NULL, patch_small},
     {"a document of 500,000 numbers", NULL, put_numbers},
     {"a document of escaped strings", NULL, put_strings},
     {"a document of objects with 4096 members", NULL, put_members},

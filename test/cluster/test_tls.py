@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 from background import Background
 from certificates import Authority, write
-from client import DEADLINE_S, JSON, LOOPBACK, document_path, wait_until
+from client import DEADLINE_S, JSON, LOOPBACK, document_path, request_bytes, wait_until
 from process import is_sanitized
 
 RENEWALS = int(os.environ.get("CORACLE_RENEWALS", 3))
@@ -68,6 +68,26 @@ def test_both_on_one_port(sealed_trio, context):
     while piece := connection.sock.recv(65536):  # a missing close_notify would be an ssl.SSLError
         received += piece
     assert received.startswith(b"HTTP/1.1 200")
+
+
+def test_pipelined_patches_of_any_order(sealed_trio, context):
+    """Goal: with HTTPS and a token, at the leader and through a follower, each patch takes effect once, and each
+    response belongs to its request."""
+    leader, followers = sealed_trio.wait_formed()
+    token = leader.request("POST", "/v1/tokens", '{"name":"app","may":"write"}').json()["token"]
+    increment = '[{"op":"increment","path":"/n","value":1}]'
+    for node in (leader, followers[0]):
+        ids = [f"{node.name}-{i % 4}" for i in range(200)]
+        headers = {"Authorization": f"Bearer {token}", "Prefer": "order=any"}
+        with node.connect() as connection:
+            connection.socket = context.wrap_socket(connection.socket, server_hostname=node.host)
+            connection.send(b"".join(
+                request_bytes("PATCH", document_path("items", name) + "?create=true", increment,
+                              {**headers, "Idempotency-Key": f"{name}-{i}"}) for i, name in enumerate(ids)))
+            answers = [connection.answer() for _ in ids]
+        assert answers[0].headers["keep-alive"] == "pipeline=256"
+        assert [answer.json()["id"] for answer in answers] == ids
+        assert sorted(answer.json()["n"] for answer in answers) == sorted(list(range(1, 51)) * 4)
 
 
 @pytest.mark.limit_s(900)

@@ -432,8 +432,8 @@ static void put_out(struct connections *c, struct call *call) {
     call->begun = true;
     unauthenticated_note(c, call->client, call);
     if (call->client->owes_pipeline_offer) offer_pipeline(call);
-    if (call->client->last_request && call->allows_any_order && call->client->calls_n > 1)
-      postpone_close(&call->answer);
+    const bool has_successor = call->client->calls_n > 1 || call->client->deferred;
+    if (call->client->last_request && call->allows_any_order && has_successor) postpone_close(&call->answer);
   }
   if (out->n == 0 && call->answer.n > ANSWER_KEPT_BYTES) { /* too much to copy */
     bytes_close(out);

@@ -141,7 +141,6 @@ TEST(a_request_without_the_preference_keeps_its_place) {
   world_free(w);
 }
 
-/* The pipeline is longer than the node takes at once, so it is never empty. */
 TEST(one_request_in_order_does_not_slow_down_the_rest) {
   struct world *w = formed_with_older(0);
   const int follower = (world_leader(w) + 1) % 3;

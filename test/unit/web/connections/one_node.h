@@ -29,6 +29,7 @@ struct connection {
   bool has_undrained;
   bool is_closing;
   int answers_n;
+  int closes_n;  /* writes that said that the connection ends */
   int status;    /* of the last answer */
   int order;     /* of that answer among all */
   bool is_ended; /* it said that the connection ends */
@@ -93,6 +94,7 @@ static inline void carry_out(const struct node_effect *effect) {
     if (effect->n > 9 && memcmp(effect->data, "HTTP/1.1 ", 9) == 0)
       c->status = atoi((const char *)effect->data + strlen("HTTP/1.1 "));
     c->is_ended = memmem(effect->data, effect->n, "Connection: close", 17) != NULL;
+    c->closes_n += c->is_ended;
     c->order = ++written_n;
     c->has_undrained = true;
   } else if (effect->type == NODE_LOG) { /* at any level */

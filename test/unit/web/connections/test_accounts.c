@@ -194,17 +194,22 @@ TEST(patches_of_any_order_continue_when_memory_is_free) {
   node_free(node);
 }
 
-/* The token is revoked while the patch is at work, and the PUT behind it has taken effect. */
-TEST(a_response_closes_only_before_requests_that_have_not_begun) {
-  start_shared(PLACES);
-  struct connection *c = come();
-  ask(c, SMALL_PATCH("blog/large", ANY_ORDER WITH(BLOG)) SMALL_WRITE("blog/small", ANY_ORDER WITH(BLOG)));
-  assert_int_equal(c->answers_n, 0);
-  assert_int_equal(ask_anew(HEAD("DELETE /v1/tokens/b", WITH(TOKEN)))->status, 204);
-  settle();
-  assert_true(c->status == 401 && c->answers_n == 2 && !c->is_ended && !is_open(c));
-  assert_int_equal(ask_anew(HEAD("GET /v1/collections/blog/small", WITH(TOKEN)))->status, 200);
-  node_free(node);
+/* The token is revoked while the patch is at work. The PUT behind it has taken effect, or waits. */
+TEST(only_the_last_response_says_that_the_connection_closes) {
+  static const char *const requests[] = {
+      SMALL_PATCH("blog/large", ANY_ORDER WITH(BLOG)) SMALL_WRITE("shop/a", ANY_ORDER WITH(SHOP)),
+      SMALL_PATCH("blog/large", ANY_ORDER WITH(BLOG)) SMALL_WRITE("shop/a", WITH(SHOP))};
+  for (size_t i = 0; i < 2; i++) {
+    start_shared(PLACES);
+    struct connection *c = come();
+    ask(c, requests[i]);
+    assert_int_equal(c->answers_n, 0);
+    assert_int_equal(ask_anew(HEAD("DELETE /v1/tokens/b", WITH(TOKEN)))->status, 204);
+    settle();
+    assert_true(c->answers_n == 2 && c->closes_n == 0 && !is_open(c));
+    assert_int_equal(ask_anew(HEAD("GET /v1/collections/shop/a", WITH(SHOP)))->status, 200);
+    node_free(node);
+  }
 }
 
 /* Parsed conditions take a hundred times their text. Streams keep them, and must not make their token wait.
