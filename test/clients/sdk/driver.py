@@ -1,15 +1,34 @@
-"""Lets test_cases.py use the Python client: it reads a command from each line, and prints events as lines of JSON.
-driver.js does the same for JavaScript."""
+"""Lets the cases use the Python client: it reads a command from each line, and prints events as lines of JSON.
+driver.js does the same for JavaScript.
 
+With the argument `async` it uses AsyncCoracle. The commands are coroutines for both clients, but with the plain one
+they block, and no event loop runs."""
+
+import asyncio
 import json
 import logging
 import math
 import os
 import sys
-from datetime import date
+import threading
+from collections.abc import AsyncIterator, Awaitable, Iterator
+from contextlib import AsyncExitStack, asynccontextmanager
+from datetime import date, datetime
 from decimal import Decimal
+from enum import Enum
+from types import MappingProxyType
 
-from coracle import Coracle, CoracleError, exclude, include, increment
+from coracle import AsyncCoracle, Coracle, CoracleError, exclude, include, increment
+
+IS_ASYNC = sys.argv[1:] == ["async"]
+SAYING = threading.Lock()
+TASKS = []  # The event loop keeps only weak references to its tasks.
+
+
+class NotAwaited:
+    def __await__(self):
+        yield
+
 
 VALUES = {
     "$increment": lambda given: increment(given[0], **given[1]),
@@ -17,13 +36,23 @@ VALUES = {
     "$exclude": exclude,
     "$exact": lambda text: Decimal(text) if "." in text else int(text),
     "$date": date.fromisoformat,
+    "$time": datetime.fromisoformat,
     "$undefined": lambda _: ...,
     "$nan": lambda _: math.nan,
+    "$infinity": lambda _: math.inf,
+    "$set": set,
+    "$promise": lambda _: NotAwaited(),
+    "$instance": MappingProxyType,
+    "$enum": lambda text: Enum("Name", {"MEMBER": text}, type=str).MEMBER,
 }
 
 
-def decode(fields):
-    name = next(iter(fields), None)
+def decode(value):
+    if isinstance(value, list):
+        return [decode(each) for each in value]
+    if not isinstance(value, dict):
+        return value
+    fields, name = {name: decode(each) for name, each in value.items()}, next(iter(value), None)
     return VALUES[name](fields[name]) if name in VALUES else fields
 
 
@@ -33,60 +62,150 @@ def encode(value):
     if isinstance(value, (list, tuple)):
         return [encode(each) for each in value]
     is_exact = isinstance(value, Decimal) or (isinstance(value, int) and abs(value) >= 2**53)
-    return {"$exact": str(value)} if is_exact else value
+    return {"$exact": str(value)} if is_exact else {"$infinity": True} if value == math.inf else value
 
 
 def say(**event):
-    sys.stdout.write(json.dumps(encode(event)) + "\n")
-    sys.stdout.flush()
+    with SAYING:
+        print(json.dumps(encode(event)), flush=True)
 
 
-def hear():
-    return json.loads(sys.stdin.readline() or os._exit(0), object_hook=decode)
+async def hear():
+    line = await asyncio.to_thread(sys.stdin.readline) if IS_ASYNC else sys.stdin.readline()
+    return json.loads(line or os._exit(0))
+
+
+# ---- What differs between the clients
+
+
+def run_blocking(coroutine):
+    try:
+        coroutine.send(None)
+    except StopIteration as end:
+        return end.value
+
+
+def as_callback(function):
+    return function if IS_ASYNC else lambda *values: run_blocking(function(*values))
+
+
+def in_background(coroutine):
+    if IS_ASYNC:
+        TASKS.append(asyncio.create_task(coroutine))
+    else:
+        threading.Thread(target=run_blocking, args=[coroutine], daemon=True).start()
+
+
+async def result_of(call):
+    assert isinstance(call, Awaitable) == IS_ASYNC
+    return await call if IS_ASYNC else call
+
+
+async def items_of(loop):
+    if IS_ASYNC:
+        async for item in loop:
+            yield item
+    else:
+        for item in loop:
+            yield item
+
+
+@asynccontextmanager
+async def entered(block):
+    async with AsyncExitStack() as stack:
+        yield await stack.enter_async_context(block) if IS_ASYNC else stack.enter_context(block)
+
+
+# ---- The commands
 
 
 class Commands:
-    def connect(self, nodes, **options):
-        self.db = Coracle(nodes, **options)
+    def __init__(self):
+        self.logged, self.running = [], {}
+        logging.getLogger("coracle").addFilter(lambda record: self.logged.append(record.getMessage()))
 
-    def collection(self, name, method, *values, **options):
-        result = getattr(self.db[name], method)(*values, **options)
-        return list(result) if method == "list" else result
+    async def warnings(self):
+        return self.logged
 
-    def update(self, name, id):
-        return self.db[name].update(id, lambda document: say(read=document) or {**document, **hear()})
+    async def connect(self, nodes, **options):
+        self.db = (AsyncCoracle if IS_ASYNC else Coracle)(nodes, **options)
 
-    def live(self, name, conditions):
-        for shown in self.db[name].live(conditions):
-            say(shown=shown)
+    async def collection(self, name, method, *values, **options):
+        call = getattr(self.db[name], method)(*values, **options)
+        is_loop = isinstance(call, (Iterator, AsyncIterator))
+        return [each async for each in items_of(call)] if is_loop else await result_of(call)
 
-    def transaction(self, operations):
-        with self.db.transaction() as tx:
+    async def update(self, name, id, **options):
+        async def change(document):
+            say(read=document)
+            return {**document, **decode(await hear())}
+
+        return await result_of(self.db[name].update(id, as_callback(change), **options))
+
+    async def changes(self, name, conditions, **options):
+        async for batch in items_of(self.db[name].changes(conditions, **options)):
+            say(**batch._asdict())
+
+    async def live(self, name, conditions, **event):
+        async for shown in items_of(self.db[name].live(conditions)):
+            say(**event, shown=shown)
+
+    async def follow(self, key, name, conditions):
+        async def show():
+            try:
+                await self.live(name, conditions, list=key)
+            except CoracleError as error:
+                say(list=key, failed=error.code)
+
+        in_background(show())
+
+    async def transaction(self, operations):
+        async with entered(self.db.transaction()) as tx:
             return self.collect(tx, operations)
 
-    def push(self, name, data, **options):
-        return self.db.queue(name).push(data, **options)
-
-    def lock(self, name, **options):
-        with self.db.lock(name, on_lost=lambda: say(lost=True), **options) as self.held:
+    async def lock(self, name, **options):
+        async with entered(self.db.lock(name, on_lost=lambda: say(lost=True), **options)) as self.held:
             say(token=self.held.token)
-            return self.obey()
+            return await self.obey()
 
-    def finish(self, operations):
-        with self.db.transaction() as tx:
+    async def queue(self, name, method, *values, **options):
+        return await result_of(getattr(self.db.queue(name), method)(*values, **options))
+
+    async def push(self, name, data, **options):
+        return await self.queue(name, "push", data, **options)
+
+    async def finish(self, operations):
+        async with entered(self.db.transaction()) as tx:
             tx.finish(self.job)
             self.collect(tx, operations)
 
-    def work(self, name, **options):
+    async def work(self, name, **options):
         queue = self.db.queue(name, **options)
-        for self.job in queue:
-            with self.job:
+        async for self.job in items_of(queue):
+            async with entered(self.job):
                 say(job=self.job.data, tries=self.job.tries)
-                end = self.obey()
+                end = await self.obey()
                 if end.get("stop"):
                     queue.stop()
                 if end.get("fail"):
                     raise RuntimeError(end["fail"])
+
+    async def serve(self, name, concurrency=1, **options):
+        async def handle(job):
+            released = self.running[job.data] = (asyncio if IS_ASYNC else threading).Event()
+            say(job=job.data, tries=job.tries)
+            await result_of(released.wait())
+
+        async def work(queue):
+            await result_of(queue.work(as_callback(handle), concurrency=concurrency))
+
+        stopped = self.db.queue(name, **options)
+        stopped.stop()
+        await work(stopped)  # It returns at once, but raises for a wrong argument.
+        in_background(work(self.db.queue(name, **options)))
+
+    async def release(self, data):
+        self.running[data].set()
 
     def collect(self, tx, operations):
         return [
@@ -94,14 +213,14 @@ class Commands:
             for method, *rest in operations
         ]
 
-    def obey(self):
+    async def obey(self):
         """Runs commands until `end`, and returns its options. A lock and a job run commands too."""
         while True:
-            command, values, options = hear()
+            command, values, options = await hear()
             if command == "end":
                 return options
             try:
-                say(result=getattr(self, command)(*values, **options))
+                say(result=await getattr(self, command)(*decode(values), **decode(options)))
             except CoracleError as error:
                 details = {"code": error.code, "unknown": error.outcome_unknown, "problem": error.problem}
                 say(error=type(error).__name__, message=str(error), **details)
@@ -109,5 +228,4 @@ class Commands:
                 say(error="misuse", message=str(error))
 
 
-logging.disable()
-Commands().obey()
+(asyncio.run if IS_ASYNC else run_blocking)(Commands().obey())

@@ -1,0 +1,34 @@
+"""Time, and the ids that are made from it."""
+
+from __future__ import annotations
+
+import os
+import random
+import time
+from collections.abc import Callable
+
+_last_id = 0
+
+
+def _new_id() -> str:
+    """Returns a ULID that is greater than the one before."""
+    global _last_id
+    number = max(time.time_ns() // 1_000_000 << 80, _last_id) + int.from_bytes(os.urandom(8), "big") + 1
+    _last_id = number
+    return "".join("0123456789ABCDEFGHJKMNPQRSTVWXYZ"[number >> shift & 31] for shift in range(125, -1, -5))
+
+
+def _stopwatch() -> Callable[[], float]:
+    """Returns a function that tells the seconds since now. It uses two clocks, since the monotonic one may stand still
+    while the machine sleeps, and the other one may be set back."""
+    monotonic, wall = time.monotonic(), time.time()
+    return lambda: max(time.monotonic() - monotonic, time.time() - wall)
+
+
+def _now_ms() -> int:
+    return time.time_ns() // 1_000_000
+
+
+def _backoff_seconds(failures: int) -> float:
+    """The pause is random, so that clients that have failed together do not retry together."""
+    return min(0.005 * (1 << min(failures, 10)), 0.25) * random.uniform(0.5, 1.5)

@@ -1,0 +1,193 @@
+"""Sends a request to the nodes, and retries it."""
+
+from __future__ import annotations
+
+import os
+import re
+import ssl
+import threading
+import time
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import suppress
+from typing import Any, Literal, Protocol
+
+from .arguments import _function, _seconds, _timeout, _wrong
+from .calls import _call
+from .clock import _backoff_seconds
+from .errors import Conflict, CoracleError, _is_final, _NotSent, _unavailable
+from .messages import Reply, _header_lines, _Headers, _Lane, _Node, _Request, _Response
+from .runtime import _Runtime
+from .values import _Encoded, _json_parser, _stringify
+
+_MINIMAL = {"Prefer": "return=minimal"}
+_GREETING_SECONDS = 1  # A node that was never asked gets this long to show that it is alive.
+
+
+class _Transport(Protocol):
+    def admit(self, send: Callable[[_Request], Awaitable[Reply]], request: _Request) -> Awaitable[Reply]:
+        """Calls `send`, which makes all attempts, once there is a place for the request."""
+
+    async def exchange(self, node: _Node, request: _Request) -> _Response:
+        """Makes one attempt. Raises OSError if no response comes, and _NotSent if the node cannot have seen it."""
+
+    def close_idle(self, node: _Node | None = None) -> None: ...
+
+
+class _Cluster:
+    _runtime: _Runtime[Any]
+    _transport: _Transport
+
+    def __init__(
+        self, nodes: str | Sequence[str], *,
+        token: str | Callable[[], str | None | Awaitable[str | None]] | None = None,
+        retry_seconds: float = 30, attempt_seconds: float = 8, tls: ssl.SSLContext | None = None,
+        parse_float: Callable[[str], Any] | None = None,
+    ) -> None:
+        if tls and not isinstance(tls, ssl.SSLContext):
+            raise _wrong("tls", tls, "an ssl.SSLContext")
+        if parse_float is not None:
+            _function("parse_float", parse_float)
+        self._nodes = [_Node(url.strip(), tls) for url in (nodes.split(",") if isinstance(nodes, str) else nodes)]
+        if not self._nodes:
+            raise ValueError('Name at least one node, such as "127.0.0.1:8001".')
+        self._known = {node.url: node for node in self._nodes}  # also the leaders that redirects have named
+        self._node = self._nodes[0]  # requests go here until it fails
+        self._turn = 0
+        self._moving = threading.Lock()
+        self._parse_float, self._parse = parse_float, _json_parser(parse_float)
+        self.token = os.environ.get("CORACLE_TOKEN") if token is None else token
+        self.retry_seconds = _seconds("retry_seconds", retry_seconds)
+        self.attempt_seconds = _timeout("attempt_seconds", attempt_seconds)
+        self._polls: list[Any] = []  # The long polls that readers share; watch.py keeps them.
+        self._set_up()
+
+    def _set_up(self) -> None:
+        """Makes the runtime and the transport."""
+        raise NotImplementedError
+
+    @_call
+    async def request(
+        self, method: str, path: str, body: object = None, *, headers: Mapping[str, str] | None = None,
+        retry: Literal["key", "plain", "never"] = "key", retry_seconds: float | None = None,
+        attempt_seconds: float | None = None,
+    ) -> Reply:
+        """Sends any request of the HTTP API, and raises unless it succeeds. `retry` says how to repeat a write that
+        may have taken effect: with an idempotency key, without one, or never."""
+        if retry not in ("key", "plain", "never"):
+            raise _wrong("retry", retry, '"key", "plain" or "never"')
+        return await self._send(self._prepare(
+            method, path, body, headers=dict(headers or {}), retry=retry,
+            retry_seconds=None if retry_seconds is None else _seconds("retry_seconds", retry_seconds),
+            attempt_seconds=_timeout("attempt_seconds", attempt_seconds) if attempt_seconds else None,
+        ))
+
+    def _request(self, method: str, path: str, body: object = None, **options: Any) -> Awaitable[Reply]:
+        """This is request() for the client's own calls. It also takes a `lane`."""
+        return self._send(self._prepare(method, path, body, **options))
+
+    def _prepare(
+        self, method: str, path: str, body: object, *, headers: Mapping[str, str] | None = None, retry: str = "key",
+        retry_seconds: float | None = None, attempt_seconds: float | None = None, lane: _Lane | None = None,
+    ) -> _Request:
+        lines, data, is_ndjson = _header_lines(headers) if headers else {}, b"", False
+        if body is not None:
+            is_ndjson = isinstance(body, _Encoded) and body.is_ndjson
+            data = (body.text if isinstance(body, _Encoded) else _stringify(body)).encode()
+            lines.setdefault("content-type", f"Content-Type: application/{'x-ndjson' if is_ndjson else 'json'}\r\n")
+        request = _Request(method, path, lines, data, attempt_seconds or self.attempt_seconds, lane)
+        if request.is_write and retry == "key" and "idempotency-key" not in lines:
+            lines["idempotency-key"] = f"Idempotency-Key: {os.urandom(16).hex()}\r\n"
+        request.retry_seconds = self.retry_seconds if retry_seconds is None else retry_seconds
+        request.may_repeat, request.is_ndjson = retry != "never", is_ndjson
+        return request
+
+    def _send(self, request: _Request) -> Awaitable[Reply]:
+        return self._transport.admit(self._try_nodes, request)
+
+    async def _try_nodes(self, request: _Request) -> Reply:
+        deadline = time.monotonic() + request.retry_seconds
+        failures, outcome_unknown = 0, False
+        while True:
+            if token := await self._runtime.resolve(self.token()) if callable(self.token) else self.token:
+                _authorize(request, token)
+            node = self._node
+            try:
+                if node.is_new:
+                    await self._greet(node, request)
+                return self._read(request, await self._transport.exchange(node, request))
+            except OSError as error:
+                outcome_unknown |= request.is_write and not isinstance(error, _NotSent)
+                self._leave(node)
+                cause: Exception = error.args[0] if isinstance(error, _NotSent) else error
+            except CoracleError as error:
+                is_unknown = error.status in (500, 502, 504) or error.code == "idempotency_key_in_flight"
+                outcome_unknown |= request.is_write and is_unknown
+                if error.status in (408, 500, 502, 503, 504) or error.code == "not_leader":
+                    self._leave(node, error.problem.get("location", ""))
+                elif error.code not in ("idempotency_key_in_flight", "write_conflict"):
+                    error.outcome_unknown = outcome_unknown and not _is_final(error)
+                    raise
+                cause = error
+            is_first_redirect = failures == 0 and isinstance(cause, CoracleError) and cause.status == 307
+            if not is_first_redirect and (time.monotonic() >= deadline or (outcome_unknown and not request.may_repeat)):
+                raise _unavailable(request.describe(node), cause, outcome_unknown) from cause
+            if failures:
+                await self._runtime.sleep(_backoff_seconds(failures))
+            failures += 1
+
+    async def _greet(self, node: _Node, request: _Request) -> None:
+        """A frozen node accepts connections, and would cost each new client a whole attempt. So the first request to a
+        node is one that a living node answers at once. Any response will do."""
+        try:
+            if len(self._nodes) > 1 and min(request.attempt_seconds, request.retry_seconds) > _GREETING_SECONDS:
+                greeting = _Request("GET", "/livez", {}, b"", _GREETING_SECONDS, request.lane)
+                await self._transport.exchange(node, greeting)
+        except _NotSent:
+            raise
+        except OSError as error:
+            raise _NotSent(error) from error
+        finally:
+            node.is_new = False
+
+    def _read(self, request: _Request, response: _Response) -> Reply:
+        """Returns a successful response, and raises any other."""
+        status, head, data = response
+        if status < 300:
+            if request.is_ndjson:
+                return Reply(status, _Headers(head), [self._parse(line) for line in data.split(b"\n")[:-1]])
+            return Reply(status, _Headers(head), self._parse(data) if data else None)
+        problem = {"code": "unexpected_response", "detail": f"The response has the status {status}."}
+        with suppress(ValueError, TypeError):  # a proxy's error page is no JSON
+            problem.update(self._parse(data))
+        has_failed_test = problem["code"] in ("patch_test_failed", "increment_out_of_range")
+        error = (Conflict if status in (409, 412) or has_failed_test else CoracleError)({**problem, "status": status})
+        if "current" in problem:
+            error.revision = Reply(status, _Headers(head), None).revision
+        if status == 307:
+            error.problem["location"] = _Headers(head).get("Location", "")
+        raise error
+
+    def _leave(self, node: _Node, location: str = "") -> None:
+        """Moves on to the leader at `location`, or to the next node. Of several calls that fail at one node, only the
+        first moves on."""
+        leader = re.match("https://[^/]+" if node.tls else "https?://[^/]+", location)
+        self._transport.close_idle(node)  # its other connections are likely to be dead too
+        with self._moving:
+            with suppress(ValueError):  # The location is no address.
+                if leader:
+                    url = leader[0]
+                    self._node = self._known.get(url) or self._known.setdefault(url, _Node(url, node.tls))
+            for _ in self._nodes:
+                if self._node is node:
+                    self._turn += 1
+                    self._node = self._nodes[self._turn % len(self._nodes)]
+
+
+def _authorize(request: _Request, token: object) -> None:
+    """No message quotes the token."""
+    if not isinstance(token, str):
+        raise TypeError(f"The token must be a string, not {type(token).__name__}.")
+    if token := token.strip():
+        if not (token.isascii() and token.isprintable()):
+            raise ValueError("The token has a character that no token has.")
+        request.headers["authorization"] = f"Authorization: Bearer {token}\r\n"

@@ -1,0 +1,117 @@
+"""Stores many documents as imports. An import takes no idempotency key, so the ids make its repetition safe."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Awaitable, Iterable, Iterator, Mapping
+from typing import Any, NamedTuple
+
+from .arguments import _document, _name, _segment, _wrong
+from .clock import _backoff_seconds, _new_id
+from .cluster import _Cluster
+from .errors import Conflict, CoracleError, Document, Unavailable, _ignoring, _unavailable
+from .values import _Encoded, _stringify
+
+_BATCH_LINES_MAX, _BATCH_CHARACTERS_MAX = 1000, 512 * 1024
+
+
+class _Line(NamedTuple):
+    number: int  # The position of the document among those that were given, from 0.
+    id: str | int
+    text: str
+    has_new_id: bool  # The client has made the id, so no other document can have it.
+
+
+class _Import:
+    def __init__(self, db: _Cluster, path: str, query: str, documents: object) -> None:
+        if not isinstance(documents, Iterable) or isinstance(documents, (str, bytes, Mapping, Awaitable)):
+            raise _wrong("The argument of add_all()", documents, "a list or another iterable of documents")
+        self._db, self._path, self._query = db, path, query
+        self._lines = [_encode_line(number, _document(document)) for number, document in enumerate(documents)]
+        self._ids: list[str | int | None] = [None] * len(self._lines)  # The ids of the documents that are stored.
+        self._failures: list[Document] = []
+        self._in_doubt: set[int] = set()  # An attempt may have stored these lines.
+
+    async def run(self) -> list[str | int]:
+        try:
+            for batch in self._batches():
+                await self._store(batch)
+        except CoracleError as error:
+            error.problem["ids"] = self._ids
+            raise
+        if self._failures:
+            self._failures.sort(key=lambda failure: int(failure["index"]))
+            first = self._failures[0]
+            detail = (
+                f"{len(self._failures)} of {len(self._lines)} documents were not stored; the others were. "
+                f"The first of them has the index {first['index']}."
+            )
+            problem = {"code": "import_incomplete", "detail": detail, "ids": self._ids, "failures": self._failures}
+            raise (Conflict if first["status"] == 409 else CoracleError)({**problem, "problem": first})
+        return [line.id for line in self._lines]
+
+    def _batches(self) -> Iterator[list[_Line]]:
+        batch: list[_Line] = []
+        size = 0
+        for line in self._lines:
+            batch.append(line)
+            size += len(line.text)
+            if len(batch) == _BATCH_LINES_MAX or size >= _BATCH_CHARACTERS_MAX:
+                yield batch
+                batch, size = [], 0
+        if batch:
+            yield batch
+
+    async def _store(self, batch: list[_Line]) -> None:
+        deadline, failures = time.monotonic() + self._db.retry_seconds, 0
+        while True:
+            body = _Encoded("".join(line.text for line in batch), is_ndjson=True)
+            cause: Exception = ConnectionError("The response has ended early.")
+            try:
+                reply = await self._db._request("POST", self._path + self._query, body, retry="never")
+                results = {result.get("line"): result for result in reply.body}
+            except Unavailable as error:
+                if not error.outcome_unknown:
+                    error.outcome_unknown = any(line.number in self._in_doubt for line in batch)
+                    raise
+                results, cause = {}, error.__cause__ if isinstance(error.__cause__, Exception) else error
+            again = []
+            for number, line in enumerate(batch, 1):
+                result = results.get(number)
+                if result is None or result["status"] == 504:
+                    self._in_doubt.add(line.number)
+                if result is None:
+                    again.append(line)
+                elif result["status"] in (503, 504) or result.get("code") in ("not_leader", "write_conflict"):
+                    again.append(line)
+                    cause = CoracleError({"detail": "A document was not stored.", **result})
+                elif result["status"] < 300 or await self._was_stored_before(line, result):
+                    self._ids[line.number] = line.id
+                else:
+                    problem = {name: result.get(name) for name in ("status", "code", "detail")}
+                    self._failures.append({"index": line.number, "id": line.id, **problem})
+            if not (batch := again):
+                return
+            if time.monotonic() >= deadline:
+                is_unknown = any(line.number in self._in_doubt for line in batch)
+                raise _unavailable(f"POST {self._path}", cause, is_unknown) from cause
+            await self._db._runtime.sleep(_backoff_seconds(failures))
+            failures += 1
+
+    async def _was_stored_before(self, line: _Line, result: Document) -> bool:
+        if result["code"] != "document_exists":
+            return False
+        if not line.has_new_id and line.number in self._in_doubt:
+            with _ignoring("document_not_found"):
+                stored = (await self._db._request("GET", f"{self._path}/{_segment(line.id)}")).body
+                return bool({**stored, "id": None} == {**self._db._parse(line.text.encode()), "id": None})
+        return line.has_new_id
+
+
+def _encode_line(number: int, document: Mapping[str, Any]) -> _Line:
+    if has_new_id := document.get("id") is None:
+        document = {**document, "id": _new_id()}
+    text = _stringify(document) + "\n"
+    text.encode()  # A lone surrogate must fail before the first batch is sent.
+    id = document["id"]
+    return _Line(number, id if type(id) is int else _name(id, "The id of a document"), text, has_new_id)

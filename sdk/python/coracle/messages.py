@@ -1,0 +1,194 @@
+"""HTTP/1.1 without I/O: the address of a node, the bytes of a request, and a parser for responses."""
+
+from __future__ import annotations
+
+import http.client
+import re
+import ssl
+from collections.abc import Generator, Iterator, Mapping
+from contextlib import suppress
+from typing import Any, Literal, NamedTuple
+from urllib.parse import urlsplit
+
+# The kind of connection that a request takes in AsyncCoracle; pipelines.py has the rules.
+_Lane = Literal["read", "write", "slow", "poll", "urgent"]
+
+_HEAD_BYTES_MAX = 1 << 20
+_is_token = re.compile(r"[-!#$%&'*+.^_`|~0-9A-Za-z]+").fullmatch
+_is_path = re.compile(r"/[!-~]*").fullmatch
+_is_header_value = re.compile(r"[\t -~\x80-\xff]*").fullmatch
+_match_status = re.compile(r"HTTP/1\.([01]) ([1-5][0-9][0-9])").match
+_find_framing = re.compile(r"\r\n(content-length|transfer-encoding|connection|keep-alive):[ \t]*([^\r]*)").findall
+
+
+class _Node:
+    """The address of a node."""
+
+    def __init__(self, url: str, tls: ssl.SSLContext | None) -> None:
+        self.url = (url if "://" in url else f"http://{url}").rstrip("/")
+        is_valid = False
+        with suppress(ValueError):  # Its message may quote a part of a password.
+            parts = urlsplit(self.url)
+            self.host, self.prefix = parts.hostname or "", parts.path
+            self.port = parts.port or (443 if parts.scheme == "https" else 80)
+            self.authority = parts.netloc.encode("idna").decode()
+            is_valid = parts.scheme in ("http", "https") and bool(self.host) and parts.port != 0
+        if "@" in url and (not is_valid or "@" in self.authority):
+            raise ValueError("The address of a node takes no user name or password. Use the option `token`.")
+        if not is_valid or not _is_path(f"/{self.authority}{self.prefix}"):
+            raise ValueError(f'"{url}" is no address of a node. Write HOST:PORT, or a URL.')
+        self.tls = (tls or ssl.create_default_context()) if parts.scheme == "https" else None
+        self.is_new = True  # No attempt at this node has ended yet.
+
+
+class _Request:
+    """What all attempts of a request share. `headers` maps names in lower case to whole lines."""
+
+    retry_seconds = 0.0  # No further attempt begins after this time.
+    may_repeat = True  # It may be sent again after an attempt whose outcome is unknown.
+    is_ndjson = False  # Its body and its response have one value on each line.
+
+    def __init__(
+        self, method: str, path: str, headers: dict[str, str], body: bytes, attempt_seconds: float, lane: _Lane | None
+    ) -> None:
+        if method != "GET" and not _is_token(method):
+            raise ValueError(f"{method!r} is no method of HTTP.")
+        if not _is_path(path):
+            raise ValueError(f"The path {path!r} must begin with a slash, and be percent-encoded.")
+        if body or method in ("POST", "PUT", "PATCH"):
+            headers["content-length"] = f"Content-Length: {len(body)}\r\n"
+        self.method, self.path, self.headers, self.body = method, path, headers, body
+        self.attempt_seconds, self.lane, self.is_write = attempt_seconds, lane, method not in ("GET", "HEAD")
+
+    def describe(self, node: _Node) -> str:
+        return f"{self.method} {node.url}{self.path.partition('?')[0]}"
+
+    def encode(self, node: _Node) -> bytes:
+        host = "" if "host" in self.headers else f"Host: {node.authority}\r\n"
+        head = f"{self.method} {node.prefix}{self.path} HTTP/1.1\r\n{host}{''.join(self.headers.values())}\r\n"
+        return head.encode("latin-1") + self.body
+
+
+def _header_lines(headers: Mapping[str, object]) -> dict[str, str]:
+    """No message quotes a value, since it may be a secret."""
+    lines = {}
+    for name, given in headers.items():
+        if not _is_token(name):
+            raise ValueError(f"{name!r} is no name of a header.")
+        if isinstance(given, bool) or not isinstance(given, (str, bytes, int)):
+            raise TypeError(f"The header {name} must be a string, not {type(given).__name__}.")
+        value = "%d" % given if isinstance(given, int) else given if isinstance(given, str) else given.decode("latin-1")
+        if not _is_header_value(value):
+            raise ValueError(f"The header {name} has a character that HTTP does not allow.")
+        key = name.lower()
+        if key in lines:
+            raise ValueError(f"The header {name} is given twice.")
+        if key not in ("content-length", "transfer-encoding"):  # Wrong framing would shift the requests that follow.
+            lines[key] = "".join((name, ": ", value, "\r\n"))  # Formatting would give the name of an enum's member.
+    return lines
+
+
+class _Headers(http.client.HTTPMessage):
+    """Parses its text when it is first used, since most calls never look at the headers."""
+
+    def __init__(self, head: str) -> None:
+        self._head = head
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("__"):  # pickle and copy ask an empty object for these
+            raise AttributeError(name)
+        message = http.client.HTTPMessage()
+        for line in self._head.split("\r\n")[1:]:
+            field, _, value = line.partition(":")
+            message.set_raw(field, value.strip(" \t"))
+        self.__dict__ = {**vars(message), **vars(self)}
+        return object.__getattribute__(self, name)
+
+
+class Reply(NamedTuple):
+    status: int
+    headers: http.client.HTTPMessage
+    body: Any  # the parsed JSON; the response to a repeated write may have none
+
+    @property
+    def revision(self) -> int:
+        return int(self.headers.get("ETag", "0").strip('W/"'))  # a proxy that compresses puts W/ in front
+
+
+_Response = tuple[int, str, bytearray]  # the status, the head and the body
+
+
+class _Parser:
+    """Reads the responses of one connection. Append what arrives to `buffer`, and call next() on `responses`, which
+    gives None while it needs more. It raises ConnectionError if the bytes are no response, or end too early."""
+
+    def __init__(self) -> None:
+        self.buffer = bytearray()
+        self.method = ""  # The method of the request whose response comes next.
+        self.has_ended = False  # The peer has closed the connection.
+        self.is_reusable = True  # The last response allows another request.
+        self.depth = 1  # The peer takes this many requests at a time.
+        self.responses = self._read_responses()
+
+    def _read_responses(self) -> Iterator[_Response | None]:
+        buffer = self.buffer
+        while True:
+            while (end := buffer.find(b"\r\n\r\n")) < 0:
+                yield self._need_more(_HEAD_BYTES_MAX)
+            head = buffer[:end].decode("latin-1")
+            del buffer[:end + 4]
+            if not (first := _match_status(head)):
+                raise ConnectionError("The response is not HTTP/1.1.")
+            status, framing = int(first[2]), dict(_find_framing(head.lower()))
+            if status < 200:
+                continue
+            self.is_reusable = first[1] == "1" and "close" not in framing.get("connection", "")
+            if "keep-alive" in framing and (sign := re.search(r"\bpipeline=([0-9]{1,6})", framing["keep-alive"])):
+                self.depth = max(int(sign[1]), 1)
+
+            if status in (204, 304) or self.method == "HEAD":
+                body = bytearray()
+            elif "chunked" in framing.get("transfer-encoding", ""):
+                body = yield from self._read_chunks()
+            elif "content-length" in framing:
+                if not (digits := framing["content-length"].rstrip()).isdecimal() or len(digits) > 18:
+                    raise ConnectionError("The response has an invalid Content-Length.")
+                size = int(digits)
+                while len(buffer) < size:
+                    yield self._need_more(size)
+                body = buffer[:size]
+                del buffer[:size]
+            else:
+                while not self.has_ended:
+                    yield None
+                body, self.is_reusable = buffer[:], False
+                buffer.clear()
+            yield status, head, body
+
+    def _read_chunks(self) -> Generator[None, None, bytearray]:
+        body = bytearray()
+        while True:
+            if not (digits := re.match(rb"[0-9A-Fa-f]{1,15}", (yield from self._read_line()))):
+                raise ConnectionError("The response has an invalid chunk.")
+            if (size := int(digits[0], 16)) == 0:
+                break
+            while len(self.buffer) < size + 2:
+                yield self._need_more(size + 2)
+            body += self.buffer[:size]
+            del self.buffer[:size + 2]
+        while (yield from self._read_line()):
+            pass  # a trailer
+        return body
+
+    def _read_line(self) -> Generator[None, None, bytearray]:
+        while (end := self.buffer.find(b"\r\n")) < 0:
+            yield self._need_more(_HEAD_BYTES_MAX)
+        line = self.buffer[:end]
+        del self.buffer[:end + 2]
+        return line
+
+    def _need_more(self, bytes_max: int) -> Any:
+        if self.has_ended:
+            raise ConnectionError("The connection was closed before the response was complete.")
+        if len(self.buffer) > bytes_max:
+            raise ConnectionError("The response has a line that is too long.")

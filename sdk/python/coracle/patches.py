@@ -1,0 +1,98 @@
+"""Patches, and the changes that a merge patch cannot express."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from decimal import Decimal
+from typing import Any, NamedTuple, Union
+
+from .arguments import Number, _wrong
+from .errors import Document
+from .values import _Change, _stringify
+
+Patch = Union[Mapping[str, Any], Sequence[Mapping[str, Any]]]
+
+_match_path = re.compile(r"([^.\[\]]+)[.\[\]]+[^.\[\]]").match
+
+
+def increment(value: Number = 1, *, min: Number | None = None, max: Number | None = None, start: Number = 0) -> _Change:
+    """Adds to a number atomically. A missing field counts as `start`. Passing `min` or `max` is a Conflict."""
+    bounds = {name: bound for name, bound in (("min", min), ("max", max)) if bound is not None}
+    for name, number in {"value": value, "start": start, **bounds}.items():
+        if isinstance(number, bool) or not isinstance(number, (int, float, Decimal)) or not Decimal(number).is_finite():
+            raise _wrong(f"The {name} of increment()", number, "a number")
+    return _Change({"op": "increment", "value": value, "from": start, **bounds})
+
+
+def include(value: object) -> _Change:
+    """Appends the value to an array, unless it is there."""
+    return _Change({"op": "include", "value": value})
+
+
+def exclude(value: object) -> _Change:
+    """Removes the value from an array."""
+    return _Change({"op": "exclude", "value": value})
+
+
+def _pointer(steps: Sequence[str]) -> str:
+    return "".join("/" + step.replace("~", "~0").replace("/", "~1") for step in steps)
+
+
+class _DottedName(NamedTuple):
+    """A name such as "address.city". It may be a field's name, or a path that was meant to lead into "address"."""
+
+    parents: tuple[str, ...]
+    name: str
+    first_step: str
+
+    def check(self, stored: Any) -> None:
+        """A node applies this rule to merge patches, but cannot see it in their operations."""
+        for parent in self.parents:
+            stored = stored.get(parent) if isinstance(stored, dict) else None
+        inner = stored.get(self.first_step) if isinstance(stored, dict) and self.name not in stored else None
+        if isinstance(inner, (dict, list)):
+            nested = "..."
+            for step in reversed([*self.parents, *re.findall(r"[^.\[\]]+", self.name)]):
+                nested = f'{{"{step}": {nested}}}'
+            remedy = "Use a JSON patch for an element of an array." if isinstance(inner, list) else f"Write {nested}."
+            raise TypeError(f'The patch would add a field "{self.name}", and not change "{self.first_step}". {remedy}')
+
+
+class _EncodedPatch:
+    """`body` is what to send. The caller must check the `dotted` names against the stored documents first."""
+
+    def __init__(self, changes: object) -> None:
+        if not isinstance(changes, (dict, Mapping, list, tuple)):
+            raise _wrong("The patch", changes, 'a dict such as {"n": increment(1)}, or a list of operations')
+        self.dotted: list[_DottedName] = []
+        self.body: object = list(self._operations(changes, ())) if _has_change(changes) else changes
+
+    def _operations(self, value: object, steps: tuple[str, ...]) -> Iterator[Document]:
+        """Yields the JSON patch that has the effect of a merge patch."""
+        if isinstance(value, _Change):
+            yield {**value.operation, "path": _pointer(steps)}
+        elif isinstance(value, Mapping):
+            for field, inner in value.items():
+                name = _field_name(field)
+                if path := _match_path(name):
+                    self.dotted.append(_DottedName(steps, name, path[1]))
+                yield from self._operations(inner, (*steps, name))
+        else:
+            yield {"op": "add", "path": _pointer(steps), "value": value}
+            if value is None:  # To remove a missing field is an error, so it was added first.
+                yield {"op": "remove", "path": _pointer(steps)}
+
+
+def _has_change(value: object) -> bool:
+    return isinstance(value, _Change) or (isinstance(value, Mapping) and any(map(_has_change, value.values())))
+
+
+def _field_name(field: object) -> str:
+    """Returns the name that the key has in a document. Dates and UUIDs are spelt as they are in values."""
+    if isinstance(field, str):
+        return str.__str__(field)
+    text = _stringify(field)
+    if text[0] in "[{":
+        raise _wrong("A field of the patch", field, "a string")
+    return text.strip('"')

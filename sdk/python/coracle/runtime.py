@@ -1,0 +1,114 @@
+"""How calls wait and run side by side: with threads, or with the tasks of asyncio.
+
+asyncio is imported where it is used, since programs with the blocking client should not pay for that."""
+
+from __future__ import annotations
+
+import sys
+import threading
+import time
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar, Union, cast
+
+from .calls import _R, _run
+
+if TYPE_CHECKING:
+    import asyncio
+
+_E = TypeVar("_E", bound=Union[threading.Event, "asyncio.Event"])
+
+
+class _Runtime(Protocol[_E]):
+    def new_event(self) -> _E: ...
+
+    async def sleep(self, seconds: float) -> None: ...
+
+    async def wait(self, event: _E, seconds: float) -> None:
+        """Returns when the event is set, or after that time."""
+
+    def spawn(self, coroutine: Coroutine[Any, Any, None], name: str) -> Callable[[], object]:
+        """Runs the coroutine in the background, where it does not keep the program from ending. Returns a function
+        that cancels it, unless it is a thread."""
+
+    async def run_all(self, coroutines: Sequence[Coroutine[Any, Any, None]]) -> None:
+        """Runs the coroutines side by side, and returns when all have ended."""
+
+    async def resolve(self, result: _R | Awaitable[_R]) -> _R:
+        """Takes what a function of the program has returned. Only AsyncCoracle accepts an `async def` there."""
+
+
+class _Threads:
+    def new_event(self) -> threading.Event:
+        return threading.Event()
+
+    async def sleep(self, seconds: float) -> None:
+        time.sleep(seconds)
+
+    async def wait(self, event: threading.Event, seconds: float) -> None:
+        event.wait(seconds)
+
+    def spawn(self, coroutine: Coroutine[Any, Any, None], name: str) -> Callable[[], object]:
+        threading.Thread(target=_run, args=[coroutine], name=name, daemon=True).start()
+        return lambda: None
+
+    async def run_all(self, coroutines: Sequence[Coroutine[Any, Any, None]]) -> None:
+        threads = [threading.Thread(target=_run, args=[each], name="coracle", daemon=True) for each in coroutines[1:]]
+        for thread in threads:
+            thread.start()
+        await coroutines[0]
+        for thread in threads:
+            thread.join()
+
+    async def resolve(self, result: _R | Awaitable[_R]) -> _R:
+        if isinstance(result, Coroutine):
+            result.close()
+            raise TypeError("Coracle cannot wait for an `async def` function. Use AsyncCoracle, or a plain function.")
+        return cast(_R, result)
+
+
+class _Tasks:
+    def __init__(self) -> None:
+        self._tasks: set[asyncio.Task[None]] = set()  # The event loop keeps only weak references to its tasks.
+
+    def new_event(self) -> asyncio.Event:
+        import asyncio
+
+        return asyncio.Event()
+
+    async def sleep(self, seconds: float) -> None:
+        import asyncio
+
+        await asyncio.sleep(seconds)
+
+    async def wait(self, event: asyncio.Event, seconds: float) -> None:
+        import asyncio
+
+        waiter = asyncio.ensure_future(event.wait())  # Before Python 3.12, wait_for() can swallow a cancellation.
+        try:
+            await asyncio.wait([waiter], timeout=seconds)
+        finally:
+            waiter.cancel()
+
+    def spawn(self, coroutine: Coroutine[Any, Any, None], name: str) -> Callable[[], object]:
+        import asyncio
+
+        task = asyncio.create_task(coroutine, name=name)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return task.cancel
+
+    async def run_all(self, coroutines: Sequence[Coroutine[Any, Any, None]]) -> None:
+        import asyncio
+
+        await asyncio.gather(*coroutines, return_exceptions=True)
+
+    async def resolve(self, result: _R | Awaitable[_R]) -> _R:
+        return await result if isinstance(result, Awaitable) else result
+
+
+def _running_loop() -> object:
+    """Returns the event loop that runs in this thread, or None."""
+    with suppress(KeyError, RuntimeError):
+        return sys.modules["asyncio"].get_running_loop()
+    return None

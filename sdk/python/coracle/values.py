@@ -1,0 +1,102 @@
+"""JSON that keeps all digits, and refuses what it cannot hold."""
+
+from __future__ import annotations
+
+import json
+import re
+import sys
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from datetime import date, datetime, timezone
+from decimal import Decimal
+from enum import Enum
+from typing import Any
+
+from .clock import _new_id
+from .errors import Document
+
+
+@dataclass(frozen=True)
+class _Change:
+    """An operation of a JSON patch that does not know its path yet."""
+
+    operation: Document
+
+
+@dataclass(frozen=True)
+class _Encoded:
+    """A body that is sent as it is. The response to NDJSON is read as a list."""
+
+    text: str
+    is_ndjson: bool = False
+
+
+def _is_uuid(value: object) -> bool:
+    """A program that has a UUID has imported the module. Others need not pay for that."""
+    return "uuid" in sys.modules and isinstance(value, sys.modules["uuid"].UUID)
+
+
+def _describe(value: object) -> str:
+    """Names a value in an error. Of an object it tells only the class, since its fields may be secret."""
+    if value is None or isinstance(value, (str, int, float, Decimal)):
+        return f"{value!r:.60}"
+    return "something that was not awaited" if hasattr(value, "__await__") else f"of the type {type(value).__name__}"
+
+
+# ---- Writing
+
+_MARK = _new_id()  # json.dumps() sees a Decimal as a string that begins with this
+
+
+def _encode_other(value: object) -> object:
+    if isinstance(value, Decimal) and value.is_finite():
+        return f"{_MARK}{value}"
+    if isinstance(value, datetime) and value.utcoffset() is not None:
+        # Times are compared as text, so each moment must have one spelling. This is that of JavaScript.
+        return value.astimezone(timezone.utc).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+    if isinstance(value, date):
+        return value.isoformat()
+    if isinstance(value, Mapping):
+        return dict(value)
+    if isinstance(value, Enum):
+        return value.value
+    if _is_uuid(value):
+        return str(value)
+    if isinstance(value, _Change):
+        raise TypeError(f"{value.operation['op']}() works only in a patch, as the value of a field.")
+    raise TypeError(f"JSON cannot hold a value that is {_describe(value)}. Convert it first.")
+
+
+_encoder = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_encode_other)
+
+
+def _stringify(value: object) -> str:
+    text = _encoder.encode(value)
+    return re.sub(f'"{_MARK}([^"]+)"', r"\1", text) if _MARK in text else text
+
+
+# ---- Reading
+
+_INT_DIGITS_MAX = 1000  # int() refuses very long numbers
+_SHAPES = bytes.maketrans(b"123456789.+-E", b"000000000000e")
+
+
+def _parse_float(text: str) -> float | Decimal:
+    number = float(text)
+    return number if repr(number) == text or Decimal(repr(number)) == Decimal(text) else Decimal(text)
+
+
+def _parse_int(text: str) -> int | Decimal:
+    return int(text) if len(text) <= _INT_DIGITS_MAX else Decimal(text)
+
+
+def _json_parser(parse_float: Callable[[str], Any] | None) -> Callable[[bytes | bytearray], Any]:
+    """Returns a function that parses JSON. Without `parse_float`, a fraction is a float unless that would round it."""
+    quick = json.JSONDecoder(parse_float=parse_float).decode
+    careful = json.JSONDecoder(parse_float=parse_float or _parse_float, parse_int=_parse_int).decode
+
+    def parse(data: bytes | bytearray) -> Any:
+        shape = data.translate(_SHAPES)  # A float holds any number of 15 digits whose exponent is small.
+        return (careful if b"0000000000000000" in shape or b"0e000" in shape else quick)(data.decode())
+
+    return parse

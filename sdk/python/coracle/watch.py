@@ -1,0 +1,145 @@
+"""Tells live lists, workers and waiting locks when to look again.
+
+The long poll carries only ids. Each reader fetches what it needs by itself, so readers may have different filters, and
+one reader's errors stay its own. The readers of an AsyncCoracle share one poll. A thread polls for itself, since
+another thread's poll could not be interrupted to include it."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+from .arguments import _query
+from .calls import _Blocking
+from .cluster import _Cluster
+from .lists import _find_current_node
+from .runtime import _running_loop
+
+_POLL_SECONDS = 5
+_POLL_COLLECTIONS_MAX = 48  # so that the longest names fit into a URL
+
+
+class _Notice(NamedTuple):
+    """Something may have changed up to the position `end`, but nothing did until `start`. Without `end`, the poll has
+    failed."""
+
+    start: str | None = None
+    end: str | None = None
+
+
+class _Watch:
+    """Follows one collection, or the document `id` in it, until it is closed. Its first notice says that it has begun.
+
+    Make a watch only after a request for the collection has succeeded, since a bad one makes the shared poll fail."""
+
+    def __init__(self, db: _Cluster, collection: str, filters: Sequence[str], id: str | None = None) -> None:
+        self.collection, self.filters, self.id = collection, filters, id
+        self.is_waiting = False
+        self._db, self._bell = db, db._runtime.new_event()
+        self._notice: _Notice | None = None
+        self._poll = _Poll(db) if isinstance(db, _Blocking) else _shared_poll(db, collection)
+        self._poll.add(self)
+
+    async def next(self, seconds: float) -> _Notice | None:
+        """Returns the notice of all changes since the last call, or None if there is none in time."""
+        if self._notice is None and isinstance(self._db, _Blocking):
+            await self._poll.ask(seconds)
+        elif self._notice is None:
+            self.is_waiting = True
+            try:
+                self._poll.start()
+                await self._db._runtime.wait(self._bell, seconds)
+            finally:
+                self.is_waiting = False
+        notice, self._notice = self._notice, None
+        self._bell.clear()
+        return notice
+
+    def notify(self, notice: _Notice) -> None:
+        self._notice = _Notice((self._notice or notice).start, notice.end)
+        self.is_waiting = False
+        self._bell.set()
+
+    def close(self) -> None:
+        self._poll.remove(self)
+
+
+class _Poll:
+    def __init__(self, db: _Cluster) -> None:
+        self._db, self.loop = db, _running_loop()
+        self.watches: dict[str, set[_Watch]] = {}
+        self._position: str | None = None
+        self._was_quiet = False  # The node has kept quiet for a whole poll.
+        self._asked: tuple[list[str], Sequence[str]] = [], ()  # The collections and filters of the latest request.
+        self._cancel: Callable[[], object] | None = None  # It is set while the poll runs in the background.
+
+    def add(self, watch: _Watch) -> None:
+        self.watches.setdefault(watch.collection, set()).add(watch)
+        if self._position:
+            watch.notify(_Notice(end=self._position))
+        collections, filters = self._asked
+        if self._cancel and (watch.collection not in collections or (filters and filters != watch.filters)):
+            self._stop()
+            self.start()
+
+    def remove(self, watch: _Watch) -> None:
+        self.watches[watch.collection].remove(watch)
+        if not self.watches[watch.collection]:
+            del self.watches[watch.collection]
+        if not self.watches:
+            self._stop()
+
+    def start(self) -> None:
+        self._cancel = self._cancel or self._db._runtime.spawn(self._run(), "coracle poll")
+
+    def _stop(self) -> None:
+        if self._cancel:
+            self._cancel()
+        self._cancel = None
+
+    def _all(self) -> list[_Watch]:
+        return [watch for watches in self.watches.values() for watch in watches]
+
+    async def _run(self) -> None:
+        while any(watch.is_waiting for watch in self._all()):
+            await self.ask(_POLL_SECONDS)
+        self._cancel = None
+
+    async def ask(self, seconds: float) -> None:
+        watches, start, db = self._all(), self._position, self._db
+        is_uniform = len(self.watches) == 1 and all(watch.filters == watches[0].filters for watch in watches)
+        collections, filters = self._asked = list(self.watches), watches[0].filters if is_uniform else ()
+        wait_ms = math.ceil(seconds * 1000) if start else 0
+        query = _query(filters, collection=",".join(collections), since=start, fields="id", wait_ms=wait_ms)
+        try:
+            if self._was_quiet:  # A node that is cut off reports no changes, and no error either.
+                await _find_current_node(db, collections[0], retry_seconds=0)
+            # A short wait has a deadline behind it, so it is not patient with a node that hangs.
+            patience = seconds + (db.attempt_seconds if seconds >= _POLL_SECONDS else 2)
+            news = (await db._request("GET", f"/v1/changes{query}", retry_seconds=0, attempt_seconds=patience)).body
+        except Exception:  # Each reader now looks for itself, and so learns whether the error concerns it.
+            await db._runtime.sleep(0.25)
+            self._position, self._was_quiet = None, False
+            for watch in self._all():
+                watch.notify(_Notice())
+            return
+        self._position, self._was_quiet = news["position"], wait_ms >= _POLL_SECONDS * 1000 and not news["changes"]
+        changed: dict[str | None, set[str | None]] = {}  # A reset has no collection, and a drop has no id.
+        for change in news["changes"]:
+            changed.setdefault(change.get("collection"), set()).add(change.get("id"))
+        for watch in self._all():
+            ids = changed.get(watch.collection)
+            if not start or None in changed or (ids and (watch.id is None or watch.id in ids or None in ids)):
+                watch.notify(_Notice(start, self._position))
+
+
+def _shared_poll(db: _Cluster, collection: str) -> _Poll:
+    db._polls = [poll for poll in db._polls if poll.watches]
+    polls: list[_Poll] = [poll for poll in db._polls if poll.loop is _running_loop()]
+    fitting = [poll for poll in polls if collection in poll.watches]
+    fitting += [poll for poll in polls if len(poll.watches) < _POLL_COLLECTIONS_MAX]
+    if not fitting:
+        fitting.append(_Poll(db))
+        db._polls.append(fitting[0])
+    return fitting[0]
