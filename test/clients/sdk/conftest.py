@@ -25,8 +25,7 @@ DRIVERS = {
     "js": [os.environ.get("CORACLE_SDK_NODE", "node"), HERE / "driver.js"],
     "python": [os.environ.get("CORACLE_SDK_PYTHON", sys.executable), "-B", HERE / "driver.py"],
 }
-if "AsyncCoracle" in (HERE / "driver.py").read_text():
-    DRIVERS["async"] = [*DRIVERS["python"], "async"]
+DRIVERS["async"] = [*DRIVERS["python"], "async"]
 
 
 @pytest.fixture(scope="session")
