@@ -4,11 +4,13 @@
  * may wait together. But a read begins only when the writes before it are answered, and a write only when the
  * reads are. So a client that pipelines reads the state between its writes (RFC 9112, 9.3.2).
  *
- * Nothing begins behind a job, such as a patch, since it proposes its write later. The exception is the
- * connection over which a follower forwards the writes of all its clients. The follower marks the requests
- * that a client has pipelined, and all others run side by side.
+ * Nothing begins behind a job, such as a patch, since it proposes its write later. Independent writes are
+ * the exception, and run side by side. A client's write is independent if it says Prefer: order=any, and it
+ * begins only behind such writes. On the connection over which a follower forwards the writes of all its
+ * clients, the follower marks the requests that have to wait, and all others are independent.
  *
  * A deadline starts with the thing that it limits, and a trickle of bytes does not renew it. */
+#include "api/content.h"
 #include "base/memory.h"
 #include "base/protocol.h"
 #include "connections/internal.h"
@@ -77,6 +79,7 @@ struct node_stream *connections_accept(struct connections *c) {
   if (is_full && c->guests_n >= GUESTS_MAX) return NULL;
   struct client *client = client_new(c, outbox_stream_new(c->outbox, STREAM_CLIENT, NULL));
   client->is_guest = is_full;
+  client->owes_pipeline_offer = true;
   c->guests_n += is_full;
   c->numbers.connections++;
   client->idle_since_ms = c->outbox->now_ms;
@@ -128,6 +131,12 @@ static struct api_arrival arrival_of(struct connections *c, const struct client 
                               .is_rate_limited = unauthenticated_are_turned_away(c, client)};
 }
 
+/* A proxy takes pipelined requests one at a time, and some copy hop-by-hop headers to their clients. */
+static void offer_no_pipeline_to_proxy(struct client *client) {
+  if (client->owes_pipeline_offer && http_request_is_of_proxy(client->request))
+    client->owes_pipeline_offer = false;
+}
+
 /* Only a lack of rights is answered here. Other mistakes are found again when the request is begun. */
 static bool end_head_check(struct connections *c, struct call *call) {
   struct client *client = call->client;
@@ -158,6 +167,7 @@ bool client_check_head(struct connections *c, struct client *client, bool lacks_
   const bool keep_alive = request->keep_alive;
   struct call *call = call_new(client);
   call->is_head = client->is_checked = true;
+  offer_no_pipeline_to_proxy(client);
   call->begun_us = timing_now_us(c);
   request->keep_alive = keep_alive && !closes && !c->draining;
   const enum api_action action = api_request_head(c->api, c->view, c->replica, request, &arrival, lacks_body,
@@ -174,8 +184,14 @@ void client_head_answered(struct connections *c, struct call *call) {
   end_head_check(c, call);
 }
 
+/* Returns true if the call may have gone to the leader over another connection than its client's next write.
+ */
+static bool is_forwarded_apart(const struct call *call) {
+  return call->is_forwarded && call->api.forwarding_group != 0;
+}
+
 void call_count_job(struct call *call) {
-  if (call->is_job || call->api.job == NULL) return;
+  if (call->is_job || (call->api.job == NULL && !is_forwarded_apart(call))) return;
   call->is_job = true;
   call->client->jobs_n++;
 }
@@ -185,25 +201,35 @@ static bool marks_pipelined_requests(const struct client *client) {
   return client->is_follower && client->stream->peer_level >= PROTOCOL_PIPELINE_MARKS;
 }
 
-/* Returns true if the call may have gone to the leader over another connection than its client's next write.
- */
-static bool is_forwarded_apart(const struct call *call) {
-  return call->relay != NULL || (call->is_forwarded && call->api.forwarding_group != 0);
+static bool may_write(const struct http_request *request) {
+  if (request->method == HTTP_POST_) /* /v1/reads is a POST only because it has a body */
+    return request->segments_n != 2 || !slice_is(request->segments[1], "reads");
+  return request->method == HTTP_PUT_ || request->method == HTTP_PATCH_ || request->method == HTTP_DELETE_;
+}
+
+static bool prefers_any_order(const struct http_request *request) {
+  struct slice list, item;
+  for (size_t i = 0; http_request_next_header(request, HTTP_PREFER, &i, &list);)
+    while (header_next_item(&list, &item))
+      if (slice_is_caseless(item, "order=any")) return true;
+  return false;
 }
 
 /* Begins client->request, or defers it. The parser rests while a request is deferred, and keeps its texts. */
 static void take_request(struct connections *c, struct client *client) {
   struct http_request *request = client->request;
   const struct call *first = client_first_call(client);
-  const bool is_write = request->method == HTTP_POST_ || request->method == HTTP_PUT_ ||
-                        request->method == HTTP_PATCH_ || request->method == HTTP_DELETE_;
-  const bool is_independent =
+  const bool is_write = may_write(request);
+  const bool allows_any_order =
+      is_write && !request->streams && !client->is_follower && prefers_any_order(request);
+  const bool is_unmarked =
       marks_pipelined_requests(client) && http_request_header(request, HTTP_CORACLE_PIPELINED).at == NULL;
+  const bool is_in_order = allows_any_order ? first == NULL || client_last_call(client)->allows_any_order
+                                            : is_unmarked || client->jobs_n == 0;
   /* All unanswered requests are of one kind, and an upgrade begins when there are none. */
   const bool may_begin =
-      first == NULL || (client->unsent_n == 0 && !request->upgrade && !is_forwarded_apart(first) &&
-                        (is_independent || client->jobs_n == 0) && first->is_write == is_write &&
-                        accounts_may_pipeline(c, client));
+      first == NULL || (client->unsent_n == 0 && !request->upgrade && first->is_write == is_write &&
+                        is_in_order && accounts_may_pipeline(c, client));
   if (!list_is_linked(&client->put_off)) client->rank = rank_of(c, client);
   client->deferred = !may_begin || turn_is_spent(c, client);
   if (client->deferred) return;
@@ -215,7 +241,6 @@ static void take_request(struct connections *c, struct client *client) {
 
   struct call *call = call_new(client);
   call->is_pipelined = first != NULL;
-  call->is_independent = is_independent;
   call->request_bytes = request->target.n + 2 * request->body.n;
   call->read_us = client->read_us;
   call->begun_us = timing_now_us(c);
@@ -224,6 +249,7 @@ static void take_request(struct connections *c, struct client *client) {
   call->body_streams = request->streams;
   call->waits_for_body = request->streams && http_request_header(request, HTTP_CONTENT_LENGTH).n > 0 &&
                          http_request_is_of_proxy(request);
+  offer_no_pipeline_to_proxy(client);
   unlink_if_linked(&client->leaderless);
   if (c->draining) request->keep_alive = false;
   if (call->body_streams) {
@@ -234,6 +260,9 @@ static void take_request(struct connections *c, struct client *client) {
   const enum api_action action =
       api_request(c->api, c->view, c->replica, request, &arrival, &call->api, call, &call->answer);
   client->is_proven = false;
+  /* Long writes take turns whatever the client prefers: a node runs only a few of them at a time. */
+  call->allows_any_order = allows_any_order && !call->api.forwards_alone;
+  call->is_independent = call->allows_any_order || is_unmarked;
   accounts_begin_call(c, call);
   if (call->api.is_shared) share(client);
   if (call->body_streams || call->api.forwards_alone) client->is_shared = false;
@@ -244,13 +273,14 @@ static void take_request(struct connections *c, struct client *client) {
 
   const bool needs_relay = action == API_FORWARD && (call->body_streams || call->api.forwards_alone);
   const bool goes_apart = needs_relay || (action == API_FORWARD && call->api.forwarding_group != 0);
-  if (goes_apart && !call->body_streams && first != NULL) { /* it must not overtake the earlier writes */
+  const bool would_overtake = goes_apart && !call->body_streams && first != NULL && !call->is_independent;
+  if (would_overtake) {
     client->deferred = true;
     client->is_proven = call->api.is_proven;
     call_free(c, call);
     return;
   }
-  if (needs_relay && relay_begin(c, call, request)) return;
+  if (needs_relay && relay_begin(c, call, request)) return; /* nothing is read behind it */
   /* The leader opens another connection when its last spare one is used, so the request can wait for it. */
   const bool awaits_connection = action == API_FORWARD && c->view->leader != NULL &&
                                  c->view->leader_token == NULL && c->outbox->now_ms < call->api.give_up_ms &&
@@ -272,6 +302,7 @@ static void take_request(struct connections *c, struct client *client) {
       forward_fail(c, call);
       call_done(call);
     }
+    call_count_job(call);
   } else if (action == API_UPGRADE) {
     call_done(call);
     client->last_request = false;
@@ -308,7 +339,8 @@ static void answer_malformed(struct connections *c, struct client *client, const
 
 bool client_has_write_in_doubt(struct client *client) {
   const struct call *first = client_first_call(client);
-  return first != NULL && first->is_write && !first->is_head && !first->api.has_no_effect;
+  if (first == NULL || !first->is_write || first->is_head) return false;
+  return !first->api.has_no_effect || client->calls_n > 1;
 }
 
 void client_evict(struct connections *c, struct client *client, const char *detail) {
@@ -382,8 +414,10 @@ static bool may_take_more(const struct connections *c, const struct client *clie
   }
   if (client->calls_n > 0) {
     /* Nothing is read behind a long request: the next may have a large body too, and one is enough. */
-    const struct call *last = CONTAINER_OF(list_last(&client->calls), struct call, link);
-    if (last->api.job != NULL && !marks_pipelined_requests(client)) return false;
+    const struct call *last = client_last_call(client);
+    if (last->api.job != NULL && !last->allows_any_order && !marks_pipelined_requests(client)) return false;
+    /* Another request could take the client out of the queue for memory, and nothing would wake its jobs. */
+    if (client->jobs_n > 0 && list_is_linked(&client->waiting_link)) return false;
     if (last->relay != NULL || client->calls_n >= PIPELINE_MAX) return false;
     if (client->calls_bytes >= PIPELINE_BYTES_MAX) return false;
   }

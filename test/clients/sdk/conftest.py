@@ -25,6 +25,7 @@ DRIVERS = {
     "js": [os.environ.get("CORACLE_SDK_NODE", "node"), HERE / "driver.js"],
     "python": [os.environ.get("CORACLE_SDK_PYTHON", sys.executable), "-B", HERE / "driver.py"],
 }
+DRIVERS["async"] = [*DRIVERS["python"], "async"]
 
 
 @pytest.fixture(scope="session")
@@ -88,7 +89,7 @@ def connect(language, cluster):
     clients = []
 
     def start(nodes=None, other=False, **options):
-        clients.append(Client(next(each for each in DRIVERS if (each != language) == other)))
+        clients.append(Client(("python" if language == "js" else "js") if other else language))
         # A follower comes first, so the first write is redirected.
         clients[-1].connect([node.url for node in nodes or [*cluster.followers, cluster.leader]], **options)
         return clients[-1]
@@ -111,14 +112,16 @@ class Proxy(http.server.ThreadingHTTPServer):
     lose     it takes effect, but the connection is closed in place of its response
     504      it takes effect, but the response is 504
     keep     the connection is closed, and the request waits in `kept` for the test to send it
+    Bytes are sent as the body of a 200, in place of the response of the request, which has taken effect.
     A function is called after the request has taken effect, and then the response is lost.
 
-    After cut(), no request gets a response."""
+    After cut(), no request gets a response. `seen` has the method and path of each request."""
 
     def __init__(self, node):
         super().__init__((LOOPBACK, 0), ProxyHandler)
         self.node, self.url = node, f"http://{LOOPBACK}:{self.server_port}"
         self.rules, self.kept, self.is_cut, self.closed = [], queue.Queue(), False, threading.Event()
+        self.seen = []
 
     def once(self, pattern, fault):
         self.rules.append((pattern, fault))
@@ -134,6 +137,7 @@ class Proxy(http.server.ThreadingHTTPServer):
 class ProxyHandler(http.server.BaseHTTPRequestHandler):
     def handle_any(self):
         proxy, body = self.server, self.rfile.read(int(self.headers.get("Content-Length", 0))) or None
+        proxy.seen.append(f"{self.command} {self.path}")
         rule = next((rule for rule in proxy.rules if re.match(rule[0], f"{self.command} {self.path}")), None)
         fault = rule and proxy.rules.pop(proxy.rules.index(rule))[1]
 
@@ -149,6 +153,11 @@ class ProxyHandler(http.server.BaseHTTPRequestHandler):
             fault()
         elif fault == 504:
             self.send_error(504)
+        elif isinstance(fault, bytes):
+            self.send_response_only(200)
+            self.send_header("Content-Length", len(fault))
+            self.end_headers()
+            self.wfile.write(fault)
         elif not fault:
             self.send_response_only(answer.status)
             for header in answer.headers.keys() - {"transfer-encoding", "connection"}:
