@@ -115,7 +115,7 @@ export async function withLock(db, name, options, work) {
 
 /** @param {Coracle} db @param {string} name @param {number} seconds @param {number} waitSeconds
  *  @param {AbortSignal} [signal] */
-export async function waitForLock(db, name, seconds, waitSeconds, signal) {
+async function waitForLock(db, name, seconds, waitSeconds, signal) {
   const deadline = performance.now() + waitSeconds * 1000;
   const path = `/v1/collections/locks/${segment(name)}`;
   /** @type {Watch | undefined} */
