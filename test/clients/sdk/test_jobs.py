@@ -18,7 +18,7 @@ from process import free_port
 
 UNFINISHED = "Its worker did not finish it."
 DOCUMENT_BYTES_MAX = 2**20
-SHARING = ["js"]  # the clients whose live lists share a poll
+SHARING = ["js", "async"]  # the clients whose live lists share a poll
 
 
 def stored(node, name, query=""):
@@ -328,7 +328,7 @@ def test_wrong_arguments_are_refused_before_anything_is_sent(connect, proxy, nam
         ("retries", "work", [name], {"retries": 1}),
         ("id", "queue", [name, "retry", None], {}),
         ("retry", "queue", [name, "retry_all", {"data": 1}], {}),
-        ("filter", "live", [name, None], {}),
+        ("filter", "live", [name, "open"], {}),
     ]
     client = connect([proxy], retry_seconds=0, attempt_seconds=1)
     proxy.once(".", "keep")
