@@ -5,6 +5,7 @@ URL or the environment."""
 
 from __future__ import annotations
 
+import inspect
 import math
 import re
 from collections.abc import Iterable, Mapping, Sequence
@@ -14,6 +15,7 @@ from enum import Enum
 from typing import TYPE_CHECKING, Any, Literal, Union
 from urllib.parse import quote
 
+from .calls import _Blocking
 from .values import _describe, _is_uuid, _stringify
 
 if TYPE_CHECKING:
@@ -108,9 +110,11 @@ def _fields(what: str, value: object) -> str | None:
     return ",".join(name if isinstance(name, str) else str(name) for name in names)
 
 
-def _function(what: str, value: object) -> None:
+def _function(what: str, value: object, db: object) -> None:
     if not callable(value):
         raise _wrong(what, value, "a function")
+    if isinstance(db, _Blocking) and inspect.iscoroutinefunction(value):
+        raise TypeError(f"{what} is an `async def` function, which only AsyncCoracle can wait for.")
 
 
 def _write_options(expires_in: object, renew: object = None, create: object = None) -> dict[str, Any]:

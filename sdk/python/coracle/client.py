@@ -51,7 +51,7 @@ class _Client(_Cluster, Generic[_L, _Q]):
         """Waits for the lock, renews it during the block, and releases it. Raises lock_held after `wait_seconds`, and
         lock_lost at the end of the block if it was lost. Another thread or task calls `on_lost` when it is lost."""
         if on_lost is not None:
-            _function("on_lost", on_lost)
+            _function("on_lost", on_lost, self)
         name, seconds = _name(name, "The name of a lock"), _positive("seconds", seconds)
         wait_seconds = _seconds("wait_seconds", wait_seconds)
         lock = await _wait_for_lock(self._lock_class, self, name, seconds, wait_seconds, on_lost)
@@ -74,11 +74,11 @@ class Coracle(_Client[Lock, Queue], _Blocking):
     def _set_up(self) -> None:
         self._runtime, self._transport = _Threads(), _Sockets()
 
-    def _request(self, method: str, path: str, body: object = None, **options: Any) -> Awaitable[Reply]:
+    def _request(self, *values: Any, **options: Any) -> Awaitable[Reply]:
         """A program may have replaced request(), such as to trace all requests."""
         if type(self).request is _OWN_REQUEST and "request" not in self.__dict__:
-            return self._send(self._prepare(method, path, body, **options))
-        return self._call_request(method, path, body, **options)
+            return self._send(*values, **options)
+        return self._call_request(*values, **options)
 
     async def _call_request(self, *values: Any, lane: object = None, **options: Any) -> Reply:
         return self.request(*values, **options)

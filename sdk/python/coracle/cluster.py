@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import os
 import re
 import ssl
@@ -27,7 +28,7 @@ class _Transport(Protocol):
     def admit(self, send: Callable[[_Request], Awaitable[Reply]], request: _Request) -> Awaitable[Reply]:
         """Calls `send`, which makes all attempts, once there is a place for the request."""
 
-    async def exchange(self, node: _Node, request: _Request) -> _Response:
+    def exchange(self, node: _Node, request: _Request) -> Awaitable[_Response]:
         """Makes one attempt. Raises OSError if no response comes, and _NotSent if the node cannot have seen it."""
 
     def close_idle(self, node: _Node | None = None) -> None: ...
@@ -46,7 +47,7 @@ class _Cluster:
         if tls and not isinstance(tls, ssl.SSLContext):
             raise _wrong("tls", tls, "an ssl.SSLContext")
         if parse_float is not None:
-            _function("parse_float", parse_float)
+            _function("parse_float", parse_float, self)
         self._nodes = [_Node(url.strip(), tls) for url in (nodes.split(",") if isinstance(nodes, str) else nodes)]
         if not self._nodes:
             raise ValueError('Name at least one node, such as "127.0.0.1:8001".')
@@ -57,7 +58,7 @@ class _Cluster:
         self._parse_float, self._parse = parse_float, _json_parser(parse_float)
         self.token = os.environ.get("CORACLE_TOKEN") if token is None else token
         self.retry_seconds = _seconds("retry_seconds", retry_seconds)
-        self.attempt_seconds = _timeout("attempt_seconds", attempt_seconds)
+        self.attempt_seconds = _timeout("attempt_seconds", math.inf if attempt_seconds is None else attempt_seconds)
         self._polls: list[Any] = []  # The long polls that readers share; watch.py keeps them.
         self._set_up()
 
@@ -75,20 +76,17 @@ class _Cluster:
         may have taken effect: with an idempotency key, without one, or never."""
         if retry not in ("key", "plain", "never"):
             raise _wrong("retry", retry, '"key", "plain" or "never"')
-        return await self._send(self._prepare(
+        return await self._send(
             method, path, body, headers=dict(headers or {}), retry=retry,
             retry_seconds=None if retry_seconds is None else _seconds("retry_seconds", retry_seconds),
             attempt_seconds=_timeout("attempt_seconds", attempt_seconds) if attempt_seconds else None,
-        ))
+        )
 
-    def _request(self, method: str, path: str, body: object = None, **options: Any) -> Awaitable[Reply]:
-        """This is request() for the client's own calls. It also takes a `lane`."""
-        return self._send(self._prepare(method, path, body, **options))
-
-    def _prepare(
-        self, method: str, path: str, body: object, *, headers: Mapping[str, str] | None = None, retry: str = "key",
-        retry_seconds: float | None = None, attempt_seconds: float | None = None, lane: _Lane | None = None,
-    ) -> _Request:
+    def _send(
+        self, method: str, path: str, body: object = None, *, headers: Mapping[str, str] | None = None,
+        retry: str = "key", retry_seconds: float | None = None, attempt_seconds: float | None = None,
+        lane: _Lane | None = None,
+    ) -> Awaitable[Reply]:
         lines, data, is_ndjson = _header_lines(headers) if headers else {}, b"", False
         if body is not None:
             is_ndjson = isinstance(body, _Encoded) and body.is_ndjson
@@ -99,10 +97,10 @@ class _Cluster:
             lines["idempotency-key"] = f"Idempotency-Key: {os.urandom(16).hex()}\r\n"
         request.retry_seconds = self.retry_seconds if retry_seconds is None else retry_seconds
         request.may_repeat, request.is_ndjson = retry != "never", is_ndjson
-        return request
-
-    def _send(self, request: _Request) -> Awaitable[Reply]:
         return self._transport.admit(self._try_nodes, request)
+
+    # This is request() for the client's own calls, which may name a lane.
+    _request = _send
 
     async def _try_nodes(self, request: _Request) -> Reply:
         deadline = time.monotonic() + request.retry_seconds

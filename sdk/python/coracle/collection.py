@@ -129,7 +129,7 @@ class _Collection(Generic[T]):
     ) -> T:
         """Replaces the document by the result of `change`, which runs again if another write came in between."""
         options = _write_options(expires_in, renew)
-        _function("The second argument of update()", change)
+        _function("The second argument of update()", change, self._db)
         deadline, failures = time.monotonic() + self._db.retry_seconds, 0
         while True:
             reply = await self._db._request("GET", f"{self._path}/{_segment(id)}")

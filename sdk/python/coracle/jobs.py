@@ -141,7 +141,7 @@ class _Queue(Generic[_J]):
     async def work(self, handler: Callable[[_J], object], *, concurrency: int = 1) -> None:
         """Calls the handler for each job, as within `with job:`, and for up to `concurrency` jobs at once. Returns
         after stop(), when the running jobs have ended."""
-        _function("The handler of work()", handler)
+        _function("The handler of work()", handler, self._db)
         errors: list[BaseException] = []
 
         async def run_one_worker() -> None:

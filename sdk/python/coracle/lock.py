@@ -116,7 +116,7 @@ class AsyncLock(_Lock["asyncio.Event"]):
 _L = TypeVar("_L", bound=_Lock[Any])
 
 
-def _limits_until(deadline: float, db: _Cluster, attempt_seconds: float) -> dict[str, float]:
+def _limits_until(deadline: float, db: _Cluster, attempt_seconds: float) -> dict[str, Any]:
     """Returns the options of a request that should end near the deadline, and still get past a node that hangs."""
     left = max(deadline - time.monotonic(), _FAILOVER_SECONDS)
     return {"retry_seconds": min(left, db.retry_seconds), "attempt_seconds": min(left / 2, attempt_seconds)}

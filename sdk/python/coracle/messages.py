@@ -31,12 +31,13 @@ class _Node:
             parts = urlsplit(self.url)
             self.host, self.prefix = parts.hostname or "", parts.path
             self.port = parts.port or (443 if parts.scheme == "https" else 80)
-            self.authority = parts.netloc.encode("idna").decode()
+            self.authority = parts.netloc if parts.netloc.isascii() else parts.netloc.encode("idna").decode()
             is_valid = parts.scheme in ("http", "https") and bool(self.host) and parts.port != 0
         if "@" in url and (not is_valid or "@" in self.authority):
             raise ValueError("The address of a node takes no user name or password. Use the option `token`.")
         if not is_valid or not _is_path(f"/{self.authority}{self.prefix}"):
-            raise ValueError(f'"{url}" is no address of a node. Write HOST:PORT, or a URL.')
+            shown = re.sub(r":(?!//).+", ":...", url)  # A comma in a password ends the address before its @.
+            raise ValueError(f'"{shown}" is no address of a node. Write HOST:PORT, or a URL.')
         self.tls = (tls or ssl.create_default_context()) if parts.scheme == "https" else None
         self.is_new = True  # No attempt at this node has ended yet.
 

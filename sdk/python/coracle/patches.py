@@ -89,10 +89,7 @@ def _has_change(value: object) -> bool:
 
 
 def _field_name(field: object) -> str:
-    """Returns the name that the key has in a document. Dates and UUIDs are spelt as they are in values."""
+    """Returns the name that JSON gives the key, so that a patch means the same with and without a change."""
     if isinstance(field, str):
         return str.__str__(field)
-    text = _stringify(field)
-    if text[0] in "[{":
-        raise _wrong("A field of the patch", field, "a string")
-    return text.strip('"')
+    return _stringify(field) if field is None or isinstance(field, (int, float)) else str(field)

@@ -203,6 +203,15 @@ class _Pool:
         self._opening: set[asyncio.Task[None]] = set()
         self._will_flush = False
 
+    def send(self, request: _Request) -> Awaitable[_Response]:
+        future: asyncio.Future[_Response] = self.loop.create_future()
+        if not self.is_quick:
+            future.add_done_callback(self._close_if_cancelled)
+        self.waiting.append((request, future))
+        if not self._will_flush:
+            self.flush_soon()
+        return future
+
     def flush_soon(self) -> None:
         if self.waiting and not self._will_flush:
             self._will_flush = True
@@ -235,6 +244,12 @@ class _Pool:
             self._opening.discard(asyncio.current_task())  # type: ignore[arg-type]
         self.flush_soon()
 
+    def _close_if_cancelled(self, future: asyncio.Future[_Response]) -> None:
+        """A node stops its work on a request when the connection is closed."""
+        if future.cancelled():
+            for connection in [each for each in self.connections if each.calls and each.calls[0][1] is future]:
+                connection.close()
+
     def close_unused(self) -> None:
         """Closes the connections on which no call waits for a response."""
         for connection in list(self.connections):
@@ -264,11 +279,11 @@ class _Pipelines:
     def _lanes(self) -> _Lanes:
         """A client may outlive an event loop, or serve several, but a connection belongs to one."""
         loop = self._get_loop()
-        if loop not in self._by_loop:
+        if (lanes := self._by_loop.get(loop)) is None:
             for ended in [other for other in list(self._by_loop) if other.is_closed()]:
                 self._by_loop.pop(ended, None)
-            self._by_loop[loop] = _Lanes(loop)
-        return self._by_loop[loop]
+            lanes = self._by_loop[loop] = _Lanes(loop)
+        return lanes
 
     def admit(self, send: Callable[[_Request], Awaitable[Reply]], request: _Request) -> Awaitable[Reply]:
         lane = request.lane = request.lane or _lane_of(request)
@@ -277,20 +292,11 @@ class _Pipelines:
             request.headers["prefer"] = f"{given[:-2]}, order=any\r\n" if given else "Prefer: order=any\r\n"
         return self._lanes().gates[lane].run(send, request)
 
-    async def exchange(self, node: _Node, request: _Request) -> _Response:
+    def exchange(self, node: _Node, request: _Request) -> Awaitable[_Response]:
         lanes = self._lanes()
         if (pool := lanes.pools.get((node, request.lane))) is None:
             pool = lanes.pools[node, request.lane] = _Pool(lanes.loop, node, request.lane in ("read", "write"))
-        future = lanes.loop.create_future()
-        pool.waiting.append((request, future))
-        pool.flush_soon()
-        try:
-            response: _Response = await future
-            return response
-        finally:
-            if not pool.is_quick and future.cancelled():  # The node stops its work when the connection is closed.
-                for connection in [each for each in pool.connections if (request, future) in each.calls]:
-                    connection.close()
+        return pool.send(request)
 
     def close_idle(self, node: _Node | None = None) -> None:
         for pool in self._lanes().pools.values():

@@ -92,11 +92,19 @@ def _parse_int(text: str) -> int | Decimal:
 
 def _json_parser(parse_float: Callable[[str], Any] | None) -> Callable[[bytes | bytearray], Any]:
     """Returns a function that parses JSON. Without `parse_float`, a fraction is a float unless that would round it."""
-    quick = json.JSONDecoder(parse_float=parse_float).decode
-    careful = json.JSONDecoder(parse_float=parse_float or _parse_float, parse_int=_parse_int).decode
+    unchecked = json.JSONDecoder(parse_float=parse_float)
+    for_short_texts = json.JSONDecoder(parse_float=parse_float or _parse_float)
+    careful = json.JSONDecoder(parse_float=parse_float or _parse_float, parse_int=_parse_int)
 
     def parse(data: bytes | bytearray) -> Any:
-        shape = data.translate(_SHAPES)  # A float holds any number of 15 digits whose exponent is small.
-        return (careful if b"0000000000000000" in shape or b"0e000" in shape else quick)(data.decode())
+        text, decoder = data.decode(), for_short_texts
+        if len(text) > _INT_DIGITS_MAX:
+            shape = data.translate(_SHAPES)  # A float holds any number of 15 digits whose exponent is small.
+            decoder = careful if b"0000000000000000" in shape or b"0e000" in shape else unchecked
+        elif text[:1] == "{":  # This saves the search for spaces, which costs a small document a third of its time.
+            value, end = decoder.raw_decode(text)
+            if end == len(text):
+                return value
+        return decoder.decode(text)
 
     return parse

@@ -1,9 +1,10 @@
 """A program for mypy, which is never run. Each ignored error is a mistake that the types must catch: with --strict,
 mypy complains about an ignore that is not needed."""
 
+from decimal import Decimal
 from typing import TypedDict
 
-from coracle import Conflict, Coracle, increment
+from coracle import AsyncCoracle, AsyncJob, Conflict, Coracle, Document, Job, increment
 
 
 class Ticket(TypedDict, total=False):
@@ -27,6 +28,20 @@ except Conflict as error:
 for job in db.queue("mail", tries=5):
     with job:
         print(job.data)
+page = tickets.page(limit=20)
+found: tuple[list[Ticket], int] = page.documents, page.total
+untyped: Document = Coracle("db1:8001", parse_float=Decimal)["orders"].add({"total": Decimal("19.99")})
+
+
+def send(job: Job) -> None:
+    job.finish()
+
+
+async def send_later(job: AsyncJob) -> None:
+    await job.finish()
+
+
+db.queue("mail").work(send, concurrency=4)
 
 tickets.add({"subjcet": "Help"})  # type: ignore
 tickets.add({"subject": 5})  # type: ignore
@@ -34,3 +49,27 @@ print(ticket["subjcet"])  # type: ignore
 print(tickets.get(17)["subject"])  # type: ignore
 tickets.put(17, ticket, expires=5)  # type: ignore
 tickets.index("subject", unique="yes")  # type: ignore
+print(page.documents[0]["subjcet"])  # type: ignore
+db.queue("mail").work(send_later)  # type: ignore
+
+
+async def main() -> None:
+    async with AsyncCoracle("db1:8001") as db:
+        later = db.collection("tickets", Ticket)
+        ticket: Ticket = await later.add({"subject": "Help"})
+        subjects: list[str] = [found["subject"] async for found in later.list(sort="-replies")]
+        async with db.lock("scheduler") as lock, db.transaction() as tx:
+            tx.holding(lock)
+            await lock.lost.wait()
+        async for job in db.queue("mail"):
+            async with job:
+                await job.fail(subjects[0])
+        await db.queue("mail").work(send_later, concurrency=4)
+
+        await later.add({"subjcet": "Help"})  # type: ignore
+        await later.put(17, ticket, expires=5)  # type: ignore
+        later.delete(17)  # type: ignore
+        await tickets.get(17)  # type: ignore
+        list(later.list())  # type: ignore
+        with db.lock("scheduler"):  # type: ignore
+            pass
