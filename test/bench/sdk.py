@@ -172,7 +172,7 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
     folder = make_cluster.folder
     write_documents(folder / "large", LARGE_DOCUMENTS)
     authority = Authority(folder)
-    os.environ["NODE_EXTRA_CA_CERTS"] = os.environ["SSL_CERT_FILE"] = authority.file
+    os.environ.update(dict.fromkeys(["NODE_EXTRA_CA_CERTS", "SSL_CERT_FILE", "CURL_CA_BUNDLE"], authority.file))
 
     print("One node", flush=True)
     cluster = make_cluster(1).start()

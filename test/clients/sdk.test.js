@@ -8,6 +8,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { runInNewContext } from 'node:vm';
+import { buildSync } from 'esbuild';
+import { build } from 'vite';
 import { launch } from './lib/chromium.js';
 import { ask } from './lib/client.js';
 import { PYTHON, withCluster } from './lib/cluster.js';
@@ -32,6 +35,19 @@ function newFolder(name) {
   return join(outside, name);
 }
 
+/** Returns a git repository with the files that the packages are made of. */
+function newRepository(name) {
+  const folder = newFolder(name);
+  for (const path of ['sdk', 'package.json', 'README.md', '.gitignore']) {
+    cpSync(join(root, path), join(folder, path), { recursive: true });
+  }
+  const git = (...options) => run(folder, 'git', '-c', 'user.name=Test', '-c', 'user.email=t@example.org', ...options);
+  git('init');
+  git('add', '.');
+  git('commit', '--no-gpg-sign', '--message', 'sdk');
+  return folder;
+}
+
 const version = async () => (await ask(cluster.leader, 'GET', '/livez')).headers.server.replace('coracle/', '');
 
 async function expectPythonClient(folder) {
@@ -44,26 +60,40 @@ print(coracle.__file__, coracle.__version__, coracle.Coracle("${cluster.follower
 test('the types are right, and catch wrong fields', () => run(root, `${tools}/tsc`, '--project', 'test/clients/sdk'));
 test('ESLint', () => run(root, `${tools}/eslint`, '--config', 'test/clients/sdk/eslint.config.js', 'sdk/js'));
 
-test('the npm package', async () => {
-  const folder = newFolder('npm');
-  writeFileSync(join(folder, 'package.json'), '{"type": "module"}');
-  const file = run(folder, 'npm', 'pack', '--silent', join(root, 'sdk/js'));
-  assert.equal(file, `coracle-${await version()}.tgz`);
-  run(folder, 'npm', 'install', '--offline', '--no-audit', '--no-fund', `./${file}`);
+test('the npm package, from an archive and from a git URL', async () => {
+  const archive = run(outside, 'npm', 'pack', '--silent', join(root, 'sdk/js'));
   const program = `import { Coracle } from 'coracle';
     console.log((await new Coracle('${cluster.followers[0].url}').collection('js').add({ n: 1 })).n);`;
-  for (const name of ['run.js', 'check.ts']) writeFileSync(join(folder, name), program);
-  assert.equal(run(folder, process.execPath, 'run.js'), '1');
-  run(folder, `${tools}/tsc`, '--strict', '--noEmit', '--module', 'nodenext', 'check.ts');
+  for (const [name, from] of Object.entries({ archive: `../${archive}`, git: `git+file://${newRepository('js')}` })) {
+    const folder = newFolder(`npm-${name}`);
+    writeFileSync(join(folder, 'package.json'), '{"type": "module"}');
+    run(folder, 'npm', 'install', '--offline', '--no-audit', '--no-fund', from);
+    const installed = JSON.parse(readFileSync(join(folder, 'node_modules/coracle/package.json')));
+    assert.equal(installed.version, await version());
+    for (const file of ['run.js', 'check.ts']) writeFileSync(join(folder, file), program);
+    assert.equal(run(folder, process.execPath, 'run.js'), '1');
+    run(folder, `${tools}/tsc`, '--strict', '--noEmit', '--module', 'nodenext', 'check.ts');
+  }
+});
+
+test('bundles for browsers have no warning, and load without random numbers or timers', async () => {
+  const entry = join(newFolder('bundle'), 'client.js');
+  writeFileSync(entry, (await ask(cluster.leader, 'GET', '/client.js')).body);
+  const settings = { entryPoints: [entry], bundle: true, minify: true, write: false, globalName: 'sdk' };
+  const { warnings, outputFiles } = buildSync(settings);
+  const lib = { entry, name: 'sdk', formats: ['iife'] };
+  const rollupOptions = { onwarn: (warning) => warnings.push(warning) };
+  const [{ output }] = await build({ configFile: false, logLevel: 'silent', build: { lib, rollupOptions, write: false } });
+  assert.deepEqual(warnings, []);
+  for (const bundle of [outputFiles[0].text, output[0].code]) {
+    // Cloudflare's workers allow neither while they load. The new context has no timers and no crypto.
+    const program = `Math.random = undefined; ${bundle}; new sdk.Coracle('db1:8001').collection('c').name`;
+    assert.equal(runInNewContext(program, { URL }), 'c');
+  }
 });
 
 test('the Python package, from a wheel and from a git URL', async () => {
-  const source = newFolder('source'); // a copy, since pip leaves files in what it builds
-  cpSync(join(root, 'sdk'), join(source, 'sdk'), { recursive: true });
-  const git = (...options) => run(source, 'git', '-c', 'user.name=Test', '-c', 'user.email=t@example.org', ...options);
-  git('init');
-  git('add', 'sdk');
-  git('commit', '--no-gpg-sign', '--message', 'sdk');
+  const source = newRepository('source'); // a copy, since pip leaves files in what it builds
   const pip = (...options) => run(outside, PYTHON, '-m', 'pip', ...options, '--no-index', '--no-build-isolation');
   pip('wheel', join(source, 'sdk/python'));
   const wheel = `coracle-${await version()}-py3-none-any.whl`;

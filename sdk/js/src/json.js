@@ -22,36 +22,42 @@ const numberMark = () => (drawnMark ||= newId());
 
 // A double keeps every number that has at most 15 digits and no exponent.
 const LONG_NUMBER = /[:,[]\s*-?(?:[\d.]{16}|[\d.]+e)/i;
-const LONG_NUMBERS = /[:,[]\s*(-?(?:[\d.]{16}|[\d.]+e)[\d.e+-]*)/gi;
 const LONG_INTEGER = /[:,[]-?\d{16}/;
-const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.e+-]*/gi;
+const STRING = /"[^"\\]*(?:\\.[^"\\]*)*"/g;
+const NUMBER = /-?\d[\d.e+-]*/gi;
+const STRING_OR_NUMBER = new RegExp(`${STRING.source}|${NUMBER.source}`, 'gi');
 
 const significantDigits = (/** @type {string} */ text) => text.replace(/e.*|\D/gi, '').replace(/^0+|0+$/g, '');
 
 /** Returns whether a double keeps the number. @param {string} text */
 function fitsDouble(text) {
-  const number = Number(text);
+  if (text.length < 16 && !/e/i.test(text)) return true;
   if (text.length > 1000) return false;
+  const number = Number(text);
   if (Math.abs(number) > Number.MAX_SAFE_INTEGER && /^-?\d+$/.test(text)) return false;
   const shortest = String(number);
   return shortest === text || (Number.isFinite(number) && significantDigits(text) === significantDigits(shortest));
 }
 
-/** A number inside a string may make this true, which costs only time.
+/** A number fits a double if it is printed as it was read. JSON.stringify() prints many numbers several times faster
+ *  than String(), so only those that it prints differently are examined one by one.
  *  @param {string} text @param {unknown} value what JSON.parse() has made of the text */
-function mayHaveLostDigits(text, value) {
-  if (!LONG_NUMBER.test(text)) return false;
-  if (JSON.stringify(value) === text.trimEnd() && !LONG_INTEGER.test(text)) return false;
-  for (const [, number] of text.matchAll(LONG_NUMBERS)) {
-    if (!fitsDouble(number)) return true;
-  }
-  return false;
+function hasLostDigits(text, value) {
+  const read = text.replace(STRING, '');
+  if (!LONG_NUMBER.test(read)) return false;
+  const printed = JSON.stringify(value).replace(STRING, '');
+  const hasLongInteger = LONG_INTEGER.test(printed); // it may be unsafe, though it is printed alike
+  if (read === printed && !hasLongInteger) return false;
+  const printedItems = hasLongInteger ? [] : printed.split(',');
+  const isChanged = (/** @type {string} */ item, /** @type {number} */ i) =>
+    item.trim() !== printedItems[i] && item.match(NUMBER)?.some((number) => !fitsDouble(number));
+  return read.split(',').some(isChanged);
 }
 
 /** @param {string} text @returns {any} */
 export function parse(text) {
   const plain = JSON.parse(text);
-  if (!mayHaveLostDigits(text, plain)) return plain;
+  if (!LONG_NUMBER.test(text) || !hasLostDigits(text, plain)) return plain;
   const mark = numberMark();
   const marked = text.replace(STRING_OR_NUMBER, (token) =>
     token[0] === '"' || fitsDouble(token) ? token : `"${mark}${token}"`,
