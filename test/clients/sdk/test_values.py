@@ -68,12 +68,13 @@ REFUSED = [
     Call("patch_all", ADA, None).names("patch"),
     Call("claim", ADA, None).names("patch"),
     *(Call("patch", "a", {"tags": wrong, **more}).names("JSON")
-      for wrong in (NAN, INFINITY, SET, PROMISE, [UNDEFINED]) for more in ({}, {"n": increment(1)})),
+      for wrong in (NAN, INFINITY, SET, PROMISE) for more in ({}, {"n": increment(1)})),
     *(Call("patch", "a", {"n": increment(wrong)}).names("increment") for wrong in ("1", None, True, NAN)),
     Call("patch", "a", {"n": increment(1, max="5")}).names("max"),
     Call("update", "a", {"n": 1}).names("function"),
     *js(
         *(Call("patch", "a", {"at": BAD_DATE, **more}).names("Date") for more in ({}, {"n": increment(1)})),
+        Call("patch", "a", {"tags": [UNDEFINED]}).names("undefined"),
         Call("patch", "a", {"n": increment(1, maximum=5)}).names("max"),
         Call("patch", "a", {"tags": {"$exclude": UNDEFINED}}).names("exclude"),
         Call("patch", "a", {"tags": {"$excludeEach": ["x", "y"]}}).names("one value"),
@@ -115,6 +116,7 @@ REFUSED = [
     Call("groups", {}, by={"user": 1}).names("by"),
     Call("groups", {}, by="user", sum=True).names("sum"),
     Call("delete_all", ADA, q=" ").names("q"),
+    Call("delete_all", ADA, search="spam").names("q"),
     *(Call("delete_all", ADA, timeout_seconds=wrong).names("timeout_seconds") for wrong in (0, NAN, "soon")),
     Call("changes", {}, since=17).names("since"),
     *(Call("index", wrong).names("field") for wrong in (None, {"n": 1}, [["n", 1]])),
@@ -127,7 +129,7 @@ REFUSED = [
     Call("claim", ADA, {"n": 0}, limit=2).names("limit"),
     Call("update", "a", UNDEFINED, if_revision=1).names("if_revision"),
     Call("drop", ADA).names("drop"),
-    Call("drop", "a").names("drop"),
+    *(Call("drop", wrong).names("drop") for wrong in ("a", "", None)),
     *(Call(method, "a", {}, ttl=60).names("ttl") for method in ("put", "patch", "tx.put")),
     Call("add", {}, expire_in=60).names("expire_in"),
     Call("delete", "a", if_match=1).names("if_match"),
@@ -177,6 +179,8 @@ UNDERSTOOD = [
         Call("put", "a", {}, ttl=60, expires_in=60, limit=1).gives({"id": "a"}),
         Call("delete_all", ADA, sort="-n", limit=1, offset=0, fields="n", if_revision=UNDEFINED).leaves("ac"),
         Call("get", "c", 0, ["c"]).gives(DOCUMENTS[2]),  # as in ids.map(collection.get, collection)
+        *(Call("put", "a", {}, nothing).gives({"id": "a"}) for nothing in (False, 0)),  # as in ttl && { expiresIn }
+        Call("list", ADA, sort=False, fields="n").gives([{"n": 1}, {"n": 2}]),
         Call("list", ADA, limit=INFINITY, fields="n").gives([{"n": 1}, {"n": 2}]),
         Call("tx.add", {"$toJSON": {"id": "z"}}).leaves("abcz"),
         Call("patch", "b", {"address": {"$toJSON": {"zip": None}}, "n": increment(1)}).gives(
