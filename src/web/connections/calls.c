@@ -411,8 +411,8 @@ static void offer_pipeline(struct call *call) {
   answer->n += n;
 }
 
-/* "Connection: close" tells a client that its later requests were not begun (RFC 9112, 9.6). Behind a job
- * that ends early they may have been, so the header is removed, and the connection ends after their answers.
+/* "Connection: close" tells a client that its later requests were not begun (RFC 9112, 9.6). Where they
+ * were, as behind a job that ends early, the header is removed, and the connection ends after their answers.
  */
 static void postpone_close(struct bytes *answer) {
   static const char end[] = "\r\nConnection: close\r\n\r\n";
@@ -433,7 +433,8 @@ static void put_out(struct connections *c, struct call *call) {
     unauthenticated_note(c, call->client, call);
     if (call->client->owes_pipeline_offer) offer_pipeline(call);
     const bool has_successor = call->client->calls_n > 1 || call->client->deferred;
-    if (call->client->last_request && call->allows_any_order && has_successor) postpone_close(&call->answer);
+    if (call->client->last_request && has_successor && !call->api.streams && !call->client->is_shared)
+      postpone_close(&call->answer);
   }
   if (out->n == 0 && call->answer.n > ANSWER_KEPT_BYTES) { /* too much to copy */
     bytes_close(out);
