@@ -69,6 +69,7 @@ def test_calls_at_once(cluster, nginx, tmp_path, way):
     print(f"\n{way}: {CALLS} calls, {FAULTS} leaders lost: {found}")
 
     assert program.returncode == 0 and found["wrong"] == [] and found["aborted"] > 0
-    assert 0 < found["socketsMax"] <= (2 * 64 if way == "nginx" else 3 * 2 * 8)
+    connections = 2 * 64 if way == "nginx" else 3 * 2 * 8  # for reads and for writes, at each address
+    assert 0 < found["socketsMax"] <= 2 * connections, "as many again may still be closing"
     assert found["waitingBytes"] < 4_000_000 + 5000 * CALLS, "a call that waits takes a few kilobytes"
     assert found["keptBytes"] < 4_000_000 + 20 * CALLS, "a call that has ended leaves nothing"

@@ -23,9 +23,9 @@ const numberMark = () => (drawnMark ||= newId());
 // A double keeps every number that has at most 15 digits and no exponent.
 const LONG_NUMBER = /[:,[]\s*-?(?:[\d.]{16}|[\d.]+e)/i;
 const LONG_INTEGER = /[:,[]-?\d{16}/;
-const STRING = /"[^"\\]*(?:\\.[^"\\]*)*"/g;
-const NUMBER = /-?\d[\d.e+-]*/gi;
-const STRING_OR_NUMBER = new RegExp(`${STRING.source}|${NUMBER.source}`, 'gi');
+const JSON_STRING = /"[^"\\]*(?:\\.[^"\\]*)*"/g;
+const JSON_NUMBER = /-?\d[\d.e+-]*/gi;
+const STRING_OR_NUMBER = new RegExp(`${JSON_STRING.source}|${JSON_NUMBER.source}`, 'gi');
 
 const significantDigits = (/** @type {string} */ text) => text.replace(/e.*|\D/gi, '').replace(/^0+|0+$/g, '');
 
@@ -43,14 +43,14 @@ function fitsDouble(text) {
  *  than String(), so only those that it prints differently are examined one by one.
  *  @param {string} text @param {unknown} value what JSON.parse() has made of the text */
 function hasLostDigits(text, value) {
-  const read = text.replace(STRING, '');
+  const read = text.replace(JSON_STRING, '');
   if (!LONG_NUMBER.test(read)) return false;
-  const printed = JSON.stringify(value).replace(STRING, '');
+  const printed = JSON.stringify(value).replace(JSON_STRING, '');
   const hasLongInteger = LONG_INTEGER.test(printed); // it may be unsafe, though it is printed alike
   if (read === printed && !hasLongInteger) return false;
   const printedItems = hasLongInteger ? [] : printed.split(',');
   const isChanged = (/** @type {string} */ item, /** @type {number} */ i) =>
-    item.trim() !== printedItems[i] && item.match(NUMBER)?.some((number) => !fitsDouble(number));
+    item.trim() !== printedItems[i] && item.match(JSON_NUMBER)?.some((number) => !fitsDouble(number));
   return read.split(',').some(isChanged);
 }
 
