@@ -32,11 +32,14 @@ export class NoResponse extends Error {
   /** @param {any} cause @param {boolean} mayHaveArrived */
   constructor(cause, mayHaveArrived) {
     super(cause.message || cause.code, { cause });
-    /** A retry at the same node would not help. */
-    this.isUntrusted = /CERT|^UNABLE_TO_VERIFY|^INVALID_(CA|PURPOSE)$|^ERR_SSL_WRONG_VERSION/.test(cause.code);
-    this.mayHaveArrived = mayHaveArrived && !this.isUntrusted;
+    this.mayHaveArrived = mayHaveArrived;
+    this.isUntrusted = !mayHaveArrived && isRefusedHandshake(cause);
   }
 }
+
+/** The certificate is not trusted, or the server has no TLS. A retry would not help. @param {any} error */
+export const isRefusedHandshake = ({ code }) =>
+  /CERT|^UNABLE_TO_VERIFY|^INVALID_(CA|PURPOSE)$|^ERR_SSL_WRONG_VERSION/.test(code);
 
 /** @param {number} seconds */
 export const timeoutError = (seconds) => new Error(`No response within ${seconds} s.`);

@@ -1,6 +1,6 @@
 // The transport of browsers and workers, and of programs that have changed fetch().
 
-import { NoResponse, timeoutError } from './errors.js';
+import { NoResponse, isRefusedHandshake, timeoutError } from './errors.js';
 import { environment, forwardAbort, startTimer } from './time.js';
 
 /** @import { Transport } from './request.js' */
@@ -9,7 +9,10 @@ import { environment, forwardAbort, startTimer } from './time.js';
 const DISPATCHER_1 = Symbol.for('undici.globalDispatcher.1');
 const DISPATCHER_2 = Symbol.for('undici.globalDispatcher.2');
 const DISPATCHER_TIMEOUT_SECONDS = 300;
-const NOT_CONNECTED = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT', 'ConnectionRefused'];
+
+// Node.js, Bun and Deno each have their own way to say that no connection was made.
+const UNSENT_CODES = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT', 'ConnectionRefused'];
+const UNSENT_MESSAGE = /^bad port$|^connect E|: client error \(Connect\)/;
 
 /** The usual dispatcher, without its own timeouts. */
 const patientDispatcher = {
@@ -23,7 +26,7 @@ const patientDispatcher = {
 /** @param {any} error */
 function fetchFailure(error) {
   const cause = error?.cause ?? error ?? new Error('fetch() has failed.');
-  const isUnsent = NOT_CONNECTED.includes(cause.code) || cause.syscall === 'connect' || cause.message === 'bad port';
+  const isUnsent = UNSENT_CODES.includes(cause.code) || UNSENT_MESSAGE.test(cause.message) || isRefusedHandshake(cause);
   return new NoResponse(cause, !isUnsent);
 }
 

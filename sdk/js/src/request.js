@@ -9,7 +9,7 @@ import { environment, newId } from './time.js';
  *
  *  read, write   of one document, or a transaction; only these are pipelined
  *  slow          lists, changes by filter, large bodies, and all else
- *  poll, urgent  long polls, and renewals of locks; they never wait in the client
+ *  poll, urgent  long polls, and renewals of locks; they take no place
  *
  *  @typedef {'read' | 'write' | 'slow' | 'poll' | 'urgent'} Lane */
 
@@ -96,7 +96,7 @@ function checkedHeaders(given) {
 function suggestedLane({ method, path, headers, isWrite }) {
   if (DOCUMENT_PATH.test(path)) return isWrite ? 'write' : 'read';
   if (method === 'POST' && POST_PATH.test(path) && headers.get('Content-Type') === 'application/json') return 'write';
-  return /^\/v1\/changes|[?&]wait_ms=/.test(path) ? 'poll' : 'slow';
+  return /[?&]wait_ms=[1-9]/.test(path) ? 'poll' : 'slow';
 }
 
 /** @param {string} givenMethod @param {string} givenPath @param {Options} options @returns {Prepared} */

@@ -6,7 +6,7 @@ import { onAbort } from './time.js';
 
 /** @import { Lane, Prepared, Received } from './request.js' */
 
-// The connections of a quick lane. The places of the cluster bound those of the slow lane.
+// The connections of one pool. The cluster's places bound those of slow calls, and each long poll needs its own.
 const PIPELINES_MAX = 8;
 const PLAIN_CONNECTIONS_MAX = 64;
 
@@ -24,7 +24,7 @@ export class Pool {
     this.prefix = this.url.pathname.replace(/\/$/, '');
     this.afterPath = ` HTTP/1.1\r\nHost: ${this.url.host}\r\nUser-Agent: node\r\n`;
     this.#isQuick = isQuickLane(lane);
-    this.#connectionsMax = this.#isQuick ? PIPELINES_MAX : Infinity;
+    this.#connectionsMax = this.#isQuick ? PIPELINES_MAX : lane === 'urgent' ? PLAIN_CONNECTIONS_MAX : Infinity;
   }
 
   /** @param {Call} call */
