@@ -75,7 +75,8 @@ def test_pipelined_patches_of_any_order(sealed_trio, context):
     response belongs to its request."""
     leader, followers = sealed_trio.wait_formed()
     token = leader.request("POST", "/v1/tokens", '{"name":"app","may":"write"}').json()["token"]
-    increment = '[{"op":"increment","path":"/n","value":1}]'
+    increment = '[{"op":"increment","path":"/n","value":1,"from":0}]'
+    assert followers[0].get("/v1/collections").status == 200  # it knows the token now, and so does not redirect
     for node in (leader, followers[0]):
         ids = [f"{node.name}-{i % 4}" for i in range(200)]
         headers = {"Authorization": f"Bearer {token}", "Prefer": "order=any"}
@@ -85,6 +86,7 @@ def test_pipelined_patches_of_any_order(sealed_trio, context):
                 request_bytes("PATCH", document_path("items", name) + "?create=true", increment,
                               {**headers, "Idempotency-Key": f"{name}-{i}"}) for i, name in enumerate(ids)))
             answers = [connection.answer() for _ in ids]
+        assert {answer.status for answer in answers} == {200, 201}
         assert answers[0].headers["keep-alive"] == "pipeline=256"
         assert [answer.json()["id"] for answer in answers] == ids
         assert sorted(answer.json()["n"] for answer in answers) == sorted(list(range(1, 51)) * 4)
