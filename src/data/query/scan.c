@@ -17,13 +17,14 @@ static int compare_ids(const void *a, const void *b) {
 }
 
 /* Fills scan->listed with the documents that an id filter names, and returns their number. No references are
- * taken, because the scan's snapshot of the store was just made and keeps these records alive. */
+ * taken, because the scan's view keeps these records alive. */
 static size_t look_up_listed_ids(struct scan *scan, const struct store *store, struct slice collection,
                                  const struct condition *ids) {
   size_t found = 0, n = 0;
   scan->listed = memory_alloc((ids->operands_n + 1) * sizeof(struct store_record *));
   for (size_t i = 0; i < ids->operands_n; i++) {
-    struct store_record *record = store_get(store, collection, slice_of_bytes(&ids->operands[i].text));
+    struct store_record *record =
+        store_view_get(scan->view, store, collection, slice_of_bytes(&ids->operands[i].text));
     if (record != NULL) scan->listed[found++] = record;
   }
   qsort(scan->listed, found, sizeof(struct store_record *), compare_ids);
@@ -57,10 +58,16 @@ static void begin_pass(struct scan *scan, enum scan_stage stage, const struct so
 
 void scan_open(struct scan *scan, const struct store *store, struct slice collection,
                const struct selection *selection, const struct scan_goal *goal) {
+  scan_open_view(scan, store_view_take_documents(store), store, collection, selection, goal);
+}
+
+void scan_open_view(struct scan *scan, struct store_view *view, const struct store *store,
+                    struct slice collection, const struct selection *selection,
+                    const struct scan_goal *goal) {
   const struct query *query = &selection->query;
   const struct condition *ids = query_ids(query);
   *scan = (struct scan){.selection = selection,
-                        .view = store_view_take_documents(store),
+                        .view = view,
                         .place = selection->after_place,
                         .first = goal->first,
                         .is_unordered = goal->is_unordered,
@@ -77,7 +84,7 @@ void scan_open(struct scan *scan, const struct store *store, struct slice collec
   plan_open(&scan->plan, scan->view, collection, query, goal, listed, with_words, &budget);
   scan->units += SIZE_MAX - budget;
   scan->stage = selection->has_short_cursor ? SCAN_RESUMES : SCAN_PLANS;
-  if (selection->has_short_cursor) scan->record = store_get(store, collection, scan->place.id);
+  if (selection->has_short_cursor) scan->record = store_view_get(view, store, collection, scan->place.id);
   if (scan->record != NULL)
     json_finder_begin(&scan->judge.finder, &query->paths, store_record_body(scan->record));
 }

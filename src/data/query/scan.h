@@ -68,6 +68,10 @@ struct scan {
  * keeps up to goal->first documents in memory. */
 void scan_open(struct scan *, const struct store *, struct slice collection, const struct selection *,
                const struct scan_goal *);
+/* Starts a scan of an earlier view of the store, from store_view_take_documents(). scan_close() returns it.
+ */
+void scan_open_view(struct scan *, struct store_view *, const struct store *, struct slice collection,
+                    const struct selection *, const struct scan_goal *);
 /* Completes the plan of an unsorted scan, which scan_next() otherwise does. False: the budget ran out. */
 bool scan_plan(struct scan *, size_t *budget);
 enum scan_result {

@@ -52,6 +52,10 @@ size_t store_view_records(const struct store_view *, const struct store_record *
 size_t store_view_records_after(const struct store_view *, struct slice collection, struct slice id,
                                 struct store_record *const **records);
 
+/* As store_get(); the record is borrowed while the view lives. The store may be in any state. It only makes
+ * the search faster, as long as it has the same documents as the view. */
+struct store_record *store_view_get(const struct store_view *, const struct store *, struct slice collection,
+                                    struct slice id);
 /* As store_after() and store_count(); records are borrowed while the view lives. */
 struct store_record *store_view_after(const struct store_view *, struct slice collection, struct slice after);
 uint64_t store_view_count(const struct store_view *, struct slice collection);

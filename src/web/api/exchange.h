@@ -121,6 +121,7 @@ struct exchange {
   struct slice body_id;              /* the body's "id" field; set by body_require_json() */
   struct read_consistency consistency;
   enum media media;
+  struct error *rejection; /* if not NULL, reject_request() fills this in instead of responding */
 };
 
 /* Returns an exchange in which only the fields up to `waiter` are set. Its `request` is NULL. */

@@ -35,6 +35,7 @@ struct store_record;
   X(TOKEN_NOT_FOUND, 404, "token_not_found", "There is no such token")                                       \
   X(TOKEN_EXISTS, 409, "token_exists", "A token with this name already exists")                              \
   X(INVALID_TRANSACTION, 400, "invalid_transaction", "The transaction is invalid")                           \
+  X(INVALID_READ, 400, "invalid_read", "A read is invalid")                                                  \
   X(DUPLICATE_OPERATION, 400, "duplicate_operation", "Two operations affect the same document")              \
   X(INVALID_PATCH, 400, "invalid_patch", "The patch is invalid")                                             \
   X(INVALID_TABLE, 400, "invalid_table", "The CSV file is invalid or ambiguous")                             \

@@ -318,12 +318,13 @@ enum api_action respond_problem(const struct response *r, enum problem problem, 
 }
 
 bool reject_request(const struct exchange *x, enum problem problem, const char *detail, ...) {
-  struct bytes body = {0};
+  char text[PROBLEM_DETAIL_BYTES_MAX + 1];
   va_list arguments;
   va_start(arguments, detail);
-  open_problem(&body, problem, detail, arguments);
+  vsnprintf(text, sizeof text, detail, arguments);
   va_end(arguments);
-  respond_problem_body(&x->response, problem, &body);
+  if (x->rejection != NULL) return error_set(x->rejection, problem, "%s", text);
+  respond_problem(&x->response, problem, "%s", text);
   return false;
 }
 

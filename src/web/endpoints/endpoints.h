@@ -3,6 +3,7 @@
 #define CORACLE_ENDPOINTS_ENDPOINTS_H
 
 #include "api/call.h"
+#include "api/job.h"
 #include "query/selection.h"
 #include "json/patch.h"
 
@@ -29,6 +30,11 @@ bool restore_check_leader(struct exchange *);
 
 /* Lists of collections and of documents: lists.c */
 endpoint collections_get, collection_get;
+extern const struct concurrency_limit list_slots;
+
+/* Several reads from one view: read/batch.c */
+endpoint reads_post;
+bool reads_keep_body(struct exchange *);
 
 /* Secondary indexes: indexes.c */
 endpoint index_put, index_get, index_delete, indexes_get;
@@ -74,6 +80,7 @@ extern const struct parameter paging_parameters[], order_parameters[], change_pa
 struct list_parameters {
   struct attachment attachment;
   struct selection selection;
+  struct expansions *expansions; /* the value of ?expand= (read/expansion.h); owned, or NULL */
   struct bytes link;         /* the request's URL without its paging parameters, for the Link header; owned */
   bool has_json_server_page; /* the request uses json-server's paging: _start, _end, _page or _limit */
   bool explains;             /* respond with the query plan instead of the documents */
@@ -83,6 +90,8 @@ struct list_parameters {
 bool list_parse_parameters(struct exchange *);
 /* Returns the request's parsed filters, sort order and fields, or NULL if it has no such parameters. */
 const struct list_parameters *list_parameters_of(const struct exchange *);
+/* Returns the struct for the request's parsed list parameters, and creates it on first use. */
+struct list_parameters *ensure_list_parameters(struct exchange *);
 /* Returns the value of ?limit=, or its default for the response's media type. */
 uint64_t list_max_documents(const struct exchange *);
 

@@ -9,6 +9,7 @@
 #include "api/parameters.h"
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/read/expansion.h"
 
 enum { LIMIT_DEFAULT = 100, LIMIT_MAX = 1000, JSON_SERVER_LIMIT_DEFAULT = 10 };
 enum { CURSOR_BYTES_USUAL = 1024 }; /* space that a link leaves for its paging parameters, if it can */
@@ -16,6 +17,7 @@ enum { CURSOR_BYTES_USUAL = 1024 }; /* space that a link leaves for its paging p
 static void list_parameters_release(struct attachment *attachment) {
   struct list_parameters *listing = CONTAINER_OF(attachment, struct list_parameters, attachment);
   selection_close(&listing->selection);
+  expansions_free(listing->expansions);
   bytes_close(&listing->link);
   free(listing);
 }
@@ -31,8 +33,7 @@ const struct list_parameters *list_parameters_of(const struct exchange *x) {
   return find_list_parameters(x);
 }
 
-/* Returns the struct for the request's parsed list parameters, and creates it on first use. */
-static struct list_parameters *ensure_list_parameters(struct exchange *x) {
+struct list_parameters *ensure_list_parameters(struct exchange *x) {
   struct list_parameters *listing = find_list_parameters(x);
   if (listing == NULL) {
     listing = memory_zalloc(sizeof *listing);
@@ -147,6 +148,20 @@ static bool read_search(struct exchange *x, struct slice fields) {
       x, query_set_searched(&ensure_list_parameters(x)->selection.query, fields, &message), &message);
 }
 
+/* Reads ?expand=. It too filters on a field in a json-server request. */
+static bool read_expand(struct exchange *x, struct slice list) {
+  struct list_parameters *listing = ensure_list_parameters(x);
+  struct error error;
+  if (x->route->method != HTTP_GET_ || x->collection.at == NULL || x->media & MEDIA_EXPORTS ||
+      asks_for_groups(x))
+    return reject_parameter(x, "The parameter expand is only for reading pages of documents as JSON, not for "
+                               "groups, exports or changes. Leave it out.");
+  if (listing->expansions != NULL)
+    return reject_parameter(x, "The parameter expand is given twice; give it once, with commas.");
+  listing->expansions = expansions_parse(list, &error);
+  return listing->expansions != NULL || reject_request(x, error.problem, "%s", error.detail);
+}
+
 /* Accepts ?group=, ?sum= and the like, which read_grouping() parses. They too are in no parameter table. */
 static bool accept_group_parameter(struct exchange *x, struct slice name) {
   size_t given = 0;
@@ -170,6 +185,8 @@ static const char *advice_for_foreign_parameter(struct slice name) {
        "For a count of each value, write group=FIELD. Totals are sum=FIELD, and likewise min, max and avg."},
       {"average,mean,minimum,maximum",
        "Totals are written as sum=FIELD, min=FIELD, max=FIELD and avg=FIELD."},
+      {"expand,embed,include,populate,lookup,join", "To add the documents that a field refers to, write "
+                                                    "expand=FIELD:COLLECTION, such as expand=user:users."},
       {"having", "Groups cannot be filtered, but sort=-count&limit=10 returns the ten largest."},
       {"select", "To choose fields, write fields=a,b. For counts and totals, write group=FIELD&sum=FIELD."},
       {"or", "For alternatives, add :or to each filter, as in assignee:eq:or=u1&requester:eq:or=u1."},
@@ -201,6 +218,7 @@ static bool read_filter(struct exchange *x, struct slice name, struct slice valu
         x, query_add_plain(&ensure_list_parameters(x)->selection.query, name, value, &message), &message);
   if (slice_is(name, "explain") && x->collection.at != NULL) return read_explain(x, name, value);
   if (slice_is(name, "search")) return read_search(x, value);
+  if (slice_is(name, "expand")) return read_expand(x, value);
   if (is_group_parameter(name)) return accept_group_parameter(x, name);
   const char *advice = advice_for_foreign_parameter(name);
   if (advice != NULL)
@@ -418,7 +436,8 @@ bool list_parse_parameters(struct exchange *x) {
                                "parameter, then follow the Link header.");
   /* A strict parser of the header takes none of these characters in a URL, but only > would end it. A long
    * URL keeps the others, since their escapes could make it too long to follow. */
-  save_query_for_link(x->request, "<>\"", &listing->link);
+  const bool has_url = x->request->target.n > 0; /* a read of POST /v1/reads has none */
+  if (has_url) save_query_for_link(x->request, "<>\"", &listing->link);
   if (listing->link.n > LINK_BYTES_MAX - CURSOR_BYTES_USUAL)
     save_query_for_link(x->request, ">", &listing->link);
   listing->attachment.bytes = list_parameters_memory_bytes(listing);

@@ -48,6 +48,9 @@ static const struct route routes[] = {
      TAKES(drop_parameters, wait_parameters, change_parameters, filter_parameters),
      .flags = ROUTE_READS_FIRST, .check = collection_drop_validate},
 
+    {"/v1/reads", HTTP_POST_, BY_READER, NEED_READ, reads_post, TAKES(READ_PARAMETERS),
+     .produces = MEDIA_JSON, .body_types = TYPE_JSON, .check = reads_keep_body},
+
     {PATH_INDEX, HTTP_GET_, BY_READER, NEED_READ, index_get, TAKES(READ_PARAMETERS), .produces = MEDIA_JSON,
      .flags = ROUTE_ANY_ID, .check = index_path_validate},
     {PATH_INDEX, HTTP_PUT_, BY_WRITER, NEED_WRITE, index_put, TAKES(wait_parameters, index_parameters),

@@ -26,6 +26,7 @@
 #include "api/proposals.h"
 #include "api/refusal.h"
 #include "base/memory.h"
+#include "endpoints/body_path.h"
 #include "endpoints/endpoints.h"
 #include "endpoints/write/document.h"
 #include "endpoints/write/latches.h"
@@ -122,53 +123,15 @@ static bool read_operation_fields(struct slice value, struct slice fields[FIELDS
   return true;
 }
 
-/* Percent-decodes one path segment. Returns false for an invalid escape, or an unescaped /, ? or #. */
-static bool decode_segment(struct slice segment, struct bytes *out) {
-  for (size_t i = 0; i < segment.n; i++) {
-    char c = segment.at[i];
-    if (c == '/' || c == '?' || c == '#') return false;
-    if (c == '%') {
-      const int high = i + 2 < segment.n ? hex_digit(segment.at[i + 1]) : -1;
-      const int low = i + 2 < segment.n ? hex_digit(segment.at[i + 2]) : -1;
-      if (high < 0 || low < 0) return false;
-      c = (char)(high << 4 | low);
-      i += 2;
-    }
-    bytes_append(out, &c, 1);
-  }
-  return true;
-}
-
-/* Parses COLLECTION/ID, or just COLLECTION, escaped as in a URL. A full URL path is accepted too, even with a
- * proxy's prefix. */
 static bool read_operation_path(struct slice value, bool has_id, struct operation *op, struct error *error) {
-  static const char prefix[] = "/v1/collections/";
-  struct bytes text = {0};
-  if (value.at != NULL && json_type(value) == JSON_STRING) json_decode(value, &text);
-  struct slice path = slice_of_bytes(&text);
-  const char *at = path.n > 0 && path.at[0] == '/' ? memmem(path.at, path.n, prefix, strlen(prefix)) : NULL;
-  if (at != NULL)
-    path = (struct slice){at + strlen(prefix), path.n - (size_t)(at - path.at) - strlen(prefix)};
-  const char *slash = path.n > 0 ? memchr(path.at, '/', path.n) : NULL;
-  const size_t n = slash != NULL ? (size_t)(slash - path.at) : path.n;
-  bool is_path =
-      text.n > 0 && (slash != NULL) == has_id && decode_segment((struct slice){path.at, n}, &op->names);
-  const size_t collection_bytes = op->names.n;
-  if (is_path && has_id) is_path = decode_segment((struct slice){slash + 1, path.n - n - 1}, &op->names);
-  bytes_close(&text);
-  if (!is_path)
+  struct command *command = &op->command;
+  if (!body_path_parse(value, &op->names, &command->collection, &command->id) ||
+      (command->id.at != NULL) != has_id)
     return error_set(
         error, PROBLEM_INVALID_TRANSACTION, "%s",
         has_id ? "The path of this operation must be COLLECTION/ID, escaped as in a URL, such as \"items/1\"."
                : "The path of a post operation must be a collection name without an id, such as \"items\".");
-  const struct slice names = slice_of_bytes(&op->names);
-  op->command.collection = (struct slice){names.at, collection_bytes};
-  if (has_id) op->command.id = (struct slice){names.at + collection_bytes, names.n - collection_bytes};
-  if (!collection_name_is_valid(op->command.collection))
-    return error_set(error, PROBLEM_INVALID_COLLECTION, "%s", invalid_collection_detail);
-  if (has_id && !document_id_is_valid(op->command.id))
-    return error_set(error, PROBLEM_INVALID_ID, "%s", invalid_id_detail);
-  return true;
+  return body_path_validate(command->collection, command->id, error);
 }
 
 static bool read_preconditions(const struct slice fields[FIELDS_N], struct command *command,

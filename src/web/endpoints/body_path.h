@@ -1,0 +1,14 @@
+/* Parses the field "path" of a transaction's operation or of a read. */
+#ifndef CORACLE_ENDPOINTS_BODY_PATH_H
+#define CORACLE_ENDPOINTS_BODY_PATH_H
+
+#include "api/problem.h"
+
+/* Parses a JSON string with COLLECTION/ID or COLLECTION, escaped as in a URL. A full URL path is accepted
+ * too, even with a proxy's prefix. *collection and *id point into `names`; id->at is NULL if the path has no
+ * id. Returns false if `value` is missing or has another form. */
+bool body_path_parse(struct slice value, struct bytes *names, struct slice *collection, struct slice *id);
+/* Checks the names that body_path_parse() has returned. */
+bool body_path_validate(struct slice collection, struct slice id, struct error *);
+
+#endif

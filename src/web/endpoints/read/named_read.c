@@ -1,0 +1,200 @@
+#include "endpoints/read/named_read.h"
+
+#include "api/access.h"
+#include "api/parameters.h"
+#include "endpoints/body_path.h"
+#include "endpoints/read/expansion.h"
+
+enum {
+  READ_UNITS = 1024,          /* cost of parsing one read, apart from its bytes */
+  PARAMETERS_MAX = 128,       /* more than a valid read can have */
+  PARAMETER_BYTES_MAX = 8192, /* of all values except the filter; lists rely on this limit of a URL */
+  MEMORY_PER_BYTE = 32,       /* the most that a byte of these values takes once it is parsed */
+};
+
+enum field_kind {
+  FIELD_SCALAR,   /* a string, number or boolean */
+  FIELD_LIST,     /* likewise, or an array of strings that are joined with commas */
+  FIELD_REPEATED, /* likewise, but each string of an array is a parameter of its own */
+  FIELD_OBJECT,
+};
+
+static const struct field {
+  const char *name;
+  enum field_kind kind;
+  bool is_for_documents; /* a read of a single document takes it too */
+} fields[] = {
+    {"filter", FIELD_OBJECT, false},    {"where", FIELD_REPEATED, false}, {"sort", FIELD_LIST, false},
+    {"collation", FIELD_SCALAR, false}, {"limit", FIELD_SCALAR, false},   {"offset", FIELD_SCALAR, false},
+    {"after", FIELD_SCALAR, false},     {"count", FIELD_SCALAR, false},   {"fields", FIELD_LIST, true},
+    {"expand", FIELD_LIST, true},       {"with", FIELD_LIST, false},      {"q", FIELD_SCALAR, false},
+    {"search", FIELD_LIST, false},      {"group", FIELD_LIST, false},     {"sum", FIELD_LIST, false},
+    {"min", FIELD_LIST, false},         {"max", FIELD_LIST, false},       {"avg", FIELD_LIST, false},
+    {"explain", FIELD_SCALAR, false},
+};
+enum { FIELDS_N = sizeof fields / sizeof *fields };
+
+/* A read's fields as query parameters. */
+struct parameters {
+  struct http_field all[PARAMETERS_MAX];
+  size_t n;
+  struct bytes text; /* the decoded values; it is reserved in advance, since `all` points into it */
+};
+
+/* Sorts the object's values into `path` and `values`. *unknown is the name of a field that fits neither. */
+static void find_fields(struct slice object, struct slice *path, struct slice values[FIELDS_N],
+                        struct slice *unknown) {
+  enum {
+    NAME_BYTES_MAX = 2 + 6 * (sizeof "collation" - 1)
+  }; /* the longest name, with every letter escaped */
+  struct bytes decoded = {0};
+  struct slice name, value;
+  for (struct json_cursor cursor = json_open(object); json_next_member(&cursor, &name, &value);) {
+    size_t i = 0;
+    decoded.n = 0;
+    if (name.n <= NAME_BYTES_MAX) json_decode(name, &decoded);
+    while (i < FIELDS_N && !slice_is(slice_of_bytes(&decoded), fields[i].name)) i++;
+    if (i < FIELDS_N) {
+      values[i] = value;
+    } else if (slice_is(slice_of_bytes(&decoded), "path")) {
+      *path = value;
+    } else {
+      *unknown = name;
+      break;
+    }
+  }
+  bytes_close(&decoded);
+}
+
+static bool reject_unknown_field(struct slice name, struct error *error) {
+  enum { SHOWN_BYTES_MAX = 32 };
+  struct bytes valid = {0};
+  for (size_t i = 0; i < FIELDS_N; i++) bytes_printf(&valid, ", %s", fields[i].name);
+  error_set(error, PROBLEM_INVALID_READ, "A read has the unknown field %.*s; the valid fields are path%s.",
+            (int)smaller_of(name.n, SHOWN_BYTES_MAX), name.at, bytes_text(&valid));
+  bytes_close(&valid);
+  return false;
+}
+
+/* Adds a scalar as a parameter, or with `is_joined` as one more item of the last parameter. */
+static bool add_scalar(struct parameters *p, const char *name, struct slice value, bool is_joined,
+                       struct error *error) {
+  const size_t before = p->text.n;
+  if (before + value.n >= PARAMETER_BYTES_MAX || p->n == PARAMETERS_MAX)
+    return error_set(
+        error, PROBLEM_INVALID_READ,
+        "The fields of a read, apart from filter, can have %d values and %d bytes together. Put long "
+        "conditions into filter.",
+        PARAMETERS_MAX, PARAMETER_BYTES_MAX);
+  bytes_reserve(&p->text, before == 0 ? 2 * PARAMETER_BYTES_MAX : 0);
+  if (is_joined)
+    bytes_append_string(&p->text, ",");
+  else
+    p->all[p->n++] = (struct http_field){slice_of(name), {(const char *)p->text.data + before, 0}};
+  if (json_type(value) == JSON_STRING)
+    json_decode(value, &p->text);
+  else
+    bytes_append_slice(&p->text, value);
+  p->all[p->n - 1].value.n += p->text.n - before;
+  return true;
+}
+
+static bool add_field(struct parameters *p, const struct field *field, struct slice value,
+                      struct error *error) {
+  static const char *const types[] = {[FIELD_SCALAR] = "a string, a number, true or false",
+                                      [FIELD_LIST] = "a string or an array of strings",
+                                      [FIELD_REPEATED] = "a string or an array of strings",
+                                      [FIELD_OBJECT] = "an object, such as {\"status\":\"open\"}"};
+  const enum json_type type = json_type(value);
+  if (field->kind == FIELD_OBJECT) {
+    p->all[p->n++] =
+        (struct http_field){slice_of(field->name), value}; /* it is the first, so there is space */
+    if (type == JSON_OBJECT) return true;
+  } else if (type != JSON_ARRAY && type != JSON_OBJECT) {
+    return add_scalar(p, field->name, value, false, error);
+  } else if (type == JSON_ARRAY && field->kind != FIELD_SCALAR) {
+    struct json_cursor cursor = json_open(value);
+    struct slice item;
+    for (bool is_first = true;; is_first = false) {
+      if (!json_next_element(&cursor, &item)) return true;
+      if (json_type(item) != JSON_STRING) break;
+      if (!add_scalar(p, field->name, item, !is_first && field->kind == FIELD_LIST, error)) return false;
+    }
+  }
+  return error_set(error, PROBLEM_INVALID_READ, "The field %s of a read must be %s.", field->name,
+                   types[field->kind]);
+}
+
+/* Validates and parses the parameters as if they were those of a GET of the collection. */
+static bool parse_as_get(struct named_read *read, const struct exchange *x, struct parameters *p,
+                         size_t *budget, struct error *error) {
+  static const struct parameter *const tables[] = {paging_parameters, order_parameters, filter_parameters,
+                                                   NULL};
+  static const struct route route = {.method = HTTP_GET_, .responder = BY_READER, .parameters = tables};
+  const struct http_request request = {.method = HTTP_GET_, .parameters = p->all, .parameters_n = p->n};
+  struct api_call call = {.route = &route};
+  struct exchange get = {.api = x->api,
+                         .view = x->view,
+                         .call = &call,
+                         .route = &route,
+                         .request = &request,
+                         .collection = read->collection,
+                         .media = MEDIA_JSON,
+                         .rejection = error};
+  for (size_t i = 0; i < p->n; i++) {
+    if (!slice_is(p->all[i].name, "limit") || !slice_is(p->all[i].value, "0")) continue;
+    read->only_counts = true;
+    p->all[i].value = slice_of("1");
+  }
+  read->listing = ensure_list_parameters(&get);
+  const bool is_valid = parameters_check(&get) && list_parse_parameters(&get);
+  read->bytes = read->listing->attachment.bytes + p->text.n * MEMORY_PER_BYTE;
+  budget_spend(budget, call.units + p->text.n * MEMORY_PER_BYTE);
+  if (is_valid && read->only_counts && read->listing->selection.is_uncounted)
+    return error_set(error, PROBLEM_INVALID_READ,
+                     "A read with \"limit\":0 returns only the count, so it cannot have \"count\":false.");
+  return is_valid;
+}
+
+bool named_read_parse(struct named_read *read, const struct exchange *x, struct slice object, size_t *budget,
+                      struct error *error) {
+  struct slice path = {0}, values[FIELDS_N] = {{0}}, unknown = {0};
+  budget_spend(budget, READ_UNITS + object.n);
+  if (json_type(object) != JSON_OBJECT)
+    return error_set(error, PROBLEM_INVALID_READ,
+                     "Each read must be an object, such as {\"path\":\"items/1\"}.");
+  find_fields(object, &path, values, &unknown);
+  if (unknown.at != NULL) return reject_unknown_field(unknown, error);
+  if (!body_path_parse(path, &read->names, &read->collection, &read->id))
+    return error_set(error, PROBLEM_INVALID_READ,
+                     "The path of a read must be COLLECTION or COLLECTION/ID, escaped as in a URL, such as "
+                     "\"items/1\". Parameters are fields of the read, such as \"limit\":20.");
+  if (!body_path_validate(read->collection, read->id, error) ||
+      !access_check(x, NEED_READ, read->collection, error))
+    return false;
+
+  struct parameters p = {.n = 0};
+  bool is_valid = true;
+  for (size_t i = 0; i < FIELDS_N && is_valid; i++) {
+    /* Typed clients send null for a field that is not set. A null filter may be a bug, and would select all.
+     */
+    if (values[i].at == NULL || (json_type(values[i]) == JSON_NULL && fields[i].kind != FIELD_OBJECT))
+      continue;
+    if (read->id.at != NULL && !fields[i].is_for_documents)
+      is_valid =
+          error_set(error, PROBLEM_INVALID_READ,
+                    "A read of one document takes only fields and expand; leave %s out.", fields[i].name);
+    else
+      is_valid = add_field(&p, &fields[i], values[i], error);
+  }
+  if (is_valid && (read->id.at == NULL || p.n > 0))
+    is_valid = parse_as_get(read, x, &p, budget, error) &&
+               expansions_check_access(read->listing->expansions, x, error);
+  bytes_close(&p.text);
+  return is_valid;
+}
+
+void named_read_close(struct named_read *read) {
+  if (read->listing != NULL) read->listing->attachment.type->release(&read->listing->attachment);
+  bytes_close(&read->names);
+}

@@ -1,0 +1,27 @@
+/* Parses a read that a request body names:
+ *
+ *     {"path": "users/ada"}
+ *     {"path": "orders", "filter": {"status": "open"}, "sort": "-created", "limit": 20}
+ *
+ * Its fields are the query parameters of the corresponding GET, and the same code validates them
+ * (list_parameters.c). result.h evaluates the read. */
+#ifndef CORACLE_ENDPOINTS_READ_NAMED_READ_H
+#define CORACLE_ENDPOINTS_READ_NAMED_READ_H
+
+#include "endpoints/endpoints.h"
+
+struct named_read {
+  struct bytes names;              /* the collection's name followed by the id; owned */
+  struct slice collection, id;     /* they point into `names`; id.at is NULL for a list */
+  struct list_parameters *listing; /* owned; NULL for a document without parameters */
+  bool only_counts;                /* "limit":0 asks for the count alone */
+  size_t bytes;                    /* the memory that the read holds */
+};
+
+/* Parses validated JSON, and checks that the client may read every collection that it names. The read must be
+ * all zero before, and be closed even if this fails. It keeps no pointer into `object`. */
+bool named_read_parse(struct named_read *, const struct exchange *, struct slice object, size_t *budget,
+                      struct error *);
+void named_read_close(struct named_read *);
+
+#endif

@@ -1,0 +1,171 @@
+#include "endpoints/read/page.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/memory.h"
+
+/* Ends a scan of the reading's view, which the reading frees. */
+static void close_scan(struct scan *scan) {
+  const struct store_view *view = scan_close(scan);
+  (void)view;
+}
+
+/* ---- Documents ---- */
+
+void page_open(struct page *p, struct reading *r, const struct exchange *x, struct slice collection,
+               const struct list_parameters *listing) {
+  const struct selection *s = &listing->selection;
+  /* Sorting keeps offset + limit documents in memory, or just one if the offset is past the end. */
+  const uint64_t kept = s->offset < store_view_count(r->view, collection) ? s->offset + s->limit : 1;
+  if (s->query.keys_n > 0 && kept > SELECTION_SORTED_MAX) {
+    reading_fail(
+        r,
+        "Paging by offset reaches only the first %d documents of a sorted list, but this page ends at "
+        "%" PRIu64 ". Follow the Link header from page to page, which has no such limit, or add filters.",
+        SELECTION_SORTED_MAX, kept);
+    return;
+  }
+  p->listing = listing;
+  p->rows = memory_alloc((size_t)s->limit * sizeof *p->rows);
+  /* Ask for one match more than the page needs, to learn whether there is a next page. */
+  const struct scan_goal goal = {.first = kept + 1, .counts = !s->is_uncounted};
+  scan_open_view(&p->scan, r->view, replica_store(x->replica), collection, s, &goal);
+}
+
+bool page_find(struct page *p, struct reading *r, size_t *budget) {
+  if (r->has_failed) return false;
+  const struct selection *s = p->scan.selection;
+  while (!p->has_rows) {
+    const enum scan_result matching = scan_next(&p->scan, budget);
+    if (matching == SCAN_MORE) return false;
+    p->has_rows = matching == SCAN_END;
+    if (matching == SCAN_MATCH && p->scan.given > s->offset && p->rows_n < s->limit)
+      p->rows[p->rows_n++] = (struct ranked){p->scan.place, p->scan.record};
+  }
+  return p->scan.error == NULL || reading_fail(r, "%s", p->scan.error);
+}
+
+/* Appends one row. Returns false if the budget ran out or the reading has failed. */
+static bool write_row(struct page *p, const struct store_record *record, struct reading *r,
+                      const struct exchange *x, size_t *budget) {
+  const struct selection *s = p->scan.selection;
+  const struct expansions *expansions = p->listing->expansions;
+  const bool is_wrapped = s->with_revision || s->with_expiry;
+  if (!p->is_expanding) {
+    if (!p->row.has_begun) {
+      reading_digest_document(r, record, budget);
+      if (expansions != NULL && !is_wrapped) bytes_append_string(&r->text, "{\"document\":");
+    }
+    if (!selected_row_write(&p->row, s, record, seconds_until_expiry(record, x->response.clock_ms), &r->text,
+                            budget))
+      return false;
+    if (expansions == NULL) return true;
+    if (is_wrapped) r->text.n--; /* reopens the object around the document */
+    expander_begin(&p->expander, expansions, record, r);
+  }
+  p->is_expanding = !expander_step(&p->expander, r, x, budget);
+  if (!p->is_expanding) bytes_append_string(&r->text, "}");
+  return !p->is_expanding;
+}
+
+bool page_write(struct page *p, struct reading *r, const struct exchange *x, size_t *budget) {
+  for (; p->written_n < p->rows_n; p->written_n++) {
+    const bool has_begun_row = p->row.has_begun || p->is_expanding;
+    if (!has_begun_row && p->written_n == 0) p->text_from = r->text.n;
+    if (!has_begun_row && r->text.n - p->text_from >= PAGE_BYTES_MAX) break;
+    if (*budget == 0 || !reading_require_space(r)) return false;
+    if (!has_begun_row) bytes_append_string(&r->text, p->written_n == 0 ? "[" : ",");
+    if (!write_row(p, p->rows[p->written_n].document, r, x, budget)) return false;
+  }
+  bytes_append_string(&r->text, p->written_n == 0 ? "[]" : "]");
+  return true;
+}
+
+const struct place *page_next_after(const struct page *p) {
+  const bool has_more = p->written_n > 0 && p->scan.given > p->scan.selection->offset + p->written_n;
+  return has_more ? &p->rows[p->written_n - 1].place : NULL;
+}
+
+size_t page_memory_bytes(const struct page *p) {
+  return scan_memory_bytes(&p->scan) + (size_t)p->scan.selection->limit * sizeof *p->rows;
+}
+
+void page_close(struct page *p) {
+  if (p->listing != NULL) close_scan(&p->scan);
+  expander_close(&p->expander);
+  free(p->rows);
+}
+
+/* ---- Groups ---- */
+
+void group_page_open(struct group_page *p, struct reading *r, const struct exchange *x,
+                     struct slice collection, const struct selection *s) {
+  scan_open_view(&p->scan, r->view, replica_store(x->replica), collection, s,
+                 &(struct scan_goal){.first = UINT64_MAX, .is_unordered = true});
+  groups_open(&p->groups, s->grouping, x->api->secret);
+}
+
+/* Adds all matches to the groups, and sorts these. Returns false if the work budget ran out. */
+static bool compute_groups(struct group_page *p, size_t *budget) {
+  while (p->groups.error.n == 0) {
+    if (!p->is_adding) {
+      const enum scan_result matching = scan_next(&p->scan, budget);
+      if (matching != SCAN_MATCH) return matching == SCAN_END && groups_sort(&p->groups, budget);
+      groups_begin_document(&p->groups, store_record_id(p->scan.record), store_record_body(p->scan.record));
+    }
+    p->is_adding = !groups_add_document(&p->groups, budget);
+    if (p->is_adding) return false;
+  }
+  return true;
+}
+
+bool group_page_find(struct group_page *p, struct reading *r, size_t *budget) {
+  const struct selection *s = p->scan.selection;
+  if (p->is_computed) return true;
+  if (!compute_groups(p, budget)) return false;
+  if (p->groups.error.n > 0) return reading_fail(r, "%s", bytes_text(&p->groups.error));
+  p->first = smaller_of(s->offset, p->groups.n);
+  p->end = p->first + smaller_of(s->limit, p->groups.n - p->first);
+  p->is_computed = true;
+  return true;
+}
+
+const struct group *group_page_take(struct group_page *p, size_t *budget) {
+  const struct group *group = groups_take_first(&p->groups, budget);
+  return p->taken++ < p->first ? NULL : group;
+}
+
+void group_append_json(const struct groups *groups, const struct group *group, struct bytes *out) {
+  const struct grouping *grouping = groups->grouping;
+  bytes_append_string(out, "{\"group\":{");
+  for (size_t i = 0; i < grouping->columns_n; i++) {
+    const struct group_column *column = &grouping->columns[i];
+    char storage[U64_DIGITS_MAX];
+    const struct slice value = group_value(groups, group, i, storage);
+    if (column->kind == COLUMN_COUNT) {
+      bytes_append_string(out, "},\"count\":");
+      bytes_append_slice(out, value);
+      continue;
+    }
+    if (column->kind == COLUMN_GROUP && value.at == NULL) continue;
+    if (i > 0 && column[-1].kind != column->kind)
+      field_open_nested(out, column_kind_names[column->kind], "{");
+    if (out->data[out->n - 1] != '{') bytes_append_string(out, ",");
+    name_quote(slice_of_bytes(&column->name), out);
+    bytes_append_string(out, ":");
+    bytes_append_slice(out, value.at != NULL ? value : slice_of("null"));
+    if (column->kind != COLUMN_GROUP && (i + 1 == grouping->columns_n || column[1].kind != column->kind))
+      bytes_append_string(out, "}");
+  }
+  bytes_append_string(out, "}");
+}
+
+size_t group_page_memory_bytes(const struct group_page *p) {
+  return scan_memory_bytes(&p->scan) + groups_memory_bytes(&p->groups);
+}
+
+void group_page_close(struct group_page *p) {
+  groups_close(&p->groups);
+  close_scan(&p->scan);
+}

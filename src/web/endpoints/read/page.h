@@ -1,0 +1,69 @@
+/* Builds one page of a list in steps: of documents, or of groups. GET of a collection and POST /v1/reads both
+ * use it.
+ *
+ *     page_open(&page, &reading, x, collection, listing);
+ *     while (!page_find(&page, &reading, &budget) || !page_write(&page, &reading, x, &budget)) ...
+ *
+ * A step returns false if the budget ran out, or if the reading has failed. The structs must be all zero
+ * before they are opened, and must not move afterwards. */
+#ifndef CORACLE_ENDPOINTS_READ_PAGE_H
+#define CORACLE_ENDPOINTS_READ_PAGE_H
+
+#include "endpoints/endpoints.h"
+#include "endpoints/read/expansion.h"
+#include "query/groups.h"
+#include "query/scan.h"
+
+enum {
+  PAGE_BYTES_MAX = 2 * 1024 * 1024, /* a page ends early when it reaches this size */
+  ENTRY_UNITS = 64,                 /* cost of listing one item, as bytes of JSON parsed */
+};
+
+/* ---- Documents ---- */
+
+struct page {
+  const struct list_parameters *listing; /* not owned; NULL if the page was refused */
+  struct scan scan;
+  bool has_rows;       /* the scan has ended */
+  struct ranked *rows; /* the documents of the page, up to `limit`; owned */
+  size_t rows_n, written_n;
+  size_t text_from; /* the offset in the reading's text at which the page begins */
+  struct selected_row row;
+  bool is_expanding; /* the current row has its document, but not all its expansions */
+  struct expander expander;
+};
+
+void page_open(struct page *, struct reading *, const struct exchange *, struct slice collection,
+               const struct list_parameters *);
+/* Finds the rows and counts the matches. */
+bool page_find(struct page *, struct reading *, size_t *budget);
+/* Appends the rows to the reading's text, as a JSON array. */
+bool page_write(struct page *, struct reading *, const struct exchange *, size_t *budget);
+/* Returns the position of the last row that was written, or NULL if no page follows. */
+const struct place *page_next_after(const struct page *);
+size_t page_memory_bytes(const struct page *);
+void page_close(struct page *);
+
+/* ---- Groups ---- */
+
+struct group_page {
+  struct scan scan;
+  bool is_adding;   /* the budget ran out in the middle of a document */
+  bool is_computed; /* the groups are complete and sorted */
+  struct groups groups;
+  uint64_t first, end; /* the page has the groups from number `first` until before `end` */
+  uint64_t taken;      /* number of groups that were skipped or returned */
+};
+
+void group_page_open(struct group_page *, struct reading *, const struct exchange *, struct slice collection,
+                     const struct selection *);
+/* Computes and sorts the groups, and sets `first` and `end`. */
+bool group_page_find(struct group_page *, struct reading *, size_t *budget);
+/* Takes the next group, while `taken` is below `end`. Returns NULL for a group before the page. */
+const struct group *group_page_take(struct group_page *, size_t *budget);
+/* Appends {"group":{...},"count":3,"sum":{...}}. A missing field is left out, and a missing total is null. */
+void group_append_json(const struct groups *, const struct group *, struct bytes *out);
+size_t group_page_memory_bytes(const struct group_page *);
+void group_page_close(struct group_page *);
+
+#endif

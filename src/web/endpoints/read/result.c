@@ -1,0 +1,195 @@
+#include "endpoints/read/result.h"
+
+#include <stdlib.h>
+
+#include "base/memory.h"
+#include "endpoints/explain.h"
+#include "endpoints/read/page.h"
+
+struct document_result {
+  const struct store_record *record; /* NULL if there is no such document; the view owns it */
+  struct selected_row row;
+  bool is_expanding;
+  struct expander expander;
+};
+
+struct read_result {
+  const struct named_read *read; /* not owned */
+  enum { RESULT_DOCUMENT, RESULT_PAGE, RESULT_GROUPS } kind;
+  bool has_begun;   /* the beginning of the result is written */
+  size_t text_from; /* the offset in the reading's text at which the result begins */
+  union {
+    struct document_result document;
+    struct page page;
+    struct group_page groups;
+  };
+};
+
+/* ---- A document ---- */
+
+static bool write_document(struct read_result *result, struct reading *r, const struct exchange *x,
+                           size_t *budget) {
+  static const struct list_parameters no_parameters;
+  const struct list_parameters *listing =
+      result->read->listing != NULL ? result->read->listing : &no_parameters;
+  struct document_result *d = &result->document;
+  if (d->record == NULL) {
+    bytes_append_string(&r->text, "{\"status\":404,\"etag\":null,\"document\":null");
+    return true;
+  }
+  if (!result->has_begun) {
+    const uint64_t expires_in_s = seconds_until_expiry(d->record, x->response.clock_ms);
+    result->has_begun = true;
+    bytes_append_string(&r->text, "{\"status\":200");
+    if (listing->expansions == NULL) field_etag(&r->text, d->record->revision);
+    field_u64(&r->text, "revision", d->record->revision);
+    if (expires_in_s > 0) field_u64(&r->text, "expires_in", expires_in_s);
+    field_name(&r->text, "document");
+  }
+  if (!d->is_expanding) {
+    if (!selected_row_write(&d->row, &listing->selection, d->record, 0, &r->text, budget)) return false;
+    if (listing->expansions == NULL) return true;
+    d->is_expanding = true;
+    reading_begin_etag(r);
+    reading_digest_document(r, d->record, budget);
+    expander_begin(&d->expander, listing->expansions, d->record, r);
+  }
+  if (!expander_step(&d->expander, r, x, budget)) return false;
+  reading_end_etag(r);
+  return true;
+}
+
+/* ---- Lists ---- */
+
+static void begin_list(struct read_result *result, struct reading *r) {
+  if (result->has_begun) return;
+  result->has_begun = true;
+  bytes_append_string(&r->text, "{\"status\":200,\"documents\":");
+  if (result->kind == RESULT_GROUPS) bytes_append_string(&r->text, "[");
+  reading_begin_etag(r);
+}
+
+/* Writes the fields "count" and "etag", and the name of the field "next". */
+static void end_list(const struct read_result *result, struct reading *r, uint64_t count, bool has_more) {
+  const bool is_counted = !result->read->listing->selection.is_uncounted;
+  if (is_counted)
+    field_u64(&r->text, "count", count);
+  else
+    field_null(&r->text, "count");
+  reading_digest_number(r, is_counted ? count : UINT64_MAX);
+  reading_digest_number(r, has_more);
+  reading_end_etag(r);
+  field_name(&r->text, "next");
+  if (!has_more) bytes_append_string(&r->text, "null");
+}
+
+static bool write_plan(struct reading *r, const struct exchange *x, const struct scan *scan,
+                       size_t returned) {
+  bytes_append_string(&r->text, "{\"status\":200,\"etag\":null,\"plan\":");
+  explain_write_plan(x, scan, returned, &r->text);
+  return true;
+}
+
+/* Appends the value of "after" for the next page, as a JSON string. */
+static void append_next_cursor(const struct selection *s, const struct place *last, struct bytes *out) {
+  enum { CURSOR_BYTES_MAX = 2048 }; /* escaped once more, it still leaves space for a read's other fields */
+  struct bytes cursor = {0};
+  if (s->query.keys_n == 0)
+    bytes_append_slice(&cursor, last->id);
+  else
+    order_write(&s->query, last, &cursor);
+  if (cursor.n > CURSOR_BYTES_MAX) {
+    cursor.n = 0;
+    selection_write_short_cursor(s, last, &cursor);
+  }
+  json_append_string(out, slice_of_bytes(&cursor));
+  bytes_close(&cursor);
+}
+
+static bool write_page(struct read_result *result, struct reading *r, const struct exchange *x,
+                       size_t *budget) {
+  const struct list_parameters *listing = result->read->listing;
+  struct page *page = &result->page;
+  if (!page_find(page, r, budget)) return false;
+  if (result->read->only_counts) page->rows_n = 0;
+  if (listing->explains) return write_plan(r, x, &page->scan, page->rows_n);
+  begin_list(result, r);
+  if (!page_write(page, r, x, budget)) return false;
+  const struct place *last = page_next_after(page);
+  end_list(result, r, page->scan.total, last != NULL);
+  if (last != NULL) append_next_cursor(&listing->selection, last, &r->text);
+  explain_save_log_advice(x, &page->scan);
+  return true;
+}
+
+static bool write_groups(struct read_result *result, struct reading *r, const struct exchange *x,
+                         size_t *budget) {
+  struct group_page *page = &result->groups;
+  if (!group_page_find(page, r, budget)) return false;
+  if (result->read->only_counts) page->first = page->end = 0;
+  if (result->read->listing->explains)
+    return write_plan(r, x, &page->scan, (size_t)(page->end - page->first));
+  begin_list(result, r);
+  while (page->taken < page->end && r->text.n - result->text_from < PAGE_BYTES_MAX) {
+    if (*budget == 0) return false;
+    const struct group *group = group_page_take(page, budget);
+    if (group == NULL) continue;
+    if (page->taken > page->first + 1) bytes_append_string(&r->text, ",");
+    const size_t from = r->text.n;
+    group_append_json(&page->groups, group, &r->text);
+    reading_digest_text(r, (struct slice){(const char *)r->text.data + from, r->text.n - from}, budget);
+    budget_spend(budget, ENTRY_UNITS + r->text.n - from);
+  }
+  bytes_append_string(&r->text, "]");
+  const bool has_more = !result->read->only_counts && page->taken < page->groups.n;
+  end_list(result, r, page->groups.n, has_more);
+  if (has_more) bytes_append_u64(&r->text, page->taken);
+  explain_save_log_advice(x, &page->scan);
+  return true;
+}
+
+/* ---- Any read ---- */
+
+struct read_result *read_result_new(const struct named_read *read, struct reading *r,
+                                    const struct exchange *x) {
+  struct read_result *result = memory_zalloc(sizeof *result);
+  result->read = read;
+  result->text_from = r->text.n;
+  if (read->id.at != NULL) {
+    result->kind = RESULT_DOCUMENT;
+    result->document.record = store_view_get(r->view, replica_store(x->replica), read->collection, read->id);
+  } else if (read->listing->selection.grouping == NULL) {
+    result->kind = RESULT_PAGE;
+    page_open(&result->page, r, x, read->collection, read->listing);
+  } else {
+    result->kind = RESULT_GROUPS;
+    group_page_open(&result->groups, r, x, read->collection, &read->listing->selection);
+  }
+  return result;
+}
+
+bool read_result_step(struct read_result *result, struct reading *r, const struct exchange *x,
+                      size_t *budget) {
+  enum { RESULT_UNITS = 512 };
+  const bool is_written = result->kind == RESULT_DOCUMENT ? write_document(result, r, x, budget)
+                          : result->kind == RESULT_PAGE   ? write_page(result, r, x, budget)
+                                                          : write_groups(result, r, x, budget);
+  if (!is_written) return false;
+  bytes_append_string(&r->text, "}");
+  budget_spend(budget, RESULT_UNITS);
+  return reading_require_space(r);
+}
+
+size_t read_result_memory_bytes(const struct read_result *result) {
+  return sizeof *result + (result->kind == RESULT_PAGE     ? page_memory_bytes(&result->page)
+                           : result->kind == RESULT_GROUPS ? group_page_memory_bytes(&result->groups)
+                                                           : 0);
+}
+
+void read_result_free(struct read_result *result) {
+  if (result == NULL) return;
+  if (result->kind == RESULT_DOCUMENT) expander_close(&result->document.expander);
+  if (result->kind == RESULT_PAGE) page_close(&result->page);
+  if (result->kind == RESULT_GROUPS) group_page_close(&result->groups);
+  free(result);
+}

@@ -1,0 +1,23 @@
+/* Evaluates a read on the view of a reading, in steps, and appends its result to the reading's text:
+ *
+ *     struct read_result *result = read_result_new(&read, &reading, x);
+ *     while (!read_result_step(result, &reading, x, &budget)) ...   // next turn, unless reading.has_failed
+ *     read_result_free(result);
+ *
+ * The result does not depend on the node, its indexes or the size of the steps, except for "expires_in" and a
+ * plan. The read must outlive it. */
+#ifndef CORACLE_ENDPOINTS_READ_RESULT_H
+#define CORACLE_ENDPOINTS_READ_RESULT_H
+
+#include "endpoints/read/named_read.h"
+#include "endpoints/read/reading.h"
+
+struct read_result;
+
+struct read_result *read_result_new(const struct named_read *, struct reading *, const struct exchange *);
+/* Returns false if the budget ran out, or if the reading has failed. */
+bool read_result_step(struct read_result *, struct reading *, const struct exchange *, size_t *budget);
+size_t read_result_memory_bytes(const struct read_result *);
+void read_result_free(struct read_result *); /* accepts NULL */
+
+#endif
