@@ -159,8 +159,6 @@ struct api_arrival {
   struct address client; /* the client's address; family NONE if unknown */
 };
 
-/* Returns true if the request may change something. A POST may be a read whose query is in its body. */
-bool api_request_is_write(const struct api *, const struct http_request *);
 /* Starts a request, and always fills in `call`. An invalid request gets an error response. If the body is
  * streamed, pass the head alone; an immediate response then closes the connection, and the caller discards
  * the body. */

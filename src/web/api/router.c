@@ -146,17 +146,6 @@ enum api_class api_classify_request(const struct api *api, const struct http_req
   return API_CLASS_DATA;
 }
 
-bool api_request_is_write(const struct api *api, const struct http_request *request) {
-  if (request->method != HTTP_POST_)
-    return request->method == HTTP_PUT_ || request->method == HTTP_PATCH_ || request->method == HTTP_DELETE_;
-  const struct route *first = api->routes->all, *end = first + api->routes->n;
-  struct exchange x = {.request = request};
-  for (const struct route *route = first; route < end; route++)
-    if (route->method == HTTP_POST_ && match_path_and_set_ids(route->pattern, &x))
-      return route->responder != BY_READER;
-  return true;
-}
-
 /* ---- Counters ---- */
 
 struct api_request_counters *api_request_counters_new(const struct api *api) {

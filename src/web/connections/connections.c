@@ -195,7 +195,8 @@ static bool is_forwarded_apart(const struct call *call) {
 static void take_request(struct connections *c, struct client *client) {
   struct http_request *request = client->request;
   const struct call *first = client_first_call(client);
-  const bool is_write = api_request_is_write(c->api, request);
+  const bool is_write = request->method == HTTP_POST_ || request->method == HTTP_PUT_ ||
+                        request->method == HTTP_PATCH_ || request->method == HTTP_DELETE_;
   const bool is_independent =
       marks_pipelined_requests(client) && http_request_header(request, HTTP_CORACLE_PIPELINED).at == NULL;
   /* All unanswered requests are of one kind, and an upgrade begins when there are none. */
