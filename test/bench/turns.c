@@ -468,6 +468,24 @@ static void page_of_large(struct bench *b) {
   ask(b, "GET /v1/collections/many?limit=1000", (struct slice){0}, 200);
 }
 
+/* Each of the 500,000 numbers is the id of a large document, or of none. Both exceed a limit. */
+static void expand_large(struct bench *b) {
+  ask(b, "GET /v1/collections/many?expand=a.*:many", (struct slice){0}, 400);
+  ask(b, "GET /v1/collections/many?expand=a.*:c", (struct slice){0}, 400);
+  ask(b, "GET /v1/collections/many?limit=1&expand=a.0:many,a.499000:many", (struct slice){0}, 200);
+}
+
+static void read_many(struct bench *b) {
+  struct bytes body = {0};
+  bytes_append_string(&body, "{\"reads\":[");
+  for (int i = 0; i < 5; i++) bytes_printf(&body, "{\"path\":\"many/%d\"},", i);
+  for (int i = 5; i < 100; i++) bytes_append_string(&body, "{\"path\":\"c\",\"expand\":\"id:c\"},");
+  body.n--;
+  bytes_append_string(&body, "]}");
+  ask(b, "POST /v1/reads", slice_of_bytes(&body), 200);
+  bytes_close(&body);
+}
+
 static void many_pages(struct bench *b) {
   static const char request[] = "GET /v1/collections/many?limit=1000 HTTP/1.1\r\nHost: x\r\n\r\n";
   struct host_end *ends[MANY], *first = b->client;
@@ -724,6 +742,8 @@ static const struct kind kinds[] = {
     {"16 documents of 500,000 numbers at once", NULL, put_many},
     {"a page of those", put_many, page_of_large},
     {"16 pages of those at once", put_many, many_pages},
+    {"expansions of those", put_many, expand_large},
+    {"100 reads, some of those", put_many, read_many},
     {"conditions and an order on those", put_many, search_large},
     {"a JSON patch of 4096 at the front of an array", put_numbers, patch_front},
     {"a JSON patch of 4096 at the end of an array", put_numbers, patch_end},

@@ -166,6 +166,10 @@ const REQUESTS = [
   ...['team:eq=1&sort=-n&limit=2', 'q=rea&search=state', 'group=team&sum=n&avg=n&min=mail&max=none', 'group=n&limit=1',
     'with=revision,expires_in', 'count=false&fields=n'].map((query) => ['GET', `${jobs}?${query}`, {}, 200]),
   ...['text/csv', LINES].map((accept) => ['GET', `${jobs}?group=team`, { headers: { accept } }, 200]),
+  ['GET', `${jobs}?expand=n:jobs,tags.*:items`, {}, 200], ['OPTIONS', '/v1/reads', { headers: { ...PAGE, 'access-control-request-method': 'POST' } }, 204],
+  ['POST', '/v1/reads?consistency=stale', { body: { reads: [{ path: 'jobs/1', expand: 'n:jobs' }, { path: 'jobs/none' }, { path: 'jobs', limit: 1 },
+    { path: 'jobs', group: 'n', limit: 1, count: false }, { path: 'jobs', explain: true }] } }, 200],
+  ['POST', '/v1/reads', { body: { reads: [{}] } }, 400], ['POST', '/v1/reads', { body: '{}', headers: { 'content-type': 'text/plain' } }, 415],
   ['GET', '/v1/changes?since=0&collection=jobs&q=rea&search=state&fields=n', {}, 200],
 
   ['PATCH', `${jobs}?state:eq=ready&limit=1&expires_in=600`, { body: { state: 'running' }, headers: key('claim') }, 200],

@@ -62,6 +62,10 @@ def use(cluster, step, claims):
         assert node.put(name, '{"left":0}', "stock").status == 201
         for _ in range(2):
             assert patch_once(node, f"/v1/collections/stock/{name}", SELL, f"sell-{name}").status == 422
+        if node.binary != OLD_BINARY:
+            reads = json.dumps({"reads": [{"path": f"stock/{name}", "expand": "id:users"}]})
+            found = wait_until("it reads", lambda: (a := node.request("POST", "/v1/reads", reads)).status < 500 and a)
+            assert found.json()["results"][0]["expanded"] == {"id": {"id": name, "mail": name}}
     compare_states(cluster.wait_leader())
     wait_same(cluster.nodes)
     assert [node.view()["protocol_version"] for node in cluster.nodes] == [10] * 3

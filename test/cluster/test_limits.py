@@ -31,6 +31,10 @@ def transaction(size):
     return request_bytes("POST", "/v1/transactions", json.dumps({"operations": operations}))
 
 
+def reads(*wanted):
+    return request_bytes("POST", "/v1/reads", json.dumps({"reads": wanted}))
+
+
 def patch(size):
     operations = [{"op": "test", "path": "/id", "value": "a"}] * size
     return request_bytes("PATCH", ITEM, json.dumps(operations), {"Content-Type": "application/json-patch+json"})
@@ -58,6 +62,9 @@ TRIED = {
     "Characters of a collection's name": lambda size: put("{}", f"/v1/collections/{'c' * size}/a"),
     "Bytes of an id": lambda size: put("{}", f"{ITEMS}/{'i' * size}"),
     "Documents of a transaction": transaction,
+    "[Reads](reads.md) of a request": lambda size: reads(*[{"path": "items/a"}] * size),
+    "Fields of `expand`": lambda size: reads({"path": "items", "expand": [f"f{n}:items" for n in range(size)]}),
+    "`*` in such a field": lambda size: reads({"path": "items", "expand": "a" + ".*" * size + ":items"}),
     "Operations of a JSON patch": patch,
     "Documents of a page": lambda size: request_bytes("GET", f"{ITEMS}?limit={size}"),
     "Filters of a request, with the fields of `sort` and `search`": lambda size: request_bytes(
@@ -115,6 +122,9 @@ CONSTANTS = {
     "Documents of a [change by filter](api.md#changes-by-filter) with `sort`": ("SELECTION_SORTED_MAX", 1),
     "Documents in the response to such a change": ("CHANGE_LISTED_MAX", 1),
     "Changes by filter at a time, other than claims": ("change_slots", 1),
+    "Bytes of a read's fields, apart from `filter`": ("READ_FIELDS_BYTES_MAX", 1),
+    "Values that a request expands": ("READING_LOOKUPS_MAX", 1),
+    "Bytes of the results of reads, or of a page with `expand`": ("READING_BYTES_MAX", 1),
     "Members": ("CORACLE_RAFT_MEMBERS_MAX", 1),
     "Names of tokens": ("GRANTS_MAX", 1),
     "Tokens with the same name": ("GRANT_TOKENS_MAX", 1),

@@ -30,6 +30,7 @@ def leads(terminal):
         ("api.md", 23),
         ("lists.md", 8),
         ("groups.md", 7),
+        ("reads.md", 7),
         ("changes.md", 5),
         ("import-export.md", 8),
         ("consistency.md", 2),

@@ -72,6 +72,7 @@ NEEDS = {
     "GET /v1/collections/{collection}/indexes/{member}": ("read", "", None, None),
     "PUT /v1/collections/{collection}/indexes/{member}": ("write", "", None, None),
     "DELETE /v1/collections/{collection}/indexes/{member}": ("write", "", None, None),
+    "POST /v1/reads": ("read", "", '{"reads":[{"path":"COLLECTION"}]}', JSON),
     "GET /v1/indexes": ("read", "", None, None),
     "GET /v1/changes": ("read", "?collection=COLLECTION&wait_ms=0", None, None),
     "GET /": ("watch", "", None, None),

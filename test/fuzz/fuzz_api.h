@@ -92,8 +92,9 @@ static inline void post_as(const char *type, struct node *node, const char *targ
                "POST %s HTTP/1.1\r\nHost: 127.0.0.1:1\r\nContent-Type: %s\r\nContent-Length: %zu\r\n\r\n",
                target, type, lines.n);
   bytes_append_slice(&wire.text, lines);
-  FUZZ_CHECK(http_parser_execute(wire.parser, wire.text.data, wire.text.n, &wire.taken, &request, &error) ==
-             (lines.n > 0 ? HTTP_HEAD_READY : HTTP_REQUEST_READY));
+  FUZZ_CHECK(
+      http_parser_execute(wire.parser, wire.text.data, wire.text.n, &wire.taken, &request, &error) ==
+      (lines.n > 0 && strstr(API_STREAMED_TYPES, type) != NULL ? HTTP_HEAD_READY : HTTP_REQUEST_READY));
   enum api_action action = api_request(node->api, &node->view, node->replica, &request,
                                        &(struct api_arrival){0}, &call, &call, out);
   for (unsigned steps = 0; action != API_RESPONDED; steps++) {

@@ -1,12 +1,14 @@
 /* POST /v1/reads evaluates several reads on one view of the store.
  *
- * The request waits like any other read, and the view is taken as soon as the store is current. All reads are
- * parsed, and their rights checked, before the first is evaluated. The response begins only when all results
- * are there, so a read that exceeds a limit can still reject the whole request. */
+ * The request waits like any other read. All reads are then parsed, and their rights checked, before the view
+ * is taken. The response begins only when all results are there, so a read that exceeds a limit can still
+ * reject the whole request. */
 #include <stdlib.h>
 
 #include "api/content.h"
+#include "api/reads.h"
 #include "base/memory.h"
+#include "base/node.h"
 #include "endpoints/read/result.h"
 
 enum { READS_MAX = 100 };
@@ -50,11 +52,13 @@ struct batch {
   struct json_cursor unparsed;  /* the reads that are not parsed yet */
   struct bytes head;            /* the response's status line and headers, written when the view was taken */
   struct reading reading;
-  struct read_result *result; /* the result of reads[done_n], while it is under way; owned */
+  bool is_stale;              /* the request has ?consistency=stale */
+  uint64_t min_revision;      /* the store's revision when the request had waited for it */
   size_t reads_bytes;         /* the memory that the parsed reads hold */
   bool has_list;
   size_t reads_n, done_n;
   struct named_read reads[READS_MAX];
+  struct read_result *results[READS_MAX]; /* those that are begun and not yet written; owned */
 };
 
 /* The functions for the stages return false if they have responded. */
@@ -99,13 +103,39 @@ static bool open_reads(struct exchange *x, struct batch *b, size_t *budget) {
              READS_MAX);
 }
 
+/* The lists begin in the same step as far as a turn allows, because a scan can use the table of a unique
+ * index only while the store has not changed since the view. */
+static bool take_view(struct exchange *x, struct batch *b, size_t *budget) {
+  struct reading *r = &b->reading;
+  if (store_revision(replica_store(x->replica)) <
+      b->min_revision) { /* the node has dropped it for a snapshot */
+    respond_store_still_loading(x);
+    return false;
+  }
+  reading_open(r, x);
+  bytes_append_string(&r->text, "{");
+  field_u64(&r->text, "revision", replica_applied(x->replica));
+  field_open_nested(&r->text, "results", "[");
+  struct response head = x->response;
+  head.out = &b->head;
+  head.stale = b->is_stale;
+  response_begin(&head, 200, CACHE_NO_STORE);
+
+  size_t left = NODE_TURN_UNITS;
+  for (size_t i = 0; i < b->reads_n && left > 0; i++) {
+    if (b->reads[i].id.at == NULL) b->results[i] = read_result_new(&b->reads[i], r, x, &left);
+    if (r->has_failed) return reject_read(x, i, &r->error);
+  }
+  budget_spend(budget, NODE_TURN_UNITS - left);
+  b->stage = BATCH_EVALUATES;
+  return true;
+}
+
 static bool parse_next_read(struct exchange *x, struct batch *b, size_t *budget) {
   struct slice object;
   struct error error;
-  if (!json_next_element(&b->unparsed, &object)) {
-    b->stage = BATCH_EVALUATES;
-    return !b->has_list || concurrency_acquire_or_reject(x, &list_slots);
-  }
+  if (!json_next_element(&b->unparsed, &object))
+    return (!b->has_list || concurrency_acquire_or_reject(x, &list_slots)) && take_view(x, b, budget);
   if (b->reads_n == READS_MAX)
     return reject_request(
         x, PROBLEM_INVALID_READ,
@@ -121,15 +151,13 @@ static bool parse_next_read(struct exchange *x, struct batch *b, size_t *budget)
 
 static bool evaluate_next_read(struct exchange *x, struct batch *b, size_t *budget) {
   struct reading *r = &b->reading;
-  if (b->result == NULL) {
-    if (b->done_n > 0) bytes_append_string(&r->text, ",");
-    b->result = read_result_new(&b->reads[b->done_n], r, x);
-  }
-  if (!read_result_step(b->result, r, x, budget))
-    return !r->has_failed || reject_read(x, b->done_n, &r->error);
-  read_result_free(b->result);
-  b->result = NULL;
+  struct read_result **result = &b->results[b->done_n];
+  if (*result == NULL) *result = read_result_new(&b->reads[b->done_n], r, x, budget);
+  if (!read_result_step(*result, r, x, budget)) return !r->has_failed || reject_read(x, b->done_n, &r->error);
+  read_result_free(*result);
+  *result = NULL;
   if (++b->done_n == b->reads_n) b->stage = BATCH_SENDS;
+  bytes_append_string(&r->text, b->stage == BATCH_SENDS ? "]}" : ",");
   return true;
 }
 
@@ -144,20 +172,22 @@ static enum api_action batch_step(struct exchange *x, struct job *job, size_t *b
   if (x->call->streams) return reading_send(r, x, budget);
   while (b->stage != BATCH_SENDS && *budget > 0)
     if (!stages[b->stage](x, b, budget)) return API_RESPONDED;
-  job->bytes = sizeof *b + b->reads_bytes + r->text.capacity +
-               (b->result != NULL ? read_result_memory_bytes(b->result) : 0);
+  job->bytes = sizeof *b + b->reads_bytes + r->text.capacity;
+  for (size_t i = b->done_n; i < b->reads_n; i++)
+    if (b->results[i] != NULL) job->bytes += read_result_memory_bytes(b->results[i]);
   if (!job_require_list_fits(x)) return API_RESPONDED;
   if (b->stage != BATCH_SENDS) return API_WORKING;
   reading_free_view(r, x->replica);
-  bytes_append_string(&r->text, "]}");
   bytes_append_slice(x->response.out, slice_of_bytes(&b->head));
   return reading_send(r, x, budget);
 }
 
 static void batch_release(struct job *job) {
   struct batch *b = CONTAINER_OF(job, struct batch, job);
-  read_result_free(b->result);
-  for (size_t i = 0; i < b->reads_n; i++) named_read_close(&b->reads[i]);
+  for (size_t i = 0; i < b->reads_n; i++) {
+    read_result_free(b->results[i]);
+    named_read_close(&b->reads[i]);
+  }
   reading_close(&b->reading, job->replica);
   json_checker_free(b->checker);
   bytes_close(&b->head);
@@ -173,12 +203,7 @@ enum api_action reads_post(struct exchange *x) {
   b->body = body_without_bom(slice_of_bytes(&kept->text));
   b->mark_bytes = kept->text.n - b->body.n;
   b->checker = json_checker_new(b->body, x->api->secret);
-  reading_open(&b->reading, x);
-  bytes_append_string(&b->reading.text, "{");
-  field_u64(&b->reading.text, "revision", replica_applied(x->replica));
-  field_open_nested(&b->reading.text, "results", "[");
-  struct response head = x->response;
-  head.out = &b->head;
-  response_begin(&head, 200, CACHE_NO_STORE);
+  b->is_stale = x->response.stale;
+  b->min_revision = store_revision(replica_store(x->replica));
   return job_begin(x, &b->job, &type);
 }

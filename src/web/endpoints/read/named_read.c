@@ -6,10 +6,10 @@
 #include "endpoints/read/expansion.h"
 
 enum {
-  READ_UNITS = 1024,          /* cost of parsing one read, apart from its bytes */
-  PARAMETERS_MAX = 128,       /* more than a valid read can have */
-  PARAMETER_BYTES_MAX = 8192, /* of all values except the filter; lists rely on this limit of a URL */
-  MEMORY_PER_BYTE = 32,       /* the most that a byte of these values takes once it is parsed */
+  READ_UNITS = 1024,            /* cost of parsing one read, apart from its bytes */
+  PARAMETERS_MAX = 128,         /* more than a valid read can have */
+  READ_FIELDS_BYTES_MAX = 8192, /* of all values except the filter; lists rely on this limit of a URL */
+  MEMORY_PER_BYTE = 32,         /* the most that a byte of these values takes once it is parsed */
 };
 
 enum field_kind {
@@ -80,13 +80,13 @@ static bool reject_unknown_field(struct slice name, struct error *error) {
 static bool add_scalar(struct parameters *p, const char *name, struct slice value, bool is_joined,
                        struct error *error) {
   const size_t before = p->text.n;
-  if (before + value.n >= PARAMETER_BYTES_MAX || p->n == PARAMETERS_MAX)
+  if (before + value.n > READ_FIELDS_BYTES_MAX || p->n == PARAMETERS_MAX)
     return error_set(
         error, PROBLEM_INVALID_READ,
         "The fields of a read, apart from filter, can have %d values and %d bytes together. Put long "
         "conditions into filter.",
-        PARAMETERS_MAX, PARAMETER_BYTES_MAX);
-  bytes_reserve(&p->text, before == 0 ? 2 * PARAMETER_BYTES_MAX : 0);
+        PARAMETERS_MAX, READ_FIELDS_BYTES_MAX);
+  bytes_reserve(&p->text, before == 0 ? 2 * READ_FIELDS_BYTES_MAX : 0);
   if (is_joined)
     bytes_append_string(&p->text, ",");
   else

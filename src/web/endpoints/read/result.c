@@ -64,6 +64,7 @@ static bool write_document(struct read_result *result, struct reading *r, const 
 static void begin_list(struct read_result *result, struct reading *r) {
   if (result->has_begun) return;
   result->has_begun = true;
+  result->text_from = r->text.n;
   bytes_append_string(&r->text, "{\"status\":200,\"documents\":");
   if (result->kind == RESULT_GROUPS) bytes_append_string(&r->text, "[");
   reading_begin_etag(r);
@@ -151,19 +152,26 @@ static bool write_groups(struct read_result *result, struct reading *r, const st
 /* ---- Any read ---- */
 
 struct read_result *read_result_new(const struct named_read *read, struct reading *r,
-                                    const struct exchange *x) {
+                                    const struct exchange *x, size_t *budget) {
+  enum { CLEARED_PER_UNIT = 16 };
   struct read_result *result = memory_zalloc(sizeof *result);
+  struct scan *scan = NULL;
   result->read = read;
-  result->text_from = r->text.n;
   if (read->id.at != NULL) {
     result->kind = RESULT_DOCUMENT;
     result->document.record = store_view_get(r->view, replica_store(x->replica), read->collection, read->id);
   } else if (read->listing->selection.grouping == NULL) {
     result->kind = RESULT_PAGE;
     page_open(&result->page, r, x, read->collection, read->listing);
+    scan = &result->page.scan;
   } else {
     result->kind = RESULT_GROUPS;
     group_page_open(&result->groups, r, x, read->collection, &read->listing->selection);
+    scan = &result->groups.scan;
+  }
+  if (scan != NULL && !r->has_failed) {
+    budget_spend(budget, scan->units + read_result_memory_bytes(result) / CLEARED_PER_UNIT);
+    scan->units = 0;
   }
   return result;
 }

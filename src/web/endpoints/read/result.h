@@ -1,6 +1,6 @@
 /* Evaluates a read on the view of a reading, in steps, and appends its result to the reading's text:
  *
- *     struct read_result *result = read_result_new(&read, &reading, x);
+ *     struct read_result *result = read_result_new(&read, &reading, x, &budget);
  *     while (!read_result_step(result, &reading, x, &budget)) ...   // next turn, unless reading.has_failed
  *     read_result_free(result);
  *
@@ -14,7 +14,10 @@
 
 struct read_result;
 
-struct read_result *read_result_new(const struct named_read *, struct reading *, const struct exchange *);
+/* Writes nothing yet, so several results can be begun before the first is written. The reading may fail here.
+ */
+struct read_result *read_result_new(const struct named_read *, struct reading *, const struct exchange *,
+                                    size_t *budget);
 /* Returns false if the budget ran out, or if the reading has failed. */
 bool read_result_step(struct read_result *, struct reading *, const struct exchange *, size_t *budget);
 size_t read_result_memory_bytes(const struct read_result *);

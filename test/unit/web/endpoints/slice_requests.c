@@ -94,6 +94,17 @@ static const struct slice_request lists[] = {
     GET(400, ITEMS "?group=body"),
     GET(200, ITEMS "?_sort=n&_order=desc&_start=1&_end=4&state=open"),
     GET(200, ITEMS "?_page=2&_limit=3&body_like=fjord"),
+    GET(200, ITEMS "?expand=n:items,lines.*.price:items,notes.*:others&fields=title&with=revision&limit=2"),
+    {200, "POST", "/v1/reads?" READ, JSON,
+     "{$SPACE\"reads\":[{\"path\":\"items/3\",\"fields\":\"notes,n\",\"expand\":\"n:items\"},"
+     "{\"path\":\"items\",\"sort\":\"body\",\"limit\":3,\"with\":\"expires_in\",\"expand\":\"n:items\"},"
+     "{\"path\":\"items\",\"filter\":{\"id\":{\"in\":[\"1\",\"7\"]}},\"fields\":[\"title\"]},"
+     "{\"path\":\"items\",\"q\":\"note2\",\"limit\":0},{\"path\":\"items/none\"},{\"path\":\"items/6\"}]}"},
+    {200, "POST", "/v1/reads?" STALE, JSON,
+     "{\"reads\":[{\"path\":\"items\",\"group\":\"tags\",\"sum\":\"lines.*.price\",\"offset\":1,\"limit\":2}]"
+     "}"},
+    {400, "POST", "/v1/reads", JSON,
+     "{\"reads\":[{\"path\":\"items/1\"},{\"path\":\"items\",\"group\":\"body\"}]}"},
     GET(200, ITEMS "/3?" READ),
     {304, "GET", ITEMS "/3?" STALE, "If-None-Match: $ETAG\r\n", NULL},
     {200, "GET", ITEMS "/3", "If-Match: $ETAG\r\n", NULL},

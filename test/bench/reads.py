@@ -1,0 +1,147 @@
+#!/usr/bin/env python3
+"""What a page of orders costs with their users and products, beside a plain page and MongoDB's $lookup.
+
+    python3 test/bench/reads.py BUILD/coracle [--documents 1000000] [--rounds 7] [--requests 300] [--nodes 1]
+
+An order refers to a user and, in each of its two lines, to a product, so a page of 20 looks up 60 documents. Each
+request is for another page, so few documents are in the processor's caches. Requests go one at a time, and the
+contestants take turns within a round. A figure is the median of the rounds. The time of a request ends when its
+response has arrived; the next column includes decoding it. MongoDB needs mongod on PATH and python3-pymongo.
+The exit status is 1 if the pages differ."""
+
+import argparse
+import contextlib
+import itertools
+import json
+import random
+import statistics
+import time
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from measure import ClusterMaker, Failure, import_documents, in_turns, parser_of, run_benchmark
+
+from orders import FIRST_CREATED, ORDERS, PAGE, Coracle, MongoDB, Page
+
+from process import Process
+
+EXPAND = "user:users,lines.*.product:products"
+
+
+class Contestant(NamedTuple):
+    name: str
+    server: Process
+    fetch: Callable[[int], Any]  # returns the undecoded page of the orders before that time
+    decode: Callable[[Any], Page]
+
+
+def write_lines(path: Path, documents: Iterable[str]) -> Path:
+    with open(path, "w") as lines:
+        lines.writelines(f"{document}\n" for document in documents)
+    return path
+
+
+def write_shop(folder: Path, orders: int) -> dict[str, Path]:
+    users, products = orders // 10, orders // 100
+    documents = {
+        "orders": (
+            f'{{"id":"o{n:07}","user":"u{n * 7919 % users}","status":"open","total":{n % 1000}.5,'
+            f'"created":{FIRST_CREATED + n},"lines":[{{"product":"p{n * 31 % products}","count":1}},'
+            f'{{"product":"p{(n * 31 + 1) % products}","count":2}}]}}'
+            for n in range(orders)
+        ),
+        "users": (f'{{"id":"u{n}","name":"User {n}","mail":"user{n}@example.org"}}' for n in range(users)),
+        "products": (f'{{"id":"p{n}","name":"Product {n}","price":{n % 100}.25}}' for n in range(products)),
+    }
+    return {name: write_lines(folder / name, lines) for name, lines in documents.items()}
+
+
+def coracle_contestants(maker: ClusterMaker, options: argparse.Namespace, shop: dict[str, Path]) -> list[Contestant]:
+    coracle = Coracle(maker, options.binary, options.nodes, shop["orders"])
+    for name in ("users", "products"):
+        import_documents(coracle.leader, shop[name], name)
+    coracle.declare(["created"])
+
+    def get(before: int, more: str = "") -> bytes:
+        return coracle.request("GET", f"{ORDERS}?created:lt={before}&sort=-created&limit={PAGE}{more}").body
+
+    def post(before: int) -> bytes:
+        read = f'"path":"orders","filter":{{"created":{{"lt":{before}}}}},"sort":"-created","limit":{PAGE}'
+        return coracle.request("POST", "/v1/reads", f'{{"reads":[{{{read},"expand":"{EXPAND}"}}]}}').body
+
+    node = coracle.leader
+    return [
+        Contestant("a plain page", node, get, json.loads),
+        Contestant("`expand`", node, lambda before: get(before, f"&expand={EXPAND}"), json.loads),
+        Contestant("`expand` in `/v1/reads`", node, post, lambda body: json.loads(body)["results"][0]["documents"]),
+    ]
+
+
+def mongodb_contestant(mongodb: MongoDB, shop: dict[str, Path]) -> Contestant:
+    import bson
+
+    mongodb.load(shop["orders"], ["created"])
+    mongodb.declare(["created"])
+    for name in ("users", "products"):
+        mongodb.client.bench[name].insert_many(map(json.loads, shop[name].read_text().replace('{"id":', '{"_id":').splitlines()))
+    lookups = [
+        {"$lookup": {"from": name, "localField": field, "foreignField": "_id", "as": name}}
+        for name, field in (("users", "user"), ("products", "lines.product"))
+    ]
+
+    def fetch(before: int) -> bytes:
+        stages = [{"$match": {"created": {"$lt": before}}}, {"$sort": {"created": -1}}, {"$limit": PAGE}]
+        return b"".join(mongodb.orders.aggregate_raw_batches(stages + lookups))
+
+    return Contestant(f"`$lookup`, {mongodb.version}", mongodb.server, fetch, bson.decode_all)
+
+
+def ids_of(row: dict[str, Any]) -> list[str]:
+    """Returns the sorted ids of an order and of the documents that came with it."""
+    if "expanded" in row:
+        documents = [row["document"], row["expanded"]["user"], *row["expanded"]["lines.*.product"]]
+        return sorted(document["id"] for document in documents)
+    return sorted(document["_id"] for document in (row, *row["users"], *row["products"]))
+
+
+def time_round(contestant: Contestant, times: list[int]) -> tuple[float, float, float]:
+    """Returns the microseconds for a request: until it has arrived, until it is decoded, and in the server."""
+    processor_s, begin = contestant.server.processor_s(), time.perf_counter()
+    pages = [contestant.fetch(before) for before in times]
+    arrived, processor_s = time.perf_counter(), contestant.server.processor_s() - processor_s
+    if any(len(contestant.decode(page)) != PAGE for page in pages):
+        raise Failure(f"a page of {contestant.name} is not full")
+    scale = 1e6 / len(times)
+    return (arrived - begin) * scale, (time.perf_counter() - begin) * scale, processor_s * scale
+
+
+def measure(maker: ClusterMaker, options: argparse.Namespace) -> None:
+    shop = write_shop(maker.folder, options.documents)
+    rng = random.Random(1)
+    times = (FIRST_CREATED + rng.randrange(PAGE, options.documents) for _ in itertools.count())
+    with contextlib.ExitStack() as stack:
+        peers = []
+        if MongoDB.is_installed():
+            mongodb = MongoDB(maker.folder / "mongodb")
+            stack.callback(mongodb.end)
+            peers.append(mongodb_contestant(mongodb, shop))
+        contestants = coracle_contestants(maker, options, shop) + peers
+        before = next(times)
+        first, *others = ([ids_of(row) for row in one.decode(one.fetch(before))] for one in contestants[1:])
+        if any(other != first for other in others):
+            raise Failure("the pages differ")
+        rounds: dict[Contestant, list[tuple[float, float, float]]] = {one: [] for one in contestants}
+        for one in in_turns(contestants, options.rounds):
+            rounds[one].append(time_round(one, list(itertools.islice(times, options.requests))))
+
+    medians = [[statistics.median(column) for column in zip(*rounds[one])] for one in contestants]
+    print(f"Microseconds for {PAGE} of {options.documents:,} orders, and the ratio to a plain page\n")
+    print("| page | request | with decoding | the server's processor |\n|---|---|---|---|")
+    for one, figures in zip(contestants, medians):
+        cells = (f"{figure:,.0f} ({figure / plain:.2f})" for figure, plain in zip(figures, medians[0]))
+        print(f"| {one.name} | {' | '.join(cells)} |")
+
+
+if __name__ == "__main__":
+    run_benchmark(measure, parser_of(__doc__, documents=1_000_000, rounds=7, requests=300, nodes=1).parse_args())
