@@ -37,8 +37,9 @@ struct call {
   size_t stream_bytes;       /* the part of them that it keeps as long as it follows changes */
   size_t request_bytes;      /* of the copies of its request: in a work, in the log, or at the leader */
   bool is_pipelined;         /* it began behind another one */
-  bool is_job;               /* it began as a job, and counts in client->jobs_n */
-  bool is_independent;       /* it shares its connection, and no call before it is of the same client */
+  bool is_job;               /* it is a job, or was forwarded apart, and counts in client->jobs_n */
+  bool allows_any_order;     /* the client sent Prefer: order=any with it, and with all calls before it */
+  bool is_independent;       /* it need not wait for any earlier call of its connection */
   bool is_head;              /* it only checks the rights of a request: api_request_head() */
   bool is_write;
   bool body_streams;            /* the request's body comes piece by piece */
@@ -113,13 +114,14 @@ struct client {
   uint64_t give_up_ms;         /* until when it does */
   enum rank rank;              /* of the request that was begun last, or waits to be */
   struct list_link put_off;    /* in clients->put_off[rank] or clients->upgraded */
+  bool owes_pipeline_offer;    /* the next response says that requests may be pipelined */
   bool last_request;           /* nothing behind it is read */
   bool ended;                  /* the other side sends no more */
   bool upgraded;               /* it is a replication stream from here on */
   struct list calls;           /* of struct call */
   size_t calls_n;
-  size_t jobs_n;                /* calls that began as jobs */
-  bool has_held_jobs;           /* independent jobs wait until `calls_bytes` has fallen */
+  size_t jobs_n;                /* calls that a later write could overtake */
+  bool has_held_jobs;           /* independent jobs wait for memory */
   size_t unsent_n;              /* calls that wait to be sent again: no other request begins before them */
   struct call *receiving;       /* the last call, while its body is streamed; NULL: none */
   size_t progress_bytes;        /* of a request, that have come since `progress_ms` */
@@ -263,6 +265,12 @@ static inline struct call *client_first_call(const struct client *client) {
   return first != NULL ? CONTAINER_OF(first, struct call, link) : NULL;
 }
 
+/* The call that began last; NULL: there is none. */
+static inline struct call *client_last_call(const struct client *client) {
+  struct list_link *last = list_last(&client->calls);
+  return last != NULL ? CONTAINER_OF(last, struct call, link) : NULL;
+}
+
 /* Some of its answers has not left. */
 static inline bool client_has_output(const struct client *client) {
   return client->stream->out.n > 0 || client->stream->undrained_bytes > 0;
@@ -275,7 +283,7 @@ static inline void unlink_if_linked(struct list_link *link) {
 /* connections.c */
 /* Does all that the connection can do now: after an answer, or when output has left. */
 void client_continue(struct connections *, struct client *);
-/* If the call has begun as a job, counts it in client->jobs_n, so that later requests wait for it. */
+/* Counts the call in client->jobs_n if a later write could overtake it, so that such writes wait. */
 void call_count_job(struct call *);
 /* Answers were put out. `idle`: no call is left. */
 void client_answered(struct connections *, struct client *, bool idle);
@@ -288,7 +296,7 @@ uint64_t client_deadline_ms(const struct connections *, enum http_waiting);
 bool client_check_head(struct connections *, struct client *, bool lacks_body, bool closes);
 /* The leader's answer to BODY_ASKS is in the call. */
 void client_head_answered(struct connections *, struct call *);
-/* Returns true if the client's oldest request is a write that may take effect even if it is ended now. */
+/* Returns true if the client has a write under way that may take effect even if it is ended now. */
 bool client_has_write_in_doubt(struct client *);
 /* Closes the client and frees its memory. If it waits for the answer to one request, it gets 503 with that
  * sentence, or 504 for a write that may have taken effect. Only for callers that are not in the middle of any
