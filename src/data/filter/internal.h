@@ -2,12 +2,54 @@
 #ifndef CORACLE_FILTER_INTERNAL_H
 #define CORACLE_FILTER_INTERNAL_H
 
+#include "filter/query.h"
 #include "json/scan.h"
 
-/* ---- Sets of operands: query.c ---- */
+/* ---- Building the tree, and sets of operands: tree.c ---- */
+
+/* Returns the query's filter, and creates it on first use. */
+struct filter *query_filter(struct query *);
+/* Each of these appends an item that is otherwise all zero. */
+struct condition *filter_add_condition(struct query *, struct filter *, enum query_operator);
+struct filter *choice_add_alternative(struct query *, struct condition *choice);
+/* The operand is a string with this meaning, until the caller changes its type. */
+struct operand *condition_add_operand(struct query *, struct condition *, struct slice text);
+/* `path` is the number of the field's path in `paths`, and `rest` was split off it. */
+void condition_set_field(struct condition *, const struct json_paths *paths, struct query_field);
+/* Replaces a choice that has one alternative with that alternative's conditions. */
+void choice_simplify(struct condition *choice);
+void filter_free(struct filter *); /* with its later alternatives; accepts NULL */
 
 /* Compares two struct slice that hold JSON numbers, for qsort() and bsearch(). */
 int number_slices_compare(const void *a, const void *b);
+
+/* ---- The names of operators and fields: query.c ---- */
+
+enum operand_form {
+  TAKES_VALUE,   /* any JSON value */
+  TAKES_SCALAR,  /* no array or object */
+  TAKES_ORDERED, /* a number or a string */
+  TAKES_STRING,
+  TAKES_BOOLEAN, /* false negates the condition */
+  TAKES_FILTER,
+};
+
+struct operator_name {
+  const char *name;
+  enum query_operator op;
+  enum operand_form form; /* of each value in a filter in JSON */
+  bool is_negated;
+  bool takes_list;
+  bool is_new;           /* version 0.2.0 lacks it */
+  const char *elsewhere; /* what other systems call it; only for the error message */
+};
+
+/* Returns NULL if there is no such operator. */
+const struct operator_name *operator_find(struct slice name);
+/* Appends the operator that `given` may mean, and the list of all operators, which ends with a comma. */
+void operator_suggest(struct slice given, bool is_in_json, struct bytes *fault);
+/* Adds a path, or explains what is wrong with it. `parameter` begins that sentence. */
+bool query_add_path(struct json_paths *, const char *parameter, struct slice field, struct bytes *fault);
 
 /* ---- Folding for searches: judge.c ---- */
 

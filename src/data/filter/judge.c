@@ -1,6 +1,6 @@
 /* Decides whether a document meets the conditions of a query. Searches of strings come first. */
+#include "base/memory.h"
 #include "filter/internal.h"
-#include "filter/query.h"
 
 #include <stdlib.h>
 #include <utf8proc.h>
@@ -261,7 +261,7 @@ static bool compare(const struct operand *o, struct slice value, int *difference
     *difference = json_numbers_compare(value, o->scalar);
     return true;
   }
-  if (type != JSON_STRING) return false;
+  if (type != JSON_STRING || !o->is_text) return false;
   *difference = compare_beginning(value, o->text.n + 1, slice_of_bytes(&o->text));
   return true;
 }
@@ -284,13 +284,14 @@ static bool set_has(const struct condition *c, struct slice value, enum json_typ
     text = slice_of_bytes(&decoded);
   }
   const bool has =
-      bsearch(&text, c->operands, c->operands_n, sizeof *c->operands, compare_text_with_operand) != NULL;
+      bsearch(&text, c->operands, set->texts_n, sizeof *c->operands, compare_text_with_operand) != NULL;
   bytes_close(&decoded);
   return has;
 }
 
 /* Returns how many operands condition_has_operand() compares a value with. */
 static size_t comparisons_of(const struct condition *c) {
+  if (c->operands_n == 0) return 1; /* no test is free */
   return c->set != NULL ? (size_t)(64 - __builtin_clzll(c->operands_n)) : c->operands_n;
 }
 
@@ -306,28 +307,43 @@ bool condition_has_operand(const struct condition *c, struct slice value) {
   return false;
 }
 
+/* Folds the string as a caseless unique index does (store/unique_values.c), which is only its ASCII letters.
+ */
+static bool has_caseless_operand(const struct condition *c, struct slice value, size_t *budget) {
+  enum { FOLDED_PER_UNIT = 8 };
+  if (json_type(value) != JSON_STRING) return false;
+  size_t bytes_max = c->set != NULL ? c->set->text_bytes_max : 0;
+  for (size_t i = 0; c->set == NULL && i < c->operands_n; i++)
+    if (c->operands[i].text.n > bytes_max) bytes_max = c->operands[i].text.n;
+  struct bytes lower = {0};
+  struct slice inner = {value.at + 1, value.n - 2};
+  json_decode_step(&inner, bytes_max + 1, &lower);
+  search_lower(lower.data, lower.n);
+  budget_spend(budget, lower.n / FOLDED_PER_UNIT);
+  const struct slice text = slice_of_bytes(&lower);
+  bool has = c->set != NULL && bsearch(&text, c->operands, c->operands_n, sizeof *c->operands,
+                                       compare_text_with_operand) != NULL;
+  for (size_t i = 0; c->set == NULL && i < c->operands_n; i++)
+    has = has || slice_equal(text, slice_of_bytes(&c->operands[i].text));
+  bytes_close(&lower);
+  return has;
+}
+
 enum { CONDITION_UNITS = 8, BYTES_PER_UNIT = 4 };
 
-static bool looks_inside(const struct condition *c) {
-  return c->op == OPERATOR_CONTAINS || c->op == OPERATOR_NOT_CONTAINS;
+/* Returns true for the operators whose test of one value may have to pause. */
+static bool takes_steps(const struct condition *c) {
+  return c->op == OPERATOR_CONTAINS || c->op == OPERATOR_STARTS_WITH || c->op == OPERATOR_ENDS_WITH ||
+         c->op == OPERATOR_EQ_CONTAINER || c->op == OPERATOR_ANY;
 }
 
-static bool searches(const struct condition *c) {
-  return looks_inside(c) || c->op == OPERATOR_STARTS_WITH || c->op == OPERATOR_ENDS_WITH;
-}
-
-/* A negation holds if no value of the field meets its positive form: ne is the opposite of eq. So it also
- * holds if the field is missing. */
-static bool is_negation(const struct condition *c) {
-  return c->op == OPERATOR_NE || c->op == OPERATOR_NOT_CONTAINS || (c->op == OPERATOR_EXISTS && !c->exists);
-}
-
-/* Returns true if a value meets the positive form of a condition that does not search. */
+/* Returns true if a value meets an operator that takes no steps. */
 static bool meets(const struct condition *c, struct slice value, size_t *budget) {
   budget_spend(budget, CONDITION_UNITS * comparisons_of(c));
+  if (c->op == OPERATOR_EQ) return condition_has_operand(c, value);
   if (c->op == OPERATOR_EXISTS) return true;
-  if (c->op == OPERATOR_EQ || c->op == OPERATOR_IN || c->op == OPERATOR_NE)
-    return condition_has_operand(c, value);
+  if (c->op == OPERATOR_NOT_NULL) return json_type(value) != JSON_NULL;
+  if (c->op == OPERATOR_EQ_CASELESS) return has_caseless_operand(c, value, budget);
   if (c->op == OPERATOR_PREFIX) {
     const struct slice prefix = slice_of_bytes(&c->operands[0].text);
     return json_type(value) == JSON_STRING && compare_beginning(value, prefix.n, prefix) == 0;
@@ -355,7 +371,8 @@ enum {
   SIFTED_BYTES_MAX = 4096,      /* of a document */
   SIFTED_FIELD_BYTES_MAX = 512, /* the same for a field: in a longer document, a walk may stop much earlier */
   SIFTED_WANTED_BYTES_MAX = 64,
-  SIFTED_TESTS_MAX = 4, /* words, and conditions */
+  SIFTED_TESTS_MAX = 4,      /* words, and conditions of one filter */
+  SIFTED_CONDITIONS_MAX = 8, /* conditions of all filters */
   SIFTED_TRIES_MAX = 16,
   SIFTED_BYTES_PER_UNIT = 16,
 };
@@ -383,7 +400,7 @@ static bool begins_plainly(struct slice name) {
  * is no index of an array. */
 static bool lacks_value(struct slice document, const struct json_path *path, const struct condition *c,
                         size_t *budget) {
-  if (document.n > SIFTED_FIELD_BYTES_MAX || path->n == 0) return false;
+  if (document.n > SIFTED_FIELD_BYTES_MAX) return false;
   const struct slice name = path->steps[path->n - 1].name;
   if (!can_sift(document, name) || !begins_plainly(name)) return false;
   budget_spend(budget, document.n / SIFTED_BYTES_PER_UNIT);
@@ -406,32 +423,42 @@ static bool lacks_value(struct slice document, const struct json_path *path, con
 /* Returns true if every match has the text of the first operand. A number does not count: 10 equals 1e1. */
 static bool needs_text(const struct condition *c) {
   if (c->op == OPERATOR_PREFIX || c->op == OPERATOR_STARTS_WITH || c->op == OPERATOR_ENDS_WITH) return true;
-  return (c->op == OPERATOR_EQ || c->op == OPERATOR_IN || c->op == OPERATOR_CONTAINS) && c->operands_n == 1 &&
-         c->operands[0].type == JSON_STRING;
+  return (c->op == OPERATOR_EQ || c->op == OPERATOR_EQ_CASELESS || c->op == OPERATOR_CONTAINS) &&
+         c->operands_n == 1 && c->operands[0].type == JSON_STRING;
 }
 
-static bool condition_fails_by_bytes(const struct query *q, const struct condition *c, struct slice document,
+static bool filter_fails_by_bytes(const struct filter *, struct slice document, size_t *tests,
+                                  size_t *budget);
+
+/* Each condition on a field takes one of the *tests. */
+static bool condition_fails_by_bytes(const struct condition *c, struct slice document, size_t *tests,
                                      size_t *budget) {
-  if (is_negation(c)) return false;
+  if (c->op == OPERATOR_OR) {
+    for (const struct filter *alternative = c->filters; alternative != NULL; alternative = alternative->next)
+      if (!filter_fails_by_bytes(alternative, document, tests, budget)) return false;
+    return true;
+  }
+  --*tests;
+  if (c->is_negated) return false;
   if (needs_text(c) && lacks_text(document, slice_of_bytes(&c->operands[0].folded), budget)) return true;
-  return !searches(c) &&
-         lacks_value(document, c->rest.n > 0 ? &c->rest : &q->paths.paths[c->path], c, budget);
+  return !takes_steps(c) && lacks_value(document, &c->field, c, budget);
+}
+
+static bool filter_fails_by_bytes(const struct filter *filter, struct slice document, size_t *tests,
+                                  size_t *budget) {
+  size_t n = 0;
+  for (const struct condition *c = filter->conditions; c != NULL && *tests > 0 && n++ < SIFTED_TESTS_MAX;
+       c = c->next)
+    if (condition_fails_by_bytes(c, document, tests, budget)) return true;
+  return false;
 }
 
 static bool fails_by_bytes(const struct query *q, struct slice document, size_t *budget) {
+  size_t tests = SIFTED_CONDITIONS_MAX;
   if (document.n > SIFTED_BYTES_MAX) return false;
   for (size_t i = 0; i < q->words_n && i < SIFTED_TESTS_MAX; i++)
     if (lacks_text(document, q->words[i], budget)) return true;
-  for (size_t i = 0; i < q->conditions_n && i < SIFTED_TESTS_MAX; i++)
-    if (condition_fails_by_bytes(q, &q->conditions[i], document, budget)) return true;
-  if (q->others_n > SIFTED_TESTS_MAX) return false;
-  bool all_alternatives_fail = q->has_alternatives;
-  for (size_t i = 0; i < q->others_n; i++) {
-    const bool fails = condition_fails_by_bytes(q, &q->others[i], document, budget);
-    if (fails && !q->others[i].is_alternative) return true;
-    if (!fails && q->others[i].is_alternative) all_alternatives_fail = false;
-  }
-  return all_alternatives_fail;
+  return q->filter != NULL && filter_fails_by_bytes(q->filter, document, &tests, budget);
 }
 
 /* Returns false if the document fails. Sifting is wasted on documents that pass, so it pauses after some. */
@@ -457,7 +484,8 @@ static enum judgement judge_string(struct judge *j, const struct condition *c, s
                                   : c->op == OPERATOR_ENDS_WITH ? SEARCH_END
                                                                 : SEARCH_ANYWHERE;
   if (!j->is_within) j->operand = 0;
-  for (; j->operand < c->operands_n; j->operand++) {
+  for (const size_t n = c->set != NULL ? c->set->texts_n : c->operands_n; j->operand < n; j->operand++) {
+    if (!c->operands[j->operand].is_text) continue;
     if (!j->is_within)
       search_begin(&j->search, place, slice_of_bytes(&c->operands[j->operand].folded), value);
     const enum searched searched = search_step(&j->search, budget);
@@ -482,14 +510,69 @@ static enum judgement judge_array(struct judge *j, const struct condition *c, st
   return JUDGEMENT_FAILS;
 }
 
+static enum judgement judge_container(struct judge *j, const struct condition *c, struct slice value,
+                                      size_t *budget) {
+  bool is_equal;
+  if (j->equality == NULL) j->equality = json_equality_new();
+  if (!j->is_within) json_equality_begin(j->equality, value, c->operands[0].scalar);
+  j->is_within = !json_equality_step(j->equality, budget, &is_equal);
+  return j->is_within ? JUDGEMENT_MORE : judgement_of(is_equal);
+}
+
+/* The state of an `any`. Its judge has an element in place of a document, and no query. */
+struct element_judge {
+  struct json_values elements;
+  bool has_element; /* the judge has not finished with the current element */
+  struct judge judge;
+};
+
+static void begin_filter(struct judge *, const struct filter *);
+static enum judgement judge_filter(struct judge *, size_t *budget);
+
+static void begin_element(struct judge *j, const struct condition *any, struct slice element) {
+  j->document = element;
+  j->is_within = j->has_values = false;
+  begin_filter(j, any->filters);
+  /* Other values than arrays and objects have no fields, like an empty object. */
+  const bool has_fields = json_type(element) == JSON_OBJECT || json_type(element) == JSON_ARRAY;
+  json_finder_begin(&j->finder, any->paths, has_fields ? element : slice_of("{}"));
+}
+
+static enum judgement judge_elements(struct judge *j, const struct condition *c, struct slice array,
+                                     size_t *budget) {
+  if (j->element == NULL) j->element = memory_zalloc(sizeof *j->element);
+  struct element_judge *e = j->element;
+  if (!j->is_within) {
+    json_values_begin(&e->elements, (struct json_path){c->field.steps, 0}, array, true);
+    e->has_element = false;
+  }
+  enum judgement judgement = JUDGEMENT_FAILS;
+  while (judgement == JUDGEMENT_FAILS) {
+    if (!e->has_element) {
+      const enum json_values_result next = json_values_next(&e->elements, budget);
+      if (next == JSON_VALUES_MORE) judgement = JUDGEMENT_MORE;
+      if (next != JSON_VALUES_NEXT) break;
+      begin_element(&e->judge, c, e->elements.value);
+    }
+    judgement = json_finder_step(&e->judge.finder, budget) ? judge_filter(&e->judge, budget) : JUDGEMENT_MORE;
+    e->has_element = judgement == JUDGEMENT_MORE;
+  }
+  j->is_within = judgement == JUDGEMENT_MORE;
+  return judgement;
+}
+
 /* Tests one value against the positive form of a condition. */
 static enum judgement judge_value(struct judge *j, const struct condition *c, struct slice value,
                                   size_t *budget) {
   if (value.at == NULL) return JUDGEMENT_FAILS;
-  if (!searches(c)) return judgement_of(meets(c, value, budget));
+  if (!takes_steps(c)) return judgement_of(meets(c, value, budget));
   const enum json_type type = json_type(value);
+  if (c->op == OPERATOR_EQ_CONTAINER)
+    return type == c->operands[0].type ? judge_container(j, c, value, budget) : JUDGEMENT_FAILS;
+  if (c->op == OPERATOR_ANY)
+    return type == JSON_ARRAY ? judge_elements(j, c, value, budget) : JUDGEMENT_FAILS;
   if (type == JSON_STRING) return judge_string(j, c, value, budget);
-  if (type == JSON_ARRAY && looks_inside(c)) return judge_array(j, c, value, budget);
+  if (type == JSON_ARRAY && c->op == OPERATOR_CONTAINS) return judge_array(j, c, value, budget);
   return JUDGEMENT_FAILS;
 }
 
@@ -509,9 +592,45 @@ static enum judgement judge_any_value(struct judge *j, const struct condition *c
 
 static enum judgement judge_condition(struct judge *j, const struct condition *c, size_t *budget) {
   const enum judgement positive =
-      c->rest.n > 0 ? judge_any_value(j, c, budget) : judge_value(j, c, j->finder.found[c->path], budget);
+      c->rest.n > 0 ? judge_any_value(j, c, budget)
+                    : judge_value(j, c, c->field.n > 0 ? j->finder.found[c->path] : j->document, budget);
   if (positive == JUDGEMENT_MORE) return positive;
-  return judgement_of((positive == JUDGEMENT_HOLDS) != is_negation(c));
+  return judgement_of((positive == JUDGEMENT_HOLDS) != c->is_negated);
+}
+
+static void begin_filter(struct judge *j, const struct filter *filter) {
+  j->filter = filter;
+  j->condition = filter != NULL ? filter->conditions : NULL;
+}
+
+/* Walks through the tree, and stops at the first alternative that holds and the first condition that fails.
+ * The current condition is all that it needs to continue after a pause. */
+static enum judgement judge_filter(struct judge *j, size_t *budget) {
+  for (;;) {
+    const struct filter *filter = j->filter;
+    const struct condition *c = j->condition;
+    if (c == NULL) {
+      if (filter == NULL || filter->choice == NULL) return JUDGEMENT_HOLDS;
+      j->held[filter->number / 64] |= UINT64_C(1) << filter->number % 64;
+      j->filter = filter->choice->within;
+      j->condition = filter->choice->next;
+      continue;
+    }
+    if (c->op == OPERATOR_OR && c->filters != NULL) {
+      begin_filter(j, c->filters);
+      continue;
+    }
+    const enum judgement judgement = c->op == OPERATOR_OR ? JUDGEMENT_FAILS : judge_condition(j, c, budget);
+    if (judgement == JUDGEMENT_MORE) return judgement;
+    budget_spend(budget, 1); /* a missing field costs nothing else */
+    if (judgement == JUDGEMENT_HOLDS) {
+      j->condition = c->next;
+      continue;
+    }
+    while (filter->choice != NULL && filter->next == NULL) filter = filter->choice->within;
+    if (filter->choice == NULL) return JUDGEMENT_FAILS;
+    begin_filter(j, filter->next);
+  }
 }
 
 /* Moves j->rest on to the next value of the fields that the search is limited to. */
@@ -563,12 +682,11 @@ static enum judgement judge_word(struct judge *j, size_t *budget) {
 
 void judge_begin(struct judge *j, struct slice document) {
   j->document = document;
-  j->next = j->word = 0;
+  j->word = 0;
   j->is_within = false;
   j->is_likely = false;
   j->is_sifted = false;
   j->has_values = false;
-  j->alternative = NULL;
 }
 
 enum judgement judge_step(struct judge *j, size_t *budget) {
@@ -577,17 +695,12 @@ enum judgement judge_step(struct judge *j, size_t *budget) {
     if (!sift(j, budget)) return JUDGEMENT_FAILS;
     j->is_sifted = true;
     json_finder_begin(&j->finder, &q->paths, j->document);
+    begin_filter(j, q->filter);
+    if (q->alternatives_n > 0) memset(j->held, 0, sizeof j->held);
   }
   if (!json_finder_step(&j->finder, budget)) return JUDGEMENT_MORE;
-  for (; j->next < q->conditions_n + q->others_n; j->next++) {
-    const struct condition *c =
-        j->next < q->conditions_n ? &q->conditions[j->next] : &q->others[j->next - q->conditions_n];
-    if (c->is_alternative && j->alternative != NULL) continue;
-    const enum judgement judgement = judge_condition(j, c, budget);
-    if (judgement == JUDGEMENT_MORE || (judgement == JUDGEMENT_FAILS && !c->is_alternative)) return judgement;
-    if (judgement == JUDGEMENT_HOLDS && c->is_alternative) j->alternative = c;
-  }
-  if (q->has_alternatives && j->alternative == NULL) return JUDGEMENT_FAILS;
+  const enum judgement filtered = judge_filter(j, budget);
+  if (filtered != JUDGEMENT_HOLDS) return filtered;
   for (; j->word < q->words_n; j->word++) {
     const enum judgement judgement = judge_word(j, budget);
     if (judgement != JUDGEMENT_HOLDS) return judgement;
@@ -596,7 +709,21 @@ enum judgement judge_step(struct judge *j, size_t *budget) {
   return JUDGEMENT_HOLDS;
 }
 
+bool judge_chose(const struct judge *j, const struct filter *filter) {
+  for (; filter->choice != NULL; filter = filter->choice->within)
+    if ((j->held[filter->number / 64] >> filter->number % 64 & 1) == 0) return false;
+  return true;
+}
+
 void judge_close(struct judge *j) {
   search_close(&j->search);
   json_values_close(&j->values);
+  json_equality_free(j->equality);
+  if (j->element != NULL) {
+    json_values_close(&j->element->elements);
+    judge_close(&j->element->judge);
+  }
+  free(j->element);
+  j->equality = NULL;
+  j->element = NULL;
 }

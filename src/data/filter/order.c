@@ -43,9 +43,54 @@ int order_compare_values(struct slice a, struct slice b, bool descends) {
   return descends ? -difference : difference;
 }
 
+static void fold_beginning(struct slice string, struct bytes *folded) {
+  struct slice inner = {string.at + 1, string.n - 2};
+  json_decode_step(&inner, ORDER_CASELESS_BYTES_MAX, folded);
+  if (folded->n > ORDER_CASELESS_BYTES_MAX) folded->n = ORDER_CASELESS_BYTES_MAX;
+  search_fold(folded, 0);
+}
+
+static bool is_plain_ascii(char c) {
+  return (uint8_t)c < 0x80 && c != '\\';
+}
+
+static int compare_folded(struct slice a, struct slice b) {
+  /* Most strings differ within their leading ASCII. A mark after a character may still change it. */
+  for (size_t i = 1; i + 1 < a.n && i + 1 < b.n && i <= ORDER_CASELESS_BYTES_MAX; i++) {
+    uint8_t pair[] = {(uint8_t)a.at[i], (uint8_t)b.at[i]};
+    if (!is_plain_ascii(a.at[i]) || !is_plain_ascii(b.at[i])) break;
+    if (!is_plain_ascii(a.at[i + 1]) || !is_plain_ascii(b.at[i + 1])) break;
+    if (pair[0] != pair[1]) search_lower(pair, sizeof pair);
+    if (pair[0] != pair[1]) return pair[0] - pair[1];
+  }
+  struct bytes folded_a = {0}, folded_b = {0};
+  fold_beginning(a, &folded_a);
+  fold_beginning(b, &folded_b);
+  const int difference = slice_compare(slice_of_bytes(&folded_a), slice_of_bytes(&folded_b));
+  bytes_close(&folded_a);
+  bytes_close(&folded_b);
+  return difference;
+}
+
+static bool is_string(struct slice value) {
+  return value.at != NULL && json_type(value) == JSON_STRING;
+}
+
+int order_compare_caseless(struct slice a, struct slice b, bool descends) {
+  if (!is_string(a) || !is_string(b)) return order_compare_values(a, b, descends);
+  return descends ? compare_folded(b, a) : compare_folded(a, b);
+}
+
+size_t order_caseless_units(struct slice value) {
+  enum { UNITS_PER_BYTE = 3 };
+  return UNITS_PER_BYTE * (size_t)smaller_of(value.n, ORDER_CASELESS_BYTES_MAX);
+}
+
 int order_compare(const struct query *q, const struct place *a, const struct place *b) {
   for (size_t i = 0; i < q->keys_n; i++) {
-    const int difference = order_compare_values(a->values[i], b->values[i], q->keys[i].descends);
+    const int difference = q->is_caseless
+                               ? order_compare_caseless(a->values[i], b->values[i], q->keys[i].descends)
+                               : order_compare_values(a->values[i], b->values[i], q->keys[i].descends);
     if (difference != 0) return difference;
   }
   return slice_compare(a->id, b->id);
@@ -107,6 +152,9 @@ static bool is_behind(const struct best *b, const struct ranked *one, const stru
                       size_t *budget) {
   enum { COMPARISON_UNITS = 16 };
   budget_spend(budget, COMPARISON_UNITS);
+  for (size_t i = 0; b->query->is_caseless && i < b->query->keys_n; i++)
+    budget_spend(budget,
+                 order_caseless_units(one->place.values[i]) + order_caseless_units(other->place.values[i]));
   return order_compare(b->query, &one->place, &other->place) > 0;
 }
 
@@ -211,16 +259,19 @@ static void go_to_end(struct value_key *key) {
   key->n = VALUE_KEY_BYTES_MAX;
 }
 
-/* An operand is a text, and may also be a number or word; the key is that of one or the other. */
-static void key_of_operand(const struct operand *o, bool as_text, struct value_key *key) {
-  if (as_text || o->type == JSON_STRING)
+/* An operand may be a text, a number or word, or both; the key is that of one or the other. Returns false if
+ * the operand is not that. */
+static bool key_of_operand(const struct operand *o, bool as_text, struct value_key *key) {
+  if (as_text ? !o->is_text : o->type == JSON_STRING) return false;
+  if (as_text)
     key_of_text(key, slice_of_bytes(&o->text));
   else
     value_key_of(key, o->scalar);
+  return true;
 }
 
-/* Returns the part of a `startsWith` that the ranges use. Each of its letters has two cases and so doubles
- * the number of ranges, so it has LETTERS_MAX at most. */
+/* Returns the part of a `startsWith` or `eqCaseless` that the ranges use. Each of its letters has two cases
+ * and so doubles the number of ranges, so it has LETTERS_MAX at most. */
 static struct slice beginning_of_condition(const struct condition *c, size_t *letters) {
   enum { LETTERS_MAX = 4 };
   const struct bytes *folded = &c->operands[0].folded;
@@ -237,7 +288,6 @@ size_t ranges_of_condition(const struct condition *c) {
   size_t letters;
   switch (c->op) {
   case OPERATOR_EQ:
-  case OPERATOR_IN:
     return 2 * c->operands_n;
   case OPERATOR_LT:
   case OPERATOR_LTE:
@@ -245,37 +295,44 @@ size_t ranges_of_condition(const struct condition *c) {
   case OPERATOR_GTE:
     return 2;
   case OPERATOR_STARTS_WITH:
+  case OPERATOR_EQ_CASELESS:
+    if (c->operands_n != 1) return 0;
     beginning_of_condition(c, &letters);
     return (size_t)1 << letters;
   case OPERATOR_PREFIX:
   case OPERATOR_EXISTS:
+  case OPERATOR_NOT_NULL:
+  case OPERATOR_EQ_CONTAINER:
     return 1;
   default:
     return 0;
   }
 }
 
-void range_of_condition(const struct condition *c, size_t i, struct key_range *range) {
+bool range_of_condition(const struct condition *c, size_t i, struct key_range *range) {
   const bool as_text = i % 2 == 0;
   struct value_key *from = &range->from, *to = &range->to;
   assert(i < ranges_of_condition(c));
-  if (c->op == OPERATOR_EQ || c->op == OPERATOR_IN) {
-    key_of_operand(&c->operands[i / 2], as_text, from);
+  if (c->op == OPERATOR_EQ) {
+    if (!key_of_operand(&c->operands[i / 2], as_text, from)) return false;
     *to = *from;
-    return;
+    return true;
   }
-  if (c->op == OPERATOR_EXISTS) {
-    value_key_first(from, c->exists ? KEY_NULL : KEY_MISSING);
-    value_key_first(to, c->exists ? KEY_CONTAINER : KEY_MISSING);
-    return;
+  if (c->op == OPERATOR_EXISTS || c->op == OPERATOR_NOT_NULL || c->op == OPERATOR_EQ_CONTAINER) {
+    value_key_first(from, c->op == OPERATOR_EXISTS     ? KEY_NULL
+                          : c->op == OPERATOR_NOT_NULL ? KEY_FALSE
+                                                       : KEY_CONTAINER);
+    value_key_first(to, KEY_CONTAINER);
+    return true;
   }
   if (c->op == OPERATOR_PREFIX) {
-    key_of_operand(&c->operands[0], true, from);
+    key_of_text(from, slice_of_bytes(&c->operands[0].text));
     *to = *from;
     go_to_end(to);
-    return;
+    return true;
   }
-  if (c->op == OPERATOR_STARTS_WITH) { /* a bit of `i` for each letter: it is a capital */
+  if (c->op == OPERATOR_STARTS_WITH || c->op == OPERATOR_EQ_CASELESS) {
+    /* Each letter has a bit of `i`, which makes it a capital. */
     size_t letters;
     key_of_text(from, beginning_of_condition(c, &letters));
     for (size_t at = 1; at < from->n; at++) {
@@ -286,13 +343,13 @@ void range_of_condition(const struct condition *c, size_t i, struct key_range *r
     }
     *to = *from;
     go_to_end(to);
-    return;
+    return true;
   }
   const struct operand *o = &c->operands[0];
   const bool is_least = c->op == OPERATOR_GT || c->op == OPERATOR_GTE;
-  const bool is_number = !as_text && o->type == JSON_NUMBER; /* words have no order */
-  value_key_first(from, is_number ? KEY_NUMBER : KEY_STRING);
+  if (!as_text && o->type != JSON_NUMBER) return false; /* words have no order */
+  value_key_first(from, as_text ? KEY_STRING : KEY_NUMBER);
   *to = *from;
-  key_of_operand(o, !is_number, is_least ? from : to);
   if (is_least) go_to_end(to);
+  return key_of_operand(o, as_text, is_least ? from : to);
 }

@@ -8,7 +8,10 @@
 
 #include "filter/query.h"
 
-enum { ORDER_STRING_BYTES_MAX = 1024 }; /* only so much of a string counts */
+enum {
+  ORDER_STRING_BYTES_MAX = 1024,  /* only so much of a string counts */
+  ORDER_CASELESS_BYTES_MAX = 256, /* the same in a caseless order, where a comparison folds both strings */
+};
 
 /* The place of a document in the order. */
 struct place {
@@ -17,9 +20,13 @@ struct place {
       values[QUERY_KEYS_MAX]; /* of the query's keys, as in the text; .at is NULL: the document has none */
 };
 
-/* Both return <0, 0 or >0. A missing value has .at == NULL. */
+/* These return <0, 0 or >0. A missing value has .at == NULL. */
 int order_compare_values(struct slice a, struct slice b, bool descends);
+/* Strings that search_fold() makes equal are equal here. */
+int order_compare_caseless(struct slice a, struct slice b, bool descends);
 int order_compare(const struct query *, const struct place *, const struct place *);
+/* Returns the extra work of order_compare_caseless() for one of its values. */
+size_t order_caseless_units(struct slice value);
 /* Sets the values of the document that the judge has found to hold. The caller sets the id. */
 void judge_place(const struct judge *, struct place *);
 
@@ -93,10 +100,11 @@ struct key_range {
   struct value_key from, to;
 };
 
-/* Returns the number of ranges that have the keys of all values for which the condition holds; 0: keys say
- * nothing about it. */
+/* Returns the number of ranges that have the keys of all values that meet the condition's operator, whether
+ * or not the condition is negated; 0: keys say nothing about it. */
 size_t ranges_of_condition(const struct condition *);
-/* Makes the i-th range. Ranges are in no order, and may overlap or be the same. */
-void range_of_condition(const struct condition *, size_t i, struct key_range *);
+/* Makes the i-th range, or returns false if there is none of that number. Ranges are in no order, and may be
+ * the same. */
+bool range_of_condition(const struct condition *, size_t i, struct key_range *);
 
 #endif

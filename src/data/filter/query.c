@@ -1,33 +1,21 @@
-/* Reads the client's parameters into a query. */
+/* Reads the parameters of a URL into a query. */
 #include "filter/query.h"
 
-#include "base/memory.h"
 #include "base/utf8.h"
 #include "filter/internal.h"
-
-#include <stdlib.h>
 
 static const uint8_t no_seed[JSON_SEED_BYTES]; /* a scalar has no names that a client could choose */
 
 void query_close(struct query *q) {
-  for (size_t i = 0; i < q->conditions_n + q->others_n; i++) {
-    struct condition *c = i < q->conditions_n ? &q->conditions[i] : &q->others[i - q->conditions_n];
-    for (size_t j = 0; j < c->operands_n; j++) {
-      bytes_close(&c->operands[j].text);
-      bytes_close(&c->operands[j].folded);
-    }
-    free(c->operands);
-    free(c->set);
-  }
+  filter_free(q->filter);
   json_paths_close(&q->paths);
   json_paths_close(&q->fields);
   bytes_close(&q->search);
-  q->conditions_n = q->others_n = q->keys_n = q->searched_n = 0;
-  q->has_alternatives = false;
+  *q = (struct query){0};
 }
 
-static bool add_path(struct json_paths *paths, const char *parameter, struct slice member,
-                     struct bytes *fault) {
+bool query_add_path(struct json_paths *paths, const char *parameter, struct slice member,
+                    struct bytes *fault) {
   if (paths->n == JSON_PATHS_MAX) {
     bytes_printf(
         fault,
@@ -84,87 +72,92 @@ static bool is_utf8(struct slice text) {
 }
 
 /* Adds an operand. `name` is the parameter's, for the fault. `is_literal`: quotes are part of the text. */
-static bool add_operand(struct condition *c, struct slice name, struct slice text, bool is_literal,
-                        struct bytes *fault) {
+static bool add_operand(struct query *q, struct condition *c, struct slice name, struct slice text,
+                        bool is_literal, struct bytes *fault) {
   struct json_error error;
-  c->operands = memory_realloc(c->operands, (c->operands_n + 1) * sizeof *c->operands);
-  struct operand *o = &c->operands[c->operands_n++];
-  *o = (struct operand){.type = JSON_STRING};
+  struct bytes decoded = {0};
   if (!is_utf8(text)) {
     bytes_printf(fault, "The value of %.*s is not UTF-8; for example, encode \xc3\xa9 as %%C3%%A9.",
                  (int)name.n, name.at);
     return false;
   }
-  o->is_quoted = !is_literal && text.n > 0 && text.at[0] == '"';
-  if (o->is_quoted) {
-    if (!unquote(text, &o->text, &text)) {
-      bytes_printf(fault,
-                   "The value of %.*s begins with a quote but is not a valid JSON string. Add the closing "
-                   "quote. To search for a quote character, write \"\\\"\".",
-                   (int)name.n, name.at);
-      return false;
-    }
-  } else {
-    bytes_append_slice(&o->text, text);
-    const struct slice scalar = json_trim(slice_of_bytes(&o->text));
-    o->scalar = scalar;
-    if (scalar.n > 0 && strchr("-0123456789ntf", scalar.at[0]) != NULL && json_check(scalar, no_seed, &error))
-      o->type = json_type(scalar);
+  const bool is_quoted = !is_literal && text.n > 0 && text.at[0] == '"';
+  if (is_quoted && !unquote(text, &decoded, &text)) {
+    bytes_printf(fault,
+                 "The value of %.*s begins with a quote but is not a valid JSON string. Add the closing "
+                 "quote. To search for a quote character, write \"\\\"\".",
+                 (int)name.n, name.at);
+    return false;
   }
-  bytes_append_slice(&o->folded, text);
-  search_lower(o->folded.data, o->folded.n);
-  if (c->op == OPERATOR_CONTAINS || c->op == OPERATOR_NOT_CONTAINS) search_fold(&o->folded, 0);
+  struct operand *o = condition_add_operand(q, c, text);
+  bytes_close(&decoded);
+  o->is_quoted = is_quoted;
+  if (is_quoted || c->op == OPERATOR_EQ_CASELESS) return true;
+  const struct slice scalar = o->scalar = json_trim(slice_of_bytes(&o->text));
+  if (scalar.n > 0 && strchr("-0123456789ntf", scalar.at[0]) != NULL && json_check(scalar, no_seed, &error))
+    o->type = json_type(scalar);
   return true;
 }
 
-static struct condition *new_condition(struct query *q, enum query_operator op, struct slice member,
-                                       bool is_alternative, struct bytes *fault) {
-  if (!add_path(&q->paths, "Filter", member, fault)) return NULL;
+static struct condition *new_condition(struct query *q, const struct operator_name *known,
+                                       struct slice member, bool is_alternative, struct bytes *fault) {
+  if (!query_add_path(&q->paths, "Filter", member, fault)) return NULL;
   const size_t path = q->paths.n - 1;
-  const struct json_path rest = json_path_split(&q->paths.paths[path]);
-  struct condition *condition =
-      is_alternative || rest.n > 0 ? &q->others[q->others_n++] : &q->conditions[q->conditions_n++];
-  *condition = (struct condition){.op = op, .path = path, .rest = rest, .is_alternative = is_alternative};
-  if (is_alternative) q->has_alternatives = true;
-  return condition;
+  struct filter *filter = query_filter(q);
+  if (is_alternative && q->url_choice == NULL) q->url_choice = filter_add_condition(q, filter, OPERATOR_OR);
+  if (is_alternative) filter = choice_add_alternative(q, q->url_choice);
+  struct condition *c = filter_add_condition(q, filter, known->op);
+  condition_set_field(c, &q->paths, (struct query_field){path, json_path_split(&q->paths.paths[path])});
+  c->is_negated = known->is_negated;
+  if (known->is_new) q->is_new_syntax = true;
+  return c;
 }
 
-static const struct operator_name {
-  const char *name;
-  enum query_operator op;
-  bool takes_list;
-  const char *elsewhere; /* what other systems call it; only for the error message */
-} operator_names[] = {
-    {"eq", OPERATOR_EQ, false, "equals,is"},
-    {"ne", OPERATOR_NE, false, "neq,not"},
-    {"lt", OPERATOR_LT, false, "before"},
-    {"lte", OPERATOR_LTE, false, "le"},
-    {"gt", OPERATOR_GT, false, "after"},
-    {"gte", OPERATOR_GTE, false, "ge"},
-    {"in", OPERATOR_IN, true, "oneOf"},
-    {"notIn", OPERATOR_NE, true, "nin,not_in,not-in,not.in"},
-    {"contains", OPERATOR_CONTAINS, false, "like,ilike,has,includes,array-contains"},
-    {"containsAny", OPERATOR_CONTAINS, true, "any,hasSome,overlaps,contains_any,array-contains-any"},
-    {"notContains", OPERATOR_NOT_CONTAINS, false, "ncontains,not_contains,notLike,excludes"},
-    {"prefix", OPERATOR_PREFIX, false, "beginsWith,begins_with"},
-    {"startsWith", OPERATOR_STARTS_WITH, false, "starts_with"},
-    {"endsWith", OPERATOR_ENDS_WITH, false, "ends_with,suffix"},
-    {"exists", OPERATOR_EXISTS, false, "exist"},
+static const struct operator_name operator_names[] = {
+    {"eq", OPERATOR_EQ, TAKES_VALUE, .elsewhere = "equals,is"},
+    {"ne", OPERATOR_EQ, TAKES_VALUE, .is_negated = true, .elsewhere = "neq,not"},
+    {"lt", OPERATOR_LT, TAKES_ORDERED, .elsewhere = "before"},
+    {"lte", OPERATOR_LTE, TAKES_ORDERED, .elsewhere = "le"},
+    {"gt", OPERATOR_GT, TAKES_ORDERED, .elsewhere = "after"},
+    {"gte", OPERATOR_GTE, TAKES_ORDERED, .elsewhere = "ge"},
+    {"in", OPERATOR_EQ, TAKES_SCALAR, .takes_list = true, .elsewhere = "oneOf"},
+    {"notIn", OPERATOR_EQ, TAKES_SCALAR, .is_negated = true, .takes_list = true,
+     .elsewhere = "nin,not_in,not-in,not.in"},
+    {"contains", OPERATOR_CONTAINS, TAKES_SCALAR, .elsewhere = "like,ilike,has,includes,array-contains"},
+    {"containsAny", OPERATOR_CONTAINS, TAKES_SCALAR, .takes_list = true,
+     .elsewhere = "any,hasSome,overlaps,contains_any,array-contains-any"},
+    {"notContains", OPERATOR_CONTAINS, TAKES_SCALAR, .is_negated = true,
+     .elsewhere = "ncontains,not_contains,notLike,excludes"},
+    {"prefix", OPERATOR_PREFIX, TAKES_STRING, .elsewhere = "beginsWith,begins_with"},
+    {"startsWith", OPERATOR_STARTS_WITH, TAKES_STRING, .elsewhere = "starts_with"},
+    {"endsWith", OPERATOR_ENDS_WITH, TAKES_STRING, .elsewhere = "ends_with,suffix"},
+    {"exists", OPERATOR_EXISTS, TAKES_BOOLEAN, .elsewhere = "exist"},
+    {"isNull", OPERATOR_NOT_NULL, TAKES_BOOLEAN, .is_negated = true, .is_new = true,
+     .elsewhere = "null,is_null"},
+    {"eqCaseless", OPERATOR_EQ_CASELESS, TAKES_STRING, .is_new = true, .elsewhere = "ieq,eqi,iexact"},
+    {"inCaseless", OPERATOR_EQ_CASELESS, TAKES_STRING, .takes_list = true, .is_new = true,
+     .elsewhere = "iin"},
+    {"any", OPERATOR_ANY, TAKES_FILTER, .is_new = true, .elsewhere = "elemMatch,some"},
 };
 enum { OPERATOR_NAMES_N = sizeof operator_names / sizeof *operator_names };
 
-static void explain_unknown_operator(struct slice name, struct slice given, struct bytes *fault) {
-  bytes_printf(fault, "The filter %.*s has an unknown operator after its last colon. ", (int)name.n, name.at);
+const struct operator_name *operator_find(struct slice name) {
+  for (size_t i = 0; i < OPERATOR_NAMES_N; i++)
+    if (slice_is(name, operator_names[i].name)) return &operator_names[i];
+  return NULL;
+}
+
+void operator_suggest(struct slice given, bool is_in_json, struct bytes *fault) {
+  const size_t n = OPERATOR_NAMES_N - (is_in_json ? 0 : 1); /* a URL cannot have the last, `any` */
   if (given.n > 0 && given.at[0] == '$') given = (struct slice){given.at + 1, given.n - 1};
-  for (size_t i = 0; i < OPERATOR_NAMES_N; i++) {
+  for (size_t i = 0; i < n; i++) {
     bool is_meant = slice_is_caseless(given, operator_names[i].name);
     for (struct slice list = slice_of(operator_names[i].elsewhere), item; query_next_item(&list, &item);)
       if (slice_equal_caseless(given, item)) is_meant = true;
     if (is_meant) bytes_printf(fault, "Did you mean %s? ", operator_names[i].name);
   }
   bytes_append_string(fault, "The operators are ");
-  for (size_t i = 0; i < OPERATOR_NAMES_N; i++) bytes_printf(fault, "%s, ", operator_names[i].name);
-  bytes_append_string(fault, "as in price:lt=5. For alternatives, add :or, as in a:eq:or=1&b:eq:or=2.");
+  for (size_t i = 0; i < n; i++) bytes_printf(fault, "%s, ", operator_names[i].name);
 }
 
 /* Takes the last colon and the text after it off the name, and returns that text. */
@@ -178,115 +171,65 @@ bool query_add_condition(struct query *q, struct slice name, struct slice value,
   struct slice member = name, suffix = take_suffix(&member);
   const bool is_alternative = slice_is(suffix, "or") && memchr(member.at, ':', member.n) != NULL;
   if (is_alternative) suffix = take_suffix(&member);
-  const struct operator_name *known = NULL;
-  for (size_t i = 0; i < OPERATOR_NAMES_N; i++)
-    if (slice_is(suffix, operator_names[i].name)) known = &operator_names[i];
-  if (known == NULL) {
-    explain_unknown_operator(name, suffix, fault);
+  const struct operator_name *known = operator_find(suffix);
+  if (known == NULL || known->form == TAKES_FILTER) {
+    bytes_printf(fault, "The filter %.*s has an unknown operator after its last colon. ", (int)name.n,
+                 name.at);
+    operator_suggest(suffix, false, fault);
+    bytes_append_string(fault, "as in price:lt=5. For alternatives, add :or, as in a:eq:or=1&b:eq:or=2.");
     return false;
   }
-  struct condition *c = new_condition(q, known->op, member, is_alternative, fault);
+  struct condition *c = new_condition(q, known, member, is_alternative, fault);
   if (c == NULL) return false;
-  if (c->op == OPERATOR_EXISTS) {
-    c->exists = slice_is(value, "true");
-    if (c->exists || slice_is(value, "false")) return true;
+  if (known->form == TAKES_BOOLEAN) {
+    if (slice_is(value, "false")) c->is_negated = !c->is_negated;
+    if (slice_is(value, "true") || slice_is(value, "false")) return true;
     bytes_printf(fault, "%.*s is \"%.*s\"; it must be true or false.", (int)name.n, name.at, (int)value.n,
                  value.at);
     return false;
   }
-  if (!known->takes_list) return add_operand(c, name, value, false, fault);
+  if (!known->takes_list) return add_operand(q, c, name, value, false, fault);
   if (value.at == NULL) value = slice_of("");
   for (struct slice item; query_next_item(&value, &item);) {
     /* notIn=(a,b) would exclude nothing, also in a DELETE. Released versions accept such values for `in`. */
-    if (c->op != OPERATOR_IN && item.n > 0 && item.at[0] != '\0' && strchr("([{' ", item.at[0]) != NULL) {
+    if (!condition_is(c, OPERATOR_EQ) && item.n > 0 && item.at[0] != '\0' &&
+        strchr("([{' ", item.at[0]) != NULL) {
       bytes_printf(fault,
                    "Write the values of %.*s as a,b,c, without brackets, spaces or single quotes. If a value "
                    "really begins with \"%c\", put it in double quotes.",
                    (int)name.n, name.at, item.at[0]);
       return false;
     }
-    if (!add_operand(c, name, item, false, fault)) return false;
+    if (!add_operand(q, c, name, item, false, fault)) return false;
   }
   return true;
 }
 
-/* The path of the condition is a member of the document itself, with that name. */
-static bool is_about(const struct query *q, const struct condition *c, struct slice name) {
-  const struct json_path *path = &q->paths.paths[c->path];
-  return path->n == 1 && slice_equal(path->steps[0].name, name);
+/* Returns the condition of an earlier MEMBER=VALUE on a field of the document itself, or NULL. */
+static struct condition *find_plain(struct query *q, struct slice name) {
+  for (struct condition *c = query_filter(q)->conditions; c != NULL; c = c->next)
+    if (c->is_plain && c->field.n == 1 && slice_equal(c->field.steps[0].name, name)) return c;
+  return NULL;
 }
 
 bool query_add_plain(struct query *q, struct slice name, struct slice value, struct bytes *fault) {
   static const struct {
-    const char *suffix;
-    enum query_operator op;
-  } known[] = {
-      {"_gte", OPERATOR_GTE}, {"_lte", OPERATOR_LTE}, {"_ne", OPERATOR_NE}, {"_like", OPERATOR_CONTAINS}};
-  enum query_operator op = OPERATOR_IN;
+    const char *suffix, *op;
+  } known[] = {{"_gte", "gte"}, {"_lte", "lte"}, {"_ne", "ne"}, {"_like", "contains"}};
+  const char *op = "in";
   struct slice member = name;
-  for (size_t i = 0; i < sizeof known / sizeof *known && op == OPERATOR_IN; i++) {
+  for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
     const size_t n = strlen(known[i].suffix);
     if (name.n <= n || memcmp(name.at + name.n - n, known[i].suffix, n) != 0) continue;
     op = known[i].op;
     member.n = name.n - n;
   }
-  struct condition *condition = NULL;
-  for (size_t i = 0; i < q->conditions_n && op == OPERATOR_IN; i++)
-    if (q->conditions[i].is_plain && is_about(q, &q->conditions[i], member)) condition = &q->conditions[i];
-  if (condition == NULL) condition = new_condition(q, op, member, false, fault);
+  const bool is_plain = member.n == name.n;
+  struct condition *condition = is_plain ? find_plain(q, member) : NULL;
+  if (condition == NULL) condition = new_condition(q, operator_find(slice_of(op)), member, false, fault);
   if (condition == NULL) return false;
-  condition->is_plain = op == OPERATOR_IN;
-  return add_operand(condition, name, value, true, fault);
-}
-
-static int compare_operands(const void *a, const void *b) {
-  const struct operand *x = a, *y = b;
-  return slice_compare(slice_of_bytes(&x->text), slice_of_bytes(&y->text));
-}
-
-int number_slices_compare(const void *a, const void *b) {
-  return json_numbers_compare(*(const struct slice *)a, *(const struct slice *)b);
-}
-
-static void sort_operands(struct condition *c) {
-  struct operand_set *set = c->set = memory_zalloc(sizeof *set + c->operands_n * sizeof *set->numbers);
-  qsort(c->operands, c->operands_n, sizeof *c->operands, compare_operands);
-  for (const struct operand *o = c->operands; o < c->operands + c->operands_n; o++) {
-    if (o->text.n > set->text_bytes_max) set->text_bytes_max = o->text.n;
-    if (o->type == JSON_NUMBER) set->numbers[set->numbers_n++] = o->scalar;
-    set->types |= 1U << o->type;
-  }
-  qsort(set->numbers, set->numbers_n, sizeof *set->numbers, number_slices_compare);
-}
-
-void query_finish(struct query *q) {
-  enum { UNSORTED_MAX = 4 }; /* so few operands are compared faster one by one */
-  for (size_t i = 0; i < q->conditions_n + q->others_n; i++) {
-    struct condition *c = i < q->conditions_n ? &q->conditions[i] : &q->others[i - q->conditions_n];
-    if (c->operands_n > UNSORTED_MAX) sort_operands(c);
-  }
-}
-
-const struct condition *query_ids(const struct query *q) {
-  for (size_t i = 0; i < q->conditions_n; i++) {
-    const struct condition *c = &q->conditions[i];
-    if ((c->op != OPERATOR_EQ && c->op != OPERATOR_IN) || !query_is_about_id(q, c->path)) continue;
-    /* An operand names one id, unless it is a number: its other spellings are equal too, so it has to be an
-     * integer as an id spells it. */
-    size_t n = 0;
-    for (; n < c->operands_n; n++) {
-      const struct operand *o = &c->operands[n];
-      if (o->type == JSON_NUMBER &&
-          (o->scalar.n != o->text.n || !json_is_integer(o->scalar) || slice_is(o->scalar, "-0")))
-        break;
-    }
-    if (n == c->operands_n) return c;
-  }
-  return NULL;
-}
-
-bool query_is_about_id(const struct query *q, size_t path) {
-  return q->paths.paths[path].n == 1 && slice_is(q->paths.paths[path].steps[0].name, "id");
+  condition->is_plain = is_plain;
+  return add_operand(q, condition, name, value, true, fault);
 }
 
 /* ---- Order and fields ---- */
@@ -314,8 +257,8 @@ bool query_read_field(struct json_paths *paths, const char *parameter, struct sl
         parameter, parameter, (int)item.n, item.at);
     return false;
   }
-  const bool is_right =
-      read_member(item, parameter, &decoded, &member, fault) && add_path(paths, parameter, member, fault);
+  const bool is_right = read_member(item, parameter, &decoded, &member, fault) &&
+                        query_add_path(paths, parameter, member, fault);
   if (is_right) {
     *field = (struct query_field){paths->n - 1, json_path_split(&paths->paths[paths->n - 1])};
     bytes_append_slice(name, member);
@@ -331,7 +274,7 @@ static bool add_key(struct query *q, const char *parameter, struct slice member,
                  QUERY_KEYS_MAX);
     return false;
   }
-  if (!add_path(&q->paths, parameter, member, fault)) return false;
+  if (!query_add_path(&q->paths, parameter, member, fault)) return false;
   q->keys[q->keys_n++] = (struct query_key){.path = q->paths.n - 1, .descends = descends};
   return true;
 }
@@ -408,13 +351,21 @@ bool query_set_plain_order(struct query *q, struct slice members, struct slice d
   return true;
 }
 
+bool query_set_collation(struct query *q, struct slice name, struct bytes *fault) {
+  q->is_caseless = q->is_new_syntax = true;
+  if (slice_is(name, "caseless")) return true;
+  bytes_append_string(fault, "The parameter collation can only be caseless. Without it, strings are ordered "
+                             "by their bytes.");
+  return false;
+}
+
 bool query_set_fields(struct query *q, struct slice members, struct bytes *fault) {
   struct slice item, member;
   struct bytes decoded = {0};
   bool is_right = true;
   while (is_right && query_next_item(&members, &item))
     is_right = read_member(item, "fields", &decoded, &member, fault) &&
-               add_path(&q->fields, "fields", member, fault);
+               query_add_path(&q->fields, "fields", member, fault);
   bytes_close(&decoded);
   return is_right;
 }

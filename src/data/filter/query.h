@@ -2,8 +2,13 @@
  *
  *     struct query query = {0};
  *     query_add_condition(&query, slice_of("left:lt"), slice_of("5"), &fault);
+ *     query_add_json(&query, slice_of("{\"$not\":{\"price\":null}}"), &fault);
  *     query_set_order(&query, slice_of("-price,name"), &fault);
  *     query_finish(&query);
+ *
+ * Filters from a URL and filters in JSON become one tree. A filter is a list of conditions that must all
+ * hold, and a condition may be a choice between filters. Only conditions on fields are negated: $not is
+ * pushed down to them by De Morgan's laws, so the planner sees what every match must meet.
  *
  * A judge decides whether a document meets the conditions; order.h sorts documents. Documents are texts that
  * json_check() has accepted, and they are read as they are.
@@ -13,60 +18,113 @@
 #ifndef CORACLE_FILTER_QUERY_H
 #define CORACLE_FILTER_QUERY_H
 
+#include "json/equality.h"
 #include "json/values.h"
 
 /* ---- Conditions ---- */
 
-/* The value that a condition compares a member with. The client's text has no type, so the document's type
- * decides: 5 equals the number 5 and the string "5"; "5" in JSON quotes equals the string only. */
+/* The value that a condition compares a field with. Text in a URL has no type, so the document's type
+ * decides: 5 equals the number 5 and the string "5"; "5" in JSON quotes equals the string only. In a filter
+ * in JSON, 5 equals the number only. */
 struct operand {
-  struct bytes text; /* for strings; owned */
-  struct bytes
-      folded; /* the text in lower case as far as it is ASCII, for `contains` also without accents; owned */
-  struct slice scalar; /* for numbers and words: the text without white space around it */
-  enum json_type type; /* of `scalar`: NUMBER, NULL, TRUE or FALSE; STRING: it is none of these */
+  struct bytes text; /* a string's meaning, or the JSON of another value; owned */
+  /* The text with its ASCII letters in lower case, for `contains` also without accents; owned. Lists other
+   * than those of `contains` do not need it, and may lack it. */
+  struct bytes folded;
+  struct slice scalar; /* for values other than strings: the text without white space around it */
+  enum json_type type; /* of `scalar`; STRING if there is none */
+  bool is_text;        /* strings are compared with it */
   bool is_quoted;      /* the client wrote it as a JSON string */
 };
 
+/* ne, notIn, notContains, exists=false and isNull=true are negations of these. */
 enum query_operator {
-  OPERATOR_EQ,
-  OPERATOR_NE, /* also notIn */
+  OPERATOR_EQ, /* also in */
   OPERATOR_LT,
   OPERATOR_LTE,
   OPERATOR_GT,
   OPERATOR_GTE,
-  OPERATOR_IN,
   OPERATOR_CONTAINS, /* also containsAny */
-  OPERATOR_NOT_CONTAINS,
   OPERATOR_PREFIX,
   OPERATOR_STARTS_WITH,
   OPERATOR_ENDS_WITH,
   OPERATOR_EXISTS,
+  OPERATOR_NOT_NULL,
+  OPERATOR_EQ_CASELESS,  /* also inCaseless; the operands' text is in lower case */
+  OPERATOR_EQ_CONTAINER, /* eq with an array or object */
+  OPERATOR_ANY,          /* an element of the array meets condition->filters */
+  OPERATOR_OR,           /* one of condition->filters holds; it has no field, and is never negated */
 };
 
-/* Lets a binary search find a value among many operands, which are then sorted by their text. */
+/* Lets a binary search find a value among many operands. */
 struct operand_set {
+  size_t texts_n;        /* number of operands with `is_text` */
   size_t text_bytes_max; /* length of the longest operand */
   unsigned types;        /* a bit for each enum json_type that an operand has */
   size_t numbers_n;
   struct slice numbers[]; /* the operands that are numbers, in ascending order */
 };
 
-/* FIELD:OPERATOR=VALUE. docs/lists.md says what each operator means for each type. */
+/* FIELD:OPERATOR=VALUE, or a choice. docs/lists.md says what each operator means for each type. */
 struct condition {
   enum query_operator op;
-  size_t path;              /* number of the field's path in query->paths */
-  struct json_path rest;    /* the steps of the field from its first * on; `path` ends before them */
-  struct operand *operands; /* owned; IN, NE and CONTAINS may have several, EXISTS has none, others one */
+  bool is_negated;        /* it holds if no value of the field meets the operator, or the field is missing */
+  bool is_plain;          /* it comes from MEMBER=VALUE, and the same parameter adds more operands */
+  struct json_path field; /* all steps; not owned. It has none for a choice, or for an element itself */
+  size_t path;            /* number of the field's path in query->paths, or in the paths of its `any` */
+  struct json_path rest;  /* the steps of the field from its first * on; `path` ends before them */
+  /* Owned. EQ, EQ_CASELESS and CONTAINS may have any number. query_finish() sorts them by their text, those
+   * with `is_text` first. */
+  struct operand *operands;
   size_t operands_n;
-  struct operand_set *set; /* owned; NULL if the operands are few, and before query_finish() */
-  bool exists;         /* of EXISTS: the member has to exist */
-  bool is_plain;       /* of IN: it comes from MEMBER=VALUE, and the same parameter adds more operands */
-  bool is_alternative; /* it ends in :or */
+  struct operand_set *set;  /* owned; NULL if the operands are few, and before query_finish() */
+  struct filter *filters;   /* the first alternative of OR, if any, or the filter of ANY; owned */
+  struct json_paths *paths; /* the fields that ANY looks for in each element; owned */
+  struct filter *within;    /* the filter that has this condition */
+  struct condition *next;   /* the next condition of that filter; owned */
+};
+
+/* Conditions that must all hold. */
+struct filter {
+  struct condition *conditions; /* the first, or NULL; owned */
+  size_t conditions_n;
+  const struct condition *choice; /* the OR that has this filter as an alternative, or NULL */
+  struct filter *next;            /* the next alternative; owned */
+  size_t number; /* set by query_finish(): from 1 on for the alternatives outside of any `any`, else 0 */
 };
 
 /* Returns true if one of the operands equals the JSON value. */
 bool condition_has_operand(const struct condition *, struct slice value);
+
+/* Returns true if the condition tests the one value at its path, so that an index on the path may help. */
+static inline bool condition_is_on_value(const struct condition *c) {
+  return c->field.n > 0 && c->rest.n == 0;
+}
+
+/* Returns true if the condition is `op`, and not its negation. */
+static inline bool condition_is(const struct condition *c, enum query_operator op) {
+  return c->op == op && !c->is_negated;
+}
+
+/* Returns true for an empty list of values or of alternatives, which nothing meets unless it is negated. */
+static inline bool condition_is_empty(const struct condition *c) {
+  if (c->op == OPERATOR_OR) return c->filters == NULL;
+  return c->operands_n == 0 &&
+         (c->op == OPERATOR_EQ || c->op == OPERATOR_EQ_CASELESS || c->op == OPERATOR_CONTAINS);
+}
+
+/* Returns true if the condition's field is named id. */
+static inline bool condition_is_on_id(const struct condition *c) {
+  return c->field.n == 1 && slice_is(c->field.steps[0].name, "id");
+}
+
+/* Returns the next condition that a document meets if it meets c's filter and the filters around that: one of
+ * the same filter, or else the first of the filter around it. Returns NULL after the last. */
+const struct condition *condition_next_required(const struct condition *c);
+
+/* Returns a condition that names the ids of all documents that can meet the filter, or NULL. The filter
+ * may be NULL. */
+const struct condition *filter_ids(const struct filter *);
 
 /* ---- Queries ---- */
 
@@ -74,6 +132,17 @@ enum {
   QUERY_KEYS_MAX = 4, /* members that documents are sorted by */
   QUERY_WORDS_MAX = 16,
   QUERY_SEARCHED_MAX = 16, /* fields that a search is limited to */
+
+  /* The limits of a filter in JSON. */
+  FILTER_BYTES_MAX = 1024 * 1024,
+  FILTER_DEPTH_MAX = 16,       /* levels of $and, $or, $not and any */
+  FILTER_CONDITIONS_MAX = 256, /* operators, $and, $or, $not and empty filters */
+  FILTER_LIST_VALUES_MAX = 10000,
+  FILTER_VALUES_MAX = 12000,
+  FILTER_VALUE_BYTES_MAX = 8 * 1024, /* of a value or a field's name, since comparing it cannot pause */
+
+  /* A choice has at least two alternatives, except the one of a URL, which has at most one for each path. */
+  QUERY_ALTERNATIVES_MAX = 2 * FILTER_CONDITIONS_MAX + JSON_PATHS_MAX,
 };
 
 struct query_key {
@@ -90,13 +159,14 @@ struct query_field {
 /* All zero: all documents, whole, in the order of their ids. */
 struct query {
   struct json_paths paths; /* of the members in conditions and keys */
-  /* Every match meets each of these with the one value at its path, so an index on the path can answer it. */
-  struct condition conditions[JSON_PATHS_MAX];
-  size_t conditions_n;
-  /* The conditions with * in their path, and the alternatives, of which one must hold. */
-  struct condition others[JSON_PATHS_MAX];
-  size_t others_n;
-  bool has_alternatives;
+  struct filter *filter;   /* owned; NULL if the request has none */
+  struct condition *url_choice; /* the OR of the conditions that end in :or, or NULL */
+  size_t alternatives_n;        /* the highest number of a filter */
+  size_t filter_bytes;          /* an upper bound on the memory of the filter, and of a judge for it */
+  size_t filter_units;          /* the work of reading the filter and of query_finish() */
+  bool has_empty_not;           /* the filter has "$not":{} */
+  bool is_new_syntax;           /* the filter or the order has something that version 0.2.0 lacks */
+  bool is_caseless;             /* the keys order strings as search_fold() leaves them */
   struct query_key keys[QUERY_KEYS_MAX];
   size_t keys_n;
   struct bytes search;                 /* folded */
@@ -109,17 +179,24 @@ struct query {
 };
 void query_close(struct query *);
 
-/* True if the query may leave out documents. */
-static inline bool query_selects(const struct query *query) {
-  return query->conditions_n > 0 || query->others_n > 0 || query->words_n > 0;
+/* Returns the first of the conditions that every match meets, or NULL. */
+static inline const struct condition *query_conditions(const struct query *query) {
+  return query->filter != NULL ? query->filter->conditions : NULL;
 }
 
+/* True if the query may leave out documents. */
+static inline bool query_selects(const struct query *query) {
+  return query_conditions(query) != NULL || query->words_n > 0;
+}
+
+/* Adds a filter in JSON, which json_check() has accepted. A query takes only one. */
+bool query_add_json(struct query *, struct slice filter, struct bytes *fault);
 /* Adds a condition; `name` is FIELD:OPERATOR, or FIELD:OPERATOR:or. */
 bool query_add_condition(struct query *, struct slice name, struct slice value, struct bytes *fault);
 /* Adds MEMBER=VALUE: the member equals one of the values that are given for it. MEMBER may end with _gte,
  * _lte, _ne or _like. */
 bool query_add_plain(struct query *, struct slice name, struct slice value, struct bytes *fault);
-/* Prepares conditions with many operands for quick evaluation. Call it once, after the last is added. */
+/* Prepares the filter for the planner and for quick evaluation. Call it after the last condition is added. */
 void query_finish(struct query *);
 /* `members` is a list such as -MEMBER,MEMBER. */
 bool query_set_order(struct query *, struct slice members, struct bytes *fault);
@@ -127,6 +204,8 @@ bool query_set_order(struct query *, struct slice members, struct bytes *fault);
  */
 bool query_set_plain_order(struct query *, struct slice members, struct slice directions,
                            struct bytes *fault);
+/* `name` is the value of the parameter collation. */
+bool query_set_collation(struct query *, struct slice name, struct bytes *fault);
 /* `members` is a list. */
 bool query_set_fields(struct query *, struct slice members, struct bytes *fault);
 /* `text` has words with spaces between them. Words in quotes belong together. */
@@ -143,12 +222,6 @@ bool query_read_field(struct json_paths *paths, const char *parameter, struct sl
 /* Returns true if a field is written with a direction, as in -created or created:desc, or with a space
  * at either end, which may be a plus in a URL. */
 bool query_field_has_direction(struct slice field);
-
-/* Returns a condition that names the ids of all documents that can meet it; NULL: there is none, and any
- * document may meet the conditions. */
-const struct condition *query_ids(const struct query *);
-/* Returns true if the query's path of that number leads to the document's id. */
-bool query_is_about_id(const struct query *, size_t path);
 
 /* ---- Searching a string ----
  *
@@ -195,7 +268,8 @@ struct judge {
   const struct query *query; /* not owned */
   struct slice document;     /* not owned */
   struct json_finder finder; /* of the members */
-  size_t next;               /* condition */
+  const struct filter *filter;       /* the current filter, or NULL if the query has none */
+  const struct condition *condition; /* the current condition of that filter, or NULL after its last */
   bool is_within;            /* the judge is in the middle of a string (search) or of an array (elements) */
   struct search search;
   struct json_cursor elements;
@@ -203,7 +277,9 @@ struct judge {
   struct json_values values;           /* of a field with *, or of a searched field */
   bool has_values;                     /* `values` is under way for the current condition */
   size_t searched;                     /* number of the next field in which to look for the word */
-  const struct condition *alternative; /* the first that holds, or NULL */
+  struct json_equality *equality;      /* compares arrays and objects; owned, or NULL */
+  struct element_judge *element;       /* evaluates the filter of an `any`; owned, or NULL */
+  uint64_t held[QUERY_ALTERNATIVES_MAX / 64 + 1]; /* a bit for each alternative that was found to hold */
   size_t word;       /* the current word of the query */
   bool is_likely;    /* the word is somewhere in the document, ... */
   struct slice rest; /* ... and a string from here on may have it */
@@ -214,6 +290,9 @@ struct judge {
 void judge_begin(struct judge *, struct slice document);
 /* Any budget but 0 makes progress. The finder has the fields only after JUDGEMENT_HOLDS. */
 enum judgement judge_step(struct judge *, size_t *budget);
+/* After JUDGEMENT_HOLDS: returns true if the filter is the first alternative of its choice that holds, and so
+ * is each alternative around it. */
+bool judge_chose(const struct judge *, const struct filter *);
 void judge_close(struct judge *);
 
 #endif

@@ -46,52 +46,86 @@ static bool field_may_be_array(const struct scan *scan, const struct condition *
   return (scan->string_paths >> c->path & 1) == 0;
 }
 
+static bool names_values(const struct condition *c) {
+  return condition_is(c, OPERATOR_EQ) || (c->op == OPERATOR_EXISTS && c->is_negated) ||
+         (c->op == OPERATOR_NOT_NULL && c->is_negated);
+}
+
+/* Returns the first condition from `c` on that an index on a field other than the id could answer. */
+static const struct condition *next_indexable(const struct condition *c) {
+  while (c != NULL && (!condition_is_on_value(c) || condition_is_on_id(c))) c = c->next;
+  return c;
+}
+
 static void choose_index_fields(const struct scan *scan, struct fields *fields) {
   const struct query *query = &scan->selection->query;
+  const struct condition *first = next_indexable(query_conditions(query)), *c;
   const struct json_path *paths = query->paths.paths, *range = NULL;
-  for (size_t i = 0; i < query->conditions_n && fields->n == 0; i++) {
-    const struct condition *c = &query->conditions[i];
-    if (c->op == OPERATOR_CONTAINS && field_may_be_array(scan, c)) add_field(fields, &paths[c->path]);
-  }
-  for (size_t i = 0; i < query->conditions_n; i++) {
-    const struct condition *c = &query->conditions[i];
-    if (query_is_about_id(query, c->path)) continue;
-    if (c->op == OPERATOR_EQ || c->op == OPERATOR_IN || (c->op == OPERATOR_EXISTS && !c->exists))
-      add_field(fields, &paths[c->path]);
-  }
-  for (size_t i = 0; i < query->conditions_n; i++) {
-    const struct condition *c = &query->conditions[i];
-    const struct json_path *path = &paths[c->path];
-    if (query_is_about_id(query, c->path) || has_field(fields, path)) continue;
-    if (c->op != OPERATOR_NE && ranges_of_condition(c) == 0) continue;
-    if (range == NULL || (query->keys_n > 0 && json_path_equal(path, &paths[query->keys[0].path])))
-      range = path;
+  const size_t keys_n = query->is_caseless ? 0 : query->keys_n; /* no index has a caseless order */
+  for (c = first; c != NULL && fields->n == 0; c = next_indexable(c->next))
+    if (condition_is(c, OPERATOR_CONTAINS) && field_may_be_array(scan, c)) add_field(fields, &c->field);
+  for (c = first; c != NULL; c = next_indexable(c->next))
+    if (names_values(c)) add_field(fields, &c->field);
+  for (c = first; c != NULL; c = next_indexable(c->next)) {
+    if (has_field(fields, &c->field) || ranges_of_condition(c) == 0) continue;
+    if (range == NULL || (keys_n > 0 && json_path_equal(&c->field, &paths[query->keys[0].path])))
+      range = &c->field;
   }
   /* Counting the matches reads every candidate, unless the index also covers the range filter. */
   const bool counts = scan->plan.count != NULL;
-  if (range != NULL && (counts || query->keys_n == 0)) {
+  if (range != NULL && (counts || keys_n == 0)) {
     add_field(fields, range);
-    if (query->keys_n == 0 || !json_path_equal(range, &paths[query->keys[0].path])) return;
+    if (keys_n == 0 || !json_path_equal(range, &paths[query->keys[0].path])) return;
   }
-  for (size_t i = 0; i < query->keys_n; i++) add_field(fields, &paths[query->keys[i].path]);
+  for (size_t i = 0; i < keys_n; i++) add_field(fields, &paths[query->keys[i].path]);
 }
 
-/* Alternatives need an index each. Chooses the first field that has none, unless one of them cannot have any.
- */
-static void choose_field_of_alternative(const struct scan *scan, struct fields *fields) {
-  const struct query *query = &scan->selection->query;
-  struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
-  const size_t n = store_view_field_indexes(scan->view, scan->collection, indexes);
-  const struct json_path *lacking = NULL;
-  for (const struct condition *c = query->others; c < query->others + query->others_n; c++) {
-    const struct json_path *path = &query->paths.paths[c->path];
-    if (!c->is_alternative) continue;
-    if (c->rest.n > 0 || (c->op != OPERATOR_CONTAINS && ranges_of_condition(c) == 0)) return;
-    size_t i = 0;
-    while (i < n && !json_path_equal(&indexes[i].fields[0], path)) i++;
-    if (i == n && lacking == NULL) lacking = path;
+/* What it takes for a filter to have a source. */
+struct need {
+  bool is_possible;
+  const struct json_path *field; /* the first field that lacks an index; NULL if none does */
+};
+
+static struct need need_of_condition(const struct condition *, const struct field_index *, size_t indexes_n);
+
+/* One condition with a source is enough for a filter. */
+static struct need need_of_filter(const struct filter *filter, const struct field_index *indexes, size_t n) {
+  struct need least = {0};
+  for (const struct condition *c = filter->conditions; c != NULL; c = c->next) {
+    const struct need need = need_of_condition(c, indexes, n);
+    if (need.is_possible && (!least.is_possible || need.field == NULL)) least = need;
   }
-  if (lacking != NULL) add_field(fields, lacking);
+  return least;
+}
+
+/* A choice needs a source for each of its alternatives. */
+static struct need need_of_condition(const struct condition *c, const struct field_index *indexes, size_t n) {
+  struct need all = {.is_possible = true};
+  if (c->op == OPERATOR_OR) {
+    for (const struct filter *filter = c->filters; filter != NULL && all.is_possible; filter = filter->next) {
+      const struct need need = need_of_filter(filter, indexes, n);
+      all = (struct need){need.is_possible, all.field != NULL ? all.field : need.field};
+    }
+    return all;
+  }
+  if (condition_narrows_ids(c) || filter_ids(c->within) == c) return all;
+  if (!condition_is_on_value(c) || (c->is_negated && !names_values(c)) ||
+      (c->op != OPERATOR_CONTAINS && ranges_of_condition(c) == 0))
+    return (struct need){0};
+  for (size_t i = 0; i < n; i++)
+    if (json_path_equal(&indexes[i].fields[0], &c->field)) return all;
+  return (struct need){true, &c->field};
+}
+
+/* Chooses the first field of an alternative that has no index, if indexes can serve all alternatives. */
+static void choose_field_of_alternative(const struct scan *scan, struct fields *fields) {
+  const struct filter *filter = scan->selection->query.filter;
+  struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
+  for (const struct condition *c = filter->conditions; c != NULL; c = c->next)
+    if (condition_is_on_value(c)) return;
+  const struct need need =
+      need_of_filter(filter, indexes, store_view_field_indexes(scan->view, scan->collection, indexes));
+  if (need.is_possible && need.field != NULL) add_field(fields, need.field);
 }
 
 /* Returns true if the scan has used an index on just these fields, in any order. */
@@ -119,7 +153,7 @@ bool advise_index(const struct scan *scan, const struct store *store, struct byt
     name->n = 0;
     if (scan->source->type == SOURCE_WORDS) return false;
   }
-  if (query->conditions_n == 0) choose_field_of_alternative(scan, &fields);
+  if (query->filter != NULL) choose_field_of_alternative(scan, &fields);
   if (fields.n == 0) choose_index_fields(scan, &fields);
   if (fields.n == 0 || scan_used_index_on(scan, &fields)) return false;
   for (size_t i = 0; i < fields.n; i++) {

@@ -35,6 +35,7 @@ struct grouping {
     bool descends;
   } keys[QUERY_KEYS_MAX];
   size_t keys_n;
+  bool is_caseless; /* the groups are sorted as with collation=caseless */
 };
 
 /* Fills a zeroed grouping. `lists` has the fields of each kind, and `sort` columns such as -sum.price. Any of

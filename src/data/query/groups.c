@@ -343,8 +343,8 @@ struct slice group_value(const struct groups *g, const struct group *group, size
 }
 
 /* Compares by the sort keys, and then by the groups' fields. */
-static bool comes_before(const struct groups *g, const struct group *a, const struct group *b,
-                         size_t *budget) {
+static int compare_groups(const struct groups *g, const struct group *a, const struct group *b,
+                          bool is_caseless, size_t *budget) {
   const struct grouping *grouping = g->grouping;
   int difference = 0;
   for (size_t i = 0; i < grouping->keys_n + grouping->fields_n && difference == 0; i++) {
@@ -353,10 +353,18 @@ static bool comes_before(const struct groups *g, const struct group *a, const st
     char storage[2][U64_DIGITS_MAX];
     const struct slice x = group_value(g, a, key.column, storage[0]),
                        y = group_value(g, b, key.column, storage[1]);
-    difference = order_compare_values(x, y, key.descends);
+    difference = (is_caseless ? order_compare_caseless : order_compare_values)(x, y, key.descends);
+    if (is_caseless) budget_spend(budget, order_caseless_units(x) + order_caseless_units(y));
     budget_spend(budget, 2 * (size_t)VALUE_UNITS + (x.n + y.n) / 4);
   }
-  return difference < 0;
+  return difference;
+}
+
+/* Groups have no ids, so their bytes decide between those that differ only in case. */
+static bool comes_before(const struct groups *g, const struct group *a, const struct group *b,
+                         size_t *budget) {
+  const int difference = g->grouping->is_caseless ? compare_groups(g, a, b, true, budget) : 0;
+  return (difference != 0 ? difference : compare_groups(g, a, b, false, budget)) < 0;
 }
 
 bool groups_sort(struct groups *g, size_t *budget) {

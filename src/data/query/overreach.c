@@ -12,12 +12,14 @@ static bool is_blank(struct slice text, bool ignores_commas) {
 }
 
 /* Quotes show that a blank string is meant. That is not enough where such a string matches nearly all. */
-static bool operand_is_blank(enum query_operator op, const struct operand *o) {
+static bool operand_is_blank(const struct condition *c, const struct operand *o) {
+  const enum query_operator op = c->op;
+  const bool is_least =
+      c->is_negated ? op == OPERATOR_LT || op == OPERATOR_LTE : op == OPERATOR_GT || op == OPERATOR_GTE;
+  if (!o->is_text) return false;
   if (o->is_quoted && (op == OPERATOR_PREFIX || op == OPERATOR_STARTS_WITH || op == OPERATOR_ENDS_WITH))
     return o->text.n == 0;
-  if (o->is_quoted && op != OPERATOR_CONTAINS && op != OPERATOR_NOT_CONTAINS && op != OPERATOR_GT &&
-      op != OPERATOR_GTE)
-    return false;
+  if (o->is_quoted && op != OPERATOR_CONTAINS && !is_least) return false;
   struct bytes folded = {0};
   bytes_append_slice(&folded, slice_of_bytes(&o->text));
   search_fold(&folded, 0);
@@ -28,19 +30,19 @@ static bool operand_is_blank(enum query_operator op, const struct operand *o) {
   return blank;
 }
 
-static void append_field(const struct query *q, const struct condition *c, struct bytes *out) {
-  const struct json_path *path = &q->paths.paths[c->path];
-  for (size_t i = 0; i < path->n + c->rest.n; i++) {
+static void append_field(const struct condition *c, struct bytes *out) {
+  if (c->field.n == 0) bytes_append_string(out, "an element");
+  for (size_t i = 0; i < c->field.n; i++) {
     if (i > 0) bytes_append_string(out, ".");
-    bytes_append_slice(out, i < path->n ? path->steps[i].name : c->rest.steps[i - path->n].name);
+    bytes_append_slice(out, c->field.steps[i].name);
   }
 }
 
-static bool has_blank_operand(const struct query *q, const struct condition *c, struct bytes *message) {
-  for (const struct operand *o = c->operands; o < c->operands + c->operands_n; o++) {
-    if (!operand_is_blank(c->op, o)) continue;
+static bool has_blank_operand(const struct condition *c, struct bytes *message) {
+  for (size_t i = 0; i < c->operands_n; i++) {
+    if (!operand_is_blank(c, &c->operands[i])) continue;
     bytes_append_string(message, "the filter on ");
-    append_field(q, c, message);
+    append_field(c, message);
     bytes_printf(message,
                  " has an empty or blank %s, so it might select more documents than you mean. %s. To compare "
                  "with the empty string, write eq=\"\" or ne=\"\".",
@@ -61,8 +63,8 @@ static bool has_blank_word(const struct query *q) {
 
 /* Returns true if `low` is gt or gte, `high` is lt or lte, and no value lies between their bounds. */
 static bool bounds_overlap(const struct condition *low, const struct condition *high) {
-  if ((low->op != OPERATOR_GT && low->op != OPERATOR_GTE) ||
-      (high->op != OPERATOR_LT && high->op != OPERATOR_LTE))
+  if ((!condition_is(low, OPERATOR_GT) && !condition_is(low, OPERATOR_GTE)) ||
+      (!condition_is(high, OPERATOR_LT) && !condition_is(high, OPERATOR_LTE)))
     return false;
   const struct operand *from = &low->operands[0], *to = &high->operands[0];
   const int difference = from->type == JSON_NUMBER && to->type == JSON_NUMBER
@@ -72,28 +74,83 @@ static bool bounds_overlap(const struct condition *low, const struct condition *
 }
 
 /* Finds "or" where "and" is meant, as in state:ne:or=a&state:ne:or=b, or n:gt:or=1&n:lt:or=9. */
-static bool alternatives_cover_all(const struct query *q, const struct condition *a,
-                                   const struct condition *b) {
-  if (a == b || !a->is_alternative || !b->is_alternative || a->rest.n > 0) return false;
-  if (a->op == OPERATOR_EXISTS && a->exists && query_is_about_id(q, a->path)) return true;
-  if (b->rest.n > 0 || !json_path_equal(&q->paths.paths[a->path], &q->paths.paths[b->path])) return false;
-  if (a->op == OPERATOR_EXISTS && b->op == OPERATOR_EXISTS) return a->exists != b->exists;
-  return (a->op == OPERATOR_NE && b->op == OPERATOR_NE) || bounds_overlap(a, b);
+static bool alternatives_cover_all(const struct condition *a, const struct filter *other) {
+  const struct condition *b = other->conditions;
+  if (!condition_is_on_value(a)) return false;
+  const bool tests_presence = a->op == OPERATOR_EXISTS || a->op == OPERATOR_NOT_NULL;
+  if (tests_presence && !a->is_negated && condition_is_on_id(a)) return true;
+  if (other->conditions_n != 1 || !json_path_equal(&a->field, &b->field)) return false;
+  if (a->op != b->op) return bounds_overlap(a, b);
+  if (tests_presence) return a->is_negated != b->is_negated;
+  return (a->op == OPERATOR_EQ || a->op == OPERATOR_EQ_CASELESS) && a->is_negated && b->is_negated;
+}
+
+static bool has_covering_alternatives(const struct condition *choice, struct bytes *message) {
+  for (const struct filter *a = choice->filters; a != NULL; a = a->next) {
+    for (const struct filter *b = choice->filters; b != NULL && a->conditions_n == 1; b = b->next) {
+      if (a == b || !alternatives_cover_all(a->conditions, b)) continue;
+      bytes_append_string(message, "the alternatives on ");
+      append_field(a->conditions, message);
+      bytes_append_string(message, " match nearly every document. If all these filters must match, leave out "
+                                   ":or, or write $and. To select all documents, write only id:exists=true.");
+      return true;
+    }
+  }
+  return false;
+}
+
+/* ---- Empty filters and lists ---- */
+
+enum truth { NEVER, SOMETIMES, ALWAYS };
+
+static enum truth truth_of_filter(const struct filter *);
+
+static enum truth truth_of_condition(const struct condition *c) {
+  enum truth truth = c->op == OPERATOR_OR || condition_is_empty(c) ? NEVER : SOMETIMES;
+  if (c->op == OPERATOR_ANY && truth_of_filter(c->filters) == NEVER) truth = NEVER;
+  for (const struct filter *f = c->op == OPERATOR_OR ? c->filters : NULL; f != NULL; f = f->next) {
+    const enum truth own = truth_of_filter(f);
+    if (own > truth) truth = own;
+  }
+  return c->is_negated && truth == NEVER ? ALWAYS : truth;
+}
+
+static enum truth truth_of_filter(const struct filter *filter) {
+  enum truth truth = ALWAYS;
+  for (const struct condition *c = filter->conditions; c != NULL; c = c->next) {
+    const enum truth own = truth_of_condition(c);
+    if (own < truth) truth = own;
+  }
+  return truth;
+}
+
+static bool explain_empty_part(struct bytes *message) {
+  bytes_append_string(message,
+                      "the filter has an empty part, such as {}, \"$and\":[], \"$not\":{} or \"notIn\":[], "
+                      "so it might select more documents than you mean. Give that part a value, or "
+                      "leave it out. To select all documents, write {\"id\":{\"exists\":true}}.");
+  return true;
+}
+
+/* An empty part is harmless beside other conditions, since these still select. It is not where it makes an
+ * alternative, or the filter of an `any`, match everything. */
+static bool filter_overreaches(const struct filter *filter, struct bytes *message) {
+  for (const struct condition *c = filter->conditions; c != NULL; c = c->next) {
+    if (has_blank_operand(c, message)) return true;
+    if (c->op == OPERATOR_OR && has_covering_alternatives(c, message)) return true;
+    for (const struct filter *inner = c->filters; inner != NULL; inner = inner->next) {
+      if (truth_of_filter(inner) == ALWAYS) return explain_empty_part(message);
+      if (filter_overreaches(inner, message)) return true;
+    }
+  }
+  return false;
 }
 
 bool query_overreaches(const struct query *q, struct bytes *message) {
-  for (size_t i = 0; i < q->conditions_n; i++)
-    if (has_blank_operand(q, &q->conditions[i], message)) return true;
-  for (const struct condition *a = q->others; a < q->others + q->others_n; a++) {
-    if (has_blank_operand(q, a, message)) return true;
-    for (const struct condition *b = q->others; b < q->others + q->others_n; b++) {
-      if (!alternatives_cover_all(q, a, b)) continue;
-      bytes_append_string(message, "the alternatives on ");
-      append_field(q, a, message);
-      bytes_append_string(message, " match nearly every document. If all these filters must match, leave out "
-                                   ":or. To select all documents, write only id:exists=true.");
-      return true;
-    }
+  if (q->filter != NULL) {
+    if (q->has_empty_not || (q->words_n == 0 && truth_of_filter(q->filter) == ALWAYS))
+      return explain_empty_part(message);
+    if (filter_overreaches(q->filter, message)) return true;
   }
   if (!has_blank_word(q)) return false;
   bytes_append_string(message,

@@ -37,61 +37,118 @@ static struct source *append_source(struct plan *plan) {
   return &plan->sources[plan->sources_n++];
 }
 
-static void add_use(struct plan *plan, struct index_use use) {
-  plan->uses = memory_realloc(plan->uses, (plan->uses_n + 1) * sizeof use);
-  plan->uses[plan->uses_n++] = use;
+/* ---- Listing the tasks ---- */
+
+static void add_task(struct plan *plan, struct plan_task task) {
+  if ((plan->tasks_n & (plan->tasks_n - 1)) == 0) /* grow the array at each power of two */
+    plan->tasks = memory_realloc(plan->tasks, (2 * plan->tasks_n + 1) * sizeof task);
+  plan->tasks[plan->tasks_n++] = task;
 }
 
-static bool begins_with_path(const struct field_index *index, const struct query *query, size_t path) {
-  return json_path_equal(&index->fields[0], &query->paths.paths[path]);
+static void drop_tasks_from(struct plan *plan, size_t first) {
+  while (plan->tasks_n > first) lookup_close(&plan->tasks[--plan->tasks_n].lookup);
 }
 
-/* Adds the uses that an index offers. It offers none unless its first field is filtered or sorted by. */
-static void add_uses_of_index(struct plan *plan, const struct field_index *index) {
-  const struct query *query = plan->query;
-  bool helps = query->keys_n > 0 && begins_with_path(index, query, query->keys[0].path);
-  for (size_t i = 0, contains_n = 0; i < query->conditions_n; i++) {
-    const struct condition *c = &query->conditions[i];
-    if (!begins_with_path(index, query, c->path)) continue;
-    if (c->op != OPERATOR_CONTAINS)
-      helps = true;
-    else if (contains_n++ < CONTAINS_MAX)
-      add_use(plan, (struct index_use){.index = index, .contains = c});
+static bool narrows_field(const struct condition *c, const struct json_path *field) {
+  return condition_is_on_value(c) && json_path_equal(&c->field, field) && ranges_of_condition(c) > 0;
+}
+
+/* An index offers nothing unless its first field is filtered or sorted by. For an alternative, the filters
+ * around it may have that field, if the alternative has a later one. */
+static bool index_helps(const struct query *query, const struct filter *filter,
+                        const struct field_index *index) {
+  bool has_first = false, has_own = false;
+  if (filter == query->filter && query->keys_n > 0 && !query->is_caseless &&
+      json_path_equal(&index->fields[0], &query->paths.paths[query->keys[0].path]))
+    return true;
+  for (const struct condition *c = filter != NULL ? filter->conditions : NULL; c != NULL;
+       c = condition_next_required(c)) {
+    has_first = has_first || narrows_field(c, &index->fields[0]);
+    for (size_t i = 0; i < index->fields_n && c->within == filter; i++)
+      has_own = has_own || narrows_field(c, &index->fields[i]);
+    if (!has_own && c->next == NULL) break;
   }
-  if (helps) add_use(plan, (struct index_use){.index = index});
+  return has_first && has_own;
 }
 
-/* Adds the indexes for each :or filter, or none at all if one of the filters has no index. */
-static void add_uses_for_alternatives(struct plan *plan, size_t indexes_n) {
-  const struct query *query = plan->query;
-  const size_t before_all = plan->uses_n;
-  for (const struct condition *c = query->others; c < query->others + query->others_n; c++) {
-    const size_t before = plan->uses_n;
-    if (!c->is_alternative) continue;
-    for (size_t i = 0; i < indexes_n && c->rest.n == 0; i++)
-      if (begins_with_path(&plan->indexes[i], query, c->path))
-        add_use(plan, (struct index_use){&plan->indexes[i], c->op == OPERATOR_CONTAINS ? c : NULL, c});
-    if (plan->uses_n > before) continue;
-    plan->uses_n = before_all;
-    return;
+static void add_index_tasks(struct plan *plan, const struct filter *filter, const struct field_index *index) {
+  size_t contains_n = 0;
+  for (const struct condition *c = filter != NULL ? filter->conditions : NULL; c != NULL; c = c->next)
+    if (condition_is(c, OPERATOR_CONTAINS) && condition_is_on_value(c) &&
+        json_path_equal(&c->field, &index->fields[0]) && contains_n++ < CONTAINS_MAX)
+      add_task(plan, (struct plan_task){TASK_SEARCH_INDEX, .use = {index, c, filter}});
+  if (index_helps(plan->query, filter, index))
+    add_task(plan, (struct plan_task){TASK_SEARCH_INDEX, .use = {index, NULL, filter}});
+}
+
+static bool has_impossible_condition(const struct filter *filter) {
+  for (const struct condition *c = filter->conditions; c != NULL; c = c->next)
+    if (condition_is_empty(c) && !c->is_negated) return true;
+  return false;
+}
+
+/* Adds the lookup of a filter that names its documents. Returns true if no other source is worth a search. */
+static bool add_lookup_task(struct plan *plan, const struct store *store, const struct filter *filter,
+                            size_t *budget) {
+  struct plan_task task = {TASK_LOOK_UP, .use.filter = filter};
+  const struct condition *ids = filter_ids(filter);
+  if (filter == NULL) return false;
+  if (!has_impossible_condition(filter)) {
+    if (ids != NULL)
+      lookup_open_ids(&task.lookup, ids, plan->view, store, plan->collection, budget);
+    else if (!lookup_caseless(&task.lookup, filter, plan->view, store, plan->collection, budget))
+      return false;
+  }
+  add_task(plan, task);
+  return true;
+}
+
+static void add_search_tasks(struct plan *, const struct store *, const struct filter *, size_t *budget);
+
+/* Adds the tasks of each alternative, or none at all if one of the alternatives has no source. */
+static void add_choice_tasks(struct plan *plan, const struct store *store, const struct condition *choice,
+                             size_t *budget) {
+  const size_t before_all = plan->tasks_n;
+  for (const struct filter *filter = choice->filters; filter != NULL; filter = filter->next) {
+    const size_t before = plan->tasks_n;
+    if (!add_lookup_task(plan, store, filter, budget)) {
+      const struct condition *c = filter->conditions;
+      while (c != NULL && !condition_narrows_ids(c)) c = c->next;
+      if (c != NULL) add_task(plan, (struct plan_task){TASK_SEARCH_IDS, .use.filter = filter});
+      add_search_tasks(plan, store, filter, budget);
+    }
+    if (plan->tasks_n == before) {
+      drop_tasks_from(plan, before_all);
+      return;
+    }
+    add_task(plan, (struct plan_task){TASK_JOIN, .use.filter = filter});
   }
 }
 
-void plan_open(struct plan *plan, const struct store_view *view, struct slice collection,
-               const struct query *query, const struct scan_goal *goal, uint64_t listed, uint64_t with_words,
-               size_t *budget) {
-  *plan = (struct plan){.query = query, .goal = *goal, .with_words = UINT64_MAX};
-  if (listed != UINT64_MAX) {
-    *append_source(plan) = (struct source){
-        .type = SOURCE_ID_LIST, .candidates = listed, .ordered = query->keys_n == 0 ? listed : 0};
-    return;
-  }
-  const size_t n = store_view_field_indexes(view, collection, plan->indexes);
-  source_open_collection(append_source(plan), view, collection, query, budget);
-  for (size_t i = 0; i < n; i++) add_uses_of_index(plan, &plan->indexes[i]);
-  add_uses_for_alternatives(plan, n);
+static void add_search_tasks(struct plan *plan, const struct store *store, const struct filter *filter,
+                             size_t *budget) {
+  for (size_t i = 0; i < plan->indexes_n; i++) add_index_tasks(plan, filter, &plan->indexes[i]);
+  for (const struct condition *c = filter != NULL ? filter->conditions : NULL; c != NULL; c = c->next)
+    if (c->op == OPERATOR_OR) add_choice_tasks(plan, store, c, budget);
+}
+
+void plan_open(struct plan *plan, const struct store_view *view, const struct store *store,
+               struct slice collection, const struct query *query, const struct scan_goal *goal,
+               uint64_t with_words, size_t *budget) {
+  *plan = (struct plan){
+      .query = query, .view = view, .collection = collection, .goal = *goal, .with_words = UINT64_MAX};
+  if (add_lookup_task(plan, store, query->filter, budget)) return;
   plan->with_words = with_words;
+  plan->indexes_n = store_view_field_indexes(view, collection, plan->indexes);
+  if (query->alternatives_n > 0) {
+    plan->smallest_n = query->alternatives_n + 1;
+    plan->smallest = memory_zalloc(plan->smallest_n * sizeof *plan->smallest);
+  }
+  source_open_collection(append_source(plan), view, collection, query, query->filter, budget);
+  add_search_tasks(plan, store, query->filter, budget);
 }
+
+/* ---- Finding the sources ---- */
 
 static struct source take_source(struct source *source) {
   const struct source taken = *source;
@@ -99,24 +156,59 @@ static struct source take_source(struct source *source) {
   return taken;
 }
 
-/* Keeps the result of a search. The source for alternatives joins the smallest source of each. */
-static void keep_found_source(struct plan *plan) {
-  const struct condition *alternative = plan->uses[plan->searched_n++].alternative;
-  const bool is_last = plan->searched_n == plan->uses_n;
-  if (alternative == NULL) {
+/* Keeps plan->found as a source of the query, or as the smallest one of an alternative. */
+static void keep_found_source(struct plan *plan, const struct filter *filter) {
+  if (filter == plan->query->filter) {
     *append_source(plan) = take_source(&plan->found);
     return;
   }
-  if (plan->smallest.type != SOURCE_INDEX || plan->found.candidates < plan->smallest.candidates) {
-    source_close(&plan->smallest);
-    plan->smallest = take_source(&plan->found);
+  struct source *smallest = &plan->smallest[filter->number];
+  const bool is_first = smallest->type == SOURCE_COLLECTION;
+  if (is_first || plan->found.candidates < smallest->candidates) {
+    source_close(smallest);
+    *smallest = take_source(&plan->found);
   }
   source_close(&plan->found);
-  if (!is_last && plan->uses[plan->searched_n].alternative == alternative) return;
-  plan->joined.type = SOURCE_INDEX;
-  source_join(&plan->joined, &plan->smallest);
-  if (is_last) *append_source(plan) = take_source(&plan->joined);
 }
+
+static void join_alternative(struct plan *plan, const struct filter *filter, size_t *budget) {
+  enum { RANGE_UNITS = 4 };
+  struct source *joined = &plan->smallest[filter->choice->filters->number];
+  struct source *own = &plan->smallest[filter->number];
+  budget_spend(budget, 1 + RANGE_UNITS * own->ranges_n);
+  if (own != joined) source_join(joined, own);
+  joined->type = SOURCE_INDEX;
+  if (filter->next != NULL) return;
+  plan->found = take_source(joined);
+  keep_found_source(plan, filter->choice->within);
+}
+
+/* Returns false if the budget ran out. */
+static bool run_task(struct plan *plan, struct plan_task *task, size_t *budget) {
+  const struct filter *filter = task->use.filter;
+  switch (task->type) {
+  case TASK_SEARCH_INDEX:
+    if (plan->search == NULL) plan->search = index_search_new(&plan->found, &task->use, plan->query);
+    if (!index_search_step(plan->search, budget)) return false;
+    index_search_free(plan->search);
+    plan->search = NULL;
+    break;
+  case TASK_SEARCH_IDS:
+    source_open_collection(&plan->found, plan->view, plan->collection, plan->query, filter, budget);
+    break;
+  case TASK_LOOK_UP:
+    if (!lookup_step(&task->lookup, plan->view, plan->collection, budget)) return false;
+    source_open_lookup(&plan->found, &task->lookup, plan->query, filter);
+    break;
+  case TASK_JOIN:
+    join_alternative(plan, filter, budget);
+    return true;
+  }
+  keep_found_source(plan, filter);
+  return true;
+}
+
+/* ---- Choosing among them ---- */
 
 static void choose_sources(struct plan *plan) {
   const struct query *query = plan->query;
@@ -157,14 +249,8 @@ static void choose_sources(struct plan *plan) {
 }
 
 bool plan_step(struct plan *plan, size_t *budget) {
-  while (plan->searched_n < plan->uses_n) {
-    if (plan->search == NULL)
-      plan->search = index_search_new(&plan->found, &plan->uses[plan->searched_n], plan->query);
-    if (!index_search_step(plan->search, budget)) return false;
-    index_search_free(plan->search);
-    plan->search = NULL;
-    keep_found_source(plan);
-  }
+  for (; plan->done_n < plan->tasks_n; plan->done_n++)
+    if (*budget == 0 || !run_task(plan, &plan->tasks[plan->done_n], budget)) return false;
   if (plan->with_words != UINT64_MAX)
     *append_source(plan) =
         (struct source){.type = SOURCE_WORDS, .index = slice_of("*"), .candidates = plan->with_words};
@@ -173,8 +259,9 @@ bool plan_step(struct plan *plan, size_t *budget) {
 }
 
 size_t plan_memory_bytes(const struct plan *plan) {
-  size_t bytes = source_memory_bytes(&plan->found) + source_memory_bytes(&plan->smallest) +
-                 source_memory_bytes(&plan->joined) + plan->uses_n * sizeof *plan->uses;
+  size_t bytes = source_memory_bytes(&plan->found) + 2 * plan->tasks_n * sizeof *plan->tasks;
+  for (size_t i = 0; i < plan->tasks_n; i++) bytes += plan->tasks[i].lookup.n * sizeof(struct store_record *);
+  for (size_t i = 0; i < plan->smallest_n; i++) bytes += source_memory_bytes(&plan->smallest[i]);
   for (size_t i = 0; i < plan->sources_n; i++) bytes += source_memory_bytes(&plan->sources[i]);
   return bytes;
 }
@@ -182,9 +269,10 @@ size_t plan_memory_bytes(const struct plan *plan) {
 void plan_close(struct plan *plan) {
   index_search_free(plan->search);
   source_close(&plan->found);
-  source_close(&plan->smallest);
-  source_close(&plan->joined);
-  free(plan->uses);
+  for (size_t i = 0; i < plan->smallest_n; i++) source_close(&plan->smallest[i]);
+  free(plan->smallest);
+  drop_tasks_from(plan, 0);
+  free(plan->tasks);
   for (size_t i = 0; i < plan->sources_n; i++) source_close(&plan->sources[i]);
   free(plan->sources);
   *plan = (struct plan){0};

@@ -5,6 +5,9 @@
  * the source that is cheapest to read completely. The scan switches to it after spending the fallback's whole
  * cost on the first choice. So no list costs more than twice as much as with the better of the two.
  *
+ * Each match meets one alternative of a choice. So if every alternative has a source, their smallest sources
+ * together are a source for the filter that has the choice. That works at any depth.
+ *
  * A third source may supply the total count. Its ranges that hold only matches are counted without being
  * read. */
 #ifndef CORACLE_QUERY_PLAN_H
@@ -24,6 +27,13 @@ struct scan_goal {
   bool is_unordered;  /* the matches may come in any order; only without sort keys and a cursor */
 };
 
+/* One piece of the work of finding sources. */
+struct plan_task {
+  enum { TASK_SEARCH_INDEX, TASK_SEARCH_IDS, TASK_LOOK_UP, TASK_JOIN } type;
+  struct index_use use; /* use.filter is the filter that any task serves */
+  struct lookup lookup; /* for TASK_LOOK_UP */
+};
+
 struct plan {
   /* The result, once plan_step() has returned true. */
   struct source *sources; /* all sources that were considered; owned */
@@ -36,22 +46,27 @@ struct plan {
 
   /* The work in progress. */
   const struct query *query; /* not owned */
+  const struct store_view *view; /* not owned */
+  struct slice collection;       /* not owned */
   struct scan_goal goal;
   uint64_t with_words;
   struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
-  struct index_use *uses; /* the searches to make, with those of each alternative together; owned */
-  size_t uses_n, searched_n;
+  size_t indexes_n;
+  struct plan_task *tasks; /* owned; the tasks of an alternative come before its TASK_JOIN */
+  size_t tasks_n, done_n;
   struct index_search *search; /* the current search, which fills `found`; owned, or NULL */
   struct source found;
-  struct source smallest; /* the smallest source so far for the current alternative */
-  struct source joined;   /* the ranges of the earlier alternatives */
+  /* The smallest source so far for each alternative, by its number; owned. The first alternative of a choice
+   * then collects those of the others. */
+  struct source *smallest;
+  size_t smallest_n;
 };
 
-/* Begins a plan, which must not move afterwards. `listed` is the number of documents that an id filter names,
- * and `with_words` is the word index's estimate of its candidates. Each is UINT64_MAX if the query has no
- * such source. */
-void plan_open(struct plan *, const struct store_view *, struct slice collection, const struct query *,
-               const struct scan_goal *, uint64_t listed, uint64_t with_words, size_t *budget);
+/* Begins a plan, which must not move afterwards. The store is used only during this call, and `collection`
+ * must stay valid. `with_words` is the word index's estimate of its candidates, or UINT64_MAX without that
+ * index. */
+void plan_open(struct plan *, const struct store_view *, const struct store *, struct slice collection,
+               const struct query *, const struct scan_goal *, uint64_t with_words, size_t *budget);
 /* Finds the sources, and then chooses among them. Returns false if the budget ran out; then call it again. */
 bool plan_step(struct plan *, size_t *budget);
 size_t plan_memory_bytes(const struct plan *);

@@ -135,6 +135,19 @@ static void skip_to_cursor(struct range_reader *r, const struct query *query, co
   open_level_or_group(r, at, end, key.is_exact);
 }
 
+/* Returns the number of listed documents up to this id. They are in id order. */
+static uint64_t listed_rank_after(const struct range *range, struct slice id) {
+  uint64_t at = range->at, end = range->end;
+  while (at < end) {
+    const uint64_t middle = at + (end - at) / 2;
+    if (slice_compare(store_record_id(range->listed[middle]), id) <= 0)
+      at = middle + 1;
+    else
+      end = middle;
+  }
+  return at;
+}
+
 void reader_open_ordered(struct range_reader *r, const struct store_view *view, struct slice collection,
                          const struct range *range, const struct query *query, const struct place *after) {
   open_range(r, view, range, query);
@@ -143,6 +156,8 @@ void reader_open_ordered(struct range_reader *r, const struct store_view *view, 
     if (range->fields[i] == range->fixed + r->levels_n) r->descends[r->levels_n++] = query->keys[i].descends;
   if (after == NULL || !range_is_ordered(range)) {
     open_level_or_group(r, range->at, range->end, true);
+  } else if (range->listed != NULL) {
+    open_level_or_group(r, listed_rank_after(range, after->id), range->end, true);
   } else if (range->tree != NULL) {
     skip_to_cursor(r, query, after);
   } else {
@@ -170,6 +185,10 @@ static void fill_batch(struct range_reader *r) {
     const struct store_record **slot = &r->batch[is_backwards ? n - 1 - i : i];
     if (r->range->tree != NULL) {
       *slot = field_cursor_document(&r->cursor, first + i);
+      continue;
+    }
+    if (r->range->listed != NULL) {
+      *slot = r->range->listed[first + i];
       continue;
     }
     if (run_n == 0) run_n = record_tree_run_at(r->documents, first + i, &run);

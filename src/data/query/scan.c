@@ -1,36 +1,11 @@
 #include "query/scan.h"
 
-#include <stdlib.h>
-
-#include "base/memory.h"
-
 /* Fetching a candidate costs this many units of the work budget. Evaluating its filters costs extra. */
 enum {
   WALK_UNITS = 24,  /* for a step to the next document of the collection */
   ENTRY_UNITS = 64, /* for a step to the next entry of an index */
   RANGE_UNITS = 16, /* for opening a range */
 };
-
-static int compare_ids(const void *a, const void *b) {
-  const struct store_record *const *x = a, *const *y = b;
-  return slice_compare(store_record_id(*x), store_record_id(*y));
-}
-
-/* Fills scan->listed with the documents that an id filter names, and returns their number. No references are
- * taken, because the scan's snapshot of the store was just made and keeps these records alive. */
-static size_t look_up_listed_ids(struct scan *scan, const struct store *store, struct slice collection,
-                                 const struct condition *ids) {
-  size_t found = 0, n = 0;
-  scan->listed = memory_alloc((ids->operands_n + 1) * sizeof(struct store_record *));
-  for (size_t i = 0; i < ids->operands_n; i++) {
-    struct store_record *record = store_get(store, collection, slice_of_bytes(&ids->operands[i].text));
-    if (record != NULL) scan->listed[found++] = record;
-  }
-  qsort(scan->listed, found, sizeof(struct store_record *), compare_ids);
-  for (size_t i = 0; i < found; i++)
-    if (n == 0 || scan->listed[i] != scan->listed[n - 1]) scan->listed[n++] = scan->listed[i];
-  return n;
-}
 
 /* Opens scan->words. Returns false if the collection has no word index that can serve the query. */
 static bool open_word_reader(struct scan *scan) {
@@ -57,10 +32,15 @@ static void begin_pass(struct scan *scan, enum scan_stage stage, const struct so
 
 void scan_open(struct scan *scan, const struct store *store, struct slice collection,
                const struct selection *selection, const struct scan_goal *goal) {
+  scan_open_view(scan, store_view_take_documents(store), store, collection, selection, goal);
+}
+
+void scan_open_view(struct scan *scan, struct store_view *view, const struct store *store,
+                    struct slice collection, const struct selection *selection,
+                    const struct scan_goal *goal) {
   const struct query *query = &selection->query;
-  const struct condition *ids = query_ids(query);
   *scan = (struct scan){.selection = selection,
-                        .view = store_view_take_documents(store),
+                        .view = view,
                         .place = selection->after_place,
                         .first = goal->first,
                         .is_unordered = goal->is_unordered,
@@ -70,14 +50,13 @@ void scan_open(struct scan *scan, const struct store *store, struct slice collec
   scan->has_place = selection->after.n > 0 || goal->after.n > 0;
   const struct store_record *any = store_view_after(scan->view, collection, (struct slice){0});
   if (any != NULL) scan->collection = store_record_collection(any);
-  const uint64_t listed = ids != NULL ? look_up_listed_ids(scan, store, collection, ids) : UINT64_MAX;
   const uint64_t with_words =
       open_word_reader(scan) ? word_reader_estimate_candidates(&scan->words, &scan->units) : UINT64_MAX;
   size_t budget = SIZE_MAX;
-  plan_open(&scan->plan, scan->view, collection, query, goal, listed, with_words, &budget);
+  plan_open(&scan->plan, scan->view, store, scan->collection, query, goal, with_words, &budget);
   scan->units += SIZE_MAX - budget;
   scan->stage = selection->has_short_cursor ? SCAN_RESUMES : SCAN_PLANS;
-  if (selection->has_short_cursor) scan->record = store_get(store, collection, scan->place.id);
+  if (selection->has_short_cursor) scan->record = store_view_get(view, store, collection, scan->place.id);
   if (scan->record != NULL)
     json_finder_begin(&scan->judge.finder, &query->paths, store_record_body(scan->record));
 }
@@ -117,10 +96,6 @@ static const struct store_record *next_candidate(struct scan *scan, size_t *budg
   const struct source *source = scan->source;
   const struct query *query = &scan->selection->query;
   struct range_reader *reader = &scan->reader;
-  if (source->type == SOURCE_ID_LIST) {
-    budget_spend(budget, WALK_UNITS);
-    return scan->next < source->candidates ? scan->listed[scan->next++] : NULL;
-  }
   if (source->type == SOURCE_WORDS) {
     const struct store_record *record = word_reader_next(&scan->words, budget);
     if (record != NULL) budget_spend(budget, ENTRY_UNITS);
@@ -206,11 +181,10 @@ static enum scan_result handle_match(struct scan *scan, size_t *budget) {
 /* Records which `contains` filters found a string in the first match. query/advice.c uses this. */
 static void record_string_paths(struct scan *scan) {
   const struct query *query = &scan->selection->query;
-  for (size_t i = 0; i < query->conditions_n; i++) {
-    const struct condition *c = &query->conditions[i];
-    if (c->op == OPERATOR_CONTAINS && json_type(scan->judge.finder.found[c->path]) == JSON_STRING)
+  for (const struct condition *c = query_conditions(query); c != NULL; c = c->next)
+    if (condition_is(c, OPERATOR_CONTAINS) && condition_is_on_value(c) &&
+        json_type(scan->judge.finder.found[c->path]) == JSON_STRING)
       scan->string_paths |= UINT64_C(1) << c->path;
-  }
   scan->has_matched = true;
 }
 
@@ -287,7 +261,6 @@ size_t scan_memory_bytes(const struct scan *scan) {
 }
 
 struct store_view *scan_close(struct scan *scan) {
-  free(scan->listed);
   plan_close(&scan->plan);
   best_close(&scan->best);
   judge_close(&scan->judge);

@@ -46,7 +46,7 @@ struct scan {
   const struct source *source;
   bool is_counting;  /* this pass reads all candidates and counts the matches */
   bool streams;      /* this pass returns each match at once, without sorting */
-  size_t next;       /* position of the next item in source->ranges or in `listed` */
+  size_t next;       /* position of the next item in source->ranges */
   bool is_reading;   /* `reader` is open */
   uint64_t first;    /* number of matches that the caller needs (goal->first) */
   bool is_unordered; /* goal->is_unordered */
@@ -54,7 +54,6 @@ struct scan {
   size_t units;      /* work of scan_open() that is not yet charged to the budget */
   struct range_reader reader;
   struct word_reader words;
-  struct store_record **listed; /* the documents that an id filter names, by id; owned, or NULL */
 
   struct judge judge;
   bool has_matched; /* `judge`, which evaluates the filters, has found a match */
@@ -68,6 +67,10 @@ struct scan {
  * keeps up to goal->first documents in memory. */
 void scan_open(struct scan *, const struct store *, struct slice collection, const struct selection *,
                const struct scan_goal *);
+/* Starts a scan of an earlier view of the store, from store_view_take_documents(). scan_close() returns it.
+ */
+void scan_open_view(struct scan *, struct store_view *, const struct store *, struct slice collection,
+                    const struct selection *, const struct scan_goal *);
 /* Completes the plan of an unsorted scan, which scan_next() otherwise does. False: the budget ran out. */
 bool scan_plan(struct scan *, size_t *budget);
 enum scan_result {

@@ -123,10 +123,24 @@ size_t source_memory_bytes(const struct source *source) {
   return sizeof *source + 2 * source->ranges_n * sizeof *source->ranges;
 }
 
-/* Returns true if nothing is left to check. `answered` has a bit for each filter that the tree covers. */
-static bool covers_all_filters(const struct query *query, uint64_t answered) {
-  return query->words_n == 0 && query->others_n == 0 &&
-         (size_t)__builtin_popcountll(answered) == query->conditions_n;
+/* Returns true if nothing is left to check once a tree has answered so many of the filter's conditions. */
+static bool covers_all_filters(const struct query *query, const struct filter *filter, size_t answered) {
+  return query->words_n == 0 &&
+         (filter == NULL || (filter == query->filter && answered == filter->conditions_n));
+}
+
+static const struct filter *alternative_of(const struct filter *filter) {
+  return filter != NULL && filter->choice != NULL ? filter : NULL;
+}
+
+void source_open_lookup(struct source *source, const struct lookup *lookup, const struct query *query,
+                        const struct filter *filter) {
+  const bool has_ids = lookup->index.n == 0;
+  *source = (struct source){.type = has_ids ? SOURCE_ID_LIST : SOURCE_INDEX, .index = lookup->index};
+  add_range(source, (struct range){.listed = lookup->documents,
+                                   .end = lookup->n,
+                                   .alternative = alternative_of(filter),
+                                   .decides_order = has_ids && query->keys_n == 0});
 }
 
 static bool is_comparison(const struct condition *c) {
@@ -186,6 +200,7 @@ static void spans_of_id_comparison(struct id_search *s, const struct condition *
   for (size_t i = 0; i + 1 < sizeof borders / sizeof *borders; i++) {
     const bool has_numbers = i % 2 == 1;
     uint64_t at = borders[i], end = borders[i + 1];
+    if (!has_numbers && !operand->is_text) continue;
     if (!has_numbers || operand->type != JSON_NUMBER) {
       if (is_least && at < bound) at = bound;
       if (!is_least && end > bound) end = bound;
@@ -218,37 +233,43 @@ static void spans_of_id_prefix(struct id_search *s, struct slice prefix, struct 
   bytes_close(&target);
 }
 
+bool condition_narrows_ids(const struct condition *c) {
+  const bool is_prefix = c->op == OPERATOR_PREFIX || c->op == OPERATOR_STARTS_WITH;
+  return condition_is_on_id(c) && !c->is_negated &&
+         (is_prefix ? c->operands[0].text.n > 0 : is_comparison(c));
+}
+
 void source_open_collection(struct source *source, const struct store_view *view, struct slice collection,
-                            const struct query *query, size_t *budget) {
+                            const struct query *query, const struct filter *filter, size_t *budget) {
   struct id_search s = {.documents = store_view_documents(view), .collection = collection};
   struct spans spans = {0};
-  uint64_t answered = 0;
+  size_t answered = 0;
   *source = (struct source){.type = SOURCE_COLLECTION};
   s.whole.at = rank_after_id(&s, (struct slice){0});
   s.whole.end =
       record_tree_rank(s.documents, &(struct record_key){.collection = collection, .past_collection = true});
   spans_add(&spans, s.whole.at, s.whole.end, true);
-  for (size_t i = 0; i < query->conditions_n && s.searches < ID_SEARCHES_MAX; i++) {
-    const struct condition *c = &query->conditions[i];
+  for (const struct condition *c = filter != NULL ? filter->conditions : NULL;
+       c != NULL && s.searches < ID_SEARCHES_MAX; c = c->next) {
     struct spans own = {0};
-    if (!query_is_about_id(query, c->path)) continue;
-    const struct slice text = c->operands_n > 0 ? slice_of_bytes(&c->operands[0].text) : (struct slice){0};
+    if (!condition_narrows_ids(c)) continue;
+    const struct slice text = slice_of_bytes(&c->operands[0].text);
     if (is_comparison(c))
       spans_of_id_comparison(&s, c, &own);
-    else if (c->op == OPERATOR_PREFIX && text.n > 0)
+    else if (c->op == OPERATOR_PREFIX)
       spans_add(&own, rank_of_id(&s, text), rank_after_prefix(&s, text), !may_begin_number(text));
-    else if (c->op == OPERATOR_STARTS_WITH && c->operands[0].folded.n > 0)
-      spans_of_id_prefix(&s, slice_of_bytes(&c->operands[0].folded), &own);
     else
-      continue;
+      spans_of_id_prefix(&s, slice_of_bytes(&c->operands[0].folded), &own);
     spans_intersect(&spans, &own);
-    answered |= UINT64_C(1) << i;
+    answered++;
     source->type = SOURCE_ID_RANGES;
   }
+  const bool is_covered = covers_all_filters(query, filter, answered);
   for (size_t i = 0; i < spans.n; i++)
     add_range(source, (struct range){.at = spans.all[i].at,
                                      .end = spans.all[i].end,
-                                     .is_sure = spans.all[i].is_sure && covers_all_filters(query, answered),
+                                     .is_sure = spans.all[i].is_sure && is_covered,
+                                     .alternative = alternative_of(filter),
                                      .decides_order = query->keys_n == 0});
   free(spans.all);
   bytes_close(&s.id);
@@ -262,9 +283,9 @@ void source_open_collection(struct source *source, const struct store_view *view
 struct search_level {
   struct field_key prefix; /* the values of the earlier fields */
   struct span whole;
-  uint64_t answered;  /* a bit for each filter that has narrowed the spans so far */
+  size_t answered;    /* number of filters that have narrowed the spans so far */
   struct spans spans; /* the parts of `whole` that pass those filters */
-  size_t filter;      /* number of the current filter */
+  const struct condition *filter; /* the current filter, or NULL after the last */
   size_t key;         /* number of its next key range */
   struct spans own;   /* the spans of its key ranges so far */
   size_t span;        /* number of the next span to pass on, once all filters are done */
@@ -304,13 +325,15 @@ static uint64_t rank_of_value(struct index_search *s, const struct field_key *pr
 
 /* Returns the span of the keys that start with `prefix` and continue within the filter's i-th key range. */
 static struct span span_of_key_range(struct index_search *s, const struct field_key *prefix,
-                                     const struct condition *c, size_t i) {
+                                     const struct condition *c, size_t i, size_t *budget) {
   struct key_range range;
-  range_of_condition(c, i, &range);
+  if (!range_of_condition(c, i, &range)) return (struct span){0};
+  budget_spend(budget, 2 * (size_t)TREE_SEARCH_UNITS);
   const bool has_upper_bound = c->op == OPERATOR_LT || c->op == OPERATOR_LTE;
   bool is_sure = value_key_is_exact(value_key_slice(has_upper_bound ? &range.to : &range.from));
   /* A long starts-with operand is truncated in the key, so the range may include non-matches. */
   if (c->op == OPERATOR_STARTS_WITH && range.from.n != 1 + c->operands[0].folded.n) is_sure = false;
+  if (c->op == OPERATOR_EQ_CASELESS || c->op == OPERATOR_EQ_CONTAINER) is_sure = false;
   return (struct span){.at = rank_of_value(s, prefix, &range.from, is_sure && c->op == OPERATOR_GT),
                        .end = rank_of_value(s, prefix, &range.to, !is_sure || c->op != OPERATOR_LT),
                        .is_sure = is_sure,
@@ -318,17 +341,18 @@ static struct span span_of_key_range(struct index_search *s, const struct field_
 }
 
 /* Adds a span whose first `fixed` fields are constant, and records which sort keys its order satisfies. */
-static void add_span_with_order(struct index_search *s, struct span span, size_t fixed, uint64_t answered) {
+static void add_span_with_order(struct index_search *s, struct span span, size_t fixed, size_t answered) {
   const struct query *query = s->query;
   struct range range = {.tree = s->cursor.tree,
                         .at = span.at,
                         .end = span.end,
-                        .is_sure = span.is_sure && covers_all_filters(query, answered),
+                        .is_sure = span.is_sure && covers_all_filters(query, s->use->filter, answered),
                         .yields_to = s->yields_to,
                         .key = s->key,
-                        .alternative = s->use->alternative,
+                        .alternative = alternative_of(s->use->filter),
                         .fixed = (uint8_t)fixed};
-  for (; range.keys_n < query->keys_n; range.keys_n++) {
+  /* An index has its strings in the order of their bytes. */
+  for (; range.keys_n < query->keys_n && !query->is_caseless; range.keys_n++) {
     const size_t field = index_field_of_path(s, query->keys[range.keys_n].path);
     if (field == s->index->fields_n || field > fixed + range.levels) break;
     if (field == 0 && range.tree == s->index->elements) break; /* these sort by element, not by array */
@@ -347,7 +371,7 @@ static void add_unsure_range(struct index_search *s, const struct field_tree *tr
                                       .end = end,
                                       .yields_to = s->yields_to,
                                       .key = s->key,
-                                      .alternative = s->use->alternative});
+                                      .alternative = alternative_of(s->use->filter)});
 }
 
 /* Sets *key to the first `parts` fields of the span's keys. Returns false if they vary or are truncated. */
@@ -363,7 +387,7 @@ static bool find_common_key_prefix(struct index_search *s, struct span span, siz
 
 /* Continues with entries that have the values `prefix` in all open levels: at the next field, if any. */
 static void open_level(struct index_search *s, const struct field_key *prefix, struct span whole,
-                       uint64_t answered) {
+                       size_t answered) {
   if (s->depth == s->index->fields_n) {
     add_span_with_order(s, whole, s->depth, answered);
     return;
@@ -373,7 +397,8 @@ static void open_level(struct index_search *s, const struct field_key *prefix, s
   level->whole = whole;
   level->answered = answered;
   level->spans = level->own = (struct spans){0};
-  level->filter = level->key = level->span = 0;
+  level->filter = s->use->filter != NULL ? s->use->filter->conditions : NULL;
+  level->key = level->span = 0;
   spans_add(&level->spans, whole.at, whole.end, whole.is_sure);
 }
 
@@ -382,47 +407,37 @@ static bool is_at_elements(const struct index_search *s) {
   return s->depth == 1 && s->use->contains != NULL;
 }
 
-/* Returns the level's current filter, or NULL after the last. The alternative follows the other filters. */
-static const struct condition *current_filter(const struct index_search *s,
-                                              const struct search_level *level) {
-  if (level->filter < s->query->conditions_n) return &s->query->conditions[level->filter];
-  return level->filter == s->query->conditions_n ? s->use->alternative : NULL;
-}
-
-static bool is_worth_looking_up(const struct index_search *s, struct span whole, size_t key_ranges) {
+static bool is_worth_looking_up(const struct index_search *s, const struct search_level *level,
+                                size_t key_ranges) {
   if (is_at_elements(s) || s->key_ranges + key_ranges <= KEY_RANGES_FEW) return key_ranges > 0;
-  return key_ranges > 0 && key_ranges * ENTRIES_PER_KEY_RANGE <= whole.end - whole.at &&
+  if (level->filter->within != s->use->filter) return false; /* each alternative would look it up again */
+  return key_ranges > 0 && key_ranges * ENTRIES_PER_KEY_RANGE <= level->whole.end - level->whole.at &&
          (s->depth == 1 || s->key_ranges + key_ranges <= KEY_RANGES_MAX);
 }
 
+static bool is_on_current_field(const struct index_search *s, const struct condition *filter) {
+  if (is_at_elements(s)) return filter == s->use->contains;
+  return condition_is_on_value(filter) && index_field_of_path(s, filter->path) == s->depth - 1;
+}
+
 /* Looks up the filter's key ranges as far as the budget reaches, and then narrows the level's spans. */
-static void apply_filter(struct index_search *s, struct search_level *level, const struct condition *filter,
-                         size_t *budget) {
-  if (is_at_elements(s) ? filter != s->use->contains : index_field_of_path(s, filter->path) != s->depth - 1) {
-    level->filter++;
-    return;
+static void apply_filter(struct index_search *s, struct search_level *level, size_t *budget) {
+  struct condition c = *level->filter;
+  if (is_at_elements(s)) c.op = OPERATOR_EQ;
+  const size_t n = is_on_current_field(s, level->filter) ? ranges_of_condition(&c) : 0;
+  if (level->key > 0 || is_worth_looking_up(s, level, n)) {
+    for (; level->key < n; level->key++, s->key_ranges++) {
+      if (*budget == 0) return;
+      spans_append(&level->own, span_of_key_range(s, &level->prefix, &c, level->key, budget));
+    }
+    spans_sort(&level->own);
+    if (c.is_negated) spans_negate(&level->own, level->whole);
+    spans_intersect(&level->spans, &level->own);
+    level->own = (struct spans){0};
+    level->answered++;
+    level->key = 0;
   }
-  struct condition c = *filter;
-  if (c.op == OPERATOR_NE || is_at_elements(s)) c.op = OPERATOR_EQ;
-  const size_t n = ranges_of_condition(&c);
-  if (level->key == 0 && !is_worth_looking_up(s, level->whole, n)) {
-    level->filter++;
-    return;
-  }
-  for (; level->key < n; level->key++, s->key_ranges++) {
-    const size_t i = level->key;
-    /* An operand has a second key range only if it can also be read as a number, true, false or null. */
-    if (i % 2 == 1 && c.op != OPERATOR_STARTS_WITH && c.operands[i / 2].type == JSON_STRING) continue;
-    if (*budget == 0) return;
-    spans_append(&level->own, span_of_key_range(s, &level->prefix, &c, i));
-    budget_spend(budget, 2 * (size_t)TREE_SEARCH_UNITS);
-  }
-  spans_sort(&level->own);
-  if (filter->op == OPERATOR_NE) spans_negate(&level->own, level->whole);
-  spans_intersect(&level->spans, &level->own);
-  level->own = (struct spans){0};
-  level->answered |= UINT64_C(1) << level->filter++;
-  level->key = 0;
+  level->filter = condition_next_required(level->filter);
 }
 
 /* Passes the level's next span on. The next field helps only where this field has a single value. */
@@ -456,9 +471,10 @@ struct index_search *index_search_new(struct source *source, const struct index_
   field_key_clear(&empty);
   *source = (struct source){.type = SOURCE_INDEX, .index = index->name};
   if (use->contains != NULL) { /* the filter also matches a part of any string */
-    struct operand no_text = {.type = JSON_STRING};
+    struct operand no_text = {.type = JSON_STRING, .is_text = true};
+    size_t uncharged = 0;
     const struct condition any_string = {.op = OPERATOR_GTE, .operands = &no_text, .operands_n = 1};
-    const struct span strings = span_of_key_range(s, &empty, &any_string, 0);
+    const struct span strings = span_of_key_range(s, &empty, &any_string, 0, &uncharged);
     add_unsure_range(s, index->values, strings.at, strings.end);
     s->cursor = (struct field_cursor){.tree = index->elements};
   }
@@ -472,9 +488,8 @@ struct index_search *index_search_new(struct source *source, const struct index_
 bool index_search_step(struct index_search *s, size_t *budget) {
   while (s->depth > 0 && *budget > 0) {
     struct search_level *level = &s->levels[s->depth - 1];
-    const struct condition *filter = level->spans.n > 0 ? current_filter(s, level) : NULL;
-    if (filter != NULL) {
-      apply_filter(s, level, filter, budget);
+    if (level->spans.n > 0 && level->filter != NULL) {
+      apply_filter(s, level, budget);
       budget_spend(budget, 1);
     } else if (level->span < level->spans.n) {
       pass_span_on(s, level);
@@ -496,7 +511,7 @@ void index_search_free(struct index_search *s) {
 }
 
 bool range_repeats_document(const struct range *range, const struct judge *judge) {
-  if (range->alternative != NULL && range->alternative != judge->alternative) return true;
+  if (range->alternative != NULL && !judge_chose(judge, range->alternative)) return true;
   if (range->yields_to == NULL) return false;
   struct condition equals = *range->yields_to;
   struct key_range own;

@@ -6,13 +6,15 @@
 #ifndef CORACLE_QUERY_SOURCE_H
 #define CORACLE_QUERY_SOURCE_H
 
+#include "query/lookup.h"
 #include "store/field_index.h"
 
 enum { TREE_SEARCH_UNITS = 128 }; /* work for each search in a tree */
 
 /* The entries of a tree whose ranks are in [at, end). */
 struct range {
-  const struct field_tree *tree; /* NULL for the tree of documents */
+  const struct field_tree *tree;            /* NULL for the tree of documents, and for `listed` */
+  const struct store_record *const *listed; /* usually NULL; else the entries are those of a lookup */
   uint64_t at, end;
   bool is_sure; /* every document in the range is known to match the query */
   /* Usually NULL. An array can be in several ranges of a `contains` filter: 7 matches both "7" and 7, and
@@ -20,8 +22,8 @@ struct range {
    * a range points to the filter, and has the number of its own key for range_of_condition(). */
   const struct condition *yields_to;
   size_t key;
-  /* Usually NULL. The range serves this :or filter, and omits documents that meet an earlier one. */
-  const struct condition *alternative;
+  /* Usually NULL. The range serves this alternative, and omits documents that belong to another one. */
+  const struct filter *alternative;
 
   /* How the order of the entries relates to the query's sort order. All zero if they are unrelated. */
   uint8_t fixed;                  /* number of leading index fields that are constant in the range */
@@ -38,8 +40,8 @@ static inline bool range_is_ordered(const struct range *range) {
 enum source_type {
   SOURCE_COLLECTION, /* all documents */
   SOURCE_ID_RANGES,  /* the ranges of the collection that the filters on the id allow */
-  SOURCE_ID_LIST,    /* the documents whose ids a filter lists; it has no ranges */
-  SOURCE_INDEX,      /* ranges of an index on fields */
+  SOURCE_ID_LIST,    /* the documents whose ids a filter lists */
+  SOURCE_INDEX,      /* ranges of an index on fields, a lookup in one, or the ranges of all alternatives */
   SOURCE_WORDS,      /* the word index; it has no ranges and no order */
 };
 
@@ -54,9 +56,15 @@ struct source {
 };
 void source_close(struct source *);
 
-/* Finds the ranges of the collection that can satisfy the query's filters on the id. */
+/* The sources below serve the query's own filter, which may be NULL, or one of its alternatives. */
+
+/* Returns true if source_open_collection() uses the condition. */
+bool condition_narrows_ids(const struct condition *);
+/* Finds the ranges of the collection that can satisfy the filter's conditions on the id. */
 void source_open_collection(struct source *, const struct store_view *, struct slice collection,
-                            const struct query *, size_t *budget);
+                            const struct query *, const struct filter *, size_t *budget);
+/* The lookup is complete, and must outlive the source. */
+void source_open_lookup(struct source *, const struct lookup *, const struct query *, const struct filter *);
 /* Moves the ranges of `part` into `joined`, and closes `part`. */
 void source_join(struct source *joined, struct source *part);
 size_t source_memory_bytes(const struct source *);
@@ -65,7 +73,8 @@ size_t source_memory_bytes(const struct source *);
 struct index_use {
   const struct field_index *index;
   const struct condition *contains; /* NULL, or a `contains` filter on the first field, for array elements */
-  const struct condition *alternative; /* NULL, or an :or filter that is taken to be required */
+  const struct filter
+      *filter; /* its conditions narrow the search, and so do those of the filters around it */
 };
 
 /* Finds the ranges of an index that can satisfy the query's filters. That takes steps, since a filter may
@@ -76,7 +85,7 @@ struct index_search *index_search_new(struct source *, const struct index_use *,
 bool index_search_step(struct index_search *, size_t *budget);
 void index_search_free(struct index_search *); /* accepts NULL */
 
-/* Returns true if the document that just matched belongs to an earlier range. */
+/* Returns true if the document that just matched belongs to another range. */
 bool range_repeats_document(const struct range *, const struct judge *);
 /* Truncates a key to its first `parts` parts. */
 void field_key_keep_parts(struct field_key *, size_t parts);

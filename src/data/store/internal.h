@@ -152,8 +152,6 @@ struct record_tree record_tree_cut(struct record_tree *, struct slice collection
 void record_tree_insert_entry(struct record_tree *, struct slice key, struct slice id);
 void record_tree_remove_entry(struct record_tree *, struct slice key, struct slice id);
 
-/* The record of that collection and id; NULL when there is none. */
-struct store_record *record_tree_find(const struct record_tree *, struct slice collection, struct slice id);
 /* The first record after the key; NULL at the end. */
 struct store_record *record_tree_after(const struct record_tree *, const struct record_key *);
 /* The first record of a collection after the id; NULL when there is none. */
@@ -256,6 +254,9 @@ struct unique_values {
 /* Returns false if the document has too many values. */
 bool unique_values_find(struct unique_values *, const struct declaration *, enum uniqueness,
                         const uint8_t key[STORE_HASH_KEY_BYTES], struct slice document);
+/* Returns the digest of a document that has one of these JSON values in each of the index's fields. */
+struct digest unique_values_digest(const struct slice values[], size_t n, enum uniqueness,
+                                   const uint8_t key[STORE_HASH_KEY_BYTES]);
 
 struct unique_indexes {
   struct unique_index *all; /* owned; in the order of their declarations */

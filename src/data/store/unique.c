@@ -432,6 +432,37 @@ const struct unique_failure *store_unique_failure(const struct store *store) {
   return &store->unique.failure;
 }
 
+/* ---- Lookups for lists ---- */
+
+static bool view_has_declaration(const struct store_view *view, const struct declaration *declaration) {
+  for (size_t i = 0; i < view->indexes.n; i++)
+    if (view->indexes.all[i].declaration == declaration) return true;
+  return false;
+}
+
+bool store_next_caseless_index(const struct store *store, const struct store_view *view,
+                               struct slice collection, size_t *position, struct caseless_index *index) {
+  if (view->index.root != store->index.root) return false; /* any write copies a root that a view shares */
+  while (*position < store->unique.n) {
+    const struct unique_index *u = &store->unique.all[(*position)++];
+    const struct declaration *d = u->declaration;
+    if (u->kind != UNIQUE_CASELESS || is_checking(u) || !is_on_collection(u, collection)) continue;
+    if (!view_has_declaration(view, d)) continue;
+    *index = (struct caseless_index){u, declaration_member(d), d->fields, d->fields_n};
+    return true;
+  }
+  return false;
+}
+
+const struct store_record *store_find_by_unique_values(const struct store *store,
+                                                       const struct caseless_index *index,
+                                                       const struct slice values[]) {
+  const struct digest digest =
+      unique_values_digest(values, index->fields_n, UNIQUE_CASELESS, store->table.hash_key);
+  const struct claim *claim = table_search(index->table->table, digest.low, claim_has_value, &digest);
+  return claim != NULL ? claim->document : NULL;
+}
+
 /* ---- Showing unique indexes, and their memory ---- */
 
 struct store_unique store_find_unique(const struct store *store, struct slice collection, struct slice name) {

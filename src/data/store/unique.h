@@ -15,7 +15,8 @@
 #ifndef CORACLE_STORE_UNIQUE_H
 #define CORACLE_STORE_UNIQUE_H
 
-#include "store/store.h"
+#include "store/view.h"
+#include "json/paths.h"
 
 /* The uniqueness of one index. All zero for an index without any. */
 struct store_unique {
@@ -30,6 +31,21 @@ uint64_t store_unique_memory_bytes(const struct store *);
 /* Like store_index_fits_in_memory(), for a unique index. The plain index may exist already. */
 bool store_unique_fits_in_memory(const struct store *, struct slice collection, struct slice name,
                                  uint64_t *bytes);
+
+/* An enforced caseless index, in whose table a list can look values up. */
+struct caseless_index {
+  const struct unique_index *table; /* valid until the store changes */
+  struct slice name;                /* like `fields`, it lives as long as the view */
+  const struct json_path *fields;
+  size_t fields_n;
+};
+/* Finds the collection's next such index. *position is 0 at first. Views do not share the tables, so this
+ * finds none once the store's documents differ from the view's. */
+bool store_next_caseless_index(const struct store *, const struct store_view *, struct slice collection,
+                               size_t *position, struct caseless_index *);
+/* Returns the document that has these JSON values in the index's fields, or NULL. */
+const struct store_record *store_find_by_unique_values(const struct store *, const struct caseless_index *,
+                                                       const struct slice values[]);
 
 /* Fills in the command that continues the oldest check, except for its `work`. Returns false if no check is
  * running. The command's names are borrowed until the next store_apply(). */

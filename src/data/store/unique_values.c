@@ -192,6 +192,24 @@ static void follow_path(struct walk *w, const struct json_path *path, size_t dep
   }
 }
 
+struct digest unique_values_digest(const struct slice values[], size_t n, enum uniqueness kind,
+                                   const uint8_t key[STORE_HASH_KEY_BYTES]) {
+  struct bytes text = {0};
+  struct digest all = {0};
+  struct walk w; /* not zeroed as a whole, since it is large */
+  w.key = key;
+  w.is_caseless = kind == UNIQUE_CASELESS;
+  w.text = &text;
+  for (size_t field = 0; field < n; field++) {
+    w.seen = 0;
+    w.rest = values[field];
+    const struct digest digest = digest_value(&w);
+    all = field == 0 ? digest : digest_pair(&w, all, digest);
+  }
+  bytes_close(&text);
+  return all;
+}
+
 bool unique_values_find(struct unique_values *values, const struct declaration *index, enum uniqueness kind,
                         const uint8_t key[STORE_HASH_KEY_BYTES], struct slice document) {
   struct bytes text = {0};

@@ -63,6 +63,13 @@ size_t store_view_records_after(const struct store_view *view, struct slice coll
   return documents_after(&view->index, &key, records);
 }
 
+struct store_record *store_view_get(const struct store_view *view, const struct store *store,
+                                    struct slice collection, struct slice id) {
+  /* Any write copies a root that a view shares. */
+  if (view->index.root == store->index.root) return store_get(store, collection, id);
+  return record_tree_find(&view->index, collection, id);
+}
+
 struct store_record *store_view_after(const struct store_view *view, struct slice collection,
                                       struct slice after) {
   return record_tree_after_in(&view->index, collection, after);

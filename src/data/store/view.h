@@ -52,6 +52,10 @@ size_t store_view_records(const struct store_view *, const struct store_record *
 size_t store_view_records_after(const struct store_view *, struct slice collection, struct slice id,
                                 struct store_record *const **records);
 
+/* As store_get(); the record is borrowed while the view lives. The store may be in any state. It only makes
+ * the search faster, as long as it has the same documents as the view. */
+struct store_record *store_view_get(const struct store_view *, const struct store *, struct slice collection,
+                                    struct slice id);
 /* As store_after() and store_count(); records are borrowed while the view lives. */
 struct store_record *store_view_after(const struct store_view *, struct slice collection, struct slice after);
 uint64_t store_view_count(const struct store_view *, struct slice collection);
@@ -69,6 +73,8 @@ struct record_key {
   struct slice id;         /* not owned; empty: before the first record of the collection */
   bool past_collection;    /* after the last record of the collection; `id` does not matter */
 };
+/* The record of that collection and id; NULL when there is none. */
+struct store_record *record_tree_find(const struct record_tree *, struct slice collection, struct slice id);
 /* The number of records at or before the key. */
 uint64_t record_tree_rank(const struct record_tree *, const struct record_key *);
 uint64_t record_tree_records(const struct record_tree *); /* their number */

@@ -191,7 +191,8 @@ const struct parameter drop_parameters[] = {
 
 bool collection_drop_validate(struct exchange *x) {
   /* Even the body "" is rejected: the client may have meant to name the ids to delete. */
-  if (!body_is_blank(x) || slice_is(json_trim(x->body), "\"\""))
+  if (!(deletes_by_filter(x) && list_has_filter_in_body(x)) &&
+      (!body_is_blank(x) || slice_is(json_trim(x->body), "\"\"")))
     return reject_request(
         x, PROBLEM_INVALID_ID,
         "DELETE does not accept a body, so nothing was deleted. To drop the whole collection, leave the "

@@ -83,6 +83,10 @@ struct list_parameters {
 bool list_parse_parameters(struct exchange *);
 /* Returns the request's parsed filters, sort order and fields, or NULL if it has no such parameters. */
 const struct list_parameters *list_parameters_of(const struct exchange *);
+/* Returns true for ?filter=body, with which a change by filter has its filter in the request's body. */
+bool list_has_filter_in_body(const struct exchange *);
+/* Adds that filter, which is valid JSON, to the parsed parameters, or rejects the request. */
+bool list_add_filter_of_body(struct exchange *, struct slice filter);
 /* Returns the value of ?limit=, or its default for the response's media type. */
 uint64_t list_max_documents(const struct exchange *);
 

@@ -79,6 +79,7 @@ static const char *access_method_name(const struct scan *scan, const struct sour
   case SOURCE_INDEX:
     break;
   }
+  if (source->index.n == 0) return "ids"; /* all alternatives are on the id */
   return !counts && !scan->plan.counts_with_page && source->ordered > 0 ? "walk" : "index";
 }
 

@@ -147,6 +147,43 @@ static bool read_search(struct exchange *x, struct slice fields) {
       x, query_set_searched(&ensure_list_parameters(x)->selection.query, fields, &message), &message);
 }
 
+bool list_has_filter_in_body(const struct exchange *x) {
+  return x->route->method != HTTP_GET_ && slice_is(http_request_parameter(x->request, "filter"), "body");
+}
+
+/* Reads ?filter= or ?collation=. They too filter on fields in a json-server request. */
+static bool read_filter_option(struct exchange *x, struct slice name, struct slice value) {
+  struct query *query = &ensure_list_parameters(x)->selection.query;
+  struct bytes message = {0};
+  struct json_error syntax;
+  size_t given = 0;
+  for (size_t i = 0; i < x->request->parameters_n; i++)
+    given += slice_equal(x->request->parameters[i].name, name);
+  if (given > 1)
+    return reject_request(x, PROBLEM_INVALID_PARAMETER, "The parameter %.*s is given twice; give it once.",
+                          (int)name.n, name.at);
+  if (slice_is(name, "collation"))
+    return parameter_is_given(x, "sort") || asks_for_groups(x)
+               ? reject_unless_valid(x, query_set_collation(query, value, &message), &message)
+               : reject_parameter(x, "The parameter collation is for the order, as in sort=name&collation="
+                                     "caseless. To filter in any case, use the operator eqCaseless.");
+  if (list_has_filter_in_body(x)) {
+    query->is_new_syntax = true;
+    return true;
+  }
+  /* query_add_json() refuses a longer text without reading it. */
+  if (value.n <= FILTER_BYTES_MAX && !json_check(value, x->api->secret, &syntax)) {
+    struct error error;
+    body_describe_syntax_error(&syntax, &error);
+    return reject_request(
+        x, PROBLEM_INVALID_PARAMETER,
+        "The parameter filter must be JSON, as in filter={\"price\":{\"lt\":5}}. %s To filter "
+        "by a field of that name, write filter:eq=VALUE.",
+        error.detail);
+  }
+  return reject_unless_valid(x, query_add_json(query, value, &message), &message);
+}
+
 /* Accepts ?group=, ?sum= and the like, which read_grouping() parses. They too are in no parameter table. */
 static bool accept_group_parameter(struct exchange *x, struct slice name) {
   size_t given = 0;
@@ -202,6 +239,7 @@ static bool read_filter(struct exchange *x, struct slice name, struct slice valu
   if (slice_is(name, "explain") && x->collection.at != NULL) return read_explain(x, name, value);
   if (slice_is(name, "search")) return read_search(x, value);
   if (is_group_parameter(name)) return accept_group_parameter(x, name);
+  if (slice_is(name, "filter") || slice_is(name, "collation")) return read_filter_option(x, name, value);
   const char *advice = advice_for_foreign_parameter(name);
   if (advice != NULL)
     return reject_request(x, PROBLEM_INVALID_PARAMETER, "%.*s is not a parameter of this request. %s",
@@ -211,7 +249,7 @@ static bool read_filter(struct exchange *x, struct slice name, struct slice valu
   if (x->collection.at == NULL)
     return parameter_reject_unknown(x, name,
                                     "The valid parameters are since, collection, wait_ms, fields, q, search, "
-                                    "and filters such as price:lt=5.");
+                                    "filter, and filters such as price:lt=5.");
   bytes_printf(&message, "To filter by a field of that name, write %.*s:eq=VALUE.", (int)name.n, name.at);
   parameter_reject_unknown(x, name, bytes_text(&message));
   bytes_close(&message);
@@ -332,6 +370,7 @@ static bool read_grouping(const struct exchange *x, struct selection *s) {
   for (size_t kind = 0; kind < COLUMN_KINDS; kind++) lists[kind] = parameter_text(x, column_kind_names[kind]);
   s->limit = parameter_number(x, "limit", UINT64_MAX);
   s->grouping = memory_zalloc(sizeof *s->grouping);
+  s->grouping->is_caseless = s->query.is_caseless;
   return reject_unless_valid(x, grouping_read(s->grouping, lists, parameter_text(x, "sort"), &message),
                              &message) &&
          reject_filters_on_totals(x, s->grouping);
@@ -367,13 +406,26 @@ static void save_query_for_link(const struct http_request *request, const char *
 
 /* Returns an upper bound on the memory needed to hold the parsed parameters and to evaluate the filters. */
 static size_t list_parameters_memory_bytes(const struct list_parameters *listing) {
-  enum { BYTES_PER_URL_BYTE = 32, OPERAND_BYTES = 256 };
+  enum { BYTES_PER_URL_BYTE = 32 };
   const struct selection *s = &listing->selection;
   size_t bytes = sizeof *listing + sizeof(struct judge) + (listing->link.n + s->after.n) * BYTES_PER_URL_BYTE;
-  for (size_t i = 0; i < s->query.conditions_n; i++)
-    bytes += s->query.conditions[i].operands_n * OPERAND_BYTES;
-  for (size_t i = 0; i < s->query.others_n; i++) bytes += s->query.others[i].operands_n * OPERAND_BYTES;
-  return bytes + (s->grouping != NULL ? sizeof *s->grouping : 0);
+  return bytes + s->query.filter_bytes + (s->grouping != NULL ? sizeof *s->grouping : 0);
+}
+
+static void finish_query(struct exchange *x, struct query *query) {
+  query_finish(query);
+  x->call->units += query->filter_units;
+  query->filter_units = 0;
+}
+
+bool list_add_filter_of_body(struct exchange *x, struct slice filter) {
+  struct list_parameters *listing = ensure_list_parameters(x);
+  struct bytes message = {0};
+  if (!reject_unless_valid(x, query_add_json(&listing->selection.query, filter, &message), &message))
+    return false;
+  finish_query(x, &listing->selection.query);
+  listing->attachment.bytes = list_parameters_memory_bytes(listing);
+  return true;
 }
 
 bool list_parse_parameters(struct exchange *x) {
@@ -385,7 +437,7 @@ bool list_parse_parameters(struct exchange *x) {
     return true; /* no filters to check, and not CSV */
   struct list_parameters *listing = ensure_list_parameters(x);
   struct selection *s = &listing->selection;
-  query_finish(&s->query);
+  finish_query(x, &s->query);
   s->offset = parameter_number(x, "offset", 0);
   s->limit = list_max_documents(x);
   s->is_uncounted = parameter_equals(x, "count", "false");
@@ -409,7 +461,8 @@ bool list_parse_parameters(struct exchange *x) {
     if (!read_json_server_page(x, s)) return false;
   } else if (asks_for_groups(x)) {
     if (!read_grouping(x, s)) return false;
-  } else if (!parameter_is_given(x, "limit") && !(x->media & MEDIA_EXPORTS) && query_ids(&s->query) != NULL) {
+  } else if (!parameter_is_given(x, "limit") && !(x->media & MEDIA_EXPORTS) &&
+             filter_ids(s->query.filter) != NULL) {
     s->limit = LIMIT_MAX; /* a filter by ids should return all those documents in one page */
   }
   if (!selection_set_after(s, parameter_text(x, "after")))

@@ -46,7 +46,7 @@ static const struct route routes[] = {
      .body_types = TYPES_PATCH, .flags = ROUTE_READS_FIRST, .check = filtered_write_validate},
     {PATH_COLLECTION, HTTP_DELETE_, BY_WRITER, NEED_WRITE, collection_drop,
      TAKES(drop_parameters, wait_parameters, change_parameters, filter_parameters),
-     .flags = ROUTE_READS_FIRST, .check = collection_drop_validate},
+     .flags = ROUTE_READS_FIRST | ROUTE_IGNORES_BODY, .check = collection_drop_validate},
 
     {PATH_INDEX, HTTP_GET_, BY_READER, NEED_READ, index_get, TAKES(READ_PARAMETERS), .produces = MEDIA_JSON,
      .flags = ROUTE_ANY_ID, .check = index_path_validate},

@@ -97,8 +97,8 @@ static bool is_in_a_range(const struct condition *condition, const char *value) 
   value_key_of(&key, value[0] != '\0' ? slice_of(value) : (struct slice){0});
   for (size_t i = 0; i < ranges_of_condition(condition); i++) {
     struct key_range range;
-    range_of_condition(condition, i, &range);
-    if (slice_compare(value_key_slice(&range.from), value_key_slice(&key)) <= 0 &&
+    if (range_of_condition(condition, i, &range) &&
+        slice_compare(value_key_slice(&range.from), value_key_slice(&key)) <= 0 &&
         slice_compare(value_key_slice(&key), value_key_slice(&range.to)) <= 0)
       return true;
   }
@@ -124,7 +124,8 @@ TEST(ranges_have_all_that_meet_a_condition) {
     for (int j = 0; j < 50; j++) {
       value[0] = '\0';
       if (j > 0) write_value(r, value);
-      const bool is_in = is_in_a_range(&query.conditions[0], value);
+      const struct condition *c = query_conditions(&query);
+      const bool is_in = is_in_a_range(c, value) != c->is_negated;
       if (!is_in) spared++;
       if (!meets(&query, value)) continue;
       met++;

@@ -1,0 +1,340 @@
+/* Reads a filter in JSON into a query's tree. docs/lists.md has the form.
+ *
+ * Each function adds one part of the filter, or with `is_negated` its opposite. */
+#include "filter/internal.h"
+
+/* The fields of a document, or those of the elements that an `any` looks at. */
+struct scope {
+  struct json_paths *paths;
+  bool is_element;
+  struct query_field fields[JSON_PATHS_MAX]; /* conditions on the same field share its path */
+  size_t fields_n;
+};
+
+struct filter_reader {
+  struct query *query;
+  struct scope *scope;
+  size_t depth, conditions_n, values_n;
+  struct bytes text; /* scratch space */
+  struct bytes *fault;
+};
+
+/* A field, an operator or a value in a message. */
+#define SHOWN(slice) (int)(slice).n, (slice).at
+
+static bool add_filter(struct filter_reader *, struct filter *, struct slice json, bool is_negated);
+
+static bool is_scalar(struct slice value) {
+  return json_type(value) != JSON_ARRAY && json_type(value) != JSON_OBJECT;
+}
+
+/* ---- Limits ---- */
+
+static bool count_condition(struct filter_reader *r) {
+  if (++r->conditions_n <= FILTER_CONDITIONS_MAX) return true;
+  bytes_printf(r->fault,
+               "The filter has more than %d conditions. Several values of one field fit into one condition: "
+               "{\"a\":{\"in\":[1,2]}}.",
+               FILTER_CONDITIONS_MAX);
+  return false;
+}
+
+/* Sets *text to the meaning of a string, which is then in r->text, or to the JSON of another value. */
+static bool read_text(struct filter_reader *r, struct slice value, struct slice *text) {
+  *text = value;
+  if (json_type(value) == JSON_STRING) {
+    struct slice inner = {value.at + 1, value.n - 2};
+    r->text.n = 0;
+    json_decode_step(&inner, FILTER_VALUE_BYTES_MAX + 1, &r->text);
+    *text = slice_of_bytes(&r->text);
+  }
+  if (text->n <= FILTER_VALUE_BYTES_MAX) return true;
+  bytes_printf(r->fault,
+               "The filter has a value or name of more than %s bytes. Compare a part of the value, or store "
+               "a hash of it in another field.",
+               GROUPED(FILTER_VALUE_BYTES_MAX));
+  return false;
+}
+
+static bool add_nested_filter(struct filter_reader *r, struct filter *into, struct slice json,
+                              bool is_negated) {
+  if (r->depth == FILTER_DEPTH_MAX) {
+    bytes_printf(r->fault, "The filter has more than %d levels of $and, $or, $not and any. Nest it less.",
+                 FILTER_DEPTH_MAX);
+    return false;
+  }
+  r->depth++;
+  const bool is_right = add_filter(r, into, json, is_negated);
+  r->depth--;
+  return is_right;
+}
+
+/* ---- Joining parts with "and" or "or" ---- */
+
+struct junction {
+  struct filter *into;
+  struct condition *choice; /* NULL if all parts must hold */
+};
+
+static struct junction junction_begin(struct filter_reader *r, struct filter *into, bool is_choice) {
+  return (struct junction){into, is_choice ? filter_add_condition(r->query, into, OPERATOR_OR) : NULL};
+}
+
+/* Returns the filter that takes the next part. */
+static struct filter *junction_next(struct filter_reader *r, struct junction junction) {
+  return junction.choice != NULL ? choice_add_alternative(r->query, junction.choice) : junction.into;
+}
+
+static void junction_end(struct junction junction) {
+  if (junction.choice != NULL) choice_simplify(junction.choice);
+}
+
+/* ---- Conditions on a field ---- */
+
+struct named_field {
+  struct slice name;               /* as in the filter, with quotes */
+  const struct query_field *field; /* NULL for the element itself */
+};
+
+static bool read_field(struct filter_reader *r, struct slice name, struct named_field *named) {
+  struct scope *scope = r->scope;
+  struct json_paths parsed;
+  struct slice text;
+  parsed.n = 0;
+  if (!read_text(r, name, &text) || !query_add_path(&parsed, "Filter", text, r->fault)) return false;
+  size_t i = 0;
+  for (; i < scope->fields_n; i++) {
+    struct json_path whole = scope->paths->paths[scope->fields[i].path];
+    whole.n += scope->fields[i].rest.n;
+    if (json_path_equal(&whole, &parsed.paths[0])) break;
+  }
+  *named = (struct named_field){name, &scope->fields[i]};
+  if (i == scope->fields_n && scope->paths->n < JSON_PATHS_MAX) {
+    r->query->filter_bytes += text.n + parsed.paths[0].n * sizeof(struct json_step);
+    scope->fields[scope->fields_n++] =
+        (struct query_field){scope->paths->n, json_path_split(&parsed.paths[0])};
+    scope->paths->paths[scope->paths->n++] = parsed.paths[0];
+    return true;
+  }
+  json_paths_close(&parsed);
+  if (i < scope->fields_n) return true;
+  bytes_printf(r->fault,
+               "The filter names too many fields. It may have %d different ones, including the fields of "
+               "sort and search.",
+               JSON_PATHS_MAX);
+  return false;
+}
+
+static bool has_form(struct slice value, enum operand_form form) {
+  const enum json_type type = json_type(value);
+  switch (form) {
+  case TAKES_VALUE:
+    return true;
+  case TAKES_SCALAR:
+    return is_scalar(value);
+  case TAKES_ORDERED:
+    return type == JSON_NUMBER || type == JSON_STRING;
+  case TAKES_STRING:
+    return type == JSON_STRING;
+  case TAKES_BOOLEAN:
+    return type == JSON_TRUE || type == JSON_FALSE;
+  case TAKES_FILTER:
+    break;
+  }
+  return type == JSON_OBJECT;
+}
+
+static bool require_form(struct filter_reader *r, struct named_field named, const struct operator_name *known,
+                         struct slice value) {
+  static const char *const forms[] = {[TAKES_VALUE] = "any value",
+                                      [TAKES_SCALAR] = "a string, a number, true, false or null",
+                                      [TAKES_ORDERED] = "a number or a string",
+                                      [TAKES_STRING] = "a string",
+                                      [TAKES_BOOLEAN] = "true or false",
+                                      [TAKES_FILTER] = "a filter, as in {\"lines\":{\"any\":{\"n\":1}}}"};
+  if (has_form(value, known->form)) return true;
+  bytes_printf(r->fault, "In the filter on %.*s, %s %s must be %s.", SHOWN(named.name),
+               known->takes_list ? "each value of" : "the value of", known->name, forms[known->form]);
+  return false;
+}
+
+static bool add_operand(struct filter_reader *r, struct condition *c, struct slice value) {
+  struct slice text;
+  if (c->operands_n == FILTER_LIST_VALUES_MAX || ++r->values_n > FILTER_VALUES_MAX) {
+    bytes_printf(r->fault,
+                 "The filter has too many values. A list may have %s, and the whole filter %s. Divide them "
+                 "among several requests.",
+                 GROUPED(FILTER_LIST_VALUES_MAX), GROUPED(FILTER_VALUES_MAX));
+    return false;
+  }
+  if (!read_text(r, value, &text)) return false;
+  struct operand *o = condition_add_operand(r->query, c, text);
+  o->type = json_type(value);
+  o->is_text = o->is_quoted = o->type == JSON_STRING;
+  if (!o->is_text) o->scalar = slice_of_bytes(&o->text);
+  return true;
+}
+
+static bool add_element_filter(struct filter_reader *r, struct condition *any, struct slice json) {
+  struct scope *outer = r->scope, inner = {.paths = any->paths, .is_element = true};
+  r->query->filter_bytes += sizeof(struct judge);
+  r->scope = &inner;
+  const bool is_right = add_nested_filter(r, any->filters, json, false);
+  r->scope = outer;
+  return is_right;
+}
+
+static bool add_condition(struct filter_reader *r, struct filter *into, struct named_field named,
+                          const struct operator_name *known, struct slice value, bool is_negated) {
+  const bool is_list = known->takes_list && json_type(value) == JSON_ARRAY;
+  if (!count_condition(r) || (!is_list && !require_form(r, named, known, value))) return false;
+  const bool is_container = known->form == TAKES_VALUE && !is_scalar(value);
+  struct condition *c =
+      filter_add_condition(r->query, into, is_container ? OPERATOR_EQ_CONTAINER : known->op);
+  if (named.field != NULL) condition_set_field(c, r->scope->paths, *named.field);
+  c->is_negated = known->is_negated != is_negated;
+  if (known->form == TAKES_BOOLEAN) {
+    if (json_type(value) == JSON_FALSE) c->is_negated = !c->is_negated;
+    return true;
+  }
+  if (known->form == TAKES_FILTER) return add_element_filter(r, c, value);
+  if (!is_list) return add_operand(r, c, value);
+  struct slice element;
+  for (struct json_cursor cursor = json_open(value); json_next_element(&cursor, &element);)
+    if (!require_form(r, named, known, element) || !add_operand(r, c, element)) return false;
+  return true;
+}
+
+static bool add_field(struct filter_reader *r, struct filter *into, struct slice name, struct slice value,
+                      bool is_negated) {
+  struct named_field named;
+  struct slice key, operand, text;
+  if (!read_field(r, name, &named)) return false;
+  if (is_scalar(value))
+    return add_condition(r, into, named, operator_find(slice_of("eq")), value, is_negated);
+  if (json_type(value) == JSON_ARRAY) {
+    bytes_printf(r->fault,
+                 "The filter on %.*s is an array without an operator. Write {\"in\":[...]} for any of these "
+                 "values, or {\"eq\":[...]} for the whole array. Filters are joined with $and, $or and $not.",
+                 SHOWN(name));
+    return false;
+  }
+  const struct junction junction = junction_begin(r, into, is_negated);
+  size_t n = 0;
+  for (struct json_cursor cursor = json_open(value); json_next_member(&cursor, &key, &operand); n++) {
+    if (!read_text(r, key, &text)) return false;
+    const struct operator_name *known = operator_find(text);
+    if (known == NULL) {
+      bytes_printf(r->fault, "The filter on %.*s has the unknown operator %.*s. ", SHOWN(name), SHOWN(key));
+      operator_suggest(text, true, r->fault);
+      bytes_append_string(r->fault, "as in {\"price\":{\"lt\":5}}. A nested field is written as \"a.b\".");
+      return false;
+    }
+    if (!add_condition(r, junction_next(r, junction), named, known, operand, is_negated)) return false;
+  }
+  junction_end(junction);
+  if (n == 0)
+    bytes_printf(r->fault, "The filter on %.*s has no operator. For an empty object, write {\"eq\":{}}.",
+                 SHOWN(name));
+  return n > 0;
+}
+
+/* Inside `any`, {"gt":1} tests the element itself. An element may also have a field with an operator's name,
+ * as in {"prefix":"+49"}, so either meaning may hold. */
+static bool add_bare_operator(struct filter_reader *r, struct filter *into, const struct operator_name *known,
+                              struct slice name, struct slice value, bool is_negated) {
+  const struct named_field element = {.name = name};
+  if (!is_scalar(value)) return add_condition(r, into, element, known, value, is_negated);
+  if (!has_form(value, known->form)) return add_field(r, into, name, value, is_negated);
+  const struct junction junction = junction_begin(r, into, !is_negated);
+  return add_condition(r, junction_next(r, junction), element, known, value, is_negated) &&
+         add_field(r, junction_next(r, junction), name, value, is_negated);
+}
+
+/* ---- Filters ---- */
+
+/* Returns true if the clients of version 0.2.0 take the value for a condition. $and, $or and $not are then
+ * names of fields, as they were in that version. */
+static bool is_released_condition(struct filter_reader *r, struct slice value) {
+  struct slice name, operand, element;
+  if (json_type(value) != JSON_OBJECT) return is_scalar(value);
+  size_t n = 0;
+  for (struct json_cursor cursor = json_open(value); json_next_member(&cursor, &name, &operand); n++) {
+    r->text.n = 0;
+    json_decode(name, &r->text);
+    const struct operator_name *known = operator_find(slice_of_bytes(&r->text));
+    if (known == NULL || known->is_new) return false;
+    if (is_scalar(operand)) continue;
+    if (!known->takes_list || json_type(operand) != JSON_ARRAY) return false;
+    for (struct json_cursor list = json_open(operand); json_next_element(&list, &element);)
+      if (!is_scalar(element)) return false;
+  }
+  return n > 0;
+}
+
+static bool add_filters(struct filter_reader *r, struct filter *into, struct slice name, struct slice list,
+                        bool is_choice, bool is_negated) {
+  struct slice element;
+  if (json_type(list) != JSON_ARRAY) {
+    bytes_printf(r->fault, "%.*s takes an array of filters, as in {%.*s:[{\"a\":1},{\"b\":2}]}.", SHOWN(name),
+                 SHOWN(name));
+    return false;
+  }
+  const struct junction junction = junction_begin(r, into, is_choice != is_negated);
+  for (struct json_cursor cursor = json_open(list); json_next_element(&cursor, &element);)
+    if (!add_nested_filter(r, junction_next(r, junction), element, is_negated)) return false;
+  junction_end(junction);
+  return true;
+}
+
+static bool is_empty_object(struct slice value) {
+  return json_type(value) == JSON_OBJECT && json_trim((struct slice){value.at + 1, value.n - 2}).n == 0;
+}
+
+static bool add_member(struct filter_reader *r, struct filter *into, struct slice name, struct slice value,
+                       bool is_negated) {
+  struct slice text;
+  if (!read_text(r, name, &text)) return false;
+  const bool is_or = slice_is(text, "$or"), is_not = slice_is(text, "$not");
+  const struct operator_name *known = r->scope->is_element ? operator_find(text) : NULL;
+  if (known != NULL && json_type(value) != JSON_OBJECT)
+    return add_bare_operator(r, into, known, name, value, is_negated);
+  if (!is_or && !is_not && !slice_is(text, "$and")) return add_field(r, into, name, value, is_negated);
+  /* Version 0.2.0 had neither `any`, nor a field named $or outside of alternatives. */
+  if (!r->scope->is_element && (!is_or || r->depth > 0) && is_released_condition(r, value))
+    return add_field(r, into, name, value, is_negated);
+  if (!count_condition(r)) return false;
+  if (!is_not) return add_filters(r, into, name, value, is_or, is_negated);
+  if (is_empty_object(value)) r->query->has_empty_not = true;
+  return add_nested_filter(r, into, value, !is_negated);
+}
+
+static bool add_filter(struct filter_reader *r, struct filter *into, struct slice json, bool is_negated) {
+  enum { BYTES_PER_UNIT = 16 }; /* each level passes over the levels inside it */
+  struct slice name, value;
+  if (json_type(json) != JSON_OBJECT) {
+    bytes_append_string(r->fault, "A filter must be a JSON object, such as {\"price\":{\"lt\":5}}.");
+    return false;
+  }
+  if (is_empty_object(json) && !count_condition(r)) return false;
+  r->query->filter_units += json.n / BYTES_PER_UNIT;
+  const struct junction junction = junction_begin(r, into, is_negated);
+  for (struct json_cursor cursor = json_open(json); json_next_member(&cursor, &name, &value);)
+    if (!add_member(r, junction_next(r, junction), name, value, is_negated)) return false;
+  junction_end(junction);
+  return true;
+}
+
+bool query_add_json(struct query *q, struct slice filter, struct bytes *fault) {
+  struct scope scope = {.paths = &q->paths};
+  struct filter_reader r = {.query = q, .scope = &scope, .fault = fault};
+  if (filter.n > FILTER_BYTES_MAX) {
+    bytes_printf(fault, "The filter has more than %s bytes. Divide its values among several requests.",
+                 GROUPED(FILTER_BYTES_MAX));
+    return false;
+  }
+  q->is_new_syntax = true;
+  const bool is_right = add_filter(&r, query_filter(q), json_trim(filter), false);
+  bytes_close(&r.text);
+  return is_right;
+}

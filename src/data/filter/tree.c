@@ -1,0 +1,173 @@
+/* Builds the tree of filters and conditions, for the readers of URLs (query.c) and of JSON (json_filter.c).
+ */
+#include <stdlib.h>
+
+#include "base/memory.h"
+#include "filter/internal.h"
+
+enum { ALLOCATION_BYTES = 32 }; /* the allocator's overhead, at most */
+
+static void *allocate(struct query *q, size_t bytes) {
+  q->filter_bytes += bytes + ALLOCATION_BYTES;
+  return memory_zalloc(bytes);
+}
+
+struct filter *query_filter(struct query *q) {
+  if (q->filter == NULL) q->filter = allocate(q, sizeof *q->filter);
+  return q->filter;
+}
+
+struct condition *filter_add_condition(struct query *q, struct filter *filter, enum query_operator op) {
+  struct condition **end = &filter->conditions, *c = allocate(q, sizeof *c);
+  while (*end != NULL) end = &(*end)->next;
+  *end = c;
+  filter->conditions_n++;
+  c->op = op;
+  c->within = filter;
+  if (op == OPERATOR_ANY) {
+    c->filters = allocate(q, sizeof *c->filters);
+    c->paths = allocate(q, sizeof *c->paths);
+  }
+  return c;
+}
+
+struct filter *choice_add_alternative(struct query *q, struct condition *choice) {
+  struct filter **end = &choice->filters;
+  while (*end != NULL) end = &(*end)->next;
+  *end = allocate(q, sizeof **end);
+  (*end)->choice = choice;
+  return *end;
+}
+
+void condition_set_field(struct condition *c, const struct json_paths *paths, struct query_field field) {
+  const struct json_path *path = &paths->paths[field.path];
+  c->field = (struct json_path){path->steps, path->n + field.rest.n};
+  c->path = field.path;
+  c->rest = field.rest;
+}
+
+/* A list may have thousands of short values, so their buffers have no spare capacity. */
+static struct bytes copy_text(struct query *q, struct slice text) {
+  struct bytes copy = {memory_alloc(text.n + 1), 0, text.n + 1};
+  q->filter_bytes += copy.capacity + ALLOCATION_BYTES;
+  bytes_append_slice(&copy, text);
+  return copy;
+}
+
+struct operand *condition_add_operand(struct query *q, struct condition *c, struct slice text) {
+  enum { OPERAND_UNITS = 32, BYTES_PER_UNIT = 8, FOLDED_UNITS = 6 /* for a character that is not ASCII */ };
+  if ((c->operands_n & (c->operands_n - 1)) == 0) /* grow the array at each power of two */
+    c->operands = memory_realloc(c->operands, (2 * c->operands_n + 1) * sizeof *c->operands);
+  struct operand *o = &c->operands[c->operands_n++];
+  *o = (struct operand){.text = copy_text(q, text), .type = JSON_STRING, .is_text = true};
+  q->filter_bytes += 2 * sizeof *o + sizeof(struct slice);
+  q->filter_units += OPERAND_UNITS + text.n / BYTES_PER_UNIT;
+  if (c->op == OPERATOR_EQ_CASELESS) search_lower(o->text.data, o->text.n);
+  if (c->op != OPERATOR_CONTAINS && c->operands_n > 1) return o;
+  o->folded = copy_text(q, text);
+  search_lower(o->folded.data, o->folded.n);
+  if (c->op == OPERATOR_CONTAINS) q->filter_units += FOLDED_UNITS * search_fold(&o->folded, 0);
+  q->filter_bytes += o->folded.capacity - (text.n + 1);
+  return o;
+}
+
+void choice_simplify(struct condition *choice) {
+  struct filter *only = choice->filters, *filter = choice->within;
+  if (only == NULL || only->next != NULL) return;
+  struct condition **at = &filter->conditions;
+  while (*at != choice) at = &(*at)->next;
+  for (*at = only->conditions; *at != NULL; at = &(*at)->next) (*at)->within = filter;
+  *at = choice->next;
+  filter->conditions_n = filter->conditions_n - 1 + only->conditions_n;
+  free(only);
+  free(choice);
+}
+
+static void condition_free(struct condition *c) {
+  for (size_t i = 0; i < c->operands_n; i++) {
+    bytes_close(&c->operands[i].text);
+    bytes_close(&c->operands[i].folded);
+  }
+  free(c->operands);
+  free(c->set);
+  filter_free(c->filters);
+  if (c->paths != NULL) json_paths_close(c->paths);
+  free(c->paths);
+  free(c);
+}
+
+void filter_free(struct filter *filter) {
+  for (struct filter *next_filter; filter != NULL; filter = next_filter) {
+    for (struct condition *c = filter->conditions, *next; c != NULL; c = next) {
+      next = c->next;
+      condition_free(c);
+    }
+    next_filter = filter->next;
+    free(filter);
+  }
+}
+
+/* ---- Finishing ---- */
+
+static int compare_operands(const void *a, const void *b) {
+  const struct operand *x = a, *y = b;
+  if (x->is_text != y->is_text) return x->is_text ? -1 : 1;
+  return slice_compare(slice_of_bytes(&x->text), slice_of_bytes(&y->text));
+}
+
+int number_slices_compare(const void *a, const void *b) {
+  return json_numbers_compare(*(const struct slice *)a, *(const struct slice *)b);
+}
+
+static void make_set(struct query *q, struct condition *c) {
+  enum { SORT_UNITS = 32 }; /* for each value */
+  struct operand_set *set = c->set = memory_zalloc(sizeof *set + c->operands_n * sizeof *set->numbers);
+  for (const struct operand *o = c->operands; o < c->operands + c->operands_n; o++) {
+    if (o->text.n > set->text_bytes_max) set->text_bytes_max = o->text.n;
+    if (o->type == JSON_NUMBER) set->numbers[set->numbers_n++] = o->scalar;
+    set->texts_n += o->is_text;
+    set->types |= 1U << o->type;
+  }
+  qsort(set->numbers, set->numbers_n, sizeof *set->numbers, number_slices_compare);
+  q->filter_units += SORT_UNITS * (c->operands_n + set->numbers_n);
+}
+
+static void finish_filter(struct query *q, struct filter *filter, bool is_in_any) {
+  enum { LINEAR_MAX = 4 }; /* so few operands are compared faster one by one */
+  if (filter->choice != NULL && !is_in_any) filter->number = ++q->alternatives_n;
+  for (struct condition *c = filter->conditions; c != NULL; c = c->next) {
+    if (c->operands_n > 1) qsort(c->operands, c->operands_n, sizeof *c->operands, compare_operands);
+    if (c->operands_n > LINEAR_MAX && c->set == NULL) make_set(q, c);
+    for (struct filter *inner = c->filters; inner != NULL; inner = inner->next)
+      finish_filter(q, inner, is_in_any || c->op == OPERATOR_ANY);
+  }
+}
+
+void query_finish(struct query *q) {
+  q->alternatives_n = 0;
+  if (q->filter != NULL) finish_filter(q, q->filter, false);
+}
+
+/* ---- What the planner asks ---- */
+
+const struct condition *condition_next_required(const struct condition *c) {
+  if (c->next != NULL) return c->next;
+  return c->within->choice != NULL ? c->within->choice->within->conditions : NULL;
+}
+
+/* An operand names one id, unless it is a number: its other spellings are equal too, so it has to be an
+ * integer as an id spells it. */
+static bool names_one_id(const struct operand *o) {
+  return o->type != JSON_NUMBER ||
+         (o->scalar.n == o->text.n && json_is_integer(o->scalar) && !slice_is(o->scalar, "-0"));
+}
+
+const struct condition *filter_ids(const struct filter *filter) {
+  for (const struct condition *c = filter != NULL ? filter->conditions : NULL; c != NULL; c = c->next) {
+    if (!condition_is(c, OPERATOR_EQ) || !condition_is_on_id(c)) continue;
+    size_t n = 0;
+    while (n < c->operands_n && names_one_id(&c->operands[n])) n++;
+    if (n == c->operands_n) return c;
+  }
+  return NULL;
+}

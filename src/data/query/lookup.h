@@ -1,0 +1,35 @@
+/* A lookup finds the documents that a condition names one by one: by their ids, or by their values in the
+ * table of a caseless unique index. It takes no references, since the view keeps the documents alive. They
+ * must still be checked against the filters. */
+#ifndef CORACLE_QUERY_LOOKUP_H
+#define CORACLE_QUERY_LOOKUP_H
+
+#include "filter/query.h"
+#include "store/view.h"
+
+/* All zero: no documents. */
+struct lookup {
+  const struct store_record **documents; /* owned; none appears twice, and those of ids are in id order */
+  size_t n;
+  struct slice index; /* the name of the unique index, or empty; owned by the view */
+
+  const struct condition *ids; /* NULL once the lookup is complete */
+  size_t texts_n;              /* the operands of `ids` are two sorted runs, and the second begins here */
+  size_t next[2];              /* the next operand of each run */
+};
+
+/* Begins to look up a condition from filter_ids(). A short list is looked up at once, in the store's table.
+ */
+void lookup_open_ids(struct lookup *, const struct condition *, const struct store_view *,
+                     const struct store *, struct slice collection, size_t *budget);
+/* Returns true when the lookup is complete. Any budget but 0 makes progress. */
+bool lookup_step(struct lookup *, const struct store_view *, struct slice collection, size_t *budget);
+
+/* Looks up an eqCaseless or inCaseless of the filter. That cannot pause, since the next write changes the
+ * table. Returns false if no unique index serves the filter. */
+bool lookup_caseless(struct lookup *, const struct filter *, const struct store_view *, const struct store *,
+                     struct slice collection, size_t *budget);
+
+void lookup_close(struct lookup *);
+
+#endif
