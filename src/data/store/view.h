@@ -73,6 +73,8 @@ struct record_key {
   struct slice id;         /* not owned; empty: before the first record of the collection */
   bool past_collection;    /* after the last record of the collection; `id` does not matter */
 };
+/* The record of that collection and id; NULL when there is none. */
+struct store_record *record_tree_find(const struct record_tree *, struct slice collection, struct slice id);
 /* The number of records at or before the key. */
 uint64_t record_tree_rank(const struct record_tree *, const struct record_key *);
 uint64_t record_tree_records(const struct record_tree *); /* their number */

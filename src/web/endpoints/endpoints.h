@@ -92,6 +92,10 @@ bool list_parse_parameters(struct exchange *);
 const struct list_parameters *list_parameters_of(const struct exchange *);
 /* Returns the struct for the request's parsed list parameters, and creates it on first use. */
 struct list_parameters *ensure_list_parameters(struct exchange *);
+/* Returns true for ?filter=body, with which a change by filter has its filter in the request's body. */
+bool list_has_filter_in_body(const struct exchange *);
+/* Adds that filter, which is valid JSON, to the parsed parameters, or rejects the request. */
+bool list_add_filter_of_body(struct exchange *, struct slice filter);
 /* Returns the value of ?limit=, or its default for the response's media type. */
 uint64_t list_max_documents(const struct exchange *);
 
