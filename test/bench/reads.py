@@ -79,20 +79,23 @@ def coracle_contestants(maker: ClusterMaker, options: argparse.Namespace, shop: 
 
 
 def mongodb_contestant(mongodb: MongoDB, shop: dict[str, Path]) -> Contestant:
-    import bson
+    import bson.raw_bson
 
     mongodb.load(shop["orders"], ["created"])
     mongodb.declare(["created"])
     for name in ("users", "products"):
-        mongodb.client.bench[name].insert_many(map(json.loads, shop[name].read_text().replace('{"id":', '{"_id":').splitlines()))
+        lines = shop[name].read_text().replace('{"id":', '{"_id":').splitlines()
+        mongodb.client.bench[name].insert_many(map(json.loads, lines))
     lookups = [
         {"$lookup": {"from": name, "localField": field, "foreignField": "_id", "as": name}}
         for name, field in (("users", "user"), ("products", "lines.product"))
     ]
 
+    orders = mongodb.orders.with_options(bson.CodecOptions(bson.raw_bson.RawBSONDocument))
+
     def fetch(before: int) -> bytes:
         stages = [{"$match": {"created": {"$lt": before}}}, {"$sort": {"created": -1}}, {"$limit": PAGE}]
-        return b"".join(mongodb.orders.aggregate_raw_batches(stages + lookups))
+        return b"".join(order.raw for order in orders.aggregate(stages + lookups))
 
     return Contestant(f"`$lookup`, {mongodb.version}", mongodb.server, fetch, bson.decode_all)
 
