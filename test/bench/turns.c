@@ -493,6 +493,15 @@ static void read_many(struct bench *b) {
   bytes_close(&body);
 }
 
+static void read_by_long_filter(struct bench *b) {
+  struct bytes body = {0};
+  bytes_append_string(&body, "{\"reads\":[{\"path\":\"c\",\"filter\":{\"id\":{\"in\":[\"d0000001\"");
+  for (int i = 1; i < 10000; i++) bytes_printf(&body, ",\"%095d\"", i * 7919 % 10007);
+  bytes_append_string(&body, "]}}}]}");
+  ask(b, "POST /v1/reads", slice_of_bytes(&body), 200);
+  bytes_close(&body);
+}
+
 static void many_pages(struct bench *b) {
   static const char request[] = "GET /v1/collections/many?limit=1000 HTTP/1.1\r\nHost: x\r\n\r\n";
   struct host_end *ends[MANY], *first = b->client;
@@ -731,6 +740,7 @@ static const struct kind kinds[] = {
     {"a list with two conditions", NULL, select_some},
     {"a sorted list, at its document 50,000", NULL, sort_all},
     {"a search of all strings", NULL, search_all},
+    {"a read with 10,000 ids, a megabyte", NULL, read_by_long_filter},
     {"groups with totals", NULL, group_all},
     {"an import of up to 200,000 lines", empty_second, import_second},
     {"a table of up to 16 MiB, imported", empty_second, import_table},

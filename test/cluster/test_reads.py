@@ -47,9 +47,10 @@ def test_reads_beside_transfers_see_the_same_sum(shared_trio):
 
     def transfer():
         amount = rng.randint(1, 50)
+        patches = [[{"op": "increment", "path": "/balance", "value": value}] for value in (amount, -amount)]
         operations = [
-            {"method": "patch", "path": f"accounts/{name}", "body": [{"op": "increment", "path": "/balance", "value": n}]}
-            for name, n in zip(rng.sample(names, 2), (amount, -amount))
+            {"method": "patch", "path": f"accounts/{name}", "body": patch}
+            for name, patch in zip(rng.sample(names, 2), patches)
         ]
         assert leader.request("POST", "/v1/transactions", json.dumps({"operations": operations})).status == 200
 
@@ -142,11 +143,20 @@ def test_large_results_end_early_or_are_refused(shared_trio):
     assert "16 MiB" in leader.get("/v1/collections/lookups?id=heavy&expand=ids.*:large").json()["detail"]
 
 
+def test_a_filter_may_be_longer_than_a_url(shared_trio):
+    leader, (follower, _) = shared_trio.wait_formed()
+    store(leader, "named", [{"id": f"n{n}", "name": name} for n, name in enumerate(["b", "C", "A"])])
+    read = {"path": "named", "filter": {"id": {"in": [f"n{n}" for n in range(1, 10_001)]}}}
+    (found,) = results(follower, read | {"sort": "name", "collation": "caseless"})
+    assert [document["name"] for document in found["documents"]] == ["A", "C"]
+
+
 def test_a_pipelined_read_sees_the_writes_before_it_and_no_later_ones(shared_trio):
     leader, _ = shared_trio.wait_formed()
     read = request_bytes("POST", READS, '{"reads":[{"path":"piped/a"}]}')
+    writes = [request_bytes("PUT", "/v1/collections/piped/a", f'{{"n":{n}}}') for n in range(5)]
     with leader.connect() as connection:
-        connection.send(b"".join(request_bytes("PUT", "/v1/collections/piped/a", f'{{"n":{n}}}') + read for n in range(5)))
+        connection.send(b"".join(write + read for write in writes))
         answers = [connection.answer() for _ in range(10)]
     assert [answer.json()["results"][0]["document"]["n"] for answer in answers[1::2]] == list(range(5))
 
