@@ -475,6 +475,33 @@ static void page_of_large(struct bench *b) {
   ask(b, "GET /v1/collections/many?limit=1000", (struct slice){0}, 200);
 }
 
+/* Each of the 500,000 numbers is the id of a large document, or of none. Both exceed a limit. */
+static void expand_large(struct bench *b) {
+  ask(b, "GET /v1/collections/many?expand=a.*:many", (struct slice){0}, 400);
+  ask(b, "GET /v1/collections/many?expand=a.*:c", (struct slice){0}, 400);
+  ask(b, "GET /v1/collections/many?limit=1&expand=a.0:many,a.499000:many", (struct slice){0}, 200);
+}
+
+static void read_many(struct bench *b) {
+  struct bytes body = {0};
+  bytes_append_string(&body, "{\"reads\":[");
+  for (int i = 0; i < 5; i++) bytes_printf(&body, "{\"path\":\"many/%d\"},", i);
+  for (int i = 5; i < 100; i++) bytes_append_string(&body, "{\"path\":\"c\",\"expand\":\"id:c\"},");
+  body.n--;
+  bytes_append_string(&body, "]}");
+  ask(b, "POST /v1/reads", slice_of_bytes(&body), 200);
+  bytes_close(&body);
+}
+
+static void read_by_long_filter(struct bench *b) {
+  struct bytes body = {0};
+  bytes_append_string(&body, "{\"reads\":[{\"path\":\"c\",\"filter\":{\"id\":{\"in\":[\"d0000001\"");
+  for (int i = 1; i < 10000; i++) bytes_printf(&body, ",\"%095d\"", i * 7919 % 10007);
+  bytes_append_string(&body, "]}}}]}");
+  ask(b, "POST /v1/reads", slice_of_bytes(&body), 200);
+  bytes_close(&body);
+}
+
 static void many_pages(struct bench *b) {
   static const char request[] = "GET /v1/collections/many?limit=1000 HTTP/1.1\r\nHost: x\r\n\r\n";
   struct host_end *ends[MANY], *first = b->client;
@@ -713,6 +740,7 @@ static const struct kind kinds[] = {
     {"a list with two conditions", NULL, select_some},
     {"a sorted list, at its document 50,000", NULL, sort_all},
     {"a search of all strings", NULL, search_all},
+    {"a read with 10,000 ids, a megabyte", NULL, read_by_long_filter},
     {"groups with totals", NULL, group_all},
     {"an import of up to 200,000 lines", empty_second, import_second},
     {"a table of up to 16 MiB, imported", empty_second, import_table},
@@ -732,6 +760,8 @@ static const struct kind kinds[] = {
     {"16 documents of 500,000 numbers at once", NULL, put_many},
     {"a page of those", put_many, page_of_large},
     {"16 pages of those at once", put_many, many_pages},
+    {"expansions of those", put_many, expand_large},
+    {"100 reads, some of those", put_many, read_many},
     {"conditions and an order on those", put_many, search_large},
     {"a JSON patch of 4096 at the front of an array", put_numbers, patch_front},
     {"a JSON patch of 4096 at the end of an array", put_numbers, patch_end},

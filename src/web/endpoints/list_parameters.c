@@ -9,6 +9,7 @@
 #include "api/parameters.h"
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/read/expansion.h"
 
 enum { LIMIT_DEFAULT = 100, LIMIT_MAX = 1000, JSON_SERVER_LIMIT_DEFAULT = 10 };
 enum { CURSOR_BYTES_USUAL = 1024 }; /* space that a link leaves for its paging parameters, if it can */
@@ -16,6 +17,7 @@ enum { CURSOR_BYTES_USUAL = 1024 }; /* space that a link leaves for its paging p
 static void list_parameters_release(struct attachment *attachment) {
   struct list_parameters *listing = CONTAINER_OF(attachment, struct list_parameters, attachment);
   selection_close(&listing->selection);
+  expansions_free(listing->expansions);
   bytes_close(&listing->link);
   free(listing);
 }
@@ -31,8 +33,7 @@ const struct list_parameters *list_parameters_of(const struct exchange *x) {
   return find_list_parameters(x);
 }
 
-/* Returns the struct for the request's parsed list parameters, and creates it on first use. */
-static struct list_parameters *ensure_list_parameters(struct exchange *x) {
+struct list_parameters *ensure_list_parameters(struct exchange *x) {
   struct list_parameters *listing = find_list_parameters(x);
   if (listing == NULL) {
     listing = memory_zalloc(sizeof *listing);
@@ -147,6 +148,57 @@ static bool read_search(struct exchange *x, struct slice fields) {
       x, query_set_searched(&ensure_list_parameters(x)->selection.query, fields, &message), &message);
 }
 
+/* Reads ?expand=. It too filters on a field in a json-server request. */
+static bool read_expand(struct exchange *x, struct slice list) {
+  struct list_parameters *listing = ensure_list_parameters(x);
+  struct error error;
+  if (x->route->method != HTTP_GET_ || x->collection.at == NULL || x->media & MEDIA_EXPORTS ||
+      asks_for_groups(x))
+    return reject_parameter(x, "The parameter expand is only for reading pages of documents as JSON, not for "
+                               "groups, exports or changes. Leave it out.");
+  if (listing->expansions != NULL)
+    return reject_parameter(x, "The parameter expand is given twice; give it once, with commas.");
+  listing->expansions = expansions_parse(list, &error);
+  return listing->expansions != NULL || reject_request(x, error.problem, "%s", error.detail);
+}
+
+bool list_has_filter_in_body(const struct exchange *x) {
+  return x->route->method != HTTP_GET_ && slice_is(http_request_parameter(x->request, "filter"), "body");
+}
+
+/* Reads ?filter= or ?collation=. They too filter on fields in a json-server request. */
+static bool read_filter_option(struct exchange *x, struct slice name, struct slice value) {
+  struct query *query = &ensure_list_parameters(x)->selection.query;
+  struct bytes message = {0};
+  struct json_error syntax;
+  size_t given = 0;
+  for (size_t i = 0; i < x->request->parameters_n; i++)
+    given += slice_equal(x->request->parameters[i].name, name);
+  if (given > 1)
+    return reject_request(x, PROBLEM_INVALID_PARAMETER, "The parameter %.*s is given twice; give it once.",
+                          (int)name.n, name.at);
+  if (slice_is(name, "collation"))
+    return parameter_is_given(x, "sort") || asks_for_groups(x)
+               ? reject_unless_valid(x, query_set_collation(query, value, &message), &message)
+               : reject_parameter(x, "The parameter collation is for the order, as in sort=name&collation="
+                                     "caseless. To filter in any case, use the operator eqCaseless.");
+  if (list_has_filter_in_body(x)) {
+    query->is_new_syntax = true;
+    return true;
+  }
+  /* query_add_json() refuses a longer text without reading it. */
+  if (value.n <= FILTER_BYTES_MAX && !json_check(value, x->api->secret, &syntax)) {
+    struct error error;
+    body_describe_syntax_error(&syntax, &error);
+    return reject_request(
+        x, PROBLEM_INVALID_PARAMETER,
+        "The parameter filter must be JSON, as in filter={\"price\":{\"lt\":5}}. %s To filter "
+        "by a field of that name, write filter:eq=VALUE.",
+        error.detail);
+  }
+  return reject_unless_valid(x, query_add_json(query, value, &message), &message);
+}
+
 /* Accepts ?group=, ?sum= and the like, which read_grouping() parses. They too are in no parameter table. */
 static bool accept_group_parameter(struct exchange *x, struct slice name) {
   size_t given = 0;
@@ -170,6 +222,8 @@ static const char *advice_for_foreign_parameter(struct slice name) {
        "For a count of each value, write group=FIELD. Totals are sum=FIELD, and likewise min, max and avg."},
       {"average,mean,minimum,maximum",
        "Totals are written as sum=FIELD, min=FIELD, max=FIELD and avg=FIELD."},
+      {"expand,embed,include,populate,lookup,join", "To add the documents that a field refers to, write "
+                                                    "expand=FIELD:COLLECTION, such as expand=user:users."},
       {"having", "Groups cannot be filtered, but sort=-count&limit=10 returns the ten largest."},
       {"select", "To choose fields, write fields=a,b. For counts and totals, write group=FIELD&sum=FIELD."},
       {"or", "For alternatives, add :or to each filter, as in assignee:eq:or=u1&requester:eq:or=u1."},
@@ -201,7 +255,9 @@ static bool read_filter(struct exchange *x, struct slice name, struct slice valu
         x, query_add_plain(&ensure_list_parameters(x)->selection.query, name, value, &message), &message);
   if (slice_is(name, "explain") && x->collection.at != NULL) return read_explain(x, name, value);
   if (slice_is(name, "search")) return read_search(x, value);
+  if (slice_is(name, "expand")) return read_expand(x, value);
   if (is_group_parameter(name)) return accept_group_parameter(x, name);
+  if (slice_is(name, "filter") || slice_is(name, "collation")) return read_filter_option(x, name, value);
   const char *advice = advice_for_foreign_parameter(name);
   if (advice != NULL)
     return reject_request(x, PROBLEM_INVALID_PARAMETER, "%.*s is not a parameter of this request. %s",
@@ -211,7 +267,7 @@ static bool read_filter(struct exchange *x, struct slice name, struct slice valu
   if (x->collection.at == NULL)
     return parameter_reject_unknown(x, name,
                                     "The valid parameters are since, collection, wait_ms, fields, q, search, "
-                                    "and filters such as price:lt=5.");
+                                    "filter, and filters such as price:lt=5.");
   bytes_printf(&message, "To filter by a field of that name, write %.*s:eq=VALUE.", (int)name.n, name.at);
   parameter_reject_unknown(x, name, bytes_text(&message));
   bytes_close(&message);
@@ -332,6 +388,7 @@ static bool read_grouping(const struct exchange *x, struct selection *s) {
   for (size_t kind = 0; kind < COLUMN_KINDS; kind++) lists[kind] = parameter_text(x, column_kind_names[kind]);
   s->limit = parameter_number(x, "limit", UINT64_MAX);
   s->grouping = memory_zalloc(sizeof *s->grouping);
+  s->grouping->is_caseless = s->query.is_caseless;
   return reject_unless_valid(x, grouping_read(s->grouping, lists, parameter_text(x, "sort"), &message),
                              &message) &&
          reject_filters_on_totals(x, s->grouping);
@@ -367,13 +424,26 @@ static void save_query_for_link(const struct http_request *request, const char *
 
 /* Returns an upper bound on the memory needed to hold the parsed parameters and to evaluate the filters. */
 static size_t list_parameters_memory_bytes(const struct list_parameters *listing) {
-  enum { BYTES_PER_URL_BYTE = 32, OPERAND_BYTES = 256 };
+  enum { BYTES_PER_URL_BYTE = 32 };
   const struct selection *s = &listing->selection;
   size_t bytes = sizeof *listing + sizeof(struct judge) + (listing->link.n + s->after.n) * BYTES_PER_URL_BYTE;
-  for (size_t i = 0; i < s->query.conditions_n; i++)
-    bytes += s->query.conditions[i].operands_n * OPERAND_BYTES;
-  for (size_t i = 0; i < s->query.others_n; i++) bytes += s->query.others[i].operands_n * OPERAND_BYTES;
-  return bytes + (s->grouping != NULL ? sizeof *s->grouping : 0);
+  return bytes + s->query.filter_bytes + (s->grouping != NULL ? sizeof *s->grouping : 0);
+}
+
+static void finish_query(struct exchange *x, struct query *query) {
+  query_finish(query);
+  x->call->units += query->filter_units;
+  query->filter_units = 0;
+}
+
+bool list_add_filter_of_body(struct exchange *x, struct slice filter) {
+  struct list_parameters *listing = ensure_list_parameters(x);
+  struct bytes message = {0};
+  if (!reject_unless_valid(x, query_add_json(&listing->selection.query, filter, &message), &message))
+    return false;
+  finish_query(x, &listing->selection.query);
+  listing->attachment.bytes = list_parameters_memory_bytes(listing);
+  return true;
 }
 
 bool list_parse_parameters(struct exchange *x) {
@@ -385,7 +455,7 @@ bool list_parse_parameters(struct exchange *x) {
     return true; /* no filters to check, and not CSV */
   struct list_parameters *listing = ensure_list_parameters(x);
   struct selection *s = &listing->selection;
-  query_finish(&s->query);
+  finish_query(x, &s->query);
   s->offset = parameter_number(x, "offset", 0);
   s->limit = list_max_documents(x);
   s->is_uncounted = parameter_equals(x, "count", "false");
@@ -409,7 +479,8 @@ bool list_parse_parameters(struct exchange *x) {
     if (!read_json_server_page(x, s)) return false;
   } else if (asks_for_groups(x)) {
     if (!read_grouping(x, s)) return false;
-  } else if (!parameter_is_given(x, "limit") && !(x->media & MEDIA_EXPORTS) && query_ids(&s->query) != NULL) {
+  } else if (!parameter_is_given(x, "limit") && !(x->media & MEDIA_EXPORTS) &&
+             filter_ids(s->query.filter) != NULL) {
     s->limit = LIMIT_MAX; /* a filter by ids should return all those documents in one page */
   }
   if (!selection_set_after(s, parameter_text(x, "after")))
@@ -418,7 +489,8 @@ bool list_parse_parameters(struct exchange *x) {
                                "parameter, then follow the Link header.");
   /* A strict parser of the header takes none of these characters in a URL, but only > would end it. A long
    * URL keeps the others, since their escapes could make it too long to follow. */
-  save_query_for_link(x->request, "<>\"", &listing->link);
+  const bool has_url = x->request->target.n > 0; /* a read of POST /v1/reads has none */
+  if (has_url) save_query_for_link(x->request, "<>\"", &listing->link);
   if (listing->link.n > LINK_BYTES_MAX - CURSOR_BYTES_USUAL)
     save_query_for_link(x->request, ">", &listing->link);
   listing->attachment.bytes = list_parameters_memory_bytes(listing);

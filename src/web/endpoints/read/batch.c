@@ -1,0 +1,209 @@
+/* POST /v1/reads evaluates several reads on one view of the store.
+ *
+ * The request waits like any other read. All reads are then parsed, and their rights checked, before the view
+ * is taken. The response begins only when all results are there, so a read that exceeds a limit can still
+ * reject the whole request. */
+#include <stdlib.h>
+
+#include "api/content.h"
+#include "api/reads.h"
+#include "base/memory.h"
+#include "base/node.h"
+#include "endpoints/read/result.h"
+
+enum { READS_MAX = 100 };
+
+/* ---- The body ---- */
+
+/* A read that waits keeps no body, so this endpoint has its own copy. */
+struct kept_body {
+  struct attachment attachment;
+  struct bytes text;
+};
+
+static void kept_body_release(struct attachment *attachment) {
+  struct kept_body *body = CONTAINER_OF(attachment, struct kept_body, attachment);
+  bytes_close(&body->text);
+  free(body);
+}
+
+static const struct attachment_type kept_body_type = {.release = kept_body_release};
+
+bool reads_keep_body(struct exchange *x) {
+  enum { COPIED_PER_UNIT = 16 };
+  if (!content_check_type(x)) return false;
+  struct kept_body *body = memory_zalloc(sizeof *body);
+  bytes_reserve(&body->text, x->request->body.n + 1);
+  bytes_append_slice(&body->text, x->request->body);
+  body->attachment.bytes = body->text.capacity;
+  attachment_add(x->call, &body->attachment, &kept_body_type);
+  x->call->units += body->text.n / COPIED_PER_UNIT;
+  return true;
+}
+
+/* ---- The job ---- */
+
+struct batch {
+  struct job job;
+  enum { BATCH_CHECKS, BATCH_OPENS, BATCH_PARSES, BATCH_EVALUATES, BATCH_SENDS } stage;
+  struct slice body;            /* without a byte order mark; the kept_body owns it */
+  size_t mark_bytes;            /* the length of that mark */
+  struct json_checker *checker; /* owned */
+  struct json_cursor unparsed;  /* the reads that are not parsed yet */
+  struct bytes head;            /* the response's status line and headers, written when the view was taken */
+  struct reading reading;
+  bool is_stale;              /* the request has ?consistency=stale */
+  uint64_t min_revision;      /* the store's revision when the request had waited for it */
+  size_t reads_bytes;         /* the memory that the parsed reads hold */
+  bool has_list;
+  size_t reads_n, done_n;
+  struct named_read reads[READS_MAX];
+  struct read_result *results[READS_MAX]; /* those that are begun and not yet written; owned */
+};
+
+/* The functions for the stages return false if they have responded. */
+
+static bool reject_read(const struct exchange *x, size_t number, const struct error *error) {
+  struct bytes body = {0};
+  error_append_json(error, &body);
+  field_u64(&body, "read", number);
+  respond_problem_body(&x->response, error->problem, &body);
+  return false;
+}
+
+static bool check_syntax(struct exchange *x, struct batch *b, size_t *budget) {
+  struct json_error syntax;
+  struct error error;
+  const enum json_checking checking = json_checker_step(b->checker, budget, &syntax);
+  if (checking == JSON_CHECK_RIGHT) b->stage = BATCH_OPENS;
+  if (checking != JSON_CHECK_WRONG) return true;
+  body_describe_syntax_error(&syntax, &error);
+  error.offset += b->mark_bytes;
+  respond_error(&x->response, &error);
+  return false;
+}
+
+static bool open_reads(struct exchange *x, struct batch *b, size_t *budget) {
+  enum { NAME_BYTES_MAX = 2 + 6 * (sizeof "reads" - 1) }; /* with every letter escaped */
+  const struct slice object = json_trim(b->body);
+  struct slice name, reads;
+  budget_spend(budget, object.n);
+  if (json_type(object) == JSON_OBJECT) {
+    struct json_cursor cursor = json_open(object);
+    if (json_next_member(&cursor, &name, &reads) && cursor.rest.n == 0 && name.n <= NAME_BYTES_MAX &&
+        json_strings_equal(name, slice_of("\"reads\"")) && json_type(reads) == JSON_ARRAY)
+      b->unparsed = json_open(reads);
+  }
+  b->stage = BATCH_PARSES;
+  return b->unparsed.rest.n > 0 ||
+         reject_request(
+             x, PROBLEM_INVALID_READ,
+             "The body must be an object with only the field reads, an array of 1 to %d reads, such as "
+             "{\"reads\":[{\"path\":\"items/1\"}]}. Options such as consistency go into the URL.",
+             READS_MAX);
+}
+
+/* The lists begin in the same step as far as a turn allows, because a scan can use the table of a unique
+ * index only while the store has not changed since the view. */
+static bool take_view(struct exchange *x, struct batch *b, size_t *budget) {
+  struct reading *r = &b->reading;
+  if (store_revision(replica_store(x->replica)) <
+      b->min_revision) { /* the node has dropped it for a snapshot */
+    respond_store_still_loading(x);
+    return false;
+  }
+  reading_open(r, x);
+  bytes_append_string(&r->text, "{");
+  field_u64(&r->text, "revision", replica_applied(x->replica));
+  field_open_nested(&r->text, "results", "[");
+  struct response head = x->response;
+  head.out = &b->head;
+  head.stale = b->is_stale;
+  response_begin(&head, 200, CACHE_NO_STORE);
+
+  size_t left = NODE_TURN_UNITS;
+  for (size_t i = 0; i < b->reads_n && left > 0; i++) {
+    if (b->reads[i].id.at == NULL) b->results[i] = read_result_new(&b->reads[i], r, x, &left);
+    if (r->has_failed) return reject_read(x, i, &r->error);
+  }
+  budget_spend(budget, NODE_TURN_UNITS - left);
+  b->stage = BATCH_EVALUATES;
+  return true;
+}
+
+static bool parse_next_read(struct exchange *x, struct batch *b, size_t *budget) {
+  struct slice object;
+  struct error error;
+  if (!json_next_element(&b->unparsed, &object))
+    return (!b->has_list || concurrency_acquire_or_reject(x, &list_slots)) && take_view(x, b, budget);
+  if (b->reads_n == READS_MAX)
+    return reject_request(
+        x, PROBLEM_INVALID_READ,
+        "A request can have at most %d reads. To read many documents of a collection, use one "
+        "read with a filter such as {\"id\":{\"in\":[\"a\",\"b\"]}}.",
+        READS_MAX);
+  struct named_read *read = &b->reads[b->reads_n++];
+  if (!named_read_parse(read, x, object, budget, &error)) return reject_read(x, b->reads_n - 1, &error);
+  b->reads_bytes += read->bytes;
+  b->has_list |= read->id.at == NULL;
+  return true;
+}
+
+static bool evaluate_next_read(struct exchange *x, struct batch *b, size_t *budget) {
+  struct reading *r = &b->reading;
+  struct read_result **result = &b->results[b->done_n];
+  if (*result == NULL) *result = read_result_new(&b->reads[b->done_n], r, x, budget);
+  if (!read_result_step(*result, r, x, budget)) return !r->has_failed || reject_read(x, b->done_n, &r->error);
+  read_result_free(*result);
+  *result = NULL;
+  if (++b->done_n == b->reads_n) b->stage = BATCH_SENDS;
+  bytes_append_string(&r->text, b->stage == BATCH_SENDS ? "]}" : ",");
+  return true;
+}
+
+static enum api_action batch_step(struct exchange *x, struct job *job, size_t *budget) {
+  static bool (*const stages[])(struct exchange *, struct batch *,
+                                size_t *) = {[BATCH_CHECKS] = check_syntax,
+                                             [BATCH_OPENS] = open_reads,
+                                             [BATCH_PARSES] = parse_next_read,
+                                             [BATCH_EVALUATES] = evaluate_next_read};
+  struct batch *b = CONTAINER_OF(job, struct batch, job);
+  struct reading *r = &b->reading;
+  if (x->call->streams) return reading_send(r, x, budget);
+  while (b->stage != BATCH_SENDS && *budget > 0)
+    if (!stages[b->stage](x, b, budget)) return API_RESPONDED;
+  job->bytes = sizeof *b + b->reads_bytes + r->text.capacity;
+  for (size_t i = b->done_n; i < b->reads_n; i++)
+    if (b->results[i] != NULL) job->bytes += read_result_memory_bytes(b->results[i]);
+  if (!job_require_list_fits(x)) return API_RESPONDED;
+  if (b->stage != BATCH_SENDS) return API_WORKING;
+  reading_free_view(r, x->replica);
+  bytes_append_slice(x->response.out, slice_of_bytes(&b->head));
+  return reading_send(r, x, budget);
+}
+
+static void batch_release(struct job *job) {
+  struct batch *b = CONTAINER_OF(job, struct batch, job);
+  for (size_t i = 0; i < b->reads_n; i++) {
+    read_result_free(b->results[i]);
+    named_read_close(&b->reads[i]);
+  }
+  reading_close(&b->reading, job->replica);
+  json_checker_free(b->checker);
+  bytes_close(&b->head);
+  free(b);
+}
+
+enum api_action reads_post(struct exchange *x) {
+  static const struct job_type type = {.step = batch_step, .release = batch_release};
+  const struct kept_body *kept =
+      CONTAINER_OF(attachment_find(x->call, &kept_body_type), struct kept_body, attachment);
+  struct batch *b = memory_zalloc(sizeof *b);
+  b->job.bytes = sizeof *b;
+  b->body = body_without_bom(slice_of_bytes(&kept->text));
+  b->mark_bytes = kept->text.n - b->body.n;
+  b->checker = json_checker_new(b->body, x->api->secret);
+  b->is_stale = x->response.stale;
+  b->min_revision = store_revision(replica_store(x->replica));
+  return job_begin(x, &b->job, &type);
+}
