@@ -21,6 +21,9 @@ const REQUEST = optionsOf('request()', {
   ...{ body: ANY, headers: ANY, retry: ANY, lane: ANY, encoded: ANY, raw: ANY },
   ...{ query: IN_PATH, params: IN_PATH, searchParams: IN_PATH },
 });
+// Python's queue() takes these options.
+const IN_WORK = refused('Pass it to work()');
+const QUEUE = optionsOf('queue()', { tries: IN_WORK, seconds: IN_WORK, concurrency: IN_WORK });
 const TRANSACTION = optionsOf('transaction()', {});
 
 export class Coracle extends Cluster {
@@ -43,8 +46,9 @@ export class Coracle extends Cluster {
     return new Collection(this, name);
   }
 
-  /** @param {string} name */
-  queue(name) {
+  /** @param {string} name @param {unknown} [options] */
+  queue(name, options) {
+    if (typeof options === 'object' && options !== null) checkOptions(QUEUE, options);
     return new Queue(this, name);
   }
 
