@@ -136,7 +136,7 @@ struct api_call {
   bool streams;        /* the response may be sent in parts, before it is complete */
   bool has_no_effect;  /* the write has stored nothing so far, so it may still be rejected with 503 */
   bool is_watching;    /* the request waits for changes, and may never end by itself */
-  bool blocks_others;  /* other requests wait for this job, so the caller must not hold it back */
+  int blocks_others;   /* counts what the job holds and others wait for; the caller must not hold it back */
   size_t units;        /* the caller charges this work, done outside api_step_job(), to the turn */
   size_t body_bytes_max; /* the caller fills `body` up to this size; 0 means the rest is not needed */
 

@@ -25,7 +25,7 @@ bool claim_permit_acquire(struct claim_permit *permit, struct exchange *x, struc
   if (permit->queue == NULL) {
     *permit = (struct claim_permit){.queue = queue_of(x->api, collection), .api = x->api, .call = x->call};
     /* The sleeping claims may hold all the memory, and free it only after the others have run. */
-    x->call->blocks_others = true;
+    x->call->blocks_others++;
     if (permit->queue->granted_n < CLAIM_PERMITS_MAX)
       permit->queue->granted_n++;
     else
@@ -45,7 +45,7 @@ void claim_permit_release(struct claim_permit *permit) {
   } else {
     permit->queue->granted_n--;
   }
-  permit->call->blocks_others = false;
+  permit->call->blocks_others--;
   permit->queue = NULL;
 }
 

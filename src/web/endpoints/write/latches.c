@@ -51,12 +51,12 @@ void latches_request(struct latches *owner, struct exchange *x, struct slice col
   struct latch_waiter *waiter = memory_alloc(sizeof *waiter);
   *waiter = (struct latch_waiter){
       .latch = latch, .owner = owner, .next = owner->waiters, .collection = collection, .id = id};
+  if (!latches_are_requested(owner)) x->call->blocks_others++;
   owner->api = x->api;
   owner->call = x->call;
   owner->waiters = waiter;
   owner->behind_n += !list_is_empty(&latch->waiters);
   list_append(&latch->waiters, &waiter->in_queue);
-  x->call->blocks_others = true;
 }
 
 void latches_release(struct latches *owner) {
@@ -75,5 +75,5 @@ void latches_release(struct latches *owner) {
     }
   }
   owner->behind_n = 0;
-  owner->call->blocks_others = false;
+  owner->call->blocks_others--;
 }

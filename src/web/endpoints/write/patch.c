@@ -98,8 +98,9 @@ bool patcher_is_open(const struct patcher *p) {
 }
 
 /* Returns false if the node is already applying as many patches as it may. */
-static bool patcher_open(struct patcher *p, struct api *api, const struct patch_input *input,
+static bool patcher_open(struct patcher *p, const struct exchange *x, const struct patch_input *input,
                          size_t *budget) {
+  struct api *api = x->api;
   struct running_patches *load = api_endpoint_state(api, &patch_load_type);
   const size_t text_bytes = input->document.n + input->patch.n;
   const bool is_large = text_bytes > PATCH_SMALL_BYTES;
@@ -111,6 +112,8 @@ static bool patcher_open(struct patcher *p, struct api *api, const struct patch_
   if (is_large) load->has_large = true;
   p->text_bytes = text_bytes;
   p->api = api;
+  p->call = x->call;
+  p->call->blocks_others++;
   p->patch = json_patch_new(input->kind, input->document, input->patch, api->document_bytes_max, api->secret);
   if (input->is_plain) json_patch_reject_mistakes(p->patch);
   return true;
@@ -120,6 +123,7 @@ void patcher_close(struct patcher *p) {
   if (!patcher_is_open(p)) return;
   struct running_patches *load = api_endpoint_state(p->api, &patch_load_type);
   load->open_n--;
+  p->call->blocks_others--;
   if (p->text_bytes > PATCH_SMALL_BYTES) load->has_large = false;
   json_patch_free(p->patch);
   *p = (struct patcher){0};
@@ -185,7 +189,7 @@ enum json_patch_progress patcher_step(struct patcher *p, const struct exchange *
               "There is not enough memory for so large a patch now; try again, or PUT the document.");
     return JSON_PATCH_FAILED;
   }
-  if (!patcher_is_open(p) && !patcher_open(p, x->api, input, budget)) return JSON_PATCH_MORE;
+  if (!patcher_is_open(p) && !patcher_open(p, x, input, budget)) return JSON_PATCH_MORE;
   enum json_patch_progress progress = json_patch_step(p->patch, budget);
   if (progress == JSON_PATCH_MORE) return progress;
   if (progress == JSON_PATCH_FAILED)

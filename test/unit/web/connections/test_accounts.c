@@ -194,6 +194,22 @@ TEST(patches_of_any_order_continue_when_memory_is_free) {
   node_free(node);
 }
 
+/* A node applies one large patch at a time, so the claim that does so must not be held back. */
+TEST(large_claims_of_any_order_all_finish) {
+  enum { JOBS = 12 };
+  struct bytes requests = {0};
+  start_shared(CONNECTIONS_MAX);
+  for (int i = 0; i < JOBS; i++) {
+    assert_int_equal(
+        upload(HEAD("POST /v1/collections/blogs", JSON "Content-Length: 1000000\r\n" WITH(BLOG))), 201);
+    bytes_append_string(&requests, HEAD("PATCH /v1/collections/blogs?a:exists=false&limit=1",
+                                        JSON "Content-Length: 7\r\n" ANY_ORDER WITH(BLOG)) "{\"a\":1}");
+  }
+  expect_answers(ask_anew(bytes_text(&requests)), JOBS);
+  bytes_close(&requests);
+  node_free(node);
+}
+
 /* The token is revoked while the patch is at work. The PUT behind it has taken effect, or waits. */
 TEST(only_the_last_response_says_that_the_connection_closes) {
   static const char *const requests[] = {
