@@ -95,7 +95,7 @@ for (const transport of TRANSPORTS) {
     await Promise.all([items.get('a'), items.put('a', {})]);
     server.holds = ({ path }) => path.includes('held');
     const held = [
-      ...times(20, () => db.request('GET', '/v1/changes?held&wait_ms=5000')),
+      ...times(20, () => db.request('GET', '/v1/changes?collection=held')),
       db.request('GET', '/v1/collections/held'),
       db.request('PATCH', '/v1/collections/held?limit=all', { body: {} }),
       items.put('held', { text: 'x'.repeat(100000) }),

@@ -94,7 +94,11 @@ function objectLoss(value) {
   if (typeof value.then === 'function') return 'JSON has no promise. Use await.';
   const kind = Object.prototype.toString.call(value).slice('[object '.length, -1);
   if (['Array', 'String', 'Boolean'].includes(kind)) return undefined;
-  if (kind === 'Number') return Number.isFinite(Number(value)) ? undefined : `JSON has no ${value}.`;
+  if (kind === 'Number') {
+    if (!Number.isFinite(Number(value))) return `JSON has no ${value}.`;
+    const isRounded = Math.abs(value) > Number.MAX_SAFE_INTEGER || significantDigits(`${value}`).length >= 15;
+    return isRounded ? 'structuredClone() has rounded this ExactNumber. Copy with { ...document }.' : undefined;
+  }
   if (kind === 'Map') return 'JSON has no Map. Use Object.fromEntries().';
   if (kind === 'Set' || ArrayBuffer.isView(value)) return `JSON has no ${kind}. Use Array.from().`;
   if (kind === 'Error') return 'JSON has no Error. Use its message.';

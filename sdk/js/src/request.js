@@ -96,7 +96,7 @@ function checkedHeaders(given) {
 function suggestedLane({ method, path, headers, isWrite }) {
   if (DOCUMENT_PATH.test(path)) return isWrite ? 'write' : 'read';
   if (method === 'POST' && POST_PATH.test(path) && headers.get('Content-Type') === 'application/json') return 'write';
-  return /[?&]wait_ms=[1-9]/.test(path) ? 'poll' : 'slow';
+  return path.startsWith('/v1/changes') && !/[?&]wait_ms=0(?:&|$)/.test(path) ? 'poll' : 'slow';
 }
 
 /** @param {string} givenMethod @param {string} givenPath @param {Options} options @returns {Prepared} */
