@@ -83,7 +83,8 @@ test('bundles for browsers have no warning, and load without random numbers or t
   const { warnings, outputFiles } = buildSync(settings);
   const lib = { entry, name: 'sdk', formats: ['iife'] };
   const rollupOptions = { onwarn: (warning) => warnings.push(warning) };
-  const [{ output }] = await build({ configFile: false, logLevel: 'silent', build: { lib, rollupOptions, write: false } });
+  const quiet = { configFile: false, logLevel: 'silent' };
+  const [{ output }] = await build({ ...quiet, build: { lib, rollupOptions, write: false } });
   assert.deepEqual(warnings, []);
   for (const bundle of [outputFiles[0].text, output[0].code]) {
     // Cloudflare's workers allow neither while they load. The new context has no timers and no crypto.

@@ -50,10 +50,13 @@ test('values that JSON would lose are refused', () => {
     ...[NaN, Infinity, Object(NaN), new Date(NaN), () => 1, Symbol('a'), [undefined], new Array(1), circle],
     ...[new Set([1]), new Map(), new WeakMap(), Promise.resolve(), { then() {} }, /a/, new Error('a'), new Private()],
     ...[new Float32Array(1), new ArrayBuffer(1), new Blob(['a']), [1].values(), new URLSearchParams('a=1')],
+    structuredClone(new ExactNumber('12345678901234567890.5')),
     Object.defineProperty({}, 'toJSON', { value: () => NaN }),
   ];
   for (const [i, value] of values.entries()) {
-    for (const whole of [value, { a: value }, { a: [value], n: 1n }]) assert.throws(() => stringify(whole), TypeError, `${i}`);
+    for (const whole of [value, { a: value }, { a: [value], n: 1n }]) {
+      assert.throws(() => stringify(whole), TypeError, `value ${i}`);
+    }
   }
   assert.throws(() => stringify({ tags: new Set() }), { message: '"tags": JSON has no Set. Use Array.from().' });
 });

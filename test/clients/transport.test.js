@@ -144,7 +144,8 @@ test('aborted and late calls shift no response, and those that waited are never 
   await assert.rejects(late, /No response within 0.05 s/);
   controller.abort('aborted');
   server.answerAll();
-  assert.deepEqual(await Promise.all(calls), times(600, (i) => (i % 2 ? 'aborted' : { path: `/v1/collections/c/${i}` })));
+  const expected = times(600, (i) => (i % 2 ? 'aborted' : { path: `/v1/collections/c/${i}` }));
+  assert.deepEqual(await Promise.all(calls), expected);
   assert.ok(!server.requests.some(({ path }) => path.endsWith('/599')));
 });
 
@@ -159,7 +160,8 @@ test('a broken connection repeats each write with its own key', async (t) => {
   server.sockets[0].destroy();
   await Promise.all(calls);
   const keys = server.requests.slice(1).map(({ path, head }) => [path, /Idempotency-Key: (.+)/.exec(head)[1]]);
-  assert.deepEqual([keys.length, new Set(keys.map(String)).size, new Set(keys.map(([, key]) => key)).size], [100, 50, 50]);
+  const distinct = (part) => new Set(keys.map(part)).size;
+  assert.deepEqual([keys.length, distinct(String), distinct(([, key]) => key)], [100, 50, 50]);
 });
 
 test('responses are read alike wherever their bytes are cut', () => {
@@ -169,7 +171,8 @@ test('responses are read alike wherever their bytes are cut', () => {
     `HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\ncontent-LENGTH:${body.length}\r\n\r\n${body}`,
     'HTTP/1.1 204 No Content\r\n\r\n',
     'HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n',
-    `HTTP/1.1 201\r\nTransfer-Encoding: chunked\r\n\r\n7;x=y\r\n${body.slice(0, 7)}\r\n4\r\n${body.slice(7)}\r\n0\r\nA: b\r\n\r\n`,
+    'HTTP/1.1 201\r\nTransfer-Encoding: chunked\r\n\r\n',
+    `7;x=y\r\n${body.slice(0, 7)}\r\n4\r\n${body.slice(7)}\r\n0\r\nA: b\r\n\r\n`,
     `HTTP/1.0 502 Bad Gateway\r\n\r\n${body}`,
   ].join('');
   for (let size = 1; size <= bytes.length; size++) {

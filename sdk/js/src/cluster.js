@@ -93,7 +93,8 @@ export class Cluster {
     if (!['auto', 'sockets', 'fetch'].includes(this.#transportName)) {
       throw new TypeError('transport must be "auto", "sockets" or "fetch".');
     }
-    if (this.#transportName === 'sockets' && !environment.process?.versions?.node) {
+    const { node, bun } = environment.process?.versions ?? {};
+    if (this.#transportName === 'sockets' && (!node || bun)) {
       throw new TypeError('The transport "sockets" needs Node.js. Leave the option out.');
     }
     /** @type {api.ClientOptions['token']} */
