@@ -204,7 +204,7 @@ test('what cannot be sent throws at once, and quotes no secret', async (t) => {
   for (const options of [{ transport: 'udp' }, { retrySeconds: NaN }, { attemptSeconds: 'soon' }]) {
     assert.throws(() => new Coracle('db1', options), isRefusal);
   }
-  const headers = [{ A: 'sesame\r\nB: c' }, { 'A\r\nB': 'c' }, { A: '注文' }, { 'If-Match': undefined }, { Expect: 'x' }];
+  const headers = [{ A: 'sesame\r\nB: c' }, { 'A\r\nB': 'c' }, { A: '船' }, { 'If-Match': undefined }, { Expect: 1 }];
   const calls = [
     ['GET / HTTP/1.1\r\n', '/'],
     ['GET', '/a\r\nB: c'],
