@@ -8,7 +8,7 @@ NAME =
 # ROOM is the former name of MODULE.
 MODULE = $(ROOM)
 
-TORTURES = processes once sale unique locks desk holders undo moments power sim
+TORTURES = processes once sale unique locks desk holders calls undo moments power sim
 PYTHON_BENCHES = abuse backup change export groups history_cost lists restart rolling sdk streams tls undo unique
 BENCHES = $(sort busy compare distance page static turns $(PYTHON_BENCHES))
 
@@ -263,6 +263,11 @@ torture-holders: PART = shared_lock
 torture-desk torture-holders: KILLS = 50
 torture-desk torture-holders: everything $(NODE_MODULES)
 	CORACLE_TORTURE_ROUNDS=$(KILLS) $(CLUSTER_TEST) test/cluster/clients_under_faults.py -k $(PART)
+
+torture-calls: CALLS = 100000
+torture-calls: KILLS = 10
+torture-calls: everything $(NODE_MODULES)
+	CORACLE_CALLS_AT_ONCE='$(CALLS) $(KILLS)' $(CLUSTER_TEST) -s test/clients/calls_at_once.py
 
 torture-undo: DOCUMENTS = 1000000
 torture-undo: everything

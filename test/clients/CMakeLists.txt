@@ -50,7 +50,8 @@ endforeach()
 
 # ---- Today's nodes ----
 
-foreach(file sdk behind_nginx.py metrics.py ../cluster/in_a_browser.py ../cluster/clients_under_faults.py)
+foreach(file sdk behind_nginx.py calls_at_once.py metrics.py ../cluster/in_a_browser.py
+    ../cluster/clients_under_faults.py)
   cmake_path(GET file STEM name)
   coracle_suite(py_${name} COMMAND ${pytest} ${file})
 endforeach()
