@@ -1,2 +1,4 @@
 coracle_module(filter)
-target_link_libraries(coracle_filter PUBLIC Coracle::base Coracle::json PRIVATE PkgConfig::libutf8proc)
+target_link_libraries(coracle_filter
+  PUBLIC Coracle::base Coracle::json
+  PRIVATE PkgConfig::libsodium PkgConfig::libutf8proc)

@@ -5,7 +5,7 @@
 #include "filter/query.h"
 #include "json/scan.h"
 
-/* ---- Building the tree, and sets of operands: tree.c ---- */
+/* ---- Building the tree: tree.c ---- */
 
 /* Returns the query's filter, and creates it on first use. */
 struct filter *query_filter(struct query *);
@@ -20,8 +20,16 @@ void condition_set_field(struct condition *, const struct json_paths *paths, str
 void choice_simplify(struct condition *choice);
 void filter_free(struct filter *); /* with its later alternatives; accepts NULL */
 
-/* Compares two struct slice that hold JSON numbers, for qsort() and bsearch(). */
-int number_slices_compare(const void *a, const void *b);
+/* ---- Sets of operands: operand_set.c ---- */
+
+enum { OPERAND_SET_BYTES = 32 }; /* a set takes at most this for each operand */
+
+/* The operands must stay in place. `seed` is secret, so that no client can choose values that collide. The
+ * caller frees the set with free(). */
+struct operand_set *operand_set_new(const struct operand *, size_t n, const uint8_t seed[JSON_SEED_BYTES]);
+bool operand_set_has_text(const struct operand_set *, struct slice text);
+/* `value` is JSON, and no string. */
+bool operand_set_has_scalar(const struct operand_set *, struct slice value);
 
 /* ---- The names of operators and fields: query.c ---- */
 

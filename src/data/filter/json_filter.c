@@ -1,7 +1,11 @@
 /* Reads a filter in JSON into a query's tree. docs/lists.md has the form.
  *
  * Each function adds one part of the filter, or with `is_negated` its opposite. */
+#include <stdlib.h>
+
 #include "filter/internal.h"
+
+static const int64_t EXPONENT_MAX = 1000000000000000;
 
 /* The fields of a document, or those of the elements that an `any` looks at. */
 struct scope {
@@ -168,6 +172,11 @@ static bool add_operand(struct filter_reader *r, struct condition *c, struct sli
     return false;
   }
   if (!read_text(r, value, &text)) return false;
+  /* Numbers that differ only in such an exponent would all collide in the set. */
+  if (json_type(value) == JSON_NUMBER && llabs(json_number_parts(value).integers) > EXPONENT_MAX) {
+    bytes_append_string(r->fault, "The filter has a number whose exponent has more than 15 digits.");
+    return false;
+  }
   struct operand *o = condition_add_operand(r->query, c, text);
   o->type = json_type(value);
   o->is_text = o->is_quoted = o->type == JSON_STRING;

@@ -266,33 +266,25 @@ static bool compare(const struct operand *o, struct slice value, int *difference
   return true;
 }
 
-static int compare_text_with_operand(const void *text, const void *operand) {
-  return slice_compare(*(const struct slice *)text, slice_of_bytes(&((const struct operand *)operand)->text));
-}
-
 static bool set_has(const struct condition *c, struct slice value, enum json_type type) {
-  const struct operand_set *set = c->set;
-  if (type == JSON_NUMBER)
-    return bsearch(&value, set->numbers, set->numbers_n, sizeof *set->numbers, number_slices_compare) != NULL;
-  if (type != JSON_STRING) return (set->types >> type & 1) != 0;
+  if (type != JSON_STRING) return operand_set_has_scalar(c->set, value);
   /* One byte more than the longest operand has is enough to tell a longer string from all of them. */
   struct bytes decoded = {0};
   struct slice inner = {value.at + 1, value.n - 2};
-  struct slice text = {inner.at, (size_t)smaller_of(inner.n, set->text_bytes_max + 1)};
+  struct slice text = {inner.at, (size_t)smaller_of(inner.n, c->text_bytes_max + 1)};
   if (memchr(text.at, '\\', text.n) != NULL) {
-    json_decode_step(&inner, set->text_bytes_max + 1, &decoded);
+    json_decode_step(&inner, c->text_bytes_max + 1, &decoded);
     text = slice_of_bytes(&decoded);
   }
-  const bool has =
-      bsearch(&text, c->operands, set->texts_n, sizeof *c->operands, compare_text_with_operand) != NULL;
+  const bool has = text.n <= c->text_bytes_max && operand_set_has_text(c->set, text);
   bytes_close(&decoded);
   return has;
 }
 
-/* Returns how many operands condition_has_operand() compares a value with. */
+/* Returns the work of condition_has_operand(), as a number of comparisons with one operand. */
 static size_t comparisons_of(const struct condition *c) {
-  if (c->operands_n == 0) return 1; /* no test is free */
-  return c->set != NULL ? (size_t)(64 - __builtin_clzll(c->operands_n)) : c->operands_n;
+  enum { SET_COMPARISONS = 3 };
+  return c->set != NULL ? SET_COMPARISONS : c->operands_n > 0 ? c->operands_n : 1;
 }
 
 bool condition_has_operand(const struct condition *c, struct slice value) {
@@ -312,17 +304,13 @@ bool condition_has_operand(const struct condition *c, struct slice value) {
 static bool has_caseless_operand(const struct condition *c, struct slice value, size_t *budget) {
   enum { FOLDED_PER_UNIT = 8 };
   if (json_type(value) != JSON_STRING) return false;
-  size_t bytes_max = c->set != NULL ? c->set->text_bytes_max : 0;
-  for (size_t i = 0; c->set == NULL && i < c->operands_n; i++)
-    if (c->operands[i].text.n > bytes_max) bytes_max = c->operands[i].text.n;
   struct bytes lower = {0};
   struct slice inner = {value.at + 1, value.n - 2};
-  json_decode_step(&inner, bytes_max + 1, &lower);
+  json_decode_step(&inner, c->text_bytes_max + 1, &lower);
   search_lower(lower.data, lower.n);
   budget_spend(budget, lower.n / FOLDED_PER_UNIT);
   const struct slice text = slice_of_bytes(&lower);
-  bool has = c->set != NULL && bsearch(&text, c->operands, c->operands_n, sizeof *c->operands,
-                                       compare_text_with_operand) != NULL;
+  bool has = c->set != NULL && operand_set_has_text(c->set, text);
   for (size_t i = 0; c->set == NULL && i < c->operands_n; i++)
     has = has || slice_equal(text, slice_of_bytes(&c->operands[i].text));
   bytes_close(&lower);
@@ -484,8 +472,11 @@ static enum judgement judge_string(struct judge *j, const struct condition *c, s
                                   : c->op == OPERATOR_ENDS_WITH ? SEARCH_END
                                                                 : SEARCH_ANYWHERE;
   if (!j->is_within) j->operand = 0;
-  for (const size_t n = c->set != NULL ? c->set->texts_n : c->operands_n; j->operand < n; j->operand++) {
-    if (!c->operands[j->operand].is_text) continue;
+  for (; j->operand < c->operands_n; j->operand++) {
+    if (!c->operands[j->operand].is_text) {
+      budget_spend(budget, 1);
+      continue;
+    }
     if (!j->is_within)
       search_begin(&j->search, place, slice_of_bytes(&c->operands[j->operand].folded), value);
     const enum searched searched = search_step(&j->search, budget);

@@ -56,15 +56,6 @@ enum query_operator {
   OPERATOR_OR,           /* one of condition->filters holds; it has no field, and is never negated */
 };
 
-/* Lets a binary search find a value among many operands. */
-struct operand_set {
-  size_t texts_n;        /* number of operands with `is_text` */
-  size_t text_bytes_max; /* length of the longest operand */
-  unsigned types;        /* a bit for each enum json_type that an operand has */
-  size_t numbers_n;
-  struct slice numbers[]; /* the operands that are numbers, in ascending order */
-};
-
 /* FIELD:OPERATOR=VALUE, or a choice. docs/lists.md says what each operator means for each type. */
 struct condition {
   enum query_operator op;
@@ -73,10 +64,9 @@ struct condition {
   struct json_path field; /* all steps; not owned. It has none for a choice, or for an element itself */
   size_t path;            /* number of the field's path in query->paths, or in the paths of its `any` */
   struct json_path rest;  /* the steps of the field from its first * on; `path` ends before them */
-  /* Owned. EQ, EQ_CASELESS and CONTAINS may have any number. query_finish() sorts them by their text, those
-   * with `is_text` first. */
-  struct operand *operands;
+  struct operand *operands; /* owned; EQ, EQ_CASELESS and CONTAINS may have any number */
   size_t operands_n;
+  size_t text_bytes_max;    /* length of the longest operand */
   struct operand_set *set;  /* owned; NULL if the operands are few, and before query_finish() */
   struct filter *filters;   /* the first alternative of OR, if any, or the filter of ANY; owned */
   struct json_paths *paths; /* the fields that ANY looks for in each element; owned */
@@ -163,7 +153,7 @@ struct query {
   struct condition *url_choice; /* the OR of the conditions that end in :or, or NULL */
   size_t alternatives_n;        /* the highest number of a filter */
   size_t filter_bytes;          /* an upper bound on the memory of the filter, and of a judge for it */
-  size_t filter_units;          /* the work of reading the filter and of query_finish() */
+  size_t filter_units;          /* the work of reading the filter, with that of query_finish() */
   bool has_empty_not;           /* the filter has "$not":{} */
   bool is_new_syntax;           /* the filter or the order has something that version 0.2.0 lacks */
   bool is_caseless;             /* the keys order strings as search_fold() leaves them */
@@ -196,8 +186,9 @@ bool query_add_condition(struct query *, struct slice name, struct slice value, 
 /* Adds MEMBER=VALUE: the member equals one of the values that are given for it. MEMBER may end with _gte,
  * _lte, _ne or _like. */
 bool query_add_plain(struct query *, struct slice name, struct slice value, struct bytes *fault);
-/* Prepares the filter for the planner and for quick evaluation. Call it after the last condition is added. */
-void query_finish(struct query *);
+/* Prepares the filter for the planner and for quick evaluation. Call it after the last condition is added.
+ * `seed` is secret and random. */
+void query_finish(struct query *, const uint8_t seed[JSON_SEED_BYTES]);
 /* `members` is a list such as -MEMBER,MEMBER. */
 bool query_set_order(struct query *, struct slice members, struct bytes *fault);
 /* `members` is a list, `directions` has "asc" or "desc" for each of them. The last directions may be missing.

@@ -55,12 +55,13 @@ static struct bytes copy_text(struct query *q, struct slice text) {
 }
 
 struct operand *condition_add_operand(struct query *q, struct condition *c, struct slice text) {
-  enum { OPERAND_UNITS = 32, BYTES_PER_UNIT = 8, FOLDED_UNITS = 6 /* for a character that is not ASCII */ };
+  enum { OPERAND_UNITS = 36, BYTES_PER_UNIT = 16, FOLDED_UNITS = 6 /* for a character that is not ASCII */ };
   if ((c->operands_n & (c->operands_n - 1)) == 0) /* grow the array at each power of two */
     c->operands = memory_realloc(c->operands, (2 * c->operands_n + 1) * sizeof *c->operands);
   struct operand *o = &c->operands[c->operands_n++];
   *o = (struct operand){.text = copy_text(q, text), .type = JSON_STRING, .is_text = true};
-  q->filter_bytes += 2 * sizeof *o + sizeof(struct slice);
+  q->filter_bytes += 2 * sizeof *o + OPERAND_SET_BYTES;
+  if (text.n > c->text_bytes_max) c->text_bytes_max = text.n;
   q->filter_units += OPERAND_UNITS + text.n / BYTES_PER_UNIT;
   if (c->op == OPERATOR_EQ_CASELESS) search_lower(o->text.data, o->text.n);
   if (c->op != OPERATOR_CONTAINS && c->operands_n > 1) return o;
@@ -109,43 +110,21 @@ void filter_free(struct filter *filter) {
 
 /* ---- Finishing ---- */
 
-static int compare_operands(const void *a, const void *b) {
-  const struct operand *x = a, *y = b;
-  if (x->is_text != y->is_text) return x->is_text ? -1 : 1;
-  return slice_compare(slice_of_bytes(&x->text), slice_of_bytes(&y->text));
-}
-
-int number_slices_compare(const void *a, const void *b) {
-  return json_numbers_compare(*(const struct slice *)a, *(const struct slice *)b);
-}
-
-static void make_set(struct query *q, struct condition *c) {
-  enum { SORT_UNITS = 32 }; /* for each value */
-  struct operand_set *set = c->set = memory_zalloc(sizeof *set + c->operands_n * sizeof *set->numbers);
-  for (const struct operand *o = c->operands; o < c->operands + c->operands_n; o++) {
-    if (o->text.n > set->text_bytes_max) set->text_bytes_max = o->text.n;
-    if (o->type == JSON_NUMBER) set->numbers[set->numbers_n++] = o->scalar;
-    set->texts_n += o->is_text;
-    set->types |= 1U << o->type;
-  }
-  qsort(set->numbers, set->numbers_n, sizeof *set->numbers, number_slices_compare);
-  q->filter_units += SORT_UNITS * (c->operands_n + set->numbers_n);
-}
-
-static void finish_filter(struct query *q, struct filter *filter, bool is_in_any) {
+static void finish_filter(struct query *q, struct filter *filter, bool is_in_any,
+                          const uint8_t seed[JSON_SEED_BYTES]) {
   enum { LINEAR_MAX = 4 }; /* so few operands are compared faster one by one */
   if (filter->choice != NULL && !is_in_any) filter->number = ++q->alternatives_n;
   for (struct condition *c = filter->conditions; c != NULL; c = c->next) {
-    if (c->operands_n > 1) qsort(c->operands, c->operands_n, sizeof *c->operands, compare_operands);
-    if (c->operands_n > LINEAR_MAX && c->set == NULL) make_set(q, c);
+    if (c->operands_n > LINEAR_MAX && c->set == NULL)
+      c->set = operand_set_new(c->operands, c->operands_n, seed);
     for (struct filter *inner = c->filters; inner != NULL; inner = inner->next)
-      finish_filter(q, inner, is_in_any || c->op == OPERATOR_ANY);
+      finish_filter(q, inner, is_in_any || c->op == OPERATOR_ANY, seed);
   }
 }
 
-void query_finish(struct query *q) {
+void query_finish(struct query *q, const uint8_t seed[JSON_SEED_BYTES]) {
   q->alternatives_n = 0;
-  if (q->filter != NULL) finish_filter(q, q->filter, false);
+  if (q->filter != NULL) finish_filter(q, q->filter, false, seed);
 }
 
 /* ---- What the planner asks ---- */

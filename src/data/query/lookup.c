@@ -8,16 +8,32 @@
 
 enum {
   TABLE_SEARCH_UNITS = 48, /* work for each search in a hash table */
-  IDS_AT_ONCE_MAX = 2048,
+  SORTED_MAX = 512,        /* sorting cannot pause, so the scan orders more documents itself */
 };
 
 static void reserve_documents(struct lookup *l, size_t n) {
   l->documents = memory_alloc((n + 1) * sizeof(struct store_record *));
 }
 
-/* Equal operands follow each other, and so do their documents. */
 static void add_document(struct lookup *l, const struct store_record *document) {
-  if (document != NULL && (l->n == 0 || l->documents[l->n - 1] != document)) l->documents[l->n++] = document;
+  if (document != NULL) l->documents[l->n++] = document;
+}
+
+/* A list may repeat a value, and an array may have several values of the list. */
+static void remove_repeated_documents(struct lookup *l) {
+  const size_t n = l->n, slots = 2 * n + 1;
+  if (n < 2) return;
+  uint32_t *seen = memory_zalloc(slots * sizeof *seen); /* a hash table of positions + 1 */
+  l->n = 0;
+  for (size_t i = 0; i < n; i++) {
+    const struct store_record *document = l->documents[i];
+    size_t at = (size_t)(((uintptr_t)document * UINT64_C(0x9e3779b97f4a7c15) >> 32) % slots);
+    while (seen[at] != 0 && l->documents[seen[at] - 1] != document) at = (at + 1) % slots;
+    if (seen[at] != 0) continue;
+    add_document(l, document);
+    seen[at] = (uint32_t)l->n;
+  }
+  free(seen);
 }
 
 void lookup_close(struct lookup *l) {
@@ -27,38 +43,45 @@ void lookup_close(struct lookup *l) {
 
 /* ---- Ids ---- */
 
-/* Takes the least id that is left in either run. Returns false at the end, and completes the lookup. */
-static bool take_id(struct lookup *l, struct slice *id) {
-  const struct operand *operands = l->ids->operands;
-  const bool has_text = l->next[0] < l->texts_n, has_other = l->next[1] < l->ids->operands_n;
-  if (!has_text && !has_other) {
-    l->ids = NULL;
-    return false;
-  }
-  const bool takes_other =
-      has_other && (!has_text || slice_compare(slice_of_bytes(&operands[l->next[1]].text),
-                                               slice_of_bytes(&operands[l->next[0]].text)) < 0);
-  *id = slice_of_bytes(&operands[l->next[takes_other]++].text);
-  return true;
+static int compare_ids(const void *a, const void *b) {
+  const struct store_record *const *x = a, *const *y = b;
+  return slice_compare(store_record_id(*x), store_record_id(*y));
+}
+
+static struct slice take_id(struct lookup *l) {
+  return slice_of_bytes(&l->ids->operands[l->next++].text);
 }
 
 void lookup_open_ids(struct lookup *l, const struct condition *ids, const struct store_view *view,
                      const struct store *store, struct slice collection, size_t *budget) {
   *l = (struct lookup){.ids = ids};
   reserve_documents(l, ids->operands_n);
-  while (l->texts_n < ids->operands_n && ids->operands[l->texts_n].is_text) l->texts_n++;
-  l->next[1] = l->texts_n;
-  if (ids->operands_n > IDS_AT_ONCE_MAX || ids->within->choice != NULL) return;
-  for (struct slice id; take_id(l, &id);) add_document(l, store_view_get(view, store, collection, id));
+  if (!store_view_is_current(view, store)) return;
+  while (l->next < ids->operands_n) {
+    struct slice batch[STORE_LOOKUPS_MAX];
+    const struct store_record *found[STORE_LOOKUPS_MAX];
+    size_t n = 0;
+    while (n < STORE_LOOKUPS_MAX && l->next < ids->operands_n) batch[n++] = take_id(l);
+    store_get_several(store, collection, batch, n, found);
+    for (size_t i = 0; i < n; i++) add_document(l, found[i]);
+  }
   budget_spend(budget, ids->operands_n * TABLE_SEARCH_UNITS);
 }
 
 bool lookup_step(struct lookup *l, const struct store_view *view, struct slice collection, size_t *budget) {
-  for (struct slice id; l->ids != NULL && *budget > 0 && take_id(l, &id);) {
-    add_document(l, record_tree_find(store_view_documents(view), collection, id));
-    budget_spend(budget, TREE_SEARCH_UNITS);
+  enum { FIND_UNITS = 4 * TREE_SEARCH_UNITS, SORT_UNITS = 64 }; /* random ids miss the processor's caches */
+  if (l->ids == NULL) return true;
+  while (l->next < l->ids->operands_n) {
+    if (*budget == 0) return false;
+    add_document(l, record_tree_find(store_view_documents(view), collection, take_id(l)));
+    budget_spend(budget, FIND_UNITS);
   }
-  return l->ids == NULL;
+  l->ids = NULL;
+  remove_repeated_documents(l);
+  l->is_in_order = l->n <= SORTED_MAX;
+  if (l->is_in_order) qsort(l->documents, l->n, sizeof(struct store_record *), compare_ids);
+  budget_spend(budget, l->n * (l->is_in_order ? SORT_UNITS : 4));
+  return true;
 }
 
 /* ---- Values of a caseless unique index ---- */
@@ -95,39 +118,31 @@ static bool cover_fields(const struct caseless_index *index, const struct condit
   return has_caseless;
 }
 
-static int compare_addresses(const void *a, const void *b) {
-  const struct store_record *const *x = a, *const *y = b;
-  return (uintptr_t)*x < (uintptr_t)*y ? -1 : *x != *y;
-}
-
-static void remove_repeated_documents(struct lookup *l) {
-  const size_t n = l->n;
-  qsort(l->documents, n, sizeof(struct store_record *), compare_addresses);
-  l->n = 0;
-  for (size_t i = 0; i < n; i++) add_document(l, l->documents[i]);
-}
-
 static void look_up_values(struct lookup *l, const struct store *store, const struct caseless_index *index,
                            const struct condition *caseless,
                            const struct condition *const conditions[INDEX_FIELDS_MAX], size_t *budget) {
-  enum { HASHED_PER_UNIT = 8 };
-  struct bytes quoted[INDEX_FIELDS_MAX] = {{0}};
-  struct slice values[INDEX_FIELDS_MAX];
+  enum { HASHED_PER_UNIT = 16, VALUES_MAX = STORE_LOOKUPS_MAX * INDEX_FIELDS_MAX };
+  struct bytes quoted[VALUES_MAX] = {{0}};
+  struct slice values[VALUES_MAX];
+  const struct store_record *found[STORE_LOOKUPS_MAX];
   *l = (struct lookup){.index = index->name};
   reserve_documents(l, caseless->operands_n);
-  for (size_t i = 0; i < caseless->operands_n; i++) {
-    for (size_t field = 0; field < index->fields_n; field++) {
-      const struct operand *o = &conditions[field]->operands[conditions[field] == caseless ? i : 0];
-      quoted[field].n = 0;
-      if (o->is_text) name_quote(slice_of_bytes(&o->text), &quoted[field]);
-      values[field] = o->is_text ? slice_of_bytes(&quoted[field]) : o->scalar;
+  for (size_t first = 0; first < caseless->operands_n; first += STORE_LOOKUPS_MAX) {
+    const size_t n = (size_t)smaller_of(caseless->operands_n - first, STORE_LOOKUPS_MAX);
+    for (size_t i = 0; i < n * index->fields_n; i++) {
+      const struct condition *c = conditions[i % index->fields_n];
+      const struct operand *o = &c->operands[c == caseless ? first + i / index->fields_n : 0];
+      quoted[i].n = 0;
+      if (o->is_text) name_quote(slice_of_bytes(&o->text), &quoted[i]);
+      values[i] = o->is_text ? slice_of_bytes(&quoted[i]) : o->scalar;
       budget_spend(budget, o->text.n / HASHED_PER_UNIT);
     }
-    add_document(l, store_find_by_unique_values(store, index, values));
-    budget_spend(budget, TABLE_SEARCH_UNITS);
+    store_find_by_unique_values(store, index, values, n, found);
+    for (size_t i = 0; i < n; i++) add_document(l, found[i]);
+    budget_spend(budget, n * TABLE_SEARCH_UNITS);
   }
-  for (size_t field = 0; field < index->fields_n; field++) bytes_close(&quoted[field]);
-  if (caseless->rest.n > 0) remove_repeated_documents(l); /* an array may have several of the values */
+  for (size_t i = 0; i < VALUES_MAX; i++) bytes_close(&quoted[i]);
+  remove_repeated_documents(l);
 }
 
 /* The other values are hashed again for each value of the list, and the lookup must stay short. */

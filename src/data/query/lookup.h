@@ -9,17 +9,17 @@
 
 /* All zero: no documents. */
 struct lookup {
-  const struct store_record **documents; /* owned; none appears twice, and those of ids are in id order */
+  const struct store_record **documents; /* owned; none appears twice */
   size_t n;
+  bool is_in_order;   /* the documents are in id order; that is only done for short lists of ids */
   struct slice index; /* the name of the unique index, or empty; owned by the view */
 
   const struct condition *ids; /* NULL once the lookup is complete */
-  size_t texts_n;              /* the operands of `ids` are two sorted runs, and the second begins here */
-  size_t next[2];              /* the next operand of each run */
+  size_t next;                 /* the next operand of `ids` */
 };
 
-/* Begins to look up a condition from filter_ids(). A short list is looked up at once, in the store's table.
- */
+/* Begins to look up a condition from filter_ids(). If the store still has the view's documents, that is done
+ * at once in its table, which is several times as fast as the view's tree. */
 void lookup_open_ids(struct lookup *, const struct condition *, const struct store_view *,
                      const struct store *, struct slice collection, size_t *budget);
 /* Returns true when the lookup is complete. Any budget but 0 makes progress. */

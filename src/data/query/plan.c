@@ -12,8 +12,9 @@ enum {
 };
 
 bool source_needs_no_sorting(const struct source *source, const struct query *query) {
+  const bool is_of_collection = source->type == SOURCE_COLLECTION || source->type == SOURCE_ID_RANGES;
   return query->keys_n == 0 && source->type != SOURCE_WORDS &&
-         (source->type != SOURCE_INDEX || (source->ranges_n <= 1 && source->ordered == source->candidates));
+         (is_of_collection || (source->ranges_n <= 1 && source->ordered == source->candidates));
 }
 
 static double cost_per_candidate(const struct source *source) {

@@ -140,7 +140,7 @@ void source_open_lookup(struct source *source, const struct lookup *lookup, cons
   add_range(source, (struct range){.listed = lookup->documents,
                                    .end = lookup->n,
                                    .alternative = alternative_of(filter),
-                                   .decides_order = has_ids && query->keys_n == 0});
+                                   .decides_order = lookup->is_in_order && query->keys_n == 0});
 }
 
 static bool is_comparison(const struct condition *c) {

@@ -94,6 +94,8 @@ struct store_record *table_find(const struct table *, uint64_t hash, struct slic
                                 struct slice id);
 /* Begins to load the memory that a search for this hash reads first. */
 void table_prefetch(const struct table *, uint64_t hash);
+/* Speeds up the searches for these hashes, by letting their cache misses overlap. */
+void table_prefetch_items(const struct table *, const uint64_t hashes[], size_t n);
 /* Returns an item with this hash for which matches() is true, or NULL. */
 void *table_search(const struct table *, uint64_t hash, bool (*matches)(const void *item, const void *wanted),
                    const void *wanted);

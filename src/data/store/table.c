@@ -97,6 +97,18 @@ void table_prefetch(const struct table *t, uint64_t hash) {
   if (part->records > 0) __builtin_prefetch(&part->entries[home_of(part, (uint16_t)hash)]);
 }
 
+void table_prefetch_items(const struct table *t, const uint64_t hashes[], size_t n) {
+  for (size_t i = 0; i < n; i++) table_prefetch(t, hashes[i]);
+  for (size_t i = 0; i < n; i++) {
+    const struct table_part *part = &t->parts[part_of(hashes[i])];
+    if (part->records == 0) continue;
+    uint32_t at = home_of(part, (uint16_t)hashes[i]);
+    while (part->entries[at].item != NULL && part->entries[at].hash != (uint16_t)hashes[i])
+      at = next_place(part, at);
+    __builtin_prefetch(part->entries[at].item);
+  }
+}
+
 static inline void *search(const struct table *t, uint64_t hash, bool (*matches)(const void *, const void *),
                            const void *wanted) {
   const struct table_part *part = &t->parts[part_of(hash)];

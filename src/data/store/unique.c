@@ -442,7 +442,7 @@ static bool view_has_declaration(const struct store_view *view, const struct dec
 
 bool store_next_caseless_index(const struct store *store, const struct store_view *view,
                                struct slice collection, size_t *position, struct caseless_index *index) {
-  if (view->index.root != store->index.root) return false; /* any write copies a root that a view shares */
+  if (!store_view_is_current(view, store)) return false;
   while (*position < store->unique.n) {
     const struct unique_index *u = &store->unique.all[(*position)++];
     const struct declaration *d = u->declaration;
@@ -454,13 +454,22 @@ bool store_next_caseless_index(const struct store *store, const struct store_vie
   return false;
 }
 
-const struct store_record *store_find_by_unique_values(const struct store *store,
-                                                       const struct caseless_index *index,
-                                                       const struct slice values[]) {
-  const struct digest digest =
-      unique_values_digest(values, index->fields_n, UNIQUE_CASELESS, store->table.hash_key);
-  const struct claim *claim = table_search(index->table->table, digest.low, claim_has_value, &digest);
-  return claim != NULL ? claim->document : NULL;
+void store_find_by_unique_values(const struct store *store, const struct caseless_index *index,
+                                 const struct slice values[], size_t n, const struct store_record *found[]) {
+  const struct table *table = index->table->table;
+  struct digest digests[STORE_LOOKUPS_MAX];
+  uint64_t hashes[STORE_LOOKUPS_MAX] = {0};
+  assert(n <= STORE_LOOKUPS_MAX);
+  for (size_t i = 0; i < n; i++) {
+    digests[i] = unique_values_digest(values + i * index->fields_n, index->fields_n, UNIQUE_CASELESS,
+                                      store->table.hash_key);
+    hashes[i] = digests[i].low;
+  }
+  table_prefetch_items(table, hashes, n);
+  for (size_t i = 0; i < n; i++) {
+    const struct claim *claim = table_search(table, hashes[i], claim_has_value, &digests[i]);
+    found[i] = claim != NULL ? claim->document : NULL;
+  }
 }
 
 /* ---- Showing unique indexes, and their memory ---- */

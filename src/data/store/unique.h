@@ -16,7 +16,6 @@
 #define CORACLE_STORE_UNIQUE_H
 
 #include "store/view.h"
-#include "json/paths.h"
 
 /* The uniqueness of one index. All zero for an index without any. */
 struct store_unique {
@@ -43,9 +42,10 @@ struct caseless_index {
  * finds none once the store's documents differ from the view's. */
 bool store_next_caseless_index(const struct store *, const struct store_view *, struct slice collection,
                                size_t *position, struct caseless_index *);
-/* Returns the document that has these JSON values in the index's fields, or NULL. */
-const struct store_record *store_find_by_unique_values(const struct store *, const struct caseless_index *,
-                                                       const struct slice values[]);
+/* Makes up to STORE_LOOKUPS_MAX lookups. For each, `values` has the JSON values of the index's fields, and
+ * `found` gets the document that has them, or NULL. */
+void store_find_by_unique_values(const struct store *, const struct caseless_index *,
+                                 const struct slice values[], size_t n, const struct store_record *found[]);
 
 /* Fills in the command that continues the oldest check, except for its `work`. Returns false if no check is
  * running. The command's names are borrowed until the next store_apply(). */

@@ -431,7 +431,7 @@ static size_t list_parameters_memory_bytes(const struct list_parameters *listing
 }
 
 static void finish_query(struct exchange *x, struct query *query) {
-  query_finish(query);
+  query_finish(query, x->api->secret);
   x->call->units += query->filter_units;
   query->filter_units = 0;
 }

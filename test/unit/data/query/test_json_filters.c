@@ -55,6 +55,7 @@ TEST(values_have_types_and_released_names_stay_fields) {
   static const char *const rows[][2] = {{"{'v':5}", "a"},
                                         {"{'v':'5'}", "b"},
                                         {"{'v':null}", "c"},
+                                        {"{'v':{'in':[0,-5,50e-1,0.5,'nul',true]}}", "a"},
                                         {"{'v':{'isNull':true}}", "ce"},
                                         {"{'o':{'eq':{'y':{},'x':[1,'a']}}}", "e"},
                                         {"{'o':{'eq':{'x':[1,'a']}}}", ""},
@@ -93,6 +94,7 @@ TEST(mistakes_are_explained) {
                                         {"{'v':[1]}", "array without an operator"},
                                         {"{'v':{'lt':null}}", "a number or a string"},
                                         {"{'v':{'in':[[1]]}}", "each value of in"},
+                                        {"{'v':1e9999999999999999}", "exponent"},
                                         {"{'v':{'exists':1}}", "true or false"},
                                         {"{'v':{'inCaseless':[1]}}", "must be a string"},
                                         {"{'v':{'any':[]}}", "must be a filter"},
@@ -334,7 +336,8 @@ TEST(nested_filters_read_only_their_matches) {
   client_close(&c);
 }
 
-/* So many ids are looked up in slices. Numbers and strings are sorted apart, and some name one document. */
+/* So many documents are not sorted by the lookup. Some ids name the same one, and some have the wrong type.
+ */
 TEST(thousands_of_ids_are_looked_up) {
   struct client c;
   open_with_users(&c);

@@ -184,7 +184,7 @@ static json_t *random_operand(struct world *w, const char *field, const char *op
   if (is(op, "exists") || is(op, "isNull")) return json_boolean(one_in(w, 2));
   if (is(op, "in") || is(op, "notIn") || is(op, "containsAny") || is(op, "inCaseless")) {
     json_t *list = json_array();
-    for (size_t n = below(w, one_in(w, 3) ? 20 : 4); n > 0; n--)
+    for (size_t n = below(w, one_in(w, 3) ? 40 : 4); n > 0; n--)
       json_array_append_new(list, random_operand(w, field, is(op, "inCaseless") ? "eqCaseless" : "contains"));
     return list;
   }
