@@ -41,6 +41,7 @@ coracle_fuzz(NAME fuzz_json_check MODULES json base LIBRARIES coracle_json_judge
 coracle_fuzz(NAME fuzz_json_patch MODULES json base LIBRARIES coracle_json_judge)
 coracle_fuzz(NAME fuzz_backup MODULES endpoints LIBRARIES fake_replica INPUTS 10000)
 coracle_fuzz(NAME fuzz_query MODULES query json base)
+coracle_fuzz(NAME fuzz_filter MODULES query json base)
 coracle_fuzz(NAME fuzz_csv MODULES csv json base)
 coracle_fuzz(NAME fuzz_import MODULES endpoints LIBRARIES fake_replica INPUTS 10000)
 coracle_fuzz(NAME fuzz_import_table MODULES endpoints LIBRARIES fake_replica INPUTS 1000)
