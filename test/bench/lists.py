@@ -6,13 +6,16 @@
 Coracle is three nodes on this machine, MongoDB is one, and SQLite runs in this process. This program is the client of
 all three. A list asks for 20 documents. Coracle also counts all matches, and the others do not. Contestants take turns
 within a round, and a figure is the median of the rounds. A program that is given with --beside takes part without
-indexes. The exit status is 1 if an index changes an answer, or if two databases return different documents.
+indexes, and in the part `versions` also with them. The exit status is 1 if an index changes an answer, or if two databases
+return different documents.
 
 orders.py has the documents, the lists and the databases. This file has the parts of a run."""
 
 import argparse
+import json
 import math
 import os
+import random
 import statistics
 import sys
 import threading
@@ -37,6 +40,7 @@ SKEWED_FIELDS = ["stage", "created"]  # of the filter and of the order
 SKEWS = {"5% match, all old": "past", "0.1% match, all old": "held", "none match": "none", "95% match": "live"}
 NODES = 3
 SCANNERS = 4
+LIST_VALUES_MAX = 10_000
 CONNECTIONS = 64
 TURN_S = 0.03  # a contestant repeats a list for so long in each round
 SLOW_MS = 500  # a list that takes longer gets three rounds at most, and one in MongoDB or SQLite
@@ -116,9 +120,8 @@ class Run:
                 stack.callback(mongodb.end)
                 names = {name for part in options.only for name in PEER_INDEXES.get(part, [])}
                 loads.append(pool.submit(mongodb.load, self.lines, sorted(names)))
-            self.plain = self.start()  # has no index, except within skewed()
+            self.plain = self.start()  # a part that gives it an index removes it again
             self.unindexed = {"Coracle": self.plain} | {name: self.start(binary) for name, binary in options.beside}
-            self.indexed = self.start()
             if has_peers:
                 self.peers["SQLite"] = SQLite(self.lines)
             for load in loads:
@@ -130,6 +133,11 @@ class Run:
     def start(self, binary: str = "", lines: Path | None = None) -> Coracle:
         self.coracles.append(Coracle(self.maker, binary or self.options.binary, NODES, lines or self.lines))
         return self.coracles[-1]
+
+    @cached_property
+    def indexed(self) -> Coracle:
+        """The cluster that keeps the indexes of earlier parts."""
+        return self.start()
 
     @cached_property
     def small(self) -> Coracle:
@@ -296,6 +304,67 @@ class Run:
     def compound(self) -> None:
         self.compare_lists(COMPOUNDS, orders.compound_lists)
 
+    def processor_ms(self, calls: dict[str, tuple[Coracle, Callable[[], object]]]) -> dict[str, float]:
+        """Returns the leader's processor time for each call, which other work on the machine disturbs least."""
+        rounds: dict[str, list[float]] = {name: [] for name in calls}
+        self.settle()
+        for name in in_turns(list(calls), self.options.rounds):
+            coracle, call = calls[name]
+            before = coracle.leader.processor_s()
+            n = len(repeat_ms(call, self.options.seconds / 5))
+            rounds[name].append((coracle.leader.processor_s() - before) * 1000 / n)
+        return {name: statistics.median(times) for name, times in rounds.items()}
+
+    def lookups(self) -> None:
+        """Each request names other orders, so few are in the processor's caches. Only their ids are unique text."""
+        coracle, rng = self.plain, random.Random(1)
+        self.settle()
+        coracle.declare(["id?unique=caseless"])
+
+        def read(operator: str, n: int) -> None:
+            letter = "o" if operator == "in" else "O"
+            ids = [f"{letter}{number:07}" for number in rng.sample(range(self.documents), n)]
+            body = {"reads": [{"path": "orders", "filter": {"id": {operator: ids}}, "limit": orders.PAGE}]}
+            if coracle.request("POST", "/v1/reads", json.dumps(body)).json()["results"][0]["count"] != n:
+                raise Failure(f"{operator} does not find all of {n} orders")
+
+        def get(parameter: str, n: int) -> None:
+            target = f"{ORDERS}?limit={orders.PAGE}&{parameter}{rng.randrange(self.documents - orders.PAGE):07}"
+            if len(coracle.request("GET", target).json()) != n:
+                raise Failure(f"{target} does not return {n} orders")
+
+        many = min(LIST_VALUES_MAX, self.documents)
+        pairs = [
+            {f"{op}, {n:,} ids": partial(read, op, n) for n in (many, many // 10)} for op in ("in", "inCaseless")
+        ] + [{"eqCaseless": partial(get, "id:eqCaseless=O", 1), "a plain page": partial(get, "after=o", orders.PAGE)}]
+        rows: list[Row] = []
+        for pair in pairs:
+            (first, a), (second, b) = self.processor_ms({name: (coracle, call) for name, call in pair.items()}).items()
+            rows.append([first, a, second, b, a / b])
+        coracle.remove(["id"])
+        print_table("Lookups, in ms of the leader's processor:", ["list", "ms", "beside", "ms", "ratio"], rows)
+
+    def versions(self) -> None:
+        """Compares the lists with those of each program of --beside, first without and then with indexes."""
+        ids = Query("id:in=" + ",".join(f"o{n * 7919 % self.documents:07}" for n in range(200)), {}, "")
+        either = Query("user:eq:or=u77&tags:contains:or=t78", {}, "", "-created")
+        indexed = [FIRST_PAGE, ids, either, *orders.indexed_lists(self.documents)[:-1]]
+        others = [name for name, _ in self.options.beside]
+        rows: list[Row] = []
+        for names, queries in (([], [NO_MATCH, orders.OPEN, either]), (FIELDS[:4], indexed)) if others else ():
+            self.settle()
+            with ThreadPoolExecutor() as pool:
+                list(pool.map(partial(Coracle.declare, names=names), self.unindexed.values()))
+            for query in queries:
+                calls = self.checked(query, dict(self.unindexed))
+                ms = self.processor_ms({name: (self.unindexed[name], call) for name, call in calls.items()})
+                beside = [figure for name in others for figure in (ms[name], ms[name] / ms["Coracle"])]
+                rows.append([query.name[:50] or "no filter", "yes" if names else "no", ms["Coracle"], *beside])
+            for coracle in self.unindexed.values():
+                coracle.remove(names)
+        head = ["list", "indexes", "Coracle", *(text for name in others for text in (name, f"{name} / Coracle"))]
+        print_table("Beside other programs, in ms of the leader's processor:", head, rows)
+
     def memory(self) -> None:
         names = [*FIELDS, *COMPOUNDS, WORDS]
         self.declare(names, self.indexed)
@@ -329,7 +398,7 @@ class Run:
 
 
 # In this order, because the databases keep the indexes that a part has made.
-PARTS = ("scans", "neighbours", "indexes", "skewed", "compound", "memory", "writes")
+PARTS = ("scans", "neighbours", "indexes", "skewed", "compound", "lookups", "versions", "memory", "writes")
 # The parts in which the peers take part, and the indexes that they need there.
 PEER_INDEXES = {"scans": [], "indexes": [*FIELDS, WORDS], "skewed": SKEWED_FIELDS, "compound": COMPOUNDS}
 

@@ -493,6 +493,29 @@ static void read_many(struct bench *b) {
   bytes_close(&body);
 }
 
+/* Counts or deletes by a filter of 10,000 values, which are in no order. Each is a number between two texts.
+ */
+static void ask_with_long_list(struct bench *b, bool deletes, const char *filter, const char *before,
+                               const char *after) {
+  struct bytes body = {0};
+  bytes_printf(&body, "%s\"filter\":{%s:[", deletes ? "{" : "{\"reads\":[{\"path\":\"c\",\"limit\":0,",
+               filter);
+  for (size_t i = 0; i < 10000; i++)
+    bytes_printf(&body, "%s%s%07zu%s", i > 0 ? "," : "", before, i * 7919 % b->documents, after);
+  bytes_append_string(&body, deletes ? "]}}}" : "]}}}]}");
+  ask(b, deletes ? "DELETE /v1/collections/none?filter=body&limit=all" : "POST /v1/reads",
+      slice_of_bytes(&body), 200);
+  bytes_close(&body);
+}
+
+static void list_ids(struct bench *b) {
+  ask_with_long_list(b, false, "\"id\":{\"in\"", "\"d", "\"");
+}
+
+static void list_numbers(struct bench *b) {
+  ask_with_long_list(b, true, "\"n\":{\"in\"", "1", "");
+}
+
 static void many_pages(struct bench *b) {
   static const char request[] = "GET /v1/collections/many?limit=1000 HTTP/1.1\r\nHost: x\r\n\r\n";
   struct host_end *ends[MANY], *first = b->client;
@@ -730,6 +753,8 @@ static const struct kind kinds[] = {
     {"a sorted export as CSV", NULL, export_csv},
     {"a list with two conditions", NULL, select_some},
     {"a sorted list, at its document 50,000", NULL, sort_all},
+    {"a filter of 10,000 ids", NULL, list_ids},
+    {"a filter of 10,000 numbers, in a delete", NULL, list_numbers},
     {"a search of all strings", NULL, search_all},
     {"groups with totals", NULL, group_all},
     {"an import of up to 200,000 lines", empty_second, import_second},
