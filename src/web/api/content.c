@@ -35,19 +35,28 @@ bool header_has_item(struct slice list, struct slice name) {
   return false;
 }
 
-bool prefers_minimal(const struct http_request *request) {
+static bool prefers(const struct http_request *request, const char *name, const char *wanted) {
   struct slice list, preference;
   for (size_t i = 0; http_request_next_header(request, HTTP_PREFER, &i, &list);) {
     while (header_next_item(&list, &preference)) {
       struct slice value =
           header_split_off(&preference, ';'); /* drops parameters, as in `return=minimal; foo` */
-      if (!slice_is_caseless(header_split_off(&value, '='), "return")) continue;
+      if (!slice_is_caseless(header_split_off(&value, '='), name)) continue;
       value = http_trim(value);
-      /* Only the first "return" preference counts (RFC 7240, 2). */
-      return slice_is_caseless(value, "minimal") || slice_is_caseless(value, "\"minimal\"");
+      if (value.n >= 2 && value.at[0] == '"' && value.at[value.n - 1] == '"')
+        value = (struct slice){value.at + 1, value.n - 2};
+      return slice_is_caseless(value, wanted); /* only the first of a name counts (RFC 7240, 2) */
     }
   }
   return false;
+}
+
+bool prefers_minimal(const struct http_request *request) {
+  return prefers(request, "return", "minimal");
+}
+
+bool prefers_any_order(const struct http_request *request) {
+  return prefers(request, "order", "any");
 }
 
 /* ---- Accept: the media type of the response ----

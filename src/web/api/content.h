@@ -14,6 +14,7 @@ bool header_next_item(struct slice *list, struct slice *item);
 /* Returns true if a comma-separated list without quoted strings has the item, ignoring case. */
 bool header_has_item(struct slice list, struct slice item);
 bool prefers_minimal(const struct http_request *);
+bool prefers_any_order(const struct http_request *);
 
 /* ---- Media types: content.c ---- */
 

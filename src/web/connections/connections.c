@@ -207,14 +207,6 @@ static bool may_write(const struct http_request *request) {
   return request->method == HTTP_PUT_ || request->method == HTTP_PATCH_ || request->method == HTTP_DELETE_;
 }
 
-static bool prefers_any_order(const struct http_request *request) {
-  struct slice list, item;
-  for (size_t i = 0; http_request_next_header(request, HTTP_PREFER, &i, &list);)
-    while (header_next_item(&list, &item))
-      if (slice_is_caseless(item, "order=any")) return true;
-  return false;
-}
-
 /* Begins client->request, or defers it. The parser rests while a request is deferred, and keeps its texts. */
 static void take_request(struct connections *c, struct client *client) {
   struct http_request *request = client->request;
