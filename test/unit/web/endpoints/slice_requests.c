@@ -109,7 +109,7 @@ static const struct slice_request lists[] = {
      "{\"reads\":[{\"path\":\"items\",\"group\":\"tags\",\"sum\":\"lines.*.price\",\"offset\":1,\"limit\":2}]"
      "}"},
     {400, "POST", "/v1/reads", JSON,
-     "{\"reads\":[{\"path\":\"items/1\"},{\"path\":\"items\",\"group\":\"body\"}]}"},
+     "{\"reads\":[{\"path\":\"items\",\"q\":\"note2\"},{\"path\":\"items\",\"group\":\"body\"}]}"},
     GET(200, ITEMS "/3?" READ),
     {304, "GET", ITEMS "/3?" STALE, "If-None-Match: $ETAG\r\n", NULL},
     {200, "GET", ITEMS "/3", "If-Match: $ETAG\r\n", NULL},
