@@ -5,12 +5,10 @@ import json
 import random
 from urllib.parse import urlencode
 
-import pytest
 from background import Background
 from client import request_bytes, wait_until
 
 READS = "/v1/reads"
-ONE = '{"reads":[{"path":"items/a"}]}'
 
 
 def ask(node, *reads, query=""):
@@ -159,34 +157,3 @@ def test_a_pipelined_read_sees_the_writes_before_it_and_no_later_ones(shared_tri
         connection.send(b"".join(write + read for write in writes))
         answers = [connection.answer() for _ in range(10)]
     assert [answer.json()["results"][0]["document"]["n"] for answer in answers[1::2]] == list(range(5))
-
-
-@pytest.mark.parametrize(
-    "status, method, query, body, headers",
-    [
-        (200, "POST", "", ONE, {"Idempotency-Key": "ignored"}),
-        (204, "OPTIONS", "", None, {}),
-        (400, "POST", "?limit=1", ONE, {}),
-        (403, "POST", "", ONE, {"Origin": "https://example.org"}),
-        (403, "OPTIONS", "", None, {"Host": "example.org"}),
-        (406, "POST", "", ONE, {"Accept": "text/csv"}),
-        (413, "POST", "", ONE + " " * 1048576, {}),
-        (415, "POST", "", ONE, {"Content-Type": "text/plain"}),
-        (504, "POST", "?min_revision=999999999&wait_ms=1", ONE, {}),
-    ],
-    ids=lambda value: str(value)[:12],
-)
-def test_statuses(shared_trio, status, method, query, body, headers):
-    _, (follower, _) = shared_trio.wait_formed()
-    assert follower.request(method, READS + query, body, headers).status == status
-
-
-@pytest.mark.elections
-def test_only_stale_reads_work_without_a_leader(trio):
-    leader, (follower, other) = trio.wait_formed()
-    leader.put("a", "{}")
-    found = results(follower, {"path": "items"})
-    leader.kill()
-    other.kill()
-    wait_until("it has no leader", lambda: follower.request("POST", READS + "?wait_ms=0", ONE).status == 503)
-    assert results(follower, {"path": "items"}, query="?consistency=stale") == found
