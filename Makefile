@@ -9,7 +9,7 @@ NAME =
 MODULE = $(ROOM)
 
 TORTURES = processes once sale unique locks desk holders calls undo moments power sim
-PYTHON_BENCHES = abuse backup change export groups history_cost lists restart rolling sdk streams tls undo unique
+PYTHON_BENCHES = abuse backup change export groups history_cost lists reads restart rolling sdk streams tls undo unique
 BENCHES = $(sort busy compare distance page static turns $(PYTHON_BENCHES))
 
 CORACLE = $(BUILD)/release/coracle
