@@ -69,7 +69,7 @@ class _Collection(Generic[T]):
 
     async def _get(self, id: Id) -> Reply | None:
         try:
-            return await self._db._request("GET", f"{self._path}/{_segment(id)}")
+            return await self._db._request("GET", f"{self._path}/{_segment(id)}", lane="read")
         except CoracleError as error:
             if error.code != "document_not_found":
                 raise

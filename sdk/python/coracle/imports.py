@@ -37,7 +37,7 @@ class _Import:
             for batch in self._batches():
                 await self._store(batch)
         except CoracleError as error:
-            error.problem["ids"] = self._ids
+            error.problem.update(ids=self._ids, failures=self._failures)
             raise
         if self._failures:
             self._failures.sort(key=lambda failure: int(failure["index"]))

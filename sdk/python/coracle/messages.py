@@ -135,36 +135,40 @@ class _Parser:
         buffer = self.buffer
         while True:
             while (end := buffer.find(b"\r\n\r\n")) < 0:
-                yield self._need_more(_HEAD_BYTES_MAX)
+                self._expect_more(_HEAD_BYTES_MAX)
+                yield None
             head = buffer[:end].decode("latin-1")
             del buffer[:end + 4]
+            # A node's usual head ends with the length, and needs no closer look.
+            rest, _, digits = head.lower().rpartition("\r\ncontent-length: ")
+            is_usual = rest.startswith(("http/1.1 200", "http/1.1 201")) and digits.isdecimal() and len(digits) < 9
+            if is_usual and "connection:" not in rest and "transfer-encoding:" not in rest and self.method != "HEAD":
+                if len(buffer) >= (size := int(digits)):
+                    body = buffer[:size]
+                    del buffer[:size]
+                    yield int(head[9:12]), head, body
+                    continue
             if not (first := _match_status(head)):
                 raise ConnectionError("The response is not HTTP/1.1.")
-            status, framing = int(first[2]), dict(_find_framing(head.lower()))
-            if status < 200:
-                continue
-            self.is_reusable = first[1] == "1" and "close" not in framing.get("connection", "")
-            if "keep-alive" in framing and (sign := re.search(r"\bpipeline=([0-9]{1,6})", framing["keep-alive"])):
-                self.depth = max(int(sign[1]), 1)
+            if (status := int(first[2])) >= 200:
+                framing = dict(_find_framing(head.lower()))
+                self.is_reusable = first[1] == "1" and "close" not in framing.get("connection", "")
+                if sign := re.search(r"\bpipeline=([0-9]{1,6})", framing.get("keep-alive", "")):
+                    self.depth = max(int(sign[1]), 1)
+                has_body = status not in (204, 304) and self.method != "HEAD"
+                yield status, head, (yield from self._read_body(framing)) if has_body else bytearray()
 
-            if status in (204, 304) or self.method == "HEAD":
-                body = bytearray()
-            elif "chunked" in framing.get("transfer-encoding", ""):
-                body = yield from self._read_chunks()
-            elif "content-length" in framing:
-                if not (digits := framing["content-length"].rstrip()).isdecimal() or len(digits) > 18:
-                    raise ConnectionError("The response has an invalid Content-Length.")
-                size = int(digits)
-                while len(buffer) < size:
-                    yield self._need_more(size)
-                body = buffer[:size]
-                del buffer[:size]
-            else:
-                while not self.has_ended:
-                    yield None
-                body, self.is_reusable = buffer[:], False
-                buffer.clear()
-            yield status, head, body
+    def _read_body(self, framing: dict[str, str]) -> Generator[None, None, bytearray]:
+        if "chunked" in framing.get("transfer-encoding", ""):
+            return (yield from self._read_chunks())
+        if "content-length" in framing:
+            if not (digits := framing["content-length"].rstrip()).isdecimal() or len(digits) > 18:
+                raise ConnectionError("The response has an invalid Content-Length.")
+            return (yield from self._read_bytes(int(digits)))
+        self.is_reusable = False
+        while not self.has_ended:
+            yield None
+        return (yield from self._read_bytes(len(self.buffer)))
 
     def _read_chunks(self) -> Generator[None, None, bytearray]:
         body = bytearray()
@@ -173,22 +177,26 @@ class _Parser:
                 raise ConnectionError("The response has an invalid chunk.")
             if (size := int(digits[0], 16)) == 0:
                 break
-            while len(self.buffer) < size + 2:
-                yield self._need_more(size + 2)
-            body += self.buffer[:size]
-            del self.buffer[:size + 2]
+            body += (yield from self._read_bytes(size + 2))[:size]
         while (yield from self._read_line()):
             pass  # a trailer
         return body
 
     def _read_line(self) -> Generator[None, None, bytearray]:
         while (end := self.buffer.find(b"\r\n")) < 0:
-            yield self._need_more(_HEAD_BYTES_MAX)
-        line = self.buffer[:end]
-        del self.buffer[:end + 2]
-        return line
+            self._expect_more(_HEAD_BYTES_MAX)
+            yield None
+        return (yield from self._read_bytes(end + 2))[:end]
 
-    def _need_more(self, bytes_max: int) -> Any:
+    def _read_bytes(self, size: int) -> Generator[None, None, bytearray]:
+        while len(self.buffer) < size:
+            self._expect_more(size)
+            yield None
+        data = self.buffer[:size]
+        del self.buffer[:size]
+        return data
+
+    def _expect_more(self, bytes_max: int) -> None:
         if self.has_ended:
             raise ConnectionError("The connection was closed before the response was complete.")
         if len(self.buffer) > bytes_max:

@@ -2,8 +2,9 @@
 
     read, write   one document, or a transaction. The calls of one turn of the event loop leave in one write, if the
                   node has said in Keep-Alive that it takes them so. Otherwise each connection carries one at a time.
+    urgent        renewals and releases of locks: likewise, but without a bound on the calls
     slow          lists, imports, changes by filter, large bodies: one call on each connection
-    poll, urgent  long polls, and the renewals of locks: likewise, but they never wait for other calls
+    poll          long polls: likewise, but without a bound on the calls
 
 A gate bounds the calls of a lane that are under way. The others wait in front of it, and none of their timers runs.
 A cancelled call keeps its position on its connection, so that later responses still reach their own calls."""
@@ -287,7 +288,7 @@ class _Pipelines:
 
     def admit(self, send: Callable[[_Request], Awaitable[Reply]], request: _Request) -> Awaitable[Reply]:
         lane = request.lane = request.lane or _lane_of(request)
-        if lane == "write":  # Calls that are under way together have no order, so the node need not keep one.
+        if request.is_write and lane != "slow":  # Calls that are under way together have no order.
             given = request.headers.get("prefer")
             request.headers["prefer"] = f"{given[:-2]}, order=any\r\n" if given else "Prefer: order=any\r\n"
         return self._lanes().gates[lane].run(send, request)
@@ -295,7 +296,7 @@ class _Pipelines:
     def exchange(self, node: _Node, request: _Request) -> Awaitable[_Response]:
         lanes = self._lanes()
         if (pool := lanes.pools.get((node, request.lane))) is None:
-            pool = lanes.pools[node, request.lane] = _Pool(lanes.loop, node, request.lane in ("read", "write"))
+            pool = lanes.pools[node, request.lane] = _Pool(lanes.loop, node, request.lane not in ("slow", "poll"))
         return pool.send(request)
 
     def close_idle(self, node: _Node | None = None) -> None:

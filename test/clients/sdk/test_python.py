@@ -428,6 +428,25 @@ def test_calls_that_hang_hold_back_no_other_lane(cluster, name):
     run(main())
 
 
+def test_many_locks_share_few_connections(cluster, name):
+    async def main():
+        async with Relay(cluster.leader) as relay, AsyncCoracle(relay.url) as db:
+            held, all_held = [], asyncio.Event()
+
+            async def hold(n):
+                async with db.lock(f"{name}-{n}", seconds=600):
+                    held.append(n)
+                    if len(held) == 100:
+                        all_held.set()
+                    await all_held.wait()
+
+            await asyncio.gather(*map(hold, range(100)))
+            assert await db["locks"].count({"id": {"prefix": name}}) == 0
+            return len(relay.sent)
+
+    assert run(main()) <= 4 + 4 + 1
+
+
 def test_many_calls_outlast_failures_and_cancellations(make_cluster):
     leader, followers = make_cluster(3).start().wait_formed()
 
