@@ -1,6 +1,7 @@
 /* Reads a filter in JSON into a query's tree. docs/lists.md has the form.
  *
- * Each function adds one part of the filter, or with `is_negated` its opposite. */
+ * Each function adds one part of the filter, or with `is_negated` its opposite. The reader passes the text
+ * once, however deep the filter is, since it cannot pause. */
 #include <stdlib.h>
 
 #include "filter/internal.h"
@@ -18,6 +19,7 @@ struct scope {
 struct filter_reader {
   struct query *query;
   struct scope *scope;
+  const char *at, *end; /* the text that is not read yet */
   size_t depth, conditions_n, values_n;
   struct bytes text; /* scratch space */
   struct bytes *fault;
@@ -32,6 +34,34 @@ static bool is_scalar(struct slice value) {
   return json_type(value) != JSON_ARRAY && json_type(value) != JSON_OBJECT;
 }
 
+/* ---- Walking over the text ---- */
+
+static struct slice take_whole(struct filter_reader *r, const char *begin) {
+  r->at = scan_value(begin, r->end);
+  return (struct slice){begin, (size_t)(r->at - begin)};
+}
+
+/* Reads the next item of the array or object that the reader is in; `name` is NULL for an array. If the value
+ * is an array or object, *value is only its bracket, and the reader is then in it. Returns false at the end.
+ */
+static bool next_item(struct filter_reader *r, struct slice *name, struct slice *value) {
+  const char *at = scan_white(r->at, r->end);
+  r->at = at + 1;
+  if (*at == ']' || *at == '}') return false;
+  if (*at == ',') at = scan_white(at + 1, r->end);
+  if (name != NULL) {
+    *name = take_whole(r, at);
+    at = scan_white(scan_white(r->at, r->end) + 1, r->end);
+  }
+  r->at = at + 1;
+  *value = *at == '[' || *at == '{' ? (struct slice){at, 1} : take_whole(r, at);
+  return true;
+}
+
+static bool is_empty_object(const struct filter_reader *r, struct slice value) {
+  return json_type(value) == JSON_OBJECT && *scan_white(value.at + 1, r->end) == '}';
+}
+
 /* ---- Limits ---- */
 
 static bool count_condition(struct filter_reader *r) {
@@ -43,21 +73,26 @@ static bool count_condition(struct filter_reader *r) {
   return false;
 }
 
-/* Sets *text to the meaning of a string, which is then in r->text, or to the JSON of another value. */
-static bool read_text(struct filter_reader *r, struct slice value, struct slice *text) {
+/* Sets *text to the meaning of a string, which is then in r->text, or to the JSON of another value. Returns
+ * false if that is longer than `bytes_max`. `what` names the value in the message. */
+static bool read_text(struct filter_reader *r, struct slice value, const char *what, size_t bytes_max,
+                      struct slice *text) {
   *text = value;
   if (json_type(value) == JSON_STRING) {
     struct slice inner = {value.at + 1, value.n - 2};
     r->text.n = 0;
-    json_decode_step(&inner, FILTER_VALUE_BYTES_MAX + 1, &r->text);
+    json_decode_step(&inner, bytes_max + 1, &r->text);
     *text = slice_of_bytes(&r->text);
   }
-  if (text->n <= FILTER_VALUE_BYTES_MAX) return true;
+  if (text->n <= bytes_max) return true;
   bytes_printf(r->fault,
-               "The filter has a value or name of more than %s bytes. Compare a part of the value, or store "
-               "a hash of it in another field.",
-               GROUPED(FILTER_VALUE_BYTES_MAX));
+               "The filter has a %s of more than %s bytes. Filter by a shorter one, such as a hash.", what,
+               GROUPED(bytes_max));
   return false;
+}
+
+static bool read_name(struct filter_reader *r, struct slice name, struct slice *text) {
+  return read_text(r, name, "name", FILTER_NAME_BYTES_MAX, text);
 }
 
 static bool add_nested_filter(struct filter_reader *r, struct filter *into, struct slice json,
@@ -105,7 +140,7 @@ static bool read_field(struct filter_reader *r, struct slice name, struct named_
   struct json_paths parsed;
   struct slice text;
   parsed.n = 0;
-  if (!read_text(r, name, &text) || !query_add_path(&parsed, "Filter", text, r->fault)) return false;
+  if (!read_name(r, name, &text) || !query_add_path(&parsed, "Filter", text, r->fault)) return false;
   size_t i = 0;
   for (; i < scope->fields_n; i++) {
     struct json_path whole = scope->paths->paths[scope->fields[i].path];
@@ -171,9 +206,12 @@ static bool add_operand(struct filter_reader *r, struct condition *c, struct sli
                  GROUPED(FILTER_LIST_VALUES_MAX), GROUPED(FILTER_VALUES_MAX));
     return false;
   }
-  if (!read_text(r, value, &text)) return false;
+  const bool is_number = json_type(value) == JSON_NUMBER;
+  if (!read_text(r, value, is_number ? "number" : "value",
+                 is_number ? FILTER_NUMBER_BYTES_MAX : FILTER_VALUE_BYTES_MAX, &text))
+    return false;
   /* Numbers that differ only in such an exponent would all collide in the set. */
-  if (json_type(value) == JSON_NUMBER && llabs(json_number_parts(value).integers) > EXPONENT_MAX) {
+  if (is_number && llabs(json_number_parts(value).integers) > EXPONENT_MAX) {
     bytes_append_string(r->fault, "The filter has a number whose exponent has more than 15 digits.");
     return false;
   }
@@ -207,9 +245,8 @@ static bool add_condition(struct filter_reader *r, struct filter *into, struct n
     return true;
   }
   if (known->form == TAKES_FILTER) return add_element_filter(r, c, value);
-  if (!is_list) return add_operand(r, c, value);
-  struct slice element;
-  for (struct json_cursor cursor = json_open(value); json_next_element(&cursor, &element);)
+  if (!is_list) return add_operand(r, c, is_container ? take_whole(r, value.at) : value);
+  for (struct slice element; next_item(r, NULL, &element);)
     if (!require_form(r, named, known, element) || !add_operand(r, c, element)) return false;
   return true;
 }
@@ -230,8 +267,8 @@ static bool add_field(struct filter_reader *r, struct filter *into, struct slice
   }
   const struct junction junction = junction_begin(r, into, is_negated);
   size_t n = 0;
-  for (struct json_cursor cursor = json_open(value); json_next_member(&cursor, &key, &operand); n++) {
-    if (!read_text(r, key, &text)) return false;
+  for (; next_item(r, &key, &operand); n++) {
+    if (!read_name(r, key, &text)) return false;
     const struct operator_name *known = operator_find(text);
     if (known == NULL) {
       bytes_printf(r->fault, "The filter on %.*s has the unknown operator %.*s. ", SHOWN(name), SHOWN(key));
@@ -267,15 +304,16 @@ static bool add_bare_operator(struct filter_reader *r, struct filter *into, cons
 static bool is_released_condition(struct filter_reader *r, struct slice value) {
   struct slice name, operand, element;
   if (json_type(value) != JSON_OBJECT) return is_scalar(value);
+  struct filter_reader ahead = {.at = r->at, .end = r->end};
   size_t n = 0;
-  for (struct json_cursor cursor = json_open(value); json_next_member(&cursor, &name, &operand); n++) {
+  for (; next_item(&ahead, &name, &operand); n++) {
     r->text.n = 0;
     json_decode(name, &r->text);
     const struct operator_name *known = operator_find(slice_of_bytes(&r->text));
     if (known == NULL || known->is_new) return false;
     if (is_scalar(operand)) continue;
     if (!known->takes_list || json_type(operand) != JSON_ARRAY) return false;
-    for (struct json_cursor list = json_open(operand); json_next_element(&list, &element);)
+    while (next_item(&ahead, NULL, &element))
       if (!is_scalar(element)) return false;
   }
   return n > 0;
@@ -290,20 +328,16 @@ static bool add_filters(struct filter_reader *r, struct filter *into, struct sli
     return false;
   }
   const struct junction junction = junction_begin(r, into, is_choice != is_negated);
-  for (struct json_cursor cursor = json_open(list); json_next_element(&cursor, &element);)
+  while (next_item(r, NULL, &element))
     if (!add_nested_filter(r, junction_next(r, junction), element, is_negated)) return false;
   junction_end(junction);
   return true;
 }
 
-static bool is_empty_object(struct slice value) {
-  return json_type(value) == JSON_OBJECT && json_trim((struct slice){value.at + 1, value.n - 2}).n == 0;
-}
-
 static bool add_member(struct filter_reader *r, struct filter *into, struct slice name, struct slice value,
                        bool is_negated) {
   struct slice text;
-  if (!read_text(r, name, &text)) return false;
+  if (!read_name(r, name, &text)) return false;
   const bool is_or = slice_is(text, "$or"), is_not = slice_is(text, "$not");
   const struct operator_name *known = r->scope->is_element ? operator_find(text) : NULL;
   if (known != NULL && json_type(value) != JSON_OBJECT)
@@ -314,27 +348,26 @@ static bool add_member(struct filter_reader *r, struct filter *into, struct slic
     return add_field(r, into, name, value, is_negated);
   if (!count_condition(r)) return false;
   if (!is_not) return add_filters(r, into, name, value, is_or, is_negated);
-  if (is_empty_object(value)) r->query->has_empty_not = true;
+  if (is_empty_object(r, value)) r->query->has_empty_not = true;
   return add_nested_filter(r, into, value, !is_negated);
 }
 
 static bool add_filter(struct filter_reader *r, struct filter *into, struct slice json, bool is_negated) {
-  enum { BYTES_PER_UNIT = 16 }; /* each level passes over the levels inside it */
   struct slice name, value;
   if (json_type(json) != JSON_OBJECT) {
     bytes_append_string(r->fault, "A filter must be a JSON object, such as {\"price\":{\"lt\":5}}.");
     return false;
   }
-  if (is_empty_object(json) && !count_condition(r)) return false;
-  r->query->filter_units += json.n / BYTES_PER_UNIT;
+  if (is_empty_object(r, json) && !count_condition(r)) return false;
   const struct junction junction = junction_begin(r, into, is_negated);
-  for (struct json_cursor cursor = json_open(json); json_next_member(&cursor, &name, &value);)
+  while (next_item(r, &name, &value))
     if (!add_member(r, junction_next(r, junction), name, value, is_negated)) return false;
   junction_end(junction);
   return true;
 }
 
 bool query_add_json(struct query *q, struct slice filter, struct bytes *fault) {
+  enum { BYTES_PER_UNIT = 16 };
   struct scope scope = {.paths = &q->paths};
   struct filter_reader r = {.query = q, .scope = &scope, .fault = fault};
   if (filter.n > FILTER_BYTES_MAX) {
@@ -343,7 +376,11 @@ bool query_add_json(struct query *q, struct slice filter, struct bytes *fault) {
     return false;
   }
   q->is_new_syntax = true;
-  const bool is_right = add_filter(&r, query_filter(q), json_trim(filter), false);
+  q->filter_units += filter.n / BYTES_PER_UNIT;
+  filter = json_trim(filter);
+  r.at = filter.at + 1;
+  r.end = filter.at + filter.n;
+  const bool is_right = add_filter(&r, query_filter(q), filter, false);
   bytes_close(&r.text);
   return is_right;
 }

@@ -281,10 +281,15 @@ static bool set_has(const struct condition *c, struct slice value, enum json_typ
   return has;
 }
 
-/* Returns the work of condition_has_operand(), as a number of comparisons with one operand. */
-static size_t comparisons_of(const struct condition *c) {
-  enum { SET_COMPARISONS = 3 };
-  return c->set != NULL ? SET_COMPARISONS : c->operands_n > 0 ? c->operands_n : 1;
+enum { CONDITION_UNITS = 8, BYTES_PER_UNIT = 4 };
+
+/* Returns the work of comparing a value with the operands. Of a string, only the length of the longest
+ * operand is read. */
+static size_t comparison_units(const struct condition *c, struct slice value) {
+  enum { SET_COMPARISONS = 3, COMPARED_PER_UNIT = 16 };
+  const size_t comparisons = c->set != NULL ? SET_COMPARISONS : c->operands_n > 0 ? c->operands_n : 1;
+  const size_t bytes = c->text_bytes_max + (json_type(value) == JSON_NUMBER ? value.n : 0);
+  return comparisons * (CONDITION_UNITS + bytes / COMPARED_PER_UNIT);
 }
 
 bool condition_has_operand(const struct condition *c, struct slice value) {
@@ -317,8 +322,6 @@ static bool has_caseless_operand(const struct condition *c, struct slice value, 
   return has;
 }
 
-enum { CONDITION_UNITS = 8, BYTES_PER_UNIT = 4 };
-
 /* Returns true for the operators whose test of one value may have to pause. */
 static bool takes_steps(const struct condition *c) {
   return c->op == OPERATOR_CONTAINS || c->op == OPERATOR_STARTS_WITH || c->op == OPERATOR_ENDS_WITH ||
@@ -327,7 +330,7 @@ static bool takes_steps(const struct condition *c) {
 
 /* Returns true if a value meets an operator that takes no steps. */
 static bool meets(const struct condition *c, struct slice value, size_t *budget) {
-  budget_spend(budget, CONDITION_UNITS * comparisons_of(c));
+  budget_spend(budget, comparison_units(c, value));
   if (c->op == OPERATOR_EQ) return condition_has_operand(c, value);
   if (c->op == OPERATOR_EXISTS) return true;
   if (c->op == OPERATOR_NOT_NULL) return json_type(value) != JSON_NULL;
@@ -494,7 +497,7 @@ static enum judgement judge_array(struct judge *j, const struct condition *c, st
   j->is_within = false;
   while (json_next_element(&j->elements, &element)) {
     if (condition_has_operand(c, element)) return JUDGEMENT_HOLDS;
-    budget_spend(budget, (CONDITION_UNITS + element.n / BYTES_PER_UNIT) * comparisons_of(c));
+    budget_spend(budget, comparison_units(c, element) + element.n / BYTES_PER_UNIT);
     j->is_within = *budget == 0;
     if (j->is_within) return JUDGEMENT_MORE;
   }
@@ -611,6 +614,7 @@ static enum judgement judge_filter(struct judge *j, size_t *budget) {
       begin_filter(j, c->filters);
       continue;
     }
+    if (*budget == 0) return JUDGEMENT_MORE;
     const enum judgement judgement = c->op == OPERATOR_OR ? JUDGEMENT_FAILS : judge_condition(j, c, budget);
     if (judgement == JUDGEMENT_MORE) return judgement;
     budget_spend(budget, 1); /* a missing field costs nothing else */

@@ -129,7 +129,9 @@ enum {
   FILTER_CONDITIONS_MAX = 256, /* operators, $and, $or, $not and empty filters */
   FILTER_LIST_VALUES_MAX = 10000,
   FILTER_VALUES_MAX = 12000,
-  FILTER_VALUE_BYTES_MAX = 8 * 1024, /* of a value or a field's name, since comparing it cannot pause */
+  FILTER_VALUE_BYTES_MAX = 8 * 1024, /* comparing a value, a number or a name cannot pause */
+  FILTER_NUMBER_BYTES_MAX = 256,
+  FILTER_NAME_BYTES_MAX = 1024,
 
   /* A choice has at least two alternatives, except the one of a URL, which has at most one for each path. */
   QUERY_ALTERNATIVES_MAX = 2 * FILTER_CONDITIONS_MAX + JSON_PATHS_MAX,

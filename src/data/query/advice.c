@@ -108,7 +108,7 @@ static struct need need_of_condition(const struct condition *c, const struct fie
     }
     return all;
   }
-  if (condition_narrows_ids(c) || filter_ids(c->within) == c) return all;
+  if (condition_narrows_ids(c) || (condition_is_on_id(c) && condition_is(c, OPERATOR_EQ))) return all;
   if (!condition_is_on_value(c) || (c->is_negated && !names_values(c)) ||
       (c->op != OPERATOR_CONTAINS && ranges_of_condition(c) == 0))
     return (struct need){0};

@@ -56,13 +56,15 @@ void lookup_open_ids(struct lookup *l, const struct condition *ids, const struct
                      const struct store *store, struct slice collection, size_t *budget) {
   *l = (struct lookup){.ids = ids};
   reserve_documents(l, ids->operands_n);
-  if (!store_view_is_current(view, store)) return;
   while (l->next < ids->operands_n) {
     struct slice batch[STORE_LOOKUPS_MAX];
     const struct store_record *found[STORE_LOOKUPS_MAX];
     size_t n = 0;
     while (n < STORE_LOOKUPS_MAX && l->next < ids->operands_n) batch[n++] = take_id(l);
-    store_get_several(store, collection, batch, n, found);
+    if (!store_view_get_several(view, store, collection, batch, n, found)) {
+      l->next -= n;
+      return;
+    }
     for (size_t i = 0; i < n; i++) add_document(l, found[i]);
   }
   budget_spend(budget, ids->operands_n * TABLE_SEARCH_UNITS);

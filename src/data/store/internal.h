@@ -423,6 +423,12 @@ struct store_view {
   uint64_t forget_revision; /* log index of the last COMMAND_FORGET; 0: there was none */
 };
 
+/* Returns true if the store still has just the view's documents. Any write copies a root that a view shares.
+ */
+static inline bool store_view_is_current(const struct store_view *view, const struct store *store) {
+  return view->index.root == store->index.root;
+}
+
 static inline bool store_keeps_body(const struct store *store, struct slice collection, struct slice id,
                                     uint64_t revision) {
   const struct store_body_filter *filter = &store->body_filter;

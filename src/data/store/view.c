@@ -63,18 +63,16 @@ size_t store_view_records_after(const struct store_view *view, struct slice coll
   return documents_after(&view->index, &key, records);
 }
 
-bool store_view_is_current(const struct store_view *view, const struct store *store) {
-  return view->index.root == store->index.root; /* any write copies a root that a view shares */
-}
-
-void store_get_several(const struct store *store, struct slice collection, const struct slice ids[], size_t n,
-                       const struct store_record *found[]) {
+bool store_view_get_several(const struct store_view *view, const struct store *store, struct slice collection,
+                            const struct slice ids[], size_t n, const struct store_record *found[]) {
   uint64_t hashes[STORE_LOOKUPS_MAX] = {0};
   assert(n <= STORE_LOOKUPS_MAX);
+  if (!store_view_is_current(view, store) || store->dropped.n > 0) return false;
   for (size_t i = 0; i < n; i++) /* a longer id gets any hash, since no record has it */
     if (ids[i].n <= DOCUMENT_ID_BYTES_MAX) hashes[i] = table_hash(&store->table, collection, ids[i]);
   table_prefetch_items(&store->table, hashes, n);
-  for (size_t i = 0; i < n; i++) found[i] = store_find(store, hashes[i], collection, ids[i]);
+  for (size_t i = 0; i < n; i++) found[i] = table_find(&store->table, hashes[i], collection, ids[i]);
+  return true;
 }
 
 struct store_record *store_view_get(const struct store_view *view, const struct store *store,

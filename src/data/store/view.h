@@ -52,12 +52,11 @@ size_t store_view_records(const struct store_view *, const struct store_record *
 size_t store_view_records_after(const struct store_view *, struct slice collection, struct slice id,
                                 struct store_record *const **records);
 
-/* Returns true if the store still has just the view's documents. */
-bool store_view_is_current(const struct store_view *, const struct store *);
 enum { STORE_LOOKUPS_MAX = 32 };
-/* As store_get() for each of up to STORE_LOOKUPS_MAX ids, and several times as fast in a large store. */
-void store_get_several(const struct store *, struct slice collection, const struct slice ids[], size_t n,
-                       const struct store_record *found[]);
+/* As store_view_get() for each of up to STORE_LOOKUPS_MAX ids, and several times as fast in a large store.
+ * Returns false, and finds nothing, unless the store's hash table has just the view's documents. */
+bool store_view_get_several(const struct store_view *, const struct store *, struct slice collection,
+                            const struct slice ids[], size_t n, const struct store_record *found[]);
 /* As store_get(); the record is borrowed while the view lives. The store may be in any state. It only makes
  * the search faster, as long as it has the same documents as the view. */
 struct store_record *store_view_get(const struct store_view *, const struct store *, struct slice collection,

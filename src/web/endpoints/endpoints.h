@@ -20,7 +20,7 @@ endpoint transaction_post;
 enum api_action transaction_begin_patch(struct exchange *, const struct command *, enum json_patch_kind,
                                         bool is_plain, bool creates);
 
-/* PATCH and DELETE by filter: filtered_writes.c */
+/* PATCH and DELETE by filter: filtered_writes.c and write/change_request.c */
 endpoint filtered_write;
 bool filtered_write_validate(struct exchange *);
 

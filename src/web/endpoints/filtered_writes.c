@@ -25,15 +25,14 @@
 #include "base/memory.h"
 #include "endpoints/claims.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/write/change_request.h"
 #include "endpoints/write/document.h"
 #include "endpoints/write/latches.h"
 #include "endpoints/write/patch.h"
-#include "query/overreach.h"
 #include "query/scan.h"
 #include "store/unique.h"
 
 enum {
-  CHANGE_LISTED_MAX = 1000,          /* up to this limit, the response has the changed documents */
   BATCH_BYTES = 256 * 1024,          /* size limit of a batch; a larger document gets a batch of its own */
   VIEW_BYTES_MAX = 16 * 1024 * 1024, /* an unsorted scan takes a new view after so many bytes of matches */
   DOCUMENT_UNITS = 256,              /* cost of looking a document up and of its command */
@@ -43,106 +42,7 @@ enum {
   CLAIM_SMALL_BYTES = 16 * 1024, /* a claim keeps its permit only for a document up to this size */
 };
 
-enum { PROTOCOL_JSON_FILTERS = 11 }; /* a leader knows filters in JSON, their operators, and collation */
-
 static const struct concurrency_limit change_slots = {64, "changes by filter"};
-
-/* ---- Validating the request ---- */
-
-static bool is_filter(struct slice name) {
-  return memchr(name.at, ':', name.n) != NULL || slice_is(name, "id") || slice_is(name, "where") ||
-         slice_is(name, "q") || slice_is(name, "filter");
-}
-
-/* Rejects parameters that a list accepts but a change would ignore. */
-static bool check_parameter(struct exchange *x, struct slice name) {
-  static const char options[] = "limit,sort,collation,search,fields,with,expires_in,renew,wait_ms,_";
-  return is_filter(name) || header_has_item(slice_of(options), name) ||
-         reject_request(x, PROBLEM_INVALID_PARAMETER,
-                        "Nothing was changed: the parameter %.*s is only for lists. To see which documents "
-                        "the filters select, send the request with GET.",
-                        (int)name.n, name.at);
-}
-
-static bool reject_overreach(struct exchange *x, const struct query *query) {
-  struct bytes message = {0};
-  const bool overreaches = query_overreaches(query, &message);
-  if (overreaches)
-    reject_request(x, PROBLEM_INVALID_PARAMETER, "Nothing was changed: %s", bytes_text(&message));
-  bytes_close(&message);
-  return !overreaches;
-}
-
-/* Rejects a change without a filter, and one whose filter selects more than can be meant. */
-static bool check_selection(struct exchange *x) {
-  const struct list_parameters *listing = list_parameters_of(x);
-  if (listing != NULL && !reject_overreach(x, &listing->selection.query)) return false;
-  return (listing != NULL && query_selects(&listing->selection.query)) ||
-         reject_request(x, PROBLEM_INVALID_PARAMETER,
-                        "Nothing was changed: the request has no filter. For one document, add its id to the "
-                        "path. For several, add ?FIELD:eq=VALUE&limit=all. The filter id:exists=true selects "
-                        "all documents.");
-}
-
-/* Reads the body of a request with filter=body, and sets *patch to its patch. Only the leader does this. */
-static bool read_filter_of_body(struct exchange *x, bool patches, struct slice *patch) {
-  struct slice filter = {0}, name, value;
-  if (!body_require_json(x)) return false;
-  const struct slice body = json_trim(x->body);
-  bool is_valid = json_type(body) == JSON_OBJECT;
-  *patch = (struct slice){0};
-  for (struct json_cursor cursor = json_open(is_valid ? body : slice_of("{}"));
-       is_valid && json_next_member(&cursor, &name, &value);) {
-    if (json_strings_equal(name, slice_of("\"filter\"")))
-      filter = value;
-    else if (patches && json_strings_equal(name, slice_of("\"patch\"")))
-      *patch = value;
-    else
-      is_valid = false;
-  }
-  if (!is_valid || filter.at == NULL || (patches && patch->at == NULL))
-    return reject_request(x, PROBLEM_INVALID_PARAMETER,
-                          "Nothing was changed: with filter=body, the body must be {\"filter\":FILTER%s}.",
-                          patches ? ",\"patch\":PATCH" : "");
-  return list_add_filter_of_body(x, filter) && check_selection(x);
-}
-
-/* Reads the patch and the filter, as far as the request has them in its body. */
-static bool read_body(struct exchange *x, struct slice *patch, enum json_patch_kind *kind, bool *is_plain) {
-  static const struct json_error checked = {JSON_FINE};
-  const bool patches = x->route->method == HTTP_PATCH_;
-  struct exchange of_patch = *x;
-  if (list_has_filter_in_body(x)) {
-    if (!read_filter_of_body(x, patches, &of_patch.body)) return false;
-    of_patch.checked = &checked;
-  }
-  *patch = patches ? json_trim(of_patch.body) : (struct slice){0};
-  return !patches || patch_read_body(&of_patch, kind, is_plain);
-}
-
-bool filtered_write_validate(struct exchange *x) {
-  for (size_t i = 0; i < x->request->parameters_n; i++)
-    if (!check_parameter(x, x->request->parameters[i].name)) return false;
-  if (!list_parse_parameters(x) || (!list_has_filter_in_body(x) && !check_selection(x))) return false;
-  if (!parameter_is_given(x, "limit"))
-    return reject_request(x, PROBLEM_INVALID_PARAMETER,
-                          "Nothing was changed: a change by filter needs a limit. Add limit=all for all "
-                          "documents that match, or a number such as limit=1.");
-  const uint64_t limit = parameter_number(x, "limit", UINT64_MAX);
-  if (limit > CHANGE_LISTED_MAX && (parameter_is_given(x, "fields") || parameter_is_given(x, "with")))
-    return reject_request(
-        x, PROBLEM_INVALID_PARAMETER,
-        "The parameters fields and with only shape the documents in the response, which has "
-        "them for a limit of up to %d. Use such a limit, or leave these parameters out.",
-        CHANGE_LISTED_MAX);
-  x->call->forwards_alone = limit > 1;
-  /* A claim may have to scan. If it does, the other claims on its collection probably do too. */
-  if (limit == 1) x->call->forwarding_group = api_keyed_hash(x->api, x->collection.at, x->collection.n) | 1;
-  return require_leader_version(x, PROTOCOL_FILTERED_WRITES, "changes by filter") &&
-         (!list_parameters_of(x)->selection.query.is_new_syntax ||
-          require_leader_version(x, PROTOCOL_JSON_FILTERS,
-                                 "filters in JSON, isNull, eqCaseless, inCaseless and collation"));
-}
 
 /* ---- What the change has done so far ---- */
 
@@ -797,7 +697,7 @@ enum api_action filtered_write(struct exchange *x) {
                        x, "A change by filter supports Idempotency-Key only with limit=1. To make a larger "
                           "change safe to repeat, use a filter that changed documents no longer match."))
     return API_RESPONDED;
-  if (!read_body(x, &patch, &kind, &is_plain)) return API_RESPONDED;
+  if (!change_read_body(x, &patch, &kind, &is_plain)) return API_RESPONDED;
   if (limit == 1 ? !read_idempotency_key(x) : !concurrency_acquire_or_reject(x, &change_slots))
     return API_RESPONDED;
 

@@ -52,20 +52,22 @@ static void open_with_items(struct client *c) {
 }
 
 TEST(values_have_types_and_released_names_stay_fields) {
-  static const char *const rows[][2] = {{"{'v':5}", "a"},
-                                        {"{'v':'5'}", "b"},
-                                        {"{'v':null}", "c"},
-                                        {"{'v':{'in':[0,-5,50e-1,0.5,'nul',true]}}", "a"},
-                                        {"{'v':{'isNull':true}}", "ce"},
-                                        {"{'o':{'eq':{'y':{},'x':[1,'a']}}}", "e"},
-                                        {"{'o':{'eq':{'x':[1,'a']}}}", ""},
-                                        {"{'name':{'eqCaseless':'EMILE'}}", "d"},
-                                        {"{'$not':1}", "a"},
-                                        {"{'$not':{'eq':1}}", "a"},
-                                        {"{'$not':{'eq':{'eq':1}}}", "abce"},
-                                        {"{'$and':{'in':['x']}}", "b"},
-                                        {"{'$or':[{'$or':2}]}", "c"},
-                                        {"{'p':{'any':{'prefix':'+49'}}}", "ac"}};
+  static const char *const rows[][2] = {
+      {"{'v':5}", "a"},
+      {" { '$or' : [ { 'v' : { 'in' : [ 5 , null ] } } , { 'v' : { 'eq' : [ ] } } ] } ", "ac"},
+      {"{'v':'5'}", "b"},
+      {"{'v':null}", "c"},
+      {"{'v':{'in':[0,-5,50e-1,0.5,'nul',true]}}", "a"},
+      {"{'v':{'isNull':true}}", "ce"},
+      {"{'o':{'eq':{'y':{},'x':[1,'a']}}}", "e"},
+      {"{'o':{'eq':{'x':[1,'a']}}}", ""},
+      {"{'name':{'eqCaseless':'EMILE'}}", "d"},
+      {"{'$not':1}", "a"},
+      {"{'$not':{'eq':1}}", "a"},
+      {"{'$not':{'eq':{'eq':1}}}", "abce"},
+      {"{'$and':{'in':['x']}}", "b"},
+      {"{'$or':[{'$or':2}]}", "c"},
+      {"{'p':{'any':{'prefix':'+49'}}}", "ac"}};
   struct client c;
   open_with_items(&c);
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -140,7 +142,9 @@ TEST(each_limit_is_exact) {
   } rows[] = {{"{\"v\":{\"in\":[", "-%d,", "-1]}}", 9999, "too many values"},
               {"{\"$or\":[", "{\"v\":-%d},", "{\"v\":-1}]}", 254, "more than 256 conditions"},
               {"{", "\"f%d\":1,", "\"v\":1}", 63, "too many fields"},
-              {"{\"v\":\"", "x", "\"}", 8192, "more than 8,192 bytes"}};
+              {"{\"v\":\"", "x", "\"}", 8192, "value of more than 8,192 bytes"},
+              {"{\"v\":", "7", "}", 256, "number of more than 256 bytes"},
+              {"{\"", "v", "\":1}", 1024, "name of more than 1,024 bytes"}};
   struct client c;
   open_with_items(&c);
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

@@ -1,0 +1,15 @@
+/* Validates the request of a change by filter (filtered_writes.c). Every node checks the URL, in
+ * filtered_write_validate(). Only the leader reads the body. */
+#ifndef CORACLE_ENDPOINTS_WRITE_CHANGE_REQUEST_H
+#define CORACLE_ENDPOINTS_WRITE_CHANGE_REQUEST_H
+
+#include "api/call.h"
+#include "json/patch.h"
+
+enum { CHANGE_LISTED_MAX = 1000 }; /* up to this limit, the response has the changed documents */
+
+/* Reads the patch of a PATCH, and with ?filter=body the filter, or rejects the request. *patch points into
+ * the body. `kind` and `is_plain` are as for patch_read_body(). */
+bool change_read_body(struct exchange *, struct slice *patch, enum json_patch_kind *kind, bool *is_plain);
+
+#endif
