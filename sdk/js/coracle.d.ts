@@ -10,7 +10,10 @@ export class Coracle {
   collection<T extends object = Untyped>(name: string): Collection<T>;
   queue<Data = any>(name: IfDated<Data, string>): Queue<Dates<Data, Date | string>, Dates<Data, string>>;
   queue<Data = any>(name: string): Queue<Data>;
-  /** Sends the writes that `build` has collected, all or none, and returns the result of `build`. */
+  /** Makes the reads that `choose` returns in an array or an object, as of one moment. The results have that shape. */
+  read<const P extends Plans>(choose: (view: View) => P, options?: Abortable): Promise<Results<P>>;
+  /** Sends the writes that `build` has collected, all or none, and returns the result of `build`. If `build` has read
+   *  through `tx`, it runs again whenever another write changes what it has read. */
   transaction<R>(build: (tx: Transaction) => R, options?: Abortable): Promise<Awaited<R>>;
   /** Waits for the lock, renews it while `work` runs, and releases it. Throws `lock_lost` if it was lost meanwhile. */
   lock<R>(name: string, options: LockOptions, work: (lock: Lock) => R): Promise<Awaited<R>>;
@@ -61,8 +64,8 @@ export interface Problem {
 
 export class CoracleError extends Error {
   constructor(problem: Problem, options?: { cause?: unknown });
-  /** A code of the API, or `unavailable`, `unexpected_response`, `import_incomplete`, `lock_held`, `lock_lost` or
-   *  `job_lost`. */
+  /** A code of the API, or `unavailable`, `unexpected_response`, `import_incomplete`, `result_too_large`,
+   *  `transaction_conflict`, `lock_held`, `lock_lost` or `job_lost`. */
   code: string;
   status: number | undefined;
   /** The whole response, with fields such as `other_id`. */
@@ -134,6 +137,7 @@ export interface AddAllOptions extends Abortable {
 /** Documents are written as `T`, and read as `Read`. */
 export interface Collection<T, Read = T> {
   readonly name: string;
+  get<E extends Expand>(id: Id, options: Expanding<T, E> & Abortable): Promise<Row<Read, E> | undefined>;
   get(id: Id, options?: Abortable): Promise<Stored<Read> | undefined>;
   /** Like `get`, with the revision for `ifRevision`. */
   read(id: Id, options?: Abortable): Promise<{ document: Stored<Read>; revision: number } | undefined>;
@@ -157,9 +161,11 @@ export interface Collection<T, Read = T> {
   delete(id: Id, options?: Pick<Conditions, 'ifRevision'> & Abortable): Promise<boolean>;
 
   /** All matching documents. Pages are fetched as they are needed. */
+  list<E extends Expand>(filter: Filter<T>, options: ListOptions<T> & Expanding<T, E>): List<Row<Read, E>>;
   list(filter?: Filter<T>, options?: ListOptions<T>): List<Stored<Read>>;
   /** One page of the matches, 100 by default, and the number of all matches. */
-  page(filter?: Filter<T>, options?: ListOptions<T>): Promise<{ documents: Stored<Read>[]; total: number }>;
+  page<E extends Expand>(filter: Filter<T>, options: ListOptions<T> & Expanding<T, E>): Promise<Page<Row<Read, E>>>;
+  page(filter?: Filter<T>, options?: ListOptions<T>): Promise<Page<Stored<Read>>>;
   count(filter?: Filter<T>, options?: Search<T> & Abortable): Promise<number>;
   groups(filter: Filter<T>, options: GroupOptions<T>): Promise<Group[]>;
   /** The changes of matching documents, without end. The first batch comes at once, even if it has only a position. */
@@ -235,10 +241,17 @@ type Operand<V> = unknown extends V ? string | Numeric | boolean | null | Date
 type Bound<V> = Exclude<Operand<V>, boolean | null>;
 type Values<V> = readonly V[] | ReadonlySet<V>;
 type Part<V> = unknown extends V ? Operand<V> : V extends readonly (infer Element)[] ? Operand<Element> : string;
+type Whole<V> = unknown extends V ? object : Readonly<Exclude<Extract<V, object>, Numeric | Date>>;
+type ElementFilter<V> = unknown extends V ? Record<string, unknown>
+  : V extends readonly (infer Element)[]
+    ? NonNullable<Element> extends string | Numeric | boolean | Date | readonly unknown[] ? Nested<Operators<Element>>
+    : Conditional<NonNullable<Element>>
+  : never;
 
 export interface Operators<V> {
-  eq?: Operand<V>;
-  ne?: Operand<V>;
+  /** Arrays and objects are compared whole. */
+  eq?: Operand<V> | Whole<V>;
+  ne?: Operand<V> | Whole<V>;
   lt?: Bound<V>;
   lte?: Bound<V>;
   gt?: Bound<V>;
@@ -252,15 +265,21 @@ export interface Operators<V> {
   startsWith?: string;
   endsWith?: string;
   exists?: boolean;
-  /** Null or missing. This needs nodes of 0.3.0. */
+  /** Null or missing. */
   isNull?: boolean;
+  /** Equal but for the case of ASCII letters, as in an index with `unique: 'caseless'`. */
+  eqCaseless?: string;
+  inCaseless?: Values<string>;
+  /** One element of the array meets this whole filter. Operators without a field test the element itself. */
+  any?: ElementFilter<V>;
 }
 
 type Condition<V> = Operand<V> | Operators<V>;
-type ByField<T> = { [K in keyof Stored<T>]?: Condition<Stored<T>[K]> } & { [P in Path<T>]?: Condition<unknown> };
-/** All conditions must hold, and one of `$or`. A value that is `undefined` throws a TypeError. */
-export type Filter<T> = string extends keyof T ? Record<string, unknown>
-  : ByField<T> & { $or?: readonly ByField<T>[] };
+type ByField<T> = { [K in keyof T]?: Condition<T[K]> } & { [P in Path<T>]?: Condition<unknown> };
+type Nested<F> = F & { $and?: readonly Nested<F>[]; $or?: readonly Nested<F>[]; $not?: Nested<F> };
+type Conditional<T> = string extends keyof T ? Record<string, unknown> : Nested<ByField<T>>;
+/** All entries must hold. A value that is `undefined` throws a TypeError. */
+export type Filter<T> = string extends keyof T ? Record<string, unknown> : Nested<ByField<Stored<T>>>;
 
 export interface Search<T> {
   /** Words that must all occur. */
@@ -271,6 +290,8 @@ export interface Search<T> {
 
 export interface ListOptions<T> extends Search<T>, Abortable {
   sort?: Order<T>;
+  /** Makes `sort` ignore case and accents. */
+  collation?: 'caseless';
   /** The default is all documents. */
   limit?: number;
   offset?: number;
@@ -282,6 +303,24 @@ export interface List<D> extends AsyncIterable<D> {
   toArray(): Promise<D[]>;
 }
 
+export interface Page<D> {
+  documents: D[];
+  /** The number of all matches. */
+  total: number;
+}
+
+/** For each field that holds an id, the collection in which to look it up. */
+export type Expand = Record<string, string | Collection<any, any>>;
+type Expanding<T, E> = { expand: E & Record<Exclude<keyof E, Field<T>>, never> };
+/** Each `*` in the field's path makes an array. */
+type PerElement<F, D> = F extends `${string}${'.' | '/'}*${infer Rest}` ? PerElement<Rest, D>[] : D;
+
+/** A document and those that it refers to. A missing one is `null`. */
+export interface Row<D, E> {
+  document: Stored<D>;
+  expanded: { [F in keyof E]: PerElement<F, Stored<E[F] extends Collection<any, infer Read> ? Read : Untyped> | null> };
+}
+
 export interface GroupOptions<T> extends Search<T>, Abortable {
   /** `'created:10'` uses the first ten characters. */
   by?: Some<Field<T> | `${Field<T>}:${number}`>;
@@ -291,6 +330,7 @@ export interface GroupOptions<T> extends Search<T>, Abortable {
   avg?: Some<Field<T>>;
   /** Columns, such as `'-count'` or `'sum.billed'`. */
   sort?: Some<string>;
+  collation?: 'caseless';
   limit?: number;
   offset?: number;
 }
@@ -305,7 +345,7 @@ export interface Group {
   avg: Record<string, number | null>;
 }
 
-export interface ChangeAllOptions<T> extends Pick<ListOptions<T>, 'q' | 'search' | 'sort' | 'signal'> {
+export interface ChangeAllOptions<T> extends Pick<ListOptions<T>, 'q' | 'search' | 'sort' | 'collation' | 'signal'> {
   limit?: number | 'all';
   /** How long to wait for the response. The default is 300. */
   timeoutSeconds?: number;
@@ -350,13 +390,60 @@ export interface Task {
   stop(): Promise<void>;
 }
 
-// ---- Transactions ----
+// ---- Several reads, and transactions ----
 
 /** With a collection in place of its name, the document's type is checked. */
-type Target<T> = string | Collection<T, any>;
+type Target<T, Read = any> = string | Collection<T, Read>;
 type Given<T> = [T][T extends unknown ? 0 : never]; // keeps a wrong document from changing what T is taken to be
+/** The whole call has one signal. */
+type Inner<Options> = Given<Omit<Options, 'signal'>>;
+
+declare const result: unique symbol;
+/** A read that `db.read()` is going to make. */
+export interface Planned<R> {
+  readonly [result]: R;
+}
+type Plans = readonly Planned<unknown>[] | { readonly [name: string]: Planned<unknown> };
+type Results<P> = { -readonly [K in keyof P]: P[K] extends Planned<infer R> ? R : never };
+
+/** Describes reads, like the calls of a collection. A page has at most 1,000 documents and 2 MiB. */
+export interface View {
+  get<E extends Expand, T = Untyped, Read = T>(
+    from: Target<T, Read>,
+    id: Id,
+    options: Expanding<Given<T>, E>,
+  ): Planned<Row<Read, E> | undefined>;
+  get<T = Untyped, Read = T>(from: Target<T, Read>, id: Id): Planned<Stored<Read> | undefined>;
+  page<E extends Expand, T = Untyped, Read = T>(
+    from: Target<T, Read>,
+    filter: Given<Filter<T>>,
+    options: Inner<ListOptions<T>> & Expanding<Given<T>, E>,
+  ): Planned<Page<Row<Read, E>>>;
+  page<T = Untyped, Read = T>(
+    from: Target<T, Read>,
+    filter?: Given<Filter<T>>,
+    options?: Inner<ListOptions<T>>,
+  ): Planned<Page<Stored<Read>>>;
+  count<T = Untyped>(from: Target<T>, filter?: Given<Filter<T>>, options?: Given<Search<T>>): Planned<number>;
+  groups<T = Untyped>(from: Target<T>, filter: Given<Filter<T>>, options: Inner<GroupOptions<T>>): Planned<Group[]>;
+}
 
 export interface Transaction {
+  /** Returns the document with the transaction's own write, if it has one. */
+  get<T = Untyped, Read = T>(from: Target<T, Read>, id: Id): Promise<Stored<Read> | undefined>;
+  /** Throws after a write to the collection, as do `count` and `groups`. */
+  list<E extends Expand, T = Untyped, Read = T>(
+    from: Target<T, Read>,
+    filter: Given<Filter<T>>,
+    options: Inner<ListOptions<T>> & Expanding<Given<T>, E>,
+  ): Promise<Row<Read, E>[]>;
+  list<T = Untyped, Read = T>(
+    from: Target<T, Read>,
+    filter?: Given<Filter<T>>,
+    options?: Inner<ListOptions<T>>,
+  ): Promise<Stored<Read>[]>;
+  count<T = Untyped>(from: Target<T>, filter?: Given<Filter<T>>, options?: Given<Search<T>>): Promise<number>;
+  groups<T = Untyped>(from: Target<T>, filter: Given<Filter<T>>, options: Inner<GroupOptions<T>>): Promise<Group[]>;
   /** Returns the document's id. */
   add<T = Untyped>(to: Target<T>, document: Given<Draft<T>>, options?: { expiresIn?: number }): Stored<T>['id'];
   put<T = Untyped>(to: Target<T>, id: Id, document: Given<Draft<T>>, options?: PutOptions): void;

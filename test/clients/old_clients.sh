@@ -32,7 +32,7 @@ echo "The clients of $commit, with today's nodes:"
 cat "$folder/old-clients.log"
 echo "Today's clients, with the nodes of $commit:"
 cat "$folder/new-clients.log"
-echo "Today's workers beside those of $commit, with its nodes:"
+echo "Today's filters, and today's workers beside those of $commit, with its nodes:"
 CORACLE_OLD_TREE=$folder/old-clients CORACLE_BIN=$CORACLE_OLD_BIN "${CORACLE_PYTHON:-python3}" -B -m pytest -q \
-  -p no:cacheprovider "$source/test/clients/sdk/test_jobs.py" -k released || status=1
+  -p no:cacheprovider "$source/test/clients/sdk" -k released || status=1
 exit $status

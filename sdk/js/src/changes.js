@@ -1,8 +1,10 @@
 // Follows the changes of a collection by long polls.
 
 import { findCurrentNode } from './cluster.js';
-import { encodeFilter, query, searchParameters } from './encode.js';
-import { FIELDS, SEARCH, checkOptions, optionsOf, orNull } from './options.js';
+import { searchParameters } from './encode.js';
+import { encodeFilter } from './filter.js';
+import { changesOf } from './matches.js';
+import { FIELDS, NO_EXPAND, SEARCH, checkOptions, optionsOf, orNull } from './options.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -10,6 +12,7 @@ import { FIELDS, SEARCH, checkOptions, optionsOf, orNull } from './options.js';
 const CHANGES_WAIT_SECONDS = 5;
 const CHANGES = optionsOf('changes()', {
   ...SEARCH,
+  ...NO_EXPAND,
   fields: FIELDS,
   since: orNull({ takes: 'a position, or 0', test: (value) => value === 0 || typeof value === 'string' }),
 });
@@ -17,21 +20,23 @@ const CHANGES = optionsOf('changes()', {
 /** @param {Coracle} db @param {string} collection @param {unknown} filter @param {api.ChangesOptions<any>} [options] */
 export function followChanges(db, collection, filter, options) {
   const { since, fields, q, search, signal } = checkOptions(CHANGES, options);
-  const path = `/v1/changes${query({ collection, fields, ...searchParameters(q, search) }, encodeFilter(filter))}`;
-  return pollChanges(db, collection, path, since, signal);
+  const parameters = { fields, ...searchParameters(q, search) };
+  const matches = { name: collection, selection: encodeFilter(filter), parameters };
+  return pollChanges(db, collection, changesOf(db, matches), since, signal);
 }
 
 /** The first response is yielded even if it has no changes, since it tells the position.
- *  @param {Coracle} db @param {string} collection @param {string} path @param {string | 0 | null | undefined} start
- *  @param {AbortSignal} [signal] @returns {AsyncGenerator<api.Changes<any>, void>} */
-async function* pollChanges(db, collection, path, start, signal) {
+ *  @param {Coracle} db @param {string} collection @param {ReturnType<typeof changesOf>} fetchChanges
+ *  @param {string | 0 | null | undefined} start @param {AbortSignal} [signal]
+ *  @returns {AsyncGenerator<api.Changes<any>, void>} */
+async function* pollChanges(db, collection, fetchChanges, start, signal) {
   for (let since = start, isFirst = true, isQuiet = true; ; isFirst = false) {
     // A node that is cut off reports no changes, and no error either.
     if (isQuiet) await findCurrentNode(db, collection, { signal });
-    const parameters = query({ since, wait_ms: isFirst ? 0 : CHANGES_WAIT_SECONDS * 1000 }).slice(1);
+    const parameters = { since, wait_ms: isFirst ? 0 : CHANGES_WAIT_SECONDS * 1000 };
     // The first response may have all documents.
     const attemptSeconds = db.attemptSeconds + (isFirst && `${since}` === '0' ? 60 : CHANGES_WAIT_SECONDS);
-    const { changes, position } = (await db.request('GET', `${path}&${parameters}`, { attemptSeconds, signal })).body;
+    const { changes, position } = await fetchChanges(parameters, { attemptSeconds, signal });
     since = position;
     isQuiet = changes.length === 0;
     if (isFirst || !isQuiet) yield { changes, position };

@@ -5,12 +5,13 @@ import { conditionHeaders, segment } from './encode.js';
 import { Conflict, hasCode, isMismatch, revisionOf } from './errors.js';
 import { jobLost } from './job.js';
 import { FUNCTION, check } from './options.js';
-import { Transaction } from './transaction.js';
+import { runTransaction } from './transaction.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
 /** @import { Options } from './request.js' */
 /** @import { Collection } from './collection.js' */
+/** @import { Transaction } from './transaction.js' */
 
 const WRITE_ATTEMPTS_MAX = 100;
 
@@ -38,14 +39,16 @@ export class Claim {
   /** Deletes the job, in one transaction with the writes of `build`. @type {api.Job<unknown>['finish']} */
   async finish(build) {
     if (build) check('The argument of finish()', FUNCTION, build);
-    const tx = new Transaction();
-    let expected = this.#revision;
-    tx.finishJob(this.#jobs.name, this.job.id, expected);
-    await build?.(/** @type {any} */ (tx));
-    await this.#write(() => {
-      if (expected !== this.#revision) tx.expectJobRevision((expected = this.#revision));
-      return tx.commit(this.#db);
-    });
+    const collect = (/** @type {Transaction} */ tx) => {
+      tx.finishJob(this.#jobs.name, this.job.id);
+      return build?.(/** @type {any} */ (tx));
+    };
+    await runTransaction(this.#db, collect, undefined, (tx) =>
+      this.#write(() => {
+        tx.expectJobRevision(this.#revision);
+        return tx.commit();
+      }),
+    );
   }
 
   /** @param {Record<string, unknown>} changes @param {Options} [options] */

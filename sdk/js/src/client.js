@@ -5,11 +5,13 @@ import { Collection } from './collection.js';
 import { withLock } from './lock.js';
 import { ANY, FUNCTION, check, checkOptions, optionsOf, refused } from './options.js';
 import { Queue } from './queue.js';
-import { Transaction } from './transaction.js';
+import { readTogether } from './reads.js';
+import { runTransaction } from './transaction.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Options } from './request.js' */
 /** @import { Lock } from './lock.js' */
+/** @import { Transaction } from './transaction.js' */
 
 // Cluster checks the values of these options.
 const TIMES = { retrySeconds: ANY, attemptSeconds: ANY };
@@ -24,6 +26,7 @@ const REQUEST = optionsOf('request()', {
 // Python's queue() takes these options.
 const IN_WORK = refused('Pass it to work()');
 const QUEUE = optionsOf('queue()', { tries: IN_WORK, seconds: IN_WORK, concurrency: IN_WORK });
+const READ = optionsOf('read()', {});
 const TRANSACTION = optionsOf('transaction()', {});
 
 export class Coracle extends Cluster {
@@ -52,14 +55,17 @@ export class Coracle extends Cluster {
     return new Queue(this, name);
   }
 
+  /** @param {Parameters<typeof readTogether>[1]} choose @param {api.Abortable} [options] */
+  async read(choose, options) {
+    const { signal } = checkOptions(READ, options);
+    return readTogether(this, check('The first argument of read()', FUNCTION, choose), signal);
+  }
+
   /** @template R @param {(tx: Transaction) => R} build @param {api.Abortable} [options] */
   async transaction(build, options) {
     const { signal } = checkOptions(TRANSACTION, options);
     check('The first argument of transaction()', FUNCTION, build);
-    const tx = new Transaction();
-    const result = await build(tx);
-    await tx.commit(this, signal);
-    return result;
+    return runTransaction(this, build, signal);
   }
 
   /** @template R @param {string} name @param {api.LockOptions} options @param {(lock: Lock) => R} work */

@@ -3,44 +3,34 @@
 import { followChanges } from './changes.js';
 import { hasDottedName, rejectPathsInDocument } from './dotted.js';
 import {
-  conditionHeaders, copyAsJson, documentOf, encodeFilter, encodePatch, newDocumentOf, query, searchParameters, segment,
-  writeParameters,
+  conditionHeaders, copyAsJson, documentOf, encodePatch, newDocumentOf, query, segment, writeParameters,
 } from './encode.js';
 import { hasCode, revisionOf } from './errors.js';
 import { claimMatch, deleteMatches, patchMatches } from './filtered.js';
 import { importDocuments } from './import.js';
 import { live } from './live.js';
+import { fetchPage } from './matches.js';
 import {
-  COUNT, EXPIRY, FIELDS, FIELD_NAMES, FLAG, FUNCTION, ORDER, SEARCH, WRITE, check, checkOptions, isOn, optionsOf,
-  orNull, orWord, refused,
+  EXPIRY, FIELD_NAMES, FLAG, FUNCTION, NO_EXPAND, WRITE, check, checkOptions, isOn, optionsOf, orWord, refused,
 } from './options.js';
+import { READ_CALLS, allPages, countQuery, groupsQuery, listQuery, pagesOf } from './queries.js';
+import { readTogether } from './reads.js';
 import { backoffMs, pause } from './time.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
+/** @import { Query } from './queries.js' */
 
 /** @typedef {api.Collection<any>} Methods */
 
-const PAGE_MAX = 1000;
-const RANGE = {
-  ...SEARCH,
-  sort: ORDER,
-  limit: { ...COUNT, test: (/** @type {unknown} */ value) => value === Infinity || COUNT.test(value) },
-  offset: orNull(COUNT),
-};
 const CALLS = {
-  get: optionsOf('get()', {}),
-  read: optionsOf('read()', {}),
+  read: optionsOf('read()', NO_EXPAND),
   timeLeft: optionsOf('timeLeft()', {}),
   add: optionsOf('add()', WRITE),
   put: optionsOf('put()', WRITE),
   patch: optionsOf('patch()', WRITE),
   delete: optionsOf('delete()', WRITE),
   update: optionsOf('update()', { ...EXPIRY, ifRevision: refused('Use put() to write only over one revision') }),
-  list: optionsOf('list()', { ...RANGE, fields: FIELDS }),
-  page: optionsOf('page()', { ...RANGE, fields: FIELDS }),
-  count: optionsOf('count()', SEARCH),
-  groups: optionsOf('groups()', { ...RANGE, by: FIELDS, sum: FIELDS, min: FIELDS, max: FIELDS, avg: FIELDS }),
   drop: optionsOf('drop()', {}, 'It deletes all documents, and takes no filter. Use deleteAll() to delete some.'),
   index: optionsOf('index()', { unique: orWord(FLAG, 'caseless') }),
 };
@@ -65,10 +55,14 @@ export class Collection {
     this.path = `/v1/collections/${segment(name)}`;
   }
 
-  /** @type {Methods['get']} */
-  async get(id, options, next = undefined) {
+  /** @param {api.Id} id @param {api.Abortable & {expand?: any}} [given] */
+  async get(id, given, next = undefined) {
+    const options = checkOptions(READ_CALLS.get, unlessMapped(given, next));
+    if (options.expand) {
+      return (await readTogether(this.#db, (view) => [view.get(this, id, options)], options.signal))[0];
+    }
     try {
-      return (await this.#read(id, checkOptions(CALLS.get, unlessMapped(options, next)))).body;
+      return (await this.#read(id, options)).body;
     } catch (error) {
       return ignoreMissing(error);
     }
@@ -157,47 +151,36 @@ export class Collection {
     return this.#db.request(method, path + query(writeParameters(options)), request);
   }
 
-  /** @type {Methods['list']} */
+  /** @param {unknown} filter @param {api.ListOptions<any>} [options] */
   list(filter = {}, options = undefined) {
-    const { sort, limit = Infinity, offset, fields, q, search, signal } = checkOptions(CALLS.list, options);
-    const parameters = { sort, offset, fields, ...searchParameters(q, search) };
-    const filters = encodeFilter(filter);
-    const documents = () => paginate(this.#db, this.path, filters, parameters, Number(limit), signal);
-    return { [Symbol.asyncIterator]: documents, toArray: () => toArray(documents()) };
+    const wanted = listQuery('list', this, filter, options);
+    const pages = () => this.#pages(wanted);
+    return {
+      async *[Symbol.asyncIterator]() {
+        for await (const { documents } of pages()) yield* documents;
+      },
+      toArray: async () => (await allPages(pages())).documents,
+    };
   }
 
-  /** @type {Methods['page']} */
+  /** @param {unknown} filter @param {api.ListOptions<any>} [options] */
   async page(filter = {}, options = undefined) {
-    const { sort, limit: given = 100, offset, fields, q, search, signal } = checkOptions(CALLS.page, options);
-    const limit = Number(given);
-    const parameters = { sort, offset, fields, limit: Math.min(limit || 1, PAGE_MAX), ...searchParameters(q, search) };
-    let reply = await this.#db.request('GET', this.path + query(parameters, encodeFilter(filter)), { signal });
-    const [documents, total] = [reply.body, Number(reply.headers.get('X-Total-Count'))];
-    // A node ends a response early if the documents are large.
-    for (let next; documents.length < limit && (next = nextPageOf(reply)); documents.push(...reply.body)) {
-      reply = await this.#db.request('GET', this.path + next, { signal });
-    }
-    return { documents: documents.slice(0, limit), total };
+    return allPages(this.#pages(listQuery('page', this, filter, options)));
   }
 
   /** @type {Methods['count']} */
   async count(filter = {}, options = undefined) {
-    const { q, search, signal } = checkOptions(CALLS.count, options);
-    return (await this.page(filter, { limit: 0, fields: 'id', q, search, signal })).total;
+    return (await allPages(this.#pages(countQuery(this, filter, options)))).total;
   }
 
   /** @type {Methods['groups']} */
   async groups(filter, options) {
-    const { by, sum, min, max, avg, sort, limit, offset, q, search, signal } = checkOptions(CALLS.groups, options);
-    if (!(by ?? sum ?? min ?? max ?? avg)) throw new TypeError('groups() needs by, sum, min, max or avg.');
-    const range = { sort, offset, limit: limit === Infinity ? undefined : limit };
-    const parameters = { group: by, sum, min, max, avg, ...range, ...searchParameters(q, search) };
-    const { body } = await this.#db.request('GET', this.path + query(parameters, encodeFilter(filter)), { signal });
-    // An average is rounded anyway, so it is a plain number.
-    for (const { avg: averages = {} } of body) {
-      for (const field of Object.keys(averages)) averages[field] &&= Number(averages[field]);
-    }
-    return body;
+    return (await allPages(this.#pages(groupsQuery(this, filter, options)))).documents;
+  }
+
+  /** @param {Query} wanted */
+  #pages(wanted) {
+    return pagesOf(wanted, (page) => fetchPage(this.#db, page));
   }
 
   /** @type {Methods['patchAll']} */
@@ -237,27 +220,4 @@ export class Collection {
   live(filter, show, options) {
     return live(this.#db, this.name, filter, show, options);
   }
-}
-
-/** Returns the query of the next page, if there is one. @param {api.Reply} reply */
-const nextPageOf = ({ headers }) => /(\?[^>]*)>; rel="next"/.exec(headers.get('Link') ?? '')?.[1];
-
-/** @param {Coracle} db @param {string} path @param {string[]} filters @param {object} parameters @param {number} limit
- *  @param {AbortSignal} [signal] */
-export async function* paginate(db, path, filters, parameters, limit, signal) {
-  /** @type {string | undefined} */
-  let next = query({ ...parameters, limit: Math.min(limit, PAGE_MAX), count: false }, filters);
-  for (let left = limit; next && left !== 0; ) {
-    const reply = await db.request('GET', path + next, { signal });
-    yield* reply.body.slice(0, left);
-    left -= Math.min(left, reply.body.length);
-    next = nextPageOf(reply);
-  }
-}
-
-/** @param {AsyncIterable<any>} items */
-export async function toArray(items) {
-  const array = [];
-  for await (const item of items) array.push(item);
-  return array;
 }

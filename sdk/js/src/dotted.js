@@ -4,11 +4,13 @@
 // in which any name is allowed. Only the stored document tells a path from a name such as "example.com", so the
 // client reads it first, and applies the node's rule.
 
-import { encodeFilter, query } from './encode.js';
 import { hasCode } from './errors.js';
+import { bothFilters, encodeFilter } from './filter.js';
+import { fetchPage } from './matches.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
+/** @import { Matches } from './matches.js' */
 
 const DOTTED = /^([^.[\]]+)[.[\]]+([^.[\]])/;
 
@@ -47,12 +49,14 @@ export async function rejectPathsInDocument(db, path, patch, signal) {
 }
 
 /** Looks at one page of the matches that have the field with which a path would begin.
- *  @param {Coracle} db @param {string} path of a collection @param {string[]} filters @param {api.Operation[]} patch
+ *  @param {Coracle} db @param {Matches} matches @param {api.Operation[]} patch
  *  @param {api.RequestOptions} options */
-export async function rejectPathsInMatches(db, path, filters, patch, options) {
+export async function rejectPathsInMatches(db, matches, patch, options) {
   const pointers = patch.filter(isDotted).map((operation) => operation.path.replace(/[.[].*/s, ''));
   for (const pointer of new Set(pointers)) {
-    const parameters = query({ count: false }, [...filters, ...encodeFilter({ [pointer]: { exists: true } })]);
-    for (const document of (await db.request('GET', path + parameters, options)).body) rejectPaths(document, patch);
+    const selection = bothFilters(matches.selection, encodeFilter({ [pointer]: { exists: true } }));
+    const { q, search } = matches.parameters;
+    const page = { ...matches, ...options, selection, parameters: { q, search, count: false } };
+    for (const document of (await fetchPage(db, page)).documents) rejectPaths(document, patch);
   }
 }

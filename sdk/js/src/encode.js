@@ -1,16 +1,9 @@
-// Turns names, documents, filters and patches into the parts of a request.
+// Turns names, documents and patches into the parts of a request.
 
 import { Change, ExactNumber, parse, stringify } from './json.js';
 import { ID, check, checkOptions, describeValue, isOn, optionsOf } from './options.js';
 
 /** @import * as api from '../coracle.js' */
-
-/** @param {any} value */
-function isPlainObject(value) {
-  if (typeof value !== 'object' || value === null) return false;
-  const prototype = Object.getPrototypeOf(value);
-  return prototype === Object.prototype || prototype === null;
-}
 
 /** Tells whether an object's own fields are its content. That is not so for an array, a Map or a promise.
  *  @param {any} value */
@@ -31,17 +24,26 @@ export const copyAsJson = (value, field = '') => parse(stringify({ [field]: valu
 /** @param {any} name */
 export const segment = (name) => encodeURIComponent(check('A name or an id', ID, name));
 
+/** Returns the name of a collection that may be given by its name. @param {any} collection */
+export const nameOf = (collection) =>
+  String(check('A collection', ID, typeof collection === 'object' ? collection?.name : collection));
+
+/** @param {string} name @param {unknown} value */
+export const isGiven = (name, value) => value !== undefined && value !== null && (value !== false || name !== 'sort');
+
 /** Leaves out undefined, null and a `sort` of false. Joins arrays with commas.
  *  @param {Record<string, unknown>} parameters @param {string[]} [filters] */
 export function query(parameters, filters) {
   let text = filters ? filters.join('&') : '';
   for (const name in parameters) {
     const value = parameters[name];
-    if (value === undefined || value === null || (value === false && name === 'sort')) continue;
-    text += `${text && '&'}${name}=${encodeURIComponent(String(value))}`;
+    if (isGiven(name, value)) text += `${text && '&'}${name}=${encodeURIComponent(String(value))}`;
   }
   return text && `?${text}`;
 }
+
+/** An empty search box finds everything. @param {string} [q] @param {unknown} [search] */
+export const searchParameters = (q, search) => (q?.trim() ? { q, search } : {});
 
 // ---- Documents and the options of writes
 
@@ -71,87 +73,6 @@ export function conditionHeaders({ ifRevision, ifMissing }) {
   const headers = ifRevision === undefined ? undefined : { 'If-Match': `"${ifRevision}"` };
   return isOn(ifMissing) ? { ...headers, 'If-None-Match': '*' } : headers;
 }
-
-// ---- Filters
-
-const TAKES_LIST = ['in', 'notIn', 'containsAny'];
-const TAKES_BOOLEAN = ['exists', 'isNull'];
-const COMPARES = ['lt', 'lte', 'gt', 'gte'];
-const NEEDS_TEXT = [...COMPARES, 'prefix', 'startsWith', 'endsWith'];
-const SEARCHES = ['contains', 'notContains', 'containsAny'];
-
-/** Returns a filter's query parameters. No mistake may drop a condition, since that would widen a delete.
- *  @param {any} filter @param {string} [suffix] @returns {string[]} */
-export function encodeFilter(filter, suffix = '') {
-  if (!isPlainObject(filter)) {
-    throw new TypeError(`The filter is ${describeValue(filter)}, but must be an object, such as { status: "open" }.`);
-  }
-  return conditionsOf(filter).flatMap(([field, condition]) => {
-    if (field === '$or' && suffix === '') return encodeAlternatives(condition);
-    const operators = conditionsOf(isPlainObject(condition) ? condition : { eq: condition });
-    if (operators.length === 0) throw new TypeError(`The filter on "${field}" has no operator.`);
-    return operators.flatMap(([operator, operand]) => encodeCondition(field, operator, operand, suffix));
-  });
-}
-
-/** @param {object} object */
-function conditionsOf(object) {
-  const symbol = Object.getOwnPropertySymbols(object).find((key) => ({}).propertyIsEnumerable.call(object, key));
-  if (symbol) throw new TypeError(`The filter has the key ${String(symbol)}. Fields and operators are strings.`);
-  return Object.entries(object);
-}
-
-/** @param {unknown} filters */
-function encodeAlternatives(filters) {
-  const encoded = Array.isArray(filters) ? Array.from(filters, (filter) => encodeFilter(filter, ':or')) : [[]];
-  if (encoded.some(({ length }) => length !== 1)) throw new TypeError('$or takes filters with one condition each.');
-  return encoded.length > 0 ? encoded.flat() : ['id:exists=false'];
-}
-
-/** @param {string} field @param {string} operator @param {unknown} operand @param {string} suffix */
-function encodeCondition(field, operator, operand, suffix) {
-  if (operator.includes(':')) throw new TypeError(`The filter on "${field}" has the unknown operator "${operator}".`);
-  const isList = TAKES_LIST.includes(operator) && (Array.isArray(operand) || operand instanceof Set);
-  const values = isList ? [...operand] : [operand];
-  // A URL cannot hold an empty list. Every document has an id, so this matches all of them, or none.
-  if (values.length === 0) return [`id:exists${suffix}=${operator === 'notIn'}`];
-  const name = encodeURIComponent(field);
-  const texts = values.map((value) => encodeOperand(field, operator, value));
-  const encoded = [`${name}:${encodeURIComponent(operator)}${suffix}=${texts.join(',')}`];
-  // In a URL, null also matches the string "null". A second condition excludes that, where one can be added.
-  const wantsNull = (operator === 'eq' || operator === 'in') && values.includes(null) && !values.includes('null');
-  if (wantsNull && suffix === '' && !field.includes('*')) encoded.push(`${name}:ne=%22null%22`);
-  return encoded;
-}
-
-/** Strings keep their quotes, so that none is read as a number or a list.
- *  @param {string} field @param {string} operator @param {any} value */
-function encodeOperand(field, operator, value) {
-  const advice = adviceOnOperand(field, operator, value);
-  if (advice) throw new TypeError(`The filter on "${field}" has ${describeValue(value)} for ${operator}. ${advice}`);
-  return encodeURIComponent(stringify(value));
-}
-
-/** Returns nothing if the operator takes the value.
- *  @param {string} field @param {string} operator @param {any} value */
-function adviceOnOperand(field, operator, value) {
-  if (value === undefined) return 'Give it a value, or leave the field out.';
-  if (TAKES_BOOLEAN.includes(operator)) return typeof value === 'boolean' ? '' : 'Use true or false.';
-  if (value === null && SEARCHES.includes(operator)) return `To find null in an array, filter on "${field}.*".`;
-  // A node would compare with the text "null" or "false", which is greater than any date.
-  if (value === null || typeof value === 'boolean') {
-    return NEEDS_TEXT.includes(operator) ? 'Use a string, a number or a date, or leave the condition out.' : '';
-  }
-  if (value instanceof Date && !Number.isNaN(+value)) {
-    const sortsWrongly = COMPARES.includes(operator) && /^\+|T.*[+-]/.test(value.toJSON());
-    return sortsWrongly ? 'Dates are compared as text, so use a plain Date, which is in UTC, up to the year 9999.' : '';
-  }
-  const isScalar = ['string', 'number', 'bigint'].includes(typeof value) || value instanceof ExactNumber;
-  return isScalar ? '' : 'Use a string, a number, a boolean, a date or null.';
-}
-
-/** An empty search box finds everything. @param {string} [q] @param {unknown} [search] */
-export const searchParameters = (q, search) => (q?.trim() ? { q, search } : {});
 
 // ---- Patches
 

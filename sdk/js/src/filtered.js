@@ -3,11 +3,13 @@
 import { MINIMAL, findCurrentNode } from './cluster.js';
 import { hasDottedName, rejectPathsInMatches } from './dotted.js';
 import { sendNotingDoubt, unknownOutcome } from './doubt.js';
-import { encodeFilter, encodePatch, query, writeParameters } from './encode.js';
+import { encodePatch, writeParameters } from './encode.js';
 import { revisionOf } from './errors.js';
+import { encodeFilter, hasNe } from './filter.js';
 import { stringify } from './json.js';
+import { sendChange } from './matches.js';
 import {
-  COUNT, EXPIRY, FIELDS, FUNCTION, ORDER, SEARCH, SECONDS, checkOptions, optionsOf, orNull, orWord,
+  COUNT, EXPIRY, FIELDS, FUNCTION, SEARCH, SECONDS, SORTING, checkOptions, optionsOf, orNull, orWord,
 } from './options.js';
 import { newId } from './time.js';
 
@@ -15,8 +17,9 @@ import { newId } from './time.js';
 /** @import { Coracle } from './client.js' */
 /** @import { Collection } from './collection.js' */
 /** @import { Kind } from './options.js' */
+/** @import { Matches } from './matches.js' */
 
-const SELECTION = { ...SEARCH, sort: ORDER };
+const SELECTION = { ...SEARCH, ...SORTING };
 /** @type {Record<string, Kind>} */
 const CHANGE_ALL = {
   ...SELECTION,
@@ -32,28 +35,22 @@ const DELETE_ALL = optionsOf('deleteAll()', CHANGE_ALL, STRICT);
 const PATCH_ALL = optionsOf('patchAll()', { ...CHANGE_ALL, ...EXPIRY }, STRICT);
 const CLAIM = optionsOf('claim()', { ...SELECTION, ...EXPIRY }, STRICT);
 
-/** Returns the query parameters that choose the documents. @param {unknown} filter @param {api.Search<any>} options */
-function encodeSelection(filter, options) {
-  const { q, search } = options;
+/** @param {Collection} collection @param {unknown} filter @param {api.ClaimOptions<any>} options @returns {Matches} */
+function matchesOf({ name }, filter, options) {
+  const { q, search, sort, collation } = options;
   if (q?.trim() === '' || (search && !('q' in options))) {
     throw new TypeError('The option q has no words, so it selects everything. Add words, or leave out q and search.');
   }
-  return [...encodeFilter(filter), ...(q ? [query({ q: q.trim(), search }).slice(1)] : [])];
+  return { name, selection: encodeFilter(filter), parameters: { ...(q && { q: q.trim(), search }), sort, collation } };
 }
 
 let hasWarnedOfNe = false;
-
-/** An id is never missing, and never an array. @param {any} filter a valid one @returns {boolean} */
-const hasNe = (filter) =>
-  Object.entries(filter).some(([field, condition]) =>
-    field === '$or' ? condition.some(hasNe) : field !== 'id' && (condition?.ne !== undefined || condition?.notIn),
-  );
 
 /** @param {Coracle} db @param {Collection} collection @param {unknown} filter
  *  @param {api.ChangeAllOptions<any>} [given] */
 export async function deleteMatches(db, collection, filter, given) {
   const options = checkOptions(DELETE_ALL, given);
-  const filters = encodeSelection(filter, options);
+  const matches = matchesOf(collection, filter, options);
   if (!hasWarnedOfNe && hasNe(filter)) {
     hasWarnedOfNe = true;
     console.warn(
@@ -61,43 +58,49 @@ export async function deleteMatches(db, collection, filter, given) {
         'In place of ne: null, use isNull: false. To test the elements of an array, use notContains.',
     );
   }
-  return changeMatches(db, collection, filters, undefined, options);
+  return changeMatches(db, matches, undefined, options);
 }
 
 /** @param {Coracle} db @param {Collection} collection @param {unknown} filter @param {unknown} changes
  *  @param {api.PatchAllOptions<any>} [given] */
 export async function patchMatches(db, collection, filter, changes, given) {
   const options = checkOptions(PATCH_ALL, given);
-  const [filters, patch] = [encodeSelection(filter, options), encodePatch(changes)];
+  const [matches, patch] = [matchesOf(collection, filter, options), encodePatch(changes)];
   if (hasDottedName(changes, patch)) {
     const { timeoutSeconds = 300, signal } = options;
-    await rejectPathsInMatches(db, collection.path, filters, patch, { attemptSeconds: +timeoutSeconds, signal });
+    await rejectPathsInMatches(db, matches, patch, { attemptSeconds: +timeoutSeconds, signal });
   }
-  return changeMatches(db, collection, filters, patch, options);
+  return changeMatches(db, matches, patch, options);
 }
 
 /** A change by filter takes no idempotency key, so it is not repeated once it may have begun.
- *  @param {Coracle} db @param {Collection} collection @param {string[]} filters @param {any} patch none to delete
+ *  @param {Coracle} db @param {Matches} matches @param {any} patch none to delete
  *  @param {api.PatchAllOptions<any>} options @returns {Promise<number>} */
-async function changeMatches(db, collection, filters, patch, options) {
-  const { sort, limit = 'all', timeoutSeconds = 300, signal } = options;
+async function changeMatches(db, matches, patch, options) {
+  const { limit = 'all', timeoutSeconds = 300, signal } = options;
   // The limit is always sent, since a DELETE without any parameter would drop the collection. The node refuses null.
-  const path = collection.path + query({ sort, limit: String(limit), ...writeParameters(options) }, filters);
-  const request = { encoded: patch && stringify(patch), headers: MINIMAL, attemptSeconds: +timeoutSeconds, signal };
-  await findCurrentNode(db, collection.name, { signal });
-  return (await db.request(patch ? 'PATCH' : 'DELETE', path, { ...request, retry: 'never' })).body.changed;
+  const parameters = { limit: String(limit), ...writeParameters(options) };
+  const [method, body] = patch ? ['PATCH', stringify(patch)] : ['DELETE'];
+  const request = { headers: MINIMAL, attemptSeconds: +timeoutSeconds, signal };
+  await findCurrentNode(db, matches.name, { signal });
+  const reply = await sendChange(matches, parameters, body, (path, encoded) =>
+    db.request(method, path, { ...request, encoded, retry: 'never' }),
+  );
+  return reply.body.changed;
 }
 
 /** @param {Coracle} db @param {Collection} collection @param {unknown} filter @param {unknown} changes
  *  @param {api.ClaimOptions<any>} [given] */
 export async function claimMatch(db, collection, filter, changes, given) {
   const options = checkOptions(CLAIM, given);
-  const { sort, signal } = options;
-  const [filters, patch] = [encodeSelection(filter, options), encodePatch(changes)];
-  const request = { encoded: stringify(patch), headers: { 'Idempotency-Key': newId() }, signal };
-  if (hasDottedName(changes, patch)) await rejectPathsInMatches(db, collection.path, filters, patch, { signal });
-  const path = collection.path + query({ sort, limit: 1, ...writeParameters(options) }, filters);
-  const { reply, isRepeat } = await sendNotingDoubt(db, 'PATCH', path, request);
+  const { signal } = options;
+  const [matches, patch] = [matchesOf(collection, filter, options), encodePatch(changes)];
+  const body = stringify(patch);
+  if (hasDottedName(changes, patch)) await rejectPathsInMatches(db, matches, patch, { signal });
+  const parameters = { limit: 1, ...writeParameters(options) };
+  const { reply, isRepeat } = await sendChange(matches, parameters, body, (path, encoded) =>
+    sendNotingDoubt(db, 'PATCH', path, { encoded, headers: { 'Idempotency-Key': newId() }, signal }),
+  );
   if (reply.body.changed > 0) return { document: reply.body.documents[0], revision: revisionOf(reply) };
   // A node does not remember that a key has found nothing.
   if (isRepeat) throw unknownOutcome('No document matches now, but a lost attempt of this claim may still get one.');

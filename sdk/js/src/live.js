@@ -1,8 +1,10 @@
 // Lists that follow the changes of a collection.
 
 import { findCurrentNode } from './cluster.js';
-import { encodeFilter, query, searchParameters } from './encode.js';
-import { FIELDS, FUNCTION, SEARCH, check, checkOptions, optionsOf } from './options.js';
+import { query, searchParameters } from './encode.js';
+import { encodeFilter } from './filter.js';
+import { changesOf } from './matches.js';
+import { FIELDS, FUNCTION, NO_EXPAND, SEARCH, check, checkOptions, optionsOf } from './options.js';
 import { startTask } from './task.js';
 import { environment, pause } from './time.js';
 import { Watch } from './watch.js';
@@ -11,7 +13,7 @@ import { Watch } from './watch.js';
 /** @import { Coracle } from './client.js' */
 /** @import { Notice } from './watch.js' */
 
-const LIVE_OPTIONS = optionsOf('live()', { ...SEARCH, fields: FIELDS, onError: FUNCTION });
+const LIVE_OPTIONS = optionsOf('live()', { ...SEARCH, ...NO_EXPAND, fields: FIELDS, onError: FUNCTION });
 
 /** @param {Coracle} db @param {string} collection @param {unknown} filter
  *  @param {Parameters<api.Collection<any>['live']>[1]} show
@@ -19,8 +21,10 @@ const LIVE_OPTIONS = optionsOf('live()', { ...SEARCH, fields: FIELDS, onError: F
 export function live(db, collection, filter, show, options) {
   check('The second argument of live()', FUNCTION, show);
   const { fields, q, search, onError, signal: stop } = checkOptions(LIVE_OPTIONS, options);
-  const selection = query(searchParameters(q, search), encodeFilter(filter)).slice(1);
-  const filters = selection ? [selection] : [];
+  const [selection, words] = [encodeFilter(filter), searchParameters(q, search)];
+  const fetchChanges = changesOf(db, { name: collection, selection, parameters: { ...words, fields } });
+  // The poll only tells when to look, so it needs no more than the conditions that every node takes.
+  const filters = [query(words, selection.conditions).slice(1)].filter(Boolean);
   const [documents, revisions] = [new Map(), new Map()];
   const retrySeconds = Math.min(db.retrySeconds, 2); // onError hears soon that the list may be old
   let since = '0';
@@ -31,9 +35,8 @@ export function live(db, collection, filter, show, options) {
     // A node that is cut off reports no changes, and no error either.
     if (!to) await findCurrentNode(db, collection, { retrySeconds, signal });
     if (from && isEarlier(since, from)) since = from;
-    const path = `/v1/changes${query({ collection, since, fields, wait_ms: 0 }, filters)}`;
     const attemptSeconds = db.attemptSeconds + (since === '0' ? 60 : 5);
-    const { body } = await db.request('GET', path, { attemptSeconds, retrySeconds, signal, lane: 'slow' });
+    const body = await fetchChanges({ since, wait_ms: 0 }, { attemptSeconds, retrySeconds, signal, lane: 'slow' });
     since = body.position;
     return applyChanges(body.changes, documents, revisions);
   }

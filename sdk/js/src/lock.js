@@ -1,7 +1,8 @@
 // Locks follow docs/locks.md, so they work together with other clients.
 
-import { conditionHeaders, encodeFilter, query, segment } from './encode.js';
+import { conditionHeaders, query, segment } from './encode.js';
 import { Conflict, Unavailable, hasCode, isMismatch, revisionOf } from './errors.js';
+import { encodeFilter } from './filter.js';
 import { Lease } from './lease.js';
 import { FUNCTION, ID, NUMBER, POSITIVE, SECONDS, check, checkOptions, optionsOf } from './options.js';
 import { forwardAbort, newId } from './time.js';
@@ -133,7 +134,7 @@ async function waitForLock(db, name, seconds, waitSeconds, signal) {
       }
       const leftMs = deadline - performance.now();
       if (leftMs <= 0) throw new Conflict({ code: 'lock_held', detail: `Another client holds the lock "${name}".` });
-      watch ??= new Watch(db, 'locks', encodeFilter({ id: String(name) }), String(name));
+      watch ??= new Watch(db, 'locks', encodeFilter({ id: String(name) }).conditions, String(name));
       await watch.next(Math.min(leftMs, 1000), signal);
     }
   } finally {

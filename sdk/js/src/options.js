@@ -14,6 +14,13 @@ const asNumber = (value) => (typeof value === 'number' || (typeof value === 'str
 /** @param {any} value */
 const isField = (value) => typeof value === 'string' || isCount(value);
 
+/** @param {any} value */
+export function isPlainObject(value) {
+  if (typeof value !== 'object' || value === null) return false;
+  const prototype = Object.getPrototypeOf(value);
+  return prototype === Object.prototype || prototype === null;
+}
+
 /** @param {Kind} kind @returns {Kind} */
 export const orNull = ({ takes, test }) => ({ takes, test: (value) => value === null || test(value) });
 /** @param {Kind} kind @param {string} word @returns {Kind} */
@@ -55,11 +62,14 @@ export const FIELD_NAMES = {
 };
 export const FIELDS = orNull(FIELD_NAMES);
 /** With false, as in `isNewest && '-created'`, there is no order. @type {Kind} */
-export const ORDER = {
+const ORDER = {
   takes: "a field's name or an array of names, such as ['team', '-created']",
   test: (value) => value === false || FIELDS.test(value),
 };
+const COLLATION = orNull({ takes: "'caseless'", test: (value) => value === 'caseless' });
+export const SORTING = { sort: ORDER, collation: COLLATION };
 export const SEARCH = { q: orNull(TEXT), search: FIELDS };
+export const NO_EXPAND = { expand: refused('Only documents from get(), list() and page() can be expanded') };
 
 /** @param {unknown} flag */
 export const isOn = (flag) => flag === true || flag === 1 || flag === 'true';
@@ -105,6 +115,7 @@ const OTHER_NAMES = {
   retrySeconds: /^retry(ms)?$/,
   attemptSeconds: /^attemptms$/,
   fields: /^(select|projection)$/,
+  expand: /^(populate|embed)$/,
   by: /^group(by)?$/,
   avg: /^average$/,
   min: /^minimum$/,

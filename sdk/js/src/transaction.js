@@ -1,17 +1,24 @@
-// Writes that take effect together, or not at all.
+// Writes that take effect together or not at all, and only if all that the transaction has read is still so.
 
 import { MINIMAL } from './cluster.js';
 import { hasDottedName, rejectPathsInDocument } from './dotted.js';
-import { copyAsJson, documentOf, encodePatch, segment, writeParameters } from './encode.js';
+import { copyAsJson, documentOf, encodePatch, nameOf, segment, writeParameters } from './encode.js';
 import { Conflict, hasCode, isMismatch } from './errors.js';
 import { jobLost, newJob } from './job.js';
-import { ID, WRITE, check, checkOptions, isOn, optionsOf } from './options.js';
-import { newId } from './time.js';
+import { tooOld } from './matches.js';
+import { ID, NO_EXPAND, WRITE, check, checkOptions, isOn, optionsOf } from './options.js';
+import { applyPatch } from './patch.js';
+import { allPages, countQuery, groupsQuery, listQuery, pagesOf } from './queries.js';
+import { Snapshot } from './snapshot.js';
+import { backoffMs, newId, pause } from './time.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
 /** @import { Lock } from './lock.js' */
 /** @import { Kind } from './options.js' */
+/** @import { Query } from './queries.js' */
+
+/** @typedef {{method: string, path: string, body: any, if_match?: string, create?: boolean}} Write */
 
 /** @type {Kind} */
 const HELD_LOCK = { takes: 'the lock that lock() passes to its function', test: (lock) => Boolean(lock?.lose) };
@@ -21,15 +28,101 @@ const OPERATIONS = {
   patch: optionsOf('tx.patch()', WRITE),
   delete: optionsOf('tx.delete()', WRITE),
 };
+const TX_GET = optionsOf('tx.get()', NO_EXPAND);
+// How a leader of version 0.2.0 refuses a check.
+const NO_CHECKS = /"patch" or "delete"\.$|create and body\.$/;
+
+/** @param {Write} write */
+const documentPathOf = ({ method, path, body }) => (method === 'post' ? `${path}/${segment(body.id)}` : path);
+
+/** After a conflict all reads fail, but the function awaits only one of them. The others must not end the process.
+ *  @template V @param {Promise<V>} read */
+function mayGoUnawaited(read) {
+  read.catch(() => {});
+  return read;
+}
+
+/** Runs `build` and commits, again and again while its reads are outdated.
+ *  @template R @param {Coracle} db @param {(tx: Transaction) => R} build @param {AbortSignal} [signal]
+ *  @param {(tx: Transaction) => Promise<unknown>} [commit] @returns {Promise<Awaited<R>>} */
+export async function runTransaction(db, build, signal, commit = (tx) => tx.commit()) {
+  const deadline = performance.now() + db.retrySeconds * 1000;
+  for (let failures = 0; ; failures++) {
+    const snapshot = new Snapshot(db, signal);
+    const tx = new Transaction(db, snapshot, signal);
+    try {
+      const result = await build(tx);
+      snapshot.close();
+      // The function may have caught the conflict.
+      if (snapshot.conflict) throw snapshot.conflict;
+      await commit(tx);
+      return result;
+    } catch (error) {
+      snapshot.close();
+      if (!snapshot.conflict) throw error;
+      if (performance.now() >= deadline) throw snapshot.conflict;
+    }
+    await pause(backoffMs(failures), signal);
+    signal?.throwIfAborted();
+  }
+}
 
 export class Transaction {
-  /** @type {object[]} */
+  #db;
+  #snapshot;
+  #signal;
+  /** @type {Write[]} */
   #operations = [];
   /** The error to throw if the operation at an index fails. @type {Map<number, () => unknown>} */
   #errors = new Map();
   /** The patches that have names with dots. @type {{path: string, body: any}[]} */
   #dotted = [];
   #isSent = false;
+
+  /** @param {Coracle} db @param {Snapshot} snapshot @param {AbortSignal} [signal] */
+  constructor(db, snapshot, signal) {
+    this.#db = db;
+    this.#snapshot = snapshot;
+    this.#signal = signal;
+  }
+
+  /** @param {unknown} collection @param {api.Id} id @param {object} [options] */
+  get(collection, id, options) {
+    checkOptions(TX_GET, options);
+    return mayGoUnawaited(this.#get(`${segment(nameOf(collection))}/${segment(id)}`, String(id)));
+  }
+
+  /** @param {string} path @param {string} id */
+  async #get(path, id) {
+    const own = this.#operations.find((write) => documentPathOf(write) === path);
+    if (own && own.method !== 'patch') return own.body && { id, ...copyAsJson(own.body) };
+    const document = (await this.#snapshot.read({ path })).document ?? (own?.create ? { id } : undefined);
+    return own && document ? { id: document.id, ...applyPatch(document, copyAsJson(own.body)) } : document;
+  }
+
+  /** @param {unknown} collection @param {unknown} filter @param {api.ListOptions<any>} [options] */
+  list(collection, filter = {}, options = undefined) {
+    return this.#read(listQuery('list', collection, filter, options), 'documents');
+  }
+
+  /** @param {unknown} collection @param {unknown} filter @param {api.Search<any>} [options] */
+  count(collection, filter = {}, options = undefined) {
+    return this.#read(countQuery(collection, filter, options), 'total');
+  }
+
+  /** @param {unknown} collection @param {unknown} filter @param {api.GroupOptions<any>} options */
+  groups(collection, filter, options) {
+    return this.#read(groupsQuery(collection, filter, options), 'documents');
+  }
+
+  /** @param {Query} wanted @param {'documents' | 'total'} part */
+  #read(wanted, part) {
+    const written = this.#operations.map(({ path }) => path.split('/')[0]);
+    const name = [wanted.name, ...(wanted.expanded ?? [])].find((each) => written.includes(segment(each)));
+    if (name) throw new TypeError(`This read would not show the transaction's writes to "${name}". Read before them.`);
+    const pages = pagesOf(wanted, (page) => this.#snapshot.readPage(page));
+    return mayGoUnawaited(allPages(pages).then((all) => all[part]));
+  }
 
   /** @type {api.Transaction['add']} */
   add(collection, document, options) {
@@ -70,13 +163,13 @@ export class Transaction {
     this.patch(lock.collection, lock.name, lock.test);
   }
 
-  /** @param {string} queue @param {string} id @param {number} revision */
-  finishJob(queue, id, revision) {
+  /** @param {string} queue @param {string} id */
+  finishJob(queue, id) {
     this.#errors.set(this.#operations.length, () => new Conflict(jobLost(id)));
-    this.delete(queue, id, { ifRevision: revision });
+    this.delete(queue, id);
   }
 
-  /** Prepares another commit, after the job has changed. Its finish is the first operation. @param {number} revision */
+  /** Prepares a commit. The job's finish is the first operation. @param {number} revision */
   expectJobRevision(revision) {
     this.#operations[0] = { ...this.#operations[0], if_match: `"${revision}"` };
   }
@@ -88,7 +181,7 @@ export class Transaction {
     const options = checkOptions(OPERATIONS[method], given);
     const operation = {
       method,
-      path: segment(typeof collection === 'object' ? collection?.name : collection) + idPath,
+      path: segment(nameOf(collection)) + idPath,
       body,
       if_match: options.ifRevision === undefined ? undefined : `"${options.ifRevision}"`,
       if_none_match: isOn(options.ifMissing) ? '*' : undefined,
@@ -98,17 +191,23 @@ export class Transaction {
     return operation;
   }
 
-  /** @param {Coracle} db @param {AbortSignal} [signal] */
-  async commit(db, signal) {
+  /** Without writes there is nothing to send, since the last read has confirmed all others. */
+  async commit() {
+    const [db, signal, writes] = [this.#db, this.#signal, this.#operations];
     this.#isSent = true;
-    if (this.#operations.length === 0) return;
+    if (writes.length === 0) return;
     for (const { path, body } of this.#dotted) await rejectPathsInDocument(db, `/v1/collections/${path}`, body, signal);
     try {
-      const body = { operations: this.#operations };
+      // The checks come last, so that an error's `operation` counts the program's own writes.
+      const body = { operations: [...writes, ...this.#snapshot.checks()] };
       await db.request('POST', '/v1/transactions', { body, headers: MINIMAL, signal });
     } catch (error) {
-      if (!hasCode(error, 'transaction_failed') || !isMismatch(error.problem.problem?.code)) throw error;
-      throw this.#errors.get(error.problem.operation)?.() ?? error;
+      if (!hasCode(error, 'transaction_failed', 'invalid_transaction')) throw error;
+      const { operation, problem, detail } = error.problem;
+      if (operation < writes.length) throw (isMismatch(problem?.code) && this.#errors.get(operation)?.()) || error;
+      // Only this refusal is final for the key. After any other, a lost copy of the request may still commit.
+      if (error.code === 'transaction_failed') throw this.#snapshot.outdate(operation - writes.length, error);
+      throw NO_CHECKS.test(detail) && !error.outcomeUnknown ? tooOld('A transaction that reads', error) : error;
     }
   }
 }

@@ -1,12 +1,14 @@
 // Claims the jobs of a queue and runs them, by the rules of docs/locks.md.
 
 import { Claim, lacksSpace } from './claim.js';
-import { paginate, toArray } from './collection.js';
-import { encodeFilter, encodePatch, increment, query } from './encode.js';
+import { encodePatch, increment, query } from './encode.js';
 import { CoracleError, hasCode, revisionOf } from './errors.js';
+import { encodeFilter } from './filter.js';
 import { jobLost } from './job.js';
 import { Lease, RENEW_AFTER } from './lease.js';
 import { Lock } from './lock.js';
+import { fetchPage } from './matches.js';
+import { allPages, pagesOf } from './queries.js';
 import { newId } from './time.js';
 import { Watch } from './watch.js';
 
@@ -71,7 +73,7 @@ export class QueueWorker {
       this.#claimsAtOnce = found === claims.length ? Math.min(2 * this.#claimsAtOnce, 64) : 1;
       for (const claim of claims) if (claim.status === 'rejected') throw claim.reason;
       if (found > 0) return this.#stopWatching(); // the changes of a busy queue are of no interest
-      this.#watch ??= new Watch(this.#db, this.#jobs.name, encodeFilter({ state: 'ready' }));
+      this.#watch ??= new Watch(this.#db, this.#jobs.name, encodeFilter({ state: 'ready' }).conditions);
       await this.#watch.next(800 + 200 * Math.random(), stop); // so that no worker always misses the suspects' turn
     } catch (error) {
       this.#stopWatching();
@@ -158,9 +160,9 @@ export class QueueWorker {
   async #claim(takesSuspects) {
     /** @param {object} changes @param {AbortSignal} [signal] */
     const send = async (changes, signal) => {
-      const filters = encodeFilter({ ...this.#claimable(), ...(!takesSuspects && { error: { ne: UNFINISHED } }) });
+      const filter = { ...this.#claimable(), ...(!takesSuspects && { error: { ne: UNFINISHED } }) };
       const body = encodePatch({ ...changes, tries: increment(1) });
-      const path = this.#jobs.path + query({ sort: 'due', limit: 1 }, filters);
+      const path = this.#jobs.path + query({ sort: 'due', limit: 1 }, encodeFilter(filter).conditions);
       const reply = await this.#db.request('PATCH', path, { body, signal });
       if (reply.body.changed === 0) return undefined;
       return new Claim(this.#db, this.#jobs, reply.body.documents[0], revisionOf(reply));
@@ -245,9 +247,10 @@ export class QueueWorker {
   async #putBackAbandoned(signal) {
     const busy = new Set(this.#running.values());
     const own = this.#alive?.name;
-    const parameters = { fields: 'id,state,worker,tries,due', with: 'revision' };
-    const filters = encodeFilter({ state: 'running', due: { exists: true }, tries: { exists: true } });
-    const running = await toArray(paginate(this.#db, this.#jobs.path, filters, parameters, Infinity, signal));
+    const parameters = { fields: 'id,state,worker,tries,due', with: 'revision', count: false };
+    const selection = encodeFilter({ state: 'running', due: { exists: true }, tries: { exists: true } });
+    const wanted = { name: this.#jobs.name, selection, parameters, limit: Infinity, signal };
+    const { documents: running } = await allPages(pagesOf(wanted, (page) => fetchPage(this.#db, page)));
     const workers = this.#db.collection(`${this.#jobs.name}.workers`).list({}, { fields: 'id', signal });
     const living = new Set(running.length > 0 ? (await workers.toArray()).map(({ id }) => id) : []);
     for (const { document: job, revision } of running) {

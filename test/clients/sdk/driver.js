@@ -43,7 +43,7 @@ const say = (event) => console.log(JSON.stringify(event, encode));
 const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 const hear = async () => JSON.parse((await lines.next()).value ?? process.exit());
 
-let db, lock, job;
+let db, lock, job, transaction;
 const warnings = [];
 console.warn = (text) => warnings.push(text);
 const runningJobs = new Map();
@@ -71,6 +71,19 @@ const COMMANDS = {
   warnings: () => warnings,
   live: (name, filter) => db.collection(name).live(filter, (shown) => say({ shown }), { onError() {} }).done,
   transaction: (operations) => db.transaction((tx) => collect(tx, operations)),
+  async read(reads) {
+    const plan = (view, [method, ...rest]) => view[method](...rest);
+    const paired = (result, [method]) => (method === 'page' ? [result.documents, result.total] : (result ?? null));
+    const results = await db.read((view) => mapValues(reads, (read) => plan(view, read)));
+    return mapValues(reads, (read, key) => paired(results[key], read));
+  },
+  transact: (options) => db.transaction(obeyingFunction(), options),
+  finish_reading: () => job.finish(obeyingFunction()),
+  tx: (method, ...rest) => (method === 'holding' ? transaction.holding(lock) : transaction[method](...rest)),
+  async increments(name, id, n) {
+    const increase = async (tx) => tx.put(name, id, { n: ((await tx.get(name, id))?.n ?? 0) + 1 });
+    await Promise.all(Array.from({ length: n }, () => db.transaction(increase)));
+  },
   push: (name, data, options) => db.queue(name).push(data, options),
   lock: (name, options) =>
     db.lock(name, options, (held) => {
@@ -108,6 +121,23 @@ const COMMANDS = {
     db.collection(name).live(filter, (shown) => say({ list: key, shown }), { onError }).done.catch(onError);
   },
 };
+
+function mapValues(values, change) {
+  if (Array.isArray(values)) return values.map(change);
+  return Object.fromEntries(Object.entries(values).map(([key, value]) => [key, change(value, key)]));
+}
+
+/** Returns the function of a transaction. Each of its runs obeys commands. */
+function obeyingFunction() {
+  let run = 0;
+  return async (tx) => {
+    transaction = tx;
+    say({ run: ++run });
+    const { result, fail } = await obey();
+    if (fail) throw new Error(fail);
+    return result;
+  };
+}
 
 function collect(tx, operations) {
   return operations.map(([method, ...rest]) => {

@@ -130,11 +130,13 @@ def test_filters(connect, name):
     assert (found({"v": {"in": []}}), found({"$or": []}), found({"v": {"notIn": []}})) == ("", "", "abcdef")
     assert (found({}, q="&z=", search="v"), found({}, q=" ", search="v")) == ("c", "abcdef")
 
-    for wrong in (UNDEFINED, {}, {"ne": UNDEFINED}, {"in": [1, UNDEFINED]}, {"eq": {"ne": ""}}, [1]):
+    for wrong in (UNDEFINED, {}, {"ne": UNDEFINED}, {"in": [1, UNDEFINED]}, [1]):
         assert fail("delete_all", {"id": {"exists": True}, "v": wrong})["error"] == "misuse"
-    for wrong in (UNDEFINED, None, {"$or": [{}]}, {"$or": [{"v": 1, "id": "a"}]}):
+    for wrong in (UNDEFINED, None):
         assert fail("delete_all", wrong)["error"] == "misuse"
-    assert fail("delete_all", {})["problem"]["status"] == 400
+    for everything in ({}, {"$or": [{}]}, {"$and": []}, {"$not": {}}, {"id": {"notIn": []}}):
+        assert fail("delete_all", everything)["problem"]["status"] == 400
+    assert call("delete_all", {"v": {"eq": {"ne": ""}}}) == 0  # an object from a user is a value, not an operator
     assert fail("delete_all", {}, limit=None)["problem"]["status"] == 400
     assert kind(fail("list", {"v": {"greater": 1}})) == ("CoracleError", "invalid_parameter")
     assert call("delete_all", {"v": {"in": []}}) == 0

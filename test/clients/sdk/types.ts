@@ -119,3 +119,57 @@ db.queue<{ at: Date }>('reminders').work(({ at }) => at.getTime());
 type Tree = { value: unknown; any: any; children: Tree[] };
 export const trees: Collection<Tree> = db.collection<Tree>('trees');
 export const load = <T extends object>(name: string): Promise<T | undefined> => db.collection<T>(name).get(1);
+
+// Nested filters, expansions, and reads of one moment.
+interface Order {
+  user: string;
+  total: number;
+  paid?: Date;
+  scores: number[];
+  lines: { product: string; n: number }[];
+}
+const orders = db.collection<Order>('orders');
+const [users, products] = [db.collection<{ name: string }>('users'), db.collection<{ price: number }>('products')];
+await orders.count({
+  $or: [{ user: { eqCaseless: 'Ada' }, paid: { isNull: true } }, { $not: { $and: [{ scores: { eq: [1, 2] } }] } }],
+  lines: { any: { product: 'oar', $not: { n: { gt: 1 } } } },
+  scores: { any: { gt: 1, lt: 5 } },
+});
+const [page, [totals], user] = await db.read((view) => [
+  view.page(orders, { total: { gt: 0 } }, { sort: '-total', expand: { user: users, 'lines.*.product': products } }),
+  view.groups(orders, {}, { sum: 'total' }),
+  view.get(users, 'ada'),
+]);
+const { document: order, expanded } = page.documents[0];
+export const texts: (string | undefined)[] = [order.paid, expanded.user?.name, user?.name];
+export const numbers: (number | undefined)[] = [page.total, totals.count, expanded['lines.*.product'][0]?.price];
+numbers.push((await db.read((view) => ({ n: view.count('any', { a: 1 }) }))).n);
+texts.push((await orders.get(1, { expand: { user: 'users' } }))?.expanded.user?.anything);
+for await (const row of orders.list({}, { collation: 'caseless', expand: { user: users } })) texts.push(row.expanded.user?.id);
+numbers.push(
+  await db.transaction(async (tx) => {
+    texts.push((await tx.get(orders, 1))?.paid, (await tx.get<Ticket>('tickets', 1))?.subject);
+    texts.push((await tx.list(orders, {}, { expand: { user: users } }))[0].expanded.user?.name);
+    return (await tx.list(orders, { user: 'ada' }, { limit: 1 }))[0].total + (await tx.count(orders));
+  }),
+);
+// @ts-expect-error
+orders.list({ $not: { $or: [{ totl: 1 }] } });
+// @ts-expect-error
+orders.list({ lines: { any: { prodcut: 'oar' } } });
+// @ts-expect-error
+orders.list({ scores: { eq: ['a'] } });
+// @ts-expect-error
+orders.list({ total: { any: { gt: 1 } } });
+// @ts-expect-error
+orders.list({}, { expand: { usr: users } });
+// @ts-expect-error
+expanded.user.name;
+// @ts-expect-error
+expanded.user?.price;
+// @ts-expect-error
+await db.read((view) => [view.count(orders, { totl: 1 })]);
+// @ts-expect-error
+await db.read(() => [orders.count()]);
+// @ts-expect-error
+await db.transaction((tx) => tx.list(orders, {}, { sort: 'totl' }));

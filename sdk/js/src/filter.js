@@ -1,0 +1,200 @@
+// Turns a filter into the two forms that nodes take: conditions in a URL, and JSON.
+//
+// A filter means the same in both. In a URL, a number or a boolean also matches its text, so the JSON names that text
+// too. Conditions go into the URL where they can, since nodes of 0.2.0 have no other form.
+
+import { copyAsJson } from './encode.js';
+import { ExactNumber, stringify } from './json.js';
+import { describeValue, isPlainObject } from './options.js';
+
+/** `conditions` and `rest` together are the filter, and so is `whole` alone.
+ *  @typedef {object} Selection
+ *  @property {string[]} conditions query parameters
+ *  @property {object | undefined} rest
+ *  @property {object} whole
+ *  @property {string[] | undefined} released the query parameters for a node of 0.2.0, if it can take the filter */
+
+/** One condition, or one of $and, $or and $not. `url` is missing if a URL cannot hold it, and may differ in corner
+ *  cases unless `isExact`.
+ *  @typedef {{entry: [string, unknown], url?: string[], isExact?: boolean}} Part */
+
+/** Where a filter stands. An `alternative` is directly in the outermost $or, and an `element` anywhere in an `any`.
+ *  @typedef {'top' | 'alternative' | 'nested' | 'element'} Place */
+
+const LIST_VALUES_MAX = 10_000;
+const TAKES_LIST = ['in', 'notIn', 'containsAny', 'inCaseless'];
+const TAKES_BOOLEAN = ['exists', 'isNull'];
+const TAKES_TEXT = ['prefix', 'startsWith', 'endsWith', 'eqCaseless', 'inCaseless'];
+const COMPARES = ['lt', 'lte', 'gt', 'gte'];
+const SEARCHES = ['contains', 'notContains', 'containsAny'];
+const NEGATES = ['ne', 'notIn', 'notContains'];
+const ONLY_IN_JSON = ['isNull', 'eqCaseless', 'inCaseless', 'any'];
+const OPERATORS = ['eq', 'ne', 'any', ...TAKES_LIST, ...TAKES_BOOLEAN, ...TAKES_TEXT, ...COMPARES, ...SEARCHES];
+
+/** No mistake may drop a condition, since that would widen a delete. @param {unknown} filter @returns {Selection} */
+export function encodeFilter(filter) {
+  const parts = partsOf(filter, 'top');
+  const inexact = parts.filter(({ isExact }) => !isExact);
+  const urlOf = (/** @type {Part[]} */ some) => some.flatMap(({ url = [] }) => url);
+  return {
+    conditions: urlOf(parts.filter(({ isExact }) => isExact)),
+    rest: inexact.length > 0 ? joinParts(inexact) : undefined,
+    whole: joinParts(parts),
+    released: parts.every(({ url }) => url) ? urlOf(parts) : undefined,
+  };
+}
+
+/** @param {Selection} a @param {Selection} b which has only `conditions` @returns {Selection} */
+export const bothFilters = (a, b) => ({
+  conditions: [...a.conditions, ...b.conditions],
+  rest: a.rest,
+  whole: { $and: [a.whole, b.whole] },
+  released: a.released?.concat(b.conditions),
+});
+
+/** @param {Part[]} parts */
+function joinParts(parts) {
+  const joined = Object.fromEntries(parts.map(({ entry }) => entry));
+  if (Object.keys(joined).length === parts.length) return joined;
+  return { $and: parts.map(({ entry }) => Object.fromEntries([entry])) };
+}
+
+/** @param {object} object */
+function entriesOf(object) {
+  const symbol = Object.getOwnPropertySymbols(object).find((key) => ({}).propertyIsEnumerable.call(object, key));
+  if (symbol) throw new TypeError(`The filter has the key ${String(symbol)}. Fields and operators are strings.`);
+  return Object.entries(object);
+}
+
+/** @param {any} filter @param {Place} place @returns {Part[]} */
+function partsOf(filter, place) {
+  if (!isPlainObject(filter)) {
+    throw new TypeError(`The filter is ${describeValue(filter)}, but must be an object, such as { status: "open" }.`);
+  }
+  return entriesOf(filter).flatMap(([key, value]) => {
+    if (isJunction(key, value, place)) return [junctionPart(key, value, place)];
+    const testsElement = place === 'element' && OPERATORS.includes(key) && !isPlainObject(value);
+    if (testsElement) return [conditionPart(undefined, key, value, place)];
+    if (Array.isArray(value)) throw new TypeError(`The filter on "${key}" is an array. Write { in: … } or { eq: … }.`);
+    const operators = entriesOf(isPlainObject(value) ? value : { eq: value });
+    if (operators.length === 0) throw new TypeError(`The filter on "${key}" has no operator.`);
+    return operators.map(([operator, operand]) => conditionPart(key, operator, operand, place));
+  });
+}
+
+/** @param {unknown} value */
+const isContainer = (value) => Array.isArray(value) || isPlainObject(value);
+
+/** Like a node, this takes $and and $not for fields if they have a condition of version 0.2.0.
+ *  @param {string} key @param {any} value @param {Place} place */
+function isJunction(key, value, place) {
+  if (key !== '$and' && key !== '$or' && key !== '$not') return false;
+  if (place === 'element' || (place === 'top' && key === '$or') || Array.isArray(value)) return true;
+  if (!isPlainObject(value)) return false;
+  const isReleased = (/** @type {[string, unknown]} */ [operator, operand]) =>
+    OPERATORS.includes(operator) &&
+    !ONLY_IN_JSON.includes(operator) &&
+    (!isContainer(operand) || (TAKES_LIST.includes(operator) && Array.isArray(operand)));
+  return Object.keys(value).length === 0 || !Object.entries(value).every(isReleased);
+}
+
+/** @param {string} key @param {unknown} value @param {Place} place @returns {Part} */
+function junctionPart(key, value, place) {
+  const inner = place === 'element' ? place : place === 'top' && key === '$or' ? 'alternative' : 'nested';
+  if (key === '$not') return { entry: [key, joinParts(partsOf(value, inner))] };
+  if (!Array.isArray(value)) throw new TypeError(`${key} takes an array of filters, not ${describeValue(value)}.`);
+  const filters = Array.from(value, (filter) => partsOf(filter, inner));
+  /** @type {Part['entry']} */
+  const entry = [key, filters.map(joinParts)];
+  if (inner !== 'alternative' || !filters.every((parts) => parts.length === 1 && parts[0].url)) return { entry };
+  const url = filters.length > 0 ? filters.flatMap(([part]) => part.url ?? []) : ['id:exists=false'];
+  return { entry, url, isExact: filters.every(([part]) => part.isExact) };
+}
+
+/** @param {string | undefined} field none if the operator tests an element itself
+ *  @param {string} operator @param {any} operand @param {Place} place @returns {Part} */
+function conditionPart(field, operator, operand, place) {
+  const name = field ?? 'any';
+  if (operator.includes(':')) throw new TypeError(`The filter on "${name}" has the unknown operator "${operator}".`);
+  if (operator === 'any') return { entry: entryOf(field, operator, joinParts(partsOf(operand, 'element'))) };
+  if ((operator === 'eq' || operator === 'ne') && isContainer(operand)) {
+    return { entry: entryOf(field, operator, copyAsJson(operand, name)) };
+  }
+  const isList = TAKES_LIST.includes(operator) && (Array.isArray(operand) || operand instanceof Set);
+  const values = (isList ? [...operand] : [operand]).map((value) => checkedOperand(name, operator, value));
+  const entry = widenedEntry(field, operator, values, isList);
+  if (place === 'nested' || place === 'element' || ONLY_IN_JSON.includes(operator)) return { entry };
+  return { entry, ...conditionInUrl(name, operator, values, place === 'alternative' ? ':or' : '') };
+}
+
+/** @param {string | undefined} field @param {string} operator @param {unknown} operand @returns {Part['entry']} */
+const entryOf = (field, operator, operand) =>
+  field === undefined ? [operator, operand] : [field, { [operator]: operand }];
+
+/** Returns a condition that takes each number and boolean also as text.
+ *  @param {string | undefined} field @param {string} operator @param {unknown[]} values @param {boolean} isList
+ *  @returns {Part['entry']} */
+function widenedEntry(field, operator, values, isList) {
+  const entryWith = (/** @type {unknown[]} */ some) => entryOf(field, operator, isList ? some : some[0]);
+  const texts = values.filter((value) => typeof value !== 'string' && value !== null).map((value) => stringify(value));
+  if (texts.length === 0 || TAKES_BOOLEAN.includes(operator)) return entryWith(values);
+  if (field !== undefined) {
+    const withList = operator === 'eq' ? 'in' : operator === 'ne' ? 'notIn' : operator;
+    const both = [...values, ...texts];
+    if (TAKES_TEXT.includes(operator)) return entryWith(both.filter((value) => typeof value === 'string'));
+    if (TAKES_LIST.includes(withList) && both.length <= LIST_VALUES_MAX) return entryOf(field, withList, both);
+  }
+  const filters = [values, texts].map((some) => Object.fromEntries([entryWith(some)]));
+  return [NEGATES.includes(operator) ? '$and' : '$or', filters];
+}
+
+/** Strings keep their quotes, so that none is read as a number or a list.
+ *  @param {string} field @param {string} operator @param {unknown[]} values @param {string} suffix */
+function conditionInUrl(field, operator, values, suffix) {
+  // A URL cannot hold an empty list. Every document has an id, so this matches all of them, or none. Only in JSON can
+  // a node see that an empty list would make a change select everything.
+  if (values.length === 0) return { url: [`id:exists${suffix}=${operator === 'notIn'}`], isExact: operator !== 'notIn' };
+  const name = encodeURIComponent(field);
+  const texts = values.map((value) => encodeURIComponent(stringify(value)));
+  const url = [`${name}:${encodeURIComponent(operator)}${suffix}=${texts.join(',')}`];
+  // In a URL, null also matches the string "null". A second condition excludes that, where one can be added.
+  const meansText = values.includes(null) && !values.includes('null');
+  const excludesText = meansText && (operator === 'eq' || operator === 'in') && !suffix && !field.includes('*');
+  if (excludesText) url.push(`${name}:ne=%22null%22`);
+  // A read has these conditions in `where`, which ends a name at its first "=".
+  return { url, isExact: (!meansText || excludesText) && !field.includes('=') };
+}
+
+/** Returns a date as text, and any other value as it is. @param {string} field @param {string} operator
+ *  @param {any} value */
+function checkedOperand(field, operator, value) {
+  const advice = adviceOnOperand(field, operator, value);
+  if (advice) throw new TypeError(`The filter on "${field}" has ${describeValue(value)} for ${operator}. ${advice}`);
+  return value instanceof Date ? value.toJSON() : value;
+}
+
+/** Returns nothing if the operator takes the value.
+ *  @param {string} field @param {string} operator @param {any} value */
+function adviceOnOperand(field, operator, value) {
+  if (value === undefined) return 'Give it a value, or leave the field out.';
+  if (TAKES_BOOLEAN.includes(operator)) return typeof value === 'boolean' ? '' : 'Use true or false.';
+  if (value === null && SEARCHES.includes(operator)) return `To find null in an array, filter on "${field}.*".`;
+  // A node would compare with the text "null" or "false", which is greater than any date.
+  if (value === null || typeof value === 'boolean') {
+    const needsText = COMPARES.includes(operator) || TAKES_TEXT.includes(operator);
+    return needsText ? 'Use a string, a number or a date, or leave the condition out.' : '';
+  }
+  if (value instanceof Date && !Number.isNaN(+value)) {
+    const sortsWrongly = COMPARES.includes(operator) && /^\+|T.*[+-]/.test(value.toJSON());
+    return sortsWrongly ? 'Dates are compared as text, so use a plain Date, which is in UTC, up to the year 9999.' : '';
+  }
+  const isScalar = ['string', 'number', 'bigint'].includes(typeof value) || value instanceof ExactNumber;
+  return isScalar ? '' : 'Use a string, a number, a boolean, a date or null.';
+}
+
+/** Tells whether a valid filter selects by ne or notIn. An id is never missing, and never an array.
+ *  @param {any} filter @returns {boolean} */
+export const hasNe = (filter) =>
+  Object.entries(filter).some(([field, value]) =>
+    Array.isArray(value) ? value.some(hasNe) : field !== 'id' && (value?.ne !== undefined || value?.notIn),
+  );

@@ -1,0 +1,126 @@
+// Sends the requests that have a filter, in a form that fits their length and the node's version.
+//
+// The client remembers no version, since the next request may go to another node.
+
+import { isGiven, query, segment } from './encode.js';
+import { CoracleError, hasCode } from './errors.js';
+import { stringify } from './json.js';
+
+/** @import * as api from '../coracle.js' */
+/** @import { Coracle } from './client.js' */
+/** @import { Selection } from './filter.js' */
+/** @import { Options } from './request.js' */
+
+/** The documents of the collection `name` that a filter and further parameters of the API choose.
+ *  @typedef {{name: string, selection: Selection, parameters: Record<string, any>, signal?: AbortSignal,
+ *             attemptSeconds?: number}} Matches */
+
+/** `next` is the next page's `after`, or for groups its `offset`.
+ *  @typedef {{documents: any[], count: number, next: string | number | null}} Page */
+
+const URL_BYTES_MAX = 8192;
+const SHORT_URL_BYTES_MAX = 7000; // leaves room for the cursor in Link
+const WHERE_BYTES_MAX = 4096; // a read has 8 KiB for all but its `filter`
+
+/** @param {string} what @param {unknown} cause */
+export function tooOld(what, cause) {
+  const detail = `${what} needs nodes of version 0.3.0. Upgrade all nodes.`;
+  return new CoracleError({ code: 'cluster_too_old', detail }, { cause });
+}
+
+/** A node of 0.2.0 knows none of these parameters. Such a request has had no effect.
+ *  @param {any} error @returns {error is CoracleError} */
+const isTooOld = (error) =>
+  !error?.outcomeUnknown &&
+  (hasCode(error, 'cluster_too_old') ||
+    (hasCode(error, 'invalid_parameter') && /^(filter|collation|expand) is not a parameter/.test(error.message)));
+
+/** @param {string} path @param {Matches} matches */
+const urlOf = (path, { selection: { conditions, rest }, parameters }) =>
+  path + query({ ...parameters, filter: rest && stringify(rest) }, conditions);
+
+/** Sends a request, and again in the form of version 0.2.0 if a node needs that.
+ *  @template R @param {string} path @param {Matches} matches @param {(url: string) => Promise<R>} send
+ *  @param {() => Promise<R>} [sendInBody] for a filter that is too long for a URL */
+async function sendInAnyForm(path, matches, send, sendInBody) {
+  const url = urlOf(path, matches);
+  try {
+    return await (sendInBody && url.length > SHORT_URL_BYTES_MAX ? sendInBody() : send(url));
+  } catch (error) {
+    if (!isTooOld(error)) throw error;
+    const { selection: { released }, parameters } = matches;
+    const option = ['collation', 'expand'].find((name) => parameters[name]);
+    const oldUrl = released && !option && path + query(parameters, released);
+    if (oldUrl && oldUrl.length <= URL_BYTES_MAX) return send(oldUrl);
+    if (error.status === 409) throw error;
+    if (released) throw tooOld(option ? `The option ${option}` : 'A filter of this length', error);
+    // The client of version 0.2.0 has thrown a TypeError for these filters too.
+    const { message, code } = tooOld('This filter', error);
+    throw Object.assign(new TypeError(message, { cause: error }), { code });
+  }
+}
+
+/** Returns a read of /v1/reads, which a transaction's check takes too. @param {Matches} matches */
+export function readOf({ name, selection: { conditions, rest, whole }, parameters }) {
+  const given = Object.entries(parameters).filter(([parameter, value]) => isGiven(parameter, value));
+  // An index serves a range better as a condition than in JSON, where it has two alternatives.
+  const hasWhere = conditions.length > 0 && conditions.join().length <= WHERE_BYTES_MAX;
+  return {
+    path: segment(name),
+    ...(hasWhere ? { where: conditions.map(decodeURIComponent), filter: rest } : { filter: whole }),
+    ...Object.fromEntries(given.map(([parameter, value]) => [parameter, String(value)])),
+  };
+}
+
+/** Returns the results of reads, which are all of one moment.
+ *  @param {Coracle} db @param {{path: string}[]} reads @param {Options} options @returns {Promise<any[]>} */
+export async function sendReads(db, reads, options) {
+  const lane = reads.every(({ path }) => path.includes('/')) ? 'read' : 'slow';
+  try {
+    return (await db.request('POST', '/v1/reads', { ...options, body: { reads }, lane })).body.results;
+  } catch (error) {
+    throw hasCode(error, 'not_found') ? tooOld('This kind of read', error) : error;
+  }
+}
+
+/** @param {Coracle} db @param {Matches} matches @returns {Promise<Page>} */
+export function fetchPage(db, matches) {
+  const { name, parameters, signal, attemptSeconds } = matches;
+  const get = async (/** @type {string} */ url) => {
+    const { body, headers } = await db.request('GET', url, { signal, attemptSeconds });
+    const link = /(\?[^>]*)>; rel="next"/.exec(headers.get('Link') ?? '')?.[1];
+    const next = new URLSearchParams(link).get('after');
+    return { documents: body, count: Number(headers.get('X-Total-Count')), next };
+  };
+  const post = async () => (await sendReads(db, [readOf(matches)], { signal, attemptSeconds }))[0];
+  // A GET returns at least one document.
+  const inUrl = parameters.limit === 0 ? { ...matches, parameters: { ...parameters, limit: 1 } } : matches;
+  return sendInAnyForm(`/v1/collections/${segment(name)}`, inUrl, get, post);
+}
+
+/** Sends a change by filter, or a claim.
+ *  @template R @param {Matches} matches @param {object} more parameters @param {string | undefined} patch as JSON
+ *  @param {(url: string, body?: string) => Promise<R>} send */
+export function sendChange(matches, more, patch, send) {
+  const path = `/v1/collections/${segment(matches.name)}`;
+  const parameters = { ...matches.parameters, ...more };
+  const inBody = () => {
+    const body = `{"filter":${stringify(matches.selection.whole)}${patch ? `,"patch":${patch}` : ''}}`;
+    return send(path + query({ ...parameters, filter: 'body' }), body);
+  };
+  return sendInAnyForm(path, { ...matches, parameters }, (url) => send(url, patch), inBody);
+}
+
+/** Returns a function that asks for the changes of the matches. @param {Coracle} db @param {Matches} matches
+ *  @returns {(position: object, options: Options) => Promise<api.Changes<any>>} */
+export function changesOf(db, matches) {
+  const at = (/** @type {object} */ position) => ({
+    ...matches,
+    parameters: { collection: matches.name, ...matches.parameters, ...position },
+  });
+  if (urlOf('/v1/changes', at({ since: 0, wait_ms: 0 })).length > URL_BYTES_MAX) {
+    throw new TypeError('The filter of changes() or live() must fit into a URL of 8 KiB. Use a shorter, wider one.');
+  }
+  return async (position, options) =>
+    (await sendInAnyForm('/v1/changes', at(position), (url) => db.request('GET', url, options))).body;
+}

@@ -1,0 +1,161 @@
+// Applies a patch as a node does, so that a transaction can read what it has patched. The node's result is the one
+// that is stored.
+
+import { copyAsJson } from './encode.js';
+import { Conflict } from './errors.js';
+import { ExactNumber, parse, stringify } from './json.js';
+import { isPlainObject } from './options.js';
+
+const DIGITS_MAX = 1000;
+
+/** @param {unknown} value */
+const isNumber = (value) => typeof value === 'number' || typeof value === 'bigint' || value instanceof ExactNumber;
+
+/** An assignment to "__proto__" would not make a field. @param {object} object @param {string} field
+ *  @param {unknown} value */
+const setField = (object, field, value) =>
+  Object.defineProperty(object, field, { value, enumerable: true, writable: true, configurable: true });
+
+/** @param {any} holder @param {string} step */
+function childOf(holder, step) {
+  const canHold = Array.isArray(holder) ? step !== 'length' : isPlainObject(holder);
+  return canHold && Object.hasOwn(holder, step) ? holder[step] : undefined;
+}
+
+/** @param {string} reason @returns {never} */
+function failPatch(reason, code = 'patch_not_applicable') {
+  throw new Conflict({ code, status: 422, detail: `The transaction's patch does not fit its document: ${reason}.` });
+}
+
+/** Returns two numbers as integers with a common exponent. @param {unknown[]} numbers */
+function alignDecimals(...numbers) {
+  const decimals = numbers.map((number) => {
+    const [mantissa, exponent = 0] = stringify(number).split(/e/i);
+    const [whole, fraction = ''] = mantissa.split('.');
+    return { digits: BigInt(whole + fraction), exponent: Number(exponent) - fraction.length };
+  });
+  const exponent = Math.min(0, ...decimals.map((decimal) => decimal.exponent));
+  if (decimals.some((decimal) => decimal.exponent - exponent > DIGITS_MAX)) failPatch('a number is too long');
+  const [a, b] = decimals.map((decimal) => decimal.digits * 10n ** BigInt(decimal.exponent - exponent));
+  return { a, b, exponent };
+}
+
+/** @param {unknown} x @param {unknown} y */
+function isLess(x, y) {
+  const { a, b } = alignDecimals(x, y);
+  return a < b;
+}
+
+/** @param {unknown} x @param {unknown} y */
+function addDecimals(x, y) {
+  const { a, b, exponent } = alignDecimals(x, y);
+  const digits = String(a + b < 0n ? -(a + b) : a + b).padStart(1 - exponent, '0');
+  const text = exponent === 0 ? digits : `${digits.slice(0, exponent)}.${digits.slice(exponent)}`;
+  return parse(`[${a + b < 0n ? '-' : ''}${text}]`)[0];
+}
+
+/** @param {any} x @param {any} y @returns {boolean} */
+function isEqual(x, y) {
+  if (isNumber(x) && isNumber(y)) return !isLess(x, y) && !isLess(y, x);
+  if (!(Array.isArray(x) && Array.isArray(y)) && !(isPlainObject(x) && isPlainObject(y))) return x === y;
+  const fields = Object.keys(x);
+  return fields.length === Object.keys(y).length && fields.every((field) => isEqual(x[field], childOf(y, field)));
+}
+
+/** @param {any} target @param {any} patch @returns {any} */
+function merge(target, patch) {
+  if (!isPlainObject(patch)) return patch;
+  const merged = isPlainObject(target) ? target : {};
+  for (const [field, value] of Object.entries(patch)) {
+    if (value === null) delete merged[field];
+    else setField(merged, field, merge(childOf(merged, field), value));
+  }
+  return merged;
+}
+
+/** The place that a JSON pointer names, and its value before any change. */
+class Slot {
+  /** @param {{document: unknown}} root @param {string} pointer */
+  constructor(root, pointer) {
+    const steps = `document${pointer}`.split('/').map((step) => step.replaceAll('~1', '/').replaceAll('~0', '~'));
+    this.pointer = pointer;
+    this.step = String(steps.pop());
+    this.holder = steps.reduce(childOf, root);
+    this.value = childOf(this.holder, this.step);
+  }
+
+  get existing() {
+    return this.value === undefined ? failPatch(`"${this.pointer}" is missing`) : this.value;
+  }
+
+  /** @returns {unknown[]} */
+  get elements() {
+    return Array.isArray(this.value ?? []) ? (this.value ?? []) : failPatch(`"${this.pointer}" is no array`);
+  }
+
+  /** @param {unknown} value */
+  add(value) {
+    const { holder, step } = this;
+    const index = step === '-' ? holder?.length : /^(0|[1-9]\d*)$/.test(step) ? Number(step) : NaN;
+    if (isPlainObject(holder)) setField(holder, step, value);
+    else if (Array.isArray(holder) && index <= holder.length) holder.splice(index, 0, value);
+    else failPatch(`there is no place for "${this.pointer}"`);
+  }
+
+  /** @param {unknown} value */
+  set(value) {
+    if (this.value === undefined) this.add(value);
+    else setField(this.holder, this.step, value);
+  }
+
+  remove() {
+    const { existing, holder, step } = this;
+    if (Array.isArray(holder)) holder.splice(Number(step), 1);
+    else delete holder[step];
+    return existing;
+  }
+}
+
+/** @type {Record<string, (slot: Slot, operation: Record<string, any>, root: {document: unknown}) => void>} */
+const PATCH_OPERATIONS = {
+  add: (slot, { value }) => slot.add(value),
+  remove: (slot) => slot.remove(),
+  replace(slot, { value }) {
+    slot.remove();
+    slot.add(value);
+  },
+  copy: (slot, { from }, root) => slot.add(copyAsJson(new Slot(root, from).existing)),
+  move(_, { from, path }, root) {
+    const value = new Slot(root, from).remove();
+    new Slot(root, path).add(value); // the removal may have shifted an array
+  },
+  test(slot, { value }) {
+    if (!isEqual(slot.value, value)) failPatch(`"${slot.pointer}" has another value`, 'patch_test_failed');
+  },
+  increment(slot, { value, from, min, max }) {
+    const start = slot.value === undefined ? from : slot.value;
+    const sum = isNumber(start) ? addDecimals(start, value) : failPatch(`"${slot.pointer}" is no number`);
+    if ((isNumber(min) && isLess(sum, min)) || (isNumber(max) && isLess(max, sum))) {
+      failPatch(`"${slot.pointer}" would pass its limit`, 'increment_out_of_range');
+    }
+    slot.set(sum);
+  },
+  include(slot, { value }) {
+    if (!slot.elements.some((element) => isEqual(element, value))) slot.set([...slot.elements, value]);
+  },
+  exclude(slot, { value }) {
+    const others = slot.elements.filter((element) => !isEqual(element, value));
+    if (others.length < slot.elements.length) slot.set(others);
+  },
+};
+
+/** Returns the patched document. It may change both arguments. @param {object} document @param {any} patch */
+export function applyPatch(document, patch) {
+  if (!Array.isArray(patch)) return merge(document, patch);
+  const root = { document };
+  for (const operation of patch) {
+    if (!Object.hasOwn(PATCH_OPERATIONS, operation.op)) failPatch(`"${operation.op}" is unknown`, 'invalid_patch');
+    PATCH_OPERATIONS[operation.op](new Slot(root, operation.path), operation, root);
+  }
+  return root.document;
+}

@@ -1,0 +1,110 @@
+// The arguments and pages of lists, counts and groups. Collections, db.read() and transactions share them.
+
+import { nameOf, searchParameters } from './encode.js';
+import { encodeFilter } from './filter.js';
+import {
+  COUNT, FIELDS, NO_EXPAND, SEARCH, SORTING, checkOptions, isPlainObject, optionsOf, orNull,
+} from './options.js';
+
+/** @import * as api from '../coracle.js' */
+/** @import { Matches, Page } from './matches.js' */
+
+/** `limit` counts for all pages together. `expanded` has the collections of `expand`.
+ *  @typedef {Matches & {limit: number, isGrouped?: boolean, expanded?: string[]}} Query */
+
+const PAGE_MAX = 1000;
+const RANGE = {
+  ...SEARCH,
+  ...SORTING,
+  limit: { ...COUNT, test: (/** @type {unknown} */ value) => value === Infinity || COUNT.test(value) },
+  offset: orNull(COUNT),
+};
+const EXPAND = orNull({
+  takes: "an object with a collection for at least one field, such as { user: 'users' }",
+  test: (value) => isPlainObject(value) && Object.keys(value).length > 0,
+});
+const TOTALS = { sum: FIELDS, min: FIELDS, max: FIELDS, avg: FIELDS };
+export const READ_CALLS = {
+  get: optionsOf('get()', { expand: EXPAND }),
+  list: optionsOf('list()', { ...RANGE, fields: FIELDS, expand: EXPAND }),
+  page: optionsOf('page()', { ...RANGE, fields: FIELDS, expand: EXPAND }),
+  count: optionsOf('count()', SEARCH),
+  groups: optionsOf('groups()', { ...RANGE, ...TOTALS, ...NO_EXPAND, by: FIELDS }),
+};
+
+/** @param {Record<string, unknown> | undefined} expand */
+export function encodeExpand(expand) {
+  const encode = (/** @type {[string, unknown]} */ [field, collection]) => {
+    const name = nameOf(collection);
+    if (/[,:]/.test(name)) throw new TypeError(`The option expand has "${name}", which is no name of a collection.`);
+    return `${JSON.stringify(field)}:${name}`;
+  };
+  return expand && Object.entries(expand).map(encode).join();
+}
+
+/** @param {'list' | 'page'} call @param {unknown} collection @param {unknown} filter
+ *  @param {api.ListOptions<any> & {expand?: any}} [given] @returns {Query} */
+export function listQuery(call, collection, filter, given) {
+  const { sort, collation, limit, offset, fields, expand, q, search, signal } = checkOptions(READ_CALLS[call], given);
+  const count = call === 'page' ? undefined : false;
+  const parameters = { sort, collation, offset, fields, expand: encodeExpand(expand), count };
+  return {
+    name: nameOf(collection),
+    selection: encodeFilter(filter),
+    parameters: { ...parameters, ...searchParameters(q, search) },
+    limit: Number(limit ?? (call === 'page' ? 100 : Infinity)),
+    expanded: Object.values(expand ?? {}).map(nameOf),
+    signal,
+  };
+}
+
+/** @param {unknown} collection @param {unknown} filter @param {api.Search<any> & api.Abortable} [options] */
+export function countQuery(collection, filter, options) {
+  const { q, search, signal } = checkOptions(READ_CALLS.count, options);
+  return listQuery('page', collection, filter, { limit: 0, fields: 'id', q, search, signal });
+}
+
+/** @param {unknown} collection @param {unknown} filter @param {api.GroupOptions<any>} given @returns {Query} */
+export function groupsQuery(collection, filter, given) {
+  const options = checkOptions(READ_CALLS.groups, given);
+  const { by, sum, min, max, avg, sort, collation, limit = Infinity, offset, q, search, signal } = options;
+  if (!(by ?? sum ?? min ?? max ?? avg)) throw new TypeError('groups() needs by, sum, min, max or avg.');
+  const parameters = { group: by, sum, min, max, avg, sort, collation, offset, ...searchParameters(q, search) };
+  const [name, selection] = [nameOf(collection), encodeFilter(filter)];
+  return { name, selection, parameters, limit: Number(limit), isGrouped: true, signal };
+}
+
+/** Yields pages until the limit is reached. A node ends a page early if it is large.
+ *  @param {Query} wanted @param {(page: Matches) => Page | Promise<Page>} fetch @returns {AsyncGenerator<Page>} */
+export async function* pagesOf(wanted, fetch) {
+  for (let left = wanted.limit, position = {}; ; ) {
+    const page = finishPage(wanted, await fetch(pageRequest(wanted, left, position)), left);
+    yield page;
+    left -= page.documents.length;
+    if (left === 0 || page.next === null) return;
+    position = wanted.isGrouped ? { offset: page.next } : { after: page.next, offset: undefined, count: false };
+  }
+}
+
+/** @param {Query} wanted @param {number} left @param {object} [position] @returns {Matches} */
+export function pageRequest(wanted, left, position) {
+  const limit = wanted.isGrouped ? left : Math.min(left, PAGE_MAX);
+  const parameters = { ...wanted.parameters, limit: limit === Infinity ? undefined : limit, ...position };
+  return { ...wanted, parameters };
+}
+
+/** @param {Query} wanted @param {Page} page @param {number} left @returns {Page} */
+export function finishPage({ isGrouped }, page, left) {
+  // An average is rounded anyway, so it is a plain number.
+  for (const { avg: averages = {} } of isGrouped ? page.documents : []) {
+    for (const field of Object.keys(averages)) averages[field] &&= Number(averages[field]);
+  }
+  return { ...page, documents: page.documents.slice(0, left) };
+}
+
+/** @param {AsyncIterable<Page>} pages */
+export async function allPages(pages) {
+  const all = [];
+  for await (const page of pages) all.push(page);
+  return { documents: all.flatMap(({ documents }) => documents), total: all[0].count };
+}

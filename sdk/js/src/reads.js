@@ -1,0 +1,65 @@
+// db.read(): several reads in one request, as of one moment.
+
+import { nameOf, segment } from './encode.js';
+import { CoracleError } from './errors.js';
+import { readOf, sendReads } from './matches.js';
+import { checkOptions, describeValue, isPlainObject } from './options.js';
+import { READ_CALLS, countQuery, encodeExpand, finishPage, groupsQuery, listQuery, pageRequest } from './queries.js';
+
+/** @import * as api from '../coracle.js' */
+/** @import { Coracle } from './client.js' */
+/** @import { Page } from './matches.js' */
+/** @import { Query } from './queries.js' */
+
+class PlannedRead {
+  /** @param {{path: string, expand?: string}} read @param {(result: any) => unknown} finish */
+  constructor(read, finish) {
+    this.read = read;
+    this.finish = finish;
+  }
+}
+
+/** @param {Query} wanted @param {(page: Page) => unknown} finish */
+function planPage(wanted, finish) {
+  return new PlannedRead(readOf(pageRequest(wanted, wanted.limit)), (page) => {
+    // A further page would be of a later moment.
+    if (page.next !== null && page.documents.length < wanted.limit) {
+      const detail = `The read of "${wanted.name}" exceeds 1,000 documents or 2 MiB. Lower its limit.`;
+      throw new CoracleError({ code: 'result_too_large', detail });
+    }
+    return finish(finishPage(wanted, page, wanted.limit));
+  });
+}
+
+const VIEW = Object.freeze({
+  /** @param {unknown} collection @param {api.Id} id @param {{expand?: any}} [options] */
+  get(collection, id, options) {
+    const expand = encodeExpand(checkOptions(READ_CALLS.get, options).expand);
+    return new PlannedRead({ path: `${segment(nameOf(collection))}/${segment(id)}`, expand }, ({ document, expanded }) =>
+      document && expand ? { document, expanded } : (document ?? undefined),
+    );
+  },
+  /** @param {unknown} collection @param {unknown} filter @param {api.ListOptions<any>} [options] */
+  page: (collection, filter = {}, options = undefined) =>
+    planPage(listQuery('page', collection, filter, options), ({ documents, count }) => ({ documents, total: count })),
+  /** @param {unknown} collection @param {unknown} filter @param {api.Search<any>} [options] */
+  count: (collection, filter = {}, options = undefined) =>
+    planPage(countQuery(collection, filter, options), ({ count }) => count),
+  /** @param {unknown} collection @param {unknown} filter @param {api.GroupOptions<any>} options */
+  groups: (collection, filter, options) =>
+    planPage(groupsQuery(collection, filter, options), ({ documents }) => documents),
+});
+
+/** @param {Coracle} db @param {(view: typeof VIEW) => any} choose @param {AbortSignal} [signal]
+ *  @returns {Promise<any>} */
+export async function readTogether(db, choose, signal) {
+  const chosen = choose(VIEW);
+  const plans = Array.isArray(chosen) ? Array.from(chosen) : isPlainObject(chosen) ? Object.values(chosen) : undefined;
+  if (!plans?.every((plan) => plan instanceof PlannedRead)) {
+    const wrong = describeValue(plans ? plans.find((plan) => !(plan instanceof PlannedRead)) : chosen);
+    throw new TypeError(`The function of read() must return an array or object of its view's reads, not ${wrong}.`);
+  }
+  const results = plans.length > 0 ? await sendReads(db, plans.map(({ read }) => read), { signal }) : [];
+  const values = plans.map(({ finish }, i) => finish(results[i]));
+  return Array.isArray(chosen) ? values : Object.fromEntries(Object.keys(chosen).map((key, i) => [key, values[i]]));
+}

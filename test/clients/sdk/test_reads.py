@@ -1,0 +1,144 @@
+"""Goal: a filter means the same in every call and at every depth and length, several reads come from one request, and
+nodes of 0.2.0 either give the same answer or a clear error."""
+
+import json
+import os
+
+import pytest
+from lines import import_lines
+from test_cases import kind, methods_of
+
+DOCUMENTS = [
+    {"id": "5", "v": 150, "w": None, "name": "Bea", "tags": [1], "lines": [{"p": "oar", "n": 1}, {"p": 7, "n": 3}]},
+    {"id": "a", "v": "150", "w": "null", "name": "adam", "tags": ["1"], "lines": [{"p": "oar", "n": 3}], "$not": 1},
+    {"id": "b", "v": True, "name": "ADAM", "tags": [None], "size": {"x": 1, "y": 2}, "a=b": 1},
+    {"id": "c", "v": "true", "w": 0, "name": "carl", "tags": ["null"], "at": "2026-06-01"},
+]
+# The client of 0.2.0 could ask these, and got the same answers.
+RELEASED = [
+    ({"id": 5}, "5"), ({"v": 150}, "5a"), ({"v": "150"}, "a"), ({"v": True}, "bc"), ({"v": {"ne": 150}}, "bc"),
+    ({"v": {"in": [150, "true"]}}, "5ac"), ({"v": {"notIn": [150, True]}}, ""), ({"at": {"gte": 2026}}, "c"),
+    ({"v": {"gt": 149, "lt": 151}}, "5a"), ({"at": {"prefix": 2026}}, "c"), ({"tags": {"contains": 1}}, "5a"),
+    ({"tags": {"notContains": 1}}, "bc"), ({"tags": {"containsAny": [1]}}, "5a"), ({"lines.*.p": 7}, "5"),
+    ({"$not": 1}, "a"), ({"$not": {"gt": 0}}, "a"), ({"a=b": 1}, "b"), ({"v": {"notIn": []}, "w": 0}, "c"),
+    ({"$or": [{"id": 5}, {"v": True}]}, "5bc"), ({"$or": []}, ""), ({"w": None}, "5"),
+]
+# A node of 0.2.0 takes null for "null" in these. Its answers come last.
+CORRECTED = [
+    ({"w": {"ne": None}}, "abc", "bc"), ({"$or": [{"w": None}, {"w": 0}]}, "5c", "5ac"), ({"tags.*": None}, "b", "bc"),
+]
+NEW = [
+    ({"$or": [{"v": 150, "w": None}, {"$not": {"w": {"exists": True}}}]}, "5b"),
+    ({"$and": [{"$or": [{"v": 150}, {"v": True}]}, {"$or": [{"id": "a"}, {"id": "b"}]}]}, "ab"),
+    ({"w": {"isNull": True}}, "5b"), ({"name": {"eqCaseless": "Adam"}}, "ab"),
+    ({"name": {"inCaseless": ["BEA", 1]}}, "5"),
+    ({"lines": {"any": {"p": "oar", "n": {"gt": 2}}}}, "a"), ({"tags": {"any": {"gt": 0, "lt": 2}}}, "5a"),
+    ({"size": {"eq": {"y": 2, "x": 1}}}, "b"), ({"tags": {"eq": [1]}}, "5"), ({"tags": {"ne": ["1"]}}, "5bc"),
+    ({"v": {"eq": {"ne": 0}}}, ""),
+]
+
+
+def fill(node, name, documents=DOCUMENTS):
+    import_lines(node, name, "".join(f"{json.dumps(document)}\n" for document in documents).encode())
+
+
+def ids(documents):
+    return "".join(document["id"] for document in documents)
+
+
+def test_a_filter_has_one_meaning(connect, cluster, name):
+    fill(cluster.leader, name)
+    client = connect()
+    call, _ = methods_of(client, name)
+    for conditions, expected, *_ in RELEASED + CORRECTED + NEW:
+        nested = {"$and": [{"$not": {"$not": {"$and": [conditions]}}}]}
+        pages = client.read([["page", name, conditions, {}], ["page", name, nested, {}]])
+        found = [call("list", conditions), call("list", nested), *(documents for documents, _ in pages)]
+        assert [ids(documents) for documents in found] == [expected] * 4, conditions
+
+
+def test_every_call_takes_a_nested_filter(connect, cluster, name):
+    fill(cluster.leader, name)
+    client, (conditions, _) = connect(), NEW[0]
+    call, _ = methods_of(client, name)
+    assert call("count", conditions) == call("patch_all", conditions, {"n": 2}) == 2
+    assert call("groups", conditions, sum="n") == [{"group": {}, "count": 2, "sum": {"n": 4}}]
+    assert ids(call("page", {}, sort="name", collation="caseless")[0]) == "ab5c"
+    assert call("claim", conditions, {"n": 3}, sort="name", collation="caseless")[0]["id"] == "b"
+    assert ids(connect().begin("changes", name, conditions, since=0).event()["changes"]) in ("5b", "b5")
+    live = connect().begin("live", name, conditions)
+    assert ids(live.event()["shown"]) == "5b"
+    assert call("delete_all", {**conditions, "n": 3}) == 1
+    assert ids(live.event()["shown"]) == "5"
+
+
+def test_ten_thousand_ids(connect, cluster, name):
+    fill(cluster.leader, name, [{"id": n if n % 2 else str(n), "n": n} for n in range(1100)])
+    client = connect()
+    call, fail = methods_of(client, name)
+    many = {"id": {"in": list(range(10, 10010))}}
+    assert [document["n"] for document in call("list", many, sort="-n", offset=1)] == list(range(1098, 9, -1))
+    assert call("count", many) == call("groups", many, max="n")[0]["count"] == 1090
+    assert call("claim", many, {"taken": True}, sort="n")[0]["n"] == 10
+    assert call("delete_all", {"id": {"notIn": many["id"]["in"]}}) == 10
+    assert kind(fail("count", {"id": {"in": list(range(10001))}})) == ("CoracleError", "invalid_parameter")
+    assert "8 KiB" in client.begin("changes", name, many).error()["message"]
+    assert client.begin("read", [["page", name, {}, {"limit": 1001}]]).error()["code"] == "result_too_large"
+    client.begin("transact").event()
+    assert len(client.tx("list", name, many)) == 1090
+
+
+def test_a_page_is_one_request(connect, cluster, proxy, name):
+    users, products = f"{name}-users", f"{name}-products"
+    ada, oar = {"id": "ada"}, {"id": "oar"}
+    lines = [{"p": "oar"}, {}]
+    orders = [{"id": "1", "user": "gone", "total": 1}, {"id": "2", "user": "ada", "total": 2, "lines": lines}]
+    for collection, documents in ((users, [ada]), (products, [oar]), (name, orders)):
+        fill(cluster.leader, collection, documents)
+    client, expand = connect([proxy]), {"user": users, "lines.*.p": products}
+    rows = [
+        {"document": orders[0], "expanded": {"user": None, "lines.*.p": []}},
+        {"document": orders[1], "expanded": {"user": ada, "lines.*.p": [oar, None]}},
+    ]
+    proxy.once("POST /v1/reads", "lose")
+    assert client.read({
+        "page": ["page", name, {}, {"sort": "-total", "limit": 1, "expand": expand}],
+        "totals": ["groups", name, {}, {"avg": "total"}],
+        "count": ["count", name, {"total": 2}, {}],
+        "user": ["get", users, "ada", {}],
+        "nobody": ["get", users, "gone", {"expand": expand}],
+    }) == {
+        "page": [rows[1:], 2], "totals": [{"group": {}, "count": 2, "avg": {"total": 1.5}}], "count": 1, "user": ada,
+        "nobody": None,
+    }
+    assert client.read([]) == [] and proxy.seen == ["POST /v1/reads"] * 2
+    call, fail = methods_of(client, name)
+    assert (call("list", {}, expand=expand), call("get", 2, expand=expand)) == (rows, rows[1])
+    assert fail("groups", {}, by="user", expand=expand)["error"] == fail("list", {}, expand="user")["error"] == "misuse"
+
+
+def test_a_lost_read_leaves_no_doubt(connect, proxy, name):
+    proxy.once("POST /v1/reads", "lose")
+    error = connect([proxy], retry_seconds=0).begin("read", [["count", name, {}, {}]]).error()
+    assert (error["code"], error["unknown"]) == ("unavailable", False)
+
+
+@pytest.mark.skipif("CORACLE_OLD_TREE" not in os.environ, reason="old_clients.sh provides the released nodes")
+def test_with_released_nodes(connect, cluster, name):
+    fill(cluster.leader, name)
+    client = connect()
+    call, fail = methods_of(client, name)
+    for conditions, *_, expected in RELEASED + CORRECTED:
+        assert ids(call("list", conditions)) == expected, conditions
+    not_null = {"w": {"ne": None}}
+    assert call("patch_all", not_null, {"n": 1}) == len(connect().begin("live", name, not_null).event()["shown"]) == 2
+    assert call("claim", not_null, {"n": 2})[0]["id"] == "b"
+    assert call("count", {"id": {"in": ["a", "x" * 7500]}}) == 1
+
+    errors = [fail(method, conditions) for conditions, _ in NEW for method in ("list", "delete_all")]
+    errors += [fail("list", {}, sort="name", collation="caseless"), fail("list", {}, expand={"v": name})]
+    errors += [fail(method, {"id": {"in": list(range(3000))}}) for method in ("count", "delete_all")]
+    errors.append(client.begin("read", [["get", name, "a", {}]]).error())
+    errors.append(client.begin("increments", name, "a", 1).error())
+    assert all("0.3.0" in error["message"] for error in errors), errors
+    assert call("count", {}) == len(DOCUMENTS)
