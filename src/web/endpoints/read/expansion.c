@@ -105,6 +105,7 @@ static bool look_up(struct expander *e, struct reading *r, const struct exchange
   if (++r->lookups > READING_LOOKUPS_MAX)
     return reading_fail(r, "The request expands more than %s values. Ask for fewer documents or expansions.",
                         GROUPED(READING_LOOKUPS_MAX));
+  if (id.n > 0 && r->on_lookup != NULL) r->on_lookup(r, collection, id);
   const struct store_record *record =
       id.n > 0 ? store_view_get(r->view, replica_store(x->replica), collection, id) : NULL;
   const struct slice text = record != NULL ? store_record_body(record) : slice_of("null");

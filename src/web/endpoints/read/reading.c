@@ -84,11 +84,10 @@ void reading_digest_document(struct reading *r, const struct store_record *recor
 }
 
 void reading_end_etag(struct reading *r) {
-  enum { ETAG_BYTES = 16 };
   uint8_t digest[crypto_hash_sha256_BYTES];
-  char digits[2 * ETAG_BYTES + 1];
   crypto_hash_sha256_final(&r->digest, digest);
   r->has_digest = false;
   field_name(&r->text, "etag");
-  bytes_printf(&r->text, "\"\\\"%s\\\"\"", sodium_bin2hex(digits, sizeof digits, digest, ETAG_BYTES));
+  bytes_printf(&r->text, "\"\\\"%s\\\"\"",
+               sodium_bin2hex(r->etag, sizeof r->etag, digest, READING_ETAG_DIGITS / 2));
 }

@@ -8,7 +8,7 @@
 #include "api/exchange.h"
 #include "store/view.h"
 
-enum { READING_BYTES_MAX = 16 * 1024 * 1024, READING_LOOKUPS_MAX = 100000 };
+enum { READING_BYTES_MAX = 16 * 1024 * 1024, READING_LOOKUPS_MAX = 100000, READING_ETAG_DIGITS = 32 };
 
 struct reading {
   struct store_view *view; /* owned */
@@ -19,9 +19,12 @@ struct reading {
   struct error error;
   bool has_digest; /* `digest` is under way */
   crypto_hash_sha256_state digest;
+  char etag[READING_ETAG_DIGITS + 1]; /* the last digest that was ended, without quotes */
+  /* Optionally learns of each document that an expansion looks up, also of a missing one. */
+  void (*on_lookup)(struct reading *, struct slice collection, struct slice id);
 };
 
-/* Takes a view of the store. The struct must be all zero. */
+/* Takes a view of the store. The struct must be all zero, except for `on_lookup`. */
 void reading_open(struct reading *, const struct exchange *);
 /* Frees the view early, when all results are written. The replica is as for job_free_store_view(). */
 void reading_free_view(struct reading *, struct replica *);

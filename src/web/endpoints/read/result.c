@@ -188,6 +188,11 @@ bool read_result_step(struct read_result *result, struct reading *r, const struc
   return reading_require_space(r);
 }
 
+const struct scan *read_result_scan(const struct read_result *result) {
+  if (result->kind == RESULT_DOCUMENT) return NULL;
+  return result->kind == RESULT_PAGE ? &result->page.scan : &result->groups.scan;
+}
+
 size_t read_result_memory_bytes(const struct read_result *result) {
   return sizeof *result + (result->kind == RESULT_PAGE     ? page_memory_bytes(&result->page)
                            : result->kind == RESULT_GROUPS ? group_page_memory_bytes(&result->groups)

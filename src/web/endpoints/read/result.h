@@ -11,6 +11,7 @@
 
 #include "endpoints/read/named_read.h"
 #include "endpoints/read/reading.h"
+#include "query/scan.h"
 
 struct read_result;
 
@@ -20,6 +21,8 @@ struct read_result *read_result_new(const struct named_read *, struct reading *,
                                     size_t *budget);
 /* Returns false if the budget ran out, or if the reading has failed. */
 bool read_result_step(struct read_result *, struct reading *, const struct exchange *, size_t *budget);
+/* Returns the scan of a list, or NULL for a document. */
+const struct scan *read_result_scan(const struct read_result *);
 size_t read_result_memory_bytes(const struct read_result *);
 void read_result_free(struct read_result *); /* accepts NULL */
 
