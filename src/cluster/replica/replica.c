@@ -91,6 +91,7 @@ static void lose_waiting(struct replica *r) {
 }
 
 static void refuse_queued(struct replica *r, enum replica_verdict verdict) {
+  r->proposal_order += r->queued.n > 0;
   r->queued_bytes = 0;
   r->protocol.queued = 0;
   for (struct waiter *waiter; (waiter = queue_at(&r->queued, 0)) != NULL;) {
@@ -149,7 +150,22 @@ static void follow_end_of_log(struct replica *r, uint64_t last_index) {
     pending_move_entry(waiter->entry, r->last_index + 1, last_index - r->last_index);
   }
   if (r->queued.n > 0) pending_clear(&r->pending);
+  r->proposal_order += r->queued.n > 0;
   r->last_index = last_index;
+}
+
+uint64_t replica_last_proposal(const struct replica *r) {
+  return r->last_index + r->queued.n;
+}
+
+struct coracle_raft_entry *replica_entry_or_proposal(const struct replica *r, uint64_t index) {
+  if (index <= r->last_index) return coracle_raft_entry_at(r->raft, index);
+  const struct waiter *waiter = queue_at(&r->queued, (size_t)(index - r->last_index - 1));
+  return waiter != NULL ? waiter->entry : NULL;
+}
+
+uint64_t replica_proposal_order(const struct replica *r) {
+  return r->proposal_order;
 }
 
 uint64_t replica_pending_bytes(const struct replica *r) {
@@ -367,6 +383,7 @@ void replica_carry_out(struct replica *r) {
     struct coracle_raft_status status;
     coracle_raft_status(r->raft, 0, &status);
     r->flushed_index = 0;
+    r->proposal_order++;
     r->expiry.leads_term = status.role == CORACLE_RAFT_LEADER ? status.term : 0;
     if (status.role != CORACLE_RAFT_LEADER) lose_uncommitted(r);
     /* A queued command may name an entry as its base whose index another leader gives to another write. */

@@ -197,6 +197,14 @@ struct document_version replica_newest_version(struct replica *, struct slice co
 static inline bool replica_has_pending_write(struct replica *r, struct slice collection, struct slice id) {
   return replica_newest_version(r, collection, id).is_pending;
 }
+/* Returns the index that the newest proposal has or will get, or else that of the leader's last entry. */
+uint64_t replica_last_proposal(const struct replica *);
+/* Returns the entry of the log, or the queued proposal, with that index; NULL if it is not in memory. It is
+ * borrowed until the replica's next step, unless the caller takes a reference. */
+struct coracle_raft_entry *replica_entry_or_proposal(const struct replica *, uint64_t index);
+/* Returns a number that changes with the role, and when queued proposals are refused or get other indexes.
+ * While a leader's number stays, each index up to replica_last_proposal() keeps its entry. */
+uint64_t replica_proposal_order(const struct replica *);
 /* The growth of all proposals that are not applied yet. */
 uint64_t replica_pending_bytes(const struct replica *);
 /* When to call replica_flush(); UINT64_MAX: it has nothing to do. A small batch waits a moment for the commit

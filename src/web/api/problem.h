@@ -80,6 +80,7 @@ struct store_record;
   X(PATCH_TEST_FAILED, 422, "patch_test_failed", "A test operation of the JSON patch failed")                \
   X(PATCH_NOT_APPLICABLE, 422, "patch_not_applicable", "The patch cannot be applied to the document")        \
   X(INCREMENT_OUT_OF_RANGE, 422, "increment_out_of_range", "The incremented number would be out of range")   \
+  X(CHECK_TOO_COSTLY, 422, "check_too_costly", "The checks examine too many documents")                      \
   X(IDEMPOTENCY_KEY_REUSED, 422, "idempotency_key_reused", "The idempotency key was already used")           \
   X(TOO_MANY_REQUESTS, 429, "too_many_requests", "Too many requests without a token come from this address") \
   X(UPGRADE_REQUIRED, 426, "upgrade_required", "This path is only for replication")                          \
@@ -130,7 +131,7 @@ struct error {
   size_t operation; /* the index of the failed operation in a JSON patch or transaction */
   bool is_many;     /* the body should be one document, but seems to hold several */
   bool is_valid_elsewhere;                  /* the invalid patch may be valid for another document */
-  char index[MEMBER_BYTES_MAX + 1];         /* the unique index that rejects the write, or empty */
+  char index[MEMBER_BYTES_MAX + 1];         /* the index that rejects the write or would help, or empty */
   char other_id[DOCUMENT_ID_BYTES_MAX + 1]; /* the document that has the value already, or empty */
 };
 

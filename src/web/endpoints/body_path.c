@@ -1,5 +1,6 @@
 #include "endpoints/body_path.h"
 
+#include "api/response.h"
 #include "json/text.h"
 
 /* Percent-decodes one path segment. Returns false for an invalid escape, or an unescaped /, ? or #. */
@@ -46,4 +47,15 @@ bool body_path_validate(struct slice collection, struct slice id, struct error *
     return error_set(error, PROBLEM_INVALID_COLLECTION, "%s", invalid_collection_detail);
   return id.at == NULL || document_id_is_valid(id) ||
          error_set(error, PROBLEM_INVALID_ID, "%s", invalid_id_detail);
+}
+
+void body_path_append_field(struct bytes *out, struct slice collection, struct slice id) {
+  struct bytes path = {0};
+  percent_encode(&path, collection);
+  if (id.at != NULL) {
+    bytes_append_string(&path, "/");
+    percent_encode(&path, id);
+  }
+  field_string(out, "path", slice_of_bytes(&path));
+  bytes_close(&path);
 }

@@ -1,4 +1,4 @@
-/* Parses the field "path" of a transaction's operation or of a read. */
+/* Parses and writes the field "path" of a transaction's operation or of a read. */
 #ifndef CORACLE_ENDPOINTS_BODY_PATH_H
 #define CORACLE_ENDPOINTS_BODY_PATH_H
 
@@ -10,5 +10,7 @@
 bool body_path_parse(struct slice value, struct bytes *names, struct slice *collection, struct slice *id);
 /* Checks the names that body_path_parse() has returned. */
 bool body_path_validate(struct slice collection, struct slice id, struct error *);
+/* Appends the field "path" to the open object. id.at is NULL for a whole collection. */
+void body_path_append_field(struct bytes *out, struct slice collection, struct slice id);
 
 #endif

@@ -15,6 +15,8 @@ extern const struct parameter patch_parameters[], drop_parameters[];
 
 /* Transactions: transactions.c */
 endpoint transaction_post;
+/* Returns true if the JSON value of an operation's field "method" names a check. */
+bool transaction_method_is_check(struct slice method);
 /* Runs a validated PATCH as a transaction of one operation. The patch is x->body. `command` is the PUT of the
  * result, without a body. `is_plain` means that the patch was sent as plain application/json. */
 enum api_action transaction_begin_patch(struct exchange *, const struct command *, enum json_patch_kind,

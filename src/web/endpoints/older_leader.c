@@ -9,9 +9,9 @@
 #include "endpoints/endpoints.h"
 
 /* Returns false if the body need not be checked, or is no JSON, which the leader will report. */
-static bool read_body(struct exchange *x, struct slice *body) {
+static bool read_body(struct exchange *x, uint64_t newest_feature, struct slice *body) {
   struct json_error syntax;
-  if (leader_may_have_version(x->view, PROTOCOL_SET_OPERATIONS)) return false;
+  if (leader_may_have_version(x->view, newest_feature)) return false;
   x->call->units += x->body.n;
   body_validate_and_find_id(x->api, x->body, &syntax);
   *body = json_trim(x->body);
@@ -34,8 +34,8 @@ static bool check_patch(const struct exchange *x, struct slice patch) {
 
 bool patch_check_leader(struct exchange *x) {
   struct slice patch;
-  return !read_body(x, &patch) || content_type_is_one_of(x->request, "application/merge-patch+json") ||
-         check_patch(x, patch);
+  return !read_body(x, PROTOCOL_SET_OPERATIONS, &patch) ||
+         content_type_is_one_of(x->request, "application/merge-patch+json") || check_patch(x, patch);
 }
 
 static bool check_operation(const struct exchange *x, struct slice operation) {
@@ -45,6 +45,8 @@ static bool check_operation(const struct exchange *x, struct slice operation) {
        is_known && json_next_member(&cursor, &name, &value);)
     if (is_text(name, "\"body\""))
       is_known = check_patch(x, value);
+    else if (is_text(name, "\"method\"") && transaction_method_is_check(value))
+      is_known = require_leader_version(x, PROTOCOL_CHECKS, "check in a transaction");
     else if (is_text(name, "\"create\""))
       is_known = require_leader_version(x, PROTOCOL_CREATE_IN_TRANSACTION, "create in a transaction");
     else if (is_text(name, "\"renew\""))
@@ -56,7 +58,7 @@ static bool check_operation(const struct exchange *x, struct slice operation) {
 
 bool transaction_check_leader(struct exchange *x) {
   struct slice body, operations, operation;
-  if (!read_body(x, &body) || json_type(body) != JSON_OBJECT ||
+  if (!read_body(x, PROTOCOL_CHECKS, &body) || json_type(body) != JSON_OBJECT ||
       !json_member(body, "operations", &operations) || json_type(operations) != JSON_ARRAY)
     return true;
   for (struct json_cursor cursor = json_open(operations); json_next_element(&cursor, &operation);)

@@ -10,6 +10,10 @@
  * and for the pending write, and refuses only if the stored documents refuse the patch too. With an
  * idempotency key, it first records the refusal in the log (api/refusal.h).
  *
+ * Checks (write/checks.h) come first in every step, and the writes continue only while they hold. So the step
+ * that proposes the writes, or refuses a patch, has just confirmed the checks. A false check is a refusal
+ * too.
+ *
  * A patch that changes nothing still counts as a write, like a PUT of the same bytes. Clients disagree on
  * when two documents are equal, and one more revision does no harm. */
 #include <assert.h>
@@ -28,6 +32,7 @@
 #include "base/memory.h"
 #include "endpoints/body_path.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/write/checks.h"
 #include "endpoints/write/document.h"
 #include "endpoints/write/latches.h"
 #include "endpoints/write/patch.h"
@@ -35,10 +40,12 @@
 enum {
   OPERATION_UNITS = 1024,            /* cost of parsing one operation, as bytes of JSON parsed */
   CHAIN_BYTES_MAX = 2 * 1024 * 1024, /* a patch waits while its document's pending patches are this large */
+  CHECK_ATTEMPTS_MAX = 64,           /* how often writes under way may make the checks start again */
 };
 
-/* One operation of a transaction. For a patch, the command has no body until the patch has been applied. */
+/* One write of a transaction. For a patch, the command has no body until the patch has been applied. */
 struct operation {
+  size_t position;              /* among all operations of the request, checks included */
   struct command command;       /* points into the request text, `names`, `document` and `patched` */
   struct bytes names;           /* the collection name followed by the id; owned */
   struct new_document document; /* the document of a put or post */
@@ -64,6 +71,7 @@ struct transaction {
   enum stage stage;
   struct bytes text;       /* a copy of the request body; owned */
   bool is_transaction;     /* false for a PATCH, which has one operation */
+  bool has_patches;
   struct json_cursor left; /* the operations that are not parsed yet */
   uint64_t began_ms;       /* when the request arrived */
   struct latches latches;  /* requested only in STAGE_BUILDING */
@@ -76,8 +84,14 @@ struct transaction {
   size_t patched_bytes;    /* total size of the documents patched so far */
   struct patcher patcher;  /* applies the patch of operation `at` */
   struct refusal refusal;  /* set if the proposal is the record of a refusal */
+  struct checks *checks;   /* owned; NULL if there are none */
+  unsigned check_attempts; /* how often writes under way have made the checks start again */
+  uint64_t blocking_index; /* the checks start again when this entry is applied */
+  uint64_t blocking_order; /* replica_proposal_order() when they found that entry */
+  uint64_t behind_until_ms; /* while the checks lag behind the log, the time to give up; otherwise 0 */
+  size_t parsed_n;          /* number of writes and checks */
   size_t operations_n, operations_max;
-  struct operation operations[]; /* has room for operations_max */
+  struct operation operations[]; /* the writes; has room for operations_max */
 };
 
 /* ---- Reading an operation of a transaction ----
@@ -96,16 +110,34 @@ enum operation_field {
   FIELDS_N
 };
 
-enum method { METHOD_PUT, METHOD_POST, METHOD_PATCH, METHOD_DELETE, METHODS_N };
+enum method { METHOD_PUT, METHOD_POST, METHOD_PATCH, METHOD_DELETE, METHOD_CHECK, METHODS_N };
 
-static const char *const method_names[METHODS_N] = {"put", "post", "patch", "delete"};
+static const char *const method_names[METHODS_N] = {"put", "post", "patch", "delete", "check"};
 
-static bool read_operation_fields(struct slice value, struct slice fields[FIELDS_N], struct error *error) {
+/* Returns METHODS_N if the value is missing or names no method. */
+static enum method method_of(struct slice value) {
+  enum { VALUE_BYTES_MAX = 2 + 6 * (sizeof "delete" - 1) }; /* longest method if all \u-escaped */
+  struct bytes text = {0};
+  size_t method = 0;
+  if (value.at == NULL || value.n > VALUE_BYTES_MAX || json_type(value) != JSON_STRING) return METHODS_N;
+  json_decode(value, &text);
+  while (method < METHODS_N && !slice_is_caseless(slice_of_bytes(&text), method_names[method])) method++;
+  bytes_close(&text);
+  return (enum method)method;
+}
+
+bool transaction_method_is_check(struct slice method) {
+  return method_of(method) == METHOD_CHECK;
+}
+
+/* A check has other fields than a write, and reads them itself. */
+static bool read_operation_fields(struct slice value, struct slice fields[FIELDS_N], enum method *method,
+                                  struct error *error) {
   static const char *const names[FIELDS_N] = {"\"method\"",        "\"path\"",       "\"if_match\"",
                                               "\"if_none_match\"", "\"expires_in\"", "\"renew\"",
                                               "\"create\"",        "\"body\""};
   enum { NAME_BYTES_MAX = 2 + 6 * (sizeof "if_none_match" - 1) }; /* longest name if all \u-escaped */
-  struct slice name, field;
+  struct slice name, field, unknown = {0};
   if (json_type(value) != JSON_OBJECT)
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
                      "Each operation of a transaction must be a JSON object.");
@@ -113,14 +145,20 @@ static bool read_operation_fields(struct slice value, struct slice fields[FIELDS
   while (json_next_member(&cursor, &name, &field)) {
     size_t i = name.n <= NAME_BYTES_MAX ? 0 : FIELDS_N;
     while (i < FIELDS_N && !json_strings_equal(name, slice_of(names[i]))) i++;
-    if (i == FIELDS_N)
-      return error_set(error, PROBLEM_INVALID_TRANSACTION,
-                       "An operation has the unknown field %.*s; the valid fields are method, path, "
-                       "if_match, if_none_match, expires_in, renew, create and body.",
-                       (int)(name.n < 32 ? name.n : 32), name.at);
-    fields[i] = field;
+    if (i < FIELDS_N)
+      fields[i] = field;
+    else if (unknown.at == NULL)
+      unknown = name;
   }
-  return true;
+  *method = method_of(fields[FIELD_METHOD]);
+  if (unknown.at != NULL && *method != METHOD_CHECK)
+    return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                     "An operation has the unknown field %.*s; the valid fields are method, path, "
+                     "if_match, if_none_match, expires_in, renew, create and body.",
+                     (int)(unknown.n < 32 ? unknown.n : 32), unknown.at);
+  return *method != METHODS_N ||
+         error_set(error, PROBLEM_INVALID_TRANSACTION,
+                   "An operation's method must be \"put\", \"post\", \"patch\", \"delete\" or \"check\".");
 }
 
 static bool read_operation_path(struct slice value, bool has_id, struct operation *op, struct error *error) {
@@ -178,25 +216,10 @@ static bool read_operation_body(struct exchange *x, struct slice value, enum met
   return true;
 }
 
-/* Parses one operation from validated JSON. release() frees the operation even if this fails. */
-static bool read_operation(struct exchange *x, struct slice value, struct operation *op,
-                           struct error *error) {
-  struct slice fields[FIELDS_N] = {{0}};
+/* Parses one write. release() frees the operation even if this fails. */
+static bool read_write(struct exchange *x, const struct slice fields[FIELDS_N], enum method method,
+                       struct operation *op, struct error *error) {
   struct command *command = &op->command;
-  if (!read_operation_fields(value, fields, error)) return false;
-
-  struct bytes text = {0};
-  size_t method = METHODS_N;
-  if (fields[FIELD_METHOD].at != NULL && json_type(fields[FIELD_METHOD]) == JSON_STRING) {
-    json_decode(fields[FIELD_METHOD], &text);
-    method = 0;
-    while (method < METHODS_N && !slice_is_caseless(slice_of_bytes(&text), method_names[method])) method++;
-    bytes_close(&text);
-  }
-  if (method == METHODS_N)
-    return error_set(error, PROBLEM_INVALID_TRANSACTION,
-                     "An operation's method must be \"put\", \"post\", \"patch\" or \"delete\".");
-
   if (!read_operation_path(fields[FIELD_PATH], method != METHOD_POST, op, error)) return false;
   if (!access_check(x, NEED_WRITE, command->collection, error)) return false;
   command->type = method == METHOD_DELETE ? COMMAND_DELETE : COMMAND_PUT;
@@ -218,12 +241,35 @@ static bool read_operation(struct exchange *x, struct slice value, struct operat
   if (create.at != NULL && (method != METHOD_PATCH || !(op->creates || slice_is(create, "false"))))
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
                      "The field create must be true or false, and only a patch operation takes it.");
-  return read_operation_body(x, fields[FIELD_BODY], (enum method)method, op, error);
+  return read_operation_body(x, fields[FIELD_BODY], method, op, error);
 }
 
 static bool have_same_document(const struct operation *a, const struct operation *b) {
   return slice_equal(a->command.id, b->command.id) &&
          slice_equal(a->command.collection, b->command.collection);
+}
+
+/* Parses the next operation from validated JSON. */
+static bool read_operation(struct exchange *x, struct transaction *c, struct slice value, size_t *budget,
+                           struct error *error) {
+  struct slice fields[FIELDS_N] = {{0}};
+  enum method method = METHODS_N;
+  const size_t position = c->parsed_n++;
+  if (!read_operation_fields(value, fields, &method, error)) return false;
+  if (method == METHOD_CHECK) return checks_add(&c->checks, x, value, position, budget, error);
+
+  struct operation *op = &c->operations[c->operations_n++];
+  op->position = position;
+  budget_spend(budget, OPERATION_UNITS);
+  if (!read_write(x, fields, method, op, error)) return false;
+  c->has_patches = c->has_patches || op->is_patch;
+  for (const struct operation *other = c->operations; other < op; other++)
+    if (have_same_document(other, op))
+      return error_set(error, PROBLEM_DUPLICATE_OPERATION,
+                       "Operation %zu (the first is 0) targets the same document as this operation; combine "
+                       "the two operations into one.",
+                       other->position);
+  return true;
 }
 
 /* ---- Responses ---- */
@@ -264,21 +310,15 @@ static enum api_action respond_failure(struct exchange *x, size_t operation, con
 
 static void append_operation_result(struct bytes *body, const struct command *command,
                                     const struct store_operation *done) {
-  struct bytes path = {0};
-
-  percent_encode(&path, command->collection);
-  bytes_append_string(&path, "/");
-  percent_encode(&path, command->id);
   array_begin_object(body);
   field_u64(body, "status", (uint64_t)outcome_http_status(done->outcome));
-  field_string(body, "path", slice_of_bytes(&path));
+  body_path_append_field(body, command->collection, command->id);
   if (done->record != NULL) {
     field_etag(body, done->record->revision);
     field_name(body, "body");
     bytes_append_slice(body, store_record_body(done->record));
   }
   bytes_append_string(body, "}");
-  bytes_close(&path);
 }
 
 static enum api_action respond_success(struct exchange *x, const struct transaction *c,
@@ -297,13 +337,39 @@ static enum api_action respond_success(struct exchange *x, const struct transact
     return API_RESPONDED;
   }
   bytes_append_string(&body, "{\"results\":[");
-  for (size_t i = 0; i < result->operations_n; i++)
+  for (size_t position = 0, i = 0; position < c->parsed_n; position++) {
+    if (i == c->operations_n || c->operations[i].position != position) {
+      checks_append_result(c->checks, position - i, &body);
+      continue;
+    }
     append_operation_result(&body, &c->operations[i].command, &result->operations[i]);
+    i++;
+  }
   bytes_append_string(&body, "]}");
   response_begin(a, 200, CACHE_NO_STORE);
   response_write_etag(a, result->revision);
   response_end_json(a, &body);
   return API_RESPONDED;
+}
+
+/* Like replay_response_if_retry(). The store numbers only the writes, and the client all operations. */
+static bool replay_if_retry(struct exchange *x, const struct transaction *c, struct store_result result) {
+  if (result.outcome == STORE_REFUSED && result.failed < c->operations_n)
+    result.failed = (uint16_t)c->operations[result.failed].position;
+  return replay_response_if_retry(&x->response, x->call, &result);
+}
+
+/* Returns true if the attempt failed because another write created a document that a patch was to create. */
+static bool has_lost_race_to_create(const struct store_result *result, const void *transaction) {
+  const struct transaction *c = transaction;
+  if (result->outcome != STORE_REFUSED) return result->outcome == STORE_EXISTS;
+  return result->failed_outcome == STORE_EXISTS && c->operations[result->failed].creates;
+}
+
+static bool replay_if_key_known(struct exchange *x, const struct transaction *c) {
+  struct store_result first;
+  if (c->has_patches) idempotency_rekey_after_conflict(x, has_lost_race_to_create, c);
+  return idempotency_find_outcome(x, &first) && replay_if_retry(x, c, first);
 }
 
 /* ---- Attempts ----
@@ -354,6 +420,7 @@ static enum api_action refuse(struct exchange *x, struct transaction *c, size_t 
   c->stage = STAGE_PROPOSED;
   const enum api_action action =
       refusal_record(x, &c->job, &c->refusal, error, operation, !c->is_transaction);
+  checks_end_attempt(c->checks, x->replica);
   end_attempt(c);
   latches_release(&c->latches);
   return action;
@@ -442,19 +509,11 @@ static void request_latches(struct exchange *x, struct transaction *c) {
   c->reserved_bytes = smaller_of(bytes, CORACLE_RAFT_ENTRY_BYTES_MAX);
 }
 
-/* Returns true if the attempt failed because another write created a document that a patch was to create. */
-static bool has_lost_race_to_create(const struct store_result *result, const void *transaction) {
-  const struct transaction *c = transaction;
-  if (result->outcome != STORE_REFUSED) return result->outcome == STORE_EXISTS;
-  return result->failed_outcome == STORE_EXISTS && c->operations[result->failed].creates;
-}
-
 /* Takes a base for each patch, and checks the preconditions. Sets c->has_bases if the attempt can go on. */
 static enum api_action begin_attempt(struct exchange *x, struct transaction *c) {
   const bool builds = c->stage == STAGE_BUILDING;
   struct error error;
-  idempotency_rekey_after_conflict(x, has_lost_race_to_create, c);
-  if (replay_response_if_key_known(x)) return API_RESPONDED;
+  if (replay_if_key_known(x, c)) return API_RESPONDED;
   if (builds && !latches_are_requested(&c->latches)) request_latches(x, c);
   if (!latches_are_granted(&c->latches)) return API_SLEEPING;
 
@@ -487,7 +546,7 @@ static enum api_action begin_attempt(struct exchange *x, struct transaction *c) 
       outcome_to_error(STORE_PRECONDITION_FAILED, op->base.record, &error);
     else
       continue;
-    return refuse_operation(x, c, i, &error);
+    return refuse_operation(x, c, op->position, &error);
   }
   c->has_bases = true;
   c->patched_bytes = 0;
@@ -527,7 +586,7 @@ static enum api_action propose(struct exchange *x, struct transaction *c) {
   for (size_t i = 0; i < c->operations_n; i++) {
     operations[i] = operation_to_command(&c->operations[i]);
     if (!require_protocol_version(x, command_protocol(&operations[i]), &error))
-      return reject_invalid_operation(x, c, i, &error);
+      return reject_invalid_operation(x, c, c->operations[i].position, &error);
     preconditions_allow_delete_404(x, &operations[i]);
     growth_bytes += growth_bytes_of(x, &c->operations[i], &operations[i]);
   }
@@ -544,6 +603,7 @@ static enum api_action propose(struct exchange *x, struct transaction *c) {
   c->stage = STAGE_PROPOSED;
   const enum api_action action =
       job_propose(x, &c->job, c->is_transaction ? &transaction : &operations[0], growth_bytes);
+  checks_end_attempt(c->checks, x->replica); /* another proposal must check again */
   end_attempt(c);
   latches_release(&c->latches);
   return action;
@@ -570,7 +630,7 @@ static enum api_action apply_patches(struct exchange *x, struct transaction *c, 
     if (progress == JSON_PATCH_MORE) return API_WORKING;
     if (progress == JSON_PATCH_FAILED)
       return error.problem == PROBLEM_BUSY ? respond_error(&x->response, &error)
-                                           : refuse_operation(x, c, c->at, &error);
+                                           : refuse_operation(x, c, op->position, &error);
     op->command.body = slice_of_bytes(&op->patched);
     c->patched_bytes += op->command.body.n; /* all results must fit into one log entry */
     if (c->patched_bytes > CORACLE_RAFT_ENTRY_BYTES_MAX) return refuse_too_large(x, c);
@@ -579,47 +639,101 @@ static enum api_action apply_patches(struct exchange *x, struct transaction *c, 
   return propose(x, c);
 }
 
+/* ---- Checks ---- */
+
+static enum api_action respond_checks_starved(struct exchange *x) {
+  return respond_problem(&x->response, PROBLEM_WRITE_CONFLICT,
+                         "Other writes that might change the checked reads kept arriving, so nothing has "
+                         "taken effect. Try again, or check a narrower read.");
+}
+
+/* Keeps a long attempt within the node's limits for lists, and ends one that cannot keep up with the log. */
+static enum api_action continue_checks(struct exchange *x, struct transaction *c, enum checks_verdict verdict,
+                                       bool is_first_slice) {
+  const uint64_t now_ms = x->view->now_ms;
+  if (verdict == CHECKS_FOLLOWING) {
+    if (c->behind_until_ms == 0) c->behind_until_ms = now_ms + WAIT_DEFAULT_MS;
+    return now_ms < c->behind_until_ms ? API_WORKING : respond_checks_starved(x);
+  }
+  if (!is_first_slice && x->call->slot == NULL && !concurrency_acquire_or_reject(x, &list_slots))
+    return API_RESPONDED;
+  return job_require_list_fits(x) ? API_WORKING : API_RESPONDED;
+}
+
+/* Ends an attempt whose checks do not hold. A refusal needs a linearizable read, so a job that must wait
+ * for a write makes that read meanwhile: the write will probably fail the check. */
+static enum api_action stop_at_checks(struct exchange *x, struct transaction *c, enum checks_verdict verdict,
+                                      struct checks_outcome *outcome) {
+  checks_end_attempt(c->checks, x->replica);
+  end_attempt(c);
+  latches_release(&c->latches);
+  if (verdict == CHECKS_REJECTED) return reject_invalid_operation(x, c, outcome->position, &outcome->error);
+  if (verdict == CHECKS_BLOCKED) {
+    if (++c->check_attempts == CHECK_ATTEMPTS_MAX || x->view->now_ms >= c->began_ms + WAIT_DEFAULT_MS)
+      return respond_checks_starved(x);
+    c->blocking_index = outcome->index;
+    c->blocking_order = replica_proposal_order(x->replica);
+  }
+  if (!c->has_read) return job_await_linearizable_read(x, &c->job);
+  if (verdict == CHECKS_BLOCKED) return API_WORKING;
+  if (c->operations_n == 0) return respond_failure(x, outcome->position, &outcome->error);
+  c->pending_index = 0; /* the check has failed on stored documents */
+  return refuse(x, c, outcome->position, &outcome->error);
+}
+
+static enum api_action check_and_write(struct exchange *x, struct transaction *c, size_t *budget) {
+  if (c->checks != NULL) {
+    const bool has_writes = c->operations_n > 0, begins = !checks_have_attempt(c->checks);
+    struct checks_outcome outcome;
+    if (begins && replay_if_key_known(x, c)) return API_RESPONDED;
+    if (!has_writes && !c->has_read) return job_await_linearizable_read(x, &c->job);
+    if (replica_applied(x->replica) < c->blocking_index &&
+        replica_proposal_order(x->replica) == c->blocking_order)
+      return job_await_next_entry(x, &c->job, PATCH_WAIT_MS);
+    c->blocking_index = 0;
+
+    const enum checks_verdict verdict = checks_step(c->checks, x, has_writes, budget, &outcome);
+    if (verdict != CHECKS_FOLLOWING) c->behind_until_ms = 0;
+    if (verdict == CHECKS_EVALUATING || verdict == CHECKS_FOLLOWING)
+      return continue_checks(x, c, verdict, begins);
+    concurrency_release(x->call);
+    if (verdict != CHECKS_HOLD) return stop_at_checks(x, c, verdict, &outcome);
+    if (!has_writes) return respond_success(x, c, &(struct store_result){.revision = outcome.index});
+  }
+  if (c->has_patches) return apply_patches(x, c, budget);
+  return replay_if_key_known(x, c) ? API_RESPONDED : propose(x, c);
+}
+
 /* ---- The job ---- */
 
 static enum api_action read_operations(struct exchange *x, struct transaction *c, size_t *budget) {
   struct slice value;
   struct error error;
-  bool has_patches = false;
-  while (c->operations_n < c->operations_max && json_next_element(&c->left, &value)) {
-    const size_t i = c->operations_n++;
-    if (!read_operation(x, value, &c->operations[i], &error))
-      return reject_invalid_operation(x, c, i, &error);
-    for (size_t other = 0; other < i; other++) {
-      if (!have_same_document(&c->operations[other], &c->operations[i])) continue;
-      error_set(&error, PROBLEM_DUPLICATE_OPERATION,
-                "Operation %zu (the first is 0) targets the same document as this operation; combine the two "
-                "operations into one.",
-                other);
-      return reject_invalid_operation(x, c, i, &error);
-    }
-    budget_spend(budget, OPERATION_UNITS + value.n);
+  while (c->parsed_n < c->operations_max && json_next_element(&c->left, &value)) {
+    if (!read_operation(x, c, value, budget, &error))
+      return reject_invalid_operation(x, c, c->parsed_n - 1, &error);
+    budget_spend(budget, value.n);
     if (*budget == 0) return API_WORKING;
   }
-  if (c->operations_n == 0 || json_next_element(&c->left, &value))
+  if (c->parsed_n == 0 || json_next_element(&c->left, &value))
     return respond_problem(&x->response, PROBLEM_INVALID_TRANSACTION,
                            "A transaction must have 1 to %d operations.", COMMAND_TRANSACTION_MAX);
   c->stage = STAGE_BUILDING;
-  for (size_t i = 0; i < c->operations_n; i++) has_patches = has_patches || c->operations[i].is_patch;
-  if (has_patches) return apply_patches(x, c, budget);
-  return replay_response_if_key_known(x) ? API_RESPONDED : propose(x, c);
+  return check_and_write(x, c, budget);
 }
 
 /* Patched documents count twice: for the log and for the response. */
 static void count_memory(struct transaction *c) {
   const size_t working_bytes = c->patcher.text_bytes + 2 * c->patched_bytes;
   c->job.bytes = c->operations_max * sizeof c->operations[0] + c->text.capacity +
+                 checks_memory_bytes(c->checks) +
                  (working_bytes > 2 * c->reserved_bytes ? working_bytes : 2 * c->reserved_bytes);
 }
 
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct transaction *c = CONTAINER_OF(job, struct transaction, job);
   const enum api_action action =
-      c->stage == STAGE_PARSING ? read_operations(x, c, budget) : apply_patches(x, c, budget);
+      c->stage == STAGE_PARSING ? read_operations(x, c, budget) : check_and_write(x, c, budget);
   count_memory(c);
   return action;
 }
@@ -633,6 +747,7 @@ static enum api_action resume(struct exchange *x, struct transaction *c, enum re
   }
   if (was_linearizable || verdict != REPLICA_TOO_LATE) return job_respond_read_failed(x, verdict);
   if (x->view->now_ms < c->began_ms + WAIT_DEFAULT_MS) return API_WORKING;
+  if (c->blocking_index != 0) return respond_checks_starved(x);
   return respond_problem(&x->response, PROBLEM_WRITE_CONFLICT,
                          "This patch waited too long for other patches of the same document, so nothing "
                          "has taken effect; try again.");
@@ -644,7 +759,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   if (c->stage != STAGE_PROPOSED) return resume(x, c, reply->verdict);
   if (reply->verdict != REPLICA_APPLIED) return respond_write_unconfirmed(&x->response, reply->verdict);
   if (has_lost_race_to_create(stored, c)) return start_again(x, c);
-  if (replay_response_if_retry(&x->response, x->call, stored)) return API_RESPONDED;
+  if (replay_if_retry(x, c, *stored)) return API_RESPONDED;
   if (c->refusal.error != NULL) return respond_failure(x, c->refusal.operation, c->refusal.error);
   if (stored->outcome == STORE_BASE_MOVED) return start_again(x, c);
   if (outcome_is_violation(stored->outcome)) return respond_to_write_result(x, reply);
@@ -656,7 +771,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   if (c->operations[stored->failed].command.type == COMMAND_DELETE)
     outcome = delete_outcome_for_client(x->call, outcome, current);
   outcome_to_error(outcome, current, &error);
-  return respond_failure(x, stored->failed, &error);
+  return respond_failure(x, c->operations[stored->failed].position, &error);
 }
 
 static void release(struct job *job) {
@@ -667,6 +782,7 @@ static void release(struct job *job) {
     bytes_close(&c->operations[i].names);
     new_document_close(&c->operations[i].document);
   }
+  checks_free(c->checks, job->replica);
   refusal_close(&c->refusal);
   bytes_close(&c->text);
   free(c);
@@ -695,7 +811,7 @@ enum api_action transaction_begin_patch(struct exchange *x, const struct command
   op->command = *command;
   op->command.collection = (struct slice){names, x->collection.n};
   op->command.id = (struct slice){names + x->collection.n, x->id.n};
-  op->is_patch = true;
+  op->is_patch = c->has_patches = true;
   op->kind = kind;
   op->patch = slice_of_bytes(&c->text);
   op->is_plain = is_plain;

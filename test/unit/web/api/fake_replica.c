@@ -23,7 +23,7 @@ struct replica {
   unsigned overtakes_n;
   struct list reads;
   struct replica_order *order;
-  uint64_t transfer_to, protocol;
+  uint64_t transfer_to, protocol, proposal_order;
 };
 
 struct replica *fake_replica_new(void) {
@@ -82,6 +82,7 @@ bool fake_replica_finish(struct replica *replica, enum replica_verdict verdict,
   if (replica->proposals_n == 0) return false;
   struct coracle_raft_entry *entry = replica->proposals[0].entry;
   *result = (struct replica_result){.waiter = replica->proposals[0].waiter, .verdict = verdict};
+  replica->proposal_order += verdict != REPLICA_APPLIED;
   if (--replica->proposals_n == 0) replica->pending_bytes = 0;
   memmove(replica->proposals, replica->proposals + 1, replica->proposals_n * sizeof *replica->proposals);
   if (verdict == REPLICA_APPLIED && replica->overtakes_n > 0) {
@@ -235,6 +236,20 @@ uint64_t replica_applied(const struct replica *replica) {
 const struct coracle_raft_entry *replica_entry(const struct replica *replica, uint64_t index) {
   const uint64_t ahead = index - replica->applied;
   return ahead >= 1 && ahead <= replica->proposals_n ? replica->proposals[ahead - 1].entry : NULL;
+}
+
+uint64_t replica_last_proposal(const struct replica *replica) {
+  return replica->applied + replica->proposals_n;
+}
+
+struct coracle_raft_entry *replica_entry_or_proposal(const struct replica *replica, uint64_t index) {
+  if (index > replica_last_proposal(replica) || index < FIRST_INDEX + replica->log_begin) return NULL;
+  return index <= replica->applied ? replica->log[index - FIRST_INDEX]
+                                   : replica->proposals[index - replica->applied - 1].entry;
+}
+
+uint64_t replica_proposal_order(const struct replica *replica) {
+  return replica->proposal_order;
 }
 
 /* This log has no disk. test/unit/server/node/test_evicted.c has readers that wait for one. */

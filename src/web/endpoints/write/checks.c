@@ -1,0 +1,311 @@
+#include "endpoints/write/checks.h"
+
+#include <stdlib.h>
+
+#include "api/preconditions.h"
+#include "base/memory.h"
+#include "endpoints/body_path.h"
+#include "endpoints/read/expansion.h"
+#include "endpoints/read/result.h"
+#include "endpoints/write/footprint.h"
+#include "query/advice.h"
+
+enum { CHECK_UNITS = 128 }; /* cost of a lookup and of the marks for one check, as bytes of JSON parsed */
+
+struct check {
+  size_t position; /* among the transaction's operations */
+  struct named_read read;
+  enum { WANTS_NONE, WANTS_ANY, WANTS_REVISION, WANTS_DIGEST } wants;
+  uint64_t revision;
+  char digest[READING_ETAG_DIGITS + 1];
+  size_t list; /* the number of a list in the footprint */
+};
+
+struct checks {
+  struct check *all; /* owned */
+  size_t n;
+  size_t reads_bytes; /* the memory that the parsed reads hold */
+
+  /* The attempt. */
+  struct reading reading; /* its view is NULL between attempts */
+  uint64_t revision;      /* of the view */
+  struct footprint footprint;
+  size_t passed_n;            /* number of checks that are true in the view */
+  struct read_result *result; /* of the next check, if it is under way; owned */
+  uint64_t examined;          /* documents that the passed checks have examined */
+};
+
+/* ---- Parsing ---- */
+
+/* Copies the object without the fields that only a check has, which leaves a read. */
+static void split_fields(struct slice object, struct bytes *read, struct slice *if_match,
+                         struct slice *if_none_match) {
+  enum { NAME_BYTES_MAX = 2 + 6 * (sizeof "if_none_match" - 1) }; /* with every letter escaped */
+  struct slice name, value;
+  bytes_reserve(read, object.n);
+  bytes_append_string(read, "{");
+  for (struct json_cursor cursor = json_open(object); json_next_member(&cursor, &name, &value);) {
+    const bool is_short = name.n <= NAME_BYTES_MAX;
+    if (is_short && json_strings_equal(name, slice_of("\"if_match\""))) {
+      *if_match = value;
+    } else if (is_short && json_strings_equal(name, slice_of("\"if_none_match\""))) {
+      *if_none_match = value;
+    } else if (!is_short || !json_strings_equal(name, slice_of("\"method\""))) {
+      if (read->n > 1) bytes_append_string(read, ",");
+      bytes_append_slice(read, name);
+      bytes_append_string(read, ":");
+      bytes_append_slice(read, value);
+    }
+  }
+  bytes_append_string(read, "}");
+}
+
+static bool is_list(const struct check *check) {
+  return check->read.id.at == NULL;
+}
+
+static const struct expansions *expansions_of(const struct check *check) {
+  return check->wants == WANTS_DIGEST ? check->read.listing->expansions : NULL;
+}
+
+/* An etag of the wrong kind is rejected. It could never match, so a client would try again for ever. */
+static bool read_etag(struct check *check, struct slice text, struct error *error) {
+  const struct list_parameters *listing = check->read.listing;
+  if (!is_list(check) && (listing == NULL || listing->expansions == NULL)) {
+    struct command command = {0};
+    check->wants = WANTS_REVISION;
+    if (preconditions_set_from_fields(text, (struct slice){0}, &command) == NULL)
+      check->revision = command.revision;
+    return check->revision != 0 ||
+           error_set(error, PROBLEM_INVALID_PRECONDITION,
+                     "The field if_match of this check must be \"*\" or the document's ETag, such as \"17\". "
+                     "For a missing document, use \"if_none_match\":\"*\".");
+  }
+  if (text.n >= 2 && text.at[0] == '"' && text.at[text.n - 1] == '"')
+    text = (struct slice){text.at + 1, text.n - 2};
+  check->wants = WANTS_DIGEST;
+  if (text.n == READING_ETAG_DIGITS) memcpy(check->digest, text.at, text.n);
+  return strspn(check->digest, "0123456789abcdef") == READING_ETAG_DIGITS ||
+         error_set(error, PROBLEM_INVALID_PRECONDITION,
+                   "The field if_match of this check must be \"*\" or the etag that POST /v1/reads gave for "
+                   "the same read, which has %d hexadecimal digits.",
+                   READING_ETAG_DIGITS);
+}
+
+/* Reduces a list to the question whether anything matches. */
+static bool ask_for_first_match(struct check *check, struct error *error) {
+  struct list_parameters *listing = check->read.listing;
+  struct selection *s = &listing->selection;
+  if (s->offset > 0 || s->after.n > 0 || s->grouping != NULL)
+    return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                     "A check with \"*\" asks whether any document matches, so it takes no after, offset or "
+                     "groups. Leave them out, or give the read's etag in if_match.");
+  expansions_free(listing->expansions);
+  listing->expansions = NULL;
+  check->read.only_counts = false;
+  s->is_uncounted = true;
+  s->limit = 1;
+  return true;
+}
+
+static bool read_condition(struct check *check, struct slice if_match, struct slice if_none_match,
+                           struct error *error) {
+  const struct slice value = if_match.at != NULL ? if_match : if_none_match;
+  struct bytes text = {0};
+  bool is_valid;
+  if ((if_match.at != NULL) == (if_none_match.at != NULL))
+    return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                     "A check needs either if_match with the etag of its read, or \"if_none_match\":\"*\".");
+  if (is_list(check) && check->read.listing->explains)
+    return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                     "A check takes no explain; send that read to POST /v1/reads.");
+  bytes_reserve(&text, 1); /* makes an empty text non-NULL */
+  if (json_type(value) == JSON_STRING) json_decode(value, &text);
+  if (slice_is(slice_of_bytes(&text), "*")) {
+    check->wants = if_match.at != NULL ? WANTS_ANY : WANTS_NONE;
+    is_valid = !is_list(check) || ask_for_first_match(check, error);
+  } else if (if_match.at != NULL) {
+    is_valid = read_etag(check, slice_of_bytes(&text), error);
+  } else {
+    is_valid = error_set(error, PROBLEM_INVALID_PRECONDITION,
+                         "The field if_none_match can only be \"*\". To check that a read is unchanged, give "
+                         "its etag in if_match.");
+  }
+  bytes_close(&text);
+  return is_valid;
+}
+
+bool checks_add(struct checks **checks, const struct exchange *x, struct slice object, size_t position,
+                size_t *budget, struct error *error) {
+  struct slice if_match = {0}, if_none_match = {0};
+  struct bytes read = {0};
+  if (*checks == NULL) *checks = memory_zalloc(sizeof **checks);
+  struct checks *k = *checks;
+  k->all = memory_realloc(k->all, (k->n + 1) * sizeof *k->all);
+  struct check *check = &k->all[k->n++];
+  *check = (struct check){.position = position};
+  split_fields(object, &read, &if_match, &if_none_match);
+  const bool is_valid = named_read_parse(&check->read, x, slice_of_bytes(&read), budget, error) &&
+                        read_condition(check, if_match, if_none_match, error);
+  k->reads_bytes += check->read.bytes;
+  bytes_close(&read);
+  return is_valid;
+}
+
+void checks_append_result(const struct checks *k, size_t number, struct bytes *out) {
+  const struct named_read *read = &k->all[number].read;
+  array_begin_object(out);
+  field_u64(out, "status", 200);
+  body_path_append_field(out, read->collection, read->id);
+  bytes_append_string(out, "}");
+}
+
+size_t checks_memory_bytes(const struct checks *k) {
+  if (k == NULL) return 0;
+  return sizeof *k + k->n * sizeof *k->all + k->reads_bytes + k->reading.text.capacity +
+         footprint_memory_bytes(&k->footprint) +
+         (k->result != NULL ? read_result_memory_bytes(k->result) : 0);
+}
+
+void checks_free(struct checks *k, struct replica *replica) {
+  if (k == NULL) return;
+  checks_end_attempt(k, replica);
+  for (size_t i = 0; i < k->n; i++) named_read_close(&k->all[i].read);
+  free(k->all);
+  free(k);
+}
+
+/* ---- Attempts ---- */
+
+bool checks_have_attempt(const struct checks *k) {
+  return k->reading.view != NULL;
+}
+
+void checks_end_attempt(struct checks *k, struct replica *replica) {
+  if (k == NULL || !checks_have_attempt(k)) return;
+  read_result_free(k->result);
+  k->result = NULL;
+  footprint_close(&k->footprint);
+  reading_close(&k->reading, replica);
+}
+
+static void add_expanded_document(struct reading *reading, struct slice collection, struct slice id) {
+  footprint_add_document(&CONTAINER_OF(reading, struct checks, reading)->footprint, collection, id);
+}
+
+static void add_to_footprint(struct footprint *f, struct check *check) {
+  const struct named_read *read = &check->read;
+  const struct expansions *expansions = expansions_of(check);
+  for (size_t i = 0; expansions != NULL && i < expansions->n; i++)
+    footprint_expect_documents(f, slice_of_bytes(&expansions->all[i].collection));
+  if (is_list(check)) {
+    const struct selection *s = &read->listing->selection;
+    check->list = footprint_add_list(f, read->collection, s, read->only_counts && s->grouping == NULL);
+    if (s->has_short_cursor) footprint_add_document(f, read->collection, s->after_place.id);
+  } else if (check->wants == WANTS_ANY) {
+    footprint_add_existence(f, read->collection, read->id);
+  } else {
+    footprint_add_document(f, read->collection, read->id);
+  }
+}
+
+static void begin_attempt(struct checks *k, const struct exchange *x, size_t *budget) {
+  k->reading = (struct reading){.on_lookup = add_expanded_document};
+  reading_open(&k->reading, x);
+  k->revision = replica_applied(x->replica);
+  k->passed_n = 0;
+  k->examined = 0;
+  footprint_open(&k->footprint, x, k->reading.view);
+  for (size_t i = 0; i < k->n; i++) add_to_footprint(&k->footprint, &k->all[i]);
+  budget_spend(budget, k->n * CHECK_UNITS);
+}
+
+static enum checks_verdict reject_as_too_costly(const struct exchange *x, const struct scan *scan,
+                                                struct error *error) {
+  struct bytes index = {0};
+  const bool has_advice = advise_index(scan, replica_store(x->replica), &index);
+  error_set(error, PROBLEM_CHECK_TOO_COSTLY,
+            "The checks of a transaction can examine at most %s documents. %s%s%s",
+            GROUPED(CHECKS_EXAMINED_MAX),
+            has_advice ? "Declare the index " : "Narrow the filter, or wait until its index is built",
+            has_advice ? bytes_text(&index) : "", has_advice ? ", or narrow the filter." : ".");
+  error->limit = CHECKS_EXAMINED_MAX;
+  if (has_advice) memcpy(error->index, index.data, index.n);
+  bytes_close(&index);
+  return CHECKS_REJECTED;
+}
+
+/* Evaluates a list, or a document with expansions, as POST /v1/reads does. */
+static enum checks_verdict evaluate_read(struct checks *k, const struct check *check,
+                                         const struct exchange *x, size_t *budget, struct error *error) {
+  struct reading *r = &k->reading;
+  if (k->result == NULL) {
+    r->text.n = 0;
+    r->etag[0] = '\0';
+    k->result = read_result_new(&check->read, r, x, budget);
+  }
+  const bool is_done = !r->has_failed && read_result_step(k->result, r, x, budget);
+  if (r->has_failed) {
+    *error = r->error;
+    return CHECKS_REJECTED;
+  }
+  const struct scan *scan = read_result_scan(k->result);
+  if (scan != NULL && k->examined + scan->examined > CHECKS_EXAMINED_MAX)
+    return reject_as_too_costly(x, scan, error);
+  if (!is_done) return CHECKS_EVALUATING;
+
+  bool holds = strcmp(r->etag, check->digest) == 0;
+  if (scan != NULL) {
+    const struct selection *s = scan->selection;
+    if (check->wants != WANTS_DIGEST) holds = (scan->given > 0) == (check->wants == WANTS_ANY);
+    /* The scan has ended at the first match after the page, which shows that more follows. */
+    if (s->grouping == NULL && !check->read.only_counts && scan->given > s->offset + s->limit)
+      footprint_end_list_at(&k->footprint, check->list, &scan->place);
+    k->examined += scan->examined;
+  }
+  read_result_free(k->result);
+  k->result = NULL;
+  return holds ? CHECKS_HOLD : CHECKS_FAILED;
+}
+
+static enum checks_verdict evaluate(struct checks *k, const struct check *check, const struct exchange *x,
+                                    size_t *budget, struct error *error) {
+  if (is_list(check) || check->wants == WANTS_DIGEST)
+    return *budget > 0 ? evaluate_read(k, check, x, budget, error) : CHECKS_EVALUATING;
+  const struct store_record *record =
+      store_view_get(k->reading.view, replica_store(x->replica), check->read.collection, check->read.id);
+  const bool holds = record == NULL ? check->wants == WANTS_NONE
+                                    : check->wants == WANTS_ANY || record->revision == check->revision;
+  return holds ? CHECKS_HOLD : CHECKS_FAILED;
+}
+
+static void describe_failure(const struct check *check, struct error *error) {
+  static const char *const details[][2] = {
+      [WANTS_NONE] = {"The document exists.", "A document matches."},
+      [WANTS_ANY] = {"The document does not exist.", "No document matches."},
+      [WANTS_REVISION] = {"The document has changed or was deleted."},
+      [WANTS_DIGEST] = {"The document or its expansions have changed.",
+                        "The result of the read has changed."}};
+  error_set(error, PROBLEM_PRECONDITION_FAILED, "%s Read again, and send a new transaction.",
+            details[check->wants][is_list(check)]);
+}
+
+enum checks_verdict checks_step(struct checks *k, const struct exchange *x, bool has_writes, size_t *budget,
+                                struct checks_outcome *outcome) {
+  struct footprint *f = &k->footprint;
+  if (!checks_have_attempt(k)) begin_attempt(k, x, budget);
+  /* Applied entries soon leave the memory, so a long scan must keep up with them. A conflict does not end the
+   * scan: it may yet find that a check is false, which needs no further attempt. */
+  if (has_writes && k->passed_n < k->n && !footprint_follow(f, x, false, budget)) return CHECKS_FOLLOWING;
+  for (; k->passed_n < k->n; k->passed_n++) {
+    const struct check *check = &k->all[k->passed_n];
+    const enum checks_verdict verdict = evaluate(k, check, x, budget, &outcome->error);
+    outcome->position = check->position;
+    if (verdict == CHECKS_FAILED) describe_failure(check, &outcome->error);
+    if (verdict != CHECKS_HOLD) return verdict;
+  }
+  bytes_close(&k->reading.text);
+  if (has_writes && !footprint_follow(f, x, true, budget)) return CHECKS_FOLLOWING;
+  outcome->index = f->conflict_index != 0 ? f->conflict_index : k->revision;
+  return f->conflict_index != 0 ? CHECKS_BLOCKED : CHECKS_HOLD;
+}

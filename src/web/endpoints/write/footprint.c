@@ -1,0 +1,264 @@
+#include "endpoints/write/footprint.h"
+
+#include <stdlib.h>
+
+#include "base/memory.h"
+
+/* Costs, as bytes of JSON parsed. */
+enum { ENTRY_UNITS = 16, WRITE_UNITS = 16, LOOKUP_UNITS = 48, LIST_UNITS = 2, NAME_BYTES_PER_UNIT = 2 };
+
+/* ---- Marks ----
+ *
+ * A mark stands for a collection or a document, by its hash alone. Names with the same hash share their
+ * flags, which can only add a conflict. */
+
+enum mark_flag {
+  MARK_USED = 1 << 0,     /* a collection that a result depends on */
+  MARK_LISTED = 1 << 1,   /* a collection with lists */
+  MARK_EXPECTED = 1 << 2, /* a collection whose documents may be added later */
+  MARK_READ = 1 << 3,     /* a document whose version matters */
+  MARK_EXISTS = 1 << 4,   /* a document whose existence matters */
+  MARK_WRITTEN = 1 << 5,  /* a document of an expected collection that may have changed since the view */
+};
+
+struct mark {
+  uint64_t hash;
+  unsigned flags; /* 0 if the place is free */
+};
+
+static uint64_t hash_of_collection(const struct footprint *f, struct slice collection) {
+  return api_keyed_hash(f->api, collection.at, collection.n);
+}
+
+static uint64_t hash_of_document(const struct footprint *f, uint64_t collection_hash, struct slice id) {
+  return 3 * collection_hash + api_keyed_hash(f->api, id.at, id.n);
+}
+
+/* Returns the mark, or the free place for it. */
+static struct mark *find_mark(const struct footprint *f, uint64_t hash) {
+  size_t at = hash & (f->marks_max - 1);
+  while (f->marks[at].flags != 0 && f->marks[at].hash != hash) at = (at + 1) & (f->marks_max - 1);
+  return &f->marks[at];
+}
+
+static void grow_marks(struct footprint *f) {
+  enum { MARKS_MIN = 16 };
+  struct mark *old = f->marks;
+  const size_t old_max = f->marks_max;
+  f->marks_max = old_max > 0 ? 2 * old_max : MARKS_MIN;
+  f->marks = memory_zalloc(f->marks_max * sizeof *f->marks);
+  for (size_t i = 0; i < old_max; i++)
+    if (old[i].flags != 0) *find_mark(f, old[i].hash) = old[i];
+  free(old);
+}
+
+/* Returns all flags that the mark has now. */
+static unsigned add_mark(struct footprint *f, uint64_t hash, unsigned flags) {
+  if (2 * f->marks_n >= f->marks_max) grow_marks(f);
+  struct mark *mark = find_mark(f, hash);
+  f->marks_n += mark->flags == 0;
+  mark->hash = hash;
+  return mark->flags |= flags;
+}
+
+/* ---- Building the footprint ---- */
+
+struct footprint_list {
+  struct slice collection;
+  const struct selection *selection;
+  bool only_counts;
+  bool has_last;
+  struct place last; /* later matches are only counted */
+  struct judge judge;
+};
+
+void footprint_open(struct footprint *f, const struct exchange *x, const struct store_view *view) {
+  *f = (struct footprint){.api = x->api,
+                          .view = view,
+                          .order = replica_proposal_order(x->replica),
+                          .index = replica_applied(x->replica)};
+  grow_marks(f);
+}
+
+static void end_entry(struct footprint *f) {
+  if (f->entry != NULL) coracle_raft_entry_unref(f->entry);
+  f->entry = NULL;
+}
+
+void footprint_close(struct footprint *f) {
+  end_entry(f);
+  for (size_t i = 0; i < f->lists_n; i++) judge_close(&f->lists[i].judge);
+  free(f->lists);
+  free(f->marks);
+  *f = (struct footprint){0};
+}
+
+size_t footprint_memory_bytes(const struct footprint *f) {
+  return f->marks_max * sizeof *f->marks + f->lists_n * sizeof *f->lists +
+         (f->entry != NULL ? f->entry->bytes : 0);
+}
+
+static unsigned mark_document(struct footprint *f, struct slice collection, struct slice id, unsigned flags) {
+  const uint64_t hash = hash_of_collection(f, collection);
+  add_mark(f, hash, MARK_USED);
+  return add_mark(f, hash_of_document(f, hash, id), flags);
+}
+
+void footprint_add_document(struct footprint *f, struct slice collection, struct slice id) {
+  if (mark_document(f, collection, id, MARK_READ) & MARK_WRITTEN) f->conflict_index = f->index;
+}
+
+void footprint_add_existence(struct footprint *f, struct slice collection, struct slice id) {
+  mark_document(f, collection, id, MARK_EXISTS);
+}
+
+void footprint_expect_documents(struct footprint *f, struct slice collection) {
+  add_mark(f, hash_of_collection(f, collection), MARK_USED | MARK_EXPECTED);
+}
+
+size_t footprint_add_list(struct footprint *f, struct slice collection, const struct selection *selection,
+                          bool only_counts) {
+  add_mark(f, hash_of_collection(f, collection), MARK_USED | MARK_LISTED);
+  f->lists = memory_realloc(f->lists, (f->lists_n + 1) * sizeof *f->lists);
+  f->lists[f->lists_n] = (struct footprint_list){.collection = collection,
+                                                 .selection = selection,
+                                                 .only_counts = only_counts,
+                                                 .judge = {.query = &selection->query}};
+  return f->lists_n++;
+}
+
+void footprint_end_list_at(struct footprint *f, size_t list, const struct place *last) {
+  f->lists[list].has_last = true;
+  f->lists[list].last = *last;
+}
+
+/* ---- One write ---- */
+
+/* Returns true if f->write may succeed on the view's version. That decides only for a document on which every
+ * success is a conflict, since no earlier write can have changed it then. So the failing attempts to take a
+ * lock do not hold up the checks of its owner. */
+static bool may_replace_old(const struct footprint *f) {
+  return store_condition_holds(&f->write, f->old) && (f->old != NULL || f->write.type == COMMAND_PUT);
+}
+
+/* Compares f->write with the marks, and prepares its comparison with the lists. Returns true on a conflict.
+ */
+static bool begin_write(struct footprint *f, const struct exchange *x, bool is_complete, size_t *budget) {
+  const struct command *write = &f->write;
+  const uint64_t collection_hash = hash_of_collection(f, write->collection);
+  const unsigned collection = find_mark(f, collection_hash)->flags;
+  budget_spend(budget, WRITE_UNITS + (write->collection.n + write->id.n) / NAME_BYTES_PER_UNIT);
+  if (collection == 0) return false;
+  if (write->type == COMMAND_DROP) return true;
+
+  const uint64_t hash = hash_of_document(f, collection_hash, write->id);
+  const unsigned document = find_mark(f, hash)->flags;
+  const bool may_be_added = !is_complete && (collection & MARK_EXPECTED);
+  if ((document & MARK_EXISTS) && write->type == COMMAND_DELETE) return true;
+  if (!(document & MARK_READ) && !may_be_added && !(collection & MARK_LISTED)) return false;
+
+  budget_spend(budget, LOOKUP_UNITS);
+  f->old = store_view_get(f->view, replica_store(x->replica), write->collection, write->id);
+  if (collection & MARK_LISTED) f->lists_left = f->lists_n;
+  if (!may_replace_old(f)) return false;
+  if (may_be_added) add_mark(f, hash, MARK_WRITTEN);
+  return document & MARK_READ;
+}
+
+/* Finds the bearing of a version, whose body is empty if it is missing. False: the budget ran out. */
+static bool find_bearing(struct footprint *f, struct footprint_list *list, struct slice body,
+                         enum bearing *bearing, size_t *budget) {
+  const struct query *query = &list->selection->query;
+  *bearing = BEARING_NONE;
+  if (body.n == 0) return true;
+  if (*budget == 0) return false;
+  if (!f->is_judging) judge_begin(&list->judge, body);
+  const enum judgement judgement = judge_step(&list->judge, budget);
+  f->is_judging = judgement == JUDGEMENT_MORE;
+  if (judgement != JUDGEMENT_HOLDS) return !f->is_judging;
+
+  *bearing = list->only_counts ? BEARING_COUNTED : BEARING_SHOWN;
+  if (!list->has_last) return true;
+  struct place place = {.id = f->write.id};
+  judge_place(&list->judge, &place);
+  if (order_compare(query, &place, &list->last) > 0) *bearing = BEARING_COUNTED;
+  return true;
+}
+
+/* Compares f->write with the next list, as far as the budget goes. Returns true on a conflict. */
+static bool compare_with_list(struct footprint *f, size_t *budget) {
+  struct footprint_list *list = &f->lists[f->lists_left - 1];
+  const struct slice old = f->old != NULL ? store_record_body(f->old) : (struct slice){0};
+  bool conflicts = false;
+  budget_spend(budget, *budget > LIST_UNITS ? LIST_UNITS : 0);
+  if (slice_equal(list->collection, f->write.collection)) {
+    enum bearing new_bearing;
+    if (!f->has_old_bearing && !find_bearing(f, list, old, &f->old_bearing, budget)) return false;
+    f->has_old_bearing = true;
+    if (f->old_bearing == BEARING_SHOWN)
+      conflicts = may_replace_old(f);
+    else if (find_bearing(f, list, f->write.body, &new_bearing, budget))
+      conflicts =
+          new_bearing == BEARING_SHOWN || (new_bearing != f->old_bearing && !list->selection->is_uncounted);
+    else
+      return false;
+  }
+  f->has_old_bearing = false;
+  f->lists_left--;
+  return conflicts;
+}
+
+/* ---- Following the log ---- */
+
+/* Decodes the next entry, and begins its write if it is a single one. Returns true on a conflict. */
+static bool begin_entry(struct footprint *f, const struct exchange *x, bool is_complete, size_t *budget) {
+  struct coracle_raft_entry *entry = replica_entry_or_proposal(x->replica, ++f->index);
+  struct command_once once;
+  bool has_once;
+  budget_spend(budget, ENTRY_UNITS);
+  if (entry == NULL) return true;
+  if (entry->type != CORACLE_RAFT_COMMAND) return false;
+  if (command_decode(entry->data, entry->bytes, &f->write, &once, &has_once) != 0) return true;
+  coracle_raft_entry_ref(entry);
+  f->entry = entry;
+  f->operations = f->write.encoded_operations;
+  budget_spend(budget, f->write.operations_n * WRITE_UNITS);
+  switch (f->write.type) {
+  case COMMAND_PUT:
+  case COMMAND_DELETE:
+  case COMMAND_DROP:
+    return begin_write(f, x, is_complete, budget);
+  case COMMAND_TRANSACTION:
+  case COMMAND_BATCH:
+  /* The others change no document. They are named so that the compiler asks about a new type. */
+  case COMMAND_ONCE:
+  case COMMAND_SCOPED_ONCE:
+  case COMMAND_LASTING:
+  case COMMAND_CLOCK:
+  case COMMAND_DECLARE_INDEX:
+  case COMMAND_REMOVE_INDEX:
+  case COMMAND_DECLARE_UNIQUE:
+  case COMMAND_CHECK_UNIQUE:
+  case COMMAND_RAISE_PROTOCOL:
+  case COMMAND_FORGET:
+    break;
+  }
+  return false;
+}
+
+bool footprint_follow(struct footprint *f, const struct exchange *x, bool is_complete, size_t *budget) {
+  const uint64_t applied = replica_applied(x->replica);
+  const uint64_t end = is_complete ? replica_last_proposal(x->replica) : applied;
+  /* A conflict at index 0 would mean none. */
+  if (f->order != replica_proposal_order(x->replica)) f->conflict_index = applied > 0 ? applied : 1;
+  while (f->conflict_index == 0) {
+    if (f->lists_left == 0 && f->operations.n == 0) end_entry(f);
+    if (f->entry == NULL && f->index >= end) break;
+    if (*budget == 0) return false;
+    const bool conflicts = f->lists_left > 0                         ? compare_with_list(f, budget)
+                           : command_next(&f->operations, &f->write) ? begin_write(f, x, is_complete, budget)
+                                                                     : begin_entry(f, x, is_complete, budget);
+    if (conflicts) f->conflict_index = f->index;
+  }
+  return true;
+}

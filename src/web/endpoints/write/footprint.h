@@ -1,0 +1,71 @@
+/* A footprint is all that some reads of a view depend on: single documents, and the matches of lists. It
+ * follows the leader's log from that view on, to the end of the queued proposals, and finds the first entry
+ * that may change a result.
+ *
+ *     footprint_open(&f, x, view);
+ *     footprint_add_document(&f, collection, id);            // all documents and lists, before following
+ *     while (!footprint_follow(&f, x, true, &budget)) ...    // next turn
+ *     if (f.conflict_index == 0) ...                         // every result holds behind the last proposal
+ *
+ * It predicts no outcome. A write is harmless only if the results stay the same whether it succeeds or fails.
+ * Each write is compared with the view: all writes before it were harmless, so the view still has the
+ * results. */
+#ifndef CORACLE_ENDPOINTS_WRITE_FOOTPRINT_H
+#define CORACLE_ENDPOINTS_WRITE_FOOTPRINT_H
+
+#include "api/exchange.h"
+#include "query/selection.h"
+
+/* How a version of a document bears on a list. */
+enum bearing {
+  BEARING_NONE,    /* it is missing, or does not match */
+  BEARING_COUNTED, /* it matches, but the result depends on it only through the count */
+  BEARING_SHOWN,   /* any change of it may change the result */
+};
+
+struct footprint {
+  const struct api *api;
+  const struct store_view *view; /* not owned */
+  uint64_t order;                /* replica_proposal_order() when the view was taken */
+  uint64_t conflict_index;       /* the first entry that may change a result; 0 if none was found */
+
+  struct mark *marks;           /* a hash table of collections and documents; owned */
+  size_t marks_n, marks_max;    /* marks_max is a power of two */
+  struct footprint_list *lists; /* owned */
+  size_t lists_n;
+
+  uint64_t index;                   /* of the last entry that was begun */
+  struct coracle_raft_entry *entry; /* a reference to that entry until it is done, or NULL */
+  struct slice operations;          /* its writes after `write` */
+  struct command write;             /* the write that is being compared with the lists */
+  const struct store_record *old;   /* the view's version of its document, or NULL */
+  size_t lists_left;                /* number of lists that `write` is yet to be compared with */
+  bool has_old_bearing;             /* `old_bearing` is known for the current list */
+  enum bearing old_bearing;
+  bool is_judging; /* the budget ran out in the middle of a version */
+};
+
+/* The view must be of the store as it is now. All names and selections must live until footprint_close(). */
+void footprint_open(struct footprint *, const struct exchange *, const struct store_view *);
+void footprint_close(struct footprint *); /* accepts an all-zero struct, and leaves it so */
+size_t footprint_memory_bytes(const struct footprint *);
+
+/* Adds a document's version, or its absence. */
+void footprint_add_document(struct footprint *, struct slice collection, struct slice id);
+/* Adds only that a document exists. */
+void footprint_add_existence(struct footprint *, struct slice collection, struct slice id);
+/* Allows footprint_add_document() for this collection after following has begun, as expansions need it. */
+void footprint_expect_documents(struct footprint *, struct slice collection);
+/* Adds the matches of a selection, or only their number. Returns the list's number. */
+size_t footprint_add_list(struct footprint *, struct slice collection, const struct selection *,
+                          bool only_counts);
+/* Says that a list shows nothing of the matches after `last`, whose slices must point into the view. */
+void footprint_end_list_at(struct footprint *, size_t list, const struct place *last);
+
+/* Follows the log to the last applied entry, or with `is_complete` to the last proposal. No document may be
+ * added after a call with `is_complete`. Returns false if the budget ran out before the end or a conflict. If
+ * it cannot tell, because entries have left the memory or proposals have moved, it reports a conflict with an
+ * applied entry. */
+bool footprint_follow(struct footprint *, const struct exchange *, bool is_complete, size_t *budget);
+
+#endif
