@@ -55,6 +55,7 @@ set_target_properties(coracle-linearize PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PR
 
 # The simulator itself.
 add_executable(coracle-sim
+  bookings_check.c bookings_model.c bookings_request.c
   coracle_sim.c
   crowd.c crowd_check.c crowd_request.c
   faults.c faults_copy.c faults_network.c faults_room.c faults_store.c strangers.c
@@ -71,7 +72,7 @@ add_executable(coracle-sim
   workload.c
   workload_answer.c
   workload_ask.c)
-target_link_libraries(coracle-sim PRIVATE coracle_world coracle_linearize_check)
+target_link_libraries(coracle-sim PRIVATE coracle_world coracle_linearize_check PkgConfig::jansson)
 coracle_compile(coracle-sim)
 set_target_properties(coracle-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
 
@@ -79,7 +80,7 @@ coracle_test(NAME sim_first_seeds LABEL sim COMMAND coracle-sim --first 20 --job
 # The first 200 seeds find nearly every bug of test/mutants/ that the simulator finds at all.
 coracle_test(NAME sim_seeds LABEL sim LONG COMMAND coracle-sim --first 200 --jobs 2)
 set_tests_properties(sim_seeds PROPERTIES PROCESSORS 2)
-foreach(workload stock jobs signups)
+foreach(workload stock jobs signups bookings)
   coracle_test(NAME sim_${workload} LABEL sim COMMAND coracle-sim --workload ${workload} --first 3)
   coracle_test(NAME sim_${workload}_long LABEL sim LONG COMMAND coracle-sim --workload ${workload} --seeds 4..12)
 endforeach()

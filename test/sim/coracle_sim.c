@@ -77,7 +77,7 @@ static void aborted(int number) {
 __attribute__((noreturn)) static void usage(void) {
   fprintf(stderr,
           "usage: coracle-sim --seed N [--hash | --datagrams] | --seeds A..B | --first N | --minutes M\n"
-          "                   [--jobs N] [--keep-going] [--workload mixed|stock|jobs|signups]\n");
+          "                   [--jobs N] [--keep-going] [--workload mixed|stock|jobs|signups|bookings]\n");
   exit(EXIT_USAGE);
 }
 
@@ -165,6 +165,9 @@ static void print_counts(const uint64_t counts[COUNTS_N]) {
   printf("unique indexes: %" PRIu64 " declared, %" PRIu64 " failed on duplicates; %" PRIu64
          " writes not unique\n",
          counts[COUNT_DECLARED], counts[COUNT_DUPLICATES], counts[COUNT_NOT_UNIQUE]);
+  printf("checks: %" PRIu64 " transactions committed, %" PRIu64 " without writes confirmed, %" PRIu64
+         " refused\n",
+         counts[COUNT_CHECKED], counts[COUNT_CONFIRMED], counts[COUNT_CHECKS_REFUSED]);
 }
 
 static void run_seed(const struct arguments *a, uint64_t seed, struct sim_result *result) {

@@ -4,6 +4,7 @@
 #include "crowd.h"
 
 #include "base/memory.h"
+#include "bookings.h"
 #include "faults.h"
 
 #include <inttypes.h>
@@ -16,20 +17,30 @@ void crowd_begin(struct sim *s) {
   s->crowd = memory_zalloc(sizeof *s->crowd);
   s->crowd->requests = QUEUE_OF(struct crowd_request *);
   for (int i = 0; i < CROWD_DOCUMENTS; i++) s->crowd->states[i] = QUEUE_OF(struct crowd_state);
-  s->world->observe = crowd_check_change;
+  if (s->plan.workload == WORKLOAD_BOOKINGS) s->crowd->bookings = bookings_new();
+  s->world->observe = s->crowd->bookings != NULL ? bookings_check_change : crowd_check_change;
   s->world->observer = s;
 }
 
 void crowd_free(struct sim *s) {
   struct crowd *crowd = s->crowd;
   if (crowd == NULL) return;
-  for (struct crowd_request **r; (r = queue_at(&crowd->requests, 0)) != NULL; queue_pop(&crowd->requests))
+  for (struct crowd_request **r; (r = queue_at(&crowd->requests, 0)) != NULL; queue_pop(&crowd->requests)) {
+    booking_request_free((*r)->booking);
     free(*r);
+  }
+  bookings_free(crowd->bookings);
   queue_close(&crowd->requests);
   ledger_close(&crowd->writes);
   for (int i = 0; i < CROWD_DOCUMENTS; i++) queue_close(&crowd->states[i]);
   free(crowd);
   s->world->observe = NULL;
+}
+
+struct crowd_request *crowd_request_of(struct sim *s, uint64_t value) {
+  const uint64_t *position = ledger_get(&s->crowd->writes, value);
+  WORLD_CHECK(s->world, position != NULL);
+  return *(struct crowd_request **)queue_at(&s->crowd->requests, (size_t)*position - 1);
 }
 
 /* ---- One client ---- */
@@ -58,7 +69,7 @@ static struct crowd_request *new_request(struct sim *s) {
   struct crowd_request *r = memory_zalloc(sizeof *r);
   *(struct crowd_request **)queue_push(&crowd->requests) = r;
   r->first_index = crowd_model(s)->applied;
-  crowd_draw(s, r);
+  (crowd->bookings != NULL ? bookings_draw : crowd_draw)(s, r);
   for (const struct crowd_write *write = r->writes; write < r->writes + r->writes_n; write++) {
     *ledger_put(&crowd->writes, write->value) = crowd->requests.n;
     crowd->sent_values[write->document] = write->value;
@@ -84,7 +95,8 @@ static void send_request(struct sim *s, struct crowd_client *c) {
   c->request->last_index = crowd_model(s)->applied;
   c->closed_n = connection->closed_n;
   c->position = client->asked.n;
-  crowd_send(client, c->request, is_pipelining(s) && happens(s, 85));
+  const bool allows_any_order = is_pipelining(s) && happens(s, 85);
+  (c->request->booking != NULL ? bookings_send : crowd_send)(client, c->request, allows_any_order);
   c->is_waiting = true;
   c->sent_ms = now_ms;
   c->next_ms = now_ms + 1;
@@ -113,7 +125,13 @@ static void poll_response(struct sim *s, struct crowd_client *c) {
     finish_try(s, c, CROWD_UNKNOWN);
   } else if (client_answers(client) > c->position) {
     const enum crowd_verdict verdict =
-        crowd_check_response(s, c->request, client_answer(client, c->position));
+        (c->request->booking != NULL ? bookings_check_response : crowd_check_response)(
+            s, c->request, client_answer(client, c->position));
+    if (verdict == CROWD_CONTINUES) {
+      c->is_waiting = false;
+      c->next_ms = world_now_ms(s->world) + sim_dice(s, 2);
+      return;
+    }
     const bool is_last = c->position + 1 == client->asked.n;
     if (verdict == CROWD_DECIDED && c->request->has_key && is_last) late_copies_keep(s, client);
     finish_try(s, c, verdict);

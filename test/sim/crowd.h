@@ -6,7 +6,9 @@
  *
  *   crowd.c          when the clients send, and to which node; retries; fairness
  *   crowd_request.c  draws a request, and writes it as HTTP
- *   crowd_check.c    compares each committed change with its request, and each response with the log */
+ *   crowd_check.c    compares each committed change with its request, and each response with the log
+ *
+ * The workload of bookings.h uses only crowd.c. */
 #ifndef CORACLE_SIM_CROWD_H
 #define CORACLE_SIM_CROWD_H
 
@@ -66,6 +68,7 @@ struct crowd_request {
   bool has_key;
   bool is_in_doubt;                 /* an earlier try may have taken effect, or may yet */
   uint64_t first_index, last_index; /* the commit index when it was first sent, and last */
+  struct booking_request *booking;  /* owned; NULL in the other workloads */
 };
 
 /* In some seeds several clients pipeline their requests over one connection. */
@@ -95,7 +98,12 @@ struct crowd {
   struct queue states[CROWD_DOCUMENTS];  /* of struct crowd_state, oldest first */
   uint64_t sent_values[CROWD_DOCUMENTS]; /* the newest value that was sent for each document */
   uint64_t applied_us[CROWD_DOCUMENTS];  /* when each document last changed */
+  struct bookings *bookings;             /* owned; NULL in the other workloads */
 };
+
+/* crowd.c */
+/* Returns the request that writes this value. */
+struct crowd_request *crowd_request_of(struct sim *, uint64_t value);
 
 /* crowd_request.c */
 void crowd_draw(struct sim *, struct crowd_request *);
@@ -112,7 +120,11 @@ enum crowd_verdict {
   CROWD_DECIDED,     /* the response tells the outcome */
   CROWD_UNAVAILABLE, /* this try has no effect, for a reason that has nothing to do with the documents */
   CROWD_UNKNOWN,     /* this try may have taken effect, or may yet */
+  CROWD_CONTINUES,   /* a read has its response, and the request is now the write that follows it */
 };
+/* Returns the number in a header such as ETag, or 0. */
+uint64_t crowd_header_number(const struct answer_seen *, const char *name);
+bool crowd_is_unavailable(const struct answer_seen *);
 enum crowd_verdict crowd_check_response(struct sim *, struct crowd_request *, const struct answer_seen *);
 
 #endif

@@ -106,9 +106,7 @@ void crowd_check_change(void *sim, const struct model_change *change) {
                before.value, change->index);
   if (!after.exists) return;
 
-  const uint64_t *position = ledger_get(&crowd->writes, after.value);
-  WORLD_CHECK(s->world, position != NULL);
-  struct crowd_request *r = *(struct crowd_request **)queue_at(&crowd->requests, (size_t)*position - 1);
+  struct crowd_request *r = crowd_request_of(s, after.value);
   struct crowd_write *write = &r->writes[after.value - r->writes[0].value];
   const struct crowd_state expected = expected_state(write, before);
   const char *wrong = expected_problem(write, before);
@@ -293,9 +291,15 @@ static void check_declaration(struct sim *s, enum uniqueness kind, int status,
              outcome->from, outcome->until, outcome->text.at);
 }
 
-static uint64_t header_number(const struct answer_seen *answer, const char *name) {
+uint64_t crowd_header_number(const struct answer_seen *answer, const char *name) {
   const char *value = answer_header(answer, name);
   return value != NULL ? strtoull(value + (*value == '"'), NULL, 10) : 0;
+}
+
+bool crowd_is_unavailable(const struct answer_seen *answer) {
+  const int status = answer->status;
+  return status == 307 || status == 403 || status == 503 || status == 507 ||
+         answer_is(answer, "cluster_too_old");
 }
 
 enum crowd_verdict crowd_check_response(struct sim *s, struct crowd_request *r,
@@ -304,11 +308,12 @@ enum crowd_verdict crowd_check_response(struct sim *s, struct crowd_request *r,
   const bool is_replay = answer_header(answer, "Idempotency-Replayed") != NULL;
   /* The response names the node's applied index, which leaves out proposals that were committed later. An
    * import sends its head before it is done. */
-  const struct outcome outcome = {
-      .text = slice_of_bytes(&answer->body),
-      .revision = header_number(answer, "ETag"),
-      .from = is_replay ? r->first_index : r->last_index,
-      .until = r->form == CROWD_IMPORT ? crowd_model(s)->applied : header_number(answer, "Coracle-Revision")};
+  const struct outcome outcome = {.text = slice_of_bytes(&answer->body),
+                                  .revision = crowd_header_number(answer, "ETag"),
+                                  .from = is_replay ? r->first_index : r->last_index,
+                                  .until = r->form == CROWD_IMPORT
+                                               ? crowd_model(s)->applied
+                                               : crowd_header_number(answer, "Coracle-Revision")};
   if (status == 504 || answer_is(answer, "idempotency_key_in_flight")) return CROWD_UNKNOWN;
   if (answer_is(answer, "write_conflict") && r->unique == UNIQUE_NONE && r->form != CROWD_IMPORT)
     world_fail(s->world, "v %" PRIu64 " gets write_conflict under mere contention: %s", r->writes[0].value,
@@ -318,8 +323,7 @@ enum crowd_verdict crowd_check_response(struct sim *s, struct crowd_request *r,
     check_by_filter(s, r, status, &outcome);
     return CROWD_DECIDED;
   }
-  const bool is_unavailable = status == 307 || status == 403 || status == 503 || status == 507 ||
-                              answer_is(answer, "cluster_too_old");
+  const bool is_unavailable = crowd_is_unavailable(answer);
   /* Only a final rejection also holds for an earlier try whose outcome is unknown. */
   if (status >= 300 && !(is_unavailable && r->is_in_doubt))
     for (size_t i = 0; i < r->writes_n; i++) expect_no_effect(s, &r->writes[i]);

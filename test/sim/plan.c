@@ -182,6 +182,15 @@ static void draw_store(struct plan *plan) {
   if (plan->nodes > 2 && plan->compact_bytes > 0) plan->every_ms[FAULT_SENDER] = between(&random, 5, 50);
 }
 
+/* With small slices, a scan of a few documents takes many turns, and writes arrive in between. */
+static void draw_bookings(struct plan *plan, struct random *random) {
+  static const unsigned slices[] = {0, 1, 100, 400, 2000};
+  plan->older = 0;
+  plan->unchecked_percent = between(random, 15, 65);
+  plan->has_indexes = !one_in(random, 3);
+  plan->slice_units = slices[random_below(random, sizeof slices / sizeof *slices)];
+}
+
 /* The crowd gets the events that the other clients would use. Its checks need a model that hears of every
  * entry, and clocks that are good enough for expiry. */
 static void draw_crowd(struct plan *plan, struct random *random) {
@@ -196,24 +205,28 @@ static void draw_crowd(struct plan *plan, struct random *random) {
   if (!plan->durable) plan->compact_bytes = plan->every_ms[FAULT_SENDER] = plan->every_ms[FAULT_FORGET] = 0;
   if (one_in(random, 2)) plan->follower_writes = API_FORWARD_WRITES;
   for (int i = 0; i < plan->nodes; i++) plan->drift_ppm[i] /= TAMED;
+  if (plan->workload == WORKLOAD_BOOKINGS) draw_bookings(plan, random);
   if (plan->workload != WORKLOAD_SIGNUPS) return;
   plan->older = 0;
   if (!one_in(random, 4)) plan->operations_per_turn = 1; /* a declaration then takes several steps */
 }
 
-/* Tests and mutants name low seeds, so those keep the mixed workload. Of the others, half have a crowd. */
+/* Tests and mutants name low seeds, so those keep the mixed workload. Of the others, half have a crowd of
+ * the first three kinds, and every third of the rest has bookings. */
 enum workload workload_of_seed(uint64_t seed) {
   enum { CROWD_SEED_MIN = 1000000 };
   struct random random = {.state = seed * 0xff51afd7ed558ccdu + 1};
-  if (seed < CROWD_SEED_MIN || one_in(&random, 2)) return WORKLOAD_MIXED;
-  return (enum workload)between(&random, WORKLOAD_MIXED + 1, WORKLOADS_N - 1);
+  if (seed < CROWD_SEED_MIN) return WORKLOAD_MIXED;
+  if (one_in(&random, 2)) return one_in(&random, 3) ? WORKLOAD_BOOKINGS : WORKLOAD_MIXED;
+  return (enum workload)between(&random, WORKLOAD_MIXED + 1, WORKLOAD_SIGNUPS);
 }
 
 const char *workload_name(enum workload workload) {
   static const char *const names[WORKLOADS_N] = {[WORKLOAD_MIXED] = "mixed",
                                                  [WORKLOAD_STOCK] = "stock",
                                                  [WORKLOAD_JOBS] = "jobs",
-                                                 [WORKLOAD_SIGNUPS] = "signups"};
+                                                 [WORKLOAD_SIGNUPS] = "signups",
+                                                 [WORKLOAD_BOOKINGS] = "bookings"};
   return names[workload];
 }
 
@@ -313,6 +326,10 @@ void plan_print(const struct plan *plan, struct bytes *out) {
                plan->keyed_percent, plan->transactions_percent, plan->patches_percent, plan->drops_percent);
   if (plan->workload != WORKLOAD_MIXED)
     bytes_printf(out, "  workload %s: a rush every %u ms\n", workload_name(plan->workload), plan->rush_ms);
+  if (plan->workload == WORKLOAD_BOOKINGS)
+    bytes_printf(out, "  %u %% of the requests have no checks; %s indexes\n", plan->unchecked_percent,
+                 plan->has_indexes ? "with" : "without");
+  if (plan->slice_units > 0) bytes_printf(out, "  a turn has one slice of %u units\n", plan->slice_units);
   if (plan->readers > 0 && plan->deletions_max > 0)
     bytes_printf(out, "  %u deletions are remembered\n", plan->deletions_max);
   if (plan->expiring_percent > 0 || plan->lockers > 0)

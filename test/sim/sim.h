@@ -12,7 +12,7 @@
  *   readers.c    clients that follow changes; what they are told (readers_answer.c), and what they must hold
  *                then (readers_copy.c)
  *   crowd.c      clients that all write the same few documents at once, in seeds with such a workload
- *                (crowd.h)
+ *                (crowd.h, bookings.h)
  *   late_copies.c  requests with an idempotency key that arrive again after their response
  *   locks.c      clients that take a lock in turn
  *   tokens.c     clients that change the tokens, and others that come with one or without
@@ -73,10 +73,11 @@ enum fault {
 
 /* A workload is the mix of requests that the clients of a seed send. The crowd runs all but the first. */
 enum workload {
-  WORKLOAD_MIXED,   /* reads and writes of every kind, readers of changes, locks and tokens */
-  WORKLOAD_STOCK,   /* patches and transactions on one or two documents */
-  WORKLOAD_JOBS,    /* claims, changes and deletions by filter, beside edits */
-  WORKLOAD_SIGNUPS, /* few addresses, and a unique index that comes and goes */
+  WORKLOAD_MIXED,    /* reads and writes of every kind, readers of changes, locks and tokens */
+  WORKLOAD_STOCK,    /* patches and transactions on one or two documents */
+  WORKLOAD_JOBS,     /* claims, changes and deletions by filter, beside edits */
+  WORKLOAD_SIGNUPS,  /* few addresses, and a unique index that comes and goes */
+  WORKLOAD_BOOKINGS, /* reads, and transactions that check them, beside writes of every kind */
   WORKLOADS_N,
 };
 
@@ -85,6 +86,9 @@ struct plan {
   enum workload workload;
   unsigned rush_ms;   /* between two rushes of the crowd, on average */
   int busy_documents; /* WORKLOAD_STOCK: one or two */
+  unsigned unchecked_percent; /* WORKLOAD_BOOKINGS: the share of writes without checks */
+  bool has_indexes;           /* WORKLOAD_BOOKINGS: its collections get indexes */
+  unsigned slice_units;       /* for one step of a job; 0: as by default */
   int nodes;
   bool durable, peers, names;
   unsigned older;  /* a bit for each node that begins as one of the release before ... */
@@ -181,6 +185,9 @@ enum count {
   COUNT_DUPLICATES, /* declarations that found some */
   COUNT_CLAIMS,
   COUNT_BY_FILTER, /* documents that were patched by filter, claims aside */
+  COUNT_CHECKED,   /* committed transactions with checks */
+  COUNT_CONFIRMED, /* successful transactions of checks alone */
+  COUNT_CHECKS_REFUSED,
   COUNTS_N,
 };
 

@@ -51,6 +51,7 @@ struct world_options {
   size_t operations_per_turn; /* likewise, as are the next two */
   size_t deletions_max;
   uint64_t resident_bytes;
+  size_t slice_units; /* as in node_options */
   bool durable;     /* nodes have disks */
   bool disk_faults; /* ... on which processes end while they read, too, and which power cuts are tried on */
   bool keeps_history;     /* disks move old files to the history, and never let them age */
