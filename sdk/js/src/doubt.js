@@ -22,7 +22,9 @@ export async function sendNotingDoubt(db, method, path, options) {
   try {
     return { reply: await db.request(method, path, { ...options, retry: 'plain' }), isRepeat: true };
   } catch (error) {
-    if (!(error instanceof CoracleError) || error.outcomeUnknown || error.status === 409) throw error;
+    if (!(error instanceof CoracleError) || error.outcomeUnknown) throw error;
+    // An older leader's refusal says nothing about what a newer one has done.
+    if (error.status === 409 && error.code !== 'cluster_too_old') throw error;
     if (error instanceof Unavailable) throw unknownOutcome(`${error.message} An earlier attempt may have taken effect.`, error);
     throw Object.assign(error, { outcomeUnknown: true });
   }

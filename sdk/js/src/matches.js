@@ -21,6 +21,8 @@ import { stringify } from './json.js';
 const URL_BYTES_MAX = 8192;
 const SHORT_URL_BYTES_MAX = 7000; // leaves room for the cursor in Link
 const WHERE_BYTES_MAX = 4096; // a read has 8 KiB for all but its `filter`
+// How a node of version 0.2.0 refuses these parameters, and a filter in the body.
+const OLD_REFUSAL = /^((filter|collation|expand) is not a parameter|DELETE does not accept a body)/;
 
 /** @param {string} what @param {unknown} cause */
 export function tooOld(what, cause) {
@@ -28,12 +30,11 @@ export function tooOld(what, cause) {
   return new CoracleError({ code: 'cluster_too_old', detail }, { cause });
 }
 
-/** A node of 0.2.0 knows none of these parameters. Such a request has had no effect.
+/** Tells whether an older node has refused the request, and no attempt has had an effect.
  *  @param {any} error @returns {error is CoracleError} */
 const isTooOld = (error) =>
   !error?.outcomeUnknown &&
-  (hasCode(error, 'cluster_too_old') ||
-    (hasCode(error, 'invalid_parameter') && /^(filter|collation|expand) is not a parameter/.test(error.message)));
+  (hasCode(error, 'cluster_too_old') || (error?.status === 400 && OLD_REFUSAL.test(error.message)));
 
 /** @param {string} path @param {Matches} matches */
 const urlOf = (path, { selection: { conditions, rest }, parameters }) =>

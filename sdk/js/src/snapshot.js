@@ -111,7 +111,7 @@ export class Snapshot {
   }
 
   #requireOpen() {
-    if (this.conflict) throw this.conflict;
     if (this.#isClosed) throw new TypeError('The transaction has ended. Await all work inside its function.');
+    if (this.conflict) throw this.conflict;
   }
 }

@@ -62,10 +62,12 @@ def test_every_call_takes_a_nested_filter(connect, cluster, name):
     client, (conditions, _) = connect(), NEW[0]
     call, _ = methods_of(client, name)
     assert call("count", conditions) == call("patch_all", conditions, {"n": 2}) == 2
+    assert call("patch_all", {"w": 0, "id": {"notIn": []}}, {}) == 1
     assert call("groups", conditions, sum="n") == [{"group": {}, "count": 2, "sum": {"n": 4}}]
     assert ids(call("page", {}, sort="name", collation="caseless")[0]) == "ab5c"
     assert call("claim", conditions, {"n": 3}, sort="name", collation="caseless")[0]["id"] == "b"
-    assert ids(connect().begin("changes", name, conditions, since=0).event()["changes"]) in ("5b", "b5")
+    events = connect().begin("changes", name, conditions, since=0).event()["changes"]
+    assert {event["id"] for event in events if "document" in event} == {"5", "b"}
     live = connect().begin("live", name, conditions)
     assert ids(live.event()["shown"]) == "5b"
     assert call("delete_all", {**conditions, "n": 3}) == 1
@@ -140,5 +142,5 @@ def test_with_released_nodes(connect, cluster, name):
     errors += [fail(method, {"id": {"in": list(range(3000))}}) for method in ("count", "delete_all")]
     errors.append(client.begin("read", [["get", name, "a", {}]]).error())
     errors.append(client.begin("increments", name, "a", 1).error())
-    assert all("0.3.0" in error["message"] for error in errors), errors
+    assert [error for error in errors if "0.3.0" not in error["message"]] == []
     assert call("count", {}) == len(DOCUMENTS)
