@@ -19,13 +19,16 @@ enum {
   RESIDENT_BYTES = 2 * 1024 * 1024,
   LOAD_BYTES_MAX = 512 * 1024, /* as much as may be on its way to a follower */
   LOAD_KEPT_MS = 1000,         /* after the last load, until all are released */
+  KEEP_PERIOD_MS = 1000,       /* replica_keep_entries_after() holds for one to two such periods */
   LOAD_HANGS_MS = 1000,        /* readers wait no longer for the disk */
 };
 
 void evicted_init(struct replica *r, const struct replica_options *options) {
   const uint64_t resident_bytes = options->resident_bytes != 0 ? options->resident_bytes : RESIDENT_BYTES;
   r->evicted = (struct evicted){.resident_bytes = options->durable ? resident_bytes : UINT64_MAX,
-                                .requests = QUEUE_OF(struct coracle_raft_entry_request)};
+                                .requests = QUEUE_OF(struct coracle_raft_entry_request),
+                                .keep_after = UINT64_MAX,
+                                .kept_after = UINT64_MAX};
 }
 
 static void loaded_close(struct loaded *loaded) {
@@ -39,10 +42,20 @@ void evicted_close(struct replica *r) {
   queue_close(&r->evicted.requests);
 }
 
+void replica_keep_entries_after(struct replica *r, uint64_t index) {
+  r->evicted.keep_after = smaller_of(r->evicted.keep_after, index);
+}
+
 /* The entries of the last turn stay until now, so everything in that turn has found them in memory. */
 void evicted_begin_turn(struct replica *r) {
   struct evicted *e = &r->evicted;
-  coracle_raft_evict(r->raft, r->applied, e->resident_bytes);
+  if (r->now_ms >= e->keep_since_ms + KEEP_PERIOD_MS) {
+    e->kept_after = e->keep_after;
+    e->keep_after = UINT64_MAX;
+    e->keep_since_ms = r->now_ms;
+  }
+  const uint64_t needed_after = smaller_of(e->keep_after, e->kept_after);
+  coracle_raft_evict(r->raft, smaller_of(r->applied, needed_after), e->resident_bytes);
   if (e->requests.n > 0 || r->now_ms < e->moved_ms + LOAD_KEPT_MS) return;
   for (size_t i = 0; i < LOADS_KEPT; i++) {
     if (e->loads[i].n == 0) continue;

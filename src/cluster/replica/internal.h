@@ -156,6 +156,10 @@ struct evicted {
   } loads[LOADS_KEPT];
   size_t oldest;      /* of the loads: the next one takes its place */
   size_t turn_loaded; /* entries that came in this turn */
+  /* The lowest index given to replica_keep_entries_after() since `keep_since_ms`, and in the period before.
+   */
+  uint64_t keep_after, kept_after;
+  uint64_t keep_since_ms;
 };
 
 void evicted_init(struct replica *, const struct replica_options *);

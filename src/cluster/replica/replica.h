@@ -144,6 +144,9 @@ bool replica_can_load(const struct replica *, uint64_t index);
  * true, they wait. Then each looks for its entry, and asks again if it is not there. */
 void replica_want_entry(struct replica *, uint64_t index);
 bool replica_loads_for_reader(const struct replica *);
+/* Keeps the entries after that index in memory for the next second or two, for a job that follows the log and
+ * calls this again at each step. A snapshot may still take their place. */
+void replica_keep_entries_after(struct replica *, uint64_t index);
 
 /* ---- Documents that expire ---- */
 

@@ -734,6 +734,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   struct transaction *c = CONTAINER_OF(job, struct transaction, job);
   const enum api_action action =
       c->stage == STAGE_PARSING ? read_operations(x, c, budget) : check_and_write(x, c, budget);
+  if (c->operations_n > 0 && checks_have_attempt(c->checks)) checks_keep_log(c->checks, x->replica);
   count_memory(c);
   return action;
 }

@@ -178,11 +178,15 @@ void checks_free(struct checks *k, struct replica *replica) {
 /* ---- Attempts ---- */
 
 bool checks_have_attempt(const struct checks *k) {
-  return k->reading.view != NULL;
+  return k != NULL && k->reading.view != NULL;
+}
+
+void checks_keep_log(const struct checks *k, struct replica *replica) {
+  replica_keep_entries_after(replica, k->footprint.index);
 }
 
 void checks_end_attempt(struct checks *k, struct replica *replica) {
-  if (k == NULL || !checks_have_attempt(k)) return;
+  if (!checks_have_attempt(k)) return;
   read_result_free(k->result);
   k->result = NULL;
   footprint_close(&k->footprint);
@@ -294,7 +298,7 @@ enum checks_verdict checks_step(struct checks *k, const struct exchange *x, bool
                                 struct checks_outcome *outcome) {
   struct footprint *f = &k->footprint;
   if (!checks_have_attempt(k)) begin_attempt(k, x, budget);
-  /* Applied entries soon leave the memory, so a long scan must keep up with them. A conflict does not end the
+  /* Applied entries take memory, so a long scan must keep up with them. A conflict does not end the
    * scan: it may yet find that a check is false, which needs no further attempt. */
   if (has_writes && k->passed_n < k->n && !footprint_follow(f, x, false, budget)) return CHECKS_FOLLOWING;
   for (; k->passed_n < k->n; k->passed_n++) {

@@ -41,7 +41,10 @@ struct checks_outcome {
   uint64_t index;     /* for CHECKS_BLOCKED; for CHECKS_HOLD it is the revision of the view */
 };
 
-bool checks_have_attempt(const struct checks *);
+bool checks_have_attempt(const struct checks *); /* accepts NULL */
+/* Keeps the entries in memory that the attempt has yet to follow. Call it after a step that leaves one open.
+ */
+void checks_keep_log(const struct checks *, struct replica *);
 /* Continues the attempt, or begins one. Without `has_writes` only the view counts, and not the log after it.
  * After the last three verdicts, the attempt must be ended. */
 enum checks_verdict checks_step(struct checks *, const struct exchange *, bool has_writes, size_t *budget,

@@ -259,6 +259,11 @@ bool replica_can_load(const struct replica *replica, uint64_t index) {
   return false;
 }
 
+void replica_keep_entries_after(struct replica *replica, uint64_t index) {
+  (void)replica;
+  (void)index;
+}
+
 void replica_want_entry(struct replica *replica, uint64_t index) {
   assert(replica_can_load(replica, index));
 }
