@@ -161,6 +161,15 @@ static const struct slice_request documents[] = {
      "n\",\"value\":1}]},"
      "{\"method\":\"post\",\"path\":\"items\",\"body\":{\"a\":\"$JSON\"}},"
      "{\"method\":\"delete\",\"path\":\"items/5\"}]}"},
+    {200, "POST", "/v1/transactions", JSON,
+     "{\"operations\":[{\"method\":\"check\",\"path\":\"items/5\",\"if_none_match\":\"*\"},"
+     "{\"method\":\"patch\",\"path\":\"items/3\",\"body\":{" LARGE "}},"
+     "{\"method\":\"check\",\"path\":\"items\",\"q\":\"note2\",\"sort\":\"body\",\"if_match\":\"*\"},"
+     "{\"method\":\"check\",\"path\":\"items\",\"filter\":{\"body\":\"$JSON!\"},\"if_none_match\":\"*\"}]}"},
+    {409, "POST", "/v1/transactions", JSON KEY("check"),
+     "{\"operations\":[{\"method\":\"delete\",\"path\":\"items/3\"},"
+     "{\"method\":\"check\",\"path\":\"items\",\"expand\":\"n:items\","
+     "\"if_match\":\"0123456789abcdef0123456789abcdef\"}]}"},
     {204, "POST", "/v1/transactions", JSON MINIMAL,
      "{\"operations\":[{\"method\":\"patch\",\"path\":\"items/3\",\"body\":{\"b\":null}}]}"},
     {409, "POST", "/v1/transactions", JSON,

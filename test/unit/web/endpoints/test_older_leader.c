@@ -40,3 +40,18 @@ TEST(only_what_the_leader_lacks_is_rejected) {
       client_close(&c);
     }
 }
+
+TEST(a_check_needs_a_leader_that_knows_it) {
+  for (uint64_t version = PROTOCOL_RAISE; version <= PROTOCOL_CHECKS; version++) {
+    struct client c;
+    client_open(&c, FOLLOWER, API_FORWARD_WRITES);
+    c.members[1].level = version;
+    ask(&c, "POST", "/v1/transactions", JSON,
+        "{\"operations\":[{\"path\":\"items/a\",\"if_match\":\"*\",\"method\":\"Check\"}]}");
+    if (version < PROTOCOL_CHECKS)
+      assert_problem(&c, 409, "cluster_too_old");
+    else
+      assert_int_equal(c.action, API_FORWARD);
+    client_close(&c);
+  }
+}

@@ -1,0 +1,549 @@
+/* Goal: a transaction takes effect only if its checks hold at its place in the log, and writes that cannot
+ * change a check never hold it up.
+ *
+ * Method: other writes are pending when a transaction arrives, or are applied between its slices. A random
+ * test compares each commit with POST /v1/reads on the state just before it. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "transaction_case.h"
+
+#define KEY "Idempotency-Key: \"k\"\r\n"
+#define CHECK(fields) "{'method':'check'," fields "}"
+#define NONE "'if_none_match':'*'"
+#define ROOM_7 "'path':'stays','filter':{'room':7}"
+#define ROOM_9_IS_FREE CHECK("'path':'stays','filter':{'room':9}," NONE)
+#define WRITE "{'method':'put','path':'done/it','body':{}}"
+
+enum { TEXT_BYTES = 1000 };
+
+/* The JSON in this file has ' for ". The result lives until the next call. */
+__attribute__((format(printf, 1, 2))) static const char *quoted(const char *format, ...) {
+  static char out[TEXT_BYTES];
+  va_list arguments;
+  va_start(arguments, format);
+  assert_true(vsnprintf(out, sizeof out, format, arguments) < TEXT_BYTES);
+  va_end(arguments);
+  for (char *at = out; (at = strchr(at, '\'')) != NULL;) *at = '"';
+  return out;
+}
+
+/* Another client's write. Without an id it is a drop, and without fields a delete. */
+struct write {
+  const char *collection, *id, *fields;
+  enum command_condition condition;
+  enum command_type within; /* COMMAND_BATCH, COMMAND_TRANSACTION, or 0 */
+};
+
+static void propose(struct client *c, struct write w) {
+  struct command commands[] = {
+      {.type = COMMAND_PUT, .collection = slice_of("others"), .id = slice_of("x"), .body = slice_of("{}")},
+      {.type = w.id == NULL ? COMMAND_DROP : COMMAND_DELETE,
+       .condition = w.condition,
+       .collection = slice_of(w.collection),
+       .id = slice_of(w.id != NULL ? w.id : "")}};
+  if (w.fields != NULL) {
+    commands[1].type = COMMAND_PUT;
+    commands[1].body = slice_of(quoted("{'id':'%s',%s}", w.id, w.fields));
+  }
+  const struct command several = {.type = w.within, .operations = commands, .operations_n = 2};
+  fake_replica_propose(c->replica, w.within != 0 ? &several : &commands[1]);
+}
+
+/* Ends the oldest proposal, which must be another client's. */
+static void finish_other(struct client *c, enum replica_verdict verdict) {
+  struct replica_result result;
+  assert_true(fake_replica_finish(c->replica, verdict, &result));
+  assert_ptr_equal(result.waiter, c->replica);
+  store_result_close(&result.store);
+}
+
+static void store(struct client *c, struct write w) {
+  propose(c, w);
+  finish_other(c, REPLICA_APPLIED);
+}
+
+static void open_hotel(struct client *c) {
+  static const struct write documents[] = {
+      {"stays", "a", "'room':7,'day':1,'guest':'ada'", 0, 0},
+      {"stays", "b", "'room':7,'day':2,'guest':'nobody'", 0, 0},
+      {"stays", "c", "'room':7,'day':3", 0, 0},
+      {"stays", "d", "'room':7,'day':4", 0, 0},
+      {"stays", "e", "'room':8,'day':1,'guest':'bob'", 0, 0},
+      {"guests", "ada", "'age':36", 0, 0},
+      {"guests", "bob", "'age':40", 0, 0},
+  };
+  client_open(c, LEADER, API_REDIRECT);
+  for (size_t i = 0; i < sizeof documents / sizeof *documents; i++) store(c, documents[i]);
+}
+
+/* Writes the condition under which the read gives what it gives now. */
+static void read_condition(struct client *c, const char *read, char condition[TEXT_BYTES]) {
+  ask(c, "POST", "/v1/reads", JSON, quoted("{'reads':[{%s}]}", read));
+  assert_int_equal(c->status, 200);
+  json_t *body = body_json(c);
+  const char *etag =
+      json_string_value(json_object_get(json_array_get(json_object_get(body, "results"), 0), "etag"));
+  if (etag == NULL)
+    snprintf(condition, TEXT_BYTES, NONE);
+  else
+    snprintf(condition, TEXT_BYTES, "'if_match':'%.*s'", (int)strlen(etag) - 2, etag + 1);
+  json_decref(body);
+}
+
+static void send(struct client *c, const char *headers, const char *operations) {
+  ask(c, "POST", TRANSACTIONS, headers, quoted("{'operations':[%s]}", operations));
+}
+
+static void begin(struct client *c, const char *read, const char *condition) {
+  ask_begin(c, "POST", TRANSACTIONS, JSON,
+            slice_of(quoted("{'operations':[{'method':'check',%s,%s}," WRITE "]}", read, condition)));
+}
+
+/* Runs the transaction until it waits. Returns true if it has proposed its write. */
+static bool proposes(struct client *c) {
+  while (c->next == API_WORKING) ask_on(c);
+  return c->next == API_WAITING && fake_replica_read(c->replica) == NULL;
+}
+
+/* Applies the others' writes, which are all ahead of the transaction, and lets that end. */
+static void finish(struct client *c) {
+  const size_t own_n = proposes(c);
+  while (fake_replica_waiting(c->replica) > own_n) finish_other(c, REPLICA_APPLIED);
+  while (ask_on(c)) continue;
+  ask_end(c);
+}
+
+/* ---- Requests and responses ---- */
+
+TEST(checks_stand_among_the_writes) {
+  struct client c;
+  open_hotel(&c);
+  send(
+      &c, JSON,
+      CHECK("'path':'stays/a','if_match':'17'") ",{'method':'delete','path':'stays/a'}," ROOM_9_IS_FREE
+                                                ",{'method':'put','path':'stays/f','body':{'room':9}}," CHECK(
+                                                    "'path':'stays/a','if_match':'*'"));
+  assert_string_equal(c.body, quoted("{'results':[{'status':200,'path':'stays/a'},"
+                                     "{'status':204,'path':'stays/a'},{'status':200,'path':'stays'},"
+                                     "{'status':201,'path':'stays/f','etag':'\\'24\\'',"
+                                     "'body':{'id':'f','room':9}},{'status':200,'path':'stays/a'}]}"));
+  send(&c, JSON, WRITE "," ROOM_9_IS_FREE);
+  assert_failed(&c, 1, 412, "precondition_failed");
+  assert_none(&c, "/v1/collections/done/it");
+  client_close(&c);
+}
+
+TEST(stars_ask_whether_anything_is_there) {
+  static const char *const there[] = {"'path':'stays/a'", ROOM_7, ROOM_7 ",'limit':0", "'path':'stays'"};
+  static const char *const missing[] = {"'path':'stays/z','expand':'guest:guests'", "'path':'nothing'",
+                                        "'path':'stays','q':'zebra'", "'path':'stays','where':'room:eq=9'"};
+  struct client c;
+  open_hotel(&c);
+  for (size_t i = 0; i < 4 * sizeof there / sizeof *there; i++) {
+    const bool is_there = i & 1, wants_any = i & 2;
+    begin(&c, (is_there ? there : missing)[i / 4], wants_any ? "'if_match':'*'" : NONE);
+    finish(&c);
+    assert_int_equal(c.status, is_there == wants_any ? 200 : 409);
+  }
+  client_close(&c);
+}
+
+TEST(malformed_checks_are_rejected) {
+  static const char *const cases[][2] = {
+      {WRITE "," CHECK("'path':'stays/a'"), "invalid_transaction"},
+      {WRITE "," CHECK("'path':'stays/a','if_match':'17'," NONE), "invalid_transaction"},
+      {WRITE "," CHECK("'path':'stays','explain':true," NONE), "invalid_transaction"},
+      {WRITE "," CHECK("'path':'stays','group':'room'," NONE), "invalid_transaction"},
+      {WRITE "," CHECK("'path':'stays','offset':1," NONE), "invalid_transaction"},
+      {WRITE "," CHECK("'path':'stays/a','if_match':17"), "invalid_precondition"},
+      {WRITE "," CHECK("'path':'stays/a','if_match':null"), "invalid_precondition"},
+      {WRITE "," CHECK("'path':'stays/a','if_none_match':'17'"), "invalid_precondition"},
+      {WRITE "," CHECK("'path':'stays','if_match':'17'"), "invalid_precondition"},
+      {WRITE "," CHECK("'path':'stays/a','expand':'guest:guests','if_match':'17'"), "invalid_precondition"},
+      {WRITE "," CHECK("'path':'stays/a','body':{}," NONE), "invalid_read"},
+      {WRITE "," CHECK(NONE), "invalid_read"},
+      {WRITE "," CHECK("'path':'~tokens'," NONE), "invalid_collection"},
+      {WRITE "," CHECK("'path':'stays','limit':1001," NONE), "invalid_parameter"},
+      {WRITE "," CHECK("'path':'stays','sort':'day','after':'~0123456789abcdefa',"
+                       "'if_match':'0123456789abcdef0123456789abcdef'"),
+       "invalid_parameter"},
+      {ROOM_9_IS_FREE ",{'method':'put','path':'done/it','filter':{},'body':{}}", "invalid_transaction"},
+  };
+  struct client c;
+  struct bytes many = {0};
+  open_hotel(&c);
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    send(&c, JSON, cases[i][0]);
+    assert_problem(&c, 400, cases[i][1]);
+    assert_operation(&c, 1);
+  }
+  bytes_append_string(&many, PUT_NEW);
+  for (size_t n = 2; n <= COMMAND_TRANSACTION_MAX + 1; n++) {
+    bytes_append_string(&many, quoted("," ROOM_9_IS_FREE));
+    if (n >= COMMAND_TRANSACTION_MAX) transact(&c, bytes_text(&many));
+    if (n == COMMAND_TRANSACTION_MAX) assert_int_equal(c.status, 200);
+  }
+  assert_problem(&c, 400, "invalid_transaction");
+  bytes_close(&many);
+  client_close(&c);
+}
+
+TEST(a_limited_token_checks_only_its_collections) {
+#define APP "app-0123456789abcdef0123456789abcdef"
+  static const char *const foreign[] = {CHECK("'path':'guests/ada'," NONE),
+                                        CHECK("'path':'guests/eve'," NONE), CHECK("'path':'guests'," NONE),
+                                        CHECK("'path':'stays/a','expand':'guest:guests','if_match':'*'")};
+  struct client c;
+  open_hotel(&c);
+  ask(&c, "POST", "/v1/tokens", JSON,
+      quoted("{'name':'app','may':'write','collections':['stays','done'],'token':'" APP "'}"));
+  for (size_t i = 0; i < sizeof foreign / sizeof *foreign; i++) {
+    send(&c, JSON "Authorization: Bearer " APP "\r\n", foreign[i]);
+    assert_problem(&c, 403, "not_allowed");
+  }
+  send(&c, JSON "Authorization: Bearer " APP "\r\n", ROOM_9_IS_FREE "," WRITE);
+  assert_int_equal(c.status, 200);
+  client_close(&c);
+}
+
+TEST(checks_alone_are_a_linearizable_read) {
+  struct client c;
+  open_hotel(&c);
+  send(&c, JSON KEY, ROOM_9_IS_FREE);
+  assert_int_equal(c.status, 200);
+  assert_header(&c, "ETag", "\"23\"");
+  send(&c, JSON KEY, CHECK(ROOM_7 "," NONE));
+  assert_failed(&c, 0, 412, "precondition_failed");
+  assert_int_equal(replica_applied(c.replica), 23);
+  c.read_verdict = REPLICA_TOO_LATE;
+  send(&c, JSON, ROOM_9_IS_FREE);
+  assert_problem(&c, 504, "read_timed_out");
+  client_close(&c);
+}
+
+TEST(a_costly_check_names_its_index) {
+  struct command puts[COMMAND_BATCH_MAX];
+  char ids[COMMAND_BATCH_MAX][16];
+  struct client c;
+  open_hotel(&c);
+  for (size_t n = 0; n <= 100000;) {
+    for (size_t i = 0; i < COMMAND_BATCH_MAX; i++, n++) {
+      snprintf(ids[i], sizeof ids[i], "%07zu", n);
+      puts[i] = (struct command){.type = COMMAND_PUT,
+                                 .collection = slice_of("stays"),
+                                 .id = slice_of(ids[i]),
+                                 .body = slice_of("{}")};
+    }
+    fake_replica_write(
+        c.replica,
+        &(struct command){.type = COMMAND_BATCH, .operations = puts, .operations_n = COMMAND_BATCH_MAX});
+  }
+  send(&c, JSON, WRITE "," ROOM_9_IS_FREE);
+  assert_problem(&c, 422, "check_too_costly");
+  assert_non_null(strstr(c.body, "\"limit\":100000,\"operation\":1,\"index\":\"room\""));
+  ask(&c, "PUT", "/v1/collections/stays/indexes/room", NULL, NULL);
+  send(&c, JSON, WRITE "," ROOM_9_IS_FREE);
+  assert_int_equal(c.status, 200);
+  client_close(&c);
+}
+
+/* ---- Refusals and idempotency keys ---- */
+
+TEST(a_refusal_needs_a_linearizable_read) {
+  struct client c;
+  open_hotel(&c);
+  begin(&c, "'path':'stays/f'", "'if_match':'24'");
+  assert_false(proposes(&c));
+  assert_true(fake_replica_read(c.replica)->linearizable);
+  store(&c, (struct write){"stays", "f", "'room':1", 0, 0}); /* the client has read it at a faster node */
+  finish(&c);
+  assert_int_equal(c.status, 200);
+  client_close(&c);
+}
+
+TEST(a_replay_never_checks_again) {
+  struct client c;
+  open_hotel(&c);
+  for (int i = 0; i < 2; i++) {
+    send(&c, JSON KEY, ROOM_9_IS_FREE ",{'method':'put','path':'stays/f','body':{'room':9}}");
+    assert_int_equal(c.status, 200);
+    assert_header(&c, "Idempotency-Replayed", i == 0 ? NULL : "true");
+  }
+  client_close(&c);
+}
+
+TEST(a_refusal_is_final_for_its_key) {
+  static const struct {
+    const char *operations;
+    int status;
+    const char *code;
+  } cases[] = {
+      {WRITE "," CHECK("'path':'stays/f','if_match':'*'"), 412, "precondition_failed"},
+      {ROOM_9_IS_FREE ",{'method':'delete','path':'stays/f'}", 404, "document_not_found"},
+      {ROOM_9_IS_FREE ",{'method':'patch','path':'stays/f','body':{}}", 404, "document_not_found"},
+      /* The false check is named, since the client chose its patch by an outdated read. */
+      {"{'method':'patch','path':'stays/f','body':{}}," CHECK(ROOM_7 "," NONE), 412, "precondition_failed"},
+  };
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    struct client c;
+    open_hotel(&c);
+    for (int copy = 0; copy < 2; copy++) {
+      send(&c, JSON KEY, cases[i].operations);
+      assert_failed(&c, 1, cases[i].status, cases[i].code);
+      assert_header(&c, "Idempotency-Replayed", copy == 0 ? NULL : "true");
+      store(&c, (struct write){"stays", "f", "'room':1", 0, 0});
+    }
+    client_close(&c);
+  }
+}
+
+TEST(a_new_proposal_checks_again) {
+  struct client c;
+  open_hotel(&c);
+  const struct command move = {.type = COMMAND_PUT,
+                               .collection = slice_of("stays"),
+                               .id = slice_of("a"),
+                               .body = slice_of("{\"id\":\"a\",\"room\":9}")};
+  fake_replica_overtake(c.replica, &move, 1);
+  send(&c, JSON, ROOM_9_IS_FREE ",{'method':'patch','path':'stays/a','body':{'day':5}}");
+  assert_failed(&c, 0, 412, "precondition_failed");
+  client_close(&c);
+}
+
+/* ---- Writes ahead of the transaction ---- */
+
+#define FIRST_TWO ROOM_7 ",'sort':'day','limit':2"
+#define EXPANDED ROOM_7 ",'expand':'guest:guests'"
+
+static const struct race {
+  const char *read, *condition; /* without a condition, the check has the read's etag */
+  struct write write;
+  enum { PASSES, WAITS, FAILS } outcome; /* WAITS: the check holds once the write is applied */
+} races[] = {
+    {"'path':'stays/a'", NULL, {"stays", "a", "'room':7", 0, 0}, FAILS},
+    {"'path':'stays/a'", NULL, {"stays", "a", NULL, 0, COMMAND_BATCH}, FAILS},
+    {"'path':'stays/a'", NULL, {"stays", NULL, NULL, 0, 0}, FAILS},
+    {"'path':'stays/a'", NULL, {"guests", NULL, NULL, 0, 0}, PASSES},
+    {"'path':'stays/a'", NULL, {"guests", "a", "'age':1", 0, 0}, PASSES},
+    {"'path':'stays/a'", NULL, {"stays", "a", "'room':7", COMMAND_IF_ABSENT, 0}, PASSES},
+    {"'path':'stays/a'", "'if_match':'*'", {"stays", "a", "'room':1", 0, 0}, PASSES},
+    {"'path':'stays/a'", "'if_match':'*'", {"stays", "a", NULL, 0, 0}, FAILS},
+    {"'path':'stays/z'", NULL, {"stays", "z", "'room':1", 0, COMMAND_TRANSACTION}, FAILS},
+    {"'path':'stays/z'", NULL, {"stays", "z", NULL, 0, 0}, PASSES},
+    {"'path':'stays','filter':{'room':9}", NONE, {"stays", "z", "'room':9", 0, 0}, FAILS},
+    {"'path':'stays','filter':{'room':9}", NONE, {"stays", "z", "'room':8", 0, 0}, PASSES},
+    {"'path':'stays','filter':{'room':9}", NONE, {"stays", "a", "'room':9", COMMAND_IF_ABSENT, 0}, WAITS},
+    {"'path':'nothing'", NULL, {"nothing", "z", "'room':9", 0, COMMAND_BATCH}, FAILS},
+    {ROOM_7, NULL, {"stays", "a", "'room':8", 0, 0}, FAILS},
+    {ROOM_7, NULL, {"stays", "e", "'room':7", 0, COMMAND_TRANSACTION}, FAILS},
+    {ROOM_7, NULL, {"stays", "e", NULL, 0, 0}, PASSES},
+    {ROOM_7, NULL, {"guests", "z", "'room':7", 0, 0}, PASSES},
+    {ROOM_7, NULL, {"stays", NULL, NULL, 0, 0}, FAILS},
+    {ROOM_7 ",'limit':0", NULL, {"stays", "a", "'room':7", 0, 0}, PASSES},
+    {ROOM_7 ",'limit':0", NULL, {"stays", "a", NULL, 0, 0}, FAILS},
+    {ROOM_7 ",'limit':0,'group':'day'", NULL, {"stays", "a", "'room':7,'day':2", 0, 0}, FAILS},
+    {ROOM_7 ",'sum':'day'", NULL, {"stays", "a", "'room':7,'day':2", 0, 0}, FAILS},
+    {ROOM_7 ",'sum':'day'", NULL, {"stays", "a", "'room':7,'day':1", 0, 0}, WAITS},
+    {FIRST_TWO, NULL, {"stays", "d", "'room':7,'day':9", 0, 0}, PASSES},
+    {FIRST_TWO, NULL, {"stays", "d", "'room':7,'day':0", 0, 0}, FAILS},
+    {FIRST_TWO, NULL, {"stays", "z", "'room':7,'day':9", 0, 0}, FAILS},
+    {FIRST_TWO ",'count':false", NULL, {"stays", "z", "'room':7,'day':9", 0, 0}, PASSES},
+    {ROOM_7 ",'limit':3,'count':false", NULL, {"stays", "d", NULL, 0, 0}, FAILS},
+    {EXPANDED, NULL, {"guests", "ada", "'age':37", 0, 0}, FAILS},
+    {EXPANDED, NULL, {"guests", "nobody", "'age':1", 0, 0}, FAILS},
+    {EXPANDED, NULL, {"guests", "bob", "'age':41", 0, 0}, PASSES},
+    {EXPANDED, NULL, {"guests", NULL, NULL, 0, 0}, FAILS},
+    {"'path':'stays/e','expand':'guest:guests'", NULL, {"guests", "bob", NULL, 0, 0}, FAILS},
+};
+
+TEST(a_check_holds_for_pending_writes) {
+  for (const struct race *race = races; race < races + sizeof races / sizeof *races; race++) {
+    struct client c;
+    char condition[TEXT_BYTES];
+    open_hotel(&c);
+    read_condition(&c, race->read, condition);
+    propose(&c, race->write);
+    begin(&c, race->read, race->condition != NULL ? race->condition : condition);
+    if (proposes(&c) != (race->outcome == PASSES)) fail_msg("race %td: wrong wait", race - races);
+    finish(&c);
+    if (c.status != (race->outcome == FAILS ? 409 : 200)) fail_msg("race %td: %s", race - races, c.body);
+    client_close(&c);
+  }
+}
+
+TEST(a_check_holds_for_writes_between_its_slices) {
+  for (const struct race *race = races; race < races + sizeof races / sizeof *races; race++)
+    for (size_t slices = 0, status = 1; status != 0; slices++) {
+      struct client c;
+      char condition[TEXT_BYTES];
+      open_hotel(&c);
+      read_condition(&c, race->read, condition);
+      c.budget = 100;
+      begin(&c, race->read, race->condition != NULL ? race->condition : condition);
+      while (c.next == API_WORKING && c.slices < slices) ask_on(&c);
+      status = c.next != API_WORKING ? 0 : race->outcome == FAILS ? 409 : 200;
+      if (status != 0) store(&c, race->write);
+      finish(&c);
+      if (status != 0 && (size_t)c.status != status)
+        fail_msg("race %td after %zu slices: %s", race - races, slices, c.body);
+      client_close(&c);
+    }
+}
+
+TEST(a_write_that_is_lost_fails_no_check) {
+  struct client c;
+  open_hotel(&c);
+  propose(&c, (struct write){"stays", "a", NULL, 0, 0});
+  begin(&c, "'path':'stays/a'", "'if_match':'17'");
+  assert_false(proposes(&c));
+  finish_other(&c, REPLICA_BUSY);
+  finish(&c);
+  assert_int_equal(c.status, 200);
+  client_close(&c);
+}
+
+TEST(an_index_that_goes_to_another_write_is_examined_again) {
+  for (size_t slices = 0, is_working = true; is_working; slices++) {
+    struct client c;
+    open_hotel(&c);
+    for (int i = 0; i < 2; i++) propose(&c, (struct write){"stays", "z", "'room':1", 0, 0});
+    c.budget = 30;
+    begin(&c, "'path':'stays','filter':{'room':9}", NONE);
+    while (c.next == API_WORKING && c.slices < slices) ask_on(&c);
+    is_working = c.next == API_WORKING;
+    for (int i = 0; i < 2 && is_working; i++) finish_other(&c, REPLICA_BUSY);
+    if (is_working) propose(&c, (struct write){"stays", "z", "'room':9", 0, 0});
+    finish(&c);
+    assert_int_equal(c.status, is_working ? 409 : 200);
+    client_close(&c);
+  }
+}
+
+static void book_and_compact(struct client *c) {
+  if (c->slices != 4) return;
+  store(c, (struct write){"stays", "z", "'room':9", 0, 0});
+  fake_replica_compact(c->replica);
+}
+
+TEST(a_check_starts_again_when_the_log_is_gone) {
+  struct client c;
+  open_hotel(&c);
+  c.budget = 1;
+  c.between = book_and_compact;
+  send(&c, JSON, ROOM_9_IS_FREE "," WRITE);
+  assert_failed(&c, 0, 412, "precondition_failed");
+  client_close(&c);
+}
+
+/* ---- Busy collections ---- */
+
+static void write_other_rooms(struct client *c) {
+  while (fake_replica_waiting(c->replica) > 0) finish_other(c, REPLICA_APPLIED);
+  for (int i = 0; i < 10; i++) propose(c, (struct write){"stays", "e", "'room':8", 0, 0});
+}
+
+TEST(endless_writes_that_do_not_match_let_a_check_through) {
+  struct client c;
+  char id[16], condition[TEXT_BYTES];
+  open_hotel(&c);
+  for (int i = 0; i < 2000; i++) {
+    snprintf(id, sizeof id, "%d", i);
+    store(&c, (struct write){"stays", id, "'room':1", 0, 0});
+  }
+  read_condition(&c, ROOM_7, condition);
+  c.budget = 4000;
+  c.between = write_other_rooms;
+  begin(&c, ROOM_7, condition);
+  assert_true(proposes(&c));
+  assert_true(c.slices > 10);
+  finish(&c);
+  assert_int_equal(c.status, 200);
+  client_close(&c);
+}
+
+static void write_other_rooms_slowly(struct client *c) {
+  c->view.now_ms += 100;
+  write_other_rooms(c);
+}
+
+TEST(a_check_that_cannot_pass_gives_up) {
+  struct client c;
+  char condition[TEXT_BYTES];
+  open_hotel(&c);
+  read_condition(&c, "'path':'stays','group':'room'", condition);
+  for (int is_behind = 0; is_behind < 2; is_behind++) {
+    c.budget = is_behind ? 100 : 0;
+    c.between = is_behind ? write_other_rooms_slowly : write_other_rooms;
+    begin(&c, is_behind ? ROOM_7 : "'path':'stays','group':'room'", is_behind ? "'if_match':'*'" : condition);
+    while (c.next != API_RESPONDED) {
+      struct replica_result result;
+      assert_false(proposes(&c));
+      while (fake_replica_waiting(c.replica) > 0) finish_other(&c, REPLICA_APPLIED);
+      if (fake_replica_finish_read(c.replica, REPLICA_READABLE, &result))
+        c.next = api_complete(c.api, &c.view, c.replica, &c.call, &c, &result, &c.answer);
+    }
+    ask_end(&c);
+    assert_problem(&c, 409, "write_conflict");
+  }
+  client_close(&c);
+}
+
+/* ---- Random races ---- */
+
+static unsigned draw(unsigned *seed, unsigned n) {
+  return (unsigned)rand_r(seed) % n;
+}
+
+static void propose_random(struct client *c, unsigned *seed) {
+  static const char *const ids[] = {"a", "b", "c", "d", "e", "f", "ada"};
+  static const enum command_type kinds[] = {0, COMMAND_BATCH, COMMAND_TRANSACTION};
+  char fields[64];
+  const unsigned room = 7 + draw(seed, 3), day = draw(seed, 9);
+  snprintf(fields, sizeof fields, "'room':%u,'day':%u,'guest':'%s'", room, day, ids[draw(seed, 7)]);
+  struct write write = {.collection = draw(seed, 4) == 0 ? "guests" : "stays"};
+  write.id = ids[draw(seed, 7)];
+  write.fields = draw(seed, 4) == 0 ? NULL : fields;
+  write.condition = (enum command_condition)draw(seed, COMMAND_IF_PRESENT + 1);
+  write.within = kinds[draw(seed, 3)];
+  propose(c, write);
+}
+
+TEST(a_committed_check_was_true_at_its_place) {
+  static const char *const reads[] = {
+      "'path':'stays/a'",
+      "'path':'stays/f','expand':'guest:guests'",
+      ROOM_7,
+      ROOM_7 ",'limit':0",
+      ROOM_7 ",'group':'day'",
+      FIRST_TWO,
+      "'path':'stays','sort':'-day','limit':1,'count':false,'expand':'guest:stays'",
+      "'path':'stays','after':'a','limit':1,'count':false",
+      "'path':'stays','sort':'room,day','offset':1,'limit':1",
+      "'path':'stays','sort':'day','offset':5,'limit':1,'count':false",
+      "'path':'stays','filter':{'day':{'gt':5}},'expand':'guest:guests'",
+  };
+  size_t passed_n = 0;
+  for (unsigned round = 0; round < 3000; round++) {
+    struct client c;
+    char before[TEXT_BYTES], after[TEXT_BYTES];
+    unsigned seed = round;
+    const char *read = reads[round % (sizeof reads / sizeof *reads)];
+    open_hotel(&c);
+    if (draw(&seed, 2) == 0) ask(&c, "PUT", "/v1/collections/stays/indexes/day", NULL, NULL);
+    read_condition(&c, read, before);
+    c.budget = 1 + draw(&seed, 2000);
+    begin(&c, read, before);
+    for (unsigned left = 1 + draw(&seed, 4); c.next == API_WORKING; ask_on(&c)) {
+      for (; left > 0 && draw(&seed, 3) > 0; left--) propose_random(&c, &seed);
+      if (fake_replica_waiting(c.replica) > 0 && draw(&seed, 3) == 0) finish_other(&c, REPLICA_APPLIED);
+    }
+    finish(&c);
+    const int status = c.status;
+    read_condition(&c, read, after);
+    if (status == 200 && strcmp(before, after) != 0) fail_msg("round %u has committed", round);
+    passed_n += status == 200;
+    client_close(&c);
+  }
+  assert_in_range(passed_n, 1000, 2500);
+}
