@@ -199,7 +199,7 @@ enum crowd_verdict bookings_check_response(struct sim *s, struct crowd_request *
 
   const enum crowd_verdict verdict = b->is_reading ? CROWD_CONTINUES : CROWD_DECIDED;
   json_t *response = json_loadb((const char *)answer->body.data, answer->body.n, 0, NULL);
-  WORLD_CHECK(s->world, response != NULL);
+  WORLD_CHECK(s->world, response != NULL || answer_header(answer, "Idempotency-Replayed") != NULL);
   if (b->is_reading) {
     take_results(s, b, response);
     bookings_draw_transaction(s, r);
