@@ -42,14 +42,16 @@ struct lookup {
   int from, to;           /* the filter wants an overlap with these hours, unless `to` is 0 */
   enum lookup_order order;
   int limit, offset; /* a limit of 0 asks for the count alone */
+  int first_row;     /* the page follows the id before this one; only in the order of ids */
   bool omits_count;
   bool expands; /* the guest's account comes with each document */
 };
 
 enum expectation {
-  EXPECT_SAME,     /* the result is as it was at `revision` */
-  EXPECT_NOTHING,  /* no document matches */
-  EXPECT_REVISION, /* the document has this revision, which the client has guessed */
+  EXPECT_SAME,      /* the result is as it was at `revision` */
+  EXPECT_NOTHING,   /* no document matches */
+  EXPECT_SOMETHING, /* some document matches */
+  EXPECT_REVISION,  /* the document has this revision, which the client has guessed */
 };
 
 struct booking_check {
@@ -80,6 +82,7 @@ struct booking_request {
   bool is_refused;    /* the client was told that it has no effect */
   const char *method;
   struct bytes target, body; /* owned */
+  uint64_t if_match;         /* a revision; 0: no condition */
   bool is_ndjson;
 };
 

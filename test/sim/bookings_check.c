@@ -157,13 +157,15 @@ static void check_outcome(struct sim *s, const struct crowd_request *r, const st
                  until = crowd_model(s)->applied;
   const size_t failed = (size_t)number_of(response, "operation") - b->first_check;
   const int problem = number_of(json_object_get(response, "problem"), "status");
+  const uint64_t revision = crowd_header_number(answer, "ETag");
   const char *wrong = NULL;
   if (answer->status == 200 && b->purpose == PURPOSE_CONFIRM) {
     s->counts[COUNT_CONFIRMED]++;
-    if (!is_ever(s, b->checks, b->checks_n, true, from, until)) wrong = "its checks never held together";
+    if (revision < from || revision > until || !is_ever(s, b->checks, b->checks_n, true, revision, revision))
+      wrong = "its ETag names no state of that time in which its checks hold";
   } else if (answer->status == 200) {
     s->written = true;
-    if (b->index == 0 || b->index != crowd_header_number(answer, "ETag")) wrong = "it is not committed there";
+    if (b->index == 0 || b->index != revision) wrong = "it is not committed there";
   } else if (!answer_is(answer, "transaction_failed")) {
     wrong = "nothing justifies that";
   } else if ((failed < b->checks_n) != (problem == 412)) { /* the writes have no conditions */

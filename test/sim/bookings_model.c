@@ -73,8 +73,10 @@ int bookings_evaluate(const struct bookings *b, const struct lookup *l, uint64_t
     append_groups(rows, ids, n, out);
     return n;
   }
-  const int end = l->kind == LOOKUP_DOCUMENT ? 1 : l->offset + l->limit;
-  for (int i = l->offset; i < n && i < end; i++) {
+  int begin = l->offset;
+  while (begin < n && ids[begin] < l->first_row) begin++;
+  const int end = l->kind == LOOKUP_DOCUMENT ? 1 : begin + l->limit;
+  for (int i = begin; i < n && i < end; i++) {
     const struct row *row = &rows[ids[i]];
     const uint64_t guest = l->expands ? bookings_row_at(b, TABLE_ACCOUNTS, row->guest, index).value : 0;
     bytes_printf(out, "%c: v %" PRIu64 " guest v %" PRIu64 ", ", 'a' + ids[i], row->value, guest);
@@ -87,7 +89,7 @@ int bookings_evaluate(const struct bookings *b, const struct lookup *l, uint64_t
 bool bookings_check_holds(const struct bookings *b, const struct booking_check *check, uint64_t index) {
   struct bytes now = {0}, then = {0};
   const int n = bookings_evaluate(b, &check->lookup, index, &now);
-  bool holds = n == 0;
+  bool holds = (n == 0) == (check->expectation == EXPECT_NOTHING);
   if (check->expectation == EXPECT_REVISION)
     holds =
         n == 1 && bookings_row_at(b, check->lookup.table, check->lookup.row, index).index == check->revision;

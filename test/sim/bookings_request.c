@@ -71,6 +71,7 @@ static struct lookup draw_lookup(struct sim *s) {
   if (l.limit == 0) return l;
   l.order = (enum lookup_order)below(s, ORDERS_N);
   l.offset = happens(s, 15);
+  if (l.order == ORDER_ID && l.offset == 0 && happens(s, 40)) l.first_row = 1 + draw_id(s, l.table);
   l.omits_count = happens(s, 50);
   l.expands = happens(s, 40);
   return l;
@@ -102,6 +103,7 @@ static void append_lookup(struct bytes *out, const struct lookup *l) {
   if (l->order != ORDER_ID)
     bytes_printf(out, ",\"sort\":\"%s\"", l->order == ORDER_FROM ? "from" : "-amount");
   if (l->offset != 0) bytes_printf(out, ",\"offset\":%d", l->offset);
+  if (l->first_row != 0) bytes_printf(out, ",\"after\":\"%c\"", 'a' + l->first_row - 1);
   if (l->omits_count) bytes_append_string(out, ",\"count\":false");
   if (l->expands) bytes_append_string(out, ",\"expand\":\"guest:accounts\"");
 }
@@ -222,10 +224,12 @@ static void append_check(struct sim *s, const struct booking_request *b, struct 
   const bool is_empty = bookings_evaluate(s->crowd->bookings, l, check->revision, &result) == 0;
   const bool needs_nothing =
       check == b->checks && (b->purpose == PURPOSE_BOOK || b->purpose == PURPOSE_REMOVE_GUEST);
+  const bool is_whole = l->kind != LOOKUP_GROUPS && l->offset == 0 && l->first_row == 0;
   bytes_close(&result);
-  if (is_empty ? l->kind == LOOKUP_DOCUMENT || (l->kind == LOOKUP_LIST && l->offset == 0 && happens(s, 50))
-               : needs_nothing)
+  if (is_empty ? l->kind == LOOKUP_DOCUMENT || (is_whole && happens(s, 50)) : needs_nothing)
     check->expectation = EXPECT_NOTHING;
+  if (is_whole && b->purpose >= PURPOSE_REPORT && happens(s, 25))
+    check->expectation = happens(s, 80) ? EXPECT_SOMETHING : EXPECT_NOTHING;
   if (l->kind == LOOKUP_DOCUMENT && !l->expands && b->purpose >= PURPOSE_REPORT && happens(s, 30)) {
     check->expectation = EXPECT_REVISION;
     check->revision = crowd_model(s)->applied + 1 + sim_dice(s, 4);
@@ -233,6 +237,7 @@ static void append_check(struct sim *s, const struct booking_request *b, struct 
   bytes_append_string(out, "{\"method\":\"check\",");
   append_lookup(out, l);
   if (check->expectation == EXPECT_NOTHING) bytes_append_string(out, ",\"if_none_match\":\"*\"},");
+  if (check->expectation == EXPECT_SOMETHING) bytes_append_string(out, ",\"if_match\":\"*\"},");
   if (check->expectation == EXPECT_SAME) bytes_printf(out, ",\"if_match\":\"\\\"%s\\\"\"},", check->etag);
   if (check->expectation == EXPECT_REVISION)
     bytes_printf(out, ",\"if_match\":\"%" PRIu64 "\"},", check->revision);
@@ -269,6 +274,11 @@ static void draw_document_write(struct sim *s, struct booking_request *b, enum t
     return;
   }
   bytes_printf(&b->target, "/%c", 'a' + id);
+  if (happens(s, 20)) { /* names the committed revision, or guesses at one that is only proposed */
+    const uint64_t applied = crowd_model(s)->applied;
+    b->if_match = happens(s, 50) ? bookings_row_at(s->crowd->bookings, table, id, applied).index
+                                 : applied + 1 + sim_dice(s, 4);
+  }
   b->method = "PATCH";
   if (happens(s, 45)) {
     b->method = "PUT";
@@ -362,6 +372,7 @@ void bookings_send(struct client *client, const struct crowd_request *r, bool al
   struct booking_request *b = r->booking;
   struct bytes headers = {0};
   if (b->is_ndjson) bytes_append_string(&headers, "Content-Type: application/x-ndjson\r\n");
+  if (b->if_match != 0) bytes_printf(&headers, "If-Match: \"%" PRIu64 "\"\r\n", b->if_match);
   if (r->has_key) bytes_printf(&headers, "Idempotency-Key: \"booking-%" PRIu64 "\"\r\n", b->value);
   if (allows_any_order) bytes_append_string(&headers, "Prefer: order=any\r\n");
   world_trace(client->world, client->node, "is sent %s %s, v %" PRIu64, b->method, bytes_text(&b->target),
