@@ -16,6 +16,6 @@ set_target_properties(coracle-ceiling PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJ
 # Shows that the comparison still runs. It judges no figure. A change of leader would fail it, so the long election
 # timeout keeps a slow machine from causing one.
 coracle_test(NAME bench_smoke LABEL bench LONG COMMAND ${CORACLE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/compare.py
-  $<TARGET_FILE:coracle> $<TARGET_FILE:coracle-ceiling> --only writes,way,reads,patches,import,snapshot
+  $<TARGET_FILE:coracle> $<TARGET_FILE:coracle-ceiling> --only writes,way,reads,patches,checks,import,snapshot
   --without redis,etcd --rounds 1 --seconds 0.05 --connections 4 --documents 2000 --few-documents 100)
 set_tests_properties(bench_smoke PROPERTIES ENVIRONMENT CORACLE_ELECTION_TIMEOUT_MS=60000)

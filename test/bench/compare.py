@@ -5,11 +5,11 @@
 
 Each contestant is three processes on this machine, with their data in $TMPDIR. Contestants take turns within a round,
 and every other round reverses their order, so a machine that changes its speed affects all of them. A refused or
-failed request ends the run with status 1; only a failover and the row of refusals may refuse writes. A missed target
-does not fail the run.
+failed request ends the run with status 1; only a failover and the rows that count refusals may refuse writes. A
+missed target does not fail the run.
 
 contestants.py has the servers, load_clients.py the clients, and report.py the tables and the picture. This file has the
-parts of a run, except distance.py."""
+parts of a run, except distance.py; checks.py has the loads of one."""
 
 import argparse
 import bisect
@@ -28,6 +28,7 @@ from measure import (
     DEADLINE_S, DOCUMENT_BYTES, ClusterMaker, Failure, in_turns, parser_of, receive_until, run_benchmark, wait,
 )  # fmt: skip
 
+import checks
 import hosts
 import report
 from client import NETWORK_ERRORS
@@ -82,7 +83,7 @@ class Run:
         spent_s = [node.processor_s() - start for node, start in zip((leader, *followers), before)]
         requests = load.requests or math.nan
         self.figures.add(row, contestant.name, rate=requests / load.seconds, median_ms=load.median_ms)
-        self.figures.add(row, contestant.name, leader_us=spent_s[0] * 1e6 / requests)
+        self.figures.add(row, contestant.name, leader_us=spent_s[0] * 1e6 / requests, refused=load.refused)
         if followers:
             self.figures.add(row, contestant.name, follower_us=statistics.mean(spent_s[1:]) * 1e6 / requests)
 
@@ -142,6 +143,25 @@ class Run:
             for kind, connections, contestant in in_turns(turns, self.options.rounds):
                 row = report.request_row(kind, connections)
                 self.measure(row, contestant, kind, lambda: contestant.load(kind, connections, seconds))
+
+    def checks(self) -> None:
+        """Only the first Coracle takes part, since older versions have no checks. All rows take turns in a round."""
+        with Coracle("Coracle", self.options.coracles["Coracle"]) as coracle:
+            checks.prepare(coracle, self.options.few_documents)
+            for kind, connections in report.CHECK_ROWS:
+                checks.load(coracle, kind, connections, min(WARM_UP_S, self.options.seconds))
+            for kind, connections in in_turns(list(report.CHECK_ROWS), self.options.rounds):
+                row = report.request_row(kind, connections)
+
+                def work() -> Load:
+                    if kind != "busy scan":
+                        return checks.load(coracle, kind, connections, self.options.seconds)
+                    with checks.steady_writes(coracle) as rate:
+                        load = checks.load(coracle, kind, connections, self.options.seconds)
+                        self.figures.add(row, coracle.name, writes_beside=rate())
+                    return load
+
+                self.measure(row, coracle, kind, work)
 
     def changes(self) -> None:
         """One write at a time goes to the leader. The next one follows when a follower's stream has told of it."""
@@ -283,6 +303,7 @@ PARTS = {
     "reads": Run.reads,
     "lists": Run.lists,
     "patches": Run.patches,
+    "checks": Run.checks,
     "changes": Run.changes,
     "distance": Run.distance,
     "import": Run.imports,
@@ -291,7 +312,7 @@ PARTS = {
     "failover": Run.failover,
     "kills": Run.kills,
 }
-PARTS_WITH_WRK = ("writes", "way", "reads", "lists", "patches", "distance", "overwrite")
+PARTS_WITH_WRK = ("writes", "way", "reads", "lists", "patches", "checks", "distance", "overwrite")
 OTHERS = ("ceiling", "redis", "etcd")
 
 
@@ -332,7 +353,7 @@ def read_options() -> argparse.Namespace:
     add("--rounds", type=count, default=5, help=f"(5); at most {LONG_ROUNDS_MAX} of the long parts")
     add("--seconds", type=duration, default=1.0, help="of load for each contestant in a round (1)")
     add("--documents", type=count, default=MILLION, help="of import, snapshot and kills (1000000)")
-    add("--few-documents", type=count, default=10_000, help="of writes, reads, lists, patches, overwrite (10000)")
+    add("--few-documents", type=count, default=10_000, help="of the other parts (10000)")
     add("--overwrite-seconds", type=duration, default=60.0, help="(60)")
     add("--link-ms", type=count, default=40, help="the round trip in the part distance (40)")
     add("--link-mbit", type=count, default=200, help="the rate of each link there, in Mbit/s (200)")

@@ -43,6 +43,7 @@ class Load(NamedTuple):
     requests: int
     seconds: float
     median_ms: float
+    refused: int = 0
 
 
 def catches_interrupt(process: subprocess.Popen) -> bool:
@@ -53,11 +54,11 @@ def catches_interrupt(process: subprocess.Popen) -> bool:
 
 def wrk(
     folder: Path, port: int, request: str, documents: int, connections: int, seconds: float,
-    setup: str = "", host: str = "127.0.0.1", expects_refusals: bool = False,
+    setup: str = "", host: str = "127.0.0.1", expects_refusals: bool | None = False,
 ) -> Load:  # fmt: skip
     """`request` is Lua: the arguments of wrk.format(). `setup` is Lua too, and runs once.
 
-    With `expects_refusals`, every request must be refused."""
+    With `expects_refusals`, every request must be refused. With None, refusals are only counted."""
     script = folder / "load.lua"
     script.write_text(SCRIPT % {"documents": documents, "request": request, "setup": setup})
     # wrk takes whole seconds only, but it reports at SIGINT too. So its own limit is just a deadline.
@@ -80,10 +81,10 @@ def wrk(
         raise Failure(f"wrk ended with {process.returncode}: {output}")
     summary = json.loads(output.splitlines()[-1])
     # A run of less than a second may see no answer on a busy machine. That is no failure.
-    refusals = summary["requests"] if expects_refusals else 0
+    refusals = {True: summary["requests"], False: 0, None: summary["refused"]}[expects_refusals]
     if summary["refused"] != refusals or summary["failed"] or (summary["requests"] == 0 and seconds >= 1):
         raise Failure("of {requests} requests, {refused} were refused and {failed} failed".format(**summary))
-    return Load(summary["requests"], summary["us"] / 1e6, summary["median_us"] / 1000)
+    return Load(summary["requests"], summary["us"] / 1e6, summary["median_us"] / 1000, summary["refused"])
 
 
 def has_ended(process: subprocess.Popen) -> bool:

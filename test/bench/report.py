@@ -18,6 +18,7 @@ BEGIN, END = "<!-- make bench: begin -->", "<!-- make bench: end -->"
 
 MILLION = 1_000_000
 CONNECTIONS = 64  # of the parts that use one number of them only
+BUSY_WRITES = 10_000  # a second, beside a check
 WAY_US_A_MARK, WAY_MARKS_MAX = 50, 60
 UNMEASURED = "not measured"
 
@@ -36,6 +37,11 @@ KINDS = {
     "forwarded put": "PUT through a follower",
     "forwarded patch": "PATCH through a follower",
     "forwarded counter": "one counter through a follower",
+    "plain put": "PUT without a check",
+    "transfer": "transfer with two checked documents",
+    "booking": "booking with an indexed filter",
+    "scan": "check without an index",
+    "busy scan": f"the same beside {BUSY_WRITES:,} writes a second",
 }
 # The kinds of the part "patches" with their connections, and the share of the PUT's rate that each should reach.
 PATCH_ROWS = {
@@ -49,6 +55,14 @@ PATCH_ROWS = {
     ("forwarded put", CONNECTIONS): None,
     ("forwarded patch", CONNECTIONS): 0.85,
     ("forwarded counter", CONNECTIONS): 0.7,
+}
+# Likewise for the part "checks".
+CHECK_ROWS = {
+    ("plain put", CONNECTIONS): None,
+    ("transfer", CONNECTIONS): 0.5,
+    ("booking", CONNECTIONS): 0.3,
+    ("scan", 1): None,
+    ("busy scan", 1): None,
 }
 CHANGES = "change, to a follower's stream"
 IMPORT = "import, documents"
@@ -184,9 +198,11 @@ def targets(figures: Figures, options: argparse.Namespace, name: str) -> list[tu
         return figures.ratios(request_row(kind, connections), name, other, quantity)
 
     def of_put(kind: str, connections: int) -> tuple[str, list[float]]:
-        row, put = (request_row(k, connections) for k in (kind, "forwarded put" if "forwarded" in kind else "put"))
+        base = "plain put" if (kind, connections) in CHECK_ROWS else "forwarded put" if "forwarded" in kind else "put"
+        row, put = request_row(kind, connections), request_row(base, connections)
         return f"{row}, of PUT", divided(figures.rounds(row, name, "rate"), figures.rounds(put, name, "rate"))
 
+    booking, busy = request_row("booking", CONNECTIONS), request_row("busy scan", 1)
     memory, overwrite, kills = memory_row(options.documents), overwrite_row(options), kills_row(options)
     peak_mb = [mib * 2**20 / 1e6 for mib in figures.rounds(overwrite, name, "peak_mib")]
     kills_ms = figures.rounds(kills, name, "failover_ms")
@@ -201,7 +217,12 @@ def targets(figures: Figures, options: argparse.Namespace, name: str) -> list[tu
             for other in list(options.coracles)[1:]
             for n in options.connections
         ),
-        *((*of_put(*row), "at least", share) for row, share in PATCH_ROWS.items() if share),
+        *((*of_put(*row), "at least", share) for row, share in (PATCH_ROWS | CHECK_ROWS).items() if share),
+        ("conflicts between different rooms", [sum(n)] if (n := figures.rounds(booking, name, "refused")) else [],
+         "at most", 0),
+        ("checks refused beside steady writes", [sum(n)] if (n := figures.rounds(busy, name, "refused")) else [],
+         "at most", 0),
+        ("those writes, a second", figures.rounds(busy, name, "writes_beside"), "at least", 0.95 * BUSY_WRITES),
         (f"{CHANGES}, of etcd's time", figures.ratios(CHANGES, name, "etcd", "median_ms"), "at most", 0.7),
         *(
             (f"{row}, of {TCP}", figures.ratios(row, name, TCP, "mb"), "at least", 0.7)
