@@ -319,6 +319,8 @@ class Run:
         """Each request names other orders, so few are in the processor's caches. Only their ids are unique text."""
         coracle, rng = self.plain, random.Random(1)
         self.settle()
+        while coracle.leader.request("PUT", f"{ORDERS}/indexes/id?unique=caseless").code == "outcome_unknown":
+            continue  # the check of the documents goes on
         coracle.declare(["id?unique=caseless"])
 
         def read(operator: str, n: int) -> None:

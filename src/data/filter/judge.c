@@ -362,8 +362,7 @@ enum {
   SIFTED_BYTES_MAX = 4096,      /* of a document */
   SIFTED_FIELD_BYTES_MAX = 512, /* the same for a field: in a longer document, a walk may stop much earlier */
   SIFTED_WANTED_BYTES_MAX = 64,
-  SIFTED_TESTS_MAX = 4,      /* words, and conditions of one filter */
-  SIFTED_CONDITIONS_MAX = 8, /* conditions of all filters */
+  SIFTED_TESTS_MAX = 4, /* words, conditions, and alternatives of a choice */
   SIFTED_TRIES_MAX = 16,
   SIFTED_BYTES_PER_UNIT = 16,
 };
@@ -418,38 +417,34 @@ static bool needs_text(const struct condition *c) {
          c->operands_n == 1 && c->operands[0].type == JSON_STRING;
 }
 
-static bool filter_fails_by_bytes(const struct filter *, struct slice document, size_t *tests,
-                                  size_t *budget);
-
-/* Each condition on a field takes one of the *tests. */
-static bool condition_fails_by_bytes(const struct condition *c, struct slice document, size_t *tests,
-                                     size_t *budget) {
-  if (c->op == OPERATOR_OR) {
-    for (const struct filter *alternative = c->filters; alternative != NULL; alternative = alternative->next)
-      if (!filter_fails_by_bytes(alternative, document, tests, budget)) return false;
-    return true;
-  }
-  --*tests;
+static inline bool field_fails_by_bytes(const struct condition *c, struct slice document, size_t *budget) {
   if (c->is_negated) return false;
   if (needs_text(c) && lacks_text(document, slice_of_bytes(&c->operands[0].folded), budget)) return true;
   return !takes_steps(c) && lacks_value(document, &c->field, c, budget);
 }
 
-static bool filter_fails_by_bytes(const struct filter *filter, struct slice document, size_t *tests,
-                                  size_t *budget) {
+/* Only the first condition of each alternative is tested, and only if the alternatives are few. */
+static bool choice_fails_by_bytes(const struct condition *choice, struct slice document, size_t *budget) {
   size_t n = 0;
-  for (const struct condition *c = filter->conditions; c != NULL && *tests > 0 && n++ < SIFTED_TESTS_MAX;
-       c = c->next)
-    if (condition_fails_by_bytes(c, document, tests, budget)) return true;
-  return false;
+  for (const struct filter *alternative = choice->filters; alternative != NULL;
+       alternative = alternative->next) {
+    const struct condition *c = alternative->conditions;
+    if (++n > SIFTED_TESTS_MAX || c == NULL || c->op == OPERATOR_OR) return false;
+    if (!field_fails_by_bytes(c, document, budget)) return false;
+  }
+  return true;
 }
 
 static bool fails_by_bytes(const struct query *q, struct slice document, size_t *budget) {
-  size_t tests = SIFTED_CONDITIONS_MAX;
   if (document.n > SIFTED_BYTES_MAX) return false;
   for (size_t i = 0; i < q->words_n && i < SIFTED_TESTS_MAX; i++)
     if (lacks_text(document, q->words[i], budget)) return true;
-  return q->filter != NULL && filter_fails_by_bytes(q->filter, document, &tests, budget);
+  size_t n = 0;
+  for (const struct condition *c = query_conditions(q); c != NULL && n++ < SIFTED_TESTS_MAX; c = c->next)
+    if (c->op == OPERATOR_OR ? choice_fails_by_bytes(c, document, budget)
+                             : field_fails_by_bytes(c, document, budget))
+      return true;
+  return false;
 }
 
 /* Returns false if the document fails. Sifting is wasted on documents that pass, so it pauses after some. */
@@ -604,7 +599,7 @@ static enum judgement judge_filter(struct judge *j, size_t *budget) {
     const struct filter *filter = j->filter;
     const struct condition *c = j->condition;
     if (c == NULL) {
-      if (filter == NULL || filter->choice == NULL) return JUDGEMENT_HOLDS;
+      if (filter->choice == NULL) return JUDGEMENT_HOLDS;
       j->held[filter->number / 64] |= UINT64_C(1) << filter->number % 64;
       j->filter = filter->choice->within;
       j->condition = filter->choice->next;
@@ -694,7 +689,7 @@ enum judgement judge_step(struct judge *j, size_t *budget) {
     if (q->alternatives_n > 0) memset(j->held, 0, sizeof j->held);
   }
   if (!json_finder_step(&j->finder, budget)) return JUDGEMENT_MORE;
-  const enum judgement filtered = judge_filter(j, budget);
+  const enum judgement filtered = j->condition != NULL ? judge_filter(j, budget) : JUDGEMENT_HOLDS;
   if (filtered != JUDGEMENT_HOLDS) return filtered;
   for (; j->word < q->words_n; j->word++) {
     const enum judgement judgement = judge_word(j, budget);

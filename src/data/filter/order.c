@@ -86,14 +86,30 @@ size_t order_caseless_units(struct slice value) {
   return UNITS_PER_BYTE * (size_t)smaller_of(value.n, ORDER_CASELESS_BYTES_MAX);
 }
 
-int order_compare(const struct query *q, const struct place *a, const struct place *b) {
+/* Not inlined, so that the usual order does not pay for its registers. */
+__attribute__((noinline)) static int compare_places_caseless(const struct query *q, const struct place *a,
+                                                             const struct place *b, size_t *budget) {
   for (size_t i = 0; i < q->keys_n; i++) {
-    const int difference = q->is_caseless
-                               ? order_compare_caseless(a->values[i], b->values[i], q->keys[i].descends)
-                               : order_compare_values(a->values[i], b->values[i], q->keys[i].descends);
+    const int difference = order_compare_caseless(a->values[i], b->values[i], q->keys[i].descends);
+    budget_spend(budget, order_caseless_units(a->values[i]) + order_caseless_units(b->values[i]));
     if (difference != 0) return difference;
   }
   return slice_compare(a->id, b->id);
+}
+
+static inline int compare_places(const struct query *q, const struct place *a, const struct place *b,
+                                 size_t *budget) {
+  if (q->is_caseless) return compare_places_caseless(q, a, b, budget);
+  for (size_t i = 0; i < q->keys_n; i++) {
+    const int difference = order_compare_values(a->values[i], b->values[i], q->keys[i].descends);
+    if (difference != 0) return difference;
+  }
+  return slice_compare(a->id, b->id);
+}
+
+int order_compare(const struct query *q, const struct place *a, const struct place *b) {
+  size_t uncharged = 0;
+  return compare_places(q, a, b, &uncharged);
 }
 
 void judge_place(const struct judge *j, struct place *place) {
@@ -148,14 +164,11 @@ bool order_read(const struct query *q, struct slice text, struct place *place, s
 
 /* ---- The first documents ---- */
 
-static bool is_behind(const struct best *b, const struct ranked *one, const struct ranked *other,
-                      size_t *budget) {
+static inline bool is_behind(const struct best *b, const struct ranked *one, const struct ranked *other,
+                             size_t *budget) {
   enum { COMPARISON_UNITS = 16 };
   budget_spend(budget, COMPARISON_UNITS);
-  for (size_t i = 0; b->query->is_caseless && i < b->query->keys_n; i++)
-    budget_spend(budget,
-                 order_caseless_units(one->place.values[i]) + order_caseless_units(other->place.values[i]));
-  return order_compare(b->query, &one->place, &other->place) > 0;
+  return compare_places(b->query, &one->place, &other->place, budget) > 0;
 }
 
 /* Moves a document from the free place on top down to its own place. */
