@@ -6,8 +6,8 @@
 Coracle is three nodes on this machine, MongoDB is one, and SQLite runs in this process. This program is the client of
 all three. A list asks for 20 documents. Coracle also counts all matches, and the others do not. Contestants take turns
 within a round, and a figure is the median of the rounds. A program that is given with --beside takes part without
-indexes, and in the part `versions` also with them. The exit status is 1 if an index changes an answer, or if two databases
-return different documents.
+indexes, and in the part `versions` also with them. The exit status is 1 if an index changes an answer, or if two
+databases return different documents.
 
 orders.py has the documents, the lists and the databases. This file has the parts of a run."""
 

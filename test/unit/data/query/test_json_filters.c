@@ -350,3 +350,36 @@ TEST(thousands_of_ids_are_looked_up) {
   assert_non_null(strstr(c.body, "\"changed\":1252"));
   client_close(&c);
 }
+
+static void move_mail_once_the_view_is_taken(struct client *c) {
+  enum { SLICE = 4000 }; /* the request is parsed by then, and its first list still runs */
+  if (c->slices != SLICE) return;
+  fake_replica_write(
+      c->replica,
+      &(struct command){.type = COMMAND_DELETE, .collection = slice_of("items"), .id = slice_of("8")});
+  fake_replica_write(c->replica, &(struct command){.type = COMMAND_PUT,
+                                                   .collection = slice_of("items"),
+                                                   .id = slice_of("x"),
+                                                   .body = slice_of("{\"id\":\"x\",\"mail\":\"user8@x\"}")});
+}
+
+/* The first list takes so long to open that the others open after the writes, when the tables have changed.
+ */
+TEST(lookups_in_an_older_view_miss_later_writes) {
+  struct client c;
+  struct bytes body = {0};
+  open_with_users(&c);
+  bytes_append_string(&body, "{\"reads\":[{\"path\":\"items\",\"limit\":0,\"filter\":{\"id\":{\"in\":[0");
+  for (int i = 1; i < USERS; i++) bytes_printf(&body, ",%d", i);
+  bytes_append_string(&body, "]}}},{\"path\":\"items\",\"filter\":{\"mail\":{\"eqCaseless\":\"USER8@x\"}}},"
+                             "{\"path\":\"items\",\"filter\":{\"id\":{\"in\":[\"x\",\"8\",\"6\",\"8\"]}}}]}");
+  c.budget = 20;
+  c.between = move_mail_once_the_view_is_taken;
+  ask(&c, "POST", "/v1/reads", JSON, bytes_text(&body));
+  assert_ids(&c, "868");
+  c.between = NULL;
+  send_filter(&c, "GET", "{'mail':{'eqCaseless':'USER8@x'}}", "");
+  assert_ids(&c, "x");
+  bytes_close(&body);
+  client_close(&c);
+}
