@@ -107,11 +107,12 @@ export function prepare(givenMethod, givenPath, options) {
   }
   const method = METHODS.has(givenMethod) ? givenMethod : checkedMethod(givenMethod);
   const path = typeof givenPath !== 'string' || UNUSUAL_PATH.test(givenPath) ? escapedPath(givenPath) : givenPath;
-  const isWrite = method !== 'GET' && method !== 'HEAD';
+  const takesBody = method !== 'GET' && method !== 'HEAD';
+  const isWrite = takesBody && path !== '/v1/reads' && !path.startsWith('/v1/reads?');
   const headers = checkedHeaders(options.headers);
   const body = options.body === undefined ? options.encoded : stringify(options.body);
   if (body !== undefined) {
-    if (!isWrite) throw new TypeError(`A ${method} request cannot have a body.`);
+    if (!takesBody) throw new TypeError(`A ${method} request cannot have a body.`);
     if (!headers.has('Content-Type')) headers.set('Content-Type', 'application/json');
   }
   if (isWrite && retry === 'key' && !headers.has('Idempotency-Key')) headers.set('Idempotency-Key', newKey());

@@ -128,7 +128,7 @@ enum {
   FILTER_DEPTH_MAX = 16,       /* levels of $and, $or, $not and any */
   FILTER_CONDITIONS_MAX = 256, /* operators, $and, $or, $not and empty filters */
   FILTER_LIST_VALUES_MAX = 10000,
-  FILTER_VALUES_MAX = 12000,
+  FILTER_VALUES_MAX = 22000, /* the clients send each number of a list also as text */
   FILTER_VALUE_BYTES_MAX = 8 * 1024, /* comparing a value, a number or a name cannot pause */
   FILTER_NUMBER_BYTES_MAX = 256,
   FILTER_NAME_BYTES_MAX = 1024,
