@@ -94,6 +94,8 @@ struct store_record *table_find(const struct table *, uint64_t hash, struct slic
                                 struct slice id);
 /* Begins to load the memory that a search for this hash reads first. */
 void table_prefetch(const struct table *, uint64_t hash);
+/* Speeds up the searches for these hashes, by letting their cache misses overlap. */
+void table_prefetch_items(const struct table *, const uint64_t hashes[], size_t n);
 /* Returns an item with this hash for which matches() is true, or NULL. */
 void *table_search(const struct table *, uint64_t hash, bool (*matches)(const void *item, const void *wanted),
                    const void *wanted);
@@ -420,6 +422,12 @@ struct store_view {
   struct raised_protocol protocol;
   uint64_t forget_revision; /* log index of the last COMMAND_FORGET; 0: there was none */
 };
+
+/* Returns true if the store still has just the view's documents. Any write copies a root that a view shares.
+ */
+static inline bool store_view_is_current(const struct store_view *view, const struct store *store) {
+  return view->index.root == store->index.root;
+}
 
 static inline bool store_keeps_body(const struct store *store, struct slice collection, struct slice id,
                                     uint64_t revision) {

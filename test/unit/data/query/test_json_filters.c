@@ -52,19 +52,22 @@ static void open_with_items(struct client *c) {
 }
 
 TEST(values_have_types_and_released_names_stay_fields) {
-  static const char *const rows[][2] = {{"{'v':5}", "a"},
-                                        {"{'v':'5'}", "b"},
-                                        {"{'v':null}", "c"},
-                                        {"{'v':{'isNull':true}}", "ce"},
-                                        {"{'o':{'eq':{'y':{},'x':[1,'a']}}}", "e"},
-                                        {"{'o':{'eq':{'x':[1,'a']}}}", ""},
-                                        {"{'name':{'eqCaseless':'EMILE'}}", "d"},
-                                        {"{'$not':1}", "a"},
-                                        {"{'$not':{'eq':1}}", "a"},
-                                        {"{'$not':{'eq':{'eq':1}}}", "abce"},
-                                        {"{'$and':{'in':['x']}}", "b"},
-                                        {"{'$or':[{'$or':2}]}", "c"},
-                                        {"{'p':{'any':{'prefix':'+49'}}}", "ac"}};
+  static const char *const rows[][2] = {
+      {"{'v':5}", "a"},
+      {" { '$or' : [ { 'v' : { 'in' : [ 5 , null ] } } , { 'v' : { 'eq' : [ ] } } ] } ", "ac"},
+      {"{'v':'5'}", "b"},
+      {"{'v':null}", "c"},
+      {"{'v':{'in':[0,-5,50e-1,0.5,'nul',true]}}", "a"},
+      {"{'v':{'isNull':true}}", "ce"},
+      {"{'o':{'eq':{'y':{},'x':[1,'a']}}}", "e"},
+      {"{'o':{'eq':{'x':[1,'a']}}}", ""},
+      {"{'name':{'eqCaseless':'EMILE'}}", "d"},
+      {"{'$not':1}", "a"},
+      {"{'$not':{'eq':1}}", "a"},
+      {"{'$not':{'eq':{'eq':1}}}", "abce"},
+      {"{'$and':{'in':['x']}}", "b"},
+      {"{'$or':[{'$or':2}]}", "c"},
+      {"{'p':{'any':{'prefix':'+49'}}}", "ac"}};
   struct client c;
   open_with_items(&c);
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -93,6 +96,7 @@ TEST(mistakes_are_explained) {
                                         {"{'v':[1]}", "array without an operator"},
                                         {"{'v':{'lt':null}}", "a number or a string"},
                                         {"{'v':{'in':[[1]]}}", "each value of in"},
+                                        {"{'v':1e9999999999999999}", "exponent"},
                                         {"{'v':{'exists':1}}", "true or false"},
                                         {"{'v':{'inCaseless':[1]}}", "must be a string"},
                                         {"{'v':{'any':[]}}", "must be a filter"},
@@ -138,7 +142,9 @@ TEST(each_limit_is_exact) {
   } rows[] = {{"{\"v\":{\"in\":[", "-%d,", "-1]}}", 9999, "too many values"},
               {"{\"$or\":[", "{\"v\":-%d},", "{\"v\":-1}]}", 254, "more than 256 conditions"},
               {"{", "\"f%d\":1,", "\"v\":1}", 63, "too many fields"},
-              {"{\"v\":\"", "x", "\"}", 8192, "more than 8,192 bytes"}};
+              {"{\"v\":\"", "x", "\"}", 8192, "value of more than 8,192 bytes"},
+              {"{\"v\":", "7", "}", 256, "number of more than 256 bytes"},
+              {"{\"", "v", "\":1}", 1024, "name of more than 1,024 bytes"}};
   struct client c;
   open_with_items(&c);
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -334,7 +340,8 @@ TEST(nested_filters_read_only_their_matches) {
   client_close(&c);
 }
 
-/* So many ids are looked up in slices. Numbers and strings are sorted apart, and some name one document. */
+/* So many documents are not sorted by the lookup. Some ids name the same one, and some have the wrong type.
+ */
 TEST(thousands_of_ids_are_looked_up) {
   struct client c;
   open_with_users(&c);
