@@ -132,6 +132,26 @@ test('the time of a call counts from when it is sent', async (t) => {
   await Promise.all([late, ...ahead]);
 });
 
+test('a call is not late while the responses before it keep coming', async (t) => {
+  const server = await scriptedServer(t);
+  const db = new Coracle(server.url, { ...PATIENT, retrySeconds: 0 });
+  await db.collection('c').get('first');
+  // The clock jumps, so the test does not depend on the machine's speed.
+  const realNow = performance.now.bind(performance);
+  let skippedMs = 0;
+  t.mock.method(performance, 'now', () => realNow() + skippedMs);
+  const get = (id, attemptSeconds) => db.request('GET', `/v1/collections/c/${id}`, { attemptSeconds });
+  server.holds = () => true;
+  const [ahead, behind] = [get('ahead', 6000), get('behind', 600)];
+  await until(() => server.requests.length === 3);
+  skippedMs = 601000;
+  server.requests[1].answer();
+  await ahead;
+  await assert.rejects(get('late', 0.01), /No response within/); // makes the connection check all its calls
+  server.answerAll();
+  assert.deepEqual((await behind).body, { path: '/v1/collections/c/behind' });
+});
+
 test('aborted and late calls shift no response, and those that waited are never sent', async (t) => {
   const server = await scriptedServer(t);
   const db = new Coracle(server.url, PATIENT);

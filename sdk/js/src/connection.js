@@ -75,6 +75,8 @@ export class Connection {
   #timer;
   #timerAt = Infinity;
   #lastSentAt = 0;
+  /** A call's time begins again with each response before its own, since a slow link is no dead node. */
+  #lastResponseAt = -Infinity;
 
   /** @param {Pool} pool */
   constructor(pool) {
@@ -170,6 +172,7 @@ export class Connection {
 
   /** @param {string} bytes */
   #read(bytes) {
+    const sentBefore = this.#sent.length;
     try {
       this.#reader.add(bytes);
       while (this.#sent.length > 0) {
@@ -186,6 +189,8 @@ export class Connection {
       if (this.#sent.length > 0) return this.#close();
       this.#socket.unref();
       this.#wakeAt(this.#lastSentAt + IDLE_MS);
+    } else if (this.#sent.length < sentBefore) {
+      this.#lastResponseAt = performance.now();
     }
     return this.#pool.admit();
   }
@@ -224,8 +229,9 @@ export class Connection {
     this.#timerAt = Infinity;
     for (const call of [...this.#sent, ...this.#unsent]) {
       if (call.isSettled) continue;
-      if (call.deadline > now) {
-        this.#wakeAt(call.deadline);
+      const deadline = Math.max(call.deadline, this.#lastResponseAt + call.seconds * 1000);
+      if (deadline > now) {
+        this.#wakeAt(deadline);
         continue;
       }
       const error = timeoutError(call.seconds);
