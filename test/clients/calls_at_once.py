@@ -4,10 +4,13 @@ are killed and frozen; directly, and through the nginx.conf of packaging/proxies
 
     CORACLE_CALLS_AT_ONCE='100000 10'    calls and faults (3000 and 2 if not set; make torture NAME=calls)"""
 
+import contextlib
 import getpass
 import json
 import os
+import socketserver
 import subprocess
+import threading
 from pathlib import Path
 
 import pytest
@@ -73,3 +76,41 @@ def test_calls_at_once(cluster, nginx, tmp_path, way):
     assert 0 < found["socketsMax"] <= 2 * connections, "as many again may still be closing"
     assert found["waitingBytes"] < 4_000_000 + 5000 * CALLS, "a call that waits takes a few kilobytes"
     assert found["keptBytes"] < 4_000_000 + 20 * CALLS, "a call that has ended leaves nothing"
+
+
+def test_nginx_passes_on_deletes_by_filter(cluster, nginx):
+    """Goal: they get no idempotency key that a node would refuse, and keep their body."""
+    leader, _ = cluster.wait_formed()
+    nginx.start()
+    wait_until("nginx answers", lambda: request(nginx.port, "GET", "/db/livez").status == 200)
+    for prefix in ("", "/db"):
+        for number in range(6):
+            assert leader.put(str(number), '{"old":true}').status == 201
+        for limit, changed in ((1, 1), (2, 2), ("all", 3)):
+            path = f"{prefix}/v1/collections/items?filter=body&limit={limit}"
+            answer = request(nginx.port, "DELETE", path, '{"filter":{"old":true}}')
+            assert (answer.status, answer.json().get("changed")) == (200, changed), answer
+
+
+@pytest.mark.parametrize("limit, attempts", [(2, 1), ("all", 3)])
+def test_nginx_repeats_no_delete_that_would_take_more(cluster, nginx, limit, attempts):
+    """Method: servers take the nodes' ports, and close each connection when its request has arrived."""
+    arrived = []
+
+    class Loser(socketserver.StreamRequestHandler):
+        def handle(self):
+            arrived.append(self.rfile.readline())
+
+    class Server(socketserver.TCPServer):
+        allow_reuse_address = True
+
+    cluster.kill_all()
+    with contextlib.ExitStack() as stack:
+        for node in cluster.nodes:
+            server = stack.enter_context(Server((LOOPBACK, node.port), Loser))
+            threading.Thread(target=server.serve_forever, args=[0.01]).start()
+            stack.callback(server.shutdown)
+        nginx.start()
+        wait_until("nginx answers", lambda: request(nginx.port, "GET", "/"))
+        assert request(nginx.port, "DELETE", f"/v1/collections/items?old:eq=true&limit={limit}").status == 502
+    assert len(arrived) == attempts
