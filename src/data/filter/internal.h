@@ -16,7 +16,7 @@ struct filter *choice_add_alternative(struct query *, struct condition *choice);
 struct operand *condition_add_operand(struct query *, struct condition *, struct slice text);
 /* `path` is the number of the field's path in `paths`, and `rest` was split off it. */
 void condition_set_field(struct condition *, const struct json_paths *paths, struct query_field);
-/* Replaces a choice that has one alternative with that alternative's conditions. */
+/* Replaces a choice that has one alternative with that alternative's conditions, if it has any. */
 void choice_simplify(struct condition *choice);
 void filter_free(struct filter *); /* with its later alternatives; accepts NULL */
 

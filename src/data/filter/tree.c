@@ -74,7 +74,8 @@ struct operand *condition_add_operand(struct query *q, struct condition *c, stru
 
 void choice_simplify(struct condition *choice) {
   struct filter *only = choice->filters, *filter = choice->within;
-  if (only == NULL || only->next != NULL) return;
+  /* An empty alternative stays, so that a change by filter can refuse it. */
+  if (only == NULL || only->next != NULL || only->conditions == NULL) return;
   struct condition **at = &filter->conditions;
   while (*at != choice) at = &(*at)->next;
   for (*at = only->conditions; *at != NULL; at = &(*at)->next) (*at)->within = filter;

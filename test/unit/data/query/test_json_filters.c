@@ -174,6 +174,8 @@ TEST(a_change_is_refused_where_an_empty_part_selects_everything) {
                                       "{'$not':{'p':{'any':{'n':{'containsAny':[]}}}}}",
                                       "{'p':{'any':{}}}",
                                       "{'$or':[{}]}",
+                                      "{'v':5,'$or':[{}]}",
+                                      "{'v':5,'$or':[{'$and':[]}]}",
                                       "{'v':5,'$or':[{'v':1},{'$or':[{'v':2},{'id':{'notIn':[]}}]}]}"};
   struct client c;
   open_with_items(&c);
