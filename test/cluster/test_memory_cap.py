@@ -45,6 +45,17 @@ def test_freed_memory_is_used_again_and_the_node_starts_with_what_it_took(make_c
     wait_until("it serves", lambda: node.get(document_path("second", "59")).status == 200)
 
 
+def test_the_log_leaves_room_for_updates(make_cluster):
+    """Goal: a snapshot always ends the pause of writes, also under a cap below the usual size of the log."""
+    cluster = make_cluster(1)
+    node = cluster.nodes[0]
+    cap(node, 38)
+    cluster.start().wait_leader()
+    body = '{"pad":"%s"}' % ("x" * 600_000)
+    for number in range(40):
+        wait_until("there is room", lambda: node.put(str(number % 10), body).status in (200, 201))
+
+
 @pytest.mark.long
 @pytest.mark.elections
 def test_a_follower_outlives_the_sender_of_its_snapshot(make_cluster):

@@ -195,7 +195,8 @@ static const struct option serve_table[] = {
         .min = 4096,
         .max = 1ull << 40,
         .help = "The log size that triggers compaction into a snapshot. If the previous snapshot is larger "
-                "than this value, compaction waits until the log exceeds the snapshot's size.",
+                "than this value, compaction waits until the log exceeds the snapshot's size. A node "
+                "uses at most a quarter of its memory limit as this value.",
     },
     {
         TEXT_OPTION("history", "DURATION", FIELD(history)),
