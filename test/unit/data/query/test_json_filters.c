@@ -335,6 +335,9 @@ TEST(nested_filters_read_only_their_matches) {
     assert_header(&c, "X-Total-Count", rows[i][1]);
     json_decref(plan);
   }
+  /* The document is in two ranges, and meets an alternative inside of one that fails. */
+  send_filter(&c, "GET", "{'$or':[{'$or':[{'n':4},{'n':6}],'age':9},{'n':4}]}", "");
+  assert_ids(&c, "4");
   send_filter(&c, "GET", "{'$or':[{'n':4},{'$or':[{'id':'8'},{'age':7}]}]}", "explain=true");
   assert_non_null(strstr(c.body, "\"advice\":\"PUT " ITEMS "/indexes/age\""));
   client_close(&c);
