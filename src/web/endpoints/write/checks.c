@@ -204,7 +204,7 @@ static void add_to_footprint(struct footprint *f, struct check *check) {
     footprint_expect_documents(f, slice_of_bytes(&expansions->all[i].collection));
   if (is_list(check)) {
     const struct selection *s = &read->listing->selection;
-    check->list = footprint_add_list(f, read->collection, s, read->only_counts && s->grouping == NULL);
+    check->list = footprint_add_list(f, read->collection, s, read->only_counts);
     if (s->has_short_cursor) footprint_add_document(f, read->collection, s->after_place.id);
   } else if (check->wants == WANTS_ANY) {
     footprint_add_existence(f, read->collection, read->id);

@@ -88,6 +88,7 @@ static void end_entry(struct footprint *f) {
 void footprint_close(struct footprint *f) {
   end_entry(f);
   for (size_t i = 0; i < f->lists_n; i++) judge_close(&f->lists[i].judge);
+  free(f->finders);
   free(f->lists);
   free(f->marks);
   *f = (struct footprint){0};
@@ -95,7 +96,7 @@ void footprint_close(struct footprint *f) {
 
 size_t footprint_memory_bytes(const struct footprint *f) {
   return f->marks_max * sizeof *f->marks + f->lists_n * sizeof *f->lists +
-         (f->entry != NULL ? f->entry->bytes : 0);
+         (f->entry != NULL ? f->entry->bytes : 0) + (f->finders != NULL ? 2 * sizeof *f->finders : 0);
 }
 
 static unsigned mark_document(struct footprint *f, struct slice collection, struct slice id, unsigned flags) {
@@ -171,13 +172,12 @@ static bool find_bearing(struct footprint *f, struct footprint_list *list, struc
   const struct query *query = &list->selection->query;
   *bearing = BEARING_NONE;
   if (body.n == 0) return true;
-  if (*budget == 0) return false;
-  if (!f->is_judging) judge_begin(&list->judge, body);
+  if (!f->is_within) judge_begin(&list->judge, body);
   const enum judgement judgement = judge_step(&list->judge, budget);
-  f->is_judging = judgement == JUDGEMENT_MORE;
-  if (judgement != JUDGEMENT_HOLDS) return !f->is_judging;
+  f->is_within = judgement == JUDGEMENT_MORE;
+  if (judgement != JUDGEMENT_HOLDS) return !f->is_within;
 
-  *bearing = list->only_counts ? BEARING_COUNTED : BEARING_SHOWN;
+  *bearing = list->only_counts || list->selection->grouping != NULL ? BEARING_COUNTED : BEARING_SHOWN;
   if (!list->has_last) return true;
   struct place place = {.id = f->write.id};
   judge_place(&list->judge, &place);
@@ -185,27 +185,60 @@ static bool find_bearing(struct footprint *f, struct footprint_list *list, struc
   return true;
 }
 
-/* Compares f->write with the next list, as far as the budget goes. Returns true on a conflict. */
-static bool compare_with_list(struct footprint *f, size_t *budget) {
-  struct footprint_list *list = &f->lists[f->lists_left - 1];
-  const struct slice old = f->old != NULL ? store_record_body(f->old) : (struct slice){0};
-  bool conflicts = false;
-  budget_spend(budget, *budget > LIST_UNITS ? LIST_UNITS : 0);
-  if (slice_equal(list->collection, f->write.collection)) {
-    enum bearing new_bearing;
-    if (!f->has_old_bearing && !find_bearing(f, list, old, &f->old_bearing, budget)) return false;
-    f->has_old_bearing = true;
-    if (f->old_bearing == BEARING_SHOWN)
-      conflicts = may_replace_old(f);
-    else if (find_bearing(f, list, f->write.body, &new_bearing, budget))
-      conflicts =
-          new_bearing == BEARING_SHOWN || (new_bearing != f->old_bearing && !list->selection->is_uncounted);
-    else
-      return false;
+/* Finds the fields that groups are made of in one version. Returns false if the budget ran out. */
+static bool find_grouped_fields(struct footprint *f, struct json_finder *finder,
+                                const struct grouping *grouping, struct slice body, size_t *budget) {
+  if (!f->is_within) json_finder_begin(finder, &grouping->paths, body);
+  f->is_within = !json_finder_step(finder, budget);
+  return !f->is_within;
+}
+
+static bool grouped_fields_differ(const struct footprint *f, const struct grouping *grouping,
+                                  size_t *budget) {
+  enum { COMPARED_PER_UNIT = 16 };
+  for (size_t i = 0; i < grouping->paths.n; i++) {
+    budget_spend(budget, f->finders[0].found[i].n / COMPARED_PER_UNIT);
+    if (!slice_equal(f->finders[0].found[i], f->finders[1].found[i])) return true;
   }
-  f->has_old_bearing = false;
+  return false;
+}
+
+static bool end_list(struct footprint *f, bool conflicts, size_t *budget) {
+  budget_spend(budget, LIST_UNITS);
+  f->stage = COMPARES_OLD;
   f->lists_left--;
   return conflicts;
+}
+
+/* Continues to compare f->write with the current list. Returns true on a conflict. */
+static bool compare_with_list(struct footprint *f, size_t *budget) {
+  struct footprint_list *list = &f->lists[f->lists_left - 1];
+  const struct grouping *grouping = list->selection->grouping;
+  const struct slice old = f->old != NULL ? store_record_body(f->old) : (struct slice){0};
+  enum bearing new_bearing;
+  switch (f->stage) {
+  case COMPARES_OLD:
+    if (!slice_equal(list->collection, f->write.collection)) return end_list(f, false, budget);
+    if (!find_bearing(f, list, old, &f->old_bearing, budget)) return false;
+    if (f->old_bearing == BEARING_SHOWN) return end_list(f, may_replace_old(f), budget);
+    break;
+  case COMPARES_NEW:
+    if (!find_bearing(f, list, f->write.body, &new_bearing, budget)) return false;
+    if (new_bearing == BEARING_SHOWN) return true;
+    if (new_bearing != f->old_bearing)
+      return end_list(f, grouping != NULL || !list->selection->is_uncounted, budget);
+    if (new_bearing == BEARING_NONE || grouping == NULL) return end_list(f, false, budget);
+    if (f->finders == NULL) f->finders = memory_alloc(2 * sizeof *f->finders);
+    break;
+  case COMPARES_OLD_FIELDS:
+    if (!find_grouped_fields(f, &f->finders[0], grouping, old, budget)) return false;
+    break;
+  case COMPARES_NEW_FIELDS:
+    if (!find_grouped_fields(f, &f->finders[1], grouping, f->write.body, budget)) return false;
+    return end_list(f, grouped_fields_differ(f, grouping, budget), budget);
+  }
+  f->stage++;
+  return false;
 }
 
 /* ---- Following the log ---- */

@@ -19,7 +19,7 @@
 /* How a version of a document bears on a list. */
 enum bearing {
   BEARING_NONE,    /* it is missing, or does not match */
-  BEARING_COUNTED, /* it matches, but the result depends on it only through the count */
+  BEARING_COUNTED, /* it matches, but the result depends on it only through a count or a group */
   BEARING_SHOWN,   /* any change of it may change the result */
 };
 
@@ -40,9 +40,11 @@ struct footprint {
   struct command write;             /* the write that is being compared with the lists */
   const struct store_record *old;   /* the view's version of its document, or NULL */
   size_t lists_left;                /* number of lists that `write` is yet to be compared with */
-  bool has_old_bearing;             /* `old_bearing` is known for the current list */
-  enum bearing old_bearing;
-  bool is_judging; /* the budget ran out in the middle of a version */
+  enum { COMPARES_OLD, COMPARES_NEW, COMPARES_OLD_FIELDS, COMPARES_NEW_FIELDS } stage; /* in that list */
+  enum bearing old_bearing; /* known after COMPARES_OLD */
+  bool is_within;           /* the budget ran out in the middle of a version */
+  struct json_finder
+      *finders; /* two, for the grouped fields of the old and the new version; owned, or NULL */
 };
 
 /* The view must be of the store as it is now. All names and selections must live until footprint_close(). */

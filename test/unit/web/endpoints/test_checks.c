@@ -344,7 +344,9 @@ static const struct race {
     {ROOM_7 ",'limit':0", NULL, {"stays", "a", NULL, 0, 0}, FAILS},
     {ROOM_7 ",'limit':0,'group':'day'", NULL, {"stays", "a", "'room':7,'day':2", 0, 0}, FAILS},
     {ROOM_7 ",'sum':'day'", NULL, {"stays", "a", "'room':7,'day':2", 0, 0}, FAILS},
-    {ROOM_7 ",'sum':'day'", NULL, {"stays", "a", "'room':7,'day':1", 0, 0}, WAITS},
+    {ROOM_7 ",'sum':'day'", NULL, {"stays", "a", "'room':7,'day':1", 0, 0}, PASSES},
+    {ROOM_7 ",'sum':'day'", NULL, {"stays", "a", "'room':7,'day':1e0", 0, 0}, WAITS},
+    {ROOM_7 ",'sum':'day'", NULL, {"stays", "a", NULL, 0, 0}, FAILS},
     {FIRST_TWO, NULL, {"stays", "d", "'room':7,'day':9", 0, 0}, PASSES},
     {FIRST_TWO, NULL, {"stays", "d", "'room':7,'day':0", 0, 0}, FAILS},
     {FIRST_TWO, NULL, {"stays", "z", "'room':7,'day':9", 0, 0}, FAILS},
@@ -467,15 +469,20 @@ static void write_other_rooms_slowly(struct client *c) {
   write_other_rooms(c);
 }
 
+/* The write always fails, but that is not certain before it is applied. */
+static void try_to_create_again(struct client *c) {
+  propose(c, (struct write){"stays", "a", "'room':9", COMMAND_IF_ABSENT, 0});
+}
+
 TEST(a_check_that_cannot_pass_gives_up) {
   struct client c;
   char condition[TEXT_BYTES];
   open_hotel(&c);
-  read_condition(&c, "'path':'stays','group':'room'", condition);
+  read_condition(&c, "'path':'stays','filter':{'room':9}", condition);
   for (int is_behind = 0; is_behind < 2; is_behind++) {
     c.budget = is_behind ? 100 : 0;
-    c.between = is_behind ? write_other_rooms_slowly : write_other_rooms;
-    begin(&c, is_behind ? ROOM_7 : "'path':'stays','group':'room'", is_behind ? "'if_match':'*'" : condition);
+    c.between = is_behind ? write_other_rooms_slowly : try_to_create_again;
+    begin(&c, "'path':'stays','filter':{'room':9}", condition);
     while (c.next != API_RESPONDED) {
       struct replica_result result;
       assert_false(proposes(&c));
@@ -516,6 +523,7 @@ TEST(a_committed_check_was_true_at_its_place) {
       ROOM_7,
       ROOM_7 ",'limit':0",
       ROOM_7 ",'group':'day'",
+      "'path':'stays','group':'room','max':'day','limit':1",
       FIRST_TWO,
       "'path':'stays','sort':'-day','limit':1,'count':false,'expand':'guest:stays'",
       "'path':'stays','after':'a','limit':1,'count':false",
