@@ -230,6 +230,38 @@ TEST(large_requests_and_answers_take_several_turns) {
   world_free(w);
 }
 
+/* The checks compare themselves with each of the large writes, which arrive during their scans. */
+TEST(checks_beside_large_writes_take_several_turns) {
+  enum { WRITERS = 8, CHECKS = 20, BYTES = DOCUMENT_BYTES_MAX - 100 };
+  struct world *w =
+      world_new(&(struct world_options){.seed = 1, .nodes = 1, .durable = true, .resident_bytes = 1});
+  struct talk talks[1 + WRITERS];
+  struct bytes body = {0}, request = {0};
+  world_start_all(w);
+  WORLD_UNTIL(w, world_leader(w) >= 0 && world_is_formed(w), 6000);
+  import(w, 100, 2000);
+  bytes_append_string(&body, "{\"operations\":[");
+  for (int i = 0; i < CHECKS; i++)
+    bytes_append_string(&body, "{\"method\":\"check\",\"path\":\"c\",\"filter\":{\"y\":{\"exists\":true}},"
+                               "\"if_none_match\":\"*\"},");
+  bytes_append_string(&body, "{\"method\":\"put\",\"path\":\"c/new\",\"body\":{}}]}");
+  for (int i = 0; i <= WRITERS; i++) {
+    request.n = 0;
+    bytes_printf(&request,
+                 "%s HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: %zu\r\n\r\n",
+                 i == 0 ? "POST /v1/transactions" : "PUT /v1/collections/c/d000001", body.n);
+    bytes_append_slice(&request, slice_of_bytes(&body));
+    talk_open(&talks[i], w, 0);
+    wire_send(w, talks[i].wire, request.data, request.n);
+    for (body.n = 0; body.n < BYTES;) bytes_append_string(&body, body.n == 0 ? "{\"x\":[1" : ",{\"y\":1}");
+    bytes_append_string(&body, "]}");
+  }
+  assert_true(answer_all(w, talks, 1 + WRITERS, 1) > SLICE_UNITS);
+  bytes_close(&body);
+  bytes_close(&request);
+  world_free(w);
+}
+
 /* ---- The end ---- */
 
 static void begin_some(struct world *w, int node, struct talk talks[3]) {
