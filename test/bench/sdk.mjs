@@ -4,11 +4,12 @@
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
 import net from 'node:net';
+import { setTimeout } from 'node:timers/promises';
 import tls from 'node:tls';
 import * as sdk from '../../sdk/js/coracle.js';
 import { parse } from '../../sdk/js/src/json.js';
 
-const { url, token, rounds, seconds, released, packages, mongodb, valkey } = JSON.parse(process.argv[2]);
+const { url, token, rounds, seconds, released, packages, mongodb, replicaSet, valkey } = JSON.parse(process.argv[2]);
 const DOCUMENTS = 1000;
 const idOf = (n) => `d${n % DOCUMENTS}`;
 const documentOf = (n) => ({ name: 'abcdefgh', price: 12.5, n, tags: ['a', 'b'], text: 'x'.repeat(60) });
@@ -60,6 +61,12 @@ function coracle({ Coracle, increment }) {
         tx.patch('bench', idOf(n), { n: increment(1) });
         tx.put('sales', idOf(n), { n });
       }),
+    transfer: (from, to) =>
+      db.transaction(async (tx) => {
+        const [a, b] = await Promise.all([tx.get('bench', from), tx.get('bench', to)]);
+        tx.put('bench', from, { ...a, n: a.n - 1 });
+        tx.put('bench', to, { ...b, n: b.n + 1 });
+      }),
     /** Keeps a slow list and a long poll under way. */
     async disturb(signal) {
       const repeat = async (call) => {
@@ -86,6 +93,25 @@ function optional(name) {
   }
 }
 
+/** Transactions need a replica set. It has one member, as the cluster beside it has. */
+async function mongoTransfers(MongoClient) {
+  const connected = await MongoClient.connect(`mongodb://${replicaSet}/?directConnection=true`);
+  await connected.db('admin').command({ replSetInitiate: { _id: 'bench', members: [{ _id: 0, host: replicaSet }] } });
+  while (!(await connected.db('admin').command({ hello: 1 })).isWritablePrimary) await setTimeout(50);
+  const items = connected.db('bench').collection('bench');
+  await items.insertMany(Array.from({ length: DOCUMENTS }, (_, n) => ({ _id: idOf(n), ...documentOf(n) })));
+  const options = { readConcern: { level: 'snapshot' }, writeConcern: { w: 'majority', journal: true } };
+  return (from, to) =>
+    connected.withSession((session) =>
+      session.withTransaction(async () => {
+        const found = await items.find({ _id: { $in: [from, to] } }, { session }).toArray();
+        const changed = found.map((account) => ({ ...account, n: account.n + (account._id === from ? -1 : 1) }));
+        const writes = changed.map((each) => ({ replaceOne: { filter: { _id: each._id }, replacement: each } }));
+        await items.bulkWrite(writes, { session });
+      }, options),
+    );
+}
+
 async function otherStores() {
   const clients = {};
   const { MongoClient } = (mongodb && optional('mongodb')) || {};
@@ -95,6 +121,7 @@ async function otherStores() {
     clients.MongoDB = {
       get: (n) => items.findOne({ _id: idOf(n) }),
       put: (n) => items.replaceOne({ _id: idOf(n) }, documentOf(n), { upsert: true }),
+      transfer: await mongoTransfers(MongoClient),
     };
   }
   const { createClient } = (valkey && optional('redis')) || {};
@@ -137,6 +164,10 @@ for (const [name, client] of Object.entries(clients)) {
   cases.push(['get, alone', name, () => time(client.get, 1)]);
   for (const call of ['get', 'put', 'patch', 'transaction']) {
     if (client[call]) cases.push([`${call}, 64 at once`, name, () => time(client[call], 64)]);
+  }
+  if (client.transfer && name !== 'released') {
+    // Transfers that are under way together have different accounts.
+    cases.push(['transfer, 64 at once', name, () => time((n) => client.transfer(idOf(2 * n), idOf(2 * n + 1)), 64)]);
   }
   if (client.disturb) cases.push(['get, beside slow calls', name, () => timeDisturbed(client)]);
 }

@@ -53,6 +53,7 @@ RATIOS = [
     ("a lone get, of the socket", "rate", "get, alone", "get, alone", "socket"),
     ("patch, 64 at once, of put", "rate", "patch, 64 at once", "put, 64 at once", None),
     ("a transaction, 64 at once, of put", "rate", "transaction, 64 at once", "put, 64 at once", None),
+    ("a transfer that reads, of MongoDB's", "rate", "transfer, 64 at once", "transfer, 64 at once", "MongoDB"),
     ("Python's get, of the socket", "processor time", "Python, get", "Python, get", "socket"),
     ("AsyncCoracle, 64 at once, of the plain client", "rate", "Python, get, 64 at once", "Python, get", None),
     ("a get beside a slow list and a long poll, of one alone", "time", "get, beside slow calls", "get, alone", None),
@@ -132,6 +133,7 @@ def other_stores(folder: Path) -> Iterator[dict[str, str]]:
     """Starts those that are installed, and yields their addresses."""
     commands = {
         "mongodb": ["mongod", "--bind_ip", LOOPBACK, "--nounixsocket", "--dbpath"],
+        "replicaSet": ["mongod", "--bind_ip", LOOPBACK, "--nounixsocket", "--replSet", "bench", "--dbpath"],
         "valkey": ["valkey-server", "--bind", LOOPBACK, "--appendonly", "yes", "--appendfsync", "always", "--dir"],
     }
     with contextlib.ExitStack() as stack:
