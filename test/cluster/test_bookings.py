@@ -110,7 +110,8 @@ class Hotel(Background):
         self.nodes, self.dice = nodes, random.Random(SEED)
         self.stays, self.booked, self.numbers = {}, [], itertools.count()
         self.last_seen = {}  # by id: the revision of the last list that had it
-        self.present, self.booked_n = {}, 0  # the stays that were stored and may still be, with the first so many booked
+        self.present = {}  # by id: the stays that were stored, and that no list has missed since
+        self.booked_n = 0  # so many of `booked` have been put into `present`
         self.changes = collections.Counter()
         self.kinds = itertools.cycle(("import", "delete", "patch", "delete", "index", "import", "delete", "drop"))
         self.clients = [Client(self, number) for number in range(CLIENTS)]
@@ -240,8 +241,16 @@ def test_bookings_while_leaders_are_lost(cluster, measured):
     wait_same(cluster.nodes)
 
 
-@pytest.mark.parametrize("room", [-1, 1], ids=["other_room", "same_room"])
-def test_a_check_on_a_busy_collection_gets_through(trio, measured, room):
+BUSY_READS = {
+    "other_room": {"filter": {"room": -1}},
+    "count": {"filter": {"room": 1}, "limit": 0},
+    "groups": {"filter": {"room": 1}, "group": "room"},
+    "any": {"filter": {"room": 1}},
+}
+
+
+@pytest.mark.parametrize("name", BUSY_READS)
+def test_a_check_on_a_busy_collection_gets_through(trio, measured, name):
     """Goal: writes that leave a check true neither refuse nor starve it. Method: the check counts a room's bookings
     without an index, which takes many slices. Two connections rewrite documents as fast as the leader takes them."""
     leader, documents, depth, checks = trio.wait_leader(), 20_000, 200, 5
@@ -262,9 +271,9 @@ def test_a_check_on_a_busy_collection_gets_through(trio, measured, room):
         assert received.count(b"HTTP/1.1 2") == depth, received[-400:]
         batches.append(depth)
 
-    read = {"path": "bookings", "filter": {"room": room}, "limit": 0}
+    read = {"path": "bookings", **BUSY_READS[name]}
     etag = leader.request("POST", "/v1/reads", json.dumps({"reads": [read]})).json()["results"][0]["etag"]
-    operations = [{"method": "check", **read, "if_match": etag}, {"method": "post", "path": "notes", "body": {}}]
+    operations = [{"method": "check", **read, "if_match": "*" if name == "any" else etag}, {"method": "post", "path": "notes", "body": {}}]
     with leader.connect() as one, leader.connect() as two, Background([lambda: flood(one), lambda: flood(two)]) as load:
         load.wait_for(10, lambda: len(batches))
         before, began = sum(batches), time.monotonic()
@@ -273,4 +282,4 @@ def test_a_check_on_a_busy_collection_gets_through(trio, measured, room):
             assert answer.status == 200, answer
         took_s = time.monotonic() - began
         rate = (sum(batches) - before) / took_s
-    measured(f"a check of {documents} documents took {took_s / checks * 1000:.0f} ms, beside {rate:.0f} writes a second")
+    measured(f"a check of {documents} documents: {took_s / checks * 1000:.0f} ms, beside {rate:.0f} writes a second")
