@@ -273,7 +273,8 @@ def test_a_check_on_a_busy_collection_gets_through(trio, measured, name):
 
     read = {"path": "bookings", **BUSY_READS[name]}
     etag = leader.request("POST", "/v1/reads", json.dumps({"reads": [read]})).json()["results"][0]["etag"]
-    operations = [{"method": "check", **read, "if_match": "*" if name == "any" else etag}, {"method": "post", "path": "notes", "body": {}}]
+    check = {"method": "check", **read, "if_match": "*" if name == "any" else etag}
+    operations = [check, {"method": "post", "path": "notes", "body": {}}]
     with leader.connect() as one, leader.connect() as two, Background([lambda: flood(one), lambda: flood(two)]) as load:
         load.wait_for(10, lambda: len(batches))
         before, began = sum(batches), time.monotonic()
