@@ -13,7 +13,7 @@ bool document_post_validate(struct exchange *), document_delete_validate(struct 
 bool collection_drop_validate(struct exchange *);
 extern const struct parameter patch_parameters[], drop_parameters[];
 
-/* Transactions: transactions.c */
+/* Transactions: write/transactions.c */
 endpoint transaction_post;
 /* Returns true if the JSON value of an operation's field "method" names a check. */
 bool transaction_method_is_check(struct slice method);

@@ -10,7 +10,7 @@
  * and for the pending write, and refuses only if the stored documents refuse the patch too. With an
  * idempotency key, it first records the refusal in the log (api/refusal.h).
  *
- * Checks (write/checks.h) come first in every step, and the writes continue only while they hold. So the step
+ * Checks (checks.h) come first in every step, and the writes continue only while they hold. So the step
  * that proposes the writes, or refuses a patch, has just confirmed the checks. A false check is a refusal
  * too.
  *
