@@ -7,8 +7,6 @@
 #include "endpoints/write/patch.h"
 #include "query/overreach.h"
 
-enum { PROTOCOL_JSON_FILTERS = 11 }; /* a leader knows filters in JSON, their operators, and collation */
-
 static bool is_filter(struct slice name) {
   return memchr(name.at, ':', name.n) != NULL || slice_is(name, "id") || slice_is(name, "where") ||
          slice_is(name, "q") || slice_is(name, "filter");
