@@ -9,7 +9,7 @@ AsyncCoracle has the same calls for asyncio. docs/sdk.md is the manual. Every no
 
 from .arguments import Expiry as Expiry, Fields as Fields, Id as Id, Number as Number  # noqa: F401
 from .client import AsyncCoracle, Coracle
-from .collection import AsyncCollection, Collection, Page, T as T  # noqa: F401
+from .collection import AsyncCollection, Collection
 from .errors import Conflict, CoracleError, Document as Document, Unavailable  # noqa: F401
 from .filters import Filter as Filter  # noqa: F401
 from .jobs import AsyncJob, AsyncQueue, Job, Queue
@@ -17,12 +17,14 @@ from .lists import Changes
 from .lock import AsyncLock, Lock
 from .messages import Reply
 from .patches import Patch as Patch, exclude, include, increment  # noqa: F401
-from .transaction import Transaction
+from .queries import Collation as Collation, Expand as Expand, Page, Row as Row, T as T  # noqa: F401
+from .reads import Read as Read, View as View  # noqa: F401
+from .transaction import AsyncTransaction, Transaction
 
 __version__ = "0.3.0"
 # The names of types, such as Document, are public too. They are left out here, since programs have such names as well.
 __all__ = [
-    "AsyncCollection", "AsyncCoracle", "AsyncJob", "AsyncLock", "AsyncQueue", "Changes", "Collection", "Conflict",
-    "Coracle", "CoracleError", "Job", "Lock", "Page", "Queue", "Reply", "Transaction", "Unavailable", "exclude",
-    "include", "increment",
+    "AsyncCollection", "AsyncCoracle", "AsyncJob", "AsyncLock", "AsyncQueue", "AsyncTransaction", "Changes",
+    "Collection", "Conflict", "Coracle", "CoracleError", "Job", "Lock", "Page", "Queue", "Reply", "Transaction",
+    "Unavailable", "exclude", "include", "increment",
 ]

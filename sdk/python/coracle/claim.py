@@ -9,7 +9,7 @@ from .arguments import _conditions, _name, _seconds, _segment, _wrong
 from .clock import _now_ms
 from .cluster import _MINIMAL, _Cluster
 from .errors import _MISMATCH, Conflict, CoracleError, Document, _ignoring
-from .lists import _collection_path
+from .matches import _collection_path
 
 _WRITE_ATTEMPTS_MAX = 100
 _NO_SPACE = ("document_too_large", "store_full")  # The job does not fit into a document, or into the store.

@@ -4,20 +4,24 @@ from __future__ import annotations
 
 import math
 from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from typing import Any, Generic, TypeVar, overload
 
 from .arguments import Id, _function, _name, _positive, _seconds
-from .calls import _Awaiting, _block, _Blocking, _call
+from .calls import _R, _Awaiting, _block, _Blocking, _call
 from .cluster import _Cluster
-from .collection import AsyncCollection, Collection, T
+from .collection import AsyncCollection, Collection
 from .errors import Document
 from .jobs import AsyncQueue, Queue, _Queue
 from .lock import _L, AsyncLock, Lock, _wait_for_lock
 from .messages import Reply
 from .pipelines import _Pipelines
+from .queries import T
+from .reads import View, _read_together
 from .runtime import _Tasks, _Threads
+from .signatures import _AsyncReadTogether, _Later, _ReadTogether
 from .sockets import _Sockets
-from .transaction import Transaction
+from .transaction import AsyncTransaction, Transaction, _run_transaction, _Transaction
 
 _Q = TypeVar("_Q", bound=_Queue[Any])
 
@@ -25,6 +29,7 @@ _Q = TypeVar("_Q", bound=_Queue[Any])
 class _Client(_Cluster, Generic[_L, _Q]):
     _lock_class: type[_L]
     _queue_class: type[_Q]
+    _transaction_class: type[_Transaction]
 
     @_call
     async def close(self) -> None:
@@ -36,12 +41,24 @@ class _Client(_Cluster, Generic[_L, _Q]):
         """A job is tried `tries` times. A worker counts as dead when it was silent for `seconds`."""
         return self._queue_class(self, name, tries, seconds)
 
+    @_call
+    async def read(self, choose: Callable[[View], object], /) -> Any:
+        """Makes several reads in one request, as of one moment. `choose` returns a tuple, a list or a dict of the
+        view's reads, and the results come in the same shape."""
+        return await _read_together(self, choose)
+
+    @_call
+    async def _transact(self, function: Callable[[Any], object]) -> Any:
+        return await _run_transaction(self, self._transaction_class, function)
+
     @_block
-    async def transaction(self) -> AsyncIterator[Transaction]:
-        """Sends the collected writes at the end of the block, all or none. An exception in the block sends none."""
-        tx = Transaction(self)
-        yield tx
-        await tx._commit()
+    async def _transaction_block(self) -> AsyncIterator[Any]:
+        tx = self._transaction_class(self)
+        try:
+            yield tx
+            await tx._commit()
+        finally:
+            tx._snapshot.is_closed = True
 
     @_block
     async def lock(
@@ -69,7 +86,8 @@ class Coracle(_Client[Lock, Queue], _Blocking):
     request waits `attempt_seconds` for one node, and begins no further attempt after `retry_seconds`. A number with a
     fraction is read as a float, or as a Decimal if a float would round it; `parse_float` fixes one of the two."""
 
-    _lock_class, _queue_class = Lock, Queue
+    _lock_class, _queue_class, _transaction_class = Lock, Queue, Transaction
+    read: _ReadTogether  # type: ignore[assignment]
 
     def _set_up(self) -> None:
         self._runtime, self._transport = _Threads(), _Sockets()
@@ -102,6 +120,17 @@ class Coracle(_Client[Lock, Queue], _Blocking):
         """Like db[name]. With a TypedDict as `shape`, a type checker knows the documents' fields."""
         return Collection(self, name)
 
+    @overload
+    def transaction(self) -> AbstractContextManager[Transaction]: ...
+
+    @overload
+    def transaction(self, function: Callable[[Transaction], _R]) -> _R: ...
+
+    def transaction(self, function: Callable[[Transaction], object] | None = None) -> Any:
+        """Runs the function and sends its writes, all or none. If something that it has read has changed, it runs
+        again. Without a function this is a with block, which raises that Conflict. An exception sends no writes."""
+        return self._transaction_block() if function is None else self._transact(function)
+
 
 _OWN_REQUEST = Coracle.request
 
@@ -111,7 +140,8 @@ class AsyncCoracle(_Client[AsyncLock, AsyncQueue], _Awaiting):
     Functions that you pass to it may be `async def`. Make one, and share it among tasks: calls that are under way
     together share connections, and have no order among each other."""
 
-    _lock_class, _queue_class = AsyncLock, AsyncQueue
+    _lock_class, _queue_class, _transaction_class = AsyncLock, AsyncQueue, AsyncTransaction
+    read: _AsyncReadTogether  # type: ignore[assignment]
 
     def _set_up(self) -> None:
         self._runtime, self._transport = _Tasks(), _Pipelines()
@@ -134,3 +164,16 @@ class AsyncCoracle(_Client[AsyncLock, AsyncQueue], _Awaiting):
     def collection(self, name: Id, shape: object = None) -> AsyncCollection[Any]:
         """Like db[name]. With a TypedDict as `shape`, a type checker knows the documents' fields."""
         return AsyncCollection(self, name)
+
+    @overload
+    def transaction(self) -> AbstractAsyncContextManager[AsyncTransaction]: ...
+
+    @overload
+    def transaction(self, function: Callable[[AsyncTransaction], Awaitable[_R]]) -> _Later[_R]: ...
+
+    @overload
+    def transaction(self, function: Callable[[AsyncTransaction], _R]) -> _Later[_R]: ...
+
+    def transaction(self, function: Callable[[AsyncTransaction], object] | None = None) -> Any:
+        """Like Coracle.transaction(): await it with a function, or use it without one in `async with`."""
+        return self._transaction_block() if function is None else self._transact(function)

@@ -6,39 +6,34 @@ import builtins
 import math
 import os
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, TypeVar, cast
-from urllib.parse import quote
+from typing import Any, Literal, cast
 
 from .arguments import (
-    Expiry, Fields, Id, _conditions, _count, _document, _fields, _flag, _function, _name, _optional_count, _query,
-    _segment, _timeout, _write_options, _wrong,
+    Expiry, Fields, Id, _conditions, _count, _document, _fields, _flag, _function, _name, _query, _segment, _timeout,
+    _write_options, _wrong,
 )
 from .calls import _Awaiting, _Blocking, _call, _loop
 from .clock import _backoff_seconds
 from .cluster import _MINIMAL, _Cluster
 from .errors import Conflict, CoracleError, Document, Unavailable, _ignoring, _is_final, _unavailable
-from .filters import Filter, _selection, _selection_to_change, _warn_of_negation
+from .filters import Filter, _warn_of_negation
 from .imports import _Import
-from .lists import Changes, _collection_path, _find_current_node, _follow, _Pages
+from .lists import Changes, _find_current_node, _follow, _Pages
 from .live import _live
+from .matches import _changes_query, _collection_path, _send_change
 from .messages import Reply
 from .patches import Patch, _EncodedPatch, _pointer
-
-T = TypeVar("T", bound=Mapping[str, Any])
-
-if TYPE_CHECKING:
-    class Page(NamedTuple, Generic[T]):
-        documents: list[T]
-        total: int
-else:
-    class Page(NamedTuple):  # Before Python 3.11, a named tuple cannot be generic.
-        documents: list
-        total: int  # The number of all matches, without the limit and the offset.
+from .queries import (
+    Collation, Expand, Page, Row, T, _count_query, _groups_query, _list_query, _matches, _matches_to_change, _Named,
+    _Query,
+)
+from .reads import _read_together
+from .signatures import _Get, _Later, _List
 
 
-class _Collection(Generic[T]):
+class _Collection(_Named[T]):
     """Here `list` is a method, so the type is spelt `builtins.list`."""
 
     def __init__(self, db: _Cluster, name: Id) -> None:
@@ -49,11 +44,12 @@ class _Collection(Generic[T]):
     # ---- One document
 
     @_call
-    async def get(self, id: Id) -> T | None:
-        """Returns the document, or None."""
+    async def get(self, id: Id, *, expand: Expand | None = None) -> Any:
+        """Returns the document, or None. `expand` maps fields to the collections of their ids, and gives a Row."""
+        if expand is not None:
+            return (await _read_together(self._db, lambda view: [view.get(self, id, expand=expand)]))[0]
         reply = await self._get(id)
-        document: T | None = None if reply is None else reply.body
-        return document
+        return None if reply is None else reply.body
 
     @_call
     async def read(self, id: Id) -> tuple[T, int] | None:
@@ -156,57 +152,41 @@ class _Collection(Generic[T]):
 
     @_loop
     def list(
-        self, filter: Filter | None = None, *, sort: Fields = None, limit: int | None = None, offset: int | None = None,
-        fields: Fields = None, q: str | None = None, search: Fields = None,
-    ) -> AsyncIterator[T]:
-        """Yields all matching documents. Pages are fetched as they are needed."""
-        selection = [*_selection(filter, q, search), "count=false"]
-        return self._pages(selection, sort, _optional_count("limit", limit), offset, fields).rest()
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
+        q: str | None = None, search: Fields = None,
+    ) -> AsyncIterator[Any]:
+        """Yields all matching documents, or with `expand` a Row for each. Pages are fetched as they are needed."""
+        query = _list_query(self, filter, sort, collation, limit, offset, fields, expand, q, search, counts=False)
+        return _Pages(self._db, query).each()
 
     @_call
     async def page(
-        self, filter: Filter | None = None, *, sort: Fields = None, limit: int = 100, offset: int | None = None,
-        fields: Fields = None, q: str | None = None, search: Fields = None,
-    ) -> Page[T]:
-        """Returns up to `limit` matching documents, and the number of all matches."""
-        pages = self._pages(_selection(filter, q, search), sort, _count("limit", limit), offset, fields)
-        documents = await pages.fetch()
-        return Page(documents + [document async for document in pages.rest()], pages.total)
-
-    def _pages(
-        self, selection: Sequence[str], sort: Fields, limit: int | None, offset: object, fields: Fields
-    ) -> _Pages:
-        return _Pages(
-            self._db, self._path, selection, limit, sort=_fields("sort", sort),
-            offset=_optional_count("offset", offset), fields=_fields("fields", fields),
-        )
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, limit: int = 100,
+        offset: int | None = None, fields: Fields = None, expand: Expand | None = None, q: str | None = None,
+        search: Fields = None,
+    ) -> Page[Any]:
+        """Returns up to `limit` matching documents or rows, and the number of all matches."""
+        limit = _count("limit", limit)
+        query = _list_query(self, filter, sort, collation, limit, offset, fields, expand, q, search, counts=True)
+        return await _Pages(self._db, query).all()
 
     @_call
     async def count(self, filter: Filter | None = None, *, q: str | None = None, search: Fields = None) -> int:
         """Returns the number of matching documents."""
-        reply = await self._db._request("GET", self._path + _query(_selection(filter, q, search), limit=1, fields="id"))
-        return int(reply.headers["X-Total-Count"])
+        return (await _Pages(self._db, _count_query(self, filter, q, search)).all()).total
 
     @_call
     async def groups(
         self, filter: Filter | None = None, *, by: Fields = None, sum: Fields = None, min: Fields = None,
-        max: Fields = None, avg: Fields = None, sort: Fields = None, limit: int | None = None,
-        offset: int | None = None, q: str | None = None, search: Fields = None,
+        max: Fields = None, avg: Fields = None, sort: Fields = None, collation: Collation = None,
+        limit: int | None = None, offset: int | None = None, q: str | None = None, search: Fields = None,
     ) -> builtins.list[Document]:
         """Returns the count, and the sums, extremes and averages of the matching documents, for each value of `by`."""
-        if not (by or sum or min or max or avg):
-            raise TypeError("groups() needs by, sum, min, max or avg.")
-        query = _query(
-            _selection(filter, q, search), group=_fields("by", by), sum=_fields("sum", sum), min=_fields("min", min),
-            max=_fields("max", max), avg=_fields("avg", avg), sort=_fields("sort", sort),
-            limit=limit if cast(object, limit) == "all" else _optional_count("limit", limit),
-            offset=_optional_count("offset", offset),
+        query = _groups_query(
+            self, filter, sort, collation, limit, offset, q, search, by=by, sum=sum, min=min, max=max, avg=avg
         )
-        groups: builtins.list[Document] = (await self._db._request("GET", self._path + query)).body
-        convert = self._db._parse_float or float  # An average is rounded anyway, so it is a float.
-        for group in groups if avg else ():
-            group["avg"] = {field: None if mean is None else convert(str(mean)) for field, mean in group["avg"].items()}
-        return groups
+        return (await _Pages(self._db, query).all()).documents
 
     @_loop
     def changes(
@@ -217,15 +197,15 @@ class _Collection(Generic[T]):
         changes begin now."""
         if since is not None and not isinstance(since, str) and (type(since) is not int or since != 0):
             raise _wrong("since", since, "the position of an earlier batch, 0 or None")
-        selection = _selection(filter, q, search)
-        return _follow(self._db, self.name, selection, _fields("fields", fields), "0" if since == 0 else since)
+        query = _changes_query(_matches(self, filter, q, search, fields=_fields("fields", fields)))
+        return _follow(self._db, query, "0" if since == 0 else since)
 
     @_loop
     def live(
         self, filter: Filter | None = None, *, fields: Fields = None, q: str | None = None, search: Fields = None
     ) -> AsyncIterator[builtins.list[T]]:
         """Yields all matching documents in the order of their ids, now and after each change. Outages are logged."""
-        return _live(self._db, self.name, _selection(filter, q, search), _fields("fields", fields))
+        return _live(self._db, _changes_query(_matches(self, filter, q, search, fields=_fields("fields", fields))))
 
     # ---- Writing many
 
@@ -243,58 +223,61 @@ class _Collection(Generic[T]):
 
     @_call
     async def patch_all(
-        self, filter: Filter, changes: Patch, *, sort: Fields = None, limit: int | Literal["all"] = "all",
-        q: str | None = None, search: Fields = None, expires_in: Expiry = None, renew: bool | None = None,
-        timeout_seconds: float = 300,
+        self, filter: Filter, changes: Patch, *, sort: Fields = None, collation: Collation = None,
+        limit: int | Literal["all"] = "all", q: str | None = None, search: Fields = None, expires_in: Expiry = None,
+        renew: bool | None = None, timeout_seconds: float = 300,
     ) -> int:
         """Returns the number of changed documents. This is no transaction. Unlike other writes, it is not repeated if
         a node fails meanwhile: it raises outcome_unknown."""
-        selection, options = _selection_to_change(filter, q, search), _write_options(expires_in, renew)
-        return await self._change_all(selection, _EncodedPatch(changes), sort, limit, timeout_seconds, options)
+        query = _matches_to_change(self.name, filter, q, search, sort, collation)
+        query = query.with_parameters(**_write_options(expires_in, renew))
+        return await self._change_all(query, _EncodedPatch(changes), limit, timeout_seconds)
 
     @_call
     async def delete_all(
-        self, filter: Filter, *, sort: Fields = None, limit: int | Literal["all"] = "all", q: str | None = None,
-        search: Fields = None, timeout_seconds: float = 300,
+        self, filter: Filter, *, sort: Fields = None, collation: Collation = None, limit: int | Literal["all"] = "all",
+        q: str | None = None, search: Fields = None, timeout_seconds: float = 300,
     ) -> int:
         """Like patch_all(). An empty filter is an error."""
-        selection = _selection_to_change(filter, q, search)
-        _warn_of_negation(selection)
-        return await self._change_all(selection, None, sort, limit, timeout_seconds, {})
+        query = _matches_to_change(self.name, filter, q, search, sort, collation)
+        _warn_of_negation(query.selection)
+        return await self._change_all(query, None, limit, timeout_seconds)
 
-    async def _change_all(
-        self, selection: Sequence[str], patch: _EncodedPatch | None, sort: Fields, limit: object, seconds: float,
-        options: Document,
-    ) -> int:
+    async def _change_all(self, query: _Query, patch: _EncodedPatch | None, limit: object, seconds: float) -> int:
         """A change by filter takes no idempotency key, so it is not repeated once it may have begun."""
         # The limit is always sent, since a DELETE without any parameter would drop the collection.
         limit = str(limit) if limit is None else limit if limit == "all" else _count("limit", limit, "all")
-        path = self._path + _query(selection, sort=_fields("sort", sort), limit=limit, **options)
         seconds = _timeout("timeout_seconds", seconds)
-        method, body = ("PATCH", await self._checked_body(selection, patch)) if patch else ("DELETE", None)
-        await _find_current_node(self._db, self.name)
-        reply = await self._db._request(method, path, body, headers=_MINIMAL, retry="never", attempt_seconds=seconds)
-        return int(reply.body["changed"])
+        method, changes = ("PATCH", await self._checked_body(query, patch)) if patch else ("DELETE", None)
 
-    async def _checked_body(self, selection: Sequence[str], patch: _EncodedPatch) -> object:
+        def send(url: str, body: object) -> Awaitable[Reply]:
+            return self._db._request(method, url, body, headers=_MINIMAL, retry="never", attempt_seconds=seconds)
+
+        await _find_current_node(self._db, self.name)
+        return int((await _send_change(query.with_parameters(limit=limit), changes, send)).body["changed"])
+
+    async def _checked_body(self, query: _Query, patch: _EncodedPatch) -> object:
         """Checks the patch's dotted names against a sample of the documents that could give them another meaning."""
         for pointer in {_pointer([*name.parents, name.first_step]) for name in patch.dotted}:
-            query = _query([*selection, f"{quote(pointer, safe='')}:exists=true"], limit=100, count=False)
-            for stored in (await self._db._request("GET", self._path + query)).body:
+            parameters = {"q": query.parameters.get("q"), "search": query.parameters.get("search"), "count": False}
+            sample = _Query(self.name, query.selection.with_field(pointer), parameters, limit=100)
+            for stored in (await _Pages(self._db, sample).all()).documents:
                 for name in patch.dotted:
                     name.check(stored)
         return patch.body
 
     @_call
     async def claim(
-        self, filter: Filter, changes: Patch, *, sort: Fields = None, q: str | None = None, search: Fields = None,
-        expires_in: Expiry = None, renew: bool | None = None,
+        self, filter: Filter, changes: Patch, *, sort: Fields = None, collation: Collation = None, q: str | None = None,
+        search: Fields = None, expires_in: Expiry = None, renew: bool | None = None,
     ) -> tuple[T, int] | None:
         """Patches the first matching document that no other client is about to change. Returns it with its revision,
         or None if nothing matches."""
-        selection, options = _selection_to_change(filter, q, search), _write_options(expires_in, renew)
-        path = self._path + _query(selection, sort=_fields("sort", sort), limit=1, **options)
-        body = await self._checked_body(selection, _EncodedPatch(changes))
+        query = _matches_to_change(self.name, filter, q, search, sort, collation)
+        query = query.with_parameters(limit=1, **_write_options(expires_in, renew))
+        return await _send_change(query, await self._checked_body(query, _EncodedPatch(changes)), self._send_claim)
+
+    async def _send_claim(self, path: str, body: object) -> tuple[T, int] | None:
         key = {"Idempotency-Key": os.urandom(16).hex()}
         deadline, failures = time.monotonic() + self._db.retry_seconds, 0
         while True:  # request() would repeat it too, but would not tell that it has.
@@ -333,6 +316,14 @@ class _Collection(Generic[T]):
 class Collection(_Collection[T], _Blocking):
     """The documents of one collection. Get it with db[name]."""
 
+    get: _Get[T | None, Row[T] | None]  # type: ignore[assignment]
+    list: _List[Iterator[T], Iterator[Row[T]]]  # type: ignore[assignment]
+    page: _List[Page[T], Page[Row[T]]]  # type: ignore[assignment]
+
 
 class AsyncCollection(_Collection[T], _Awaiting):
     """A Collection whose calls are awaited, and whose lists are read with `async for`."""
+
+    get: _Get[_Later[T | None], _Later[Row[T] | None]]  # type: ignore[assignment]
+    list: _List[AsyncGenerator[T, None], AsyncGenerator[Row[T], None]]  # type: ignore[assignment]
+    page: _List[_Later[Page[T]], _Later[Page[Row[T]]]]  # type: ignore[assignment]

@@ -14,7 +14,7 @@ _log = logging.getLogger("coracle")
 
 class CoracleError(Exception):
     """`code` is a code of the API, or one of the client's: unavailable, unexpected_response, import_incomplete,
-    lock_held, lock_lost or job_lost."""
+    result_too_large, transaction_conflict, lock_held, lock_lost or job_lost."""
 
     def __init__(self, problem: Document) -> None:
         super().__init__(problem)
@@ -29,7 +29,8 @@ class CoracleError(Exception):
 
 
 class Conflict(CoracleError):
-    """The stored documents do not allow the write, or a lock or a job belongs to another client."""
+    """The stored documents do not allow the write, a transaction's reads are outdated, or a lock or a job
+    belongs to another client."""
 
 
 class Unavailable(CoracleError):

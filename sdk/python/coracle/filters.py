@@ -1,109 +1,217 @@
-"""Turns filters into query parameters. No mistake may drop or change a condition, since that could widen a delete."""
+"""Turns a filter into the two forms that nodes take: conditions in a URL, and JSON.
+
+A filter means the same in both. In a URL, a number or a boolean also matches its text, so the JSON names that text too.
+Conditions go into the URL where they can, since nodes of 0.2.0 have no other form. No mistake may drop or change a
+condition, since that could widen a delete."""
 
 from __future__ import annotations
 
-import re
+import json
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import date
 from decimal import Decimal
 from enum import Enum
-from typing import Any
+from typing import Any, Literal, NamedTuple
 from urllib.parse import quote
 
-from .arguments import _fields, _query, _wrong
-from .errors import _log
-from .values import _is_uuid, _stringify
+from .arguments import _wrong
+from .errors import Document, _log
+from .values import _encode_other, _is_uuid, _stringify
 
 Filter = Mapping[str, Any]
 
-_LIST_OPERATORS = ("in", "notIn", "containsAny")
-# A node would compare these operators' None, True and False as text.
-_ORDER_OPERATORS = ("lt", "lte", "gt", "gte", "prefix", "startsWith", "endsWith")
+# An "alternative" stands directly in the outermost $or, and an "element" anywhere in an `any`.
+_Place = Literal["top", "alternative", "nested", "element"]
+
+_LIST_VALUES_MAX = 10_000
+_LISTS = (list, tuple, set, frozenset)
+_LIST_OPERATORS = ("in", "notIn", "containsAny", "inCaseless")
+_BOOLEAN_OPERATORS = ("exists", "isNull")
+_TEXT_OPERATORS = ("prefix", "startsWith", "endsWith", "eqCaseless", "inCaseless")
+_ORDER_OPERATORS = ("lt", "lte", "gt", "gte")
 _SEARCH_OPERATORS = ("contains", "notContains", "containsAny")
+_JSON_OPERATORS = ("isNull", "eqCaseless", "inCaseless", "any")  # A URL cannot hold these.
+_OPERATORS = {
+    "eq", "ne", "any", *_LIST_OPERATORS, *_BOOLEAN_OPERATORS, *_TEXT_OPERATORS, *_ORDER_OPERATORS, *_SEARCH_OPERATORS
+}
 
 _has_warned_of_negation = False
 
 
-def _encode_filter(conditions: object, suffix: str = "") -> list[str]:
+class _Selection(NamedTuple):
+    """`conditions` and `rest` together are the filter, and so is `whole` alone."""
+
+    conditions: list[str]  # These are query parameters.
+    rest: Document | None
+    whole: Document
+    released: list[str] | None  # The query parameters for a node of 0.2.0, if it can take the filter.
+
+    def with_field(self, field: str) -> _Selection:
+        """Selects only those of the documents that have the field."""
+        other = _encode_filter({field: {"exists": True}})
+        released = None if self.released is None else self.released + other.conditions
+        return _Selection(self.conditions + other.conditions, self.rest, {"$and": [self.whole, other.whole]}, released)
+
+
+class _Part(NamedTuple):
+    """One condition, or one of $and, $or and $not. `key` and `value` are its entry in the JSON form."""
+
+    key: str
+    value: Any
+    url: Sequence[str] = ()  # It is empty if a URL cannot hold the part.
+    is_exact: bool = False  # The URL has the same meaning in all corner cases too.
+
+
+def _encode_filter(conditions: object) -> _Selection:
+    parts = _parts(conditions, "top")
+    inexact = [part for part in parts if not part.is_exact]
+    return _Selection(
+        [each for part in parts if part.is_exact for each in part.url], _join(inexact) or None, _join(parts),
+        [each for part in parts for each in part.url] if all(part.url for part in inexact) else None,
+    )
+
+
+def _join(parts: Sequence[_Part]) -> Document:
+    joined = {part.key: part.value for part in parts}
+    return joined if len(joined) == len(parts) else {"$and": [{part.key: part.value} for part in parts]}
+
+
+def _parts(conditions: object, place: _Place) -> list[_Part]:
     if not isinstance(conditions, Mapping):
         raise _wrong("The filter", conditions, 'a dict, such as {"status": "open"}')
-    encoded = []
-    for field, condition in conditions.items():
-        if not isinstance(field, str):
-            raise _wrong("A field of the filter", field, "a string")
-        if field == "$or" and not suffix:
-            is_list = isinstance(condition, Iterable)
-            alternatives = [_encode_filter(alternative, ":or") for alternative in condition] if is_list else [[]]
-            if any(len(alternative) != 1 for alternative in alternatives):
-                raise TypeError("$or takes filters with one condition each.")
-            encoded += [alternative[0] for alternative in alternatives] or ["id:exists=false"]
-            continue
-        operators = condition if isinstance(condition, Mapping) else {"eq": condition}
-        if not operators:
-            raise TypeError(f'The filter on "{field}" has no operator.')
-        for operator, operand in operators.items():
-            encoded += _encode_condition(field, operator, operand, suffix)
-    return encoded
+    parts = []
+    for key, value in conditions.items():
+        if not isinstance(key, str):
+            raise _wrong("A field of the filter", key, "a string")
+        key = str.__str__(key)
+        if key in ("$and", "$or", "$not") and _is_junction(key, value, place):
+            parts.append(_junction(key, value, place))
+        elif isinstance(value, Mapping):
+            if not value:
+                raise TypeError(f'The filter on "{key}" has no operator.')
+            parts += [_condition(key, operator, operand, place) for operator, operand in value.items()]
+        elif place == "element" and key in _OPERATORS:
+            parts.append(_condition(None, key, value, place))
+        elif isinstance(value, _LISTS):
+            raise TypeError(f'The filter on "{key}" is a {type(value).__name__}. Write {{"in": ...}} or {{"eq": ...}}.')
+        else:
+            parts.append(_condition(key, "eq", value, place))
+    return parts
 
 
-def _encode_condition(field: str, operator: object, operand: Any, suffix: str) -> list[str]:
+def _is_junction(key: str, value: object, place: _Place) -> bool:
+    """Like a node, this takes $and and $not for fields if they have a condition of version 0.2.0."""
+    if place == "element" or (key, place) == ("$or", "top"):
+        return True
+    if not isinstance(value, Mapping):
+        return isinstance(value, Iterable) and not isinstance(value, str)
+    return not value or any(
+        operator not in _OPERATORS or operator in _JSON_OPERATORS or isinstance(operand, Mapping)
+        or (isinstance(operand, _LISTS) and operator not in _LIST_OPERATORS)
+        for operator, operand in value.items()
+    )
+
+
+def _junction(key: str, value: object, place: _Place) -> _Part:
+    inner: _Place = place if place == "element" else "alternative" if (key, place) == ("$or", "top") else "nested"
+    if key == "$not":
+        return _Part(key, _join(_parts(value, inner)))
+    if not isinstance(value, Iterable) or isinstance(value, (str, Mapping)):
+        raise _wrong(f"The value of {key}", value, "a list of filters")
+    filters = [_parts(each, inner) for each in value]
+    joined = [_join(parts) for parts in filters]
+    if inner != "alternative" or not all(len(parts) == 1 and parts[0].url for parts in filters):
+        return _Part(key, joined)
+    url = [each for [part] in filters for each in part.url] or ["id:exists=false"]
+    return _Part(key, joined, url, all(part.is_exact for [part] in filters))
+
+
+def _condition(field: str | None, operator: object, operand: Any, place: _Place) -> _Part:
+    """Without a field, the operator tests an element itself."""
+    name = "any" if field is None else field
     if not isinstance(operator, str) or not (operator.isascii() and operator.isalpha()):
-        raise _wrong(f'An operator in the filter on "{field}"', operator, 'a name such as "eq" or "lt"')
-    name, operator = quote(field, safe=""), str.__str__(operator)
-    is_list = operator in _LIST_OPERATORS and isinstance(operand, (list, tuple, set, frozenset))
-    texts = [_encode_operand(field, operator, value) for value in (operand if is_list else [operand])]
-    if not texts:  # A URL cannot hold an empty list. Every document has an id, so this matches all of them, or none.
-        return [f"id:exists{suffix}={_stringify(operator == 'notIn')}"]
-    encoded = [f"{name}:{operator}{suffix}={','.join(texts)}"]
+        raise _wrong(f'An operator in the filter on "{name}"', operator, 'a name such as "eq" or "lt"')
+    operator = str.__str__(operator)
+    if operator == "any":
+        return _Part(*_entry(field, operator, _join(_parts(operand, "element"))))
+    if operator in ("eq", "ne") and isinstance(operand, (list, tuple, Mapping)):
+        # This is a copy, since the caller may change the value between two pages.
+        return _Part(*_entry(field, operator, json.loads(_stringify(operand), parse_float=Decimal)))
+    is_list = operator in _LIST_OPERATORS and isinstance(operand, _LISTS)
+    values = [_scalar(name, operator, value) for value in (operand if is_list else [operand])]
+    texts = [_stringify(value) for value in values]
+    spellings = [text for value, text in zip(values, texts) if value is not None and not isinstance(value, str)]
+    entry = _widened_entry(field, operator, values, spellings, is_list)
+    if place in ("nested", "element") or operator in _JSON_OPERATORS:
+        return _Part(*entry)
+    return _Part(*entry, *_in_url(name, operator, texts, ":or" if place == "alternative" else ""))
+
+
+def _entry(field: str | None, operator: str, operand: object) -> tuple[str, Any]:
+    return (operator, operand) if field is None else (field, {operator: operand})
+
+
+def _widened_entry(
+    field: str | None, operator: str, values: list[Any], spellings: list[str], is_list: bool
+) -> tuple[str, Any]:
+    """Returns a condition that also takes the `spellings`, which are the numbers and booleans as text."""
+    def entry_with(some: list[Any]) -> tuple[str, Any]:
+        return _entry(field, operator, some if is_list else some[0])
+
+    if not spellings or operator in _BOOLEAN_OPERATORS:
+        return entry_with(values)
+    if operator in _TEXT_OPERATORS:
+        return entry_with([value for value in values if isinstance(value, str)] + spellings)
+    with_list = {"eq": "in", "ne": "notIn"}.get(operator, operator)
+    if field is not None and with_list in _LIST_OPERATORS and len(values) + len(spellings) <= _LIST_VALUES_MAX:
+        return _entry(field, with_list, values + spellings)
+    junction = "$and" if operator in ("ne", "notIn", "notContains") else "$or"
+    return junction, [dict([entry_with(values)]), dict([entry_with(spellings)])]
+
+
+def _in_url(field: str, operator: str, texts: list[str], suffix: str) -> tuple[list[str], bool]:
+    """Returns the query parameters, and whether they are exact. Strings keep their quotes, so that no text is read as
+    a number or a list."""
+    if not texts:
+        # A URL cannot hold an empty list. Every document has an id, so this matches all of them, or none. Only in JSON
+        # can a node see that an empty list would make a change select everything.
+        return [f"id:exists{suffix}={_stringify(operator == 'notIn')}"], operator != "notIn"
+    name, values = quote(field, safe=""), ",".join(quote(text, safe="") for text in texts)
+    url = [f"{name}:{operator}{suffix}={values}"]
     # In a URL, null also matches the text "null". A second condition takes that back, where there can be one.
-    if operator in ("eq", "in") and "null" in texts and "%22null%22" not in texts and not suffix and "*" not in field:
-        encoded.append(f"{name}:ne=%22null%22")
-    return encoded
+    is_exact = "null" not in texts or '"null"' in texts
+    if not is_exact and operator in ("eq", "in") and not suffix and "*" not in field:
+        url, is_exact = [*url, f"{name}:ne=%22null%22"], True
+    return url, is_exact and "=" not in field  # A read's `where` ends a name at its first "=".
 
 
-def _encode_operand(field: str, operator: str, operand: object) -> str:
-    """Strings keep their quotes, so that no text is read as a number or a list."""
+def _scalar(field: str, operator: str, operand: object) -> object:
+    """Returns a date or a UUID as text, and any other valid operand as it is."""
     value, takes = operand.value if isinstance(operand, Enum) else operand, ""
     if value is not None and not isinstance(value, (str, int, float, Decimal, date)) and not _is_uuid(value):
         takes = "a string, a number, a boolean, a date or None"
-    elif operator in _ORDER_OPERATORS and (value is None or isinstance(value, bool)):
-        takes = "a string, a number or a date"
+    elif (value is None or isinstance(value, bool)) and operator in _ORDER_OPERATORS + _TEXT_OPERATORS:
+        takes = "a string, a number or a date"  # A node would compare with the text "null" or "false".
     elif operator in _SEARCH_OPERATORS and value is None:
         takes = f'a string, a number or a boolean. {{"{field}.*": None}} finds None in an array'
-    elif operator == "exists" and not isinstance(value, bool):
+    elif operator in _BOOLEAN_OPERATORS and not isinstance(value, bool):
         takes = "True or False"
     if takes:
         raise _wrong(f'The value of {operator} in the filter on "{field}"', value, takes)
-    return quote(_stringify(value), safe="")
+    return value if value is None or isinstance(value, (str, int, float, Decimal)) else _encode_other(value)
 
 
-def _words(q: object, search: object) -> list[str]:
-    """An empty search box finds everything."""
-    if q is not None and not isinstance(q, str):
-        raise _wrong("q", q, "a string")
-    fields = _fields("search", search)
-    return [_query(q=q, search=fields)[1:]] if q and q.strip() else []
+def _has_negation(encoded: Document) -> bool:
+    """An id is never missing, and never an array."""
+    return any(
+        any(map(_has_negation, value)) if isinstance(value, list) else key != "id" and {"ne", "notIn"} & value.keys()
+        for key, value in encoded.items()
+    )
 
 
-def _selection(conditions: object, q: object, search: object) -> list[str]:
-    """Returns the parameters that choose the documents of a read."""
-    return _encode_filter({} if conditions is None else conditions) + _words(q, search)
-
-
-def _selection_to_change(conditions: object, q: object, search: object) -> list[str]:
-    """A change needs a filter, and an empty search box must not change everything."""
-    if isinstance(q, str) and not (q := q.strip()):
-        raise TypeError("q is blank, so it would select every document. Give it a word, or leave it out.")
-    if q is None and search is not None:
-        raise TypeError("search only names the fields in which q is looked for, but q is missing.")
-    return _encode_filter(conditions) + _words(q, search)
-
-
-def _warn_of_negation(selection: Sequence[str]) -> None:
+def _warn_of_negation(selection: _Selection) -> None:
     global _has_warned_of_negation
-    # The condition that _encode_condition() adds to a None is not the program's.
-    own = (each for each in selection if not each.endswith(":ne=%22null%22"))
-    if not _has_warned_of_negation and any(re.match("(?!id:)[^:=]*:(ne|notIn)[:=]", each) for each in own):
+    if not _has_warned_of_negation and _has_negation(selection.whole):
         _has_warned_of_negation = True
         _log.warning(
             "delete_all() with ne or notIn also deletes documents that lack the field, or have an array in it. "

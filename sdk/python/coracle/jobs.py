@@ -19,7 +19,7 @@ from .cluster import _Cluster
 from .collection import AsyncCollection, Collection
 from .errors import _MISMATCH, CoracleError, Document, Unavailable, _ignoring, _log
 from .runtime import _E
-from .transaction import Transaction
+from .transaction import _Transaction
 from .worker import _Worker
 
 if TYPE_CHECKING:
@@ -45,7 +45,7 @@ class _Job(Generic[_E]):
         await self._fail(str(message))
 
     async def _finish(self) -> None:
-        tx = Transaction(self._claim.db)
+        tx = _Transaction(self._claim.db)
         tx.finish(self)
         await tx._commit()
 

@@ -2,22 +2,20 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Any, NamedTuple
 
-from .arguments import _query, _segment
 from .cluster import _Cluster
 from .errors import Document
+from .matches import _collection_path, _fetch_changes, _fetch_page
+from .queries import Page, Row, _Query
+
+_PAGE_MAX = 1000
 
 
 class Changes(NamedTuple):
     changes: list[Document]  # The events, as docs/changes.md describes them.
     position: str  # Pass it as `since` to continue behind them.
-
-
-def _collection_path(name: object) -> str:
-    return f"/v1/collections/{_segment(name)}"
 
 
 async def _find_current_node(db: _Cluster, collection: str, **options: Any) -> None:
@@ -26,37 +24,53 @@ async def _find_current_node(db: _Cluster, collection: str, **options: Any) -> N
 
 
 class _Pages:
-    """Follows the links of a list until it has given `limit` documents."""
+    """Follows the pages of documents or groups up to the query's limit. A node ends a page early if it is large."""
 
-    def __init__(self, db: _Cluster, path: str, selection: Sequence[str], limit: int | None, **parameters: object):
-        self._db, self._path, self._left = db, path, limit
-        self._next = _query(selection, limit=1000 if limit is None else min(max(limit, 1), 1000), **parameters)
-        self.total = 0  # The number of matches, as the first response that counts them gives it.
+    def __init__(self, db: _Cluster, query: _Query) -> None:
+        self._db, self._query, self._left = db, query, query.limit
+        self._position: Document = {}
+        self.is_complete = False
 
-    async def fetch(self) -> list[Any]:
-        reply = await self._db._request("GET", self._path + self._next)
-        self.total = self.total or int(reply.headers.get("X-Total-Count", 0))
-        link = re.search(r'(\?[^>]*)>; rel="next"', reply.headers.get("Link", ""))
-        documents: list[Any] = reply.body[:self._left]
-        self._next, self._left = link[1] if link else "", self._left and self._left - len(documents)
-        return documents
+    def next_query(self) -> _Query:
+        limit = self._left if self._query.is_grouped or self._left == 0 else min(self._left or _PAGE_MAX, _PAGE_MAX)
+        return self._query.with_parameters(limit=limit, **self._position)
 
-    async def rest(self) -> AsyncIterator[Any]:
-        while self._next and self._left != 0:
-            for document in await self.fetch():
+    def take(self, result: Document) -> Page[Any]:
+        """Returns the page in a result of next_query(), and moves on."""
+        query, cursor, documents = self._query, result["next"], result["documents"][:self._left]
+        self._left = self._left and self._left - len(documents)
+        self._position = {"offset": cursor} if query.is_grouped else {"after": cursor, "offset": None, "count": False}
+        self.is_complete = cursor is None or self._left == 0
+        if query.expanded:
+            documents = [Row(row["document"], row["expanded"]) for row in documents]
+        convert = self._db._parse_float or float  # An average is rounded anyway, so it is a float.
+        for group in documents if query.parameters.get("avg") else ():
+            group["avg"] = {field: None if mean is None else convert(str(mean)) for field, mean in group["avg"].items()}
+        return Page(documents, result.get("count", 0))
+
+    async def _next(self, fetch: Callable[[_Query], Awaitable[Document]] | None = None) -> Page[Any]:
+        return self.take(await (fetch(self.next_query()) if fetch else _fetch_page(self._db, self.next_query())))
+
+    async def all(self, fetch: Callable[[_Query], Awaitable[Document]] | None = None) -> Page[Any]:
+        """`fetch` replaces the request for a page."""
+        page = await self._next(fetch)
+        while not self.is_complete:
+            page.documents.extend((await self._next(fetch)).documents)
+        return page
+
+    async def each(self) -> AsyncIterator[Any]:
+        while not self.is_complete and self._left != 0:
+            for document in (await self._next()).documents:
                 yield document
 
 
-async def _follow(
-    db: _Cluster, collection: str, selection: Sequence[str], fields: str | None, since: str | None
-) -> AsyncIterator[Changes]:
+async def _follow(db: _Cluster, query: _Query, since: str | None) -> AsyncIterator[Changes]:
     """The first batch comes at once, even if it is empty, since its position tells where the changes begin."""
     is_first = is_quiet = True
     while True:
         if is_quiet:  # A node that is cut off reports no changes, and no error either.
-            await _find_current_node(db, collection)
-        query = _query(selection, collection=collection, since=since, fields=fields, wait_ms=0 if is_first else None)
-        news = (await db._request("GET", f"/v1/changes{query}", attempt_seconds=db.attempt_seconds + 5)).body
+            await _find_current_node(db, query.collection)
+        news = await _fetch_changes(db, query, since, 0 if is_first else None, attempt_seconds=db.attempt_seconds + 5)
         since, is_quiet = news["position"], not news["changes"]
         if is_first or not is_quiet:
             yield Changes(news["changes"], news["position"])

@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator
 from typing import Any
 
 from .arguments import _query
 from .cluster import _Cluster
 from .errors import Document, Unavailable, _log
 from .lists import _find_current_node
+from .matches import _fetch_changes
+from .queries import _Query
 from .watch import _POLL_SECONDS, _Notice, _Watch
 
 
-async def _live(
-    db: _Cluster, collection: str, selection: Sequence[str], fields: str | None
-) -> AsyncIterator[list[Any]]:
+async def _live(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
+    # The poll only tells when to look, so it needs no more than the conditions that every node takes.
+    words = {name: query.parameters.get(name) for name in ("q", "search")}
+    collection, filters = query.collection, _query(query.selection.conditions, **words)[1:]
     documents: dict[str, Any] = {}
     since = "0"
     notice: _Notice | None = _Notice()
@@ -24,12 +27,11 @@ async def _live(
             if notice and notice.end != since and not _is_earlier(notice.end, since):
                 if notice.start and _is_earlier(since, notice.start):
                     since = notice.start
-                path = "/v1/changes" + _query(selection, collection=collection, since=since, fields=fields, wait_ms=0)
                 seconds = db.attempt_seconds + (60 if since == "0" else 5)
                 try:
                     if not notice.end:  # A node that is cut off reports no changes, and no error either.
                         await _find_current_node(db, collection)
-                    news = (await db._request("GET", path, attempt_seconds=seconds, lane="slow")).body
+                    news = await _fetch_changes(db, query, since, 0, attempt_seconds=seconds, lane="slow")
                 except Unavailable as error:
                     _log.warning("%s", error)
                     await db._runtime.sleep(1)
@@ -38,7 +40,7 @@ async def _live(
                 since = news["position"]
                 if _apply_changes(news["changes"], documents):
                     yield [documents[id] for id in sorted(documents)]
-            watch = watch or _Watch(db, collection, selection)
+            watch = watch or _Watch(db, collection, [filters] if filters else [])
             if notice and _is_earlier(since, notice.end):  # This node lags behind the one that has answered the poll.
                 await db._runtime.sleep(0.05)
             else:

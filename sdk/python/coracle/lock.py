@@ -16,7 +16,7 @@ from .cluster import _Cluster
 from .errors import _MISMATCH, Conflict, CoracleError, Unavailable, _ignoring
 from .filters import _encode_filter
 from .lease import _RENEW_AFTER, _Lease
-from .lists import _collection_path
+from .matches import _collection_path
 from .runtime import _E, _running_loop
 from .watch import _Watch
 
@@ -149,7 +149,7 @@ async def _wait_for_lock(
                     raise
             if (left := deadline - time.monotonic()) <= 0:
                 raise Conflict({"code": "lock_held", "detail": f'Another client holds the lock "{name}".'})
-            watch = watch or _Watch(db, "locks", _encode_filter({"id": name}), name)
+            watch = watch or _Watch(db, "locks", _encode_filter({"id": name}).conditions, name)
             await watch.next(min(left, 1))
     finally:
         if watch:

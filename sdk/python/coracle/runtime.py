@@ -8,7 +8,7 @@ import sys
 import threading
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
-from contextlib import suppress
+from contextlib import AbstractAsyncContextManager, suppress
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, Union, cast
 
 from .calls import _R, _run
@@ -21,6 +21,8 @@ _E = TypeVar("_E", bound=Union[threading.Event, "asyncio.Event"])
 
 class _Runtime(Protocol[_E]):
     def new_event(self) -> _E: ...
+
+    def new_mutex(self) -> AbstractAsyncContextManager[None]: ...
 
     async def sleep(self, seconds: float) -> None: ...
 
@@ -38,9 +40,23 @@ class _Runtime(Protocol[_E]):
         """Takes what a function of the program has returned. Only AsyncCoracle accepts an `async def` there."""
 
 
+class _ThreadMutex:
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+
+    async def __aenter__(self) -> None:
+        self._lock.acquire()
+
+    async def __aexit__(self, *_: object) -> None:
+        self._lock.release()
+
+
 class _Threads:
     def new_event(self) -> threading.Event:
         return threading.Event()
+
+    def new_mutex(self) -> _ThreadMutex:
+        return _ThreadMutex()
 
     async def sleep(self, seconds: float) -> None:
         time.sleep(seconds)
@@ -75,6 +91,11 @@ class _Tasks:
         import asyncio
 
         return asyncio.Event()
+
+    def new_mutex(self) -> asyncio.Lock:
+        import asyncio
+
+        return asyncio.Lock()
 
     async def sleep(self, seconds: float) -> None:
         import asyncio

@@ -1,62 +1,128 @@
-"""Writes that take effect together, or not at all."""
+"""Writes that take effect together or not at all, and only if all that the transaction has read is still so."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+import builtins
+import time
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
-from .arguments import Expiry, Id, _conditions, _document, _segment, _write_options
+from .arguments import Expiry, Fields, Id, _conditions, _document, _function, _name, _segment, _write_options
+from .calls import _Awaiting, _Blocking, _call
 from .claim import _WRITE_ATTEMPTS_MAX, _Claim, _new_job
-from .clock import _new_id
+from .clock import _backoff_seconds, _new_id
 from .cluster import _MINIMAL, _Cluster
 from .collection import AsyncCollection
-from .errors import _MISMATCH, Conflict, Document
+from .errors import _MISMATCH, Conflict, CoracleError, Document
+from .filters import Filter
+from .lists import _Pages
+from .matches import _too_old
 from .patches import Patch, _EncodedPatch
+from .preview import _apply_patch
+from .queries import (
+    Collation, Expand, Page, _collection_name, _count_query, _document_path, _groups_query, _list_query, _Query,
+    _Source,
+)
+from .signatures import _AsyncTransactionGet, _AsyncTransactionList, _TransactionGet, _TransactionList
+from .snapshot import _Snapshot
 from .values import _Encoded, _stringify
 
 if TYPE_CHECKING:
     from .jobs import _Job
     from .lock import _Lock
 
+_NO_CHECKS = ('"patch" or "delete".', "create and body.")  # A leader of version 0.2.0 ends its refusal of a check so.
 
-class Transaction:
-    """Collects writes. Its methods take the options of those of a Collection. They send nothing, so with AsyncCoracle
-    they are not awaited."""
+
+class _Transaction:
+    """Here `list` is a method, so the type is spelt `builtins.list`."""
 
     def __init__(self, db: _Cluster) -> None:
-        self._db = db
+        self._db, self._snapshot = db, _Snapshot(db)
         self._operations: list[str] = []  # They are encoded at once, since the caller may reuse a document.
+        self._targets: list[tuple[str, object]] = []  # The collection and the id of each operation.
         self._locks: dict[int, _Lock[Any]] = {}  # The operation at each index tests that lock.
         self._claims: dict[int, _Claim] = {}  # The operation at each index finishes that job.
-        self._unchecked: list[tuple[Id, Id, _EncodedPatch]] = []  # These patches have dotted names.
-        self._is_sent = False
+        self._unchecked: list[tuple[str, Id, _EncodedPatch]] = []  # These patches have dotted names.
 
-    def add(self, collection: Id, document: Mapping[str, Any], *, expires_in: int | None = None) -> str | int:
+    # ---- Reads
+
+    @_call
+    async def get(self, collection: _Source, id: Id) -> Any:
+        """Returns the document as this transaction's own write leaves it, or None."""
+        self._snapshot.require_open()
+        name, id = _collection_name(collection), _name(id)
+        own = (text for text, at in zip(self._operations, self._targets) if at[0] == name and _name(at[1]) == id)
+        write = self._db._parse(next(own, "{}").encode())
+        if write.get("method") in ("post", "put", "delete"):
+            return {"id": id, **write["body"]} if "body" in write else None
+        document = (await self._snapshot.read({"path": _document_path(name, id)}))["document"]
+        if not write or (document is None and not write.get("create")):
+            return document
+        document = document or {"id": id}
+        return {"id": document["id"], **_apply_patch(document, write["body"], self._db._parse)}
+
+    @_call
+    async def list(
+        self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
+        q: str | None = None, search: Fields = None,
+    ) -> builtins.list[Any]:
+        """Returns all matches at once. Like count() and groups(), it must come before writes to its collection."""
+        query = _list_query(collection, filter, sort, collation, limit, offset, fields, expand, q, search, counts=False)
+        return (await self._read(query)).documents
+
+    @_call
+    async def count(
+        self, collection: _Source, filter: Filter | None = None, *, q: str | None = None, search: Fields = None
+    ) -> int:
+        return (await self._read(_count_query(collection, filter, q, search))).total
+
+    @_call
+    async def groups(
+        self, collection: _Source, filter: Filter | None = None, *, by: Fields = None, sum: Fields = None,
+        min: Fields = None, max: Fields = None, avg: Fields = None, sort: Fields = None, collation: Collation = None,
+        limit: int | None = None, offset: int | None = None, q: str | None = None, search: Fields = None,
+    ) -> builtins.list[Document]:
+        query = _groups_query(
+            collection, filter, sort, collation, limit, offset, q, search, by=by, sum=sum, min=min, max=max, avg=avg
+        )
+        return (await self._read(query)).documents
+
+    async def _read(self, query: _Query) -> Page[Any]:
+        for name, _ in self._targets:
+            if name == query.collection or name in query.expanded:
+                raise TypeError(f'This read would not show the transaction\'s writes to "{name}". Read before them.')
+        return await _Pages(self._db, query).all(self._snapshot.read_page)
+
+    # ---- Writes
+
+    def add(self, collection: _Source, document: Mapping[str, Any], *, expires_in: int | None = None) -> str | int:
         """Returns the document's id."""
         given = _document(document).get("id")
         id: str | int = _new_id() if given is None else given  # a replayed response would not tell the id
         body = {"id": id, **{field: value for field, value in document.items() if field != "id"}}
-        self._append(_operation("post", [collection], body=body, **_write_options(expires_in)))
+        self._append("post", collection, id, body=body, **_write_options(expires_in))
         return id
 
     def put(
-        self, collection: Id, id: Id, document: Mapping[str, Any], *, expires_in: Expiry = None,
+        self, collection: _Source, id: Id, document: Mapping[str, Any], *, expires_in: Expiry = None,
         renew: bool | None = None, if_revision: int | None = None, if_missing: bool = False,
     ) -> None:
         options = _write_options(expires_in, renew)
-        self._append(_operation("put", [collection, id], if_revision, if_missing, body=_document(document), **options))
+        self._append("put", collection, id, if_revision, if_missing, body=_document(document), **options)
 
     def patch(
-        self, collection: Id, id: Id, changes: Patch, *, create: bool = False, expires_in: Expiry = None,
+        self, collection: _Source, id: Id, changes: Patch, *, create: bool = False, expires_in: Expiry = None,
         renew: bool | None = None, if_revision: int | None = None,
     ) -> None:
         patch, options = _EncodedPatch(changes), _write_options(expires_in, renew, create)
-        self._append(_operation("patch", [collection, id], if_revision, body=patch.body, **options))
+        self._append("patch", collection, id, if_revision, body=patch.body, **options)
         if patch.dotted:
-            self._unchecked.append((collection, id, patch))
+            self._unchecked.append((_collection_name(collection), id, patch))
 
-    def delete(self, collection: Id, id: Id, *, if_revision: int | None = None) -> None:
-        self._append(_operation("delete", [collection, id], if_revision))
+    def delete(self, collection: _Source, id: Id, *, if_revision: int | None = None) -> None:
+        self._append("delete", collection, id, if_revision)
 
     def push(self, queue: Id, data: object, *, id: str | None = None, delay_seconds: float = 0) -> str:
         """Adds a job to the queue, and returns its id."""
@@ -73,21 +139,27 @@ class Transaction:
         self.delete(job._claim.queue, job.id)  # _commit() adds the condition
         self._claims[len(self._operations) - 1] = job._claim
 
-    def _append(self, operation: str) -> None:
-        if self._is_sent:
-            raise RuntimeError("The transaction was sent already. Use it only inside its with block.")
-        self._operations.append(operation)
+    def _append(self, method: str, collection: object, id: object, /, *conditions: object, **fields: Any) -> None:
+        if self._snapshot.is_closed:
+            raise RuntimeError("The transaction has ended. Use it only inside its function or its with block.")
+        name = _collection_name(collection)
+        self._operations.append(_operation(method, name, id, *conditions, **fields))
+        self._targets.append((name, id))
+
+    # ---- The commit
 
     async def _commit(self) -> None:
-        self._is_sent = True
+        """Without writes there is nothing to send, since the last read has confirmed all others."""
+        self._snapshot.is_closed = True
+        if self._snapshot.conflict:  # The program has caught it.
+            raise self._snapshot.conflict
         for collection, id, patch in self._unchecked:
             await AsyncCollection[Document](self._db, collection)._check_names(id, patch)
         for attempts_left in reversed(range(_WRITE_ATTEMPTS_MAX if self._operations else 0)):
             for index, claim in self._claims.items():
-                self._operations[index] = _operation("delete", [claim.queue, claim.job["id"]], claim.revision)
-            body = _Encoded(f'{{"operations":[{",".join(self._operations)}]}}')
+                self._operations[index] = _operation("delete", claim.queue, claim.job["id"], claim.revision)
             try:
-                await self._db._request("POST", "/v1/transactions", body, headers=_MINIMAL)
+                await self._send()
                 break
             except Conflict as error:
                 index = error.problem.get("operation", -1)
@@ -101,10 +173,61 @@ class Transaction:
         for claim in self._claims.values():
             claim.is_settled = True
 
+    async def _send(self) -> None:
+        # The checks come last, so that an error's `operation` counts the program's own writes.
+        operations = [*self._operations, *map(_stringify, self._snapshot.checks())]
+        body = _Encoded(f'{{"operations":[{",".join(operations)}]}}')
+        try:
+            await self._db._request("POST", "/v1/transactions", body, headers=_MINIMAL)
+        except CoracleError as error:
+            check = error.problem.get("operation", -1) - len(self._operations)
+            # Only this refusal is final for the key. After any other, a lost copy of the request may still commit.
+            if check >= 0 and error.code == "transaction_failed":
+                raise self._snapshot.outdate(check) from error
+            if check >= 0 and str(error).endswith(_NO_CHECKS) and not error.outcome_unknown:
+                raise _too_old("A transaction that reads") from error
+            raise
+
+
+class Transaction(_Transaction, _Blocking):
+    """Reads, and collects writes. Its methods are those of a Collection, with the collection or its name first."""
+
+    get: _TransactionGet  # type: ignore[assignment]
+    list: _TransactionList  # type: ignore[assignment]
+
+
+class AsyncTransaction(_Transaction, _Awaiting):
+    """A Transaction whose reads are awaited. Its writes send nothing, so they are not."""
+
+    get: _AsyncTransactionGet  # type: ignore[assignment]
+    list: _AsyncTransactionList  # type: ignore[assignment]
+
+
+async def _run_transaction(db: _Cluster, kind: type[_Transaction], function: Callable[[Any], object]) -> Any:
+    """Runs the function and commits, again and again while its reads are outdated."""
+    _function("The argument of transaction()", function, db)
+    deadline, failures = time.monotonic() + db.retry_seconds, 0
+    while True:
+        tx = kind(db)
+        try:
+            result = await db._runtime.resolve(function(tx))
+            await tx._commit()
+            return result
+        except Exception:  # The function may have turned the conflict into an error of its own.
+            if not tx._snapshot.conflict:
+                raise
+        finally:
+            tx._snapshot.is_closed = True
+        if time.monotonic() >= deadline:
+            raise tx._snapshot.conflict
+        await db._runtime.sleep(_backoff_seconds(failures))
+        failures += 1
+
 
 def _operation(
-    method: str, path: Sequence[Id], if_revision: object = None, if_missing: object = False, /, **fields: Any
+    method: str, collection: str, id: object, if_revision: object = None, if_missing: object = False, /, **fields: Any
 ) -> str:
     for header, value in _conditions(if_revision, if_missing).items():
         fields[header.lower().replace("-", "_")] = value
-    return _stringify({"method": method, "path": "/".join(map(_segment, path)), **fields})
+    path = _segment(collection) if method == "post" else _document_path(collection, id)
+    return _stringify({"method": method, "path": path, **fields})

@@ -19,9 +19,11 @@ from .lease import _RENEW_AFTER, _Lease
 from .lists import _Pages
 from .lock import _Lock
 from .patches import _EncodedPatch, increment
+from .queries import _Query
 from .watch import _Watch
 
 _UNFINISHED = "Its worker did not finish it."
+_READY = _encode_filter({"state": "ready"}).conditions
 _SKIP_SECONDS = 5
 
 # A job whose workers keep dying is a suspect. A process runs one suspect at a time, so that the job that ends the
@@ -64,7 +66,7 @@ class _Worker:
         if claim is None or claim.job.get("error") != _UNFINISHED:
             self._end_turn()
         if claim is None:
-            self._watch = self._watch or _Watch(self._db, self._jobs.name, _encode_filter({"state": "ready"}))
+            self._watch = self._watch or _Watch(self._db, self._jobs.name, _READY)
             await self._watch.next(random.uniform(0.8, 1))  # so that no worker always misses the suspects' turn
             return None
         self.stop_watching()  # The changes during the job are of no interest.
@@ -138,7 +140,8 @@ class _Worker:
         return claim
 
     async def _send_claim(self, **changes: Any) -> _Claim | None:
-        filters = _encode_filter({**self._claimable(), **({} if self._has_turn else {"error": {"ne": _UNFINISHED}})})
+        wanted = {**self._claimable(), **({} if self._has_turn else {"error": {"ne": _UNFINISHED}})}
+        filters = _encode_filter(wanted).conditions
         patch = _EncodedPatch({**changes, "tries": increment(1)})
         reply = await self._db._request("PATCH", self._jobs._path + _query(filters, sort="due", limit=1), patch.body)
         if not reply.body["changed"]:
@@ -172,9 +175,9 @@ class _Worker:
     async def _put_back_abandoned(self) -> None:
         """Jobs are listed first: a worker exists before its claims, so one that is missing afterwards is gone for
         good."""
-        filters = _encode_filter({"state": "running", "due": {"exists": True}, "tries": {"exists": True}})
-        filters += ["fields=id,state,worker,tries,due", "with=revision", "count=false"]
-        running = [row async for row in _Pages(self._db, self._jobs._path, filters, None).rest()]
+        selection = _encode_filter({"state": "running", "due": {"exists": True}, "tries": {"exists": True}})
+        parameters = {"fields": "id,state,worker,tries,due", "with": "revision", "count": False}
+        running = (await _Pages(self._db, _Query(self._jobs.name, selection, parameters)).all()).documents
         living = {worker["id"] async for worker in self._workers.list(fields="id")} if running else set()
         for row in running:
             worker = row["document"].get("worker")

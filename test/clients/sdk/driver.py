@@ -5,6 +5,7 @@ With the argument `async` it uses AsyncCoracle. The commands are coroutines for 
 they block, and no event loop runs."""
 
 import asyncio
+import itertools
 import json
 import logging
 import math
@@ -12,13 +13,14 @@ import os
 import sys
 import threading
 from collections.abc import AsyncIterator, Awaitable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, asynccontextmanager
 from datetime import date, datetime
 from decimal import Decimal
 from enum import Enum
 from types import MappingProxyType
 
-from coracle import AsyncCoracle, Coracle, CoracleError, exclude, include, increment
+from coracle import AsyncCoracle, Coracle, CoracleError, Row, exclude, include, increment
 
 IS_ASYNC = sys.argv[1:] == ["async"]
 SAYING = threading.Lock()
@@ -57,6 +59,8 @@ def decode(value):
 
 
 def encode(value):
+    if isinstance(value, Row):
+        value = value._asdict()
     if isinstance(value, dict):
         return {name: encode(each) for name, each in value.items()}
     if isinstance(value, (list, tuple)):
@@ -119,6 +123,10 @@ async def entered(block):
 # ---- The commands
 
 
+class Failure(Exception):
+    """An error of the program's own."""
+
+
 class Commands:
     def __init__(self):
         self.logged, self.running = [], {}
@@ -162,6 +170,51 @@ class Commands:
     async def transaction(self, operations):
         async with entered(self.db.transaction()) as tx:
             return self.collect(tx, operations)
+
+    async def read(self, reads):
+        def choose(view):
+            def plan(method, *rest):
+                return getattr(view, method)(*rest[:-1], **rest[-1])
+
+            if isinstance(reads, dict):
+                return {key: plan(*read) for key, read in reads.items()}
+            return [plan(*read) for read in reads]
+
+        return await result_of(self.db.read(choose))
+
+    async def transact(self, job=None):
+        """Each run of the transaction's function obeys commands."""
+        runs = itertools.count(1)
+
+        async def run(tx):
+            self.current = tx
+            if job:
+                tx.finish(job)
+            say(run=next(runs))
+            end = await self.obey()
+            if "fail" in end:
+                raise Failure(end["fail"])
+            return end.get("result")
+
+        return await result_of(self.db.transaction(as_callback(run)))
+
+    async def finish_reading(self):
+        return await self.transact(self.job)
+
+    async def tx(self, method, *values, **options):
+        if method in ("get", "list", "count", "groups"):
+            return await result_of(getattr(self.current, method)(*values, **options))
+        return self.collect(self.current, [[method, *values, options]])[0]
+
+    async def increments(self, name, id, n):
+        async def increase(tx):
+            tx.put(name, id, {"n": (await result_of(tx.get(name, id)) or {"n": 0})["n"] + 1})
+
+        if IS_ASYNC:
+            await asyncio.gather(*(self.db.transaction(increase) for _ in range(n)))
+        else:
+            with ThreadPoolExecutor(n) as threads:
+                list(threads.map(self.db.transaction, [as_callback(increase)] * n))
 
     async def lock(self, name, **options):
         async with entered(self.db.lock(name, on_lost=lambda: say(lost=True), **options)) as self.held:
@@ -224,6 +277,8 @@ class Commands:
             except CoracleError as error:
                 details = {"code": error.code, "unknown": error.outcome_unknown, "problem": error.problem}
                 say(error=type(error).__name__, message=str(error), **details)
+            except Failure as error:
+                say(error="Failure", message=str(error))
             except (TypeError, ValueError) as error:
                 say(error="misuse", message=str(error))
 

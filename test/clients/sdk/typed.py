@@ -4,7 +4,9 @@ mypy complains about an ignore that is not needed."""
 from decimal import Decimal
 from typing import TypedDict
 
-from coracle import AsyncCoracle, AsyncJob, Conflict, Coracle, Document, Job, increment
+from coracle import (
+    AsyncCoracle, AsyncJob, AsyncTransaction, Conflict, Coracle, Document, Job, Page, Row, Transaction, increment,
+)
 
 
 class Ticket(TypedDict, total=False):
@@ -41,7 +43,26 @@ async def send_later(job: AsyncJob) -> None:
     await job.finish()
 
 
+def count_replies(tx: Transaction) -> int:
+    same: list[Ticket] = tx.list(tickets, {"subject": {"eqCaseless": "help"}})
+    print(tx.get(tickets, 17)["subject"])  # type: ignore
+    print(tx.list(tickets, expand={"user": "users"})[0].document["subjcet"])  # type: ignore
+    tx.patch(tickets, 17, {"replies": len(same)})
+    return tx.count("replies")
+
+
+async def first_ticket(tx: AsyncTransaction) -> Ticket:
+    tx.get("tickets", 17)  # type: ignore
+    return (await tx.list(tickets, limit=1))[0]
+
+
 db.queue("mail").work(send, concurrency=4)
+replies: int = db.transaction(count_replies)
+rows: Page[Row[Ticket]] = tickets.page(sort="subject", collation="caseless", expand={"user": db["users"]})
+rows, total, user = db.read(lambda view: (
+    view.page(tickets, expand={"user": "users"}), view.count(tickets), view.get("users", "ada"),
+))
+counts: list[int] = db.read(lambda view: [view.count(name) for name in ("tickets", "users")])
 
 tickets.add({"subjcet": "Help"})  # type: ignore
 tickets.add({"subject": 5})  # type: ignore
@@ -51,6 +72,12 @@ tickets.put(17, ticket, expires=5)  # type: ignore
 tickets.index("subject", unique="yes")  # type: ignore
 print(page.documents[0]["subjcet"])  # type: ignore
 db.queue("mail").work(send_later)  # type: ignore
+db.transaction(first_ticket)  # type: ignore
+db.read(lambda view: view.count(tickets))  # type: ignore
+total.documents  # type: ignore
+print(user["name"])  # type: ignore
+tickets.list(collation="german")  # type: ignore
+print(next(tickets.list(expand={"user": "users"}))["subject"])  # type: ignore
 
 
 async def main() -> None:
@@ -65,9 +92,12 @@ async def main() -> None:
             async with job:
                 await job.fail(subjects[0])
         await db.queue("mail").work(send_later, concurrency=4)
+        ticket = await db.transaction(first_ticket)
+        page, total = await db.read(lambda view: (view.page(later), view.count(later)))
 
         await later.add({"subjcet": "Help"})  # type: ignore
         await later.put(17, ticket, expires=5)  # type: ignore
+        print(page.documents[total]["subjcet"])  # type: ignore
         later.delete(17)  # type: ignore
         await tickets.get(17)  # type: ignore
         list(later.list())  # type: ignore

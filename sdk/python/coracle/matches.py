@@ -1,0 +1,115 @@
+"""Sends the requests that have a filter, in a form that fits their length and the node's version.
+
+The client remembers no version, since the next request may go to another node."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Awaitable, Callable, Sequence
+from typing import Any
+from urllib.parse import unquote
+
+from .arguments import _query, _segment
+from .calls import _R
+from .cluster import _Cluster
+from .errors import CoracleError, Document
+from .queries import _Query
+
+_URL_BYTES_MAX = 8192
+_SHORT_URL_BYTES_MAX = 7000  # This leaves room for the cursor in Link.
+
+# A node of 0.2.0 refuses the newer forms with these words.
+_is_old_refusal = re.compile("(filter|collation|expand) is not a parameter|DELETE does not accept a body").match
+_find_cursor = re.compile(r'[?&]after=([^&>]*)[^>]*>; rel="next"').search
+
+
+class _FilterTooNew(TypeError):
+    """The client of version 0.2.0 has raised a TypeError for these filters too."""
+
+    code = "cluster_too_old"
+
+
+def _too_old(what: str) -> CoracleError:
+    detail = f"{what} needs nodes of version 0.3.0. Upgrade all nodes."
+    return CoracleError({"code": "cluster_too_old", "detail": detail})
+
+
+def _collection_path(name: object) -> str:
+    return f"/v1/collections/{_segment(name)}"
+
+
+async def _send_in_any_form(
+    path: str, query: _Query, send: Callable[[str], Awaitable[_R]], send_long: Callable[[], Awaitable[_R]] | None = None
+) -> _R:
+    """Sends a request, and again in the form of version 0.2.0 if a node has refused it for its age."""
+    url = query.url(path)
+    try:
+        return await (send_long() if send_long and len(url) > _SHORT_URL_BYTES_MAX else send(url))
+    except CoracleError as error:
+        is_unknown = error.status == 400 and _is_old_refusal(str(error))
+        if error.outcome_unknown or not (is_unknown or error.code == "cluster_too_old"):
+            raise
+        refusal = error
+    released = query.selection.released
+    option = next((name for name in ("collation", "expand") if query.parameters.get(name)), None)
+    url = path + _query(released or (), **query.parameters)
+    if released is not None and not option and len(url) <= _URL_BYTES_MAX:
+        return await send(url)
+    if refusal.status == 409:
+        raise refusal
+    if released is None:
+        raise _FilterTooNew(str(_too_old("This filter"))) from refusal
+    raise _too_old(f"The option {option}" if option else "A filter of this length") from refusal
+
+
+async def _send_reads(db: _Cluster, reads: Sequence[Document]) -> list[Document]:
+    """Returns the results, which are all of one moment."""
+    are_documents = all("/" in read["path"] for read in reads)
+    try:
+        reply = await db._request("POST", "/v1/reads", {"reads": reads}, lane="read" if are_documents else "slow")
+    except CoracleError as error:
+        if error.code == "not_found":
+            raise _too_old("This kind of read") from error
+        raise
+    results: list[Document] = reply.body["results"]
+    return results
+
+
+async def _fetch_page(db: _Cluster, query: _Query) -> Document:
+    """Returns a page in the form of a read's result."""
+    async def get(url: str) -> Document:
+        _, headers, documents = await db._request("GET", url)
+        cursor = _find_cursor(headers.get("Link", ""))
+        count = int(headers.get("X-Total-Count", 0))
+        return {"documents": documents, "count": count, "next": unquote(cursor[1]) if cursor else None}
+
+    async def post() -> Document:
+        return (await _send_reads(db, [query.as_read()]))[0]
+
+    in_url = query.with_parameters(limit=1) if query.parameters["limit"] == 0 else query  # A GET takes no limit of 0.
+    return await _send_in_any_form(_collection_path(query.collection), in_url, get, post)
+
+
+async def _send_change(query: _Query, patch: object, send: Callable[[str, object], Awaitable[_R]]) -> _R:
+    """Sends a change by filter, or a claim. `send` takes the URL and the body. A delete has no patch."""
+    path = _collection_path(query.collection)
+
+    def send_long() -> Awaitable[_R]:
+        body: Document = {"filter": query.selection.whole}
+        if patch is not None:
+            body["patch"] = patch
+        return send(path + _query(**query.parameters, filter="body"), body)
+
+    return await _send_in_any_form(path, query, lambda url: send(url, patch), send_long)
+
+
+def _changes_query(query: _Query) -> _Query:
+    query = query.with_parameters(collection=query.collection)
+    if len(query.with_parameters(since=0, wait_ms=0).url("/v1/changes")) > _URL_BYTES_MAX:
+        raise TypeError("The filter of changes() or live() must fit into a URL of 8 KiB. Use a shorter, wider one.")
+    return query
+
+
+async def _fetch_changes(db: _Cluster, query: _Query, since: str | None, wait_ms: int | None, **options: Any) -> Any:
+    query = query.with_parameters(since=since, wait_ms=wait_ms)
+    return (await _send_in_any_form("/v1/changes", query, lambda url: db._request("GET", url, **options))).body

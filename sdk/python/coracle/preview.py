@@ -1,0 +1,146 @@
+"""Applies a patch as a node does, so that a transaction can read what it has patched. The node's result is the one
+that is stored."""
+
+from __future__ import annotations
+
+import copy
+import decimal
+import re
+from collections.abc import Callable
+from decimal import Decimal
+from typing import Any
+
+from .errors import Conflict, Document
+
+_MISSING: Any = object()
+_SUM_DIGITS_MAX = 1000
+_is_index = re.compile("0|[1-9][0-9]{0,9}").fullmatch
+
+
+def _misfit(reason: str, code: str = "patch_not_applicable") -> Conflict:
+    detail = f"The transaction's patch does not fit its document: {reason}."
+    return Conflict({"code": code, "status": 422, "detail": detail})
+
+
+def _as_decimal(value: object) -> Decimal | None:
+    return Decimal(str(value)) if isinstance(value, (int, float, Decimal)) and not isinstance(value, bool) else None
+
+
+def _is_equal(a: object, b: object) -> bool:
+    """Unlike ==, this takes True for no number, and a float for the decimal number that it prints as."""
+    if isinstance(a, dict) and isinstance(b, dict):
+        return a.keys() == b.keys() and all(_is_equal(a[field], b[field]) for field in a)
+    if isinstance(a, list) and isinstance(b, list):
+        return len(a) == len(b) and all(map(_is_equal, a, b))
+    x, y = _as_decimal(a), _as_decimal(b)
+    return a == b if x is None and y is None else x == y
+
+
+def _merge(target: object, patch: object) -> Any:
+    if not isinstance(patch, dict):
+        return patch
+    merged = target if isinstance(target, dict) else {}
+    for field, value in patch.items():
+        if value is None:
+            merged.pop(field, None)
+        else:
+            merged[field] = _merge(merged.get(field), value)
+    return merged
+
+
+def _child(holder: object, step: str) -> Any:
+    if isinstance(holder, list) and _is_index(step) and int(step) < len(holder):
+        return holder[int(step)]
+    return holder.get(step, _MISSING) if isinstance(holder, dict) else _MISSING
+
+
+class _Slot:
+    """The place that a JSON pointer names, and its value before any change. `root` has the document under ""."""
+
+    def __init__(self, root: Document, pointer: object) -> None:
+        if not isinstance(pointer, str) or pointer[:1] not in ("", "/"):
+            raise _misfit(f"{pointer!r} is no JSON pointer", "invalid_patch")
+        *parents, self._step = [step.replace("~1", "/").replace("~0", "~") for step in pointer.split("/")]
+        self._holder: Any = root
+        for step in parents:
+            self._holder = _child(self._holder, step)
+        self.pointer, self.value = pointer, _child(self._holder, self._step)
+
+    def existing(self) -> Any:
+        if self.value is _MISSING:
+            raise _misfit(f'"{self.pointer}" is missing')
+        return self.value
+
+    def elements(self) -> list[Any]:
+        if self.value is not _MISSING and self.value is not None and not isinstance(self.value, list):
+            raise _misfit(f'"{self.pointer}" is no array')
+        return self.value if isinstance(self.value, list) else []
+
+    def add(self, value: object) -> None:
+        holder, step = self._holder, self._step
+        if isinstance(holder, dict):
+            holder[step] = value
+        elif isinstance(holder, list) and (step == "-" or (_is_index(step) and int(step) <= len(holder))):
+            holder.insert(len(holder) if step == "-" else int(step), value)
+        else:
+            raise _misfit(f'there is no place for "{self.pointer}"')
+
+    def set(self, value: object) -> None:
+        if isinstance(self._holder, list) and self.value is not _MISSING:
+            self.remove()
+        self.add(value)
+
+    def remove(self) -> Any:
+        self.existing()
+        return self._holder.pop(int(self._step) if isinstance(self._holder, list) else self._step)
+
+
+def _incremented(slot: _Slot, operation: Document) -> Decimal:
+    start = _as_decimal(operation.get("from") if slot.value is _MISSING else slot.value)
+    step, low, high = (_as_decimal(operation.get(name)) for name in ("value", "min", "max"))
+    if start is None or step is None:
+        raise _misfit(f'"{slot.pointer}" or its increment is no number')
+    context = decimal.Context(prec=_SUM_DIGITS_MAX, traps=[])
+    total = context.add(start, step)
+    if context.flags[decimal.Inexact]:
+        raise _misfit(f'the sum in "{slot.pointer}" is too long')
+    if (low is not None and total < low) or (high is not None and total > high):
+        raise _misfit(f'"{slot.pointer}" would pass its limit', "increment_out_of_range")
+    return total
+
+
+def _apply_patch(document: Document, patch: object, parse: Callable[[bytes], Any]) -> Any:
+    """Returns the patched document. It may change both arguments. `parse` gives sums the client's types of numbers."""
+    if not isinstance(patch, list):
+        return _merge(document, patch)
+    root = {"": document}
+    for operation in patch:
+        if not isinstance(operation, dict):
+            raise _misfit("an operation is no dict", "invalid_patch")
+        op, slot, value = operation.get("op"), _Slot(root, operation.get("path")), operation.get("value")
+        if op == "add":
+            slot.add(value)
+        elif op == "remove":
+            slot.remove()
+        elif op == "replace":
+            slot.existing()
+            slot.set(value)
+        elif op == "copy":
+            slot.add(copy.deepcopy(_Slot(root, operation.get("from")).existing()))
+        elif op == "move":
+            moved = _Slot(root, operation.get("from")).remove()
+            _Slot(root, slot.pointer).add(moved)  # The removal may have shifted an array.
+        elif op == "test":
+            if not _is_equal(slot.value, value):
+                raise _misfit(f'"{slot.pointer}" has another value', "patch_test_failed")
+        elif op == "increment":
+            slot.set(parse(f"{_incremented(slot, operation):f}".encode()))
+        elif op in ("include", "exclude"):
+            others = [each for each in slot.elements() if not _is_equal(each, value)]
+            if (len(others) == len(slot.elements())) == (op == "include"):
+                slot.set([*others, value] if op == "include" else others)
+        else:
+            raise _misfit(f"the operation {op!r} is unknown", "invalid_patch")
+    if not isinstance(root.get(""), dict):
+        raise _misfit("the result is no document")
+    return root[""]

@@ -1,0 +1,157 @@
+"""The arguments and results of calls with a filter. Collections, db.read() and transactions share them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, Optional, TypeVar, Union
+from urllib.parse import unquote
+
+from .arguments import Id, _fields, _name, _optional_count, _query, _segment, _wrong
+from .calls import _R
+from .errors import Document
+from .filters import _encode_filter, _Selection
+from .values import _stringify
+
+T = TypeVar("T", bound=Mapping[str, Any])
+
+_WHERE_BYTES_MAX = 4096  # A read has 8 KiB for all but its `filter`.
+
+
+class _Named(Generic[T]):
+    """A collection of either client."""
+
+    name: str
+
+
+_Source = Union[_Named[Any], Id]
+Expand = Mapping[str, _Source]
+Collation = Optional[Literal["caseless"]]
+
+if TYPE_CHECKING:
+    class Page(NamedTuple, Generic[_R]):
+        documents: list[_R]
+        total: int
+
+    class Row(NamedTuple, Generic[T]):
+        document: T
+        expanded: Document
+else:
+    class Page(NamedTuple):  # Before Python 3.11, a named tuple cannot be generic.
+        documents: list
+        total: int  # The number of all matches, without the limit and the offset.
+
+    class Row(NamedTuple):
+        document: dict
+        expanded: dict  # For each field of `expand`: a document, None, or a list of these.
+
+    Page.__class_getitem__ = Row.__class_getitem__ = classmethod(type(list[int]))
+
+
+class _Query(NamedTuple):
+    """The documents of a collection that a filter and further parameters of the API choose."""
+
+    collection: str
+    selection: _Selection
+    parameters: Document  # A parameter that is None is left out.
+    limit: int | None = None  # It counts for all pages together.
+    is_grouped: bool = False
+    expanded: Sequence[str] = ()  # The collections that `expand` names.
+
+    def with_parameters(self, **more: object) -> _Query:
+        return self._replace(parameters={**self.parameters, **more})
+
+    def url(self, path: str) -> str:
+        conditions, rest, *_ = self.selection
+        return path + _query(conditions, **self.parameters, filter=rest)
+
+    def as_read(self) -> Document:
+        """Returns a read of /v1/reads, which a transaction's check takes too."""
+        conditions, rest, whole, _ = self.selection
+        read: Document = {"path": _segment(self.collection)}
+        # An index serves a range better as a condition than in JSON, where it has two alternatives.
+        if conditions and len(",".join(conditions)) <= _WHERE_BYTES_MAX:
+            read.update(where=[unquote(each) for each in conditions], filter=rest)
+        else:
+            read.update(filter=whole)
+        return {name: value for name, value in {**read, **self.parameters}.items() if value is not None}
+
+
+def _collection_name(collection: object) -> str:
+    return collection.name if isinstance(collection, _Named) else _name(collection, "The name of a collection")
+
+
+def _document_path(collection: object, id: object) -> str:
+    return f"{_segment(_collection_name(collection))}/{_segment(id)}"
+
+
+def _encode_expand(expand: object) -> tuple[str | None, list[str]]:
+    """Returns the parameter, and the collections that it names."""
+    if expand is None:
+        return None, []
+    if not (isinstance(expand, Mapping) and expand and all(isinstance(field, str) for field in expand)):
+        raise _wrong("expand", expand, 'a dict with a collection for at least one field, such as {"user": "users"}')
+    names = [_collection_name(collection) for collection in expand.values()]
+    for name in names:
+        if "," in name or ":" in name:
+            raise TypeError(f'expand has "{name}", which is no name of a collection.')
+    return ",".join(f"{_stringify(field)}:{name}" for field, name in zip(expand, names)), names
+
+
+def _order(sort: object, collation: object) -> Document:
+    if collation not in (None, "caseless"):
+        raise _wrong("collation", collation, '"caseless" or None')
+    return {"sort": _fields("sort", sort), "collation": collation}
+
+
+def _words(q: object, search: object) -> Document:
+    """An empty search box finds everything."""
+    if q is not None and not isinstance(q, str):
+        raise _wrong("q", q, "a string")
+    fields = _fields("search", search)
+    return {"q": q, "search": fields} if q and q.strip() else {}
+
+
+def _matches(collection: object, filter: object, q: object, search: object, **parameters: object) -> _Query:
+    selection = _encode_filter({} if filter is None else filter)
+    return _Query(_collection_name(collection), selection, {**_words(q, search), **parameters})
+
+
+def _matches_to_change(
+    collection: str, filter: object, q: object, search: object, sort: object, collation: object
+) -> _Query:
+    """A change needs a filter, and an empty search box must not change everything."""
+    if isinstance(q, str) and not (q := q.strip()):
+        raise TypeError("q is blank, so it would select every document. Give it a word, or leave it out.")
+    if q is None and search is not None:
+        raise TypeError("search only names the fields in which q is looked for, but q is missing.")
+    return _Query(collection, _encode_filter(filter), {**_words(q, search), **_order(sort, collation)})
+
+
+def _list_query(
+    collection: object, filter: object, sort: object, collation: object, limit: object, offset: object, fields: object,
+    expand: object, q: object, search: object, *, counts: bool,
+) -> _Query:
+    encoded, expanded = _encode_expand(expand)
+    query = _matches(
+        collection, filter, q, search, **_order(sort, collation), offset=_optional_count("offset", offset),
+        fields=_fields("fields", fields), expand=encoded, count=None if counts else False,
+    )
+    return query._replace(limit=_optional_count("limit", limit), expanded=expanded)
+
+
+def _count_query(collection: object, filter: object, q: object, search: object) -> _Query:
+    return _matches(collection, filter, q, search, fields="id")._replace(limit=0)
+
+
+def _groups_query(
+    collection: object, filter: object, sort: object, collation: object, limit: object, offset: object, q: object,
+    search: object, *, by: object, **totals: object,
+) -> _Query:
+    if not (by or any(totals.values())):
+        raise TypeError("groups() needs by, sum, min, max or avg.")
+    totals = {name: _fields(name, fields) for name, fields in totals.items()}
+    query = _matches(
+        collection, filter, q, search, group=_fields("by", by), **totals, **_order(sort, collation),
+        offset=_optional_count("offset", offset),
+    )
+    return query._replace(limit=None if limit == "all" else _optional_count("limit", limit), is_grouped=True)

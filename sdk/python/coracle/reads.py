@@ -1,0 +1,127 @@
+"""db.read(): several reads in one request, as of one moment."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any, Generic, NoReturn, TypeVar, overload
+
+from .arguments import Fields, Id, _count, _wrong
+from .calls import _R
+from .cluster import _Cluster
+from .errors import CoracleError, Document
+from .filters import Filter
+from .lists import _Pages
+from .matches import _send_reads
+from .queries import (
+    Collation, Expand, Page, Row, T, _count_query, _document_path, _encode_expand, _groups_query, _list_query, _Named,
+    _Query, _Source,
+)
+
+_Result = TypeVar("_Result", covariant=True)
+
+
+class Read(Generic[_Result]):
+    """Describes a read. db.read() returns its result in its place."""
+
+    def __init__(self, request: Document, finish: Callable[[Document], _Result]) -> None:
+        self._request, self._finish = request, finish
+
+    def __bool__(self) -> NoReturn:
+        raise TypeError("A view only describes reads. Return this one from the function, and test its result.")
+
+
+class View:
+    """Describes the reads of db.read(). Its methods are those of a collection, with the collection or its name first.
+    They send nothing, so with AsyncCoracle they are not awaited."""
+
+    def __init__(self, db: _Cluster) -> None:
+        self._db = db
+
+    @overload
+    def get(self, collection: _Named[T], id: Id, *, expand: None = None) -> Read[T | None]: ...
+    @overload
+    def get(self, collection: _Named[T], id: Id, *, expand: Expand) -> Read[Row[T] | None]: ...
+    @overload
+    def get(self, collection: Id, id: Id, *, expand: None = None) -> Read[Document | None]: ...
+    @overload
+    def get(self, collection: Id, id: Id, *, expand: Expand) -> Read[Row[Document] | None]: ...
+
+    def get(self, collection: _Source, id: Id, *, expand: Expand | None = None) -> Read[Any]:
+        request = {"path": _document_path(collection, id)}
+        if encoded := _encode_expand(expand)[0]:
+            request["expand"] = encoded
+            return Read(request, lambda result: result["document"] and Row(result["document"], result["expanded"]))
+        return Read(request, lambda result: result["document"])
+
+    @overload
+    def page(
+        self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int = 100, offset: int | None = None, fields: Fields = None, expand: None = None, q: str | None = None,
+        search: Fields = None,
+    ) -> Read[Page[T]]: ...
+
+    @overload
+    def page(
+        self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int = 100, offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None,
+        search: Fields = None,
+    ) -> Read[Page[Row[T]]]: ...
+
+    @overload
+    def page(
+        self, collection: Id, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int = 100, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
+        q: str | None = None, search: Fields = None,
+    ) -> Read[Page[Any]]: ...
+
+    def page(
+        self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int = 100, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
+        q: str | None = None, search: Fields = None,
+    ) -> Read[Page[Any]]:
+        limit = _count("limit", limit)
+        query = _list_query(collection, filter, sort, collation, limit, offset, fields, expand, q, search, counts=True)
+        return self._one_page(query, lambda page: page)
+
+    def count(
+        self, collection: _Source, filter: Filter | None = None, *, q: str | None = None, search: Fields = None
+    ) -> Read[int]:
+        return self._one_page(_count_query(collection, filter, q, search), lambda page: page.total)
+
+    def groups(
+        self, collection: _Source, filter: Filter | None = None, *, by: Fields = None, sum: Fields = None,
+        min: Fields = None, max: Fields = None, avg: Fields = None, sort: Fields = None, collation: Collation = None,
+        limit: int | None = None, offset: int | None = None, q: str | None = None, search: Fields = None,
+    ) -> Read[list[Document]]:
+        query = _groups_query(
+            collection, filter, sort, collation, limit, offset, q, search, by=by, sum=sum, min=min, max=max, avg=avg
+        )
+        return self._one_page(query, lambda page: page.documents)
+
+    def _one_page(self, query: _Query, pick: Callable[[Page[Any]], _R]) -> Read[_R]:
+        def finish(result: Document) -> _R:
+            pages = _Pages(self._db, query)
+            page = pages.take(result)
+            if not pages.is_complete:  # A further page would be of a later moment.
+                detail = f'The read of "{query.collection}" exceeds 1,000 documents or 2 MiB. Lower its limit.'
+                raise CoracleError({"code": "result_too_large", "detail": detail})
+            return pick(page)
+
+        return Read(_Pages(self._db, query).next_query().as_read(), finish)
+
+
+async def _read_together(db: _Cluster, choose: Callable[[View], object]) -> Any:
+    if not callable(choose):
+        raise _wrong("The argument of read()", choose, "a function, such as lambda view: (view.get(...), ...)")
+    chosen = await db._runtime.resolve(choose(View(db)))
+    if not isinstance(chosen, (tuple, list, Mapping)):
+        raise _wrong("The result of read()'s function", chosen, "a tuple, a list or a dict of the view's reads")
+    reads = list(chosen.values() if isinstance(chosen, Mapping) else chosen)
+    for read in reads:
+        if not isinstance(read, Read):
+            raise _wrong("A value that read()'s function has returned", read, "a read of its view")
+    results = await _send_reads(db, [read._request for read in reads]) if reads else []
+    values = [read._finish(result) for read, result in zip(reads, results)]
+    if isinstance(chosen, Mapping):
+        return dict(zip(chosen, values))
+    return tuple(values) if isinstance(chosen, tuple) else values

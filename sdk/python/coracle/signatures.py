@@ -1,0 +1,163 @@
+"""The types of the methods whose result depends on their arguments. They serve only type checkers: calls.py derives the
+types of both clients' methods from one definition, but cannot carry overloads along."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Coroutine, Mapping
+from typing import Any, Protocol, TypeVar, overload
+
+from .arguments import Fields, Id
+from .calls import _R
+from .errors import Document
+from .filters import Filter
+from .queries import Collation, Expand, Row, T, _Named
+from .reads import Read, View
+
+_Plain = TypeVar("_Plain", covariant=True)
+_Expanded = TypeVar("_Expanded", covariant=True)
+_T1 = TypeVar("_T1")
+_T2 = TypeVar("_T2")
+_T3 = TypeVar("_T3")
+_T4 = TypeVar("_T4")
+_T5 = TypeVar("_T5")
+_Later = Coroutine[Any, Any, _R]
+_Choose = Callable[[View], _R]
+
+
+class _Get(Protocol[_Plain, _Expanded]):
+    @overload
+    def __call__(self, id: Id, *, expand: None = None) -> _Plain: ...
+    @overload
+    def __call__(self, id: Id, *, expand: Expand) -> _Expanded: ...
+
+
+class _List(Protocol[_Plain, _Expanded]):
+    @overload
+    def __call__(
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int | None = ..., offset: int | None = None, fields: Fields = None, expand: None = None,
+        q: str | None = None, search: Fields = None,
+    ) -> _Plain: ...
+
+    @overload
+    def __call__(
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int | None = ..., offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None,
+        search: Fields = None,
+    ) -> _Expanded: ...
+
+
+class _TransactionGet(Protocol):
+    @overload
+    def __call__(self, collection: _Named[T], id: Id) -> T | None: ...
+    @overload
+    def __call__(self, collection: Id, id: Id) -> Document | None: ...
+
+
+class _AsyncTransactionGet(Protocol):
+    @overload
+    def __call__(self, collection: _Named[T], id: Id) -> _Later[T | None]: ...
+    @overload
+    def __call__(self, collection: Id, id: Id) -> _Later[Document | None]: ...
+
+
+class _TransactionList(Protocol):
+    @overload
+    def __call__(
+        self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: None = None,
+        q: str | None = None, search: Fields = None,
+    ) -> list[T]: ...
+
+    @overload
+    def __call__(
+        self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand,
+        q: str | None = None, search: Fields = None,
+    ) -> list[Row[T]]: ...
+
+    @overload
+    def __call__(
+        self, collection: Id, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
+        q: str | None = None, search: Fields = None,
+    ) -> list[Any]: ...
+
+
+class _AsyncTransactionList(Protocol):
+    @overload
+    def __call__(
+        self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: None = None,
+        q: str | None = None, search: Fields = None,
+    ) -> _Later[list[T]]: ...
+
+    @overload
+    def __call__(
+        self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand,
+        q: str | None = None, search: Fields = None,
+    ) -> _Later[list[Row[T]]]: ...
+
+    @overload
+    def __call__(
+        self, collection: Id, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
+        q: str | None = None, search: Fields = None,
+    ) -> _Later[list[Any]]: ...
+
+
+class _ReadTogether(Protocol):
+    """An overload for tuples of any length would match the others too, and mypy would then infer Any."""
+
+    @overload
+    def __call__(self, choose: _Choose[tuple[Read[_T1]]], /) -> tuple[_T1]: ...
+
+    @overload
+    def __call__(self, choose: _Choose[tuple[Read[_T1], Read[_T2]]], /) -> tuple[_T1, _T2]: ...
+
+    @overload
+    def __call__(self, choose: _Choose[tuple[Read[_T1], Read[_T2], Read[_T3]]], /) -> tuple[_T1, _T2, _T3]: ...
+
+    @overload
+    def __call__(
+        self, choose: _Choose[tuple[Read[_T1], Read[_T2], Read[_T3], Read[_T4]]], /
+    ) -> tuple[_T1, _T2, _T3, _T4]: ...
+
+    @overload
+    def __call__(
+        self, choose: _Choose[tuple[Read[_T1], Read[_T2], Read[_T3], Read[_T4], Read[_T5]]], /
+    ) -> tuple[_T1, _T2, _T3, _T4, _T5]: ...
+
+    @overload
+    def __call__(self, choose: _Choose[list[Read[_T1]]], /) -> list[_T1]: ...
+
+    @overload
+    def __call__(self, choose: _Choose[Mapping[_T1, Read[Any]]], /) -> dict[_T1, Any]: ...
+
+
+class _AsyncReadTogether(Protocol):
+    @overload
+    def __call__(self, choose: _Choose[tuple[Read[_T1]]], /) -> _Later[tuple[_T1]]: ...
+
+    @overload
+    def __call__(self, choose: _Choose[tuple[Read[_T1], Read[_T2]]], /) -> _Later[tuple[_T1, _T2]]: ...
+
+    @overload
+    def __call__(self, choose: _Choose[tuple[Read[_T1], Read[_T2], Read[_T3]]], /) -> _Later[tuple[_T1, _T2, _T3]]: ...
+
+    @overload
+    def __call__(
+        self, choose: _Choose[tuple[Read[_T1], Read[_T2], Read[_T3], Read[_T4]]], /
+    ) -> _Later[tuple[_T1, _T2, _T3, _T4]]: ...
+
+    @overload
+    def __call__(
+        self, choose: _Choose[tuple[Read[_T1], Read[_T2], Read[_T3], Read[_T4], Read[_T5]]], /
+    ) -> _Later[tuple[_T1, _T2, _T3, _T4, _T5]]: ...
+
+    @overload
+    def __call__(self, choose: _Choose[list[Read[_T1]]], /) -> _Later[list[_T1]]: ...
+
+    @overload
+    def __call__(self, choose: _Choose[Mapping[_T1, Read[Any]]], /) -> _Later[dict[_T1, Any]]: ...
