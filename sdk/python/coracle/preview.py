@@ -72,9 +72,11 @@ class _Slot:
         return self.value
 
     def elements(self) -> list[Any]:
-        if self.value is not _MISSING and self.value is not None and not isinstance(self.value, list):
+        if self.value is None or (self.value is _MISSING and isinstance(self._holder, dict)):
+            return []
+        if not isinstance(self.value, list):
             raise _misfit(f'"{self.pointer}" is no array')
-        return self.value if isinstance(self.value, list) else []
+        return self.value
 
     def add(self, value: object) -> None:
         holder, step = self._holder, self._step
@@ -86,8 +88,8 @@ class _Slot:
             raise _misfit(f'there is no place for "{self.pointer}"')
 
     def set(self, value: object) -> None:
-        if isinstance(self._holder, list) and self.value is not _MISSING:
-            self.remove()
+        if isinstance(self._holder, list):
+            self.remove()  # This fails for a missing element, which only `add` may create.
         self.add(value)
 
     def remove(self) -> Any:
