@@ -6,19 +6,20 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { ask } from './lib/client.js';
 import { withCluster } from './lib/cluster.js';
-import { newProject, runNode, runPython } from './lib/project.js';
+import { NO_ADAPTERS, newProject, runNode, runPython } from './lib/project.js';
 
 const BLOCK = /^```(\w*)\n([^]*?)^```$/gm;
 const PRINTS = /^ *(?:console\.log|print)\(.*\);? +(?:\/\/|#) (.*)$/gm;
 const cluster = withCluster();
 
-for (const [page, language, run] of [
+for (const [page, language, run, skip] of [
   ['README.md', 'js', runNode],
   ['docs/clients.md', 'js', runNode],
   ['docs/clients.md', 'python', runPython],
   ['docs/recipes.md', 'js', runNode],
+  ['docs/adapters.md', 'js', runNode, NO_ADAPTERS],
 ]) {
-  test(`${language} in ${page}`, { timeout: 120000 }, async (t) => {
+  test(`${language} in ${page}`, { timeout: 120000, skip }, async (t) => {
     const source = [...readFileSync(new URL(`../../${page}`, import.meta.url), 'utf8').matchAll(BLOCK)]
       .map(([, kind, block]) => (kind === language ? block : ''))
       .join('')

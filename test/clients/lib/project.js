@@ -1,7 +1,7 @@
 // A user's folder, with the clients of sdk/ under the names that the manual imports.
 
 import { execFile, execFileSync } from 'node:child_process';
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -20,6 +20,7 @@ function joined(main) {
 }
 
 export const CLIENT_JS = joined('js/coracle.js');
+export const NO_ADAPTERS = parseInt(process.versions.node) < 20 && 'The adapters need Node.js 20.';
 export const PYTHONPATH = fileURLToPath(sdk('python'));
 
 /** A request handler with this page at every path, and the client beside it. */
@@ -32,6 +33,9 @@ export function newProject(t) {
   const folder = mkdtempSync(join(tmpdir(), 'coracle-project-'));
   t.after(() => rmSync(folder, { recursive: true }));
   cpSync(sdk('js'), join(folder, 'node_modules/coracle'), { recursive: true });
+  for (const name of ['better-auth', 'keyv']) {
+    symlinkSync(new URL(`../node_modules/${name}`, import.meta.url), join(folder, 'node_modules', name));
+  }
   writeFileSync(join(folder, 'coracle.mjs'), CLIENT_JS);
   writeFileSync(join(folder, 'coracle.py'), joined('python/coracle/__init__.py'));
   return folder;

@@ -1,0 +1,244 @@
+// A database adapter for better-auth. Each model is a collection, and the nodes do all filtering and sorting.
+
+import { createAdapterFactory } from 'better-auth/adapters';
+import { increment } from '../coracle.js';
+
+/** @import { AdapterFactoryCustomizeAdapterCreator, CleanedWhere, CustomAdapter } from 'better-auth/adapters' */
+/** @import { Collection, Coracle, Operation } from '../coracle.js' */
+
+/** @typedef {Parameters<AdapterFactoryCustomizeAdapterCreator>[0]} Context */
+/** @typedef {{model: string, modelKey?: string}} Model */
+/** @typedef {{fields: string[], unique: boolean}} Index */
+/** @typedef {Record<string, any>} Row */
+
+const INDEX_FIELDS_MAX = 4;
+/** Coracle's operator for each of better-auth's: with regard to case, and without. @type {Record<string, string[]>} */
+const OPERATORS = {
+  eq: ['eq', 'eqCaseless'],
+  in: ['in', 'inCaseless'],
+  lt: ['lt', 'lt'],
+  lte: ['lte', 'lte'],
+  gt: ['gt', 'gt'],
+  gte: ['gte', 'gte'],
+  starts_with: ['prefix', 'startsWith'],
+  ends_with: ['endsWith', 'endsWith'],
+  contains: ['contains', 'contains'],
+};
+/** @type {Record<string, string>} */
+const OPPOSITES = { ne: 'eq', not_in: 'in' };
+
+/** @param {string} name */
+const pointerTo = (name) => `/${name.replaceAll('~', '~0').replaceAll('/', '~1')}`;
+
+/** A name with a dot or a dollar must not be read as a path or an operator. @param {string} name */
+const fieldOf = (name) => (/^\w+$/.test(name) ? name : pointerTo(name));
+
+/** @param {{field: string, operator: string, value: unknown, mode: string}} clause @returns {Row} */
+function conditionOf(clause) {
+  const { operator, value, mode } = clause;
+  if (Object.hasOwn(OPPOSITES, operator)) return { $not: conditionOf({ ...clause, operator: OPPOSITES[operator] }) };
+  if (!Object.hasOwn(OPERATORS, operator)) throw new TypeError(`Coracle's adapter has no operator "${operator}".`);
+  const field = fieldOf(clause.field);
+  if (operator === 'eq' && value === null) return { [field]: { isNull: true } };
+  // With serial ids, better-auth passes an id that is no number as NaN.
+  if (Number.isNaN(value)) return { [field]: { in: [] } };
+  const operand = Array.isArray(value) ? value.filter((item) => !Number.isNaN(item)) : value;
+  const isCaseless = mode === 'insensitive' && [operand].flat().every((item) => typeof item === 'string');
+  return { [field]: { [OPERATORS[operator][Number(isCaseless)]]: operand } };
+}
+
+/** As in better-auth's own adapters, all clauses with AND must hold, and one of those with OR.
+ *  @param {CleanedWhere[]} [where] @returns {Row} */
+function filterOf(where = []) {
+  if (where.length === 0) return { id: { exists: true } };
+  const all = where.filter(({ connector }) => connector !== 'OR').map(conditionOf);
+  const any = where.filter(({ connector }) => connector === 'OR').map(conditionOf);
+  if (any.length > 0) all.push({ $or: any });
+  return all.length === 1 ? all[0] : { $and: all };
+}
+
+/** A merge patch would mix an old object with the new one, and drop null. @param {any} values @returns {Operation[]} */
+const assignmentsOf = (values = {}) =>
+  Object.entries(values).map(([name, value]) => ({ op: 'add', path: pointerTo(name), value }));
+
+/** Returns the indexes that better-auth's schema asks for, unique ones first.
+ *  @param {Context} context @param {string} modelKey @returns {Index[]} */
+function indexesOf({ schema, getFieldName }, modelKey) {
+  const { fields, indexes = [] } = schema[modelKey];
+  // Each sign-in with a provider looks for its accountId, which the schema does not index.
+  const single = Object.entries(fields)
+    .filter(([name, { unique, index }]) => unique || index || (modelKey === 'account' && name === 'accountId'))
+    .map(([name, { unique }]) => ({ fields: [name], unique }));
+  return [...single, ...indexes]
+    .map((index) => ({
+      fields: index.fields.map((field) => fieldOf(getFieldName({ model: modelKey, field }))),
+      unique: Boolean(index.unique),
+    }))
+    .sort((a, b) => Number(b.unique) - Number(a.unique));
+}
+
+/** @param {Collection<Row>} rows @param {Index[]} indexes */
+async function declareIndexes(rows, indexes) {
+  for (const { fields, unique } of indexes) {
+    const name = `${unique ? 'unique index' : 'index'} on ${fields.join(', ')} of "${rows.name}"`;
+    if (unique && fields.length > INDEX_FIELDS_MAX) {
+      throw new TypeError(`The ${name} has too many fields. Coracle allows ${INDEX_FIELDS_MAX}.`);
+    }
+    await rows.index(fields.slice(0, INDEX_FIELDS_MAX), { unique }).catch((error) => {
+      error.message = `Cannot declare the ${name}: ${error.message}`;
+      // Without a plain index the results are the same, only slower.
+      if (unique || error.code !== 'too_many_indexes') throw error;
+      console.warn(`coracle: ${error.message}`);
+    });
+  }
+}
+
+/** Adds a row with the next number of a counter. Like a sequence in SQL, the counter never gives a number twice.
+ *  @param {Coracle} db @param {Collection<Row>} counters @param {Collection<Row>} rows @param {Row} data */
+async function addWithSerialId(db, counters, rows, data) {
+  for (;;) {
+    try {
+      const counter = await counters.patch(rows.name, { last: increment(1) });
+      // A patch whose response was lost may have no result.
+      if (counter) return await rows.add({ ...data, id: counter.last });
+    } catch (/** @type {any} */ error) {
+      if (error.code !== 'document_not_found' && error.code !== 'document_exists') throw error;
+      // The counter is new, or imported rows are ahead of it.
+      const [group] = await rows.groups({}, { max: 'id' });
+      const last = Math.max(0, Number(group?.max.id) || 0);
+      await db.transaction(async (tx) => {
+        if (((await tx.get(counters, rows.name))?.last ?? -1) < last) tx.put(counters, rows.name, { last });
+      });
+    }
+  }
+}
+
+/** @param {Coracle} db @param {string} prefix @param {Map<string, Promise<void>>} declared by collection and indexes
+ *  @param {Context} context @returns {CustomAdapter} */
+function operationsOf(db, prefix, declared, context) {
+  const isSerial = context.options.advanced?.database?.generateId === 'serial';
+  const keyOf = (/** @type {Model} */ { model, modelKey }) => modelKey ?? context.getDefaultModelName(model);
+
+  /** Returns a model's collection, once it has its indexes. @param {Model} request */
+  async function open(request) {
+    const rows = db.collection(prefix + request.model);
+    const indexes = indexesOf(context, keyOf(request));
+    const key = JSON.stringify([rows.name, indexes]);
+    if (!declared.has(key)) declared.set(key, declareIndexes(rows, indexes));
+    await declared.get(key)?.catch((error) => {
+      declared.delete(key);
+      throw error;
+    });
+    return rows;
+  }
+
+  /** @param {Parameters<CustomAdapter['findMany']>[0]} request @returns {Promise<any[]>} */
+  async function findMany(request) {
+    const { where, limit, offset, select, sortBy, join = {} } = request;
+    const stored = (/** @type {string} */ field) => fieldOf(context.getFieldName({ model: keyOf(request), field }));
+    const order = sortBy ? [`${sortBy.direction === 'desc' ? '-' : ''}${stored(sortBy.field)}`] : [];
+    // By default, ids are in the order of their text.
+    if (isSerial && sortBy?.field !== 'id') order.push('id');
+    const options = { limit, offset, sort: order.join() || undefined, fields: select?.[0] && select.map(stored) };
+    const rows = await open(request);
+    // better-auth makes the other joins itself, with further calls.
+    const lookups = Object.entries(join).filter(([, { on }]) => on.to === 'id');
+    if (lookups.length === 0) return rows.list(filterOf(where), options).toArray();
+    /** @type {Record<string, string>} */
+    const expand = Object.fromEntries(lookups.map(([model, { on }]) => [fieldOf(on.from), prefix + model]));
+    return (await rows.list(filterOf(where), { ...options, expand }).toArray()).map(({ document, expanded }) => ({
+      ...document,
+      ...Object.fromEntries(lookups.map(([model, { on }]) => [model, expanded[fieldOf(on.from)]])),
+    }));
+  }
+
+  /** @param {Model & {where: CleanedWhere[]}} request */
+  const deleteMany = async (request) => (await open(request)).deleteAll(filterOf(request.where));
+
+  /** @param {Model & {where: CleanedWhere[]}} request @param {Operation[]} patch @returns {Promise<any>} */
+  const patchOne = async (request, patch) =>
+    (await (await open(request)).claim(filterOf(request.where), patch))?.document ?? null;
+
+  /** Runs `write` on the first match, in a transaction that runs again if that row changes meanwhile.
+   *  @param {Model & {where: CleanedWhere[]}} request
+   *  @param {(tx: import('../coracle.js').Transaction, rows: Collection<Row>, row: Row) => Row} write
+   *  @returns {Promise<any>} */
+  async function writeOne(request, write) {
+    const rows = await open(request);
+    return db.transaction(async (tx) => {
+      const [row] = await tx.list(rows, filterOf(request.where), { limit: 1 });
+      return row ? write(tx, rows, row) : null;
+    });
+  }
+
+  return {
+    findMany,
+    deleteMany,
+    findOne: async (request) => (await findMany({ ...request, limit: 1 }))[0] ?? null,
+    count: async (request) => (await open(request)).count(filterOf(request.where)),
+    update: (request) => patchOne(request, assignmentsOf(request.update)),
+    updateMany: async (request) =>
+      (await open(request)).patchAll(filterOf(request.where), assignmentsOf(request.update)),
+
+    /** @returns {Promise<any>} */
+    async create(request) {
+      const [rows, data] = [await open(request), request.data];
+      if (!isSerial || data.id !== undefined) return rows.add(data);
+      return addWithSerialId(db, db.collection(`${prefix}serial_ids`), rows, data);
+    },
+
+    async delete(request) {
+      if (request.where.length === 0) return;
+      // The client does not repeat a deletion by filter when a node fails, but a sign-out must not fail for that.
+      await deleteMany(request).catch((error) => (error.outcomeUnknown ? deleteMany(request) : Promise.reject(error)));
+    },
+
+    consumeOne: (request) =>
+      writeOne(request, (tx, rows, row) => {
+        tx.delete(rows, row.id);
+        return row;
+      }),
+
+    async incrementOne(request) {
+      const steps = Object.entries(request.increment);
+      const patch = steps.map(([name, value]) => ({ op: 'increment', path: pointerTo(name), value, from: 0 }));
+      try {
+        return await patchOne(request, [...patch, ...assignmentsOf(request.set)]);
+      } catch (/** @type {any} */ error) {
+        if (error.code !== 'patch_not_applicable') throw error;
+        // better-auth counts null as 0, and a node does not.
+        return writeOne(request, (tx, rows, row) => {
+          if (steps.some(([name]) => typeof (row[name] ?? 0) !== 'number')) throw error;
+          const sums = Object.fromEntries(steps.map(([name, value]) => [name, (row[name] ?? 0) + value]));
+          tx.patch(rows, row.id, assignmentsOf({ ...sums, ...request.set }));
+          return { ...row, ...sums, ...request.set };
+        });
+      }
+    },
+  };
+}
+
+/** @param {Coracle} db @param {import('./better-auth.js').CoracleAdapterOptions} [options] */
+export function coracleAdapter(db, { prefix = '', usePlural, debugLogs, ...others } = {}) {
+  if (typeof db?.collection !== 'function') throw new TypeError('coracleAdapter() needs a client: new Coracle(nodes).');
+  const [other] = Object.keys(others);
+  if (other) throw new TypeError(`coracleAdapter() has no option "${other}". It has prefix, usePlural and debugLogs.`);
+  const declared = new Map();
+  return createAdapterFactory({
+    config: {
+      adapterId: 'coracle',
+      adapterName: 'Coracle',
+      usePlural,
+      debugLogs,
+      supportsJSON: true,
+      supportsArrays: true,
+      supportsDates: false,
+      // better-auth's transactions search their own uncommitted writes, which a node does not have.
+      transaction: false,
+      // The client reads an integer beyond 2^53 as a bigint.
+      customTransformOutput: ({ data, fieldAttributes }) =>
+        fieldAttributes.type === 'number' && typeof data === 'bigint' ? Number(data) : data,
+    },
+    adapter: (context) => operationsOf(db, prefix, declared, context),
+  });
+}

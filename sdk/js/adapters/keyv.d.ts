@@ -1,0 +1,32 @@
+// A store for Keyv. docs/adapters.md is its manual.
+
+import type { Coracle } from '../coracle.js';
+
+export interface KeyvCoracleOptions {
+  /** The collection of the entries. The default is `keyv`. */
+  collection?: string;
+}
+
+/** Give each Keyv a store of its own, since Keyv sets the store's namespace. Stores may share a client. */
+export class KeyvCoracle {
+  constructor(db: Coracle, options?: KeyvCoracleOptions);
+  namespace: string | undefined;
+  opts: any;
+  on(event: string, listener: (...values: any[]) => void): this;
+  get(key: string): Promise<any>;
+  getMany(keys: string[]): Promise<any[]>;
+  has(key: string): Promise<boolean>;
+  hasMany(keys: string[]): Promise<boolean[]>;
+  /** `ttl` is in milliseconds. */
+  set(key: string, value: unknown, ttl?: number): Promise<boolean>;
+  /** Returns `true` for each entry. Keyv passes that on, although its own type says `void`. */
+  setMany(entries: { key: string; value: unknown; ttl?: number }[]): Promise<any>;
+  delete(key: string): Promise<boolean>;
+  /** Returns whether all keys existed. */
+  deleteMany(keys: string[]): Promise<boolean>;
+  /** Deletes the entries of this store's namespace. */
+  clear(): Promise<void>;
+  iterator(namespace?: string): AsyncGenerator<[key: string, value: any], void>;
+}
+
+export default KeyvCoracle;
