@@ -129,6 +129,50 @@ test('ids sort as numbers, and chosen rows stay chosen from page to page', OPTIO
   assert.equal(await count('numbers?id:exists=true'), 158);
 });
 
+test('conditions on null and case, and the caseless order', OPTIONS, async (t) => {
+  const names = ['bea', 'Bea', 'Cy', 'adam', null, undefined];
+  await fillWith(cluster.leader, 'names', names.length, (id) => ({ id, name: names[id - 1] }));
+  const page = await view(t, 'names');
+  await shows(page, range(1, 6));
+  assert.equal(await button(page, 'Sort in any case').count(), 0);
+  await press(page, 'name');
+  await shows(page, ['5', '2', '3', '4', '1', '6']);
+  await press(page, 'Sort in any case');
+  await shows(page, ['5', '4', '1', '2', '3', '6']);
+  await press(page, 'name');
+  await shows(page, ['3', '1', '2', '4', '5', '6']);
+  await examine(page, 'the caseless order');
+  await press(page, 'name');
+  await shows(page, range(1, 6));
+  assert.match(page.url(), /names$/);
+
+  await press(page, 'Add a condition');
+  for (const [words, value, ids] of [
+    ['is null or missing', '', ['5', '6']],
+    ['has a value', '', range(1, 4)],
+    ['is, in any case,', 'BEA', ['1', '2']],
+    ['is, in any case, any of', 'ADAM, cy', ['3', '4']],
+  ]) {
+    await type(page, 'Field', 'name');
+    await label(page, 'Operator').selectOption({ label: words });
+    if (value) await type(page, 'Value', value);
+    await press(page, 'Add');
+    await shows(page, ids);
+    await press(page, `Remove: name ${words} ${value}`.trim());
+    await shows(page, range(1, 6));
+  }
+
+  // From the first request for changes on, the console is at a node of 0.2.0.
+  const json = { code: 'invalid_parameter', detail: 'The filter name:isNull has an unknown operator after its last colon.' };
+  let isOld = false;
+  await page.route(/isNull/, (route) => {
+    isOld ||= route.request().url().includes('/v1/changes');
+    return isOld ? route.fulfill({ status: 400, headers: { Server: 'coracle/0.2.0' }, json }) : route.continue();
+  });
+  await page.goto(`${cluster.leader.url}/#/c/names?name:isNull=true`);
+  await see(page, 'This node runs Coracle 0.2, which lacks this condition or order.');
+});
+
 test('a change has the filters and the count that it shows', OPTIONS, async (t) => {
   await tickets('counted', 12);
   const page = await view(t, 'counted?tags:eq=bug'); // no array equals a string

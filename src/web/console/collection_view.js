@@ -15,9 +15,9 @@ import { openIndexes } from './indexes.js';
 import { count, load } from './list.js';
 import { couldShow, showPages } from './pages.js';
 import { Refresher } from './refresher.js';
-import { isRefusal, messageOf, pathOf, pause, Problem } from './request.js';
+import { isRefusal, messageOf, needsNewerNode, pathOf, pause, Problem } from './request.js';
 import { may, onRights } from './rights.js';
-import { changed, conditionsOf, go, hashOf, queryText, valueOf, withValue } from './route.js';
+import { conditionsOf, go, hashOf, queryText, sorted, valueOf, withValue } from './route.js';
 import { Selection } from './selection.js';
 import { Summary } from './summary.js';
 import { DocumentTable } from './table.js';
@@ -54,7 +54,10 @@ export class CollectionView {
     this.bar = new ActionBar(this.selection, (action, isForAll) => this.openChange(action, isForAll));
     this.advice = new Advice(name);
     this.summary = new Summary(this.fields, goTo);
-    const sort = (/** @type {string} */ order) => goTo(changed(this.route.query, 'sort', order));
+    const inAddress = (/** @type {string} */ parameter) => valueOf(this.route.query, parameter);
+    const sort = (/** @type {string} */ order) => goTo(sorted(this.route.query, order, inAddress('collation')));
+    const flipCase = () => goTo(sorted(this.route.query, inAddress('sort'), inAddress('collation') ? '' : 'caseless'));
+    this.caseless = button('Sort in any case', flipCase, { class: 'toggle' });
     this.table = new DocumentTable(this.selection, sort, (id) => hashOf({ ...this.route, id }));
     this.buttons = {
       create: button('New', acts.create, { class: 'main' }),
@@ -63,7 +66,7 @@ export class CollectionView {
       indexes: button('Indexes', () => openIndexes(name)),
       drop: button('Drop', acts.drop),
     };
-    this.filters.toggles.append(this.summary.toggle, toggleFor('Columns', this.chooser.element));
+    this.filters.toggles.append(this.summary.toggle, toggleFor('Columns', this.chooser.element), this.caseless);
 
     this.total = make('p', { class: 'total', role: 'status' });
     this.tools = make('div', { class: 'tools' }, this.bar.element, this.advice.element);
@@ -97,7 +100,7 @@ export class CollectionView {
     const { query } = this.route;
     const { columns } = this.table;
     const list = this.page && this.shown === rowsKey(query) ? this.page.query : undefined;
-    let pairs = list ?? changed(this.conditions, 'sort', valueOf(query, 'sort'));
+    let pairs = list ?? sorted(this.conditions, valueOf(query, 'sort'), valueOf(query, 'collation'));
     pairs = withValue(pairs, 'offset', valueOf(query, 'offset'));
     if (valueOf(query, 'columns')) pairs = withValue(pairs, 'fields', listOf(columns.filter((one) => one !== TTL)));
     return pathOf(this.name) + queryText(withValue(pairs, 'with', columns.includes(TTL) ? 'expires_in' : ''));
@@ -112,6 +115,8 @@ export class CollectionView {
       this.selection.reset();
     }
     this.filters.show(route.query);
+    const isCaseless = Boolean(valueOf(route.query, 'collation'));
+    set(this.caseless, { hidden: !valueOf(route.query, 'sort'), 'aria-pressed': String(isCaseless) });
     if (!this.page || rowsKey(route.query) !== rowsKey(before)) this.reload();
     else if (queryText(route.query) !== queryText(before) && this.shown === rowsKey(before)) this.showTable();
   }
@@ -133,8 +138,9 @@ export class CollectionView {
       await follow([['collection', this.name], ...conditionsOf(query)], since, signal, (change) => this.take(change));
     } catch (error) {
       if (signal.aborted) return;
-      // The old rows stay, unless the token has ended. The foot of the page says how old they are.
-      if (isRefusal(error)) this.page = this.shown = undefined;
+      // The old rows stay, and the foot of the page says how old they are. They go if the token has ended, or if the
+      // console has moved to a node that is too old for this list.
+      if (isRefusal(error) || needsNewerNode(error)) this.page = this.shown = undefined;
       if (this.shown !== rowsKey(query)) this.say(messageOf(error));
       if (error instanceof Problem && error.status > 0 && error.status < 500) return;
       await pause(AGAIN_MS);

@@ -13,6 +13,8 @@ const OPERATORS = [
   ['ne', 'is not', 'string number boolean date'],
   ['in', 'is any of', 'string number'],
   ['notIn', 'is none of', 'string number'],
+  ['eqCaseless', 'is, in any case,', 'string'],
+  ['inCaseless', 'is, in any case, any of', 'string'],
   ['lt', 'is before', 'date'],
   ['gte', 'is from', 'date'],
   ['lt', 'is less than', 'number string'],
@@ -26,6 +28,8 @@ const OPERATORS = [
   ['endsWith', 'ends with', 'string'],
   ['exists=true', 'exists', 'string number boolean date array object'],
   ['exists=false', 'does not exist', 'string number boolean date array object'],
+  ['isNull=true', 'is null or missing', 'string number boolean date array object'],
+  ['isNull=false', 'has a value', 'string number boolean date array object'],
 ];
 
 /** No array equals a single value, so these operators are meant for its elements. @type {Record<string, string>} */
@@ -66,7 +70,7 @@ export async function fitted(condition, fields) {
 }
 
 /** @param {string} operator */
-export const takesList = (operator) => ['in', 'notIn', 'containsAny'].includes(operator);
+export const takesList = (operator) => ['in', 'notIn', 'inCaseless', 'containsAny'].includes(operator);
 
 /** Rewrites what the user has typed as the API wants it. @param {string} operator @param {string} typed */
 export function operandFor(operator, typed) {
@@ -81,9 +85,10 @@ export function sentenceOf(pair, fields) {
   const steps = stepsOf(path);
   const array = steps.length > 1 && steps.at(-1) === '0' && pathTo(...steps.slice(0, -1));
   if (array && operator === 'exists' && value === 'false') return `${labelOf(array)} is empty`;
-  const key = operator === 'exists' ? `exists=${value}` : operator;
+  const isYesOrNo = operator === 'exists' || operator === 'isNull';
+  const key = isYesOrNo ? `${operator}=${value}` : operator;
   const words = operatorsFor(fields.known.get(path)).get(key) ?? operatorsFor(undefined).get(key);
-  if (words && operator === 'exists') return `${labelOf(path)} ${words}`;
+  if (words && isYesOrNo) return `${labelOf(path)} ${words}`;
   const operand = takesList(operator) ? itemsOf(value).join(', ') : value;
   return `${labelOf(path)} ${words ?? (operator === 'prefix' ? 'begins with' : operator)} ${operand || '""'}`;
 }

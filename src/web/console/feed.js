@@ -4,7 +4,7 @@
 // A browser has six connections for a node, and all its windows share them. So two windows keep a stream open, and the
 // others ask for changes once a second.
 
-import { ask, isRefusal, pause } from './request.js';
+import { ask, isRefusal, needsNewerNode, pause } from './request.js';
 import { queryText } from './route.js';
 
 const AGAIN_MS = 1000;
@@ -97,8 +97,8 @@ export async function follow(query, since, signal, take) {
       }
     } catch (error) {
       // The node has gone, or nobody looks: it goes on from the same position. Where the token has ended, all begins
-      // anew, and the user is asked for another one.
-      if (isRefusal(error)) isOver = take({ reset: true }) === false;
+      // anew, and the user is asked for another one. A list that is too new for the node must not look live.
+      if (isRefusal(error) || needsNewerNode(error)) isOver = take({ reset: true }) === false;
     } finally {
       clearTimeout(silence);
       end.abort();

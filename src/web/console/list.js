@@ -3,7 +3,7 @@
 
 import { read } from './json.js';
 import { askText, isOldNode, nextOf, pathOf, Problem } from './request.js';
-import { changed, conditionsOf, queryText, valueOf } from './route.js';
+import { conditionsOf, queryText, sorted, valueOf } from './route.js';
 import { SECOND } from './written.js';
 
 export const ROWS = 50;
@@ -122,7 +122,7 @@ export async function load(collection, address, signal) {
   const order = await idOrderOf(collection, signal);
   const filters = conditionsOf(address);
   const sort = sortFor(valueOf(address, 'sort') ?? '', order);
-  const query = changed(filters, 'sort', sort);
+  const query = sorted(filters, sort, valueOf(address, 'sort') && valueOf(address, 'collation'));
   if (order.kind === 'digits' && order.isSmall && /^(-?id)?$/.test(sort)) {
     const page = await loadByDigits(collection, address, signal);
     if (page) return { ...page, order, query };

@@ -9,7 +9,7 @@
 
 /** A blank search is no filter. @param {[string, string]} pair */
 const isUsed = ([name, value]) =>
-  name === 'q' ? value.trim() !== '' : /^(sort|offset|columns|group|sum)$|:/.test(name);
+  name === 'q' ? value.trim() !== '' : /^(sort|collation|offset|columns|group|sum)$|:/.test(name);
 
 /** Of a query, as people would write it. @param {string} text */
 const escaped = (text) => encodeURIComponent(text).replace(/%(3A|2C|2F)/g, decodeURIComponent);
@@ -32,6 +32,11 @@ export function withValue(query, name, value) {
 
 /** The same, from the first page on. @param {Pairs} query @param {string} name @param {string} [value] */
 export const changed = (query, name, value) => withValue(withValue(query, 'offset'), name, value);
+
+/** Returns the query with this order. A collation needs a sort.
+ * @param {Pairs} query @param {string | undefined} sort @param {string | undefined} collation */
+export const sorted = (query, sort, collation) =>
+  withValue(changed(query, 'sort', sort), 'collation', sort && collation);
 
 /** Those that make a list smaller. @param {Pairs} query */
 export const conditionsOf = (query) => query.filter(([name]) => name === 'q' || name.includes(':'));
