@@ -8,9 +8,9 @@ NAME =
 # ROOM is the former name of MODULE.
 MODULE = $(ROOM)
 
-TORTURES = processes once sale unique locks desk holders calls undo moments power sim
+TORTURES = processes once sale bookings unique locks desk holders calls undo moments power sim
 PYTHON_BENCHES = abuse backup change export groups history_cost lists reads restart rolling sdk streams tls undo unique
-BENCHES = $(sort busy compare distance page static turns $(PYTHON_BENCHES))
+BENCHES = $(sort busy checks compare distance page static turns $(PYTHON_BENCHES))
 
 CORACLE = $(BUILD)/release/coracle
 # Most tests wait more than they compute.
@@ -249,6 +249,10 @@ torture-sale: CLIENTS = 256
 torture-sale: everything
 	CORACLE_SALE='$(ITEMS) $(CLIENTS) $(KILLS)' $(CLUSTER_TEST) test/cluster/test_sale.py
 
+torture-bookings: KILLS = 50
+torture-bookings: everything
+	CORACLE_TORTURE_ROUNDS=$(KILLS) $(CLUSTER_TEST) test/cluster/test_bookings.py
+
 torture-unique: KILLS = 20
 torture-unique: everything
 	CORACLE_TORTURE_ROUNDS=$(KILLS) CORACLE_UNIQUE_CLIENTS=64 CORACLE_UNIQUE_ADDRESSES=1000 \
@@ -289,8 +293,9 @@ bench:
 	@$(MAKE) --no-print-directory -j1 $(addprefix bench-,$(call chosen,$(BENCHES),compare))
 
 bench-busy: PARTS = --only writes,patches,changes --without ceiling --seconds 0.5
+bench-checks: PARTS = --only checks --without redis,etcd
 bench-distance: PARTS = --only distance --seconds 0.75
-bench-busy bench-compare bench-distance: $(BUILD)/release/CTestTestfile.cmake | setup-all
+bench-busy bench-checks bench-compare bench-distance: $(BUILD)/release/CTestTestfile.cmake | setup-all
 	cmake --build $(BUILD)/release --target coracle coracle-ceiling
 	$(BENCH_PYTHON) test/bench/compare.py $(CORACLE) $(BUILD)/release/coracle-ceiling $(PARTS) $(ARGS)
 

@@ -293,6 +293,7 @@ static void fill_options(struct world *w, int node, struct node_options *options
                             .http = p->http,
                             .chunk_bytes_max = w->options.chunk_bytes_max,
                             .operations_per_turn = w->options.operations_per_turn,
+                            .slice_units = w->options.slice_units,
                             .deletions_max = w->options.deletions_max,
                             .resident_bytes = w->options.resident_bytes,
                             .wall_ms = world_wall_ms(w),

@@ -59,7 +59,8 @@ class _Request:
         if body or method in ("POST", "PUT", "PATCH"):
             headers["content-length"] = f"Content-Length: {len(body)}\r\n"
         self.method, self.path, self.headers, self.body = method, path, headers, body
-        self.attempt_seconds, self.lane, self.is_write = attempt_seconds, lane, method not in ("GET", "HEAD")
+        self.attempt_seconds, self.lane = attempt_seconds, lane
+        self.is_write = method not in ("GET", "HEAD") and not path.startswith("/v1/reads")
 
     def describe(self, node: _Node) -> str:
         return f"{self.method} {node.url}{self.path.partition('?')[0]}"

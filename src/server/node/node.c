@@ -87,6 +87,7 @@ struct node *node_new(const struct node_options *options, uint64_t now_ms) {
   node->connections =
       connections_new(&(struct connections_options){.outbox = &node->outbox,
                                                     .api = node->api,
+                                                    .slice_units = options->slice_units,
                                                     .connections_max = settings->connections_max,
                                                     .document_bytes_max = settings->document_bytes_max});
   consensus_start(node);

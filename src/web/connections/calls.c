@@ -522,7 +522,7 @@ static bool gives_way(const struct connections *c, const struct call *call) {
 /* Returns the call to work at next in this turn, or NULL. Calls that are passed over keep their place. */
 static struct call *next_runnable(const struct connections *c) {
   enum { PASSED_MAX = 128 }; /* more than the lists, exports and imports that may be under way */
-  if (c->numbers.turn_units >= NODE_TURN_UNITS && c->turn_worked) return NULL;
+  if ((c->numbers.turn_units >= NODE_TURN_UNITS || c->slice_units > 0) && c->turn_worked) return NULL;
   struct list_link *at = list_first(&c->runnable);
   for (size_t i = 0; at != NULL && i < PASSED_MAX; i++, at = list_next(&c->runnable, at)) {
     struct call *call = CONTAINER_OF(at, struct call, runnable);
@@ -533,6 +533,7 @@ static struct call *next_runnable(const struct connections *c) {
 
 static size_t slice_units(const struct connections *c, const struct call *call) {
   const size_t others = c->numbers.turn_units;
+  if (c->slice_units > 0) return c->slice_units;
   if (!gives_way(c, call)) return SLICE_UNITS;
   return others < YIELDING_SLICE_UNITS ? YIELDING_SLICE_UNITS : others < SLICE_UNITS ? others : SLICE_UNITS;
 }

@@ -28,6 +28,7 @@ struct connections *connections_new(const struct connections_options *options) {
   for (size_t i = 0; i < RANKS_N; i++) list_init(&c->put_off[i]);
   c->outbox = options->outbox;
   c->api = options->api;
+  c->slice_units = options->slice_units;
   c->slots_max = c->connections_max = options->connections_max;
   c->numbers.bytes_max = CLIENTS_BYTES_DEFAULT;
   c->document_bytes_max = options->document_bytes_max;

@@ -60,6 +60,7 @@ struct connections_options {
   struct api *api;
   size_t connections_max;
   size_t document_bytes_max;
+  size_t slice_units; /* for tests: a turn has only one slice, of this size; 0: the usual slices */
 };
 
 struct connections;

@@ -221,6 +221,7 @@ struct connections {
   uint64_t cut_off_told_ms; /* when the log last said that it was too much; 0: never */
 
   /* The turn. */
+  size_t slice_units;           /* as in connections_options */
   bool turn_worked;             /* some of the turn's units were taken by api_step_job() */
   bool turn_worked_long;        /* some were taken for a long request */
   size_t yielding_units;        /* long requests give way until they have done so much more work */
