@@ -173,8 +173,8 @@ test-clients: everything $(NODE_MODULES)
 	@sh cmake/setup.sh debian
 	ctest --test-dir $(BUILD)/release -C clients -L clients -j$$((2 * $(JOBS))) --output-on-failure --no-tests=error $(ARGS)
 
-setup-ci: setup-all $(NODE_MODULES)
-	@for list in old debian lint; do sh cmake/setup.sh $$list || exit; done
+setup-ci: setup-all
+	@for list in clients old debian lint; do sh cmake/setup.sh $$list || exit; done
 
 lint: everything
 	@sh cmake/setup.sh lint
