@@ -156,9 +156,7 @@ static bool read_operation_fields(struct slice value, struct slice fields[FIELDS
                      "An operation has the unknown field %.*s; the valid fields are method, path, "
                      "if_match, if_none_match, expires_in, renew, create and body.",
                      (int)(unknown.n < 32 ? unknown.n : 32), unknown.at);
-  return *method != METHODS_N ||
-         error_set(error, PROBLEM_INVALID_TRANSACTION,
-                   "An operation's method must be \"put\", \"post\", \"patch\", \"delete\" or \"check\".");
+  return true;
 }
 
 static bool read_operation_path(struct slice value, bool has_id, struct operation *op, struct error *error) {
@@ -256,6 +254,10 @@ static bool read_operation(struct exchange *x, struct transaction *c, struct sli
   enum method method = METHODS_N;
   const size_t position = c->parsed_n++;
   if (!read_operation_fields(value, fields, &method, error)) return false;
+  if (method >= METHODS_N)
+    return error_set(
+        error, PROBLEM_INVALID_TRANSACTION,
+        "An operation's method must be \"put\", \"post\", \"patch\", \"delete\" or \"check\".");
   if (method == METHOD_CHECK) return checks_add(&c->checks, x, value, position, budget, error);
 
   struct operation *op = &c->operations[c->operations_n++];
