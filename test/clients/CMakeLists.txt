@@ -50,9 +50,11 @@ endforeach()
 
 # ---- Today's nodes ----
 
-foreach(file sdk behind_nginx.py calls_at_once.py metrics.py ../cluster/in_a_browser.py
+file(GLOB files CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} sdk/test_*.py)
+foreach(file ${files} behind_nginx.py calls_at_once.py metrics.py ../cluster/in_a_browser.py
     ../cluster/clients_under_faults.py)
   cmake_path(GET file STEM name)
+  string(REPLACE test_ sdk_ name ${name})
   coracle_suite(py_${name} COMMAND ${pytest} ${file})
 endforeach()
 
@@ -73,3 +75,7 @@ coracle_suite(provoke_statuses OBSERVED
 set(all_observers ${observers})
 coracle_suite(statuses OBSERVED COMMAND node --test statuses.js)
 set_tests_properties(clients_statuses PROPERTIES DEPENDS "${all_observers}")
+
+# The longest suites begin first, so that none of them runs alone at the end.
+set_tests_properties(clients_package_bookworm clients_package_trixie clients_py_metrics clients_py_sdk_jobs
+  clients_py_sdk_cases clients_old_clients clients_console_manage clients_console_rows PROPERTIES COST 100)
