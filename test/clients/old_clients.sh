@@ -15,10 +15,6 @@ mkdir "$folder/old-clients" "$folder/new-clients"
 git -C "$source" archive --output="$folder/old.tar" "$commit" sdk test/clients test/harness
 tar -x -f "$folder/old.tar" -C "$folder/old-clients"
 tar -x -f "$folder/old.tar" -C "$folder/new-clients" test
-# The proxy of those cases closes each connection, but passes Keep-Alive on, which no proxy may (RFC 9110, 7.6.1).
-# Python's http.client would then send its next request on the closed connection.
-sed -i 's/{"transfer-encoding", "connection"}/{"transfer-encoding", "connection", "keep-alive"}/' \
-  "$folder/old-clients/test/clients/sdk/conftest.py"
 ln -s "$source/sdk" "$folder/new-clients/sdk"
 
 # run_cases TREE PROGRAM

@@ -157,8 +157,8 @@ export class Connection {
   /** @param {Prepared} request */
   #format({ method, path, headers, body, isWrite }) {
     let head = `${method} ${this.#pool.prefix}${path}${this.#pool.afterPath}`;
-    // Calls that are under way together have no order anyway.
-    let prefer = this.#depth > 1 ? 'order=any' : '';
+    // Calls that are under way together have no order anyway. In the first request, this asks for a pipeline.
+    let prefer = this.#depth !== 1 ? 'order=any' : '';
     for (const [name, value] of headers) {
       if (name !== 'Prefer') head += `${name}: ${value}\r\n`;
       else prefer = prefer ? `${value}, ${prefer}` : value;

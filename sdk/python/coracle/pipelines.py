@@ -288,7 +288,7 @@ class _Pipelines:
 
     def admit(self, send: Callable[[_Request], Awaitable[Reply]], request: _Request) -> Awaitable[Reply]:
         lane = request.lane = request.lane or _lane_of(request)
-        if request.is_write and lane != "slow":  # Calls that are under way together have no order.
+        if lane != "slow":  # Calls that are under way together have no order. This also asks for a pipeline.
             given = request.headers.get("prefer")
             request.headers["prefer"] = f"{given[:-2]}, order=any\r\n" if given else "Prefer: order=any\r\n"
         return self._lanes().gates[lane].run(send, request)

@@ -80,7 +80,6 @@ struct node_stream *connections_accept(struct connections *c) {
   if (is_full && c->guests_n >= GUESTS_MAX) return NULL;
   struct client *client = client_new(c, outbox_stream_new(c->outbox, STREAM_CLIENT, NULL));
   client->is_guest = is_full;
-  client->owes_pipeline_offer = true;
   c->guests_n += is_full;
   c->numbers.connections++;
   client->idle_since_ms = c->outbox->now_ms;
@@ -132,10 +131,13 @@ static struct api_arrival arrival_of(struct connections *c, const struct client 
                               .is_rate_limited = unauthenticated_are_turned_away(c, client)};
 }
 
-/* A proxy takes pipelined requests one at a time, and some copy hop-by-hop headers to their clients. */
-static void offer_no_pipeline_to_proxy(struct client *client) {
-  if (client->owes_pipeline_offer && http_request_is_of_proxy(client->request))
-    client->owes_pipeline_offer = false;
+/* Only a client that asks in its first request is offered a pipeline. A proxy takes pipelined requests one at
+ * a time, and some copy hop-by-hop headers to their clients, which then reuse a connection that has ended. */
+static void decide_pipeline_offer(struct client *client) {
+  if (client->has_decided_offer) return;
+  client->has_decided_offer = true;
+  client->owes_pipeline_offer =
+      prefers_any_order(client->request) && !http_request_is_of_proxy(client->request);
 }
 
 /* Only a lack of rights is answered here. Other mistakes are found again when the request is begun. */
@@ -168,7 +170,7 @@ bool client_check_head(struct connections *c, struct client *client, bool lacks_
   const bool keep_alive = request->keep_alive;
   struct call *call = call_new(client);
   call->is_head = client->is_checked = true;
-  offer_no_pipeline_to_proxy(client);
+  decide_pipeline_offer(client);
   call->begun_us = timing_now_us(c);
   request->keep_alive = keep_alive && !closes && !c->draining;
   const enum api_action action = api_request_head(c->api, c->view, c->replica, request, &arrival, lacks_body,
@@ -242,7 +244,7 @@ static void take_request(struct connections *c, struct client *client) {
   call->body_streams = request->streams;
   call->waits_for_body = request->streams && http_request_header(request, HTTP_CONTENT_LENGTH).n > 0 &&
                          http_request_is_of_proxy(request);
-  offer_no_pipeline_to_proxy(client);
+  decide_pipeline_offer(client);
   unlink_if_linked(&client->leaderless);
   if (c->draining) request->keep_alive = false;
   if (call->body_streams) {

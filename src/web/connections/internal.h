@@ -114,6 +114,7 @@ struct client {
   uint64_t give_up_ms;         /* until when it does */
   enum rank rank;              /* of the request that was begun last, or waits to be */
   struct list_link put_off;    /* in clients->put_off[rank] or clients->upgraded */
+  bool has_decided_offer;      /* its first request has arrived */
   bool owes_pipeline_offer;    /* the next response says that requests may be pipelined */
   bool last_request;           /* nothing behind it is read */
   bool ended;                  /* the other side sends no more */

@@ -188,11 +188,13 @@ TEST(a_refusal_is_final_only_if_it_closes_the_connection) {
 
 /* ---- The offer ---- */
 
-TEST(only_the_first_response_offers_pipelining) {
+TEST(only_the_first_response_to_a_client_that_asks_offers_pipelining) {
   static const char offer[] = "\r\nConnection: keep-alive\r\nKeep-Alive: pipeline=256\r\n";
-  static const char *const headers[] = {"", "X-Forwarded-For: 192.0.2.1\r\n", "Connection: close\r\n"};
+  static const char *const headers[] = {"Prefer: order=any\r\n", "",
+                                        "Prefer: order=any\r\nX-Forwarded-For: 192.0.2.1\r\n",
+                                        "Prefer: order=any\r\nConnection: close\r\n"};
   struct world *w = formed_with_older(0);
-  for (int i = 0; i < 9; i++) {
+  for (int i = 0; i < 12; i++) {
     struct client client;
     client_open(&client, w, i % 3);
     client_ask_if(&client, "PUT", COUNTER, "{}", headers[i / 3]);
@@ -200,8 +202,8 @@ TEST(only_the_first_response_offers_pipelining) {
     assert_int_equal(wire_has(client.wire, offer), i < 3);
     assert_int_equal(wire_has(client.wire, "Keep-Alive"), i < 3);
     client.parsed = client.wire->received.n = 0;
-    if (i < 6) client_ask(&client, "PUT", COUNTER, "{}");
-    expect_answers(&client, i < 6 ? 2 : 1);
+    if (i < 9) client_ask_if(&client, "PUT", COUNTER, "{}", headers[0]);
+    expect_answers(&client, i < 9 ? 2 : 1);
     assert_false(wire_has(client.wire, "Keep-Alive"));
     client_close(&client);
   }
