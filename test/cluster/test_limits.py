@@ -61,7 +61,7 @@ TRIED = {
     "Fields of an object": lambda size: put("{" + ",".join(f'"{n}":0' for n in range(size - 1)) + ',"id":"a"}'),
     "Characters of a collection's name": lambda size: put("{}", f"/v1/collections/{'c' * size}/a"),
     "Bytes of an id": lambda size: put("{}", f"{ITEMS}/{'i' * size}"),
-    "Documents of a transaction": transaction,
+    "Operations of a transaction, checks included": transaction,
     "[Reads](reads.md) of a request": lambda size: reads(*[{"path": "items/a"}] * size),
     "Fields of `expand`": lambda size: reads({"path": "items", "expand": [f"f{n}:items" for n in range(size)]}),
     "`*` in such a field": lambda size: reads({"path": "items", "expand": "a" + ".*" * size + ":items"}),
@@ -125,6 +125,13 @@ CONSTANTS = {
     "Bytes of a read's fields, apart from `filter`": ("READ_FIELDS_BYTES_MAX", 1),
     "Values that a request expands": ("READING_LOOKUPS_MAX", 1),
     "Bytes of the results of reads, or of a page with `expand`": ("READING_BYTES_MAX", 1),
+    "Documents that a transaction's checks examine": ("CHECKS_EXAMINED_MAX", 1),
+    "Levels of `$and`, `$or`, `$not` and `any` in a [filter as JSON](lists.md#filters-as-json)": (
+        "FILTER_DEPTH_MAX", 1
+    ),
+    "Conditions of such a filter": ("FILTER_CONDITIONS_MAX", 1),
+    "Values of such a filter": ("FILTER_LIST_VALUES_MAX", 1),
+    "Bytes of such a filter": ("FILTER_BYTES_MAX", 1),
     "Members": ("CORACLE_RAFT_MEMBERS_MAX", 1),
     "Names of tokens": ("GRANTS_MAX", 1),
     "Tokens with the same name": ("GRANT_TOKENS_MAX", 1),

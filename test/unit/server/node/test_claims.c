@@ -146,8 +146,9 @@ TEST(an_evicted_claim_gets_an_answer) {
   snprintf(patch, sizeof patch, "{\"taken\":\"%7000s\"}", "");
   import(w, CLAIMS, 4000);
   for (int node = 0; node < 3; node++) world_hang_disk(w, node, 300);
-  connections_limit_memory(world_node(w, world_leader(w))->connections, 0, 1024 * 1024 * 1024);
   struct client *clients = claim_at_once(w, CLAIMS, patch);
+  world_run(w, 50); /* they are proposed, and wait for the disks */
+  connections_limit_memory(world_node(w, world_leader(w))->connections, 0, 1024 * 1024 * 1024);
   for (size_t i = 0; i < CLAIMS; i++) {
     WORLD_UNTIL(w, client_answers(&clients[i]) == 1, 20000);
     const struct answer_seen *answer = client_answer(&clients[i], 0);
