@@ -122,16 +122,20 @@ const followers = async (node) => {
   return Number(/^coracle_change_streams (\d+)/m.exec(metrics.text)[1]);
 };
 
-test('a node hangs: the pages say so and go on, and so does client.py', { timeout: LIMIT_MS }, async (t) => {
+test('a node hangs: the inventory and client.py go on, and the small page says so', { timeout: LIMIT_MS }, async (t) => {
   const [first, second, third] = cluster.nodes;
   await ask(cluster.leader, 'DELETE', '/v1/collections/items');
   const page = await open(t, await serve(t));
   await add(page, 'Oar', 9);
   await shows(page, ['Oar']);
 
+  // The page warns only while it reaches no node at all.
+  await page.route('**/v1/**', (route) => route.abort());
+  await page.getByText('This may be out of date. Trying again').waitFor();
+  await page.unroute('**/v1/**');
+
   process.kill(first.pid, 'SIGSTOP');
   t.after(() => process.kill(first.pid, 'SIGCONT'));
-  await page.getByText('This may be out of date. Trying again').waitFor();
   await add(page, 'Sail', 2);
   await shows(page, ['Oar', 'Sail']);
   await page.waitForFunction(() => document.querySelector('[role=status]').textContent === '');

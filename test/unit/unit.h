@@ -27,6 +27,13 @@ void unit_register(const char *file, int line, struct CMUnitTest);
   static void name(__attribute__((unused)) void **state)
 #define TEST(name) TEST_WITH(name, NULL, NULL)
 
+/* The address sanitizer makes a run several times slower, and later seeds reach few new lines. */
+#ifdef __SANITIZE_ADDRESS__
+#define SEEDS_TO_RUN(n) (((n) + 3) / 4)
+#else
+#define SEEDS_TO_RUN(n) (n)
+#endif
+
 /* Skips a case, with a line that test/skipped.py reports. */
 #define SKIP(reason)                                                                                         \
   do {                                                                                                       \

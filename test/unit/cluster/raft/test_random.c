@@ -16,7 +16,7 @@
 
 #include "unit.h"
 
-enum { SEEDS = 400, EVENTS = 20000, CRASHES_MAX = 6, REMOVALS_MAX = 2, HEALED_TIMEOUTS = 60 };
+enum { SEEDS = SEEDS_TO_RUN(400), EVENTS = 20000, CRASHES_MAX = 6, REMOVALS_MAX = 2, HEALED_TIMEOUTS = 60 };
 enum { UNDERWAY_MAX = 60 }; /* datagrams; where there are more the oldest are lost */
 
 struct run {

@@ -6,7 +6,7 @@
 
 #include "unit.h"
 
-enum { SEEDS = 10, FORM_MS = 3000, PORT_FREE_MS = 4, FAILOVER_MS = 10 };
+enum { SEEDS = SEEDS_TO_RUN(10), FORM_MS = 3000, PORT_FREE_MS = 4, FAILOVER_MS = 10 };
 
 static struct world *new_world(uint64_t seed, int nodes) {
   return world_new(&(struct world_options){.seed = seed, .nodes = nodes});

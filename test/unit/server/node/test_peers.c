@@ -12,7 +12,13 @@
 
 #include "unit.h"
 
-enum { SEEDS = 20, FORM_MS = 3000, STORMS = 200, STORM_MS = 5000, CONVERGE_MS = 20000 };
+enum {
+  SEEDS = SEEDS_TO_RUN(20),
+  FORM_MS = 3000,
+  STORMS = SEEDS_TO_RUN(200),
+  STORM_MS = 5000,
+  CONVERGE_MS = 20000
+};
 
 static struct world *new_world(uint64_t seed, int nodes, bool durable) {
   return world_new(&(struct world_options){

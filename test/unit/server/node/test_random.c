@@ -18,7 +18,7 @@
 #include "unit.h"
 
 enum {
-  RUNS = 60,
+  RUNS = SEEDS_TO_RUN(60),
   STORM_MS = 6000,
   CONVERGE_MS = 15000,
   WORKERS = 3,

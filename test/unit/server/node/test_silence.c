@@ -9,7 +9,7 @@
 
 #include "unit.h"
 
-enum { SEEDS = 10, SILENCE_MS = 2 * ELECTION_TIMEOUT_MS };
+enum { SEEDS = SEEDS_TO_RUN(10), SILENCE_MS = 2 * ELECTION_TIMEOUT_MS };
 
 static struct world *formed_with(const struct world_options *options) {
   struct world *w = world_new_formed(options);

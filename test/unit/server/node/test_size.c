@@ -9,7 +9,7 @@
 #define SIZE "/v1/cluster/size"
 #define MEMBERS "/v1/cluster/members/"
 
-enum { SEEDS = 8, FORM_MS = 3000, LONG_ALONE_MS = 601000 };
+enum { SEEDS = SEEDS_TO_RUN(8), FORM_MS = 3000, LONG_ALONE_MS = 601000 };
 
 static struct world *new_world(uint64_t seed, int nodes) {
   return world_new(&(struct world_options){
