@@ -83,7 +83,7 @@ static bool value_meets(json_t *value, const char *op, json_t *operand) {
            strcasecmp(text + strlen(text) - strlen(wanted), wanted) == 0;
   if (!are_strings && !(json_is_number(value) && json_is_number(operand))) return false;
   const double difference =
-      are_strings ? strcmp(text, wanted) : json_number_value(value) - json_number_value(operand);
+      are_strings ? (double)strcmp(text, wanted) : json_number_value(value) - json_number_value(operand);
   return difference == 0 ? op[2] == 'e' : (difference < 0) == (op[0] == 'l');
 }
 
@@ -168,7 +168,7 @@ static json_t *random_value(struct world *w, size_t depth) {
 
 /* The first ids are numbers, and the order of the numbers is that of the ids as text. */
 static json_t *id_of(size_t number) {
-  return number < IDS / 3 ? json_integer((json_int_t)(100 + number)) : json_sprintf("d%zu", 100 + number);
+  return number < IDS / 3 ? json_integer(100 + (json_int_t)number) : json_sprintf("d%zu", 100 + number);
 }
 
 static json_t *random_mail(struct world *w) {
