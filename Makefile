@@ -152,9 +152,12 @@ test-rest: everything | setup-all
 	  sed -n 's/^ *Test *#[0-9]*: //p'; } | paste -sd '|'))\$$"
 
 # The sanitizers find what a release build hides. These two parts take little time; `make asan` and `make tsan` run all.
+# The search for locals that outlive their function takes a third of the time. Here it covers the modules that run jobs.
+WITH_JOBS = '^test_(api|connections|endpoints|filter|query)_'
 test-asan: $(BUILD)/asan/CTestTestfile.cmake | setup-all
 	cmake --build $(BUILD)/asan --target unit_tests
-	$(CTEST) --test-dir $(BUILD)/asan -L unit
+	$(CTEST) --test-dir $(BUILD)/asan -L unit -R $(WITH_JOBS); status=$$?; \
+	  ASAN_OPTIONS=detect_stack_use_after_return=0 $(CTEST) --test-dir $(BUILD)/asan -L unit -E $(WITH_JOBS) && exit $$status
 
 build-tsan: $(BUILD)/tsan/CTestTestfile.cmake | setup-all
 	cmake --build $(BUILD)/tsan --target thread_tests

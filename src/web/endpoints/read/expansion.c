@@ -83,7 +83,8 @@ void expander_begin(struct expander *e, const struct expansions *expansions,
   e->expansions = expansions;
   e->at = 0;
   e->stage = EXPANDER_FINDS;
-  json_finder_begin(&e->finder, &expansions->paths, store_record_body(record));
+  if (e->finder == NULL) e->finder = memory_zalloc(sizeof *e->finder);
+  json_finder_begin(e->finder, &expansions->paths, store_record_body(record));
   bytes_append_string(&r->text, ",\"expanded\":{");
 }
 
@@ -150,13 +151,13 @@ bool expander_step(struct expander *e, struct reading *r, const struct exchange 
     const struct json_path *rest = &expansion->field.rest;
     switch (e->stage) {
     case EXPANDER_FINDS:
-      if (json_finder_step(&e->finder, budget)) e->stage = EXPANDER_BEGINS;
+      if (json_finder_step(e->finder, budget)) e->stage = EXPANDER_BEGINS;
       break;
     case EXPANDER_BEGINS:
       if (e->at > 0) bytes_append_string(&r->text, ",");
       bytes_append_slice(&r->text, slice_of_bytes(&expansion->name));
       bytes_append_string(&r->text, ":");
-      e->value = e->finder.found[expansion->field.path];
+      e->value = e->finder->found[expansion->field.path];
       e->step = 0;
       e->stage = EXPANDER_ARRIVES;
       break;
@@ -193,4 +194,6 @@ void expander_close(struct expander *e) {
   for (size_t i = 0; i < EXPANSION_STARS_MAX; i++) json_values_close(&e->arrays[i].elements);
   json_values_close(&e->within);
   bytes_close(&e->id);
+  free(e->finder);
+  e->finder = NULL;
 }
