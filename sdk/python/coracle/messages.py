@@ -154,7 +154,9 @@ class _Parser:
             if (status := int(first[2])) >= 200:
                 framing = dict(_find_framing(head.lower()))
                 self.is_reusable = first[1] == "1" and "close" not in framing.get("connection", "")
-                if sign := re.search(r"\bpipeline=([0-9]{1,6})", framing.get("keep-alive", "")):
+                # A proxy may copy Keep-Alive, but it then does not name that header in its own Connection.
+                sign = re.search(r"\bpipeline=([0-9]{1,6})", framing.get("keep-alive", ""))
+                if sign and "keep-alive" in framing.get("connection", ""):
                     self.depth = max(int(sign[1]), 1)
                 has_body = status not in (204, 304) and self.method != "HEAD"
                 yield status, head, (yield from self._read_body(framing)) if has_body else bytearray()
