@@ -80,7 +80,7 @@ static void choose_index_fields(const struct scan *scan, struct fields *fields) 
   for (size_t i = 0; i < keys_n; i++) add_field(fields, &paths[query->keys[i].path]);
 }
 
-/* What it takes for a filter to have a source. */
+/* Says whether indexes can serve a filter, and which index is missing. */
 struct need {
   bool is_possible;
   const struct json_path *field; /* the first field that lacks an index; NULL if none does */
