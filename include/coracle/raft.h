@@ -449,6 +449,14 @@ CORACLE_RAFT_MUST_CHECK int coracle_raft_step(struct coracle_raft *, const struc
  * server that may lead is to be told. */
 void coracle_raft_want_voters(struct coracle_raft *, uint32_t voters);
 
+/* Names the standbys: learners that a leader never makes voters, and does not wait for. The ids are copied,
+ * and replace those of the call before; at first there are none. `ids` may be NULL if n is 0, and n is at
+ * most CORACLE_RAFT_MEMBERS_MAX (asserted). Not logged: mark standbys in their members' data, and tell every
+ * server after its START and after each step that changes its latest configuration. */
+void coracle_raft_set_standbys(struct coracle_raft *, const uint64_t *ids, size_t n);
+/* Whether the last such call has named that id. */
+bool coracle_raft_is_standby(const struct coracle_raft *, uint64_t id);
+
 /* Says that this server should not lead if another can: it has no room for entries, say. It then waits one
  * election timeout longer than others before it asks for votes by itself. It does ask in the end, since it
  * may be the only one with the whole log. CAMPAIGN and TIMEOUT_NOW are heeded at once. false, as at first: it

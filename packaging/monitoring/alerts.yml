@@ -55,6 +55,15 @@ groups:
           summary: "Writes stop if one more voter of {{ $labels.instance }}'s cluster fails"
           description: "Restart nothing. coracle status says which voters do not count, and coracle members which nodes have no vote."
 
+      - alert: CoracleStandbyBehind
+        expr: max by (job, cluster, peer) (coracle_standby_lag_seconds) > 60
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The standby {{ $labels.peer }} is more than a minute behind"
+          description: "Writes do not depend on it, but it lacks the newest. coracle status says whether it is out of contact, or lacks memory or disk space."
+
       - alert: CoracleLeaderChanges
         expr: increase(coracle_leader_changes_seen_total[15m]) > 5
         labels:

@@ -8,6 +8,7 @@ from documents import wait_same
 from old_nodes import OLD_BINARY, compare_states, restart_as
 from process import BINARY
 from test_forget import erase_address, forget, grep, write_address
+from test_standby import add_standby, wait_copied
 
 CLAIM = "/v1/collections/jobs?state:eq=ready&limit=1"
 SELL = '[{"op": "increment", "path": "/left", "value": -1, "min": 0}]'
@@ -98,3 +99,25 @@ def test_both_versions_forget(make_cluster, founder, other):
     wait_same(cluster.nodes)
     assert [grep(node) for node in cluster.nodes] == [[], [], []]
     assert leader.view()["protocol_version"] == 10
+
+
+def test_a_standby_is_refused_until_all_are_upgraded(make_cluster):
+    cluster = make_cluster(3)
+    a, b, old = voters = list(cluster.nodes)
+    old.binary = OLD_BINARY
+    cluster.start().wait_formed()
+    make_leader(cluster, old)
+    standby = add_standby(cluster).start()
+    standby.wait_logged("refuses this node: cluster_too_old: c ignores a standby's request")
+    assert len(old.view()["members"]) == 3
+
+    wait_until("a leads", lambda: old.request("POST", "/v1/cluster/leader", '{"name":"a"}').status == 200)
+    standby.wait_logged(r"refuses this node: cluster_too_old: .* c \(older version\)")
+    a.wait_logged("refusing s: cluster_too_old")
+    assert (len(a.view()["members"]), a.view()["protocol_version"]) == (3, 10)
+
+    assert old.stop() == 0
+    old.binary = BINARY
+    old.start()
+    wait_copied(cluster.wait_leader(voters), standby)
+    wait_until("the version is raised", lambda: b.view()["protocol_version"] == 11)

@@ -7,6 +7,7 @@ import re
 from certificates import Authority
 from client import wait_until
 from monitoring import DASHBOARD, NAME, RULES, documented, parse, queries, series
+from test_standby import add_standby
 
 
 def scrape(node):
@@ -62,8 +63,11 @@ def test_three_nodes_and_the_death_of_a_leader(trio):
 
 
 def test_what_is_said_of_metrics_is_true(make_cluster, tmp_path):
-    leader = make_cluster(3, Authority(tmp_path).options("127.0.0.1", ends_in_s=3600)).start().wait_formed()[0]
-    wait_until("all is measured", lambda: "coracle_disk_free_bytes" in scrape(leader)[0])
+    cluster = make_cluster(3, Authority(tmp_path).options("127.0.0.1", ends_in_s=3600))
+    leader = cluster.start().wait_formed()[0]
+    add_standby(cluster).start()
+    late = {"coracle_disk_free_bytes", "coracle_standby_lag_seconds"}
+    wait_until("all is measured", lambda: late <= set(scrape(leader)[0]))
     assert 3000 < value(leader, "coracle_certificate_expires_in_seconds") <= 3600
     types, _ = scrape(leader)
     assert documented() == set(types), "docs/metrics.md and GET /metrics differ"

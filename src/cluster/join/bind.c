@@ -50,6 +50,7 @@ static bool is_asking_for_votes(const struct join_situation *s) {
 }
 
 static bool wants_address(const struct join *j, const struct join_situation *s) {
+  if (j->options.is_standby) return false;
   if (join_is_fresh(j)) return !bind_hears_foreign_cluster(j);
   if (join_leads(s)) return true;
   return s->raft.voter && !j->removed && !join_hears_leader(s) && j->now_ms >= j->rest_until_ms &&

@@ -42,7 +42,10 @@ static void send_accept(struct join *j, const struct join_situation *s, const st
 
 static void send_credentials(struct join *j, const struct join_situation *s, const struct address *to,
                              uint64_t id, bool with_token) {
-  struct join_message message = {.type = JOIN_CREDENTIALS, .card = join_card(j, s), .has_token = with_token};
+  struct join_message message = {.type = JOIN_CREDENTIALS,
+                                 .card = join_card(j, s),
+                                 .has_token = with_token,
+                                 .is_standby = j->options.is_standby};
   if (with_token) memcpy(message.token, j->options.token, WRITE_TOKEN_BYTES);
   join_send(j, to, id, &message);
 }
@@ -113,7 +116,7 @@ static void follow(struct join *j, const struct join_situation *s) {
   if (j->handshake == HANDSHAKE_ACCEPT && hears && join_find_address(j, s, j->handshake_leader, &leader))
     send_accept(j, s, &leader, j->handshake_leader);
 
-  bool seeks = j->taken_since_ms != 0 || !join_is_fresh(j) || j->across_hosts;
+  bool seeks = j->taken_since_ms != 0 || !join_is_fresh(j) || j->across_hosts || j->options.is_standby;
   if (hears) {
     /* A leader whose last heartbeats are missing may be stopped, without holding the election address. A
      * fresh node that holds it must hear of this cluster before it founds another. */
@@ -168,13 +171,15 @@ static void receive_leader_credentials(struct join *j, const struct join_situati
   j->handshake_address = datagram->source;
   snprintf(j->handshake_name, sizeof j->handshake_name, "%s", message->card.name);
   memcpy(j->leader_token, message->token, WRITE_TOKEN_BYTES);
-  j->refused[0] = '\0';
+  /* A standby is refused only after this step, and the reason holds until its credentials are saved. */
+  if (is_news || !j->options.is_standby) j->refused[0] = '\0';
   /* There is a leader, so no vote is needed. A node whose data directory was replaced by a copy from when it
    * was the only voter would elect itself beside that leader. */
   j->campaign_at_ms = 0;
   if (is_news) {
     const enum node_log_level level = level_of_step(j, datagram->from, datagram->term);
     j->handshake = HANDSHAKE_CREDENTIALS;
+    j->credentials_since_ms = j->now_ms;
     join_event(j, EVENT_STEP_5, level, message->card.name,
                "step 5: received CREDENTIALS from leader %s: its HTTP address is %s, term %" PRIu64,
                message->card.name, address_format(&message->card.http, http), datagram->term);
@@ -184,6 +189,13 @@ static void receive_leader_credentials(struct join *j, const struct join_situati
   }
   j->accept_next_ms = j->now_ms + j->options.heartbeat_ms;
   send_credentials(j, s, &datagram->source, datagram->from, true);
+  standby_detect_old_leader(j, s);
+}
+
+void handshake_note_refusal(struct join *j, const char *why) {
+  if (strcmp(j->refused, why) == 0) return;
+  snprintf(j->refused, sizeof j->refused, "%s", why);
+  join_log(j, NODE_LOG_INFO, "the leader refuses this node: %s", j->refused);
 }
 
 /* The cluster has removed this node, or refuses it. */
@@ -194,9 +206,7 @@ static void receive_rejection(struct join *j, const struct join_situation *s,
   if (join_hears_leader(s)) return; /* a leader that rejects this node would send it nothing */
   if (message->type == JOIN_REFUSED) {
     j->answered_ms = j->now_ms;
-    if (strcmp(j->refused, message->text) == 0) return;
-    snprintf(j->refused, sizeof j->refused, "%s", message->text);
-    join_log(j, NODE_LOG_INFO, "the leader refuses this node: %s", j->refused);
+    handshake_note_refusal(j, message->text);
     return;
   }
   /* A leader of the past may have slept while this node was taken in. */
@@ -322,6 +332,7 @@ static void receive_follower_credentials(struct join *j, const struct join_situa
     refuse_name(j, datagram, &holder);
     return;
   }
+  if (standby_refuse(j, s, datagram)) return;
   struct table_entry *entry = members_note(j, s, datagram);
   if (!entry->has_token) {
     join_event(j, EVENT_STEP_6, NODE_LOG_INFO, entry->card.name,
@@ -334,6 +345,7 @@ static void receive_follower_credentials(struct join *j, const struct join_situa
     entry->has_host = false; /* it was restarted, and says so if clients reach it in another way now */
   }
   entry->has_token = true;
+  entry->is_standby = message->is_standby;
   entry->start = datagram->start;
   memcpy(entry->token, message->token, WRITE_TOKEN_BYTES);
   join_send(j, &datagram->source, datagram->from, &saved);
@@ -388,6 +400,7 @@ void handshake_receive(struct join *j, const struct join_situation *s, const str
     if (!is_ours || message->round != j->options.start) return;
     if (j->handshake != HANDSHAKE_CREDENTIALS || datagram->from != j->handshake_leader) return;
     j->handshake = HANDSHAKE_SAVED;
+    if (j->options.is_standby) j->refused[0] = '\0';
     join_event(j, EVENT_STEP_7, level_of_step(j, j->handshake_leader, j->handshake_term), j->handshake_name,
                "step 7: leader %s saved this node's HTTP address and access token", j->handshake_name);
     j->told_leader = j->handshake_leader;
@@ -536,7 +549,7 @@ bool join_is_old(struct join *j, uint64_t id) {
 bool links_old_reason(const struct join *j, const struct join_situation *s, char *text, size_t n) {
   for (size_t i = 0; i < TABLE_MAX; i++) {
     const struct table_entry *entry = &j->table[i];
-    if (!is_old(entry) || members_is_dead(j, s, entry->id)) continue;
+    if (!is_old(entry) || entry->is_standby || members_is_dead(j, s, entry->id)) continue;
     put_old(entry, text, n);
     return true;
   }
@@ -549,7 +562,9 @@ bool links_reason(const struct join *j, const struct join_situation *s, char *te
   for (size_t i = 0; i < TABLE_MAX; i++) {
     const struct table_entry *entry = &j->table[i];
     const struct coracle_raft_peer_status *status = members_status(s, entry->id);
-    if (entry->id == 0 || (status != NULL && status->link) || !is_unreachable(j, s, entry)) continue;
+    if (entry->id == 0 || entry->is_standby || (status != NULL && status->link) ||
+        !is_unreachable(j, s, entry))
+      continue;
     snprintf(text, n, "%.64s is reachable over UDP, but its HTTP address %s %s: open that TCP port",
              entry->card.name, address_format(&entry->card.http, http), fault_texts[entry->fault]);
     return true;

@@ -6,6 +6,7 @@
  *   orphan.c     learners whose founder is gone, and when they start afresh
  *   handshake.c  ACCEPT, CREDENTIALS, SAVED, and the leader's streams to its members
  *   members.c    how the leader changes the configuration, and where nodes were last heard
+ *   standby.c    which standbys a leader admits
  *   message.c    the bytes of messages and of members' data
  *
  * In all of them `j` is the join, and `s` the situation of the consensus core. */
@@ -43,6 +44,7 @@ struct table_entry {
   struct join_card card;
   bool has_token; /* false: only its ACCEPT has come */
   uint8_t token[WRITE_TOKEN_BYTES];
+  bool is_standby; /* the token came from a standby */
   bool has_host; /* `host` has come */
   struct join_host host;
   bool succeeds;     /* it gets the vote of a removed member, which no other node is to get */
@@ -60,6 +62,7 @@ struct table_entry {
   uint64_t probe_next_ms;       /* when to ask again */
   uint64_t answered_ms;         /* 0: never */
   uint64_t old_ms;              /* JOIN_STREAM_OLD: when that was last found */
+  uint64_t refusal_logged_ms;   /* when standby.c last logged that it refuses the node; 0: never */
 };
 
 /* The place of a member's socket, as the configuration has it. */
@@ -152,6 +155,7 @@ struct join {
   struct address handshake_address;
   char handshake_name[NODE_NAME_BYTES_MAX + 1];
   uint8_t leader_token[WRITE_TOKEN_BYTES];
+  uint64_t credentials_since_ms; /* when the leader's credentials first came in this handshake */
   uint64_t accept_next_ms; /* when to send again */
   bool accept_announced;   /* logged for this leader */
   uint64_t leaderless_since_ms;
@@ -236,9 +240,11 @@ struct join_card join_card(const struct join *, const struct join_situation *);
 /* The cluster has never had the voters that it expects. */
 bool join_is_waiting(const struct join_situation *);
 
+/* Returns the size that a person has set; 0: nobody has. */
+uint32_t size_logged(const struct join_situation *);
 /* Returns how many voters have to be in before a new cluster takes writes. */
 uint32_t size_awaited(const struct join *, const struct join_situation *);
-/* Returns how many members are there. */
+/* Returns how many members are there, standbys aside. */
 uint32_t size_present(const struct join_situation *);
 /* Starts counting anew: from now on the node belongs to another cluster, or to none. */
 void size_begin(struct join *);
@@ -300,6 +306,8 @@ void orphan_reason(struct join *, const struct join_situation *); /* into j->rea
 void handshake_tick(struct join *, const struct join_situation *);
 void handshake_receive(struct join *, const struct join_situation *, const struct join_datagram *);
 void handshake_reset(struct join *);
+/* Notes why the leader refuses this node, and logs that unless it is known. */
+void handshake_note_refusal(struct join *, const char *why);
 /* Answers an ACCEPT that came before this node led. */
 void handshake_answer_late(struct join *, const struct join_situation *, const struct table_entry *asked);
 
@@ -308,6 +316,15 @@ void links_tick(struct join *, const struct join_situation *);
 bool links_reason(const struct join *, const struct join_situation *, char *text, size_t n);
 /* Names a live node that is too old for its cluster; false: there is none. */
 bool links_old_reason(const struct join *, const struct join_situation *, char *text, size_t n);
+
+/* ---- standby.c ---- */
+
+uint32_t standby_count(const struct join_situation *);
+/* Checks the credentials of any follower, on the leader. Returns true if it has sent a refusal. */
+bool standby_refuse(struct join *, const struct join_situation *, const struct join_datagram *);
+/* The leader's credentials have come again. A standby notices if its own get no answer. */
+void standby_detect_old_leader(struct join *, const struct join_situation *);
+void standby_reason(struct join *); /* into j->reason: why a fresh standby has no cluster */
 
 /* ---- members.c ---- */
 

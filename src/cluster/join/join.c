@@ -16,6 +16,11 @@ enum {
   SIZE_INITIAL = 3,     /* the smallest that survives the loss of a node */
 };
 
+/* The addresses of --peers at which voters are expected. A standby's list also has its own. */
+static uint32_t listed_voters(const struct join *j) {
+  return (uint32_t)j->options.peers.n - (j->across_hosts && j->options.is_standby);
+}
+
 struct join *join_new(const struct join_options *options, uint64_t now_ms) {
   struct join *j = memory_zalloc(sizeof *j);
   j->options = *options;
@@ -30,7 +35,7 @@ struct join *join_new(const struct join_options *options, uint64_t now_ms) {
   }
   j->host.has_tls = options->has_tls;
   j->is_told = options->expect != 0 || j->across_hosts;
-  if (options->expect == 0) j->options.expect = j->across_hosts ? (uint32_t)options->peers.n : 1;
+  if (options->expect == 0) j->options.expect = j->across_hosts ? listed_voters(j) : 1;
   j->random.state = options->seed;
   j->now_ms = j->started_ms = j->leaderless_since_ms = j->answered_ms = now_ms;
   size_begin(j);
@@ -350,9 +355,13 @@ const char *join_no_leader_reason(struct join *j, const struct join_situation *s
   } else if (!join_is_fresh(j)) {
     char text[ADVICE_BYTES_MAX];
     const char *advice = secret_advice(j, book_heard_ms(j, j->handshake_leader), text, sizeof text);
-    snprintf(j->reason, sizeof j->reason,
-             "this node is a learner (non-voting member) and has lost contact with the leader%s",
-             advice != NULL ? advice : "");
+    snprintf(j->reason, sizeof j->reason, "this node is a %s and has lost contact with the leader%s",
+             j->options.is_standby ? "standby" : "learner (non-voting member)",
+             advice != NULL          ? advice
+             : j->options.is_standby ? ". If the voters are lost for good, see 'coracle recover --help'"
+                                     : "");
+  } else if (j->options.is_standby) {
+    standby_reason(j);
   } else if (j->across_hosts) {
     probes_reason(j);
   } else if (j->holding) {
@@ -382,8 +391,7 @@ const char *join_no_leader_reason(struct join *j, const struct join_situation *s
  * for as long as any node runs that saw it vote. A founder that was given neither option waits for two
  * others, until its cluster is ten minutes old. */
 
-/* Returns the size that a person has set; 0: nobody has. */
-static uint32_t logged_size(const struct join_situation *s) {
+uint32_t size_logged(const struct join_situation *s) {
   for (uint32_t i = 0; i < s->configuration->members_n; i++) {
     const uint8_t size = join_member_size(&s->configuration->members[i]);
     if (size != 0) return size;
@@ -393,17 +401,17 @@ static uint32_t logged_size(const struct join_situation *s) {
 
 uint32_t join_size(const struct join *j, const struct join_situation *s) {
   if (!s->member) return 0;
-  const uint32_t logged = logged_size(s), voters = coracle_raft_configuration_voters(s->configuration);
+  const uint32_t logged = size_logged(s), voters = coracle_raft_configuration_voters(s->configuration);
   if (logged != 0) return logged;
   if (voters == 1 && j->now_ms < j->awaits_until_ms) return SIZE_INITIAL;
   uint32_t size = voters;
   if (j->seen_voters > size) size = j->seen_voters;
   if (j->options.expect > size) size = j->options.expect;
-  return j->options.peers.n > size ? (uint32_t)j->options.peers.n : size;
+  return listed_voters(j) > size ? listed_voters(j) : size;
 }
 
 uint32_t size_awaited(const struct join *j, const struct join_situation *s) {
-  const uint32_t logged = logged_size(s);
+  const uint32_t logged = size_logged(s);
   return logged != 0 ? logged : j->options.expect;
 }
 
@@ -414,7 +422,8 @@ uint32_t join_voters_wanted(const struct join *j, const struct join_situation *s
 
 uint32_t size_present(const struct join_situation *s) {
   uint32_t n = 0; /* only the leader knows which members are there */
-  for (size_t i = 0; i < s->raft.peers_n; i++) n += !join_leads(s) || s->raft.peers[i].link;
+  for (size_t i = 0; i < s->raft.peers_n; i++)
+    if (!join_member_is_standby(&s->configuration->members[i])) n += !join_leads(s) || s->raft.peers[i].link;
   return n;
 }
 
@@ -431,7 +440,7 @@ void size_begin(struct join *j) {
 static bool find_voteless_reason(const struct join *j, const struct join_situation *s, char *text, size_t n) {
   const struct coracle_raft_configuration *configuration = s->configuration;
   const uint32_t voters = coracle_raft_configuration_voters(configuration), size = join_size(j, s);
-  if (configuration->members_n == voters) return false;
+  if (configuration->members_n == voters + standby_count(s)) return false;
   if (links_old_reason(j, s, text, n)) return true;
   if (voters < size) {
     const uint32_t here = size_present(s);
@@ -468,7 +477,7 @@ const char *join_voteless_reason(const struct join *j) {
 static void size_tick(struct join *j, const struct join_situation *s) {
   char text[sizeof j->voteless] = "";
   if (!s->member) return;
-  const uint32_t logged = logged_size(s), voters = coracle_raft_configuration_voters(s->configuration);
+  const uint32_t logged = size_logged(s), voters = coracle_raft_configuration_voters(s->configuration);
   j->commit_index = s->raft.commit_index;
   if (s->raft.configuration_committed) /* another may be undone */
     j->seen_voters = logged != 0 ? logged : voters > j->seen_voters ? voters : j->seen_voters;
@@ -484,14 +493,14 @@ static void size_tick(struct join *j, const struct join_situation *s) {
   j->voteless_ms = 0;
   if (join_leads(s))
     join_event(j, EVENT_MEMBERS, NODE_LOG_INFO, NULL, "membership: %u learner(s) cannot become voters: %s",
-               (unsigned)(s->configuration->members_n - voters), text);
-  else if (!s->raft.voter)
+               (unsigned)(s->configuration->members_n - voters - standby_count(s)), text);
+  else if (!s->raft.voter && !j->options.is_standby)
     join_event(j, EVENT_MEMBERS, NODE_LOG_INFO, NULL, "membership: this node has no vote: %s", text);
 }
 
 bool size_shrink(const struct join *j, const struct join_situation *s,
                  struct coracle_raft_configuration *next, struct bytes *text) {
-  const uint32_t logged = logged_size(s);
+  const uint32_t logged = size_logged(s);
   if (logged == 0 || coracle_raft_configuration_voters(next) <= logged) return false;
 
   /* A voter that has just fallen silent may be gone. It is the one to lose its vote, once that is plain. */

@@ -31,7 +31,8 @@
  * byte.
  *
  *   ACCEPT       card                        step 4: the sender accepts any leader
- *   CREDENTIALS  card, u8 1 and token, or 0  steps 5 and 6; without a token a leader announces itself
+ *   CREDENTIALS  card, u8 1 and token, or 0  steps 5 and 6; without a token a leader announces itself. A
+ *                                            standby sends 2 for 1, which older leaders cannot read
  *   SAVED        (empty)                     step 7: the leader keeps the credentials of this start
  *   NOT_YET      card, string                the holder of the election address does not lead yet, and why
  *   REFUSED      string                      the leader does not take this node, and why
@@ -87,6 +88,7 @@ struct join_message {
   enum join_message_type type;
   struct join_card card;
   bool has_token;
+  bool is_standby; /* CREDENTIALS with a token: the sender was started as a standby */
   uint8_t token[WRITE_TOKEN_BYTES];
   char text[JOIN_TEXT_BYTES_MAX + 1];
   uint64_t round; /* PROBE, PROBED: fresh for every round of probes. SAVED: the start of the node whose
@@ -105,9 +107,10 @@ MUST_CHECK int join_message_decode(uint8_t type, const void *body, size_t n, str
 /* The data is u8 version, u8 flags, string8 name, HTTP address, UDP address. Version 2 then has u8 size of
  * the cluster. Version 3 has host name, port, and u8 size of the cluster or 0. Version 4 is the same for a
  * member that clients reach by https, which a flag says. The first release reads version 1 only; version 4 is
- * read from PROTOCOL_HTTPS on. */
+ * read from PROTOCOL_HTTPS on. A flag marks a standby in any version, from PROTOCOL_STANDBY on. */
 struct join_member {
   bool memory_storage;
+  bool is_standby; /* it stays a learner for as long as it is a member */
   bool waiting; /* the cluster has never had as many voters as it expects; set on all members or on none */
   uint8_t size; /* how many members vote, if a person has set it, else 0; the same on all members */
   char name[NODE_NAME_BYTES_MAX + 1];
@@ -121,8 +124,9 @@ void join_member_encode(const struct join_member *, struct coracle_raft_member *
 MUST_CHECK int join_member_decode(const struct coracle_raft_member *, struct join_member *);
 /* Returns the member's name, which lies in *info, or "?" if its data cannot be read. */
 const char *join_member_name(const struct coracle_raft_member *, struct join_member *info);
-/* These read join_member.waiting and .size alone, because every request asks for them. */
+/* These read join_member.waiting, .is_standby and .size alone, because every request asks for them. */
 bool join_member_waits(const struct coracle_raft_member *);
+bool join_member_is_standby(const struct coracle_raft_member *);
 uint8_t join_member_size(const struct coracle_raft_member *);
 
 /* ---- Options, situation, actions ---- */
@@ -147,6 +151,7 @@ struct join_options {
   uint8_t token[WRITE_TOKEN_BYTES];
   uint8_t cluster[CLUSTER_ID_BYTES]; /* to which it belonged when it ended; zero: it starts fresh */
   bool memory_storage;               /* it loses its data when it ends, and never comes back under this id */
+  bool is_standby;                   /* it founds no cluster, and asks to join as a standby */
   uint32_t heartbeat_ms;
   uint32_t election_timeout_ms;
 };
@@ -159,6 +164,8 @@ struct join_situation {
   bool lacks_room; /* its disk or memory has no room for writes: others lead if they can */
   uint64_t level;  /* the lowest of this node's and all those with an open stream (base/protocol.h); 0: not
                       looked up for this call */
+  bool allows_standbys;      /* a committed entry has raised the cluster to PROTOCOL_STANDBY */
+  const char *older_members; /* names of the members that prevent that raise; NULL: none, or not looked up */
 };
 
 struct join_datagram {
@@ -274,6 +281,11 @@ uint32_t join_voters_wanted(const struct join *, const struct join_situation *);
 /* Explains in one sentence why there are learners that get no vote, and how they would get one; NULL: there
  * are none. Valid until the next call on this join. */
 const char *join_voteless_reason(const struct join *);
+/* A standby has asked this leader to be added, and waits for the cluster to reach PROTOCOL_STANDBY. */
+bool join_standby_awaits_version(const struct join *, const struct join_situation *);
+/* Explains in one sentence why this node must not run: its log has it as a standby and its options do not, or
+ * the reverse. NULL: they agree. */
+const char *join_standby_mismatch(const struct join *, const struct join_situation *);
 /* The cluster has removed this node, which must not campaign any more. */
 bool join_is_removed(const struct join *);
 

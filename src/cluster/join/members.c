@@ -153,7 +153,7 @@ bool members_taken(const struct join *j, const struct join_situation *s, uint64_
  * ended is news to the table and not to the book.) */
 static bool is_waiting(const struct join *j, const struct join_situation *s,
                        const struct table_entry *entry) {
-  return entry->id != 0 && entry->has_token &&
+  return entry->id != 0 && entry->has_token && (!entry->is_standby || s->allows_standbys) &&
          coracle_raft_configuration_find(s->configuration, entry->id) == NULL &&
          !join_elapsed(j, book_heard_ms(j, entry->id), j->options.election_timeout_ms);
 }
@@ -281,6 +281,7 @@ static bool remove_dead(struct join *j, const struct join_situation *s,
     for (size_t k = 0; k < TABLE_MAX && successor == NULL; k++)
       if (is_waiting(j, s, &j->table[k]) && members_is_same_node(j, &info, j->table[k].id, &j->table[k].card))
         successor = &j->table[k];
+    if (successor != NULL && successor->is_standby && next->members[i].voter) continue;
     /* A member with memory storage is gone for good when its process has ended. One that fell silent may be
      * cut off, or stopped, and still have its memory. */
     const struct table_entry *entry = members_find(j, id);
@@ -303,7 +304,7 @@ static bool remove_dead(struct join *j, const struct join_situation *s,
 }
 
 /* Removes a learner that is gone, if all places are taken and a node waits for one. Otherwise visitors would
- * keep out the successor of a voter. */
+ * keep out the successor of a voter. A standby is no visitor, and may be away for long. */
 static bool make_room(struct join *j, const struct join_situation *s, struct coracle_raft_configuration *next,
                       struct bytes *text) {
   struct table_entry *waiting = NULL;
@@ -313,7 +314,8 @@ static bool make_room(struct join *j, const struct join_situation *s, struct cor
   for (uint32_t i = 0; waiting != NULL && i < next->members_n; i++) {
     struct join_member info;
     const uint64_t id = next->members[i].id;
-    if (next->members[i].voter || !members_is_dead(j, s, id) || !has_answered(j, s, waiting)) continue;
+    if (next->members[i].voter || join_member_is_standby(&next->members[i])) continue;
+    if (!members_is_dead(j, s, id) || !has_answered(j, s, waiting)) continue;
     bytes_printf(text,
                  "membership: removing %s (%016" PRIx64
                  "): this learner is down, and the member list is too full for a new node",
@@ -330,7 +332,7 @@ static bool make_room(struct join *j, const struct join_situation *s, struct cor
  * that is alone: there is nobody to tell, and its host may go back to an older version. */
 static void hear_host(const struct join_situation *s, const struct join_host *told, struct join_host *host) {
   const uint32_t members_n = s->configuration->members_n;
-  const bool all_are_here = size_present(s) >= members_n;
+  const bool all_are_here = size_present(s) >= members_n - standby_count(s);
   if (told != NULL && all_are_here && s->level >= PROTOCOL_HOST_NAMES) *host = *told;
   if (told != NULL && !told->has_tls) host->has_tls = false; /* every node can read that */
   if (members_n == 1 || (s->level != 0 && s->level < PROTOCOL_HTTPS)) host->has_tls = false;
@@ -421,6 +423,7 @@ static bool add_learners(const struct join *j, const struct join_situation *s,
   for (size_t i = 0; i < TABLE_MAX && next->members_n < CORACLE_RAFT_MEMBERS_MAX; i++) {
     const struct table_entry *entry = &j->table[i];
     struct join_member info = {.memory_storage = entry->card.memory_storage,
+                               .is_standby = entry->is_standby,
                                .waiting = join_is_waiting(s),
                                .size = join_member_size(&s->configuration->members[0]),
                                .http = entry->card.http};
@@ -441,8 +444,9 @@ static bool add_learners(const struct join *j, const struct join_situation *s,
     }
     *member = (struct coracle_raft_member){.id = entry->id};
     join_member_encode(&info, member);
-    bytes_printf(text, "%s %s (%016" PRIx64 ")",
-                 any_added ? "," : "membership: adding as a learner:", info.name, entry->id);
+    bytes_printf(text, "%s %s (%016" PRIx64 "%s)",
+                 any_added ? "," : "membership: adding as a learner:", info.name, entry->id,
+                 info.is_standby ? ", a standby" : "");
     any_added = true;
   }
   return any_added;

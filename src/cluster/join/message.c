@@ -11,11 +11,13 @@ enum {
   FLAG_WAS_MEMBER = 8,
   FLAG_WAITING = 16,
   FLAG_TLS = 32,
+  FLAG_STANDBY = 64,
 };
 enum {
   CARD_FLAGS = FLAG_ESTABLISHED | FLAG_LEADER | FLAG_MEMORY_STORAGE | FLAG_WAS_MEMBER,
-  MEMBER_FLAGS = FLAG_MEMORY_STORAGE | FLAG_WAITING | FLAG_TLS,
+  MEMBER_FLAGS = FLAG_MEMORY_STORAGE | FLAG_WAITING | FLAG_TLS | FLAG_STANDBY,
 };
+enum { TOKEN_NONE, TOKEN_FOLLOWS, TOKEN_OF_STANDBY };
 enum {
   MEMBER_VERSION = 1,
   MEMBER_VERSION_WITH_SIZE = 2,
@@ -81,7 +83,7 @@ void join_message_encode(const struct join_message *message, struct bytes *out) 
     return;
   case JOIN_CREDENTIALS:
     put_card(out, &message->card);
-    put_u8(out, message->has_token);
+    put_u8(out, !message->has_token ? TOKEN_NONE : message->is_standby ? TOKEN_OF_STANDBY : TOKEN_FOLLOWS);
     if (message->has_token) bytes_append(out, message->token, WRITE_TOKEN_BYTES);
     return;
   case JOIN_SAVED:
@@ -121,9 +123,10 @@ int join_message_decode(uint8_t type, const void *body, size_t n, struct join_me
     break;
   case JOIN_CREDENTIALS: {
     get_card(&r, &message->card);
-    uint8_t has_token = get_u8(&r);
-    if (has_token > 1) r.failed = true;
-    message->has_token = has_token == 1;
+    const uint8_t kind = get_u8(&r);
+    if (kind > TOKEN_OF_STANDBY) r.failed = true;
+    message->has_token = kind != TOKEN_NONE;
+    message->is_standby = kind == TOKEN_OF_STANDBY;
     const uint8_t *token = message->has_token ? get_raw(&r, WRITE_TOKEN_BYTES) : NULL;
     if (token != NULL) memcpy(message->token, token, WRITE_TOKEN_BYTES);
     break;
@@ -187,7 +190,7 @@ void join_member_encode(const struct join_member *info, struct coracle_raft_memb
   const uint8_t version = version_for(info);
   put_u8(&b, version);
   put_u8(&b, (uint8_t)((info->memory_storage ? FLAG_MEMORY_STORAGE : 0) | (info->waiting ? FLAG_WAITING : 0) |
-                       (info->host.has_tls ? FLAG_TLS : 0)));
+                       (info->host.has_tls ? FLAG_TLS : 0) | (info->is_standby ? FLAG_STANDBY : 0)));
   put_string8(&b, info->name);
   put_address(&b, &info->http);
   put_address(&b, &info->udp);
@@ -210,6 +213,7 @@ int join_member_decode(const struct coracle_raft_member *member, struct join_mem
   if ((flags & ~MEMBER_FLAGS) != 0) r.failed = true;
   info->memory_storage = (flags & FLAG_MEMORY_STORAGE) != 0;
   info->waiting = (flags & FLAG_WAITING) != 0;
+  info->is_standby = (flags & FLAG_STANDBY) != 0;
   get_string8_into(&r, info->name, sizeof info->name);
   info->http = get_address(&r);
   info->udp = get_address(&r);
@@ -220,8 +224,16 @@ int join_member_decode(const struct coracle_raft_member *member, struct join_mem
   return reader_done(&r) ? 0 : CORACLE_EMALFORMED;
 }
 
+static bool has_flag(const struct coracle_raft_member *member, uint8_t flag) {
+  return member->data_bytes > 1 && is_known(member->data[0]) && (member->data[1] & flag) != 0;
+}
+
 bool join_member_waits(const struct coracle_raft_member *member) {
-  return member->data_bytes > 1 && is_known(member->data[0]) && (member->data[1] & FLAG_WAITING) != 0;
+  return has_flag(member, FLAG_WAITING);
+}
+
+bool join_member_is_standby(const struct coracle_raft_member *member) {
+  return has_flag(member, FLAG_STANDBY);
 }
 
 uint8_t join_member_size(const struct coracle_raft_member *member) {

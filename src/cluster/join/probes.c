@@ -213,7 +213,7 @@ void probes_plan_campaign(struct join *j) {
 
 void probes_tick(struct join *j, const struct join_situation *s) {
   const struct host_names *names = &j->options.names;
-  const bool is_lowest = j->peers[0].is_own;
+  const bool is_lowest = j->peers[0].is_own && !j->options.is_standby;
   char text[HOST_TEXT_MAX];
   if (!j->peers_announced) {
     j->peers_announced = true;
@@ -224,7 +224,7 @@ void probes_tick(struct join *j, const struct join_situation *s) {
       join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL,
                  "step 2: this node has the lowest address in --peers, so it creates the cluster unless a "
                  "peer already belongs to one");
-    else if (join_is_fresh(j))
+    else if (join_is_fresh(j) && !j->options.is_standby)
       join_event(j, EVENT_STEP_3, NODE_LOG_INFO, NULL,
                  "step 3: only %s, the lowest address in --peers, may create a new cluster, so this node "
                  "becomes a follower",

@@ -81,7 +81,8 @@ bool peers_receive_datagram(struct peers *p, const struct address *from, const u
   const int error = is_raft ? raft_message_from_datagram(&datagram, &event->message)
                             : join_message_decode(datagram.type, datagram.body.at, datagram.body.n,
                                                   &event->handshake_message);
-  if (error != 0) {
+  /* Tests let a node speak as an older one, which cannot read a standby's credentials. */
+  if (error != 0 || (!is_raft && event->handshake_message.is_standby && p->level < PROTOCOL_STANDBY)) {
     drop(p, from, DATAGRAM_BODY);
     return false;
   }
@@ -287,12 +288,20 @@ void peers_say_farewell(struct peers *p) {
   messages_send_frame(p, p->leader, &frame);
 }
 
+/* A follower without room may keep its stream for days and read nothing, while frames pile up here. */
+static bool has_stopped_reading(const struct link *link) {
+  enum { UNREAD_BYTES = 64 * 1024 };
+  const bool lacks_room =
+      link->storage == STORAGE_FULL || link->storage == STORAGE_HANGS || link->storage == STORAGE_MEMORY_FULL;
+  return lacks_room && link->stream->undrained_bytes > UNREAD_BYTES;
+}
+
 void peers_tell_state(struct peers *p, uint64_t peer, const struct replica_state *state) {
   const struct state_report report = {state->index, state->hash.low, state->hash.high};
   for (const struct link *link = NULL; (link = link_next(&p->links, link)) != NULL;) {
     struct bytes frame = {0};
     if (link->stream->kind != STREAM_FOLLOWER || link->stream->closing || link->state != LINK_OPEN) continue;
-    if (peer != 0 && link->peer != peer) continue;
+    if ((peer != 0 && link->peer != peer) || has_stopped_reading(link)) continue;
     state_report_encode(&report, &frame);
     messages_send_frame(p, link, &frame);
   }

@@ -209,6 +209,8 @@ struct coracle_raft {
   struct raft_configuration_at committed;
   struct raft_peer peers[CORACLE_RAFT_MEMBERS_MAX]; /* of `latest`, in its order */
   size_t peers_n;
+  uint64_t standbys[CORACLE_RAFT_MEMBERS_MAX]; /* ids of learners that are never promoted */
+  size_t standbys_n;
 
   /* Durability. */
   uint64_t sequence;           /* the last one given out */

@@ -151,10 +151,26 @@ bool raft_is_electable(const struct coracle_raft *raft) {
   return is_voter_in(&before.value, raft->options.id);
 }
 
+void coracle_raft_set_standbys(struct coracle_raft *raft, const uint64_t *ids, size_t n) {
+  assert(n <= CORACLE_RAFT_MEMBERS_MAX);
+  for (size_t i = 0; i < n; i++) raft->standbys[i] = ids[i];
+  raft->standbys_n = n;
+}
+
+bool coracle_raft_is_standby(const struct coracle_raft *raft, uint64_t id) {
+  for (size_t i = 0; i < raft->standbys_n; i++)
+    if (raft->standbys[i] == id) return true;
+  return false;
+}
+
+static bool awaits_vote(const struct coracle_raft *raft, const struct raft_peer *peer) {
+  return !peer->voter && !coracle_raft_is_standby(raft, peer->id);
+}
+
 /* A learner that has the configuration which names it, and what was committed an election timeout ago, keeps
  * up. */
 static bool learner_keeps_up(const struct coracle_raft *raft, const struct raft_peer *peer) {
-  return !peer->voter && raft_voter_in_contact(raft, peer) && peer->match >= raft->latest.index &&
+  return awaits_vote(raft, peer) && raft_voter_in_contact(raft, peer) && peer->match >= raft->latest.index &&
          peer->match >= raft->commit_aged;
 }
 
@@ -170,7 +186,7 @@ static bool gathering(const struct coracle_raft *raft) {
                     GATHERING_HEARTBEATS * (uint64_t)raft->options.heartbeat_ms))
     return true;
   for (size_t i = 0; i < raft->peers_n; i++)
-    all = all && (raft->peers[i].voter || learner_keeps_up(raft, &raft->peers[i]));
+    all = all && (!awaits_vote(raft, &raft->peers[i]) || learner_keeps_up(raft, &raft->peers[i]));
   return !all && !raft_elapsed(raft, raft->learner_added_ms, raft->options.election_timeout_ms);
 }
 

@@ -122,7 +122,8 @@ static bool log_configuration(struct node *node) {
       struct join_member info;
       if (configuration->members[i].voter != (voter == 1)) continue;
       const char *name = peers_member_name(node->peers, configuration->members[i].id, &info);
-      bytes_printf(&line, "%s %s", separator, name != NULL ? name : "?");
+      bytes_printf(&line, "%s %s%s", separator, name != NULL ? name : "?",
+                   join_member_is_standby(&configuration->members[i]) ? " (standby)" : "");
       separator = ",";
     }
   }
@@ -345,12 +346,13 @@ static void tend_order(struct node *node, const struct join_situation *s) {
 }
 
 /* Returns the lowest protocol version among the members, or 0 if this node does not lead. A member that is
- * out of contact counts as 0, since it may come back with any version. */
+ * out of contact counts as 0, since it may come back with any version. Only a standby is not waited for. */
 static uint64_t members_protocol(struct node *node, const struct join_situation *s) {
   uint64_t lowest = s->raft.role == CORACLE_RAFT_LEADER ? node->options.level : 0;
   for (uint32_t i = 0; i < s->configuration->members_n; i++) {
     const uint64_t id = s->configuration->members[i].id;
     const uint64_t version = id == join_id(node->join) ? lowest : peers_follower_level(node->peers, id);
+    if (version == 0 && join_member_is_standby(&s->configuration->members[i])) continue;
     if (version < lowest) lowest = version;
   }
   return lowest;
@@ -380,15 +382,21 @@ static void establish_founding_protocol(struct node *node, const struct join_sit
                                          replica_protocol_version(node->replica) < PROTOCOL_RAISE);
 }
 
+static void fill_situation(const struct node *node, struct join_situation *s) {
+  peers_situation(node->peers, s);
+  s->allows_standbys = store_protocol(replica_store(node->replica)) >= PROTOCOL_STANDBY;
+}
+
 void consensus_changed(struct node *node) {
   struct join_situation s;
-  peers_situation(node->peers, &s);
+  fill_situation(node, &s);
   s.level = peers_level(node->peers);
   join_tick(node->join, &s, node->outbox.now_ms);
   coracle_raft_want_voters(replica_raft(node->replica), join_voters_wanted(node->join, &s));
   coracle_raft_hold_back(replica_raft(node->replica), s.lacks_room);
 
   establish_founding_protocol(node, &s);
+  standbys_changed(node, &s);
   tend_order(node, &s);
 }
 
@@ -490,10 +498,18 @@ static void lose_leader(struct node *node, const struct peers_event *event) {
   if (event->is_silent) connections_leader_is(node->connections, node_view(node), 0);
 }
 
+static void receive_handshake(struct node *node, const struct join_datagram *datagram) {
+  struct join_situation situation;
+  struct bytes older = {0};
+  fill_situation(node, &situation);
+  if (datagram->message->is_standby) situation.older_members = standbys_find_older(node, &situation, &older);
+  join_receive(node->join, &situation, datagram, node->outbox.now_ms);
+  bytes_close(&older);
+}
+
 void consensus_heed(struct node *node, struct peers_event *event) {
   struct coracle_raft_event received = {.type = CORACLE_RAFT_RECEIVE, .message = &event->message};
   struct coracle_raft_event down = {.type = CORACLE_RAFT_LINK_DOWN, .peer = event->peer};
-  struct join_situation situation;
   switch (event->type) {
   case PEERS_MESSAGE:
     leaders_heed(node, &event->message);
@@ -503,8 +519,7 @@ void consensus_heed(struct node *node, struct peers_event *event) {
     raft_message_close(&event->message);
     return;
   case PEERS_HANDSHAKE:
-    peers_situation(node->peers, &situation);
-    join_receive(node->join, &situation, &event->handshake, node->outbox.now_ms);
+    receive_handshake(node, &event->handshake);
     return;
   case PEERS_LINK_UP:
     if (event->is_follower) {

@@ -4,6 +4,7 @@
  *   consensus.c    drives replica/ and join/, and carries out their wishes
  *   leadership.c   which node leads, why the one before does not, and when this one hands over
  *   voters.c       how the other members do, as their leader sees it: lost, back, or not counting
+ *   standbys.c     members that never vote: the protocol version that they need, and their lag
  *   view.c         the node as the HTTP endpoints see it, with the reasons why it takes no writes
  *   resources.c    shortages of memory, disk space and processor time
  *   integrity.c    stops a node whose data differs from the leader's, or is gone
@@ -110,6 +111,17 @@ struct voters {
   char fault[SENTENCE_BYTES_MAX]; /* why no majority gets new entries */
 };
 
+enum { LAG_MARKS_MAX = 64 };
+
+/* When the entries that a standby lacks were committed, as its leader has seen it. */
+struct standby_lag {
+  uint64_t id, term; /* of the standby and of this leadership; 0: no entry */
+  struct lag_mark {
+    uint64_t since_ms, last_index; /* the entries up to last_index were committed from since_ms on */
+  } marks[LAG_MARKS_MAX];          /* oldest first */
+  size_t marks_n;
+};
+
 /* ---- Hashes, commit latency and events ---- */
 
 /* The store hashes that this node has sent to its followers. */
@@ -151,6 +163,7 @@ struct member_text {
   struct address address;   /* the same, for this node */
   bool has_tls;             /* clients reach it by https */
   bool memory_storage;
+  bool is_standby;
 };
 
 /* The state that was logged last, so that each change is logged once. */
@@ -206,6 +219,7 @@ struct node {
   struct leaders leaders;
   struct followers followers;
   struct voters voters;
+  struct standby_lag standby_lags[CORACLE_RAFT_MEMBERS_MAX];
   struct handover handover;
   struct sent_hashes sent_hashes;
   struct events events;
@@ -301,6 +315,19 @@ const char *voters_fault(struct node *, const struct api_view *);
 /* True: without that member no majority would get new entries, so its removal could not even be committed.
  * `why` is a sentence about it then. */
 bool voters_need(const struct api_view *, uint64_t id, char *why, size_t n);
+
+/* standbys.c */
+/* Tells the core which members are standbys, and raises the protocol version for one that wants to join. */
+void standbys_changed(struct node *, const struct join_situation *);
+/* Returns the members that keep the cluster from PROTOCOL_STANDBY, as a text in `names`; NULL: there are
+ * none. */
+const char *standbys_find_older(struct node *, const struct join_situation *, struct bytes *names);
+/* Ends a node whose option --standby contradicts its data directory, and returns whether it did. */
+bool standbys_refuse_start(struct node *);
+/* Notes what the standbys lack; to be called every heartbeat on the leader. */
+void standbys_watch(struct node *, const struct coracle_raft_status *);
+/* Returns the age of the oldest committed entry that the standby lacks, on the leader; 0: it lacks none. */
+uint64_t standbys_lag_ms(const struct node *, const struct coracle_raft_peer_status *);
 
 /* view.c */
 /* The node as it is now; valid until the next call. */

@@ -62,6 +62,7 @@ struct node *node_new(const struct node_options *options, uint64_t now_ms) {
                               .udp = options->udp,
                               .http = options->http,
                               .memory_storage = !options->durable,
+                              .is_standby = settings->is_standby,
                               .heartbeat_ms = (uint32_t)settings->heartbeat_ms,
                               .election_timeout_ms = (uint32_t)settings->election_timeout_ms};
   memcpy(join.token, options->token, sizeof join.token);
@@ -374,7 +375,7 @@ void node_step(struct node *node, const struct node_event *event) {
   case NODE_START:
     assert(!node->started);
     node->started = true;
-    consensus_changed(node);
+    if (!standbys_refuse_start(node)) consensus_changed(node);
     break;
   case NODE_TICK:
     node->wake_ms = UINT64_MAX; /* used up, even if it came early */

@@ -36,6 +36,7 @@ struct node_settings {
   struct address_list peers;
   struct host_names names; /* the texts of addresses that stand for names; see NODE_RESOLVED */
   uint64_t expect; /* voters that must have joined before the first write; 0: as many as peers, or 1 */
+  bool is_standby; /* it copies a cluster, and never founds one, votes or leads */
   uint64_t heartbeat_ms;
   uint64_t election_timeout_ms;
   uint64_t document_bytes_max;

@@ -30,6 +30,7 @@ static void refresh_texts(struct node *node, const struct coracle_raft_status *s
     const int error = join_member_decode(&configuration->members[i], &info);
     snprintf(text->name, sizeof text->name, "%s", error == 0 ? info.name : "?");
     text->memory_storage = info.memory_storage;
+    text->is_standby = info.is_standby;
     text->address = info.http;
     text->has_tls = info.host.has_tls;
     if (info.host.name[0] != '\0')
@@ -57,6 +58,7 @@ static void fill_member(struct node *node, const struct coracle_raft_status *sta
                                 .address = node->texts[i].address,
                                 .has_tls = self ? node->options.settings.has_tls : node->texts[i].has_tls,
                                 .voter = peer->voter,
+                                .standby = node->texts[i].is_standby,
                                 .self = self,
                                 .match_known = leads,
                                 .match = peer->match,
@@ -73,6 +75,13 @@ static void fill_member(struct node *node, const struct coracle_raft_status *sta
   member->level = self    ? node->options.level
                   : leads ? peers_follower_level(node->peers, peer->id)
                           : peers_leader_level(node->peers, peer->id);
+  member->lag_known = member->standby && (leads || self);
+  if (!member->lag_known) return;
+  /* A standby knows only when it last had everything, and that was before its start if it has no leader. */
+  const struct api_view *view = &node->view;
+  member->lag_ms = leads                   ? standbys_lag_ms(node, peer)
+                   : view->freshness_known ? view->staleness_ms
+                                           : view->report.uptime_ms;
 }
 
 /* ---- Room for writes ---- */
@@ -146,7 +155,7 @@ static enum storage_condition shortage_of_memory(struct node *node,
   if (status->peers_n == 0 || !writes_meet(node, status, STORAGE_MEMORY_SHORT)) return STORAGE_FINE;
   const bool is_full = writes_meet(node, status, STORAGE_MEMORY_FULL);
   for (size_t i = 0; i < status->peers_n; i++) {
-    if (memory_of(node, status->peers[i].id) == STORAGE_FINE) continue;
+    if (memory_of(node, status->peers[i].id) == STORAGE_FINE || node->texts[i].is_standby) continue;
     n += (size_t)snprintf(text + n, size - n, "%s%s", named++ == 0 ? "Memory is low on " : ", ",
                           node->texts[i].name);
   }
@@ -292,8 +301,9 @@ void node_summary(struct node *node, struct bytes *out) {
     return;
   }
   if (!view->leader->self) {
-    bytes_printf(out, "follower of %s at %s%s", view->leader->name,
-                 view->leader->has_tls ? api_url_scheme_prefix(true) : "", view->leader->http);
+    bytes_printf(out, "%s of %s at %s%s", node->options.settings.is_standby ? "standby" : "follower",
+                 view->leader->name, view->leader->has_tls ? api_url_scheme_prefix(true) : "",
+                 view->leader->http);
     return;
   }
   for (size_t i = 0; i < view->members_n; i++) {

@@ -332,6 +332,7 @@ void voters_watch(struct node *node) {
   const struct voters before = *voters;
   *voters = (struct voters){.term = status.term, .watched_ms = now_ms};
   sample_commit(node, &before, status.commit_index);
+  standbys_watch(node, &status);
   for (size_t i = 0; i < status.peers_n; i++) {
     const struct coracle_raft_peer_status *peer = &status.peers[i];
     const struct voter_progress *former =

@@ -52,6 +52,7 @@ void client_use_members(struct client *client, const struct cluster_view *view) 
   client->nodes_n = 1;
   for (size_t i = 0; i < view->members_n && client->nodes_n <= CLIENT_NODES_MAX; i++) {
     const char *address = view->members[i].http;
+    if (view->members[i].standby) continue; /* it may be far away, or far behind */
     if (strcmp(address, client->node) != 0 && http_node_may_lead_to(client->node, address))
       snprintf(client->nodes[client->nodes_n++], HTTP_NODE_MAX, "%s", address);
   }

@@ -36,6 +36,8 @@ static void read_member(const json_t *json, struct cluster_view *view) {
       .name = text_of(json, "name"),
       .http = text_of(json, "http"),
       .votes = strcmp(string_field(json, "role"), "voter") == 0,
+      .standby = json_is_true(json_object_get(json, "standby")),
+      .lag_ms = number_of(json, "lag_ms"),
       .contact = !json_is_boolean(up) ? CLUSTER_CONTACT_UNKNOWN
                  : json_is_true(up)   ? CLUSTER_CONTACT_UP
                                       : CLUSTER_CONTACT_SILENT,
@@ -149,6 +151,7 @@ int cluster_view_parse(struct cluster_view *view, struct slice body) {
   view->commit = number_of(root, "commit");
   view->applied = number_of(root, "applied");
   view->term = number_of(root, "term");
+  view->protocol = number_of(root, "protocol_version");
   view->uptime_ms = number_of(root, "uptime_ms");
   view->clock_ms = number_of(root, "clock_ms");
   view->data_bytes = number_of(root, "data_bytes");
@@ -243,7 +246,7 @@ void cluster_text_span(uint64_t ms, char text[CLUSTER_TEXT_SPAN_MAX]) {
 }
 
 const char *cluster_text_role(const struct cluster_member *member) {
-  return member->leads ? "leader" : member->votes ? "voter" : "learner";
+  return member->leads ? "leader" : member->votes ? "voter" : member->standby ? "standby" : "learner";
 }
 
 void cluster_text_contact(const struct cluster_member *member, struct table *table) {
@@ -359,7 +362,8 @@ void cluster_text_changes(const struct cluster_view *before, const struct cluste
 
 /* Whether the learner gets a vote by itself: it is there, and waits for nothing else. */
 static bool is_candidate(const struct cluster_member *member) {
-  return !member->votes && member->waits_for[0] == '\0' && member->contact != CLUSTER_CONTACT_SILENT;
+  return !member->votes && !member->standby && member->waits_for[0] == '\0' &&
+         member->contact != CLUSTER_CONTACT_SILENT;
 }
 
 bool cluster_text_is_under_way(const struct cluster_view *view) {
@@ -378,7 +382,10 @@ void cluster_text_awaited(const struct cluster_view *view, struct bytes *out) {
     return;
   }
   /* "waiting for 3 more voters (d, e); start 1 more node" */
-  const uint64_t missing = view->size.n - view->voters_n, learners = view->members_n - view->voters_n;
+  const uint64_t missing = view->size.n - view->voters_n;
+  uint64_t learners = 0;
+  for (size_t i = 0; i < view->members_n; i++)
+    learners += !view->members[i].votes && !view->members[i].standby;
   size_t candidates = 0;
   bytes_printf(out, "waiting for %" PRIu64 " more voter%s", missing, missing == 1 ? "" : "s");
   for (size_t i = 0; i < view->members_n; i++)
@@ -391,7 +398,7 @@ void cluster_text_awaited(const struct cluster_view *view, struct bytes *out) {
   bytes_append_string(out, "\n");
   for (size_t i = 0; i < view->members_n; i++) {
     const struct cluster_member *member = &view->members[i];
-    if (member->votes || is_candidate(member)) continue;
+    if (member->votes || member->standby || is_candidate(member)) continue;
     const bool waits = member->waits_for[0] != '\0';
     bytes_printf(out, "%s: %s\n", member->name, waits ? member->waits_for : "out of contact with the leader");
   }

@@ -33,6 +33,8 @@ struct cluster_member {
   char *http; /* as --node takes it: HOST:PORT or https://HOST:PORT */
   bool leads;
   bool votes;
+  bool standby;                 /* it never gets a vote */
+  struct cluster_number lag_ms; /* of a standby */
   enum cluster_contact contact;
   struct cluster_number silent_ms; /* since it was last heard */
   struct cluster_number match;     /* the last log entry known to be in its log */
@@ -66,6 +68,7 @@ struct cluster_view {
   struct cluster_number commit;  /* the last log entry that the node knows to be committed */
   struct cluster_number applied; /* the last log entry that is in its documents */
   struct cluster_number term;
+  struct cluster_number protocol;  /* the cluster's version */
   struct cluster_number uptime_ms; /* of the node's process */
   struct cluster_number clock_ms;  /* the cluster clock, by which documents expire */
   struct cluster_number data_bytes;
@@ -128,7 +131,7 @@ enum { CLUSTER_TEXT_SPAN_MAX = 24 };
 
 /* "0.4s", "59m": in the largest unit of which there are at least two. */
 void cluster_text_span(uint64_t ms, char text[CLUSTER_TEXT_SPAN_MAX]);
-/* "leader", "voter" or "learner" */
+/* "leader", "voter", "learner" or "standby" */
 const char *cluster_text_role(const struct cluster_member *);
 /* Whether the node that was asked hears the member: "up", "silent 59m" or "?". */
 void cluster_text_contact(const struct cluster_member *, struct table *);

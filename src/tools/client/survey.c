@@ -387,7 +387,8 @@ static void note_unreached(const struct survey *survey, struct health *health,
   else if (member->contact == CLUSTER_CONTACT_UP)
     advice = ". The leader can reach the node, so a firewall may block this host, or the node's --advertise "
              "address may be internal to the cluster.";
-  note(health, true, "Node %s cannot be reached from here: %s%s", member->name, reason, advice);
+  /* A standby at another site is often out of this host's reach. Its lag is the leader's finding. */
+  note(health, !member->standby, "Node %s cannot be reached from here: %s%s", member->name, reason, advice);
 }
 
 static void note_member(const struct survey *survey, struct health *health,
@@ -401,7 +402,7 @@ static void note_member(const struct survey *survey, struct health *health,
   /* Without writes most nodes are not ready, for the reason that the summary gives. */
   if (node->unready != NULL &&
       (health->verdict != HEALTH_NO_WRITES || member->contact == CLUSTER_CONTACT_SILENT))
-    note(health, true, "Node %s is running, but is not ready: %s", member->name, node->unready);
+    note(health, !member->standby, "Node %s is running, but is not ready: %s", member->name, node->unready);
 }
 
 /* Returns the member's value of the option, or NULL if the member has not reported it. */

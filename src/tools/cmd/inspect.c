@@ -96,7 +96,10 @@ static void print_members(const struct coracle_raft_configuration *configuration
     append_member_name(member, &name);
     fputs(i == 0 ? " " : ", ", out);
     print(slice_of_bytes(&name), out);
-    fprintf(out, " (%016" PRIx64 "%s)", member->id, member->voter ? "" : ", learner");
+    fprintf(out, " (%016" PRIx64 "%s)", member->id,
+            member->voter                    ? ""
+            : join_member_is_standby(member) ? ", standby"
+                                             : ", learner");
   }
   bytes_close(&name);
 }
@@ -418,6 +421,7 @@ static json_t *members(const struct coracle_raft_configuration *configuration) {
     set(object, "node", hex_id(member->id));
     set(object, "name", take_text(&name));
     set(object, "voter", json_boolean(member->voter));
+    if (join_member_is_standby(member)) set(object, "standby", json_true());
     append(array, object);
   }
   return array;

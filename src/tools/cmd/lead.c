@@ -28,8 +28,8 @@ static bool resolve_transfer_target(struct client *client, const struct cluster_
   *next = client_find_member(client, view, name);
   if (*next == NULL) return false;
   if (!(*next)->votes)
-    return client_fail(client, "%s is a learner: only a voter can lead. %s", (*next)->name,
-                       (*next)->waits_for);
+    return client_fail(client, "%s is a %s: only a voter can lead. %s", (*next)->name,
+                       cluster_text_role(*next), (*next)->waits_for);
   return (*next)->contact != CLUSTER_CONTACT_SILENT ||
          client_fail(client, "%s is out of contact with the leader; start it, or choose another node",
                      (*next)->name);

@@ -159,7 +159,7 @@ static bool precheck_removal(struct client *client, const struct membership_opti
     const struct cluster_member *other = &view->members[i];
     reachable += other != member && other->votes && other->contact != CLUSTER_CONTACT_SILENT;
     has_replacement = has_replacement || (member->votes && other != member && !other->votes &&
-                                          other->contact != CLUSTER_CONTACT_SILENT);
+                                          !other->standby && other->contact != CLUSTER_CONTACT_SILENT);
   }
   bytes_printf(text, "%s %s. Without it %" PRIu64 " voter%s left, and ", member->name,
                member->contact == CLUSTER_CONTACT_UP ? "is running" : "may be running", remaining,

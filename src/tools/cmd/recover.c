@@ -211,7 +211,18 @@ static struct coracle_raft_snapshot make_snapshot_metadata(const struct recovery
   *member = self != NULL ? *self : configuration->members[0];
   member->id = id;
   member->voter = true;
+  struct join_member info;
+  if (join_member_decode(member, &info) == 0 && info.is_standby) {
+    info.is_standby = false;
+    join_member_encode(&info, member);
+  }
   return snapshot;
+}
+
+static bool is_of_standby(const struct recovery *recovery) {
+  const struct coracle_raft_member *self =
+      coracle_raft_configuration_find(&recovery->configuration, recovery->id);
+  return self != NULL && join_member_is_standby(self);
 }
 
 /* Writes the new cluster to an empty directory, the same way a follower installs a received snapshot. */
@@ -303,7 +314,10 @@ static void append_data_summary(const struct recover_options *options, const str
     bytes_append_string(out, i == 0 ? "  members    " : "             ");
     struct join_member info;
     if (join_member_decode(member, &info) == 0) bytes_printf(out, "%s ", info.name);
-    bytes_printf(out, "(%016" PRIx64 ")%s%s\n", member->id, member->voter ? "" : ", learner",
+    bytes_printf(out, "(%016" PRIx64 ")%s%s\n", member->id,
+                 member->voter                    ? ""
+                 : join_member_is_standby(member) ? ", standby"
+                                                  : ", learner",
                  member->id == recovery->id ? ", this node" : "");
   }
   bytes_printf(out, "  log        up to entry %" PRIu64 ", term %" PRIu64 "\n", recovery->last_index,
@@ -330,6 +344,8 @@ static void append_data_summary(const struct recover_options *options, const str
   else if (self == NULL)
     bytes_append_string(out, "  This node is not a member: it was removed, or was still being added. Its "
                              "data may be out of date.\n");
+  else if (is_of_standby(recovery))
+    bytes_append_string(out, "  This node is a standby: it lacks the writes that had not reached it.\n");
   else if (!self->voter)
     bytes_append_string(out, "  This node is a learner: it may not have caught up with the voters.\n");
 }
@@ -484,6 +500,18 @@ static int find_revision(const struct files *files, const char *until,
   return error;
 }
 
+/* Appends when the node stored its last write, if its history says so. */
+static void append_last_write_time(const struct files *files, bool in_use,
+                                   const uint8_t key[STORE_HASH_KEY_BYTES], struct bytes *out) {
+  struct disk_fault ignored;
+  struct past *past;
+  if (open_past(files, in_use, key, &past, &ignored) != 0) return;
+  const uint64_t noted_ms = past_time_of(past, past_newest(past), NULL);
+  if (noted_ms != 0)
+    bytes_printf(out, "This standby received its last write at %s.\n\n", TIME_TEXT(noted_ms));
+  past_free(past);
+}
+
 /* Describes the recovery, asks for confirmation, and performs it. Returns the exit status. */
 static int confirm_and_run_recovery(const struct files *files, const struct recover_options *options) {
   struct recovery_request request = {.until = UINT64_MAX, .uses_new_directory = options->into != NULL};
@@ -500,6 +528,7 @@ static int confirm_and_run_recovery(const struct files *files, const struct reco
   int error = options->until != NULL ? find_revision(files, options->until, key, &request, &text, &fault) : 0;
   if (error == 0) error = recovery_plan(files, &request, key, &recovery, &fault);
   if (error != 0) goto done;
+  if (is_of_standby(&recovery)) append_last_write_time(files, request.in_use, key, &text);
   recovery_append_description(options, &recovery, &text);
   client_print(&text);
   text.n = 0;
@@ -513,7 +542,8 @@ static int confirm_and_run_recovery(const struct files *files, const struct reco
   bytes_printf(&text, "\nNode %016" PRIx64 " is the only voter of cluster %s.\n", identity.id,
                cluster_id_to_hex(identity.cluster, cluster));
   if (options->into == NULL)
-    bytes_printf(&text, "Start the node with its previous options: coracle serve --data-dir %s\n",
+    bytes_printf(&text, "Start the node with its previous options%s: coracle serve --data-dir %s\n",
+                 is_of_standby(&recovery) ? ", but without --standby and the lost nodes in --peers" : "",
                  options->path);
   else
     bytes_printf(&text,

@@ -103,6 +103,12 @@ static const struct option serve_table[] = {
                 "nodes.",
     },
     {
+        FLAG_OPTION("standby", FIELD(settings.is_standby)),
+        .help = "Run as a standby: a copy of an existing cluster that never votes or leads, and that writes "
+                "never wait for. Give it the voters' --peers, which does not list the standby. If the voters "
+                "are lost, 'coracle recover' makes it the cluster.",
+    },
+    {
         ADDRESS_OPTION("http", "HOST:PORT", FIELD(http)),
         .names = FIELD(settings.names),
         .initial_help = "127.0.0.1 and the first free port from 8001",
@@ -264,6 +270,15 @@ static bool check_heartbeat_vs_timeout(const void *values, struct bytes *why) {
   return false;
 }
 
+/* A standby is given the voters' --peers, and every node needs its own address in its list. */
+static struct address_list peers_with_standby(const struct node_settings *settings) {
+  struct address_list peers = settings->peers;
+  if (settings->is_standby && peers.n > 0 && peers.n < ADDRESS_LIST_MAX &&
+      !address_list_has(&peers, &settings->election))
+    peers.at[peers.n++] = settings->election;
+  return peers;
+}
+
 /* Checks that the options are consistent with each other. */
 static bool check_option_combinations(const void *values, struct bytes *why) {
   const struct serve_options *options = values;
@@ -272,16 +287,21 @@ static bool check_option_combinations(const void *values, struct bytes *why) {
   const struct address *reached = advertised->family != ADDRESS_NONE ? advertised : http;
   const bool is_remote = !address_is_loopback(&settings->election);
   const bool is_reachable = reached->family != ADDRESS_NONE && !address_is_loopback(reached);
+  const struct address_list peers = peers_with_standby(settings);
   const char *fault = NULL;
   if (is_remote && options->secret_file == NULL)
     fault = "--election is not a loopback address, so the nodes need a shared secret: pass --secret-file, "
             "with the same file on each host (see 'coracle secret generate')";
-  else if (settings->peers.n > 0 && !address_list_has(&settings->peers, &settings->election))
+  else if (settings->is_standby && options->storage == SERVE_MEMORY)
+    fault = "--standby keeps a copy on disk for 'coracle recover', so it cannot have --storage=memory";
+  else if (peers.n > 0 && !address_list_has(&peers, &settings->election))
     fault = "--peers must include this node's own --election address";
+  else if (validate_peer_addresses(&peers) != NULL)
+    fault = "--election cannot reach the addresses of --peers: give an address of the same kind";
   else if (http->family != ADDRESS_NONE && address_is_wildcard(http) && advertised->family == ADDRESS_NONE)
     fault = "--http is a wildcard address, which clients and other nodes cannot connect to: pass --advertise "
             "HOST too";
-  else if (is_remote && settings->peers.n > 1 && !is_reachable)
+  else if (is_remote && peers.n > 1 && !is_reachable)
     fault = "--http is a loopback address, which the other hosts of --peers cannot reach: give another "
             "address, or pass --advertise";
   if (options->tls_key != NULL && options->tls_cert == NULL)
@@ -336,6 +356,7 @@ int serve_command(int argc, char **argv) {
   int status = options_read(&command, argc, argv, &options);
   if (status != OPTIONS_GO_ON) return status;
   read_history_ms(options.history, &options.history_ms);
+  options.settings.peers = peers_with_standby(&options.settings);
   options_find_misspelled(&command, others, &warnings);
   options.warnings = bytes_text(&warnings);
   /* Log rotation scripts send SIGUSR1 and SIGUSR2, which would otherwise kill the node. */

@@ -1,9 +1,11 @@
 /* `coracle status` shows a cluster's health, once or every second. */
+#include "base/protocol.h"
 #include "client/client.h"
 #include "client/survey.h"
 #include "cmd/commands.h"
 #include "terminal/clock.h"
 
+#include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,6 +26,7 @@ struct standing {
   struct cluster_number log;      /* its last entry */
   struct cluster_number behind; /* committed entries that its log lacks, or its documents, if that is more */
   const char *storage;          /* empty: not known */
+  struct cluster_number lag_ms; /* of a standby */
 };
 
 static struct standing standing_of(const struct survey *survey, const struct cluster_view *view,
@@ -31,11 +34,13 @@ static struct standing standing_of(const struct survey *survey, const struct clu
   struct standing standing = {.member = member,
                               .node = survey_find(survey, member->id),
                               .log = member->match,
-                              .storage = member->storage};
+                              .storage = member->storage,
+                              .lag_ms = member->lag_ms};
   if (standing.node != NULL) {
     const struct cluster_member *self = cluster_view_member(&standing.node->view, member->id);
     if (!standing.log.known) standing.log = standing.node->view.applied;
     if (self != NULL && standing.storage[0] == '\0') standing.storage = self->storage;
+    if (self != NULL && !standing.lag_ms.known) standing.lag_ms = self->lag_ms;
   }
   /* A new leader does not know yet which nodes are silent. */
   if (standing.node == NULL && standing.log.n == 0) standing.log.known = false;
@@ -74,6 +79,13 @@ static void append_last_backup(const struct cluster_view *view, struct bytes *ou
     bytes_append_string(out, "Last backup: none known\n");
 }
 
+static void append_standby_lag(const struct standing *standing, struct bytes *out) {
+  char lag[CLUSTER_TEXT_SPAN_MAX];
+  if (!standing->lag_ms.known) return;
+  cluster_text_span(standing->lag_ms.n, lag);
+  bytes_printf(out, "Standby %s: %s behind\n", standing->member->name, lag);
+}
+
 void status_text(const struct survey *survey, const struct health *health, struct bytes *out) {
   static const char *const head[] = {"NAME", "ROLE",      "HERE",   "CONTACT", "LOG",    "BEHIND",
                                      "DISK", "DOCUMENTS", "UPTIME", "VERSION", "HISTORY"};
@@ -105,7 +117,15 @@ void status_text(const struct survey *survey, const struct health *health, struc
     table_cell(&table, "%s", node != NULL && node->view.has_history_off ? "off" : history);
   }
   table_end(&table, out);
+  for (size_t i = 0; i < members_n; i++) {
+    const struct standing standing = standing_of(survey, view, &view->members[i]);
+    append_standby_lag(&standing, out);
+  }
   append_last_backup(view_of_last_backup(survey, view), out);
+  if (view != NULL && view->protocol.n > PROTOCOL_OF_NEW_CLUSTERS)
+    bytes_printf(out,
+                 "Protocol version %" PRIu64 ": nodes can no longer go back to a release with a lower one\n",
+                 view->protocol.n);
   bytes_append(out, health->notes.data, health->notes.n);
 }
 
@@ -138,6 +158,7 @@ static json_t *json_standing(const struct survey *survey, const struct standing 
   json_object_set_new(object, "last_contact_ms", json_number(member->silent_ms));
   json_object_set_new(object, "log", json_number(standing->log));
   json_object_set_new(object, "behind", json_number(standing->behind));
+  if (member->standby) json_object_set_new(object, "lag_ms", json_number(standing->lag_ms));
   json_object_set_new(object, "storage", json_text(standing->storage));
   json_object_set_new(object, "counts", member->votes ? json_boolean(member->counts) : json_null());
   json_object_set_new(object, "why_not", json_text(member->why_not));
@@ -175,6 +196,7 @@ static void status_json(const struct survey *survey, const struct health *health
   json_object_set_new(object, "cluster_id", json_text(view->cluster_id));
   json_object_set_new(object, "leader", json_text(leader != NULL ? leader->name : NULL));
   json_object_set_new(object, "term", json_number(view->term));
+  json_object_set_new(object, "protocol_version", json_number(view->protocol));
   json_object_set_new(object, "size", json_number(view->size));
   json_object_set_new(object, "may_fail",
                       leader != NULL ? json_integer((json_int_t)view->may_fail) : json_null());

@@ -75,7 +75,12 @@ static void append_member(struct bytes *out, const struct api_member *member, co
   field_text(out, "name", member->name);
   field_url(out, "http", member);
   field_text(out, "role", member->voter ? "voter" : "learner");
-  if (!member->voter && voteless != NULL) field_text(out, "waits_for", voteless);
+  if (member->standby) {
+    field_bool(out, "standby", true);
+    field_u64_or_null(out, "lag_ms", member->lag_known, member->lag_ms);
+  } else if (!member->voter && voteless != NULL) {
+    field_text(out, "waits_for", voteless);
+  }
   if (member->level != 0) field_u64(out, "protocol_version", member->level);
   field_u64_or_null(out, "match", member->match_known, member->match);
   field_u64_or_null(out, "last_contact_ms", member->contact_known, member->last_contact_ms);

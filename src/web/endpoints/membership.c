@@ -115,6 +115,8 @@ static bool find_transfer_target(const struct api_view *view, struct slice name,
                      name.at);
   *id = member->id;
   if (member->self) return true;
+  if (member->standby)
+    return error_set(error, PROBLEM_CANNOT_LEAD, "%s is a standby, which never leads.", member->name);
   if (!member->voter)
     return error_set(error, PROBLEM_CANNOT_LEAD, "%s is a learner and has no vote yet.", member->name);
   if (!member->up)

@@ -256,6 +256,22 @@ static void append_peer_metrics(const struct api_view *view, struct bytes *out) 
   bytes_close(&text);
 }
 
+/* The leader reports every standby. A standby reports itself, which still works when the voters are gone. */
+static void append_standby_metrics(const struct api_view *view, struct bytes *out) {
+  static const char lag[] = "coracle_standby_lag_seconds";
+  struct bytes labels = {0};
+  for (size_t i = 0; i < view->members_n; i++) {
+    const struct api_member *member = &view->members[i];
+    if (!member->lag_known) continue;
+    if (labels.n == 0)
+      append_metric_header(out, lag, "gauge", "Age of the oldest committed write that the standby may lack.");
+    labels.n = 0;
+    append_label(&labels, "peer", slice_of(member->name));
+    append_seconds_sample(out, lag, slice_of_bytes(&labels), member->lag_ms * 1000);
+  }
+  bytes_close(&labels);
+}
+
 /* ---- Access control ---- */
 
 static void append_access_metrics(const struct exchange *x, struct bytes *out) {
@@ -374,6 +390,7 @@ enum api_action metrics_get(struct exchange *x) {
                CORACLE_VERSION, CORACLE_COMMIT, x->api->level);
   append_consensus_metrics(view, &text);
   append_peer_metrics(view, &text);
+  append_standby_metrics(view, &text);
   append_access_metrics(x, &text);
   append_document_metrics(x, &text);
   append_gauge(&text, "coracle_connections", "Number of open client connections.", view->report.connections);
