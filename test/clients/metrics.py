@@ -89,6 +89,7 @@ def quick_rules(patience):
     for rule in rules["groups"][0]["rules"]:
         if "for" in rule:
             rule["expr"] = re.sub(r"\[\d+m\]", "[4s]", rule["expr"]).replace("offset 1m", "offset 4s")
+            rule["expr"] = rule["expr"].replace("lag_seconds) > 60", "lag_seconds) > 1")
             rule["for"] = patience or rule["for"]
     return json.dumps(rules)
 
@@ -207,6 +208,18 @@ def test_nodes_that_are_lost(make_cluster, tmp_path):
         prometheus.wait_fires("CoracleNoneMayFail", of=[node.address for node in cluster.running])
         followers[1].kill()
         prometheus.wait_fires("CoracleNoLeader", of=[leader.address])
+
+
+def test_a_standby_that_lags(make_cluster, tmp_path):
+    """Goal: the standby is stopped, and misses a write."""
+    cluster = make_cluster(1).start()
+    leader = cluster.wait_leader()
+    standby = cluster.new_node("s", options=["--standby"])
+    cluster.nodes.append(standby)
+    standby.start().wait_ready().pause()
+    assert leader.put("a", "{}").status == 201
+    with Prometheus(tmp_path, [leader]) as prometheus:
+        prometheus.wait_fires("CoracleStandbyBehind", of=["s"])
 
 
 def test_missing_backups(make_cluster, tmp_path):

@@ -51,7 +51,8 @@ def relay(devices: dict[bytes, int], round_trip_s: float, bytes_per_s: float) ->
 
 
 @contextmanager
-def long_links(network: Network, round_trip_s: float, bytes_per_s: float) -> Iterator[None]:
+def long_links(network: Network, round_trip_s: float, bytes_per_s: float, far: Host | None = None) -> Iterator[None]:
+    """With `far`, only that host's links are long."""
     with ExitStack() as stack:
         devices = {}
         for number, host in enumerate(network.hosts):
@@ -60,7 +61,7 @@ def long_links(network: Network, round_trip_s: float, bytes_per_s: float) -> Ite
             fcntl.ioctl(device, TUNSETIFF, struct.pack("16sH22x", name.encode(), IFF_TUN | IFF_NO_PI))
             command("ip", "link", "set", name, "netns", host.namespace)
             host.run("ip", "link", "set", name, "mtu", str(PACKET_BYTES), "up")
-            for other in (other for other in network.hosts if other is not host):
+            for other in (other for other in network.hosts if other is not host and far in (None, host, other)):
                 host.run("ip", "route", "add", other.address, "dev", name, "src", host.address)
             devices[socket.inet_aton(host.address)] = device
         process = multiprocessing.get_context("fork").Process(target=relay, args=(devices, round_trip_s, bytes_per_s))

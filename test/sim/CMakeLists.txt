@@ -58,7 +58,7 @@ add_executable(coracle-sim
   bookings_check.c bookings_model.c bookings_request.c
   coracle_sim.c
   crowd.c crowd_check.c crowd_request.c
-  faults.c faults_copy.c faults_network.c faults_room.c faults_store.c strangers.c
+  faults.c faults_copy.c faults_network.c faults_room.c faults_standby.c faults_store.c strangers.c
   late_copies.c
   lists.c
   locks.c
@@ -84,5 +84,7 @@ foreach(workload stock jobs signups bookings)
   coracle_test(NAME sim_${workload} LABEL sim COMMAND coracle-sim --workload ${workload} --first 3)
   coracle_test(NAME sim_${workload}_long LABEL sim LONG COMMAND coracle-sim --workload ${workload} --seeds 4..12)
 endforeach()
+coracle_test(NAME sim_standby LABEL sim COMMAND coracle-sim --seeds 2000000..2000002)
+coracle_test(NAME sim_standby_long LABEL sim LONG COMMAND coracle-sim --seeds 2000003..2000012)
 coracle_test(NAME sim_same_seed_same_trace LABEL sim LONG
   COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/same_seed.sh $<TARGET_FILE:coracle-sim>)

@@ -387,6 +387,8 @@ static bool do_fault(struct sim *s, enum fault fault) {
     return forget_in_storm(s);
   case FAULT_SENDER:
     return lose_sender(s);
+  case FAULT_STANDBY:
+    return harm_standby(s);
   case FAULTS_N:
     break;
   }
@@ -400,7 +402,8 @@ void faults_begin(struct sim *s) {
   set_weather(s);
   for (int i = 0; i < FAULTS_N; i++)
     s->fault_ms[i] = s->plan.every_ms[i] > 0 ? sim_wait_ms(s, s->plan.every_ms[i]) : 0;
-  for (int i = 0; i < s->plan.nodes; i++) s->restart_ms[i] = 1 + (happens(s, 60) ? 0 : sim_dice(s, 2000));
+  for (int i = 0; i < sim_lasting_nodes(s); i++)
+    s->restart_ms[i] = 1 + (happens(s, 60) ? 0 : sim_dice(s, 2000));
 }
 
 static bool is_due(const struct sim *s, uint64_t at_ms) {
@@ -408,7 +411,7 @@ static bool is_due(const struct sim *s, uint64_t at_ms) {
 }
 
 static void processes_due(struct sim *s) {
-  for (int i = 0; i < s->plan.nodes; i++) {
+  for (int i = 0; i < sim_lasting_nodes(s); i++) {
     if (is_due(s, s->resume_ms[i])) {
       s->resume_ms[i] = 0;
       if (world_is_paused(s->world, i)) world_resume(s->world, i);
@@ -462,7 +465,7 @@ uint64_t faults_next_ms(const struct sim *s) {
   earlier(&next_ms, s->stranger_ms);
   earlier(&next_ms, copies_next_ms(s));
   for (int i = 0; i < FAULTS_N; i++) earlier(&next_ms, s->fault_ms[i]);
-  for (int i = 0; i < s->plan.nodes; i++) {
+  for (int i = 0; i < sim_lasting_nodes(s); i++) {
     earlier(&next_ms, s->restart_ms[i]);
     earlier(&next_ms, s->resume_ms[i]);
     earlier(&next_ms, s->room_ms[i]);
@@ -506,13 +509,13 @@ void faults_end(struct sim *s) {
   room_for_all(s);
   const unsigned away = s->away = draw_away(s);
   const bool restart = s->plan.durable && happens(s, 50);
-  for (int i = 0; i < s->plan.nodes; i++) {
+  for (int i = 0; i < sim_lasting_nodes(s); i++) {
     s->storms_left[i] = 0;
     if (world_is_paused(w, i)) world_resume(w, i);
-    /* A cluster with tokens is right to refuse an older node. So the operator upgrades it now, unless it has
-     * the only copy of the data in its memory. */
-    const bool is_too_old = s->counts[COUNT_TOKENS_CHANGED] > 0 && (w->options.older >> i & 1) != 0 &&
-                            (s->plan.durable || s->plan.nodes > 1);
+    /* A cluster with tokens or a standby is right to refuse an older node. So the operator upgrades it now,
+     * unless it has the only copy of the data in its memory. */
+    const bool is_too_old = (s->counts[COUNT_TOKENS_CHANGED] > 0 || s->plan.standby) &&
+                            (w->options.older >> i & 1) != 0 && (s->plan.durable || s->plan.nodes > 1);
     if (world_is_running(w, i) && !w->processes[i].stopping &&
         (restart || is_too_old || (away >> i & 1) != 0))
       world_kill(w, i);

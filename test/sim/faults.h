@@ -47,6 +47,9 @@ bool close_port(struct sim *, int node);
 void room_due(struct sim *, int node);
 void room_for_all(struct sim *);
 
+/* faults_standby.c */
+bool harm_standby(struct sim *);
+
 /* faults_store.c */
 bool change_index_in_storm(struct sim *, int node);
 bool drop_and_fill(struct sim *);

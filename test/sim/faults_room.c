@@ -123,6 +123,7 @@ void serve_with_the_rest(struct sim *s) {
   if (s->away != 0 || world_leader(w) < 0 || may_count_on_all(s)) return;
   const unsigned hampered = hamper_some(s), most = (unsigned)__builtin_popcount(hampered) + 1;
   const uint64_t before = w->handovers;
+  if (s->plan.standby) hamper(s, s->plan.nodes); /* it is never one too many */
   uint64_t taken_ms = world_now_ms(w);
   for (unsigned number = 0; hampered != 0 && number < WRITES;) {
     if (is_taken(s, number)) {

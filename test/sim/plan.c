@@ -211,6 +211,21 @@ static void draw_crowd(struct plan *plan, struct random *random) {
   if (!one_in(random, 4)) plan->operations_per_turn = 1; /* a declaration then takes several steps */
 }
 
+/* Every second high seed with disks has a standby, in the place of the visitor. A standby's arrival
+ * establishes a cluster as a write does, so it must meet neither a foreign cluster nor a founder that waits
+ * for nobody. */
+static void draw_standby(struct plan *plan) {
+  enum { STANDBY_SEED_MIN = 2000000 };
+  struct random random = {.state = plan->seed * 0xc4ceb9fe1a85ec53u + 1};
+  plan->standby = plan->seed >= STANDBY_SEED_MIN && plan->seed % 2 == 0 && plan->durable;
+  if (!plan->standby) return;
+  plan->every_ms[FAULT_STANDBY] = between(&random, 1000, 10000);
+  plan->every_ms[FAULT_VISITOR] = plan->every_ms[FAULT_FOREIGN] = 0;
+  if (!plan->peers) plan->expect = (unsigned)plan->nodes;
+  plan->older &= (1u << plan->nodes) - 1;
+  plan->upgrades = true;
+}
+
 /* Tests and mutants name low seeds, so those keep the mixed workload. Of the others, half have a crowd of
  * the first three kinds, and every third of the rest has bookings. */
 enum workload workload_of_seed(uint64_t seed) {
@@ -265,6 +280,7 @@ void plan_draw(struct plan *plan, uint64_t seed, enum workload workload) {
   draw_eviction(plan);
   draw_store(plan);
   if (workload != WORKLOAD_MIXED) draw_crowd(plan, &random);
+  draw_standby(plan);
 }
 
 const char *fault_text(enum fault fault) {
@@ -296,7 +312,8 @@ const char *fault_text(enum fault fault) {
                                               [FAULT_INDEX] = "index",
                                               [FAULT_DROP] = "drop",
                                               [FAULT_SENDER] = "lost sender",
-                                              [FAULT_FORGET] = "forget"};
+                                              [FAULT_FORGET] = "forget",
+                                              [FAULT_STANDBY] = "harmed standby"};
   return texts[fault];
 }
 
@@ -337,6 +354,7 @@ void plan_print(const struct plan *plan, struct bytes *out) {
                  plan->lockers);
   if (plan->resident_bytes > 0)
     bytes_printf(out, "  %u bytes of the applied log stay in memory\n", plan->resident_bytes);
+  if (plan->standby) bytes_printf(out, "  %c is a standby\n", 'a' + plan->nodes);
   if (plan->tokens) bytes_printf(out, "  the cluster gets tokens\n");
   if (plan->limited) bytes_printf(out, "  writes with a key bring a limited token\n");
   if (plan->operations_per_turn > 0)

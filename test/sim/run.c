@@ -44,7 +44,8 @@ static void begin(struct sim *s, uint64_t seed, enum workload workload) {
   current = s->plan;
   s->world = world_new(
       &(struct world_options){.seed = seed,
-                              .nodes = s->plan.nodes + (s->plan.every_ms[FAULT_VISITOR] > 0),
+                              .nodes = sim_lasting_nodes(s) + (s->plan.every_ms[FAULT_VISITOR] > 0),
+                              .has_standby = s->plan.standby,
                               .follower_writes = s->plan.follower_writes,
                               .durable = s->plan.durable,
                               .disk_faults = true,
@@ -157,7 +158,8 @@ static bool is_converged(const struct sim *s) {
   node_situation(world_node(w, leader), &led);
   if (s->away == 0 && !has_its_voters(s, world_node(w, leader), &led)) return false;
   if (!tells_schemes(w, &led)) return false;
-  for (int i = 0; i < s->plan.nodes; i++) {
+  /* A cluster that lacks a node may be unable to raise its version, without which no standby joins. */
+  for (int i = 0; i < (s->away == 0 ? sim_lasting_nodes(s) : s->plan.nodes); i++) {
     if (!world_is_running(w, i)) {
       if (s->restart_ms[i] != 0) return false;
       continue;

@@ -6,7 +6,8 @@
  *
  *   plan.c       what is drawn once: the size of the cluster, which faults there are and how often
  *   faults.c     the faults; those of the network (faults_network.c), old copies of disks (faults_copy.c),
- *                nodes that run and cannot serve (faults_room.c), and the store's (faults_store.c)
+ *                nodes that run and cannot serve (faults_room.c), the store's (faults_store.c), and the
+ *                standby's (faults_standby.c)
  *   workload.c   the clients, and the history of what they saw; what they ask (workload_ask.c), and what they
  *                are answered (workload_answer.c)
  *   readers.c    clients that follow changes; what they are told (readers_answer.c), and what they must hold
@@ -68,6 +69,7 @@ enum fault {
   FAULT_DROP,      /* a collection beside that of the clients is dropped, and filled again */
   FAULT_SENDER,    /* a leader is lost while it sends a snapshot to a follower without memory */
   FAULT_FORGET,    /* every node is to delete its past */
+  FAULT_STANDBY,   /* the standby ends, stops, lacks room, is cut off, or loses its disk */
   FAULTS_N,
 };
 
@@ -91,6 +93,7 @@ struct plan {
   unsigned slice_units;       /* for one step of a job; 0: as by default */
   int nodes;
   bool durable, peers, names;
+  bool standby;    /* one more node runs as a standby */
   unsigned older;  /* a bit for each node that begins as one of the release before ... */
   bool upgrades;   /* ... and is of today when it is started again */
   unsigned tls;    /* a bit for each node that begins with a certificate; 0: they never have any */
@@ -235,6 +238,11 @@ struct sim {
   unsigned faults_n[FAULTS_N];
   uint64_t counts[COUNTS_N];
 };
+
+/* The nodes that are started again whenever they end: those of the plan, and its standby. */
+static inline int sim_lasting_nodes(const struct sim *s) {
+  return s->plan.nodes + s->plan.standby;
+}
 
 uint64_t sim_dice(struct sim *, uint64_t limit);
 /* Around that, now and then much longer. */

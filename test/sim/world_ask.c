@@ -45,16 +45,17 @@ static bool has_its_voters(struct world *w, int leader, const struct join_situat
 
 bool world_is_formed(struct world *w) {
   const int leader = world_leader(w);
-  uint32_t running = 0;
+  uint32_t running = 0, standbys = 0;
   if (leader < 0) return false;
   for (int i = 0; i < w->options.nodes; i++) {
     if (w->processes[i].node == NULL) continue;
     running++;
+    standbys += world_is_standby(w, i);
     if (w->processes[i].paused || !is_in_order(w, i, leader)) return false;
   }
   struct join_situation led;
   situation_of(w, leader, &led);
-  return led.configuration->members_n == running && has_its_voters(w, leader, &led, running);
+  return led.configuration->members_n == running && has_its_voters(w, leader, &led, running - standbys);
 }
 
 /* Stopped, and without a stream: its leader may take it for dead any moment, and remove it. */

@@ -260,6 +260,14 @@ struct world {
   bool trace_at_once, spells;
 };
 
+static inline bool world_is_standby(const struct world *w, int node) {
+  return w->options.has_standby && node == w->options.nodes - 1;
+}
+/* How many nodes are in that node's list of peers: the first so many. */
+static inline int world_listed_peers(const struct world *w, int node) {
+  return w->options.nodes - (w->options.has_standby && !world_is_standby(w, node));
+}
+
 /* world.c */
 struct address world_local(uint16_t port);
 struct world_event *world_schedule(struct world *, enum event_type, uint64_t after_us);

@@ -55,6 +55,8 @@ static void check_raft(struct world *w, int node, const struct datagram *datagra
   const struct world_disk *disk = &w->processes[node].disk;
   struct coracle_raft_message message;
   WORLD_CHECK(w, raft_message_from_datagram(datagram, &message) == 0);
+  if (world_is_standby(w, node) && message.type != CORACLE_RAFT_HEARTBEAT_REPLY)
+    world_fail(w, "the standby sends a %s", type_text(datagram->type));
   if (!names_own_term(&message)) return;
   if (message.term > disk->term)
     world_fail(w, "%c says that it is in term %" PRIu64 ", and its disk does not know yet", 'a' + node,

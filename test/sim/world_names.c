@@ -19,8 +19,9 @@ static struct address name_of(struct world *w, int node, struct host_names *name
 }
 
 void names_fill(struct world *w, int node, struct node_settings *settings) {
-  settings->peers.n = (size_t)w->options.nodes;
-  for (int i = 0; i < w->options.nodes; i++) settings->peers.at[i] = name_of(w, i, &settings->names);
+  settings->peers.n = (size_t)world_listed_peers(w, node);
+  for (int i = 0; i < world_listed_peers(w, node); i++)
+    settings->peers.at[i] = name_of(w, i, &settings->names);
   settings->election = settings->peers.at[node];
 }
 

@@ -62,7 +62,7 @@ void process_free_address(struct world *w) {
 
 static void bind_election(struct world *w, int node) {
   struct process *p = &w->processes[node];
-  WORLD_CHECK(w, !w->options.peers);
+  WORLD_CHECK(w, !w->options.peers && !world_is_standby(w, node));
   if (w->holder == HOLDER_NOBODY) {
     w->holder = node;
     w->holder_incarnation = p->incarnation;
@@ -278,8 +278,9 @@ static struct address peer_address(int node) {
 /* Three come together without a word. */
 static uint32_t voters_expected(const struct world *w) {
   const struct world_options *options = &w->options;
-  const bool is_to_tell = options->expect == 0 && !options->untold && !options->peers && options->nodes != 3;
-  return is_to_tell ? (uint32_t)options->nodes : options->expect;
+  const int voters = options->nodes - options->has_standby;
+  const bool is_to_tell = options->expect == 0 && !options->untold && !options->peers && voters != 3;
+  return is_to_tell ? (uint32_t)voters : options->expect;
 }
 
 static void fill_options(struct world *w, int node, struct node_options *options) {
@@ -302,6 +303,7 @@ static void fill_options(struct world *w, int node, struct node_options *options
                             .durable = w->options.durable};
   options->settings = (struct node_settings){.election = world_election(),
                                              .expect = voters_expected(w),
+                                             .is_standby = world_is_standby(w, node),
                                              .heartbeat_ms = HEARTBEAT_MS,
                                              .election_timeout_ms = ELECTION_TIMEOUT_MS,
                                              .document_bytes_max = DOCUMENT_BYTES_MAX,
@@ -313,8 +315,8 @@ static void fill_options(struct world *w, int node, struct node_options *options
     names_fill(w, node, &options->settings);
   } else if (w->options.peers) {
     options->settings.election = p->udp;
-    options->settings.peers.n = (size_t)w->options.nodes;
-    for (int i = 0; i < w->options.nodes; i++) options->settings.peers.at[i] = peer_address(i);
+    options->settings.peers.n = (size_t)world_listed_peers(w, node);
+    for (int i = 0; i < world_listed_peers(w, node); i++) options->settings.peers.at[i] = peer_address(i);
   }
   memcpy(options->token, p->token, sizeof options->token);
   fill_random(w, options->store_key, sizeof options->store_key);

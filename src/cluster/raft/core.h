@@ -199,6 +199,7 @@ struct coracle_raft {
   uint64_t moved_image_bytes;  /* ... or what voters had of images ... */
   uint64_t moved_ms;           /* ... or there were no entries pending: stall.c */
   bool was_pending;            /* entries were pending after the last step */
+  uint64_t commit_noticed;     /* the commit index at the last commit notice */
   uint64_t commit_sampled;     /* the commit index at commit_sampled_ms ... */
   uint64_t commit_sampled_ms;
   uint64_t commit_aged; /* ... and an election timeout or more before it */

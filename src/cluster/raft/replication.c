@@ -26,11 +26,20 @@ static void send_append(struct coracle_raft *raft, struct raft_peer *peer,
   peer->next += entries_n;
 }
 
+static bool waits_for_commit(const struct coracle_raft *raft, const struct raft_peer *peer) {
+  return peer->commit_sent < (peer->awaits_commits ? raft->commit_index : peer->read_index);
+}
+
 /* A learner gets only what is committed. It never asks for votes, but its vote may be needed, by a
  * configuration that made it a voter and has not reached it, or that was taken back: its log must not be
- * newer than that of the server which asks then. */
+ * newer than that of the server which asks then.
+ *
+ * A standby gets new entries with the commit notice, unless its clients wait. So it costs the leader one
+ * message in COMMIT_NOTICE_MS, and not one for each commit. */
 static uint64_t last_to_send(const struct coracle_raft *raft, const struct raft_peer *peer) {
-  return peer->voter ? raft_log_last_index(&raft->log) : raft->commit_index;
+  if (peer->voter) return raft_log_last_index(&raft->log);
+  return coracle_raft_is_standby(raft, peer->id) && !waits_for_commit(raft, peer) ? raft->commit_noticed
+                                                                                  : raft->commit_index;
 }
 
 /* How many of these entries go into one append: as many as fit, and at least one. */
@@ -48,10 +57,6 @@ static size_t entries_that_fit(const struct coracle_raft *raft, struct coracle_r
 
 static bool window_is_open(const struct coracle_raft *raft, const struct raft_peer *peer) {
   return raft_bytes_in_flight(raft, peer) < raft_window_bytes(raft, peer, raft->options.inflight_bytes_max);
-}
-
-static bool waits_for_commit(const struct coracle_raft *raft, const struct raft_peer *peer) {
-  return peer->commit_sent < (peer->awaits_commits ? raft->commit_index : peer->read_index);
 }
 
 /* Asks the application for the evicted entry that the peer needs next, once. */

@@ -376,10 +376,11 @@ TEST(member_data_is_exact) {
   data.data[0] = 1;
   for (unsigned flags = 0; flags <= UINT8_MAX; flags++) {
     data.data[1] = (uint8_t)flags;
-    const bool known = (flags & ~(4u | 16u)) == 0; /* memory storage, waiting for voters */
+    const bool known = (flags & ~(4u | 16u | 64u)) == 0; /* memory storage, waiting for voters, standby */
     assert_int_equal(join_member_decode(&data, &decoded), known ? 0 : CORACLE_EMALFORMED);
     if (!known) continue;
     assert_int_equal(decoded.memory_storage, (flags & 4u) != 0);
     assert_int_equal(decoded.waiting, (flags & 16u) != 0);
+    assert_int_equal(decoded.is_standby, (flags & 64u) != 0);
   }
 }

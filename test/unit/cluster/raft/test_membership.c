@@ -69,6 +69,25 @@ TEST(who_comes_to_a_sole_voter_comes_together) {
   cluster_free(c);
 }
 
+TEST(a_standby_is_neither_promoted_nor_waited_for) {
+  struct cluster *c = cluster_new(&(struct cluster_options){.seed = 1});
+  cluster_found(c);
+  cluster_run(c, 100);
+  struct coracle_raft *leader = cluster_server(c, 1)->raft;
+  const uint64_t standby = cluster_add(c), learner = cluster_add(c);
+  coracle_raft_set_standbys(leader, &standby, 1);
+  assert_int_equal(cluster_add_member(c, 1, standby), 0);
+  cluster_run(c, 30 * HEARTBEAT_MS);
+  assert_int_equal(voters(c, 1), 1);
+  assert_int_equal(cluster_add_member(c, 1, learner), 0);
+  cluster_run(c, 4 * HEARTBEAT_MS);
+  assert_true(cluster_is_voter(c, 1, learner) && !cluster_is_voter(c, 1, standby));
+  coracle_raft_set_standbys(leader, NULL, 0);
+  cluster_run(c, 4 * HEARTBEAT_MS);
+  assert_true(cluster_is_voter(c, 1, standby));
+  cluster_free(c);
+}
+
 /* A learner that is slow or gone holds the others up for no longer than an election timeout (etcd#6420). */
 TEST(a_learner_that_never_comes_is_not_waited_for) {
   struct cluster *c = cluster_new(&(struct cluster_options){.seed = 1});

@@ -43,6 +43,41 @@ TEST(deleted_documents_do_not_stay_for_ever) {
   scene_free(s);
 }
 
+/* The peer stops acknowledging in the middle of an image, whose documents are then all replaced. Returns
+ * whether the leader still has the old ones. */
+static bool stalled_peer_holds_image(bool is_standby, uint64_t spare_bytes) {
+  enum { DOCUMENTS = 30 };
+  const uint64_t peer = 2;
+  struct scene *s = scene_new();
+  struct replica *leader = s->replicas[1];
+  coracle_raft_set_standbys(replica_raft(leader), &peer, is_standby);
+  replica_limit_indexes(leader, (struct index_budget){.bytes = spare_bytes});
+  write_many(s, 10 * DOCUMENTS, DOCUMENTS);
+  struct store_record *old =
+      store_record_ref(store_get(replica_store(leader), slice_of("notes"), slice_of("document-7")));
+  for (; snapshot_index(s, 1) < old->revision; s->writes += DOCUMENTS - 1) write_many(s, 1, DOCUMENTS);
+  join(s);
+  for (int i = 0; i < 6; i++) run(s, 1);
+  assert_int_equal(status_of(s, 1).peers[1].snapshot_index, snapshot_index(s, 1));
+  for (int i = 0; i < 4 * DOCUMENTS; i++) {
+    propose(s, DOCUMENTS);
+    turn(s, 1);
+  }
+  const bool is_held = old->references > 1;
+  store_record_unref(old);
+  pass_time(s, 12 * HEARTBEAT_MS);
+  assert_same_state(s, 1, 2);
+  for (struct replica_result result; replica_next_result(leader, &result);) store_result_close(&result.store);
+  scene_free(s);
+  return is_held;
+}
+
+TEST(a_standby_holds_an_image_only_in_spare_memory) {
+  assert_true(stalled_peer_holds_image(false, 1000));
+  assert_true(stalled_peer_holds_image(true, 100000));
+  assert_false(stalled_peer_holds_image(true, 1000));
+}
+
 /* ---- An image that comes in ---- */
 
 /* A replica that has documents, and needs an image. */
