@@ -138,3 +138,27 @@ TEST(a_leader_that_returns_offers_a_new_stream) {
   WORLD_UNTIL(w, node_can_forward(world_node(w, follower)), 1000);
   world_free(w);
 }
+
+/* The leader opens a stream for writes while the follower is stopped. The follower rejects that stream when it
+ * runs again, perhaps after its new replication stream has opened. */
+TEST(a_stream_from_before_a_return_delays_no_write) {
+  for (uint64_t seed = 1; seed <= 10; seed++) {
+    struct world *w = world_new_formed(
+        &(struct world_options){.seed = seed, .nodes = 2, .expect = 2, .follower_writes = API_FORWARD_WRITES});
+    const int leader = world_leader(w), follower = 1 - leader;
+    world_pause(w, leader);
+    world_run(w, 10000);
+    world_pause(w, follower);
+    world_resume(w, leader);
+    world_run(w, 400);
+    world_resume(w, follower);
+    WORLD_UNTIL(w, world_is_formed(w), 5000);
+    const uint64_t formed_ms = world_now_ms(w);
+    assert_int_equal(world_status(w, follower, "PUT", "/v1/collections/c/y", "{}"), 201);
+    if (world_leader(w) == leader) { /* a change by filter needs a second stream */
+      assert_int_equal(world_status(w, follower, "DELETE", "/v1/collections/c?id:eq=y&limit=all", NULL), 200);
+      assert_true(world_now_ms(w) - formed_ms < 100);
+    }
+    world_free(w);
+  }
+}
