@@ -214,13 +214,16 @@ test('seven windows, and one that nobody sees', { timeout: LIMIT_MS }, async (t)
       document.dispatchEvent(new Event('visibilitychange'));
     }, isHidden);
   await turn(true);
-  const asked = [];
+  let asked = [];
   page.on('request', (request) => asked.push(request.url()));
   await put(9);
   await all('9');
-  await sleep(2000); // in which any other window asks several times
-  // A poll that had begun before the window was hidden may still end with /readyz.
-  assert.deepEqual(asked.filter((url) => !url.endsWith('/readyz')), []);
+  // Polls and counts that were under way or due may still ask. After them the window must be quiet.
+  for (let round = 0; round === 0 || asked.length > 0; round++) {
+    assert.ok(round < 10, `the hidden window keeps asking for ${asked}`);
+    asked = [];
+    await sleep(2000); // in which any other window asks several times
+  }
   assert.ok(await row(page, 'oar').getByText('8', { exact: true }).isVisible());
   await turn(false);
   await row(page, 'oar').getByText('9', { exact: true }).waitFor();

@@ -80,6 +80,20 @@ def try_to_write(node, document_id):
     return wait_until(f"{node} writes or ends", look, every_s=0.005) == "written"
 
 
+def write_until_injected(node):
+    """The node allocates its next segment when it has time, perhaps before strace is attached, or only after a short
+    test has ended. Filling a segment forces the call."""
+    large = '{"text":"%s"}' % ("x" * 500_000)
+
+    def look():
+        if not node.is_running or strace.was_injected(node):
+            return True
+        node.put("large", large, timeout_s=5)
+        return False
+
+    wait_until(f"{node} comes to the call", look, every_s=0.005)
+
+
 def check_ended(node, effect):
     """As the fault has it: killed, or with a message that names the file. False when it runs, since it has not
     come to that call. A call for a file that the node does not depend on may fail, with a warning."""
@@ -170,6 +184,8 @@ def test_recovery(make_cluster, history, call, effect, measured):
             strace.without_leak_check([node])
             with begin(node, f"{call}:{EFFECTS[effect]}:when={number}"):
                 try_to_write(node, "during")
+                if call == "fallocate" and count == 0 and begin is from_the_disk_thread_on:
+                    write_until_injected(node)
                 if not check_ended(node, effect):
                     break
             faults = load.faults(survivors_documents(cluster))

@@ -67,6 +67,7 @@ export async function follow(query, since, signal, take) {
 
   /** Reads up to the next position, or, if the stream is to stay open, to its end. @param {boolean} isOpen */
   const pass = async (isOpen) => {
+    if (document.hidden) return; // the window was hidden while it waited for the lock
     const end = new AbortController();
     /** @type {ReturnType<typeof setTimeout> | undefined} */
     let silence;
