@@ -171,39 +171,41 @@ static inline bool is_behind(const struct best *b, const struct ranked *one, con
   return compare_places(b->query, &one->place, &other->place, budget) > 0;
 }
 
-/* Moves a document from the free place on top down to its own place. */
-static void sift_down(struct best *b, struct ranked ranked, size_t *budget) {
+/* Moves a document from a free place up to its own place. */
+static void sift_up(struct best *b, size_t i, const struct ranked *ranked, size_t *budget) {
+  for (; i > 0 && is_behind(b, ranked, &b->ranked[(i - 1) / 2], budget); i = (i - 1) / 2)
+    b->ranked[i] = b->ranked[(i - 1) / 2];
+  b->ranked[i] = *ranked;
+}
+
+/* Puts a document into the heap, whose top is free. Most documents belong near the bottom, and all do in a list
+ * of the newest first. So the free place moves down first, which takes one comparison for each level, not two. */
+static void sift_down(struct best *b, const struct ranked *ranked, size_t *budget) {
   size_t i = 0;
   for (size_t child; (child = 2 * i + 1) < b->n; i = child) {
     if (child + 1 < b->n && is_behind(b, &b->ranked[child + 1], &b->ranked[child], budget)) child++;
-    if (!is_behind(b, &b->ranked[child], &ranked, budget)) break;
     b->ranked[i] = b->ranked[child];
   }
-  b->ranked[i] = ranked;
+  sift_up(b, i, ranked, budget);
 }
 
 void best_add(struct best *b, const struct ranked *ranked, size_t *budget) {
   enum { CAPACITY_MIN = 64 };
   if (b->n == b->max) {
-    if (is_behind(b, &b->ranked[0], ranked, budget)) sift_down(b, *ranked, budget);
+    if (is_behind(b, &b->ranked[0], ranked, budget)) sift_down(b, ranked, budget);
     return;
   }
   if (b->n == b->capacity) {
     b->capacity = b->capacity == 0 ? CAPACITY_MIN : 2 * b->capacity;
     b->ranked = memory_realloc(b->ranked, b->capacity * sizeof *b->ranked);
   }
-  size_t i = b->n++;
-  while (i > 0 && is_behind(b, ranked, &b->ranked[(i - 1) / 2], budget)) {
-    b->ranked[i] = b->ranked[(i - 1) / 2];
-    i = (i - 1) / 2;
-  }
-  b->ranked[i] = *ranked;
+  sift_up(b, b->n++, ranked, budget);
 }
 
 struct ranked best_take_last(struct best *b, size_t *budget) {
   assert(b->n > 0);
   const struct ranked last = b->ranked[0];
-  if (--b->n > 0) sift_down(b, b->ranked[b->n], budget);
+  if (--b->n > 0) sift_down(b, &b->ranked[b->n], budget);
   return last;
 }
 
