@@ -73,6 +73,9 @@ def test_recover_makes_it_the_cluster(make_cluster, tmp_path):
     wait_until("a write", lambda: leader.put("kept", '{"n":1}').status < 300)
     wait_copied(leader, standby)
     assert standby.view()["size"] == 3 and cluster.founders() == ["a"]
+    serve = dict(zip(standby.arguments()[2::2], standby.arguments()[3::2]))
+    places = [f"{name}={serve[name]}" for name in ("--election", "--peers", "--http", "--data-dir", "--secret-file")]
+    assert "3 addresses, and this node is a standby" in run(tmp_path, "doctor", *places, CORACLE_STANDBY="1").stdout
     kill_together(voters)
     assert standby.get("/v1/collections/items/kept?consistency=stale").status == 200
     assert standby.stop() == 0

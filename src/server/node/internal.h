@@ -343,8 +343,8 @@ bool resources_report_to_leader(struct node *);
 /* Logs a line if the process did not run for an election timeout or longer. */
 void resources_detect_pause(struct node *);
 /* On the leader, gets a follower going again that has stopped for lack of memory. */
-void resources_watch_follower(struct node *, const struct coracle_raft_peer_status *,
-                              struct voter_progress *);
+void resources_watch_follower(struct node *, const struct coracle_raft_status *,
+                              const struct coracle_raft_peer_status *, struct voter_progress *);
 /* Returns the memory condition that follows `before` when `left_bytes` of `max_bytes` are free. */
 enum storage_condition classify_free_memory(enum storage_condition before, uint64_t max_bytes,
                                             uint64_t left_bytes);

@@ -94,11 +94,14 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
 /* Deletions do not help a follower that has run out of memory: the log leads to them through states that are
  * too large for it. So when the store has shrunk, the leader replaces its log with a snapshot. The follower
  * gets a new stream, since the old one is blocked by entries, and drops its own documents for that snapshot.
- */
-void resources_watch_follower(struct node *node, const struct coracle_raft_peer_status *peer,
-                              struct voter_progress *progress) {
+ * A standby is not worth an extra snapshot: it waits until an ordinary one has replaced the entries. */
+void resources_watch_follower(struct node *node, const struct coracle_raft_status *status,
+                              const struct coracle_raft_peer_status *peer, struct voter_progress *progress) {
   enum { STOPPED_MS = 5000 }; /* a shorter stop may end with the follower's own snapshot */
-  const uint64_t now_ms = node->outbox.now_ms, discarded_index = replica_discarded_index(node->replica);
+  const bool is_standby = coracle_raft_is_standby(replica_raft(node->replica), peer->id);
+  const uint64_t now_ms = node->outbox.now_ms;
+  const uint64_t discarded_index =
+      is_standby ? status->first_index - 1 : replica_discarded_index(node->replica);
   if (peers_storage_of(node->peers, peer->id) != STORAGE_MEMORY_FULL || progress->has_memory_ms == 0) {
     progress->has_memory_ms = now_ms;
     progress->is_probed = false;
@@ -108,11 +111,15 @@ void resources_watch_follower(struct node *node, const struct coracle_raft_peer_
     progress->discarded_index = discarded_index;
     struct peers_event ended;
     if (peers_end_follower(node->peers, peer->id,
-                           "the node ran out of memory, and now gets a snapshot of the smaller data", &ended))
+                           is_standby
+                               ? "the standby ran out of memory, and now gets a newer snapshot"
+                               : "the node ran out of memory, and now gets a snapshot of the smaller data",
+                           &ended))
       consensus_heed(node, &ended);
     return;
   }
-  if (now_ms - progress->has_memory_ms < STOPPED_MS || !replica_has_shrunk(node->replica)) return;
+  if (is_standby || now_ms - progress->has_memory_ms < STOPPED_MS || !replica_has_shrunk(node->replica))
+    return;
   /* The follower may have the whole log, and no memory to apply it. It then rejects the next entry. */
   const bool has_stopped = now_ms - progress->moved_ms >= STOPPED_MS;
   if (has_stopped || !progress->is_probed) unique_steps_propose_empty(node);

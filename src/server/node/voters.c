@@ -344,7 +344,7 @@ void voters_watch(struct node *node) {
     now->match = peer->match;
     now->snapshot_index = peer->snapshot_index;
     now->snapshot_bytes = peer->snapshot_bytes;
-    resources_watch_follower(node, peer, now);
+    resources_watch_follower(node, &status, peer, now);
   }
   const struct api_view *view = node_view(node);
   for (size_t i = 0; i < view->members_n; i++) log_counting(node, view, &view->members[i], &voters->all[i]);

@@ -157,7 +157,7 @@ void check_addresses(struct examination *e) {
   char ip[NI_MAXHOST];
   bool has_own = e->peers_n == 0;
   for (size_t i = 0; i < e->peers_n; i++) has_own = has_own || is_same(&e->peers[i], e->election);
-  if (!has_own)
+  if (!has_own && !e->is_standby)
     findings_add(&e->findings, VERDICT_WRONG, "addresses",
                  "Give all nodes the same --peers list. On each node, set --election to that node's address, "
                  "exactly as the list spells it.",
@@ -185,8 +185,8 @@ void check_addresses(struct examination *e) {
                  "--http %s accepts only IPv4, but %s %s has only an IPv6 address", e->http->text,
                  reached->option, reached->text);
   if (e->peers_n > 0 && e->findings.counts[VERDICT_WRONG] == wrong)
-    findings_add(&e->findings, VERDICT_OK, "addresses", NULL,
-                 "--peers has %zu addresses, including this node's", e->peers_n);
+    findings_add(&e->findings, VERDICT_OK, "addresses", NULL, "--peers has %zu addresses, %s", e->peers_n,
+                 has_own ? "including this node's" : "and this node is a standby");
 }
 
 /* ---- The process that has a port ---- */

@@ -170,6 +170,7 @@ static void check_cluster(struct examination *e) {
 
 struct doctor_options {
   const char *election, *peers, *http, *advertise, *secret_file, *tls_cert, *tls_key, *ca, *data_dir;
+  bool standby;
   enum client_output output;
 };
 
@@ -225,6 +226,10 @@ static const struct option OPTIONS[] = {
         .refuse = refuse_peers,
         .help = "The UDP addresses of all nodes, as given to 'coracle serve'. The list is checked for "
                 "mistakes, but the nodes are not contacted.",
+    },
+    {
+        FLAG_OPTION("standby", FIELD(standby)),
+        .help = "The node is a standby, so --peers need not list it.",
     },
     {
         TEXT_OPTION("http", "HOST:PORT", FIELD(http)),
@@ -309,6 +314,7 @@ int doctor_command(int argc, char **argv) {
 
   struct examination e = {
       .findings.checks = options.output == CLIENT_JSON ? json_array() : NULL,
+      .is_standby = options.standby,
       .http_is_given = options.http != NULL,
       .secret_file = options.secret_file,
       .tls_cert = options.tls_cert,

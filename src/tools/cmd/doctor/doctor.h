@@ -71,6 +71,7 @@ struct examination {
   const struct place *advertise; /* NULL: not given */
   const struct place *peers;     /* the first of them */
   size_t peers_n;
+  bool is_standby; /* its --peers need not list it */
   bool http_is_given;
   const char *secret_file;             /* NULL: not given */
   const char *tls_cert, *tls_key, *ca; /* likewise */

@@ -140,6 +140,28 @@ TEST(no_write_waits_for_it) {
   }
 }
 
+/* For another follower without memory, the leader would replace its log as soon as the data shrinks. */
+TEST(it_causes_no_extra_snapshot) {
+  struct world *w = voters_of((struct world_options){.seed = 1});
+  const int leader = world_leader(w);
+  const struct replica *replica = node_replica(world_node(w, leader));
+  add_standby(w);
+  write_some(w, 1);
+  world_run(w, HEARTBEAT_MS);
+  process_step(w, STANDBY, (struct node_event){.type = NODE_MEMORY, .max_bytes = 32000, .left_bytes = 0});
+  process_poke(w, STANDBY);
+  assert_answer(w, leader, "DELETE", "/v1/collections/c/x", NULL, 204, NULL);
+  world_run(w, 12000);
+  assert_int_equal(replica_discarded_index(replica), 0);
+  assert_answer(w, STANDBY, "GET", "/v1/collections/c/x?consistency=stale", NULL, 200, NULL);
+
+  write_some(w, 40);
+  WORLD_UNTIL(w, world_has_logged(w, leader, "the standby ran out of memory"), FORM_MS);
+  world_limit_memory(w, STANDBY, 31);
+  WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
+  world_free(w);
+}
+
 TEST(its_lag_is_the_age_of_the_oldest_write_that_it_lacks) {
   struct world *w = voters_of((struct world_options){.seed = 1});
   const int leader = world_leader(w);
