@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "api/access.h"
+#include "api/audit.h"
 #include "api/content.h"
 #include "api/job.h"
 #include "api/leader.h"
@@ -146,6 +147,7 @@ struct index_change {
   struct index_declaration index; /* its collection and name point into `names` */
   struct bytes names;             /* the collection name followed by the field path; owned */
   bool has_read;                  /* the linearizable read is over */
+  enum uniqueness was_unique;     /* the index's uniqueness before the change */
   uint64_t deadline_ms;           /* until which the request waits for the check of a unique index */
 };
 
@@ -192,9 +194,13 @@ static enum api_action declaration_result(struct exchange *x, struct job *job, s
   if (c->has_read ? d->is_proposed && of->verdict != REPLICA_APPLIED : of->verdict != REPLICA_READABLE)
     return respond_write_unconfirmed(&x->response, of->verdict);
   if (!c->has_read && !require_no_directions(x, d)) return API_RESPONDED;
-  c->has_read = true;
-
   const struct store_unique unique = store_find_unique(store, d->collection, d->name);
+  if (!c->has_read) c->was_unique = unique.enforced;
+  c->has_read = true;
+  if (d->is_proposed && c->was_unique == UNIQUE_CASELESS && d->unique == UNIQUE_EXACT)
+    audit_change(x, of->index, "asks to make the unique index %.*s of %.*s case-sensitive", (int)d->name.n,
+                 d->name.at, (int)d->collection.n, d->collection.at);
+
   if (d->unique != UNIQUE_NONE && unique.checking != UNIQUE_NONE && x->view->now_ms >= c->deadline_ms)
     return respond_problem(&x->response, PROBLEM_OUTCOME_UNKNOWN,
                            "The index is not unique yet: its check continues, with %" PRIu64
@@ -211,17 +217,25 @@ static enum api_action declaration_result(struct exchange *x, struct job *job, s
 }
 
 static enum api_action removal_result(struct exchange *x, struct job *job, struct replica_result *of) {
-  const struct index_declaration *d = &CONTAINER_OF(job, struct index_change, job)->index;
+  struct index_change *c = CONTAINER_OF(job, struct index_change, job);
+  const struct index_declaration *d = &c->index;
   const struct command command = {.type = COMMAND_REMOVE_INDEX, .collection = d->collection, .id = d->name};
   struct store_index index;
   struct error error;
   if (of->verdict == REPLICA_TOO_LATE) return job_respond_read_failed(x, of->verdict);
-  if (of->verdict == REPLICA_APPLIED)
-    return of->store.outcome == STORE_DELETED ? respond_empty(&x->response, 204) : respond_not_found(x);
+  if (of->verdict == REPLICA_APPLIED) {
+    if (of->store.outcome != STORE_DELETED) return respond_not_found(x);
+    audit_change(x, of->index,
+                 c->was_unique != UNIQUE_NONE ? "removes the unique index %.*s of %.*s"
+                                              : "removes the index %.*s of %.*s",
+                 (int)d->name.n, d->name.at, (int)d->collection.n, d->collection.at);
+    return respond_empty(&x->response, 204);
+  }
   if (of->verdict != REPLICA_READABLE) return respond_write_unconfirmed(&x->response, of->verdict);
   if (!store_find_index(replica_store(x->replica), d->collection, d->name, &index))
     return respond_not_found(x);
   if (!leader_can_write(x->view, &error)) return respond_error(&x->response, &error);
+  c->was_unique = store_find_unique(replica_store(x->replica), d->collection, d->name).enforced;
   return job_propose(x, job, &command, 0);
 }
 
