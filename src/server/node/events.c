@@ -2,7 +2,8 @@
  *
  * Every log line that has an event kind (base/event.h) is copied into a ring buffer, whatever the log level.
  * The Raft library logs nothing, so this file also logs election events, which it derives from vote
- * messages. */
+ * messages. It also logs two changes that need an operator's attention: a drop, and a higher protocol
+ * version. */
 #include "base/memory.h"
 #include "node/internal.h"
 
@@ -88,4 +89,76 @@ void events_on_send(struct node *node, const struct coracle_raft_message *messag
         message->term);
     outbox_log_number(&node->outbox, "term", message->term);
   }
+}
+
+/* ---- Drops ---- */
+
+void events_log_drop(struct node *node, const struct replica_result *result) {
+  struct command command;
+  struct command_once once;
+  bool has_once;
+  if (result->verdict != REPLICA_APPLIED || result->store.outcome != STORE_DROPPED || result->store.replayed)
+    return;
+  const struct coracle_raft_entry *entry = coracle_raft_entry_at(replica_raft(node->replica), result->index);
+  if (entry == NULL || command_decode(entry->data, entry->bytes, &command, &once, &has_once) != 0) return;
+  char remark[LOG_LIMIT_REMARK_BYTES];
+  if (!log_limit_admit(&node->events.drops, node->outbox.now_ms, remark)) return;
+  const int n = (int)command.collection.n;
+  const char *name = command.collection.at;
+  outbox_log(&node->outbox, NODE_LOG_INFO,
+             "collection %.*s was dropped at revision %" PRIu64
+             ": to get its documents back, run 'coracle undo --to %" PRIu64 " %s%.*s' on the host of a node "
+             "that keeps a history%s",
+             n, name, result->index, result->index - 1, name[0] == '-' ? "-- " : "", n, name, remark);
+  outbox_log_number(&node->outbox, "revision", result->index);
+}
+
+/* ---- The cluster's protocol version ---- */
+
+void events_on_restore(struct node *node) {
+  node->events.protocol_version = replica_protocol_version(node->replica);
+}
+
+/* Appends the revision of the last raise, and its cause, if the log in memory still has them. The cause is
+ * the next entry, since a leader proposes both together. */
+static void describe_raise(const struct node *node, struct bytes *out) {
+#define X(type, number, layout, protocol, name) [number] = (name),
+  static const char *const names[UINT8_MAX + 1] = {COMMAND_TYPES(X)};
+#undef X
+  const struct coracle_raft *raft = replica_raft(node->replica);
+  const struct coracle_raft_entry *entry;
+  uint64_t index = replica_applied(node->replica);
+  while (
+      (entry = coracle_raft_entry_at(raft, index)) != NULL &&
+      (entry->type != CORACLE_RAFT_COMMAND || entry->bytes == 0 || entry->data[0] != COMMAND_RAISE_PROTOCOL))
+    index--;
+  if (entry == NULL) return;
+  bytes_printf(out, " at revision %" PRIu64, index);
+  if ((entry = coracle_raft_entry_at(raft, index + 1)) == NULL) return;
+  const int type = entry->type == CORACLE_RAFT_COMMAND && entry->bytes > 0 ? entry->data[0] : 0;
+  if (entry->type == CORACLE_RAFT_CONFIGURATION)
+    bytes_append_string(out, ", for a change of members");
+  else if (type == COMMAND_SCOPED_ONCE)
+    bytes_append_string(out, ", for an idempotency key of a limited token");
+  else if (names[type] != NULL)
+    bytes_printf(out, ", for the command %s", names[type]);
+}
+
+void events_log_protocol_version(struct node *node) {
+  if (!node->member) return;
+  /* A raise counts once it is applied, since it may be lost until then. Older versions have no such entry. */
+  const uint64_t raised = store_protocol(replica_store(node->replica));
+  const uint64_t version = raised != 0 ? raised : replica_protocol_version(node->replica);
+  if (version <= node->events.protocol_version || (raised == 0 && version >= PROTOCOL_RAISE)) return;
+  node->events.protocol_version = version;
+  /* A cluster that reaches the version of its founder has no older release to go back to. */
+  if (version == PROTOCOL_FIRST || version <= cluster_id_protocol_version(join_cluster(node->join))) return;
+  struct bytes cause = {0};
+  if (raised != 0) describe_raise(node, &cause);
+  outbox_log(&node->outbox, NODE_LOG_INFO,
+             "the cluster's protocol version was raised to %" PRIu64
+             "%s: nodes can no longer go back to a release with a lower one",
+             version, bytes_text(&cause));
+  outbox_log_number(&node->outbox, "protocol_version", version);
+  bytes_close(&cause);
 }
