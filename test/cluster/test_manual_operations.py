@@ -30,10 +30,11 @@ HOSTS = ["db1", "db2", "db3"]
 # Each is a script on PATH. $HOST is the address of the host, and $HERE the folder that has its /etc and /var.
 STANDINS = {
     "hostname": 'echo "$HOST"',
-    "sudo": """  # hands no variables on; and commands look for the secret in /etc
+    "sudo": """  # hands no variables on; and commands look for the secret and the authority in /etc
         unset CORACLE_TOKEN
         if [ "$1" = -u ]; then shift 2; fi
         if [ "$1 $2" != "coracle serve" ]; then export CORACLE_SECRET_FILE=$HERE/etc/coracle/secret; fi
+        if [ -e "$HERE/etc/coracle/authority.pem" ]; then export CORACLE_CA=$HERE/etc/coracle/authority.pem; fi
         if [ "$1 $2" = "coracle undo" ]; then set -- "$@" --data-dir "$HERE/var/lib/coracle/main" --yes; fi
         if [ "$1 $2" = "coracle remove" ]; then export CORACLE_WAIT_MS=0; fi  # no successor will come
         exec "$@\"""",
