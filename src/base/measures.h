@@ -41,6 +41,8 @@ struct history_measures {
   uint64_t reach_s;  /* from then until now */
   uint64_t bytes, bytes_max;
   enum history_limit limit;
+  /* The revision before a drop or bulk change, which the disk had no room to keep for --history; 0: none. */
+  uint64_t lost_revision;
 };
 
 struct measures {

@@ -142,6 +142,25 @@ def test_hidden_copies_are_named_and_left_alone(make_cluster):
     assert forget(node)[1] == {"a": "done"}
 
 
+def test_old_copies_are_named_and_left_alone(make_cluster):
+    """Goal: the node is not done while a copy from before the forget lies in or beside its data directory. A later
+    copy is no obstacle."""
+    node = make_cluster(1).start().wait_leader()
+    write_address(node)
+    copies = {"log.old": node.data_dir / "log", "../damaged": node.data_dir}
+    for name, source in copies.items():
+        shutil.copytree(source, node.data_dir / name, ignore=shutil.ignore_patterns("*spare*", "log.old"))
+    erase_address(node)
+    assert forget(node, status=1)[1] == {"a": "hidden_files"}
+    wait_until("it names them", lambda: node.logged(r"delete them by hand: log\.old, \.\./damaged"))
+    node.stop()
+    for name, source in copies.items():
+        shutil.rmtree(node.data_dir / name)
+        shutil.copytree(source, node.data_dir / name, ignore=shutil.ignore_patterns("*spare*", "log.old"))
+    node.start()
+    wait_until("it is done", lambda: (node.view()["forget"] or {}).get("done"))
+
+
 @pytest.mark.long
 def test_a_history_that_cannot_be_deleted(make_cluster):
     """Goal: the node says that it is not done, and still starts and takes writes."""

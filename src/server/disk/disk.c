@@ -64,6 +64,7 @@ static int take_identity(struct disk *disk, const struct batch_step *step, const
   disk->coming = NULL;
   disk->refused_index = disk->removable = disk->trails = disk->snapshot = 0;
   disk->history.last = (struct history_note){0};
+  disk->history.unnoted_bulk = (struct bulk_range){0};
   history_load(disk);
   error = snapshot_remove_others(disk->files, 0, true, fault);
   return error == 0 ? log_clear(disk->log, fault) : error;
@@ -206,12 +207,13 @@ int disk_tidy_step(struct disk *disk, uint64_t bytes, bool *is_done, struct disk
 static enum forget_remainder look_for_hidden_files(struct disk *disk) {
   struct bytes paths = {0};
   hidden_copies_list(disk->files, &paths);
+  old_copies_list(disk, disk->forget_index, &paths);
   disk->hidden_sightings = paths.n > 0 ? disk->hidden_sightings + 1 : 0;
   if (disk->hidden_sightings == 2)
     disk_fault_set(
         &disk->history.warning,
-        "forget: hidden files in the data directory may hold erased data. End the programs that have "
-        "them open, or delete them by hand: %s",
+        "forget: hidden files or old copies, named from the data directory, may hold erased data. End the "
+        "programs that have them open, or delete them by hand: %s",
         bytes_text(&paths));
   bytes_close(&paths);
   if (disk->hidden_sightings == 0) return FORGET_REMAINDER_NONE;
@@ -434,6 +436,7 @@ static void note_gap(struct disk *disk) {
 /* Files that are not needed, the history, and then the spare segment release their space for steps that are
  * under way. */
 int disk_write(struct disk *disk, struct batch *batch, struct disk_fault *fault) {
+  history_add_bulk(disk, batch->bulk);
   int error = write_steps(disk, batch, fault);
   while (error == CORACLE_EFULL && (error = make_room(disk, fault)) == 0)
     error = write_steps(disk, batch, fault);

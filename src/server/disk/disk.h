@@ -149,6 +149,15 @@ void batch_add(struct batch *, uint64_t sequence, const struct coracle_raft_pers
  * all that was written before it needless. */
 enum { DISK_FORGET_COMMAND = 15 };
 void batch_add_forget(struct batch *, uint64_t index);
+
+/* The first and the last of some entries that are drops or bulk changes; 0 and 0: there is none. */
+struct bulk_range {
+  uint64_t first, last;
+};
+void bulk_range_add(struct bulk_range *, struct bulk_range other);
+/* Marks entries of the batch, so that the history keeps the moment before them even beyond its bound. */
+void batch_add_bulk(struct batch *, struct bulk_range);
+
 bool batch_is_empty(const struct batch *);
 uint64_t batch_sequence(const struct batch *); /* added last; 0: none */
 size_t batch_bytes(const struct batch *);      /* of memory, about */

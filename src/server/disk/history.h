@@ -35,6 +35,7 @@ struct history_note {
    * lost. */
   bool has_gap;
   bool clock_was_set; /* that is the reason for the gap; or the machine was suspended */
+  bool follows_bulk;  /* the entries since the note before include a drop or a bulk change */
 };
 
 /* Reads all notes, the oldest first; *notes is freed with free(). A note's index may lie in no range.

@@ -5,8 +5,14 @@
  * and notes that only this base needed. Their files become garbage, which disk.c deletes in steps.
  *
  * The node never depends on the history. So nothing here is synced, a start reads only headers and notes, and
- * an error costs a file and a line in the log. Ages are counted by the monotonic clock, so setting the wall
- * clock of a running node deletes nothing. */
+ * an error costs a file and a line in the log.
+ *
+ * No wall clock can delete anything. A running node counts ages by the monotonic clock, and a start adds up
+ * the times between notes without a gap. A node cannot tell a long stop from a clock that was set forward,
+ * so the time in which it was down does not count.
+ *
+ * A bulk change writes about as much as the documents take, and so does its undo. Either could push the
+ * moment before it out of a bounded history. So the bound gives way while a base is followed by one. */
 #include "disk/internal.h"
 
 #include <errno.h>
@@ -38,7 +44,7 @@ void history_init(struct disk *disk) {
                                           .notes = QUEUE_OF(struct history_file),
                                           .garbage = QUEUE_OF(struct garbage),
                                           .bytes_max = disk->options.history_bytes,
-                                          .wall_ms = disk->options.start_min,
+                                          .free_bytes = UINT64_MAX,
                                           .notes_file = -1};
 }
 
@@ -66,6 +72,45 @@ static bool warn_of_unreadable(struct disk *disk, const char *name) {
   return false;
 }
 
+static struct history_base *base_at(const struct history_keeper *h, size_t i) {
+  return queue_at(&h->bases, i);
+}
+
+/* ---- Drops and bulk changes ---- */
+
+void bulk_range_add(struct bulk_range *range, struct bulk_range other) {
+  if (other.first == 0) return;
+  if (range->first == 0 || other.first < range->first) range->first = other.first;
+  if (other.last > range->last) range->last = other.last;
+}
+
+struct bulk_range bulk_range_after(struct bulk_range range, uint64_t index) {
+  if (range.last <= index) return (struct bulk_range){0};
+  return (struct bulk_range){range.first > index ? range.first : index + 1, range.last};
+}
+
+/* Gives each base its part of the range. */
+static void mark_bases(struct history_keeper *h, struct bulk_range range) {
+  for (size_t i = h->bases.n; i-- > 0 && range.first != 0 && range.first <= range.last;) {
+    struct history_base *base = base_at(h, i);
+    bulk_range_add(&base->bulk, bulk_range_after(range, base->index));
+    range.last = smaller_of(range.last, base->index);
+  }
+}
+
+void history_add_bulk(struct disk *disk, struct bulk_range range) {
+  bulk_range_add(&disk->history.unnoted_bulk, range);
+  mark_bases(&disk->history, range);
+}
+
+/* Returns true if the oldest base stays although the history exceeds its bound. The operator has not planned
+ * for the excess, so it may take only half of the space that would be free without it. */
+static bool is_held_for_bulk(const struct history_keeper *h) {
+  const uint64_t excess_bytes = h->bytes - h->bytes_max;
+  return h->bases.n > 1 && base_at(h, 0)->bulk.first != 0 &&
+         excess_bytes - smaller_of(excess_bytes, h->garbage_bytes) <= h->free_bytes;
+}
+
 /* ---- Discarding the oldest part ---- */
 
 static void discard(struct history_keeper *h, enum history_kind kind, uint64_t number, uint64_t bytes) {
@@ -90,10 +135,6 @@ bool history_take_garbage(struct history_keeper *h, char name[FILES_NAME_BYTES_M
   h->garbage_bytes -= garbage->bytes;
   queue_pop(&h->garbage);
   return true;
-}
-
-static struct history_base *base_at(const struct history_keeper *h, size_t i) {
-  return queue_at(&h->bases, i);
 }
 
 /* Returns the number of the first segment that a base needs, or 0 if that segment is lost. */
@@ -139,6 +180,11 @@ static bool has_files(const struct history_keeper *h) {
 static bool drop_base_early(struct disk *disk, enum history_limit limit) {
   struct history_keeper *h = &disk->history;
   if (!has_files(h)) return false;
+  const struct history_base *oldest = base_at(h, 0);
+  if (oldest->bulk.first != 0) {
+    h->lost_revision = oldest->bulk.first - 1;
+    h->lost_for_ms = disk->options.history_ms - smaller_of(disk->options.history_ms, base_at(h, 1)->age_ms);
+  }
   drop_oldest_base(disk);
   h->limit = limit;
   return true;
@@ -159,7 +205,8 @@ bool history_shrink(struct disk *disk, enum history_limit limit) {
 static void trim(struct disk *disk) {
   struct history_keeper *h = &disk->history;
   while (h->bases.n > 1 && base_at(h, 1)->age_ms >= disk->options.history_ms) drop_oldest_base(disk);
-  while (h->bytes_max > 0 && h->bytes > h->bytes_max && history_shrink(disk, HISTORY_LIMITED_BY_BYTES))
+  while (h->bytes_max > 0 && h->bytes > h->bytes_max && !is_held_for_bulk(h) &&
+         history_shrink(disk, HISTORY_LIMITED_BY_BYTES))
     continue;
 }
 
@@ -168,7 +215,8 @@ bool disk_maintain_history(struct disk *disk, const struct disk_sample *sample,
   struct history_keeper *h = &disk->history;
   const uint64_t passed_ms = h->sampled_ms > 0 ? sample->now_ms - h->sampled_ms : 0;
   h->sampled_ms = sample->now_ms;
-  h->wall_ms = sample->wall_ms;
+  if (sample->bytes > 0) h->free_bytes = sample->free_bytes + disk->removed_bytes;
+  h->lost_for_ms -= smaller_of(h->lost_for_ms, passed_ms);
   h->quiet_ms -= smaller_of(h->quiet_ms, passed_ms);
   *measures = (struct history_measures){0};
   if (h->bases.n > 0) {
@@ -189,7 +237,8 @@ bool disk_maintain_history(struct disk *disk, const struct disk_sample *sample,
                                           .reach_s = is_past ? (sample->wall_ms - since_ms) / 1000 : 0,
                                           .bytes = h->bytes + h->garbage_bytes,
                                           .bytes_max = h->bytes_max,
-                                          .limit = h->limit};
+                                          .limit = h->limit,
+                                          .lost_revision = h->lost_for_ms > 0 ? h->lost_revision : 0};
   }
   *warning = h->warning;
   h->warning.text[0] = '\0';
@@ -202,11 +251,15 @@ void history_add_base(struct disk *disk, uint64_t index) {
   struct history_keeper *h = &disk->history;
   const size_t n = h->bases.n;
   if (n == 0 || base_at(h, n - 1)->index >= index) return;
+  /* The log has gone on while the snapshot was written, so the bases share the marks anew. */
+  const struct bulk_range bulk = base_at(h, n - 1)->bulk;
+  base_at(h, n - 1)->bulk = (struct bulk_range){0};
   /* Segments are deleted whole, so a second base in one segment would never let the history shrink. */
   if (n > 1 && first_segment(disk, base_at(h, n - 1)) == first_segment(disk, base_at(h, n - 2)))
     queue_pop_last(&h->bases);
   *(struct history_base *)queue_push(&h->bases) =
       (struct history_base){.index = index, .time_ms = h->last.index >= index ? h->last.time_ms : 0};
+  mark_bases(h, bulk);
 }
 
 /* Renames a file into the folder. Returns its bytes, or 0 if it stays where it is. The caller removes the old
@@ -295,20 +348,50 @@ static bool load_snapshot(struct disk *disk, const char *name, uint64_t index, u
   return is_ours;
 }
 
-/* The first note that includes a base tells its age. */
+static const struct history_note *note_at(const struct queue *notes, size_t i) {
+  return queue_at(notes, i);
+}
+
+/* Returns for how long the node is known to have run, from that note to the last. */
+static uint64_t running_ms(const struct queue *notes, size_t from) {
+  uint64_t ms = 0;
+  for (size_t i = from; i + 1 < notes->n; i++) {
+    const struct history_note *note = note_at(notes, i), *next = note_at(notes, i + 1);
+    if (!note->has_gap && next->time_ms > note->time_ms) ms += next->time_ms - note->time_ms;
+  }
+  return ms;
+}
+
+/* Takes the marks of drops and bulk changes from the notes of one file. The earlier files are loaded. */
+static void load_bulk(struct history_keeper *h, const struct queue *notes) {
+  const struct history_file *earlier = h->notes.n > 0 ? queue_at(&h->notes, h->notes.n - 1) : NULL;
+  uint64_t before = earlier != NULL ? earlier->last_index : 0;
+  for (size_t i = 0; i < notes->n; i++) {
+    const struct history_note *note = note_at(notes, i);
+    if (note->follows_bulk) mark_bases(h, (struct bulk_range){before + 1, note->index});
+    before = note->index;
+  }
+}
+
+/* The age of a base counts from the first note that includes it. */
 static bool load_notes(struct disk *disk, const char *name, uint64_t number, uint64_t bytes) {
   struct history_keeper *h = &disk->history;
   struct queue notes = QUEUE_OF(struct history_note);
   if (!notes_read(disk->files, name, &disk->meta.stamp, &notes)) warn_of_unreadable(disk, name);
   const struct history_note *last = notes.n > 0 ? queue_at(&notes, notes.n - 1) : NULL;
   const bool is_kept = last != NULL && last->index <= log_last_index(disk->log);
+  const uint64_t whole_ms = running_ms(&notes, 0);
   for (size_t i = 0, next = 0; is_kept && i < h->bases.n; i++) {
     struct history_base *base = base_at(h, i);
-    if (base->time_ms != 0 || base->index > last->index) continue;
-    while (((const struct history_note *)queue_at(&notes, next))->index < base->index) next++;
-    base->time_ms = ((const struct history_note *)queue_at(&notes, next))->time_ms;
-    base->age_ms = h->wall_ms - smaller_of(h->wall_ms, base->time_ms);
+    if (base->time_ms != 0) {
+      base->age_ms += whole_ms;
+    } else if (base->index <= last->index) {
+      while (note_at(&notes, next)->index < base->index) next++;
+      base->time_ms = note_at(&notes, next)->time_ms;
+      base->age_ms = running_ms(&notes, next);
+    }
   }
+  if (is_kept) load_bulk(h, &notes);
   if (is_kept)
     *(struct history_file *)queue_push(&h->notes) =
         (struct history_file){.number = number, .bytes = bytes, .last_index = last->index};
@@ -358,6 +441,7 @@ bool history_load(struct disk *disk) {
   failures += load_files(disk, HISTORY_SNAPSHOT, load_snapshot, &fault) != 0;
   if (is_on && disk->snapshot > 0) ((struct history_base *)queue_push(&h->bases))->index = disk->snapshot;
   failures += load_files(disk, HISTORY_NOTES, load_notes, &fault) != 0;
+  mark_bases(h, h->unnoted_bulk);
   if (failures > 0) history_warn(disk, &fault);
   if (is_on) {
     /* A forget may read the folder again and again, so the open notes continue if they are still there. */
@@ -387,6 +471,7 @@ void history_start(struct disk *disk) {
 void history_discard_before(struct disk *disk, uint64_t index) {
   struct history_keeper *h = &disk->history;
   while (h->bases.n > 1 && base_at(h, 0)->index < index) drop_oldest_base(disk);
+  if (h->lost_revision < index) h->lost_for_ms = 0; /* it would be gone now in any case */
   /* If a later base has lost its first segment, one from before the forget seems to take its place. */
   size_t older = h->segments.n;
   while (older > 0 &&

@@ -16,7 +16,7 @@ enum {
   NOTES_FILE_BYTES_MAX = 128 * 1024, /* an hour of writes */
 };
 
-enum { NOTE_GAP = 1, NOTE_CLOCK_SET = 2 };
+enum { NOTE_GAP = 1, NOTE_CLOCK_SET = 2, NOTE_BULK = 4 };
 
 static const char stamp_notes[4] = {'C', 'R', 'C', 'T'};
 
@@ -26,7 +26,8 @@ static void put_note(struct bytes *b, const struct history_note *note) {
   put_u64(b, note->time_ms);
   put_u64(b, note->index);
   put_u64(b, note->term);
-  put_u32(b, (note->has_gap ? NOTE_GAP : 0) | (note->clock_was_set ? NOTE_CLOCK_SET : 0));
+  put_u32(b, (note->has_gap ? NOTE_GAP : 0) | (note->clock_was_set ? NOTE_CLOCK_SET : 0) |
+                 (note->follows_bulk ? NOTE_BULK : 0));
   put_u32(b, (uint32_t)XXH3_64bits(b->data + b->n - NOTE_CHECKED_BYTES, NOTE_CHECKED_BYTES));
 }
 
@@ -89,9 +90,14 @@ void history_begin_notes(struct disk *disk) {
 }
 
 void disk_note_time(struct disk *disk, const struct disk_note *given) {
-  const struct history_note note = {given->time_ms, given->commit.index, given->commit.term, given->has_gap,
-                                    given->clock_was_set};
   struct history_keeper *h = &disk->history;
+  struct bulk_range *bulk = &h->unnoted_bulk;
+  const struct history_note note = {.time_ms = given->time_ms,
+                                    .index = given->commit.index,
+                                    .term = given->commit.term,
+                                    .has_gap = given->has_gap,
+                                    .clock_was_set = given->clock_was_set,
+                                    .follows_bulk = bulk->first != 0 && bulk->first <= given->commit.index};
   if (h->bases.n == 0 || !disk_has_identity(disk, &given->commit)) return;
   struct history_file *file = h->notes_file >= 0 ? queue_at(&h->notes, h->notes.n - 1) : NULL;
   if (file == NULL || file->bytes >= NOTES_FILE_BYTES_MAX) {
@@ -112,6 +118,8 @@ void disk_note_time(struct disk *disk, const struct disk_note *given) {
   file->last_index = note.index;
   h->bytes += NOTE_BYTES;
   h->last = note;
+  h->last.follows_bulk = false; /* the next file may repeat the note */
+  if (note.follows_bulk) *bulk = bulk_range_after(*bulk, note.index);
   date_bases(h);
 }
 
@@ -147,6 +155,7 @@ bool notes_read(const struct files *files, const char *name, const struct stamp 
     const uint32_t flags = get_u32(&r);
     note.has_gap = (flags & NOTE_GAP) != 0;
     note.clock_was_set = (flags & NOTE_CLOCK_SET) != 0;
+    note.follows_bulk = (flags & NOTE_BULK) != 0;
     const bool is_good = get_u32(&r) == (uint32_t)XXH3_64bits(content + at, NOTE_CHECKED_BYTES);
     if (is_good && (before == NULL || before->index <= note.index)) {
       *(struct history_note *)queue_push(notes) = note;

@@ -332,6 +332,7 @@ struct batch {
   struct queue steps; /* of struct batch_step */
   struct bytes arena;
   uint64_t sequence;
+  struct bulk_range bulk;
 };
 
 /* ---- snapshot.c ---- */
@@ -393,7 +394,8 @@ struct history_base {
   uint64_t index;   /* of a snapshot; 0: the empty store */
   uint64_t bytes;   /* of its file in the history; 0: it has none there */
   uint64_t time_ms; /* of a note that includes it, since 1970; 0: none yet */
-  uint64_t age_ms;
+  uint64_t age_ms;  /* for how long the node has run since */
+  struct bulk_range bulk; /* among the entries up to the next base */
 };
 
 struct history_file {
@@ -409,12 +411,17 @@ struct history_keeper {
   struct queue garbage;         /* files that are to be deleted */
   uint64_t garbage_bytes;
   enum history_limit limit;
+  uint64_t free_bytes; /* of the disk, at the last disk_maintain_history(); UINT64_MAX: not known */
+
+  struct bulk_range unnoted_bulk; /* that no note includes yet */
+  uint64_t lost_revision;         /* as in struct history_measures */
+  uint64_t lost_for_ms;           /* until that revision would have been too old anyway */
 
   int notes_file;           /* the last of `notes`; -1: the next note begins a file */
   uint64_t notes_number;    /* the highest that was used */
   struct history_note last; /* that this process has written; index 0: none */
 
-  uint64_t sampled_ms, wall_ms; /* both clocks at the last disk_maintain_history() */
+  uint64_t sampled_ms;         /* the monotonic clock at the last disk_maintain_history() */
   struct disk_fault warning;   /* for the log; "": none */
   uint64_t quiet_ms;           /* until the next warning */
 };
@@ -427,6 +434,10 @@ void history_start(struct disk *);
  * be listed. */
 bool history_load(struct disk *);
 void history_warn(struct disk *, const struct disk_fault *);
+/* Returns the part of the range that comes after `index`. */
+struct bulk_range bulk_range_after(struct bulk_range, uint64_t index);
+/* The log has these drops or bulk changes. */
+void history_add_bulk(struct disk *, struct bulk_range);
 /* The node has a new snapshot. */
 void history_add_base(struct disk *, uint64_t index);
 /* These two move a file that the node no longer needs to the history; false: it was not wanted, or could not
@@ -448,6 +459,12 @@ void history_begin_notes(struct disk *);
 void history_end_notes(struct disk *);
 /* Appends a file's notes to a queue of struct history_note, if it has that stamp. False: it is damaged. */
 bool notes_read(const struct files *, const char *name, const struct stamp *, struct queue *notes);
+
+/* ---- copies.c ---- */
+
+/* Appends the folders in or beside the data directory that have segments or snapshots from before the forget
+ * of that index, separated by commas. */
+void old_copies_list(const struct disk *, uint64_t forget_index, struct bytes *paths);
 
 /* ---- disk.c, start.c ---- */
 

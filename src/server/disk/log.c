@@ -121,6 +121,7 @@ struct batch *batch_new(void) {
 }
 
 void batch_clear(struct batch *batch) {
+  batch->bulk = (struct bulk_range){0};
   enum { KEPT_BYTES = 1024 * 1024 };
   for (struct batch_step *first; (first = queue_at(&batch->steps, 0)) != NULL; queue_pop(&batch->steps))
     free(first->snapshot);
@@ -224,6 +225,10 @@ void batch_add(struct batch *batch, uint64_t sequence, const struct coracle_raft
 
 void batch_add_forget(struct batch *batch, uint64_t index) {
   push(batch, BATCH_FORGET)->forget_index = index;
+}
+
+void batch_add_bulk(struct batch *batch, struct bulk_range bulk) {
+  bulk_range_add(&batch->bulk, bulk);
 }
 
 /* ---- The log as a whole ---- */

@@ -24,6 +24,7 @@
 #include "net/internal.h"
 
 #include "base/memory.h"
+#include "node/bulk_change.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -196,6 +197,11 @@ static void maintain_history(struct disk_thread *t, const struct disk_sample *sa
                  "--history-bytes to keep more",
                  (double)history.bytes_max / 1e6);
   }
+  if (history.lost_revision != 0 && t->history.lost_revision == 0)
+    log_printf(&t->log, NODE_LOG_WARN,
+               "the disk had no room to keep revision %" PRIu64
+               " in the history, so the drop or bulk change after it cannot be undone on this node",
+               history.lost_revision);
   uv_mutex_lock(&t->mutex);
   t->history = history;
   uv_mutex_unlock(&t->mutex);
@@ -505,6 +511,20 @@ struct disk_thread *disk_thread_start(uv_loop_t *loop, struct disk *disk, const 
   if (error == 0) return t;
   uv_close((uv_handle_t *)&t->news, on_closed);
   return NULL;
+}
+
+void disk_thread_mark_bulk(struct disk_thread *t, const struct node *node,
+                           const struct coracle_raft_persist *persist) {
+  struct bulk_range bulk = {0};
+  for (size_t i = 0; persist != NULL && i < persist->entries_n; i++) {
+    const uint64_t index = persist->entries[i]->index;
+    if (node_is_bulk_change(node, persist->entries[i]))
+      bulk_range_add(&bulk, (struct bulk_range){index, index});
+  }
+  if (bulk.first == 0) return;
+  uv_mutex_lock(&t->mutex);
+  batch_add_bulk(t->gathered, bulk);
+  uv_mutex_unlock(&t->mutex);
 }
 
 void disk_thread_add(struct disk_thread *t, const struct node_persist *persist) {

@@ -206,6 +206,7 @@ static void carry_out(struct shell *shell, const struct node_effect *effect) {
   case NODE_PERSIST:
     assert(shell->disk_thread != NULL);
     shell->persist_asked = effect->persist->sequence;
+    disk_thread_mark_bulk(shell->disk_thread, shell->node, effect->persist->raft);
     disk_thread_add(shell->disk_thread, effect->persist);
     break;
   case NODE_LOAD:

@@ -38,8 +38,8 @@ static const struct {
     [PROGRESS_KEEPS_HISTORY] = {"keeps_history",
                                 "not yet: it cannot delete its folder 'history'. Delete it by hand", false},
     [PROGRESS_HIDDEN_FILES] = {"hidden_files",
-                               "not yet: hidden files such as .nfs0001 may hold erased data. Its log names "
-                               "them. Delete them by hand",
+                               "not yet: hidden files such as .nfs0001, or old copies such as the folder "
+                               "'damaged', may hold erased data. Its log names them. Delete them by hand",
                                false},
     [PROGRESS_NO_ANSWER] = {"no_answer",
                             "unknown: it does not answer. If it is down, it forgets when it returns", false},

@@ -27,6 +27,7 @@ static struct scene {
   struct disk_commit commit;
   struct history_measures measures;
   uint64_t sequence, term, last, now_ms, wall_ms;
+  struct bulk_range bulk;    /* of the next batch */
   uint64_t terms[INDEX_MAX]; /* of the entries as last written */
 } s;
 
@@ -35,6 +36,8 @@ static struct scene {
 static int write_step(const struct coracle_raft_persist *persist, bool own_image) {
   struct batch *batch = batch_new();
   batch_add(batch, ++s.sequence, persist, own_image);
+  batch_add_bulk(batch, s.bulk);
+  s.bulk = (struct bulk_range){0};
   const int error = disk_write(s.disk, batch, &s.fault);
   batch_free(batch);
   return error;
@@ -303,6 +306,7 @@ TEST_WITH(a_base_stays_until_its_successor_is_old_enough, begin, end) {
   wait_for(HOUR_MS - 1);
   assert_string_equal(ranges(), "12-18");
   assert_int_equal(s.measures.since_ms, first_ms);
+  assert_int_equal(commit(), 0); /* a node that stops notes the end of its quiet time */
   start();
   wait_for(0);
   assert_string_equal(ranges(), "12-18");
@@ -319,6 +323,59 @@ TEST_WITH(setting_the_clock_deletes_nothing, begin, end) {
   s.wall_ms += 1000ull * HOUR_MS;
   wait_for(1000);
   assert_string_equal(ranges(), "0-12");
+}
+
+TEST_WITH(a_start_with_a_wrong_clock_deletes_nothing, begin, end) {
+  wait_for(0);
+  rounds(2);
+  wait_for(HOUR_MS / 2);
+  assert_int_equal(commit(), 0);
+  for (int i = 0; i < 2; i++) { /* the second start finds notes with the wrong time */
+    s.wall_ms += i == 0 ? 48ull * HOUR_MS : -48ull * HOUR_MS;
+    start();
+    assert_int_equal(commit(), 0);
+    wait_for(0);
+    assert_string_equal(ranges(), "0-12");
+  }
+  wait_for(HOUR_MS / 2);
+  assert_string_equal(ranges(), "12-12");
+}
+
+/* The bound has room for two rounds. The bulk change is entry 13, and four rounds begin with it. */
+static void exceed_the_bound_after_a_bulk_change(void) {
+  s.options.history_bytes = 8 * SEGMENT_BYTES;
+  start();
+  wait_for(0);
+  rounds(2);
+  s.bulk = (struct bulk_range){13, 13};
+  rounds(4);
+  wait_for(0);
+  assert_string_equal(ranges(), "12-36");
+}
+
+TEST_WITH(the_moment_before_a_bulk_change_stays_until_it_is_old, begin, end) {
+  exceed_the_bound_after_a_bulk_change();
+  start();
+  wait_for(0);
+  wait_for(HOUR_MS - 1);
+  assert_string_equal(ranges(), "12-36");
+  wait_for(1);
+  assert_string_equal(ranges(), "36-36");
+  assert_int_equal(s.measures.lost_revision, 0);
+}
+
+TEST_WITH(the_loss_of_that_moment_is_reported, begin, end) {
+  exceed_the_bound_after_a_bulk_change();
+  const uint64_t excess = s.measures.bytes - s.measures.bytes_max;
+  for (uint64_t lack = 0; lack <= 1; lack++) {
+    const struct disk_sample small_disk = {s.now_ms, s.wall_ms, excess, excess - lack, false};
+    disk_maintain_history(s.disk, &small_disk, &s.measures, &s.warning);
+    assert_int_equal(tidy(), 0);
+    assert_string_equal(ranges(), lack == 0 ? "12-36" : "24-36");
+    assert_int_equal(s.measures.lost_revision, lack == 0 ? 0 : 12);
+  }
+  wait_for(HOUR_MS);
+  assert_int_equal(s.measures.lost_revision, 0);
 }
 
 TEST_WITH(the_bytes_are_bounded, begin, end) {
