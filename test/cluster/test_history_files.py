@@ -81,6 +81,18 @@ def test_bytes_cut_it_short_and_off_deletes_it(node):
     assert node.view()["history"] is None and b"coracle_history" not in node.get("/metrics").body
 
 
+def test_the_moment_before_a_drop_stays_beyond_the_bytes(node):
+    """Goal: the node recognises the drop by itself, and still knows of it after a restart with a lower bound."""
+    assert node.put("oar", "{}", "items").status == 201
+    assert node.request("DELETE", "/v1/collections/items").status == 204
+    before = node.view()["commit"] - 1
+    write(node, 2 * SEGMENT_BYTES // MIB)
+    restart(node, "--history-bytes", str(MIB))
+    wait_history(node, "it is measured", lambda it: it["bytes_max"] == MIB and it["bytes"] > SEGMENT_BYTES)
+    assert node.stop() == 0
+    assert inspect(node)["history"]["revisions"][0]["first"] <= before
+
+
 @pytest.mark.long
 def test_damage_does_not_stop_the_node(node):
     """Goal: a node starts with damaged files in its history, or a file in the folder's place, and says so. The folder

@@ -379,7 +379,7 @@ MUST_CHECK int snapshot_list(const struct files *, uint64_t **indexes, size_t *n
 MUST_CHECK int snapshot_remove_others(const struct files *, uint64_t index, bool incoming,
                                       struct disk_fault *);
 
-/* ---- history_keep.c, history_notes.c ---- */
+/* ---- history/history_keep.c, history/history_notes.c ---- */
 
 enum history_kind { HISTORY_SEGMENT, HISTORY_SNAPSHOT, HISTORY_NOTES };
 extern const char *const history_suffixes[];

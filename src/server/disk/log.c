@@ -227,6 +227,12 @@ void batch_add_forget(struct batch *batch, uint64_t index) {
   push(batch, BATCH_FORGET)->forget_index = index;
 }
 
+void bulk_range_add(struct bulk_range *range, struct bulk_range other) {
+  if (other.first == 0) return;
+  if (range->first == 0 || other.first < range->first) range->first = other.first;
+  if (other.last > range->last) range->last = other.last;
+}
+
 void batch_add_bulk(struct batch *batch, struct bulk_range bulk) {
   bulk_range_add(&batch->bulk, bulk);
 }

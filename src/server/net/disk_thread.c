@@ -24,7 +24,6 @@
 #include "net/internal.h"
 
 #include "base/memory.h"
-#include "node/bulk_change.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -513,17 +512,9 @@ struct disk_thread *disk_thread_start(uv_loop_t *loop, struct disk *disk, const 
   return NULL;
 }
 
-void disk_thread_mark_bulk(struct disk_thread *t, const struct node *node,
-                           const struct coracle_raft_persist *persist) {
-  struct bulk_range bulk = {0};
-  for (size_t i = 0; persist != NULL && i < persist->entries_n; i++) {
-    const uint64_t index = persist->entries[i]->index;
-    if (node_is_bulk_change(node, persist->entries[i]))
-      bulk_range_add(&bulk, (struct bulk_range){index, index});
-  }
-  if (bulk.first == 0) return;
+void disk_thread_mark_bulk(struct disk_thread *t, uint64_t index) {
   uv_mutex_lock(&t->mutex);
-  batch_add_bulk(t->gathered, bulk);
+  batch_add_bulk(t->gathered, (struct bulk_range){index, index});
   uv_mutex_unlock(&t->mutex);
 }
 

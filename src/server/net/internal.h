@@ -174,8 +174,8 @@ typedef void disk_news_cb(void *argument, const struct disk_news *);
  * when the system has no thread to give. The log's name must live as long as the thread. */
 struct disk_thread *disk_thread_start(uv_loop_t *, struct disk *, const struct log *, disk_news_cb *,
                                       void *argument);
-/* Tells the history of the drops and bulk changes among the entries that are added next. NULL is fine. */
-void disk_thread_mark_bulk(struct disk_thread *, const struct node *, const struct coracle_raft_persist *);
+/* Tells the history that the entry of that index, which is added next, is a drop or a bulk change. */
+void disk_thread_mark_bulk(struct disk_thread *, uint64_t index);
 /* Adds something that is to be durable after everything that was added before. It is copied. */
 void disk_thread_add(struct disk_thread *, const struct node_persist *);
 /* Lets the thread begin: everything of this turn was added. */

@@ -8,6 +8,7 @@
 #include "net/internal.h"
 
 #include "base/slab.h"
+#include "node/bulk_change.h"
 #include "node/node.h"
 
 #include <assert.h>
@@ -206,7 +207,10 @@ static void carry_out(struct shell *shell, const struct node_effect *effect) {
   case NODE_PERSIST:
     assert(shell->disk_thread != NULL);
     shell->persist_asked = effect->persist->sequence;
-    disk_thread_mark_bulk(shell->disk_thread, shell->node, effect->persist->raft);
+    for (size_t i = 0; effect->persist->raft != NULL && i < effect->persist->raft->entries_n; i++) {
+      const struct coracle_raft_entry *entry = effect->persist->raft->entries[i];
+      if (node_is_bulk_change(shell->node, entry)) disk_thread_mark_bulk(shell->disk_thread, entry->index);
+    }
     disk_thread_add(shell->disk_thread, effect->persist);
     break;
   case NODE_LOAD:

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "api/access.h"
-#include "api/audit.h"
 #include "api/content.h"
 #include "api/job.h"
 #include "api/leader.h"
@@ -13,6 +12,7 @@
 #include "api/preconditions.h"
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/write/audit.h"
 #include "endpoints/write/index.h"
 #include "store/field_index.h"
 #include "store/unique.h"

@@ -32,6 +32,7 @@
  * NODE_STOP; others close all streams first. One named "greedy" takes every connection. */
 #include "base/list.h"
 #include "base/memory.h"
+#include "node/bulk_change.h"
 #include "node/node.h"
 
 #include <assert.h>
@@ -519,4 +520,10 @@ void node_free(struct node *node) {
   }
   effect_free(node->current);
   free(node);
+}
+
+bool node_is_bulk_change(const struct node *node, const struct coracle_raft_entry *entry) {
+  (void)node;
+  (void)entry;
+  return false;
 }

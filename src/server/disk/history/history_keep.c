@@ -78,12 +78,6 @@ static struct history_base *base_at(const struct history_keeper *h, size_t i) {
 
 /* ---- Drops and bulk changes ---- */
 
-void bulk_range_add(struct bulk_range *range, struct bulk_range other) {
-  if (other.first == 0) return;
-  if (range->first == 0 || other.first < range->first) range->first = other.first;
-  if (other.last > range->last) range->last = other.last;
-}
-
 struct bulk_range bulk_range_after(struct bulk_range range, uint64_t index) {
   if (range.last <= index) return (struct bulk_range){0};
   return (struct bulk_range){range.first > index ? range.first : index + 1, range.last};

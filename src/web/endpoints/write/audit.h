@@ -5,8 +5,8 @@
  * The right to write is enough for such changes, so their lines are limited (base/log_limit.h). Each sender
  * has its own limit for each kind of line, so that routine work hides nothing else. One step of a request can
  * log one line. */
-#ifndef CORACLE_API_AUDIT_H
-#define CORACLE_API_AUDIT_H
+#ifndef CORACLE_ENDPOINTS_WRITE_AUDIT_H
+#define CORACLE_ENDPOINTS_WRITE_AUDIT_H
 
 #include "api/exchange.h"
 
@@ -23,8 +23,5 @@ __attribute__((format(printf, 3, 4))) void audit_change(struct exchange *, uint6
  * literal, such as "by filter". */
 void audit_bulk_entry(struct exchange *, struct slice collection, const char *means, uint64_t revision,
                       const struct store_operation *, size_t operations_n);
-
-/* Appends who has sent the request, such as "the token shop". */
-void audit_append_sender(const struct api_call *, struct bytes *out);
 
 #endif

@@ -1,5 +1,5 @@
 /* Writes and limits the log lines about destructive changes. */
-#include "api/audit.h"
+#include "endpoints/write/audit.h"
 
 #include <stdarg.h>
 #include <stdlib.h>
@@ -29,7 +29,7 @@ static struct log_limit *find_limit(struct api *api, const char *name, const cha
   return &spare->limit;
 }
 
-void audit_append_sender(const struct api_call *call, struct bytes *out) {
+static void append_sender(const struct api_call *call, struct bytes *out) {
   const char *name = call->grant->name;
   if (name[0] == '\0')
     bytes_append_string(out, "a command on a node's host");
@@ -43,7 +43,7 @@ static void log_action(struct exchange *x, const char *kind, uint64_t revision, 
   char remark[LOG_LIMIT_REMARK_BYTES];
   struct bytes sender = {0}, end = {0};
   if (!log_limit_admit(find_limit(x->api, x->call->grant->name, kind), x->view->now_ms, remark)) return;
-  audit_append_sender(x->call, &sender);
+  append_sender(x->call, &sender);
   if (revision > 0) bytes_printf(&end, "; the revision before is %" PRIu64, revision - 1);
   bytes_append_string(&end, remark);
   /* Long names must not push the revision out of the line. */
