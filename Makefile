@@ -18,6 +18,8 @@ CTEST_OPTIONS = -j$$((3 * $(JOBS))) --output-on-failure --no-tests=error
 # The tests find only the programs that the set-up installs. `-C all` adds the long tests.
 CTEST_QUICK = python3 test/programs.py tests ctest $(CTEST_OPTIONS)
 CTEST = python3 test/programs.py all ctest $(CTEST_OPTIONS) -C all
+# LEFT_OUT is a pattern for the whole names of tests that test-rest and test-clients shall not run.
+WITHOUT = $(if $(LEFT_OUT),-E '^($(LEFT_OUT))$$')
 # ThreadSanitizer ends at once where the kernel spreads addresses wider than it knows. setarch forbids that, if it may.
 FIXED_ADDRESSES = $$(setarch -R true 2>/dev/null && echo setarch -R)
 
@@ -149,7 +151,7 @@ test-release: everything | setup-all
 # What `make test` has left out on another system: the long tests, and those that the file SKIPPED names.
 test-rest: everything | setup-all
 	$(CTEST) --test-dir $(BUILD)/release -R "^($$({ cat $(SKIPPED) </dev/null; ctest --test-dir $(BUILD)/release -N -C all -L long | \
-	  sed -n 's/^ *Test *#[0-9]*: //p'; } | paste -sd '|'))\$$"
+	  sed -n 's/^ *Test *#[0-9]*: //p'; } | paste -sd '|'))\$$" $(WITHOUT)
 
 # The sanitizers find what a release build hides. These two parts take little time; `make asan` and `make tsan` run all.
 # The search for locals that outlive their function takes a third of the time. Here it covers the modules that run jobs.
@@ -174,7 +176,7 @@ $(NODE_MODULES): test/clients/package.json test/clients/package-lock.json
 
 test-clients: everything $(NODE_MODULES)
 	@sh cmake/setup.sh debian
-	ctest --test-dir $(BUILD)/release -C clients -L clients -j$$((2 * $(JOBS))) --output-on-failure --no-tests=error $(ARGS)
+	ctest --test-dir $(BUILD)/release -C clients -L clients -j$$((2 * $(JOBS))) --output-on-failure --no-tests=error $(WITHOUT) $(ARGS)
 
 setup-ci: setup-all
 	@for list in clients old debian lint; do sh cmake/setup.sh $$list || exit; done

@@ -6,8 +6,13 @@ function(coracle_sanitize target)
     return()
   endif()
   # -g1: a report names functions and lines, and a sixth of the compiler's time is saved.
+  # The code of the unit tests runs too briefly to repay optimizing.
+  set(level -O1)
+  if(target MATCHES "^unit_")
+    set(level -O0)
+  endif()
   target_compile_options(${target} PRIVATE
-    -O1 -g1 -fno-omit-frame-pointer -fsanitize=${CORACLE_SANITIZE} -fno-sanitize-recover=all)
+    ${level} -g1 -fno-omit-frame-pointer -fsanitize=${CORACLE_SANITIZE} -fno-sanitize-recover=all)
   target_link_options(${target} PRIVATE -fsanitize=${CORACLE_SANITIZE})
   get_target_property(type ${target} TYPE)
   if(CORACLE_SANITIZE MATCHES thread AND type STREQUAL EXECUTABLE)

@@ -27,7 +27,7 @@ if [ ! -x "$program" ]; then
   tar -x -f "$folder/source.tar" -C "$folder/source"
   {
     cmake -G Ninja -S "$folder/source" -B "$folder/build" -DBUILD_TESTING=OFF -DCMAKE_BUILD_TYPE=RelWithDebInfo \
-      -DCMAKE_C_FLAGS_RELWITHDEBINFO=-O1 # half the time of -O2 -g
+      -DCMAKE_C_FLAGS_RELWITHDEBINFO=-Og # a third of the time of -O2 -g
     cmake --build "$folder/build" --target coracle
   } >&2
 fi

@@ -24,7 +24,9 @@ after(() => browser.close());
  *  No test resizes a window, since Chromium has been seen to draw no more frames after that, and then every click waits
  *  in vain. For another size open another window: `{ viewport: { width, height } }`. */
 export async function open(t, url, options = {}, expected = EXPECTED) {
-  const context = await browser.newContext({ viewport: { width: 1024, height: 768 }, ...options });
+  // Without a graphics card, every frame of an animation costs processor time.
+  const usual = { viewport: { width: 1024, height: 768 }, reducedMotion: 'reduce' };
+  const context = await browser.newContext({ ...usual, ...options });
   const page = await context.newPage();
   const faults = [];
   page.setDefaultTimeout(WAIT_MS);

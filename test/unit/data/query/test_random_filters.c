@@ -14,7 +14,7 @@
 
 #define PICK(from) (from)[below(w, sizeof(from) / sizeof *(from))]
 
-enum { SEEDS = 3, FILTERS = 400 /* of each seed */, IDS = 90 };
+enum { SEEDS = SEEDS_TO_RUN(3), FILTERS = 400 /* of each seed */, IDS = 90 };
 enum { PLAIN, INDEXED, NODES };
 
 struct world {

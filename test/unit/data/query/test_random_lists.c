@@ -17,7 +17,7 @@
 #define PICK(w, from) (from)[below(w, sizeof(from) / sizeof *(from))]
 
 enum {
-  SEEDS = 8,
+  SEEDS = SEEDS_TO_RUN(8),
   LISTS = 250,     /* of each seed */
   TWIN_LISTS = 60, /* likewise */
   PAGES_MAX = 4,

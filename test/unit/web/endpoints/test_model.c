@@ -16,7 +16,7 @@ enum {
   WRITES_BETWEEN_MAX = 3, /* during one request */
   KEYS = 40,              /* few enough to come again, by chance and as retries */
   REQUESTS = 80,          /* of a seed */
-  SEEDS = 500,
+  SEEDS = SEEDS_TO_RUN(500),
 };
 
 static const char *const collections[COLLECTIONS] = {"m", "n"};
