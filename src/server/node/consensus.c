@@ -209,31 +209,12 @@ void consensus_persisted(struct node *node, uint64_t sequence) {
 
 /* ---- Results ---- */
 
-/* Logs the revision at which a collection was dropped, and the command that undoes the drop. */
-static void log_drop(struct node *node, const struct replica_result *result) {
-  struct command command;
-  struct command_once once;
-  bool has_once;
-  if (result->verdict != REPLICA_APPLIED || result->store.outcome != STORE_DROPPED || result->store.replayed)
-    return;
-  const struct coracle_raft_entry *entry = coracle_raft_entry_at(replica_raft(node->replica), result->index);
-  if (entry == NULL || command_decode(entry->data, entry->bytes, &command, &once, &has_once) != 0) return;
-  const int n = (int)command.collection.n;
-  const char *name = command.collection.at;
-  outbox_log(&node->outbox, NODE_LOG_INFO,
-             "collection %.*s was dropped at revision %" PRIu64
-             ": to get its documents back, run 'coracle undo --to %" PRIu64 " %s%.*s' on the host of a node "
-             "that keeps a history",
-             n, name, result->index, result->index - 1, name[0] == '-' ? "-- " : "", n, name);
-  outbox_log_number(&node->outbox, "revision", result->index);
-}
-
 static bool answer_results(struct node *node) {
   struct replica_result result;
   const struct api_view *view = NULL; /* results do not change it */
   while (replica_next_result(node->replica, &result)) {
     if (view == NULL) view = node_view(node);
-    log_drop(node, &result);
+    events_log_drop(node, &result);
     connections_result(node->connections, view, &result);
   }
   if (view != NULL) consensus_take_upgraded(node);
@@ -289,6 +270,7 @@ void consensus_restore(struct node *node, const struct node_restored *restored) 
   log_configuration(node);
   log_own_copy(node);
   forget_on_restore(node);
+  events_on_restore(node);
 }
 
 /* Drops everything of the old identity: streams, log and documents. Waiting requests get their answer. */
@@ -582,6 +564,7 @@ bool consensus_settle(struct node *node) {
     any = true;
   }
   while (tend_snapshots(node)) any = true;
+  events_log_protocol_version(node);
   any = forget_step(node) || any;
   any = resources_report_to_leader(node) || any;
   any = integrity_check_hashes(node) || any;

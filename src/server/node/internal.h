@@ -14,6 +14,7 @@
 #define CORACLE_NODE_INTERNAL_H
 
 #include "base/bytes.h"
+#include "base/log_limit.h"
 #include "base/random.h"
 #include "connections/connections.h"
 #include "node/node.h"
@@ -139,6 +140,8 @@ struct progress {
 struct events {
   struct api_events shown;
   uint64_t pre_vote_term, candidate_term; /* for which it was logged that this node asks for votes */
+  uint64_t protocol_version;              /* the cluster's version, as last logged or found at the start */
+  struct log_limit drops;
 };
 
 /* ---- The node ---- */
@@ -361,6 +364,12 @@ void events_record_log_line(struct node *, const struct node_effect *);
 /* These log an election event if the Raft message requests, grants or denies a vote. */
 void events_on_receive(struct node *, const struct coracle_raft_message *);
 void events_on_send(struct node *, const struct coracle_raft_message *);
+/* Logs the revision at which a collection was dropped, and the command that undoes the drop. */
+void events_log_drop(struct node *, const struct replica_result *);
+/* The store was loaded from the data directory. The protocol version that it has is not logged again. */
+void events_on_restore(struct node *);
+/* Logs it when the cluster's protocol version has risen. */
+void events_log_protocol_version(struct node *);
 
 /* commit_latency.c */
 void commit_latency_on_step(struct node *, const struct coracle_raft_effects *);

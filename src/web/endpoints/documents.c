@@ -2,7 +2,6 @@
  *
  * A read copies the document's bytes without parsing them. A write proposes a command, and
  * respond_to_write_result() responds when the command has been applied. A patch runs as a transaction. */
-#include "api/access.h"
 #include "api/content.h"
 #include "api/idempotency.h"
 #include "api/outcomes.h"
@@ -11,6 +10,7 @@
 #include "api/proposals.h"
 #include "endpoints/bulk/bulk.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/write/audit.h"
 #include "endpoints/write/document.h"
 #include "endpoints/write/patch.h"
 
@@ -213,6 +213,6 @@ enum api_action collection_drop(struct exchange *x) {
              "by one.") ||
       !idempotency_claim_key(x, NULL))
     return API_RESPONDED;
-  access_audit(x, "drops the collection %.*s", (int)x->collection.n, x->collection.at);
+  audit_change(x, 0, "drops the collection %.*s", (int)x->collection.n, x->collection.at);
   return propose_write(x, &command);
 }

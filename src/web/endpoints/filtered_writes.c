@@ -25,6 +25,7 @@
 #include "base/memory.h"
 #include "endpoints/claims.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/write/audit.h"
 #include "endpoints/write/change_request.h"
 #include "endpoints/write/document.h"
 #include "endpoints/write/latches.h"
@@ -397,6 +398,8 @@ static enum api_action handle_outcomes(struct exchange *x, struct change *c, uin
   const struct store_record *failed = NULL;
   struct error error;
   size_t kept_n = 0;
+  if (!is_claim(c))
+    audit_bulk_entry(x, slice_of_bytes(&c->collection), "by filter", revision, operations, operations_n);
   for (size_t i = 0; i < c->batch_n; i++) {
     struct candidate candidate = c->batch[i];
     const bool was_proposed = i < operations_n;

@@ -152,8 +152,13 @@ static void add_local_findings(struct bytes *out, const struct api_view *view,
     add_finding(out, "forget_stuck", WARNING, view->name, "Node %s cannot finish 'coracle forget'. %s",
                 view->name,
                 view->forget_lacks_space    ? "Free some disk space on it, for a snapshot."
-                : view->forget_finds_hidden ? "Delete the hidden files that its log names."
+                : view->forget_finds_hidden ? "Delete the hidden files or old copies that its log names."
                                             : "Delete the folder 'history' in its data directory.");
+  if (view->measures != NULL && view->measures->history.lost_revision != 0)
+    add_finding(out, "history_lost", INFO, view->name,
+                "Node %s had no disk space to keep revision %" PRIu64 " in its history, so it cannot undo "
+                "the drop or bulk change after it. Another node may. Free some disk space.",
+                view->name, view->measures->history.lost_revision);
   if (facts->is_reachable && permissions[facts->anyone] != NULL)
     add_finding(out, "open_access", INFO, view->name,
                 "Anyone who can reach the HTTP port may %s without a token. To require tokens, run "

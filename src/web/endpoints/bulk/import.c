@@ -28,6 +28,7 @@
 #include "base/memory.h"
 #include "endpoints/bulk/backup.h"
 #include "endpoints/bulk/bulk.h"
+#include "endpoints/write/audit.h"
 #include "endpoints/write/latches.h"
 #include "endpoints/write/patch.h"
 
@@ -412,6 +413,8 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   struct error error;
   switch (of->verdict) {
   case REPLICA_APPLIED:
+    audit_bulk_entry(x, slice_of_bytes(&i->collection), "by an import", of->index, of->store.operations,
+                     of->store.operations_n);
     respond_batch(x, i, &of->store, NULL);
     return API_WORKING;
   case REPLICA_READABLE:

@@ -57,6 +57,17 @@ TEST(other_nodes_report_on_themselves) {
 
 #define FOLLOWS "size 2, 2 voters; only the leader knows how many voters may fail"
 
+TEST(a_history_that_has_lost_the_moment_before_a_bulk_change) {
+  struct measures measures = {.history = {.seconds = 1, .lost_revision = 41}};
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  c.view.report.size = 2;
+  c.view.measures = &measures;
+  assert_health(&c, FOLLOWS " | info history_lost a" OPEN);
+  assert_non_null(strstr(c.body, "revision 41"));
+  client_close(&c);
+}
+
 TEST(a_token_that_expires_soon) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
