@@ -450,8 +450,8 @@ CORACLE_RAFT_MUST_CHECK int coracle_raft_step(struct coracle_raft *, const struc
 void coracle_raft_want_voters(struct coracle_raft *, uint32_t voters);
 
 /* Names the standbys: learners that a leader never makes voters, and does not wait for. They get
- * committed entries up to 2 ms later than others, in fewer messages. The ids are copied, and replace those of
- * the call before; at first there are none. `ids` may be NULL if n is 0, and n is at most
+ * committed entries up to 20 ms later than others, in fewer messages. The ids are copied, and replace those
+ * of the call before; at first there are none. `ids` may be NULL if n is 0, and n is at most
  * CORACLE_RAFT_MEMBERS_MAX (asserted). Not logged: mark standbys in their members' data, and tell every
  * server after its START and after each step that changes its latest configuration. */
 void coracle_raft_set_standbys(struct coracle_raft *, const uint64_t *ids, size_t n);

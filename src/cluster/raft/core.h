@@ -31,6 +31,7 @@ enum {
   READS_MAX = 1024,             /* waiting, of this server itself: beyond them EBUSY */
   OWN_ENTRIES_PER_STEP_MAX = 2, /* entries a step may append by itself: a no-op, a configuration */
   COMMIT_NOTICE_MS = 2,         /* how long a new commit index may wait for an append to carry it */
+  STANDBY_BATCH_MS = 20,        /* how long committed entries are gathered for standbys */
 };
 
 #define TERM_MAX (UINT64_MAX / 2) /* no cluster gets there by elections: a message beyond it is dropped */
@@ -199,7 +200,6 @@ struct coracle_raft {
   uint64_t moved_image_bytes;  /* ... or what voters had of images ... */
   uint64_t moved_ms;           /* ... or there were no entries pending: stall.c */
   bool was_pending;            /* entries were pending after the last step */
-  uint64_t commit_noticed;     /* the commit index at the last commit notice */
   uint64_t commit_sampled;     /* the commit index at commit_sampled_ms ... */
   uint64_t commit_sampled_ms;
   uint64_t commit_aged; /* ... and an election timeout or more before it */
@@ -212,6 +212,8 @@ struct coracle_raft {
   size_t peers_n;
   uint64_t standbys[CORACLE_RAFT_MEMBERS_MAX]; /* ids of learners that are never promoted */
   size_t standbys_n;
+  uint64_t standby_batch_ms; /* leader: until then standbys get no entry after standby_commit; or NEVER */
+  uint64_t standby_commit;
 
   /* Durability. */
   uint64_t sequence;           /* the last one given out */

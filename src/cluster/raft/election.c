@@ -44,7 +44,7 @@ void raft_become_follower(struct coracle_raft *raft, uint64_t term, uint64_t lea
   raft->role = CORACLE_RAFT_FOLLOWER;
   raft->leader = leader;
   raft->leader_heard_ms = leader != 0 ? raft->now_ms : NEVER;
-  raft->heartbeat_deadline_ms = raft->commit_notice_ms = NEVER;
+  raft->heartbeat_deadline_ms = raft->commit_notice_ms = raft->standby_batch_ms = NEVER;
   raft->blocked_by = 0;
   for (size_t i = 0; i < raft->peers_n; i++) raft_stop_sending(raft, &raft->peers[i]);
   raft_give_up_transfer(raft);

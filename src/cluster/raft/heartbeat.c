@@ -69,7 +69,10 @@ void raft_leader_timeout(struct coracle_raft *raft) {
   }
   if (raft->now_ms >= raft->commit_notice_ms) {
     raft->commit_notice_ms = NEVER;
-    raft->commit_noticed = raft->commit_index;
+    raft_replicate_to_all(raft);
+  }
+  if (raft->now_ms >= raft->standby_batch_ms) {
+    raft->standby_batch_ms = NEVER;
     raft_replicate_to_all(raft);
   }
 }

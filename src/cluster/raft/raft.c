@@ -38,7 +38,7 @@ int coracle_raft_new(const struct coracle_raft_options *options, struct coracle_
   raft->read_request = random_next(&raft->random) >> 8;
   raft->election_deadline_ms = raft->heartbeat_deadline_ms = NEVER;
   raft->commit_notice_ms = raft->read_deadline_ms = raft->transfer_deadline_ms = NEVER;
-  raft->behind_ms = NEVER;
+  raft->behind_ms = raft->standby_batch_ms = NEVER;
   *result = raft;
   return 0;
 }
@@ -343,8 +343,9 @@ static int handle(struct coracle_raft *raft, const struct coracle_raft_event *ev
 static uint64_t next_wakeup(struct coracle_raft *raft) {
   switch (raft->role) {
   case CORACLE_RAFT_LEADER:
-    return smaller_of(smaller_of(raft->heartbeat_deadline_ms, raft->commit_notice_ms),
-                      smaller_of(raft->read_deadline_ms, raft->transfer_deadline_ms));
+    return smaller_of(
+        smaller_of(raft->heartbeat_deadline_ms, smaller_of(raft->commit_notice_ms, raft->standby_batch_ms)),
+        smaller_of(raft->read_deadline_ms, raft->transfer_deadline_ms));
   case CORACLE_RAFT_PRE_CANDIDATE:
   case CORACLE_RAFT_CANDIDATE:
     return smaller_of(raft->heartbeat_deadline_ms, raft->election_deadline_ms);

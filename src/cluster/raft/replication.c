@@ -34,12 +34,13 @@ static bool waits_for_commit(const struct coracle_raft *raft, const struct raft_
  * configuration that made it a voter and has not reached it, or that was taken back: its log must not be
  * newer than that of the server which asks then.
  *
- * A standby gets new entries with the commit notice, unless its clients wait. So it costs the leader one
- * message in COMMIT_NOTICE_MS, and not one for each commit. */
+ * A standby gets new entries in batches, unless its clients wait. So it costs the leader one message in
+ * STANDBY_BATCH_MS, and not one for each commit. */
 static uint64_t last_to_send(const struct coracle_raft *raft, const struct raft_peer *peer) {
   if (peer->voter) return raft_log_last_index(&raft->log);
-  return coracle_raft_is_standby(raft, peer->id) && !waits_for_commit(raft, peer) ? raft->commit_noticed
-                                                                                  : raft->commit_index;
+  const bool is_held = raft->standby_batch_ms != NEVER && coracle_raft_is_standby(raft, peer->id) &&
+                       !waits_for_commit(raft, peer);
+  return is_held ? raft->standby_commit : raft->commit_index;
 }
 
 /* How many of these entries go into one append: as many as fit, and at least one. */
@@ -130,6 +131,10 @@ uint64_t raft_majority_match(const struct coracle_raft *raft) {
 void raft_advance_commit(struct coracle_raft *raft) {
   const uint64_t index = raft_majority_match(raft);
   if (index <= raft->commit_index || raft_log_term(&raft->log, index) != raft->term) return;
+  if (raft->standbys_n > 0 && raft->standby_batch_ms == NEVER) {
+    raft->standby_batch_ms = raft->now_ms + STANDBY_BATCH_MS;
+    raft->standby_commit = raft->commit_index;
+  }
   raft_commit_to(raft, index);
   raft->leader_commit = index;
   if (raft->commit_notice_ms == NEVER) raft->commit_notice_ms = raft->now_ms + COMMIT_NOTICE_MS;

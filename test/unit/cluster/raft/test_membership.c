@@ -79,6 +79,12 @@ TEST(a_standby_is_neither_promoted_nor_waited_for) {
   assert_int_equal(cluster_add_member(c, 1, standby), 0);
   cluster_run(c, 30 * HEARTBEAT_MS);
   assert_int_equal(voters(c, 1), 1);
+  assert_int_equal(cluster_propose(c, 1, 100), 0);
+  cluster_run(c, 10);
+  assert_int_equal(status_of(c, standby)->last_index,
+                   status_of(c, 1)->commit_index - 1); /* a batch is gathered */
+  cluster_run(c, 20);
+  assert_int_equal(status_of(c, standby)->commit_index, status_of(c, 1)->commit_index);
   assert_int_equal(cluster_add_member(c, 1, learner), 0);
   cluster_run(c, 4 * HEARTBEAT_MS);
   assert_true(cluster_is_voter(c, 1, learner) && !cluster_is_voter(c, 1, standby));

@@ -182,7 +182,7 @@ TEST(its_lag_is_the_age_of_the_oldest_write_that_it_lacks) {
   WORLD_UNTIL(w, world_is_formed(w), 60000);
   world_run(w, 2 * HEARTBEAT_MS);
   assert_int_equal(lag_ms(w, leader), 0);
-  assert_true(lag_ms(w, STANDBY) <= HEARTBEAT_MS + 1);
+  assert_in_range(lag_ms(w, STANDBY), 0, HEARTBEAT_MS + 1);
   world_free(w);
 }
 
