@@ -1,0 +1,2 @@
+coracle_module(schema)
+target_link_libraries(coracle_schema PUBLIC Coracle::base Coracle::json)

@@ -1,0 +1,65 @@
+/* Validates JSON texts against a JSON Schema of draft 2020-12. A schema is compiled once, and then checks any
+ * number of documents. Both go in slices, in the units of json_checker_step():
+ *
+ *     struct schema *schema = schema_new(text);
+ *     while (schema_compile(schema, &budget) == SCHEMA_MORE) ...             // next turn: a new budget
+ *     struct schema_validator *validator = schema_validator_new(seed);
+ *     schema_validator_begin(validator, schema, document);
+ *     while (schema_validator_step(validator, &budget) == SCHEMA_MORE) ...
+ *
+ * Numbers are compared exactly. A document's top-level `id` is ignored unless the schema names it. A schema
+ * with a keyword that we cannot check is refused, so an answer is never wrong. No result depends on the size
+ * of the slices or on the seed. docs/internals/schemas.md explains the methods. */
+#ifndef CORACLE_SCHEMA_SCHEMA_H
+#define CORACLE_SCHEMA_SCHEMA_H
+
+#include "json/text.h"
+
+enum { SCHEMA_BYTES_MAX = 64 * 1024 }; /* of a schema's text */
+
+enum schema_result {
+  SCHEMA_MORE, /* the budget is used up, and there is more to do */
+  SCHEMA_VALID,
+  SCHEMA_INVALID,
+};
+
+/* Why a schema or a document is invalid. The texts are UTF-8, and are not escaped for JSON. */
+struct schema_fault {
+  struct slice path;   /* a JSON pointer into the schema or document; it names a missing field too */
+  const char *rule;    /* the keyword, such as "required"; static */
+  struct slice detail; /* whole sentences, which name the place */
+};
+
+/* ---- Schemas ---- */
+
+/* `text` has passed json_check(), and is copied. The caller holds the first reference. */
+struct schema *schema_new(struct slice text);
+struct schema *schema_retain(struct schema *);
+void schema_release(struct schema *); /* accepts NULL */
+
+/* Any budget but 0 makes progress. Several callers may take turns. Once there is a result, each call returns
+ * it at no cost. */
+enum schema_result schema_compile(struct schema *, size_t *budget);
+/* After SCHEMA_INVALID. The texts live as long as the schema. */
+struct schema_fault schema_refusal(const struct schema *);
+/* Returns the bytes of memory that the schema holds. */
+size_t schema_memory(const struct schema *);
+
+/* ---- Documents ---- */
+
+/* A validator checks one document at a time. Reusing it saves its allocations. `seed` is as for json_check(),
+ * and is copied. */
+struct schema_validator *schema_validator_new(const uint8_t seed[JSON_SEED_BYTES]);
+void schema_validator_free(struct schema_validator *); /* accepts NULL */
+
+/* Abandons any earlier document. The schema has compiled as valid. The document has passed json_check(), and
+ * is trimmed. Both must stay in place until the last step. */
+void schema_validator_begin(struct schema_validator *, const struct schema *, struct slice document);
+/* Any budget but 0 makes progress. A document that needs too much work is invalid, with the rule "limit". */
+enum schema_result schema_validator_step(struct schema_validator *, size_t *budget);
+/* After SCHEMA_INVALID: the first violation. The texts live until the validator begins again or is freed. */
+struct schema_fault schema_violation(const struct schema_validator *);
+/* Returns the bytes of memory that the validator holds. */
+size_t schema_validator_memory(const struct schema_validator *);
+
+#endif
