@@ -52,6 +52,7 @@ enum {
   PROTOCOL_CLAIMS_WITHOUT_IDS = 11, /* a replayed claim needs no id in its note, and a forget erases them */
   PROTOCOL_CHECKS = 11,             /* a leader knows the operation check of transactions */
   PROTOCOL_JSON_FILTERS = 11,       /* a leader knows filters in JSON, their new operators, and collation */
+  PROTOCOL_SCHEMAS = 11,            /* commands and snapshots hold schemas */
 
   PROTOCOL_VERSION = 11, /* the protocol version of this build */
   /* A cluster that this build founds starts at this version, so nodes of 0.2.0 can join and lead it. */

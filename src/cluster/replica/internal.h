@@ -6,7 +6,8 @@
  *   snapshot.c  images of the store: taking, sending and receiving them, and compacting the log
  *   evicted.c   applied entries leave the memory, and come back from the disk
  *   expiry.c    the count of milliseconds by which documents expire, and their deletion
- *   protocol.c  the cluster's protocol version */
+ *   protocol.c  the cluster's protocol version
+ *   schemas.c   changes of schemas that are not applied yet */
 #ifndef CORACLE_REPLICA_INTERNAL_H
 #define CORACLE_REPLICA_INTERNAL_H
 
@@ -210,6 +211,21 @@ void protocol_note_raise_in_entry(struct replica *, const struct coracle_raft_en
 /* To be called after the log was truncated, or the store was replaced. */
 void protocol_rescan_log(struct replica *);
 
+/* ---- Changes of schemas that are not applied yet (schemas.c) ---- */
+
+/* Each queue has references to entries, in log order. */
+struct schema_changes {
+  struct queue logged; /* committed or not, of any term */
+  struct queue queued; /* they wait for replica_flush() */
+};
+
+/* Adds the entry to one of these queues if it changes a schema. */
+void schemas_note_entry(struct queue *, struct coracle_raft_entry *);
+/* Removes the entries up to that index. */
+void schemas_drop_entries(struct queue *, uint64_t last_index);
+/* To be called after the log was truncated, or the store was replaced. */
+void schemas_rescan_log(struct replica *);
+
 /* ---- States, compared (replica.c) ---- */
 
 /* Notes the state of the store at exactly that index, which is greater than any before. */
@@ -255,6 +271,7 @@ struct replica {
   struct fresh fresh;
   struct expiry expiry;
   struct cluster_protocol protocol;
+  struct schema_changes schemas;
   uint64_t now_ms;                   /* of the last event */
   uint64_t restored_index;           /* the node had applied at least this before its restart */
   bool restored_to_end;              /* that is only the end of its log, for want of a better number */

@@ -42,6 +42,7 @@ struct replica *replica_new(const struct replica_options *options) {
   r->queued = QUEUE_OF(struct waiter);
   r->waiting = QUEUE_OF(struct waiter);
   r->results = QUEUE_OF(struct replica_result);
+  r->schemas.logged = r->schemas.queued = QUEUE_OF(struct coracle_raft_entry *);
   pending_init(&r->pending, options->store_key);
   reads_init(r);
   return r;
@@ -55,6 +56,8 @@ void replica_free(struct replica *r) {
   for (struct waiter *waiter; (waiter = queue_at(&r->queued, 0)) != NULL; queue_pop(&r->queued))
     coracle_raft_entry_unref(waiter->entry);
   pending_clear(&r->pending);
+  schemas_drop_entries(&r->schemas.logged, UINT64_MAX);
+  schemas_drop_entries(&r->schemas.queued, UINT64_MAX);
   coracle_raft_free(r->raft);
   snapshots_close(r);
   evicted_close(r);
@@ -62,6 +65,8 @@ void replica_free(struct replica *r) {
   queue_close(&r->queued);
   queue_close(&r->waiting);
   queue_close(&r->results);
+  queue_close(&r->schemas.logged);
+  queue_close(&r->schemas.queued);
   free(r->batch);
   free(r);
 }
@@ -94,6 +99,7 @@ static void refuse_queued(struct replica *r, enum replica_verdict verdict) {
   r->proposal_order += r->queued.n > 0;
   r->queued_bytes = 0;
   r->protocol.queued = 0;
+  schemas_drop_entries(&r->schemas.queued, UINT64_MAX);
   for (struct waiter *waiter; (waiter = queue_at(&r->queued, 0)) != NULL;) {
     coracle_raft_entry_unref(waiter->entry);
     answer(r, &r->queued, &(struct replica_result){.verdict = verdict});
@@ -131,6 +137,7 @@ void replica_propose(struct replica *r, struct coracle_raft_entry *entry, uint64
       (struct waiter){.tag = tag, .entry = entry, .growth_bytes = growth_bytes};
   r->queued_bytes += entry->bytes;
   r->pending_bytes += growth_bytes;
+  schemas_note_entry(&r->schemas.queued, entry);
 }
 
 struct document_version replica_newest_version(struct replica *r, struct slice collection, struct slice id) {
@@ -209,6 +216,7 @@ void replica_flush(struct replica *r, uint64_t now_ms, const struct coracle_raft
   }
   r->queued_bytes = 0;
   r->protocol.queued = 0;
+  schemas_drop_entries(&r->schemas.queued, UINT64_MAX);
   r->flushed_index = r->batch[n - 1]->index;
   assert(r->flushed_index == r->last_index + n); /* queued commands have named these indexes as bases */
   r->flushed_ms = now_ms;
@@ -301,6 +309,7 @@ static void apply_committed(struct replica *r) {
     r->expiry.applied_term = entry->term;
     states_note(&r->states, r->applied, r->store);
   }
+  schemas_drop_entries(&r->schemas.logged, r->applied);
   reads_applied(r);
 }
 
@@ -368,6 +377,7 @@ static void replace_store(struct replica *r, struct store *store) {
   states_note(&r->states, r->applied, store);
   note_tokens(r);
   protocol_rescan_log(r);
+  schemas_rescan_log(r);
   r->expiry.applied_term = snapshot->term;
   if (store_clock_ms(store) != 0) expiry_follow(r, snapshot->index, snapshot->term);
 }
@@ -378,6 +388,11 @@ void replica_carry_out(struct replica *r) {
   note_established(r, persist->truncate_from, persist->entries, persist->entries_n);
   if (persist->truncate_from != 0) protocol_rescan_log(r);
   for (size_t i = 0; i < persist->entries_n; i++) protocol_note_raise_in_entry(r, persist->entries[i]);
+  if (persist->truncate_from != 0)
+    schemas_rescan_log(r);
+  else
+    for (size_t i = 0; i < persist->entries_n; i++)
+      schemas_note_entry(&r->schemas.logged, persist->entries[i]);
   r->committed = effects->commit_index;
   if (effects->role_changed) {
     struct coracle_raft_status status;
@@ -444,6 +459,7 @@ int replica_restore(struct replica *r, const struct coracle_raft_restored *resto
   }
   note_established(r, 0, entries, n);
   if (restored->snapshot == NULL) protocol_rescan_log(r); /* otherwise replace_store() has done it */
+  if (restored->snapshot == NULL) schemas_rescan_log(r);
 
   const uint64_t last = n > 0 ? entries[n - 1]->index : r->applied;
   r->restored_to_end = restored->commit_index == 0 && last > r->applied;

@@ -200,6 +200,11 @@ struct document_version replica_newest_version(struct replica *, struct slice co
 static inline bool replica_has_pending_write(struct replica *r, struct slice collection, struct slice id) {
   return replica_newest_version(r, collection, id).is_pending;
 }
+/* Returns the schema that a new proposal for the collection would stand behind; its revision is 0 if there is
+ * none. Unlike that of a document, a pending version is certain for whatever is committed behind it. */
+struct document_version replica_newest_schema(const struct replica *, struct slice collection);
+/* Returns the number of changes of schemas that are not applied yet. */
+size_t replica_pending_schemas(const struct replica *);
 /* Returns the index that the newest proposal has or will get, or else that of the leader's last entry. */
 uint64_t replica_last_proposal(const struct replica *);
 /* Returns the entry of the log, or the queued proposal, with that index; NULL if it is not in memory. It is

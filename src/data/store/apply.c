@@ -119,7 +119,7 @@ static struct store_record *execute(struct store *store, const struct step *step
     store_replace(store, step->hash, step->current, store_record_ref(step->record));
     return step->record;
   case STORE_DELETED:
-    if (!collection_is_tokens(c->collection))
+    if (!collection_is_hidden(c->collection))
       deletions_add(&store->deletions, revision, c->collection, c->id);
     store_remove(store, step->hash, step->current);
     return NULL;
@@ -231,6 +231,17 @@ static int apply_command(struct store *store, const struct command *command, str
   case COMMAND_REMOVE_INDEX:
     unique_indexes_remove(store, command->collection, command->id);
     result->outcome = store_remove_index(store, command->collection, command->id);
+    return 0;
+  case COMMAND_DECLARE_SCHEMA:
+  case COMMAND_REMOVE_SCHEMA:
+    /* The version keeps older nodes from reading an image with schemas. A leader has raised it already. */
+    store_raise_protocol(store, PROTOCOL_SCHEMAS, result->revision);
+    step.command = (struct command){.type = command->body.n > 0 ? COMMAND_PUT : COMMAND_DELETE,
+                                    .collection = slice_of(SCHEMAS_COLLECTION),
+                                    .id = command->collection,
+                                    .body = command->body};
+    store_record_unref(apply_step(store, &step, result->revision).record);
+    result->outcome = step.outcome;
     return 0;
   case COMMAND_RAISE_PROTOCOL:
     store_raise_protocol(store, command->protocol, result->revision);

@@ -27,6 +27,7 @@ enum layout {
   LAYOUT_COLLECTION,
   LAYOUT_INDEX,
   LAYOUT_UNIQUE,
+  LAYOUT_SCHEMA,
   LAYOUT_PROTOCOL,
   LAYOUT_BARE
 };
@@ -86,6 +87,10 @@ static bool index_command_is_valid(const struct command *c) {
          (is_unique ? unique_index_is_valid(c->id, c->unique) : index_member_is_valid(c->id));
 }
 
+static bool schema_command_is_valid(const struct command *c) {
+  return collection_name_is_valid(c->collection) && (c->body.n > 0) == (c->type == COMMAND_DECLARE_SCHEMA);
+}
+
 static bool count_is_valid(const struct command *c) {
   const size_t max = c->type == COMMAND_TRANSACTION ? COMMAND_TRANSACTION_MAX : COMMAND_BATCH_MAX;
   return c->operations_n >= 1 && c->operations_n <= max;
@@ -123,6 +128,8 @@ size_t command_size(const struct command *c) {
     return 1 + 1 + c->collection.n + c->id.n;
   case LAYOUT_UNIQUE:
     return 1 + 1 + 2 + 1 + c->collection.n + c->id.n;
+  case LAYOUT_SCHEMA:
+    return 1 + 1 + c->collection.n + c->body.n;
   case LAYOUT_PROTOCOL:
     return 1 + 8;
   case LAYOUT_BARE:
@@ -192,6 +199,11 @@ void command_encode(const struct command *c, uint8_t *out) {
     out = write_uint(out, c->collection.n, 1);
     out = write_slice(out, c->collection);
     out = write_slice(out, c->id);
+    break;
+  case LAYOUT_SCHEMA:
+    assert(c->once == NULL && schema_command_is_valid(c));
+    out = write_uint(write_uint(out, c->type, 1), c->collection.n, 1);
+    out = write_slice(write_slice(out, c->collection), c->body);
     break;
   case LAYOUT_PROTOCOL:
     assert(c->once == NULL && protocol_version_is_raise_target(c->protocol));
@@ -304,6 +316,11 @@ int command_decode(const void *data, size_t bytes, struct command *command, stru
     c.collection = get_string8(&r);
     c.id = read_slice(&r, reader_left(&r));
     is_valid = !is_once && !has_clock && index_command_is_valid(&c);
+    break;
+  case LAYOUT_SCHEMA:
+    c.collection = get_string8(&r);
+    c.body = read_slice(&r, reader_left(&r));
+    is_valid = !is_once && !has_clock && schema_command_is_valid(&c);
     break;
   case LAYOUT_PROTOCOL:
     c.protocol = get_u64(&r);

@@ -43,6 +43,13 @@
  *   2       2      the work of this step, in documents and values
  *   4       rest   the collection and the field, as in LAYOUT_INDEX
  *
+ * LAYOUT_SCHEMA, for the schema of a collection; it never has a prefix:
+ *
+ *   0       1      enum command_type
+ *   1       1      n = length of the collection's name, 1 to 128
+ *   2       n      collection
+ *   2+n     rest   the schema, at least one byte (COMMAND_DECLARE_SCHEMA); nothing (COMMAND_REMOVE_SCHEMA)
+ *
  * LAYOUT_PROTOCOL, for the cluster's protocol version:
  *
  *   0       1      enum command_type
@@ -110,13 +117,19 @@ enum {
   X(SCOPED_ONCE, 12, LAYOUT_PREFIX, PROTOCOL_SCOPED_KEYS, "scoped-once")                                     \
   X(DECLARE_UNIQUE, 13, LAYOUT_UNIQUE, PROTOCOL_UNIQUE, "declare-unique")                                    \
   X(CHECK_UNIQUE, 14, LAYOUT_UNIQUE, PROTOCOL_UNIQUE, "check-unique")                                        \
-  X(FORGET, 15, LAYOUT_BARE, PROTOCOL_FORGET, "forget")
+  X(FORGET, 15, LAYOUT_BARE, PROTOCOL_FORGET, "forget")                                                      \
+  X(DECLARE_SCHEMA, 16, LAYOUT_SCHEMA, PROTOCOL_SCHEMAS, "declare-schema")                                   \
+  X(REMOVE_SCHEMA, 17, LAYOUT_SCHEMA, PROTOCOL_SCHEMAS, "remove-schema")
 
 enum command_type {
 #define X(type, number, layout, protocol, name) COMMAND_##type = (number),
   COMMAND_TYPES(X)
 #undef X
 };
+
+static inline bool command_changes_schema(unsigned type) {
+  return type == COMMAND_DECLARE_SCHEMA || type == COMMAND_REMOVE_SCHEMA;
+}
 
 enum command_condition {
   COMMAND_ALWAYS = 0,
@@ -154,7 +167,7 @@ struct command {
   uint64_t revision;                /* COMMAND_IF_REVISION, COMMAND_IF_BASE */
   struct slice collection;          /* not owned; not TRANSACTION, BATCH */
   struct slice id;                  /* not owned; PUT, DELETE; for an index: its name */
-  struct slice body;                /* not owned; PUT */
+  struct slice body;                /* not owned; PUT, DECLARE_SCHEMA */
   /* PUT: the document expires after so many milliseconds; 0: it does not. See also COMMAND_LASTS_IF_NEW. */
   uint64_t lasts_ms;
   /* To encode: the count of milliseconds (replica_clock_ms()) when it is proposed, at least 1. It is written
@@ -172,6 +185,8 @@ struct command {
   uint64_t protocol; /* RAISE_PROTOCOL: the cluster's new protocol version */
   enum uniqueness unique; /* DECLARE_UNIQUE, CHECK_UNIQUE */
   uint16_t work;          /* likewise */
+  /* PUT: the leader's note of the schemas that the body was checked against. It is not encoded. */
+  uint64_t stamp;
 };
 
 /* Returns the name of the command's type, such as "put". */
@@ -197,10 +212,14 @@ bool command_next(struct slice *encoded, struct command *operation);
 /* A collection's name is 1 to 128 bytes of letters, digits, '-', '_' and '.', and not "." or "..". An id is 1
  * to 512 bytes of UTF-8 without control characters (below 0x20, 0x7f), and not "." or "..". */
 bool collection_name_is_valid(struct slice);
-/* The cluster's tokens are documents too, in a collection that no client can name. It comes after all others.
- * Functions that go over documents or collections end before it; store_get(), store_after() and store_count()
- * find what is in it. */
+/* The cluster's schemas and tokens are documents too, in two hidden collections that no client can name.
+ * These come after all others. Functions that go over documents or collections end before them; store_get(),
+ * store_after() and store_count() find what is in them. The id of a schema is the name of its collection. */
+#define SCHEMAS_COLLECTION "~schemas"
 #define TOKENS_COLLECTION "~tokens"
+static inline bool collection_is_hidden(struct slice name) {
+  return name.n > 0 && name.at[0] == '~';
+}
 static inline bool collection_is_tokens(struct slice name) {
   return name.n == sizeof TOKENS_COLLECTION - 1 && memcmp(name.at, TOKENS_COLLECTION, name.n) == 0;
 }

@@ -304,7 +304,8 @@ static int end_record(struct image_decoder *d) {
     leave_out_body(d);
   const struct slice collection = store_record_collection(d->record), id = store_record_id(d->record);
   const bool is_token = d->has_tokens && collection_is_tokens(collection);
-  if ((!is_token && !collection_name_is_valid(collection)) || !document_id_is_valid(id))
+  const bool is_schema = d->has_protocol && slice_is(collection, SCHEMAS_COLLECTION);
+  if ((!is_token && !collection_name_is_valid(is_schema ? id : collection)) || !document_id_is_valid(id))
     return CORACLE_EMALFORMED;
   if (d->record->expires && store_record_expires_ms(d->record) == 0) return CORACLE_EMALFORMED;
   if (d->last != NULL) {
@@ -414,6 +415,8 @@ int image_decoder_finish(struct image_decoder *d, struct store **store) {
   if (store_documents(d->store) != d->documents || store_bytes(d->store) != d->bytes)
     return CORACLE_EMALFORMED;
   if (store_idempotency_key_count(d->store) != d->keys || d->rest.n != d->rest_bytes)
+    return CORACLE_EMALFORMED;
+  if (store_protocol(d->store) < PROTOCOL_SCHEMAS && store_count(d->store, slice_of(SCHEMAS_COLLECTION)) > 0)
     return CORACLE_EMALFORMED;
   if (!state_hash_equal(store_state_hash(d->store), d->state_hash)) return CORACLE_EMALFORMED;
   store_take_index_work_count(d->store); /* no turn has to pay for that work */

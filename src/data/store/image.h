@@ -49,7 +49,8 @@
  * In version 7 the last part comes first, right behind the header. So the tables of unique indexes can be
  * filled while the documents are read.
  *
- * A node refuses a version that it does not know.
+ * Schemas and tokens are documents (store/command.h). An image with a schema has a protocol version of at
+ * least PROTOCOL_SCHEMAS. A node refuses a version, of the format or of the protocol, that it does not know.
  *
  * There is no checksum at the end. The state hash is the sum of the hashes of exactly these parts, so it
  * covers their bytes, and it is known before the first of them is written. So no part of an image depends on

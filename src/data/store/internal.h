@@ -446,7 +446,9 @@ void store_replace(struct store *, uint64_t hash, struct store_record *old, stru
 void store_remove(struct store *, uint64_t hash, struct store_record *);
 /* False: the collection has no documents. */
 bool store_drop(struct store *, struct slice collection);
-/* As record_tree_run_after(), without tokens. */
+/* The number of records before the hidden collections. */
+uint64_t visible_documents(const struct record_tree *);
+/* As record_tree_run_after(), without the hidden collections. */
 size_t documents_after(const struct record_tree *, const struct record_key *,
                        struct store_record *const **records);
 

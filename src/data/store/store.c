@@ -318,6 +318,11 @@ struct store_record *store_get(const struct store *store, struct slice collectio
   return store_find(store, table_hash(&store->table, collection, id), collection, id);
 }
 
+struct store_record *store_schema(const struct store *store, struct slice collection) {
+  if (store->protocol.version < PROTOCOL_SCHEMAS) return NULL;
+  return store_get(store, slice_of(SCHEMAS_COLLECTION), collection);
+}
+
 struct store_record *store_after(const struct store *store, struct slice collection, struct slice after) {
   return record_tree_after_in(&store->index, collection, after);
 }
@@ -325,7 +330,7 @@ struct store_record *store_after(const struct store *store, struct slice collect
 size_t documents_after(const struct record_tree *index, const struct record_key *key,
                        struct store_record *const **records) {
   size_t n = record_tree_run_after(index, key, records);
-  while (n > 0 && collection_is_tokens(store_record_collection((*records)[n - 1]))) n--;
+  while (n > 0 && collection_is_hidden(store_record_collection((*records)[n - 1]))) n--;
   return n;
 }
 
@@ -351,6 +356,14 @@ bool store_collection_after(const struct store *store, struct slice after, struc
 
 uint64_t store_documents(const struct store *store) {
   return store->documents;
+}
+
+uint64_t visible_documents(const struct record_tree *tree) {
+  return record_tree_rank(tree, &(struct record_key){.collection = slice_of(SCHEMAS_COLLECTION)});
+}
+
+uint64_t store_client_documents(const struct store *store) {
+  return visible_documents(&store->index);
 }
 
 uint64_t store_bytes(const struct store *store) {

@@ -97,7 +97,7 @@ struct store_operation {
 struct store_result {
   enum store_outcome outcome;
   /* CREATED, REPLACED: the new record. EXISTS, PRECONDITION_FAILED: the current one, NULL if there is none.
-   * A violation: see store_record_violation(). Otherwise, and for commands to indexes: NULL. The result owns
+   * A violation: see store_record_violation(). Otherwise, and for indexes and schemas: NULL. The result owns
    * a reference. */
   struct store_record *record;
   uint64_t revision; /* log index of the command; of the first one, if this is a replay */
@@ -152,6 +152,10 @@ bool store_step(struct store *, size_t documents);
 /* The document, or NULL. It is borrowed until the next store_apply(), unless the caller takes a reference. */
 struct store_record *store_get(const struct store *, struct slice collection, struct slice id);
 
+/* The record whose body is the collection's schema, or NULL. Borrowed as from store_get(). A schema stays
+ * when its collection is dropped. The store never validates: the leader does, before it proposes a write. */
+struct store_record *store_schema(const struct store *, struct slice collection);
+
 /* The first document of a collection, in byte order of ids, with an id greater than `after`. An empty `after`
  * gives the first document of all. NULL at the end, or when there is no such collection. Borrowed as from
  * store_get(). */
@@ -171,8 +175,9 @@ uint64_t store_count(const struct store *, struct slice collection);
  * borrowed until the next store_apply(). */
 bool store_collection_after(const struct store *, struct slice after, struct slice *name, uint64_t *count);
 
-uint64_t store_documents(const struct store *); /* their number, with the tokens */
-uint64_t store_bytes(const struct store *);     /* of all documents: collection, id, body and time */
+uint64_t store_documents(const struct store *);        /* their number, with the schemas and tokens */
+uint64_t store_client_documents(const struct store *); /* their number without those */
+uint64_t store_bytes(const struct store *);            /* of all documents: collection, id, body and time */
 /* The bytes of all documents that were replaced or deleted so far. Views may still hold some of them. */
 uint64_t store_outdated_bytes(const struct store *);
 uint64_t store_revision(const struct store *); /* log index of the last command applied; 0: none was */

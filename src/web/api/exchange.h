@@ -80,6 +80,7 @@ struct api {
 struct endpoint_state_type {
   size_t bytes;
   void (*init)(const struct api *, void *state); /* optional; the state starts as all zero */
+  void (*close)(void *state);                    /* optional; releases what the state owns */
 };
 /* Returns an endpoint's node-wide state, which is created on first use and freed with the struct api. */
 void *api_endpoint_state(struct api *, const struct endpoint_state_type *);

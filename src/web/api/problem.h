@@ -38,6 +38,7 @@ struct store_record;
   X(INVALID_READ, 400, "invalid_read", "A read is invalid")                                                  \
   X(DUPLICATE_OPERATION, 400, "duplicate_operation", "Two operations affect the same document")              \
   X(INVALID_PATCH, 400, "invalid_patch", "The patch is invalid")                                             \
+  X(INVALID_SCHEMA, 400, "invalid_schema", "The schema is invalid or not supported")                         \
   X(INVALID_TABLE, 400, "invalid_table", "The CSV file is invalid or ambiguous")                             \
   X(INVALID_BACKUP, 400, "invalid_backup", "The backup is invalid")                                          \
   X(INCOMPLETE_BACKUP, 400, "incomplete_backup", "The backup is incomplete")                                 \
@@ -54,6 +55,7 @@ struct store_record;
   X(MEMBER_NOT_FOUND, 404, "member_not_found", "The cluster has no such member")                             \
   X(DOCUMENT_NOT_FOUND, 404, "document_not_found", "There is no such document")                              \
   X(INDEX_NOT_FOUND, 404, "index_not_found", "There is no such index")                                       \
+  X(SCHEMA_NOT_FOUND, 404, "schema_not_found", "The collection has no schema")                               \
   X(METHOD_NOT_ALLOWED, 405, "method_not_allowed", "The method is not allowed here")                         \
   X(NOT_ACCEPTABLE, 406, "not_acceptable", "No available media type matches the Accept header")              \
   X(DOCUMENT_EXISTS, 409, "document_exists", "A document with this id exists")                               \
@@ -61,6 +63,8 @@ struct store_record;
   X(CANNOT_LEAD, 409, "cannot_lead", "The chosen node cannot become the leader now")                         \
   X(MEMBER_NEEDED, 409, "member_needed", "The member cannot be removed now")                                 \
   X(TOO_MANY_INDEXES, 409, "too_many_indexes", "The maximum number of indexes is reached")                   \
+  X(TOO_MANY_SCHEMAS, 409, "too_many_schemas", "The maximum number of schemas is reached")                   \
+  X(DOCUMENTS_VIOLATE_SCHEMA, 409, "documents_violate_schema", "Stored documents violate the schema")        \
   X(NOT_UNIQUE, 409, "not_unique", "Two documents have the same value in a unique index")                    \
   X(TOO_MANY_VALUES, 409, "too_many_values", "A document has too many values for a unique index")            \
   X(CLUSTER_TOO_OLD, 409, "cluster_too_old", "A node in the cluster runs an older version")                  \
@@ -80,6 +84,7 @@ struct store_record;
   X(PATCH_TEST_FAILED, 422, "patch_test_failed", "A test operation of the JSON patch failed")                \
   X(PATCH_NOT_APPLICABLE, 422, "patch_not_applicable", "The patch cannot be applied to the document")        \
   X(INCREMENT_OUT_OF_RANGE, 422, "increment_out_of_range", "The incremented number would be out of range")   \
+  X(SCHEMA_VIOLATED, 422, "schema_violated", "The document violates the collection's schema")                \
   X(CHECK_TOO_COSTLY, 422, "check_too_costly", "The checks examine too many documents")                      \
   X(IDEMPOTENCY_KEY_REUSED, 422, "idempotency_key_reused", "The idempotency key was already used")           \
   X(TOO_MANY_REQUESTS, 429, "too_many_requests", "Too many requests without a token come from this address") \
@@ -133,13 +138,16 @@ struct error {
   bool is_valid_elsewhere;                  /* the invalid patch may be valid for another document */
   char index[MEMBER_BYTES_MAX + 1];         /* the index that rejects the write or would help, or empty */
   char other_id[DOCUMENT_ID_BYTES_MAX + 1]; /* the document that has the value already, or empty */
+  const char *rule;                         /* the schema's keyword that is violated or refused, or NULL */
+  char path[512]; /* with `rule`: a JSON pointer to the place, without a final NUL */
+  size_t path_bytes;
 };
 
 /* Fills in the error. Always returns false, so that a failing function can return the result. */
 __attribute__((format(printf, 3, 4))) bool error_set(struct error *, enum problem, const char *detail, ...);
 /* Like error_set(), for a document that exceeds --max-document-bytes. */
 bool error_set_too_large(struct error *, const struct api *);
-/* Appends the fields "index" and "other_id", if the error has them. */
+/* Appends the fields "index", "other_id", "path" and "rule", if the error has them. */
 void error_append_violation(const struct error *, struct bytes *out);
 /* Appends the error as a JSON object without its closing brace. */
 void error_append_json(const struct error *, struct bytes *out);

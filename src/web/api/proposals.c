@@ -88,7 +88,7 @@ bool writes_try_propose(struct exchange *x, const struct command *command, uint6
   idempotency_add_key_to_command(x, &whole);
   whole.clock_ms = replica_clock_ms(x->replica, x->view->now_ms);
   const uint64_t version = command_protocol(&whole);
-  if (!require_protocol_version(x, version, error)) return false;
+  if (!require_protocol_version(x, version, error) || !x->api->routes->admit(x, command, error)) return false;
   struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, command_size(&whole));
   if (entry == NULL)
     return error_set(error, PROBLEM_BUSY, "The node has no memory for this write now. Try again.");

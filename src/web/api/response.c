@@ -350,6 +350,9 @@ bool error_set_too_large(struct error *error, const struct api *api) {
 void error_append_violation(const struct error *error, struct bytes *out) {
   if (error->index[0] != '\0') field_text(out, "index", error->index);
   if (error->other_id[0] != '\0') field_text(out, "other_id", error->other_id);
+  if (error->rule == NULL) return;
+  field_string(out, "path", (struct slice){error->path, error->path_bytes});
+  field_text(out, "rule", error->rule);
 }
 
 void error_append_json(const struct error *error, struct bytes *out) {

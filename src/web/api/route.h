@@ -15,6 +15,7 @@
 
 #include "api/api.h"
 
+struct error;
 struct exchange;
 
 /* An endpoint is a request handler. It returns API_RESPONDED, or a value that says what it is waiting for. */
@@ -101,6 +102,8 @@ struct api_routes {
   const struct route *all;
   size_t n;
   endpoint *not_found; /* responds to a path that matches no route */
+  /* Sees every command just before it is proposed, and returns false to refuse it. */
+  bool (*admit)(const struct exchange *, const struct command *, struct error *);
 };
 
 const char *route_method_name(const struct route *, bool head_only);

@@ -68,7 +68,10 @@ void *api_endpoint_state(struct api *api, const struct endpoint_state_type *type
 
 void api_free(struct api *api) {
   if (api == NULL) return;
-  for (struct state *state; (state = api->states) != NULL; free(state)) api->states = state->next;
+  for (struct state *state; (state = api->states) != NULL; free(state)) {
+    api->states = state->next;
+    if (state->type->close != NULL) state->type->close(state->data);
+  }
   grants_close(&api->grants);
   sodium_memzero(api->token, sizeof api->token);
   sodium_memzero(api->proof_keys, sizeof api->proof_keys);

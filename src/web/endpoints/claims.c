@@ -16,7 +16,7 @@ static void queues_init(const struct api *api, void *state) {
 }
 
 static struct claim_queue *queue_of(struct api *api, struct slice collection) {
-  static const struct endpoint_state_type type = {QUEUES * sizeof(struct claim_queue), queues_init};
+  static const struct endpoint_state_type type = {QUEUES * sizeof(struct claim_queue), queues_init, NULL};
   struct claim_queue *queues = api_endpoint_state(api, &type);
   return &queues[api_keyed_hash(api, collection.at, collection.n) % QUEUES];
 }

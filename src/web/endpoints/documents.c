@@ -11,6 +11,7 @@
 #include "api/proposals.h"
 #include "endpoints/bulk/bulk.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/write/conformance.h"
 #include "endpoints/write/document.h"
 #include "endpoints/write/patch.h"
 
@@ -54,6 +55,18 @@ static enum api_action propose_write(struct exchange *x, const struct command *c
   return writes_propose(x, command, growth) ? API_WAITING : API_RESPONDED;
 }
 
+/* Most documents pass their schema in a moment. A long check needs a job, and so does a refusal. */
+static enum api_action propose_document(struct exchange *x, struct command *put) {
+  enum { UNITS_MAX = 2 * BODY_SMALL_BYTES };
+  struct conformance conformance = {0};
+  struct error error;
+  size_t budget = UNITS_MAX;
+  const enum schema_result result = conformance_step(&conformance, x, put, &budget, &error);
+  conformance_close(&conformance);
+  x->call->units += UNITS_MAX - budget;
+  return result == SCHEMA_VALID ? propose_write(x, put) : transaction_begin_put(x, put);
+}
+
 /* Stores the request's body under `id`. For a POST, id.at is NULL. */
 static enum api_action store_document(struct exchange *x, struct slice id) {
   const bool is_post = id.at == NULL;
@@ -72,7 +85,7 @@ static enum api_action store_document(struct exchange *x, struct slice id) {
                               .lasts_ms = parameter_ttl_ms(x)};
     if (preconditions_set_from_headers(x, &command) && idempotency_claim_key(x, NULL)) {
       if (is_post) idempotency_set_location(x, document.id, document.has_generated_id);
-      action = propose_write(x, &command);
+      action = propose_document(x, &command);
     }
   }
   new_document_close(&document);

@@ -21,6 +21,8 @@ bool transaction_method_is_check(struct slice method);
  * result, without a body. `is_plain` means that the patch was sent as plain application/json. */
 enum api_action transaction_begin_patch(struct exchange *, const struct command *, enum json_patch_kind,
                                         bool is_plain, bool creates);
+/* Runs a PUT or POST in the same way, and copies its command. */
+enum api_action transaction_begin_put(struct exchange *, const struct command *);
 
 /* PATCH and DELETE by filter: filtered_writes.c and write/change_request.c */
 endpoint filtered_write;
@@ -42,6 +44,11 @@ bool reads_keep_body(struct exchange *);
 endpoint index_put, index_get, index_delete, indexes_get;
 extern const struct parameter index_parameters[];
 bool index_path_validate(struct exchange *);
+
+/* Schemas: schemas.c */
+endpoint schema_put, schema_get, schema_delete, schemas_get;
+extern const struct parameter schema_parameters[];
+bool schema_change_validate(struct exchange *);
 
 /* The change feed: changes.c */
 endpoint changes_get;

@@ -26,6 +26,7 @@
 #include "endpoints/claims.h"
 #include "endpoints/endpoints.h"
 #include "endpoints/write/change_request.h"
+#include "endpoints/write/conformance.h"
 #include "endpoints/write/document.h"
 #include "endpoints/write/latches.h"
 #include "endpoints/write/patch.h"
@@ -104,11 +105,12 @@ static struct progress *progress_new(struct api_call *call) {
 struct candidate {
   struct store_record *record; /* a reference to the version that has matched */
   size_t at, bytes;            /* the patched document in change->text */
+  uint64_t stamp;              /* that document's stamp (write/conformance.h) */
   unsigned attempts;           /* number of times that another write came first */
 };
 
 enum phase { PHASE_CHANGING, PHASE_REPLAYING, PHASE_RESPONDING };
-enum preparation { PREPARATION_NEW, PREPARATION_JUDGING, PREPARATION_PATCHING };
+enum preparation { PREPARATION_NEW, PREPARATION_JUDGING, PREPARATION_PATCHING, PREPARATION_VALIDATING };
 enum awaited { AWAITED_READ, AWAITED_ENTRY, AWAITED_OUTCOME };
 
 struct change {
@@ -143,6 +145,7 @@ struct change {
   struct store_record *contested; /* a reference to a version of batch[0], or NULL */
   struct judge judge;
   struct patcher patcher;
+  struct conformance conformance;
   struct refusal refusal; /* the failure of a claim's patch, while it is being recorded */
   struct bytes patched, text; /* the latest patched document, and all those of the batch; owned */
 
@@ -187,6 +190,7 @@ static void close_scan(struct replica *replica, struct change *c) {
 /* Discards the patched documents. The candidates stay, and are prepared again. */
 static void unprepare_batch(struct change *c) {
   patcher_close(&c->patcher);
+  conformance_close(&c->conformance);
   c->preparation = PREPARATION_NEW;
   c->ready_n = c->text.n = 0;
 }
@@ -364,6 +368,11 @@ static enum api_action propose(struct exchange *x, struct change *c) {
                               .collection = collection,
                               .id = store_record_id(candidate->record)};
     if (is_delete(c)) continue;
+    if (!conformance_is_current(x, collection, candidate->stamp)) {
+      unprepare_batch(c);
+      return API_WORKING;
+    }
+    write->stamp = candidate->stamp;
     write->type = COMMAND_PUT;
     write->condition = COMMAND_IF_BASE;
     write->body = (struct slice){(const char *)c->text.data + candidate->at, candidate->bytes};
@@ -483,6 +492,38 @@ static enum api_action drop_candidate(struct change *c) {
   return API_WORKING;
 }
 
+/* Ends the change at the next candidate, which cannot be patched or would violate the schema. */
+static enum api_action refuse_candidate(struct exchange *x, struct change *c, const struct error *error) {
+  if (c->is_current && refusal_must_be_recorded(x, error)) {
+    c->awaited = AWAITED_OUTCOME;
+    return refusal_record(x, &c->job, &c->refusal, error, REFUSAL_NO_OPERATION, false);
+  }
+  return c->is_current || error->problem == PROBLEM_BUSY ? fail(x, c, c->batch[c->ready_n].record, error)
+                                                         : await(x, c, AWAITED_READ);
+}
+
+static enum api_action validate_candidate(struct exchange *x, struct change *c, size_t *budget) {
+  struct candidate *candidate = &c->batch[c->ready_n];
+  struct command put = {
+      .type = COMMAND_PUT, .collection = slice_of_bytes(&c->collection), .body = slice_of_bytes(&c->patched)};
+  struct error error;
+  const enum schema_result result = conformance_step(&c->conformance, x, &put, budget, &error);
+  if (result == SCHEMA_MORE) return API_WORKING;
+  if (result == SCHEMA_INVALID) {
+    if (c->ready_n > 0) return propose(x, c); /* the documents before this one are changed first */
+    if (!replica_newest_schema(x->replica, put.collection).is_pending) return refuse_candidate(x, c, &error);
+    /* A schema that is not applied yet may never be committed. */
+    return leader_can_write(x->view, &error) ? await(x, c, AWAITED_ENTRY) : fail(x, c, NULL, &error);
+  }
+  candidate->stamp = put.stamp;
+  candidate->at = c->text.n;
+  candidate->bytes = c->patched.n;
+  bytes_append_slice(&c->text, slice_of_bytes(&c->patched));
+  c->ready_n++;
+  c->preparation = PREPARATION_NEW;
+  return API_WORKING;
+}
+
 static enum api_action patch_candidate(struct exchange *x, struct change *c, size_t *budget) {
   struct candidate *candidate = &c->batch[c->ready_n];
   const struct patch_input input = {.kind = c->kind,
@@ -496,21 +537,11 @@ static enum api_action patch_candidate(struct exchange *x, struct change *c, siz
     return propose(x, c);
   const enum json_patch_progress progress = patcher_step(&c->patcher, x, &input, &c->patched, budget, &error);
   if (progress == JSON_PATCH_MORE) return API_WORKING;
-  if (progress == JSON_PATCH_FAILED && c->is_current && refusal_must_be_recorded(x, &error)) {
-    c->awaited = AWAITED_OUTCOME;
-    return refusal_record(x, &c->job, &c->refusal, &error, REFUSAL_NO_OPERATION, false);
-  }
-  if (progress == JSON_PATCH_FAILED)
-    return c->is_current || error.problem == PROBLEM_BUSY ? fail(x, c, candidate->record, &error)
-                                                          : await(x, c, AWAITED_READ);
+  if (progress == JSON_PATCH_FAILED) return refuse_candidate(x, c, &error);
   if (c->ready_n > 0 && c->text.n + c->patched.n > 2 * BATCH_BYTES)
     return propose(x, c); /* it has grown much */
-  candidate->at = c->text.n;
-  candidate->bytes = c->patched.n;
-  bytes_append_slice(&c->text, slice_of_bytes(&c->patched));
-  c->ready_n++;
-  c->preparation = PREPARATION_NEW;
-  return API_WORKING;
+  c->preparation = PREPARATION_VALIDATING;
+  return validate_candidate(x, c, budget);
 }
 
 /* Gives the next candidate the current version of the document that has matched, or drops it. */
@@ -540,6 +571,7 @@ static enum api_action prepare_candidate(struct exchange *x, struct change *c, s
     if (judgement == JUDGEMENT_HOLDS) c->preparation = PREPARATION_PATCHING;
     return judgement == JUDGEMENT_FAILS ? drop_candidate(c) : API_WORKING;
   }
+  if (c->preparation == PREPARATION_VALIDATING) return validate_candidate(x, c, budget);
   if (!is_delete(c)) return patch_candidate(x, c, budget);
   c->ready_n++;
   c->preparation = PREPARATION_NEW;
@@ -642,7 +674,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   /* A batch counts twice, because it is also copied into the log. */
   job->bytes = sizeof *c + c->patch.capacity + c->patcher.text_bytes + c->patched.capacity +
                2 * c->text.capacity + c->documents_bytes + c->body.capacity +
-               (c->is_scanning ? scan_memory_bytes(&c->scan) : 0);
+               conformance_memory_bytes(&c->conformance) + (c->is_scanning ? scan_memory_bytes(&c->scan) : 0);
   return action;
 }
 

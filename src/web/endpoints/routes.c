@@ -5,6 +5,7 @@
 #include "api/parameters.h"
 #include "endpoints/bulk/bulk.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/write/conformance.h"
 
 #define PATH_COLLECTIONS "/v1/collections"
 #define PATH_COLLECTION PATH_COLLECTIONS "/{collection}"
@@ -12,6 +13,7 @@
 #define PATH_TOKENS "/v1/tokens"
 #define PATH_TOKEN PATH_TOKENS "/{id}"
 #define PATH_INDEX PATH_COLLECTION "/indexes/{member}"
+#define PATH_SCHEMA PATH_COLLECTION "/schema/current"
 
 #define TAKES(...) .parameters = ((const struct parameter *const[]){__VA_ARGS__, NULL})
 #define READ_PARAMETERS staleness_parameters, revision_parameters, wait_parameters
@@ -58,6 +60,14 @@ static const struct route routes[] = {
     {PATH_INDEX, HTTP_DELETE_, BY_WRITER, NEED_WRITE, index_delete, TAKES(wait_parameters),
      .flags = ROUTE_ANY_ID, .check = index_path_validate},
     {"/v1/indexes", HTTP_GET_, BY_READER, NEED_READ, indexes_get, TAKES(READ_PARAMETERS),
+     .produces = MEDIA_JSON},
+    {PATH_SCHEMA, HTTP_GET_, BY_READER, NEED_READ, schema_get, TAKES(READ_PARAMETERS),
+     .produces = MEDIA_JSON},
+    {PATH_SCHEMA, HTTP_PUT_, BY_WRITER, NEED_WRITE, schema_put, TAKES(wait_parameters, schema_parameters),
+     .body_types = TYPE_JSON ", application/schema+json", .check = schema_change_validate},
+    {PATH_SCHEMA, HTTP_DELETE_, BY_WRITER, NEED_WRITE, schema_delete, TAKES(wait_parameters),
+     .check = schema_change_validate},
+    {"/v1/schemas", HTTP_GET_, BY_READER, NEED_READ, schemas_get, TAKES(READ_PARAMETERS),
      .produces = MEDIA_JSON},
     {"/v1/changes", HTTP_GET_, BY_ANY, NEED_READ, changes_get,
      TAKES(wait_parameters, changes_parameters, filter_parameters),
@@ -132,4 +142,5 @@ static enum api_action respond_unknown_path(struct exchange *x) {
                          "There is nothing at %.*s; GET / lists the main endpoints.", (int)path.n, path.at);
 }
 
-const struct api_routes endpoint_routes = {routes, sizeof routes / sizeof *routes, respond_unknown_path};
+const struct api_routes endpoint_routes = {routes, sizeof routes / sizeof *routes, respond_unknown_path,
+                                           conformance_admit};

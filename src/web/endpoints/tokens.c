@@ -48,7 +48,7 @@ static void token_state_init(const struct api *api, void *state) {
 }
 
 static struct token_state *token_state_of(struct api *api) {
-  static const struct endpoint_state_type type = {sizeof(struct token_state), token_state_init};
+  static const struct endpoint_state_type type = {sizeof(struct token_state), token_state_init, NULL};
   return api_endpoint_state(api, &type);
 }
 

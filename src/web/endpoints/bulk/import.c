@@ -95,6 +95,38 @@ bool import_batch_add_document(struct exchange *x, struct import_batch *batch, u
   return true;
 }
 
+static struct command line_to_put(const struct import_batch *batch, const struct import_line *line) {
+  const struct slice id = import_line_id(batch, line);
+  return (struct command){.type = COMMAND_PUT,
+                          .revision = line->base_revision,
+                          .collection = import_line_collection(batch, line),
+                          .id = id,
+                          .body = {id.at + id.n, line->bytes},
+                          .lasts_ms = line->lasts_ms,
+                          .stamp = line->stamp};
+}
+
+enum schema_result import_batch_check(const struct exchange *x, struct import_batch *batch, size_t *budget,
+                                      struct import_line **rejected, struct error *error) {
+  enum { PASSED_UNITS = 4 }; /* cost of seeing that a line has its stamp */
+  size_t passed_n = 0;
+  enum schema_result result = SCHEMA_VALID;
+  for (size_t i = 0; i < batch->lines_n && result == SCHEMA_VALID; i++) {
+    struct import_line *line = &batch->lines[i];
+    if (!line->is_put) continue;
+    struct command put = line_to_put(batch, line);
+    result = conformance_step(&batch->conformance, x, &put, budget, error);
+    line->stamp = put.stamp;
+    passed_n++;
+    if (result != SCHEMA_INVALID) continue;
+    line->is_put = false;
+    batch->puts_n--;
+    *rejected = line;
+  }
+  budget_spend(budget, passed_n * PASSED_UNITS);
+  return result;
+}
+
 bool import_batch_propose(struct exchange *x, struct job *job, const struct import_batch *batch,
                           bool replaces, struct error *error) {
   struct command commands[COMMAND_BATCH_MAX]; /* they point into the batch */
@@ -103,26 +135,24 @@ bool import_batch_propose(struct exchange *x, struct job *job, const struct impo
   for (size_t i = 0, n = 0; i < batch->lines_n; i++) {
     const struct import_line *line = &batch->lines[i];
     if (!line->is_put) continue;
-    const struct slice id = import_line_id(batch, line);
-    commands[n++] = (struct command){
-        .type = COMMAND_PUT,
-        .condition = replaces                  ? COMMAND_ALWAYS
-                     : line->base_revision > 0 ? COMMAND_IF_BASE
-                                               : COMMAND_CREATE,
-        .revision = line->base_revision,
-        .collection = import_line_collection(batch, line),
-        .id = id,
-        .body = {id.at + id.n, line->bytes},
-        .lasts_ms = line->lasts_ms,
-    };
+    commands[n] = line_to_put(batch, line);
+    commands[n++].condition = replaces                  ? COMMAND_ALWAYS
+                              : line->base_revision > 0 ? COMMAND_IF_BASE
+                                                        : COMMAND_CREATE;
   }
   return job_try_propose(x, job, &all, batch->growth_bytes, error);
 }
 
 void import_batch_clear(struct import_batch *batch) {
+  conformance_close(&batch->conformance);
   if (batch->text.capacity > 2 * IMPORT_BATCH_BYTES) bytes_close(&batch->text); /* after a long line */
   batch->text.n = batch->lines_n = batch->puts_n = 0;
   batch->growth_bytes = batch->cost = 0;
+}
+
+void import_batch_release(struct import_batch *batch) {
+  conformance_close(&batch->conformance);
+  bytes_close(&batch->text);
 }
 
 /* ---- An import ---- */
@@ -139,6 +169,7 @@ struct import {
   struct import_table *table; /* is read instead of `reader`; owned; NULL: the body is JSON */
   uint64_t number;            /* of the line that is dealt with */
   struct import_batch batch;
+  bool is_checking;                   /* the batch is complete, and is being checked against the schema */
   uint64_t created, replaced, failed; /* lines that were answered */
 
   struct bytes large;           /* a long line that is checked in slices, since the body may move; owned */
@@ -291,7 +322,7 @@ static void begin_merging(struct import *i, struct slice id, struct slice change
 
 static void end_merging(struct import *i) {
   patcher_close(&i->patcher);
-  latches_release(&i->latches);
+  if (i->batch.puts_n == 0) latches_release(&i->latches); /* otherwise they are held until it is proposed */
   store_record_unref(i->base);
   i->base = NULL;
   i->is_merging = false;
@@ -399,8 +430,30 @@ static void take_line(struct exchange *x, struct import *i, enum import_found fo
 
 /* ---- The work ---- */
 
-static enum api_action propose(struct exchange *x, struct import *i) {
+/* Gives a line that violates the schema its result in place of its document. */
+static void reject_line(struct import_batch *batch, struct import_line *line, const struct error *error) {
+  struct bytes failure = {0};
+  append_failure(&failure, line->number, import_line_id(batch, line), error);
+  conformance_close(&batch->conformance); /* the text may move */
+  line->at = batch->text.n;
+  line->bytes = failure.n;
+  bytes_append_slice(&batch->text, slice_of_bytes(&failure));
+  bytes_close(&failure);
+}
+
+static enum api_action propose(struct exchange *x, struct import *i, size_t *budget) {
+  struct import_line *line = NULL;
   struct error error;
+  enum schema_result checked;
+  while ((checked = import_batch_check(x, &i->batch, budget, &line, &error)) == SCHEMA_INVALID)
+    reject_line(&i->batch, line, &error);
+  i->is_checking = checked == SCHEMA_MORE;
+  if (i->is_checking) return API_WORKING;
+  latches_release(&i->latches);
+  if (i->batch.puts_n == 0) {
+    respond_batch(x, i, NULL, NULL);
+    return API_WORKING;
+  }
   if (import_batch_propose(x, &i->job, &i->batch, i->replaces, &error)) return API_WAITING;
   if (x->view->role != CORACLE_RAFT_LEADER) i->is_over = true;
   respond_batch(x, i, NULL, &error);
@@ -476,19 +529,20 @@ static enum api_action finish(struct exchange *x, struct import *i) {
 /* Holds new patches of the document back until the pending ones are applied, and the line is proposed. */
 static enum api_action merge_into_busy_document(struct exchange *x, struct import *i, size_t *budget) {
   const struct slice collection = slice_of_bytes(&i->collection), id = slice_of_bytes(&i->id);
-  if (i->batch.puts_n > 0) return propose(x, i);
+  if (i->batch.puts_n > 0) return propose(x, i, budget);
   if (!latches_are_requested(&i->latches)) latches_request(&i->latches, x, collection, id);
   if (!latches_are_granted(&i->latches)) return API_SLEEPING;
   if (replica_newest_version(x->replica, collection, id).patches_n > 0)
     return job_await_next_entry(x, &i->job, PATCH_WAIT_MS);
   merge(x, i, budget);
-  return i->batch.puts_n > 0 ? propose(x, i) : API_WORKING;
+  return i->batch.puts_n > 0 ? propose(x, i, budget) : API_WORKING;
 }
 
 /* Takes lines until the batch has to go into the log, the budget or the body is used up, or enough of the
  * answer waits to be sent. */
 static enum api_action take_lines(struct exchange *x, struct import *i, size_t *budget) {
   const size_t before = x->response.out->n;
+  if (i->is_checking) return propose(x, i, budget);
   while (*budget > 0 && x->response.out->n - before < API_STREAM_BYTES) {
     struct slice text;
     if (i->checker != NULL) {
@@ -508,7 +562,7 @@ static enum api_action take_lines(struct exchange *x, struct import *i, size_t *
       for (size_t l = 0; l < i->batch.lines_n; l++)
         if (i->batch.lines[l].is_put &&
             slice_equal(import_line_id(&i->batch, &i->batch.lines[l]), slice_of_bytes(&i->id)))
-          return propose(x, i);
+          return propose(x, i, budget);
       merge(x, i, budget);
       continue;
     }
@@ -531,7 +585,7 @@ static enum api_action take_lines(struct exchange *x, struct import *i, size_t *
     if (found == IMPORT_MORE) break;
     const bool is_text = found == IMPORT_DOCUMENT || found == IMPORT_LONG;
     if (i->batch.lines_n > 0 && (!is_text || merges_again || import_batch_is_full(&i->batch, text.n))) {
-      if (i->batch.puts_n > 0) return propose(x, i);
+      if (i->batch.puts_n > 0) return propose(x, i, budget);
       respond_batch(x, i, NULL, NULL);
       continue;
     }
@@ -558,7 +612,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
     action = take_lines(x, i, budget);
   if (i->table == NULL) import_reader_make_room(&i->reader, x->call, action == API_NEEDS_BODY);
   job->bytes = i->batch.text.capacity + i->large.capacity + i->change.capacity + i->again.capacity +
-               i->patcher.text_bytes;
+               i->patcher.text_bytes + conformance_memory_bytes(&i->batch.conformance);
   if (i->table != NULL) job->bytes += import_table_memory_bytes(i->table);
   return action;
 }
@@ -566,10 +620,11 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
 static void release(struct job *job) {
   struct import *i = CONTAINER_OF(job, struct import, job);
   end_merging(i);
+  latches_release(&i->latches);
   import_table_free(i->table);
   json_checker_free(i->checker);
   bytes_close(&i->collection);
-  bytes_close(&i->batch.text);
+  import_batch_release(&i->batch);
   bytes_close(&i->large);
   bytes_close(&i->id);
   bytes_close(&i->change);

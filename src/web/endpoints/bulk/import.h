@@ -3,6 +3,7 @@
 #define CORACLE_ENDPOINTS_BULK_IMPORT_H
 
 #include "endpoints/bulk/import_reader.h"
+#include "endpoints/write/conformance.h"
 #include "endpoints/write/document.h"
 
 #define ONLY_FOR_IMPORTS "is only valid for an import (Content-Type: " API_STREAMED_TYPE ")."
@@ -25,6 +26,7 @@ struct import_line {
   size_t collection_bytes, id_bytes; /* lengths of the collection name and the id, if is_put */
   size_t bytes;                      /* length of the document, or of the error result */
   uint64_t lasts_ms;                 /* the document's time to live, as in struct command */
+  uint64_t stamp;                    /* the document's stamp (write/conformance.h) */
 
   /* These fields are used only if the line is merged into an existing document (?existing=merge). */
   uint64_t base_revision; /* revision of the document that the line was merged into; 0 if none existed */
@@ -40,6 +42,7 @@ struct import_batch {
   size_t puts_n;         /* number of lines that were not rejected */
   uint64_t growth_bytes; /* how much the store grows if all the documents are stored */
   size_t cost; /* work to apply the entry: 1 per document, plus 1 per index on the document's collection */
+  struct conformance conformance;
 };
 
 static inline struct slice import_line_collection(const struct import_batch *batch,
@@ -54,10 +57,16 @@ bool import_batch_is_full(const struct import_batch *, size_t line_bytes);
 /* Adds the document from input line `number`. Returns false and sets *error if the store has no room. */
 bool import_batch_add_document(struct exchange *, struct import_batch *, uint64_t number,
                                struct slice collection, const struct new_document *, struct error *error);
+/* Checks the documents against their schemas. Call this until it returns SCHEMA_VALID, and propose the batch
+ * in that step. No line may be added after SCHEMA_MORE. SCHEMA_INVALID: *rejected is no put any more, and
+ * *error says why; its collection and id stay. */
+enum schema_result import_batch_check(const struct exchange *, struct import_batch *, size_t *budget,
+                                      struct import_line **rejected, struct error *error);
 /* Proposes the batch as one log entry; `job` gets the result. On failure, sets *error and returns false. */
 bool import_batch_propose(struct exchange *, struct job *, const struct import_batch *, bool replaces,
                           struct error *error);
 void import_batch_clear(struct import_batch *);
+void import_batch_release(struct import_batch *);
 
 /* ---- CSV imports: import_table.c ----
  *

@@ -31,7 +31,7 @@ static struct latch_waiter *holder(const struct latch *latch) {
 }
 
 static struct latch *find_or_add_latch(struct api *api, struct slice collection, struct slice id) {
-  static const struct endpoint_state_type type = {BUCKETS * sizeof(struct list), buckets_init};
+  static const struct endpoint_state_type type = {BUCKETS * sizeof(struct list), buckets_init, NULL};
   const uint64_t hash =
       3 * api_keyed_hash(api, collection.at, collection.n) + api_keyed_hash(api, id.at, id.n);
   struct list *bucket = (struct list *)api_endpoint_state(api, &type) + hash % BUCKETS;

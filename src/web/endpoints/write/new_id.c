@@ -27,7 +27,7 @@ static void id_generator_init(const struct api *api, void *state) {
 }
 
 static struct id_generator *id_generator_of(struct exchange *x) {
-  static const struct endpoint_state_type type = {sizeof(struct id_generator), id_generator_init};
+  static const struct endpoint_state_type type = {sizeof(struct id_generator), id_generator_init, NULL};
   return api_endpoint_state(x->api, &type);
 }
 

@@ -14,6 +14,9 @@
  * that proposes the writes, or refuses a patch, has just confirmed the checks. A false check is a refusal
  * too.
  *
+ * Schemas (conformance.h) come last, and a violation is a refusal too. A PUT or POST runs here if its
+ * document does not pass at once.
+ *
  * A patch that changes nothing still counts as a write, like a PUT of the same bytes. Clients disagree on
  * when two documents are equal, and one more revision does no harm. */
 #include <assert.h>
@@ -33,6 +36,7 @@
 #include "endpoints/body_path.h"
 #include "endpoints/endpoints.h"
 #include "endpoints/write/checks.h"
+#include "endpoints/write/conformance.h"
 #include "endpoints/write/document.h"
 #include "endpoints/write/latches.h"
 #include "endpoints/write/patch.h"
@@ -70,7 +74,7 @@ struct transaction {
   struct job job;
   enum stage stage;
   struct bytes text;       /* a copy of the request body; owned */
-  bool is_transaction;     /* false for a PATCH, which has one operation */
+  bool is_transaction;     /* false for a PATCH, PUT or POST, which has one operation */
   bool has_patches;
   struct json_cursor left; /* the operations that are not parsed yet */
   uint64_t began_ms;       /* when the request arrived */
@@ -83,11 +87,12 @@ struct transaction {
   size_t at;               /* index of the operation being patched */
   size_t patched_bytes;    /* total size of the documents patched so far */
   struct patcher patcher;  /* applies the patch of operation `at` */
+  struct conformance conformance;
   struct refusal refusal;  /* set if the proposal is the record of a refusal */
   struct checks *checks;   /* owned; NULL if there are none */
   unsigned check_attempts; /* how often writes under way have made the checks start again */
-  uint64_t blocking_index; /* the checks start again when this entry is applied */
-  uint64_t blocking_order; /* replica_proposal_order() when they found that entry */
+  uint64_t blocking_index; /* the job starts again when this entry is applied */
+  uint64_t blocking_order; /* replica_proposal_order() when it found that entry */
   uint64_t behind_until_ms; /* while the checks lag behind the log, the time to give up; otherwise 0 */
   size_t parsed_n;          /* number of writes and checks */
   size_t operations_n, operations_max;
@@ -364,7 +369,7 @@ static bool replay_if_retry(struct exchange *x, const struct transaction *c, str
 /* Returns true if the attempt failed because another write created a document that a patch was to create. */
 static bool has_lost_race_to_create(const struct store_result *result, const void *transaction) {
   const struct transaction *c = transaction;
-  if (result->outcome != STORE_REFUSED) return result->outcome == STORE_EXISTS;
+  if (result->outcome != STORE_REFUSED) return result->outcome == STORE_EXISTS && c->has_patches;
   return result->failed_outcome == STORE_EXISTS && c->operations[result->failed].creates;
 }
 
@@ -380,12 +385,14 @@ static bool replay_if_key_known(struct exchange *x, const struct transaction *c)
 
 static void end_attempt(struct transaction *c) {
   patcher_close(&c->patcher);
+  conformance_close(&c->conformance);
   for (size_t i = 0; i < c->operations_n; i++) {
     struct operation *op = &c->operations[i];
     if (!op->is_patch) continue;
     document_version_unref(&op->base);
     bytes_close(&op->patched);
     op->command.body = (struct slice){0};
+    op->command.stamp = 0;
   }
   c->has_bases = false;
   c->at = 0;
@@ -611,6 +618,26 @@ static enum api_action propose(struct exchange *x, struct transaction *c) {
   return action;
 }
 
+/* A schema that is not applied yet may never be committed, so a refusal waits for it. */
+static enum api_action refuse_violation(struct exchange *x, struct transaction *c, const struct operation *op,
+                                        struct error *error) {
+  const struct document_version schema = replica_newest_schema(x->replica, op->command.collection);
+  if (!schema.is_pending) return refuse_operation(x, c, op->position, error);
+  c->blocking_index = schema.revision;
+  c->blocking_order = replica_proposal_order(x->replica);
+  return confirm_refusal(x, c);
+}
+
+static enum api_action validate_and_propose(struct exchange *x, struct transaction *c, size_t *budget) {
+  struct error error;
+  for (struct operation *op = c->operations; op < c->operations + c->operations_n; op++) {
+    const enum schema_result result = conformance_step(&c->conformance, x, &op->command, budget, &error);
+    if (result == SCHEMA_MORE) return API_WORKING;
+    if (result == SCHEMA_INVALID) return refuse_violation(x, c, op, &error);
+  }
+  return propose(x, c);
+}
+
 static enum api_action apply_patches(struct exchange *x, struct transaction *c, size_t *budget) {
   const bool is_resumed = c->has_bases;
   struct error error;
@@ -638,7 +665,7 @@ static enum api_action apply_patches(struct exchange *x, struct transaction *c, 
     if (c->patched_bytes > CORACLE_RAFT_ENTRY_BYTES_MAX) return refuse_too_large(x, c);
   }
   if (is_resumed && c->stage == STAGE_BUILDING && !refresh_bases(x, c)) return start_again(x, c);
-  return propose(x, c);
+  return validate_and_propose(x, c, budget);
 }
 
 /* ---- Checks ---- */
@@ -684,16 +711,17 @@ static enum api_action stop_at_checks(struct exchange *x, struct transaction *c,
 }
 
 static enum api_action check_and_write(struct exchange *x, struct transaction *c, size_t *budget) {
-  if (c->checks != NULL) {
-    const bool has_writes = c->operations_n > 0, begins = !checks_have_attempt(c->checks);
-    struct checks_outcome outcome;
-    if (begins && replay_if_key_known(x, c)) return API_RESPONDED;
-    if (!has_writes && !c->has_read) return job_await_linearizable_read(x, &c->job);
-    if (replica_applied(x->replica) < c->blocking_index &&
-        replica_proposal_order(x->replica) == c->blocking_order)
-      return job_await_next_entry(x, &c->job, PATCH_WAIT_MS);
-    c->blocking_index = 0;
+  const bool begins = c->checks != NULL && !checks_have_attempt(c->checks);
+  if (begins && replay_if_key_known(x, c)) return API_RESPONDED;
+  if (replica_applied(x->replica) < c->blocking_index &&
+      replica_proposal_order(x->replica) == c->blocking_order)
+    return job_await_next_entry(x, &c->job, PATCH_WAIT_MS);
+  c->blocking_index = 0;
 
+  if (c->checks != NULL) {
+    const bool has_writes = c->operations_n > 0;
+    struct checks_outcome outcome;
+    if (!has_writes && !c->has_read) return job_await_linearizable_read(x, &c->job);
     const enum checks_verdict verdict = checks_step(c->checks, x, has_writes, budget, &outcome);
     if (verdict != CHECKS_FOLLOWING) c->behind_until_ms = 0;
     if (verdict == CHECKS_EVALUATING || verdict == CHECKS_FOLLOWING)
@@ -703,7 +731,7 @@ static enum api_action check_and_write(struct exchange *x, struct transaction *c
     if (!has_writes) return respond_success(x, c, &(struct store_result){.revision = outcome.index});
   }
   if (c->has_patches) return apply_patches(x, c, budget);
-  return replay_if_key_known(x, c) ? API_RESPONDED : propose(x, c);
+  return replay_if_key_known(x, c) ? API_RESPONDED : validate_and_propose(x, c, budget);
 }
 
 /* ---- The job ---- */
@@ -728,7 +756,7 @@ static enum api_action read_operations(struct exchange *x, struct transaction *c
 static void count_memory(struct transaction *c) {
   const size_t working_bytes = c->patcher.text_bytes + 2 * c->patched_bytes;
   c->job.bytes = c->operations_max * sizeof c->operations[0] + c->text.capacity +
-                 checks_memory_bytes(c->checks) +
+                 checks_memory_bytes(c->checks) + conformance_memory_bytes(&c->conformance) +
                  (working_bytes > 2 * c->reserved_bytes ? working_bytes : 2 * c->reserved_bytes);
 }
 
@@ -750,7 +778,11 @@ static enum api_action resume(struct exchange *x, struct transaction *c, enum re
   }
   if (was_linearizable || verdict != REPLICA_TOO_LATE) return job_respond_read_failed(x, verdict);
   if (x->view->now_ms < c->began_ms + WAIT_DEFAULT_MS) return API_WORKING;
-  if (c->blocking_index != 0) return respond_checks_starved(x);
+  if (c->blocking_index != 0 && c->checks != NULL) return respond_checks_starved(x);
+  if (c->blocking_index != 0)
+    return respond_problem(
+        &x->response, PROBLEM_BUSY,
+        "The collection's new schema is not committed yet, so nothing was stored; try again.");
   return respond_problem(&x->response, PROBLEM_WRITE_CONFLICT,
                          "This patch waited too long for other patches of the same document, so nothing "
                          "has taken effect; try again.");
@@ -765,7 +797,8 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   if (replay_if_retry(x, c, *stored)) return API_RESPONDED;
   if (c->refusal.error != NULL) return respond_failure(x, c->refusal.operation, c->refusal.error);
   if (stored->outcome == STORE_BASE_MOVED) return start_again(x, c);
-  if (outcome_is_violation(stored->outcome)) return respond_to_write_result(x, reply);
+  const bool is_put = !c->is_transaction && !c->has_patches;
+  if (is_put || outcome_is_violation(stored->outcome)) return respond_to_write_result(x, reply);
   if (stored->outcome != STORE_REFUSED) return respond_success(x, c, stored);
 
   struct error error;
@@ -795,32 +828,46 @@ static void release(struct job *job) {
 
 static const struct job_type change_type = {step, result, release};
 
-static struct transaction *transaction_new(struct exchange *x, size_t operations_max) {
+static struct transaction *transaction_new(struct exchange *x, struct slice text, size_t operations_max) {
   struct transaction *c = memory_zalloc(sizeof *c + operations_max * sizeof c->operations[0]);
-  bytes_append_slice(&c->text, json_trim(x->body));
+  bytes_append_slice(&c->text, text);
   c->began_ms = x->view->now_ms;
   c->operations_max = operations_max;
   count_memory(c);
   return c;
 }
 
-enum api_action transaction_begin_patch(struct exchange *x, const struct command *command,
-                                        enum json_patch_kind kind, bool is_plain, bool creates) {
-  struct transaction *c = transaction_new(x, 1);
+/* `text` is the patch, or the document. */
+static struct transaction *single_write_new(struct exchange *x, const struct command *command,
+                                            struct slice text) {
+  struct transaction *c = transaction_new(x, text, 1);
   struct operation *op = &c->operations[0];
-  bytes_append_slice(&op->names, x->collection);
-  bytes_append_slice(&op->names, x->id);
+  bytes_append_slice(&op->names, command->collection);
+  bytes_append_slice(&op->names, command->id);
   const char *names = (const char *)op->names.data;
   op->command = *command;
-  op->command.collection = (struct slice){names, x->collection.n};
-  op->command.id = (struct slice){names + x->collection.n, x->id.n};
+  op->command.collection = (struct slice){names, command->collection.n};
+  op->command.id = (struct slice){names + command->collection.n, command->id.n};
+  c->operations_n = 1;
+  c->stage = STAGE_BUILDING;
+  return c;
+}
+
+enum api_action transaction_begin_put(struct exchange *x, const struct command *command) {
+  struct transaction *c = single_write_new(x, command, command->body);
+  c->operations[0].command.body = slice_of_bytes(&c->text);
+  return job_begin(x, &c->job, &change_type);
+}
+
+enum api_action transaction_begin_patch(struct exchange *x, const struct command *command,
+                                        enum json_patch_kind kind, bool is_plain, bool creates) {
+  struct transaction *c = single_write_new(x, command, json_trim(x->body));
+  struct operation *op = &c->operations[0];
   op->is_patch = c->has_patches = true;
   op->kind = kind;
   op->patch = slice_of_bytes(&c->text);
   op->is_plain = is_plain;
   op->creates = creates;
-  c->operations_n = 1;
-  c->stage = STAGE_BUILDING;
   return job_begin(x, &c->job, &change_type);
 }
 
@@ -846,7 +893,8 @@ enum api_action transaction_post(struct exchange *x) {
     return API_RESPONDED;
   /* Parsing ends at the first invalid operation, and no valid one is as short as this. */
   const size_t operations_max = x->body.n / strlen("{'method':'put','path':'c/d'}") + 1;
-  struct transaction *c = transaction_new(x, smaller_of(operations_max, COMMAND_TRANSACTION_MAX));
+  struct transaction *c =
+      transaction_new(x, json_trim(x->body), smaller_of(operations_max, COMMAND_TRANSACTION_MAX));
   c->is_transaction = true;
   if (!find_operations(x, slice_of_bytes(&c->text), &operations) || !idempotency_claim_key(x, NULL)) {
     release(&c->job);

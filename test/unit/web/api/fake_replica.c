@@ -204,6 +204,33 @@ struct document_version replica_newest_version(struct replica *replica, struct s
   return pending_find(&replica->pending, replica->store, collection, id);
 }
 
+static bool changes_schema(const struct coracle_raft_entry *entry, struct command *change) {
+  struct command_once once;
+  bool has_once;
+  return command_changes_schema(entry->data[0]) &&
+         command_decode(entry->data, entry->bytes, change, &once, &has_once) == 0;
+}
+
+struct document_version replica_newest_schema(const struct replica *replica, struct slice collection) {
+  struct command change;
+  for (size_t i = replica->proposals_n; i-- > 0;) {
+    struct coracle_raft_entry *entry = replica->proposals[i].entry;
+    if (changes_schema(entry, &change) && slice_equal(change.collection, collection))
+      return (struct document_version){.revision = change.body.n > 0 ? replica->applied + 1 + i : 0,
+                                       .body = change.body,
+                                       .is_pending = true,
+                                       .entry = entry};
+  }
+  return document_version_of_record(store_schema(replica->store, collection));
+}
+
+size_t replica_pending_schemas(const struct replica *replica) {
+  size_t n = 0;
+  for (size_t i = 0; i < replica->proposals_n; i++)
+    n += command_changes_schema(replica->proposals[i].entry->data[0]);
+  return n;
+}
+
 uint64_t replica_protocol_version(const struct replica *replica) {
   return replica->protocol;
 }

@@ -1,0 +1,271 @@
+#include "endpoints/write/conformance.h"
+
+#include <stdlib.h>
+
+#include "base/memory.h"
+
+enum {
+  COMPILED_BYTES_MAX = 8 * 1024 * 1024, /* of the schemas that a leader keeps compiled */
+  SPARE_BYTES_MAX = 256 * 1024,         /* a validator that has grown beyond this is not reused */
+  DOCUMENT_UNITS = 16,                  /* cost of beginning a check, as bytes of JSON parsed */
+  STAMP_SUSPECT = 1,                    /* this bit of a stamp says that the document has failed the trial */
+};
+
+/* ---- The schemas in use ---- */
+
+struct known_schema {
+  struct list_link link;
+  struct document_version version; /* a reference, so no other text can get the address of its body */
+  uint64_t hash;                   /* of the text */
+  struct schema *schema;           /* a reference; NULL until a document needs it */
+  size_t collection_bytes;
+  char collection[];
+};
+
+struct known_schemas {
+  struct list all; /* of struct known_schema; the one that was used last comes first */
+  struct list trials;
+  struct schema_validator *spare; /* owned, or NULL */
+};
+
+static void forget_schema(struct known_schema *known) {
+  list_remove(&known->link);
+  document_version_unref(&known->version);
+  schema_release(known->schema);
+  free(known);
+}
+
+/* Forgets the schemas that were not used for longest, until the others fit into so many bytes. */
+static void trim(struct known_schemas *s, size_t bytes_max) {
+  size_t bytes = 0;
+  for (struct list_link *link = list_first(&s->all), *next; link != NULL; link = next) {
+    struct known_schema *known = CONTAINER_OF(link, struct known_schema, link);
+    next = list_next(&s->all, link);
+    if (bytes >= bytes_max) {
+      forget_schema(known);
+      continue;
+    }
+    bytes += sizeof *known + COLLECTION_BYTES_MAX + known->version.body.n;
+    if (known->schema != NULL) bytes += schema_memory(known->schema);
+  }
+}
+
+static void init_schemas(const struct api *api, void *state) {
+  struct known_schemas *s = state;
+  (void)api;
+  list_init(&s->all);
+  list_init(&s->trials);
+}
+
+static void close_schemas(void *state) {
+  struct known_schemas *s = state;
+  trim(s, 0);
+  schema_validator_free(s->spare);
+}
+
+static struct known_schemas *schemas_of(const struct exchange *x) {
+  static const struct endpoint_state_type type = {sizeof(struct known_schemas), init_schemas, close_schemas};
+  return api_endpoint_state(x->api, &type);
+}
+
+static struct known_schema *find_known(const struct known_schemas *s, struct slice collection) {
+  for (struct list_link *link = list_first(&s->all); link != NULL; link = list_next(&s->all, link)) {
+    struct known_schema *known = CONTAINER_OF(link, struct known_schema, link);
+    if (slice_equal((struct slice){known->collection, known->collection_bytes}, collection)) return known;
+  }
+  return NULL;
+}
+
+/* Returns the newest schema of the collection, or NULL. It is borrowed until the next call. */
+static struct known_schema *newest_schema(struct known_schemas *s, const struct exchange *x,
+                                          struct slice collection) {
+  const struct document_version newest = replica_newest_schema(x->replica, collection);
+  if (newest.revision == 0) return NULL;
+  struct known_schema *known = find_known(s, collection);
+  if (known != NULL && known->version.body.at == newest.body.at) {
+    list_remove(&known->link);
+    list_insert_before(s->all.ends.next, &known->link);
+    return known;
+  }
+  struct known_schema *made = memory_zalloc(sizeof *made + collection.n);
+  made->version = newest;
+  document_version_ref(&newest);
+  made->hash = api_keyed_hash(x->api, newest.body.at, newest.body.n);
+  made->collection_bytes = collection.n;
+  memcpy(made->collection, collection.at, collection.n);
+  /* The text moves from its log entry into the store, and need not be compiled again for that. */
+  if (known != NULL && known->hash == made->hash && known->schema != NULL)
+    made->schema = schema_retain(known->schema);
+  if (known != NULL) forget_schema(known);
+  list_insert_before(s->all.ends.next, &made->link);
+  trim(s, COMPILED_BYTES_MAX);
+  x->call->units += newest.body.n / 4;
+  return made;
+}
+
+/* ---- Trials ---- */
+
+static struct trial *find_trial(const struct known_schemas *s, struct slice collection) {
+  for (struct list_link *link = list_first(&s->trials); link != NULL; link = list_next(&s->trials, link)) {
+    struct trial *trial = CONTAINER_OF(link, struct trial, link);
+    if (slice_equal(trial->collection, collection)) return trial;
+  }
+  return NULL;
+}
+
+bool trial_begin(struct trial *trial, const struct exchange *x, struct slice collection,
+                 struct schema *schema, struct slice text) {
+  struct known_schemas *s = schemas_of(x);
+  if (find_trial(s, collection) != NULL) return false;
+  trial->collection = collection;
+  trial->schema = schema;
+  trial->hash = api_keyed_hash(x->api, text.at, text.n);
+  list_append(&s->trials, &trial->link);
+  return true;
+}
+
+void trial_end(struct trial *trial) {
+  if (trial_has_begun(trial)) list_remove(&trial->link);
+  bytes_close(&trial->suspects);
+  *trial = (struct trial){0};
+}
+
+/* ---- Stamps ---- */
+
+/* What a document of one collection has to pass now. */
+struct demands {
+  struct known_schema *declared; /* or NULL */
+  struct trial *trial;           /* NULL if there is none, or it has the declared schema */
+  uint64_t stamp;                /* 0 if both are NULL */
+};
+
+static struct demands demands_of(struct known_schemas *s, const struct exchange *x, struct slice collection) {
+  struct demands d = {.declared = newest_schema(s, x, collection), .trial = find_trial(s, collection)};
+  if (d.declared != NULL && d.trial != NULL && d.declared->hash == d.trial->hash) d.trial = NULL;
+  if (d.declared != NULL) d.stamp = d.declared->hash << 2 | 2;
+  if (d.trial != NULL) d.stamp = (3 * d.stamp + d.trial->hash) << 2 | 2;
+  return d;
+}
+
+static bool meets(const struct demands *d, uint64_t stamp) {
+  return d->stamp == 0 || d->stamp == (stamp & ~(uint64_t)STAMP_SUSPECT);
+}
+
+/* No document has revision 0, so such a write can never succeed. The record of a refusal is one. */
+static bool may_store_document(const struct command *c) {
+  return c->type == COMMAND_PUT && !(c->condition == COMMAND_IF_REVISION && c->revision == 0);
+}
+
+bool conformance_is_current(const struct exchange *x, struct slice collection, uint64_t stamp) {
+  const struct demands d = demands_of(schemas_of(x), x, collection);
+  return meets(&d, stamp);
+}
+
+bool conformance_admit(const struct exchange *x, const struct command *c, struct error *error) {
+  for (size_t i = 0; i < c->operations_n; i++)
+    if (!conformance_admit(x, &c->operations[i], error)) return false;
+  if (!may_store_document(c)) return true;
+  const struct demands d = demands_of(schemas_of(x), x, c->collection);
+  if (!meets(&d, c->stamp))
+    return error_set(error, PROBLEM_BUSY, "The schema of %.*s has changed during the request; try again.",
+                     (int)c->collection.n, c->collection.at);
+  if (d.trial != NULL && (c->stamp & STAMP_SUSPECT) && d.trial->suspects.n < TRIAL_SUSPECTS_BYTES_MAX) {
+    bytes_append_slice(&d.trial->suspects, c->id);
+    bytes_append(&d.trial->suspects, "", 1);
+  }
+  return true;
+}
+
+/* ---- Checking a document ---- */
+
+bool schema_fault_to_error(struct schema_fault fault, enum problem problem, struct error *error) {
+  error_set(error, problem, "%s", "");
+  /* The detail is a C string, and a field's name may hold a NUL. */
+  for (size_t i = 0; i < smaller_of(fault.detail.n, PROBLEM_DETAIL_BYTES_MAX); i++)
+    error->detail[i] = (char)(fault.detail.at[i] != '\0' ? fault.detail.at[i] : '?');
+  /* A path that is too long gives way to that of an enclosing value. */
+  size_t n = smaller_of(fault.path.n, sizeof error->path);
+  while (n > 0 && n < fault.path.n && fault.path.at[n] != '/') n--;
+  if (n > 0) memcpy(error->path, fault.path.at, n);
+  error->path_bytes = n;
+  error->rule = fault.rule;
+  return false;
+}
+
+void conformance_close(struct conformance *c) {
+  if (c->schema == NULL) return;
+  schema_validator_free(c->validator);
+  schema_release(c->schema);
+  *c = (struct conformance){0};
+}
+
+size_t conformance_memory_bytes(const struct conformance *c) {
+  return c->validator != NULL ? schema_validator_memory(c->validator) : 0;
+}
+
+/* Like conformance_close(), but keeps the validator for the next document. */
+static void end_check(struct conformance *c, struct known_schemas *s) {
+  if (s->spare == NULL && c->validator != NULL && schema_validator_memory(c->validator) <= SPARE_BYTES_MAX) {
+    s->spare = c->validator;
+    c->validator = NULL;
+  }
+  conformance_close(c);
+}
+
+static void begin_check(struct conformance *c, struct known_schemas *s, const struct demands *d,
+                        struct slice document, bool is_in_trial) {
+  end_check(c, s);
+  if (!is_in_trial && d->declared->schema == NULL)
+    d->declared->schema = schema_new(d->declared->version.body);
+  *c = (struct conformance){.document = document,
+                            .stamp = d->stamp,
+                            .is_in_trial = is_in_trial,
+                            .schema = schema_retain(is_in_trial ? d->trial->schema : d->declared->schema)};
+}
+
+static enum schema_result continue_check(struct conformance *c, struct known_schemas *s,
+                                         const struct exchange *x, size_t *budget, struct error *error) {
+  if (*budget == 0) return SCHEMA_MORE;
+  if (c->validator == NULL) {
+    const size_t before = *budget;
+    const enum schema_result compiled = schema_compile(c->schema, budget);
+    if (compiled == SCHEMA_INVALID)
+      error_set(
+          error, PROBLEM_CLUSTER_TOO_OLD,
+          "A newer version of Coracle has declared the collection's schema, and the leader cannot check "
+          "it. Upgrade all nodes, or declare another schema.");
+    if (compiled != SCHEMA_VALID) return compiled;
+    if (*budget < before) trim(s, COMPILED_BYTES_MAX);
+    c->validator = s->spare != NULL ? s->spare : schema_validator_new(x->api->secret);
+    s->spare = NULL;
+    schema_validator_begin(c->validator, c->schema, c->document);
+    budget_spend(budget, DOCUMENT_UNITS);
+    if (*budget == 0) return SCHEMA_MORE;
+  }
+  const enum schema_result result = schema_validator_step(c->validator, budget);
+  if (result == SCHEMA_INVALID)
+    schema_fault_to_error(schema_violation(c->validator), PROBLEM_SCHEMA_VIOLATED, error);
+  return result;
+}
+
+enum schema_result conformance_step(struct conformance *c, const struct exchange *x, struct command *command,
+                                    size_t *budget, struct error *error) {
+  if (!may_store_document(command)) return SCHEMA_VALID;
+  struct known_schemas *s = schemas_of(x);
+  const struct demands d = demands_of(s, x, command->collection);
+  if (meets(&d, command->stamp)) return SCHEMA_VALID;
+  const struct slice document = command->body;
+  if (c->stamp != d.stamp || c->document.at != document.at || c->document.n != document.n)
+    begin_check(c, s, &d, document, d.declared == NULL);
+
+  enum schema_result result = continue_check(c, s, x, budget, error);
+  if (result == SCHEMA_VALID && !c->is_in_trial && d.trial != NULL) {
+    begin_check(c, s, &d, document, true);
+    result = continue_check(c, s, x, budget, error);
+  }
+  if (result == SCHEMA_MORE) return result;
+  const bool passes = result == SCHEMA_VALID || c->is_in_trial;
+  if (passes) command->stamp = d.stamp | (result == SCHEMA_VALID ? 0 : STAMP_SUSPECT);
+  end_check(c, s);
+  return passes ? SCHEMA_VALID : SCHEMA_INVALID;
+}
