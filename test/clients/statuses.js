@@ -13,6 +13,7 @@ const UNSEEN = {
   'GET /v1/replication 101':
     'takes the write token of a node, which only nodes tell each other (the unit tests have it)',
   'PUT /v1/cluster/size 409': 'takes a node of an older version (old_nodes.py has it)',
+  'DELETE /v1/collections/{collection}/schema/current 409': 'takes an older leader (old_schemas.py has one)',
   'POST /v1/cluster/forget 409': 'takes a node of an older version (old_forget.py has it)',
   'POST /v1/cluster/forget 507': 'takes a full disk (test_forget.py has one)',
   'PUT /v1/tokens/{id} 409': 'takes a node of an older version, as do the next four',

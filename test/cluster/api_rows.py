@@ -43,7 +43,7 @@ class Row:
 
     @property
     def is_read(self):
-        is_of_data = self.path.startswith(("/v1/collections", "/v1/indexes"))
+        is_of_data = self.path.startswith(("/v1/collections", "/v1/indexes", "/v1/schemas"))
         return is_of_data and not self.is_write and self.method != "OPTIONS"
 
     @property
@@ -147,6 +147,24 @@ INDEXES = [
     Row("put of an index again", "PUT", INDEX, 200, before=DECLARED),
     Row("deletion of an index", "DELETE", INDEX, 204, before=DECLARED, shows="^$"),
     Row("deletion of no index", "DELETE", INDEX, 404, "index_not_found"),
+]  # fmt: skip
+
+SCHEMA = COLLECTION + "/schema/current"
+NEEDS_N = '{"required":["n"]}'
+WITH_SCHEMA = [("PUT", SCHEMA, NEEDS_N, {})]
+SCHEMAS = [
+    *both(
+        Row("schema", "GET", SCHEMA, 200, before=WITH_SCHEMA, shows=f"^{re.escape(NEEDS_N)}$"),
+        Row("schema that is none", "GET", SCHEMA, 404, "schema_not_found"),
+        Row("schema, head", "HEAD", SCHEMA, 200, before=WITH_SCHEMA),
+        Row("schemas", "GET", "/v1/schemas", 200, before=WITH_SCHEMA),
+        Row("schemas, head", "HEAD", "/v1/schemas", 200),
+    ),
+    Row("put of a schema", "PUT", SCHEMA, 201, body=NEEDS_N, expected=NO_STORE, shows='"checked":1,"violations":0'),
+    Row("put of a schema that is violated", "PUT", SCHEMA, 409, "documents_violate_schema", body="false"),
+    Row("put that violates a schema", "PUT", DOCUMENT, 422, "schema_violated", body="{}", before=WITH_SCHEMA),
+    Row("deletion of a schema", "DELETE", SCHEMA, 204, before=WITH_SCHEMA, shows="^$"),
+    Row("deletion of no schema", "DELETE", SCHEMA, 404, "schema_not_found"),
 ]  # fmt: skip
 
 CONDITIONED_READS = [
@@ -354,4 +372,4 @@ CLUSTER = [
 ]  # fmt: skip
 
 ROWS = [*READS, *INDEXES, *CONDITIONED_READS, *CREATES, *REPLACES, *PATCHES, *DELETES, *MANY, *KEYS, *ANYWHERE,
-        *CLUSTER]
+        *CLUSTER, *SCHEMAS]

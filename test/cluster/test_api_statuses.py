@@ -16,10 +16,11 @@ LEADER = "/v1/cluster/leader"
 FORGET, BACKUPS = "/v1/cluster/forget", "/v1/cluster/backups"
 SIZE, MEMBERS = "/v1/cluster/size", "/v1/cluster/members/"
 INDEX, INDEXES = COLLECTION + "/indexes/n", "/v1/indexes"
+SCHEMA, SCHEMAS = COLLECTION + "/schema/current", "/v1/schemas"
 TOKENS, TOKEN = "/v1/tokens", "/v1/tokens/t"
 OF_THE_NODE = ["/", "/livez", "/readyz", "/openapi.json", "/metrics", "/v1/changes"]
 OF_THE_NODE += ["/v1/cluster", "/v1/cluster/events"]
-OF_DATA = ["/v1/collections", COLLECTION, DOCUMENT, INDEX, INDEXES, TOKENS]
+OF_DATA = ["/v1/collections", COLLECTION, DOCUMENT, INDEX, INDEXES, SCHEMA, SCHEMAS, TOKENS]
 NDJSON = {"Content-Type": "application/x-ndjson"}
 ALL = "/v1/collections"
 BACKUP = '{"coracle_backup":1,"revision":1,"documents":1}\n{"collection":"backup","document":%s}\n'
@@ -59,6 +60,7 @@ def test_what_every_path_refuses(shared_trio, path):
     leader, _ = shared_trio.wait_formed()
     leader.put("d", "{}", "statuses")
     assert leader.request("PUT", INDEX).status in (200, 201)
+    assert leader.request("PUT", SCHEMA, "true").status in (200, 201)
     for method in ("GET", "HEAD"):
         assert leader.request(method, path).status == 200
         assert leader.request(method, path + "?unknown=1").status == 400
@@ -111,6 +113,19 @@ def test_what_changes_of_indexes_refuse(shared_trio):
     assert [answer.status for answer in declared] == 8 * [201] + [409] and declared[-1].code == "too_many_indexes"
     for n in range(8):
         assert leader.request("DELETE", f"/v1/collections/many/indexes/m{n}").status == 204
+
+
+def test_what_changes_of_schemas_refuse(shared_trio):
+    leader, _ = shared_trio.wait_formed()
+    for method in ("GET", "HEAD", "DELETE"):
+        assert leader.request(method, "/v1/collections/none/schema/current").status == 404
+    for method, body in (("PUT", "true"), ("DELETE", None)):
+        assert leader.request(method, SCHEMA, body, {"If-Match": '"1"'}).code == "invalid_precondition"
+        assert leader.request(method, SCHEMA, body, {"Origin": "https://example.org"}).status == 403
+    assert leader.request("PUT", SCHEMA + "?dry_run=true", "false").status == 200
+    assert leader.request("PUT", SCHEMA, '{"title":"%s"}' % ("x" * 65536)).code == "invalid_schema"
+    assert leader.request("PUT", SCHEMA, '{"title":"%s"}' % ("x" * 1048576)).status == 413
+    assert leader.request("PUT", SCHEMA, "true", {"Content-Type": "text/plain"}).status == 415
 
 
 @pytest.mark.parametrize("path", OF_DATA)
@@ -319,7 +334,7 @@ def test_members_and_tokens_without_others(make_cluster):
     cluster = make_cluster(3, ["--follower-writes", "forward"]).start()
     leader, (follower, other) = cluster.wait_formed()
     changes = [("PUT", SIZE, '{"size":3}'), ("DELETE", MEMBERS + other.name, None), ("POST", FORGET, None)]
-    changes += [change[:3] for change in CHANGES_OF_TOKENS]
+    changes += [change[:3] for change in CHANGES_OF_TOKENS] + [("PUT", SCHEMA, "true"), ("DELETE", SCHEMA, None)]
     assert follower.put("first", "{}").status == 201  # else some would wait for a connection, and never be sent
     leader.pause()
     with contextlib.ExitStack() as stack:

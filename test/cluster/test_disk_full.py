@@ -26,6 +26,8 @@ WRITES = [
     ("DELETE", "/v1/collections/items", None),
     ("PUT", "/v1/collections/items/indexes/n", None),
     ("DELETE", "/v1/collections/items/indexes/n", None),
+    ("PUT", "/v1/collections/items/schema/current", "{}"),
+    ("DELETE", "/v1/collections/items/schema/current", None),
     ("POST", "/v1/transactions", '{"operations":[{"method":"delete","path":"items/{id}"}]}'),
 ]
 

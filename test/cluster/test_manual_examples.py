@@ -36,6 +36,7 @@ def leads(terminal):
         ("consistency.md", 2),
         ("cluster-api.md", 6),
         ("unique.md", 7),
+        ("schemas.md", 6),
         ("locks.md", 8),
         ("terminal.md", 9),
         ("recipes.md", 25),

@@ -72,6 +72,10 @@ NEEDS = {
     "GET /v1/collections/{collection}/indexes/{member}": ("read", "", None, None),
     "PUT /v1/collections/{collection}/indexes/{member}": ("write", "", None, None),
     "DELETE /v1/collections/{collection}/indexes/{member}": ("write", "", None, None),
+    "GET /v1/collections/{collection}/schema/current": ("read", "", None, None),
+    "PUT /v1/collections/{collection}/schema/current": ("write", "", "true", JSON),
+    "DELETE /v1/collections/{collection}/schema/current": ("write", "", None, None),
+    "GET /v1/schemas": ("read", "", None, None),
     "POST /v1/reads": ("read", "", '{"reads":[{"path":"COLLECTION"}]}', JSON),
     "GET /v1/indexes": ("read", "", None, None),
     "GET /v1/changes": ("read", "?collection=COLLECTION&wait_ms=0", None, None),
@@ -142,7 +146,8 @@ def table():
         for kind in KINDS:
             seen, other = (kind.allow(route, place) for place in PLACES)
             names = re.search("COLLECTION|{collection}", route + str(NEEDS[route]))
-            shows_own = kind.collections and seen and (names or route in ("GET /v1/collections", "GET /v1/indexes"))
+            is_list = route in ("GET /v1/collections", "GET /v1/indexes", "GET /v1/schemas")
+            shows_own = kind.collections and seen and (names or is_list)
             cells.append("own" if shows_own else "yes" if seen or other else "")
         lines.append(f"| `{route}` | " + " | ".join(cells) + " |")
     return "\n".join(lines)

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "api/access.h"
+#include "api/audit.h"
 #include "api/content.h"
 #include "api/leader.h"
 #include "api/outcomes.h"
@@ -141,10 +142,12 @@ static bool may_declare(const struct exchange *x, struct slice collection, struc
 bool schema_declaration_propose(struct exchange *x, struct job *job, struct slice collection,
                                 struct slice text, struct error *error) {
   const struct command command = {.type = COMMAND_DECLARE_SCHEMA, .collection = collection, .body = text};
+  const bool is_new = replica_newest_schema(x->replica, collection).revision == 0;
   if (!may_declare(x, collection, text, error) ||
       !job_try_propose(x, job, &command, growth_bytes_of(x, collection, text), error))
     return false;
-  access_audit(x, "declares a schema for the collection %.*s", (int)collection.n, collection.at);
+  /* This is logged at the proposal, since a client that disconnects gets no result. */
+  audit_change(x, 0, "%s the schema of %.*s", is_new ? "declares" : "replaces", (int)collection.n, collection.at);
   return true;
 }
 
@@ -225,7 +228,7 @@ static enum api_action removal_result(struct exchange *x, struct job *job, struc
   const struct command command = {.type = COMMAND_REMOVE_SCHEMA, .collection = collection};
   if (!leader_can_write(x->view, &error) || !job_try_propose(x, job, &command, 0, &error))
     return respond_error(&x->response, &error);
-  access_audit(x, "removes the schema of the collection %.*s", (int)collection.n, collection.at);
+  audit_change(x, 0, "removes the schema of %.*s", (int)collection.n, collection.at);
   return API_WAITING;
 }
 

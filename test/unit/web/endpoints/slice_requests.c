@@ -259,6 +259,37 @@ static const struct slice_request imports[] = {
     {0},
 };
 
+#define SCHEMA ITEMS "/schema/current"
+#define TEXTS(n)                                                                                             \
+  "{$SPACE\"properties\":{\"a\":{\"minLength\":9},\"body\":{\"pattern\":\"end[0-9]+$\"},\"n\":{\"maximum\":" n  \
+  "},\"b\":{\"uniqueItems\":true}}}"
+#define TOO_HIGH "{" LARGE ",\"n\":99}"
+
+static const struct slice_request schemas[] = {
+    {200, "PUT", SCHEMA "?dry_run=true", JSON, TEXTS("8")},
+    {409, "PUT", SCHEMA "?existing=check", JSON, TEXTS("8")},
+    {400, "PUT", SCHEMA, JSON, "{$SPACE\"properties\":{\"n\":{\"maximum\":\"$JSON\"}}}"},
+    {201, "PUT", SCHEMA "?existing=check&wait_ms=5", "Content-Type: application/schema+json\r\n", TEXTS("20")},
+    {200, "PUT", SCHEMA "?existing=keep", JSON, TEXTS("8")},
+    GET(200, SCHEMA "?" READ),
+    GET(200, SCHEMA "?" STALE),
+    GET(200, "/v1/schemas?" READ),
+    GET(200, "/v1/schemas?" STALE),
+    {201, "PUT", ITEMS "/x", JSON, "{" LARGE ",\"body\":\"$JSON$JSON$JSON$JSON$JSON$JSON end1\"}"},
+    {422, "POST", ITEMS, JSON KEY("a"), TOO_HIGH},
+    {200, "PATCH", ITEMS "/3", JSON, "{" LARGE "}"},
+    {422, "PATCH", ITEMS "/3", JSON, TOO_HIGH},
+    {409, "POST", "/v1/transactions", JSON,
+     "{\"operations\":[{\"method\":\"put\",\"path\":\"items/y\",\"body\":{" LARGE "}},"
+     "{\"method\":\"patch\",\"path\":\"items/4\",\"body\":" TOO_HIGH "}]}"},
+    {422, "PATCH", ITEMS "?n:eq=5&limit=1", JSON KEY("b"), TOO_HIGH},
+    {409, "PATCH", ITEMS "?n:gte=6&limit=all&fields=n", JSON, "{" LARGE "}"},
+    {200, "POST", ITEMS "?existing=merge", NDJSON, "{\"id\":\"2\"," LARGE "}\n{\"id\":\"9\"}\n{\"id\":\"z\"}\n"},
+    {200, "POST", ITEMS "?existing=replace", NDJSON, "{\"id\":\"v\",\"n\":9," LARGE "}\n" LINES},
+    {204, "DELETE", SCHEMA "?wait_ms=5", NULL, NULL},
+    {0},
+};
+
 const struct slice_series slice_series[] = {
     {.requests = node},
     {.requests = lists, .only_reads = true},
@@ -268,5 +299,6 @@ const struct slice_series slice_series[] = {
     {.requests = changes_by_filter},
     {.requests = indexes, .is_batched = true},
     {.requests = imports, .is_batched = true},
+    {.requests = schemas, .is_batched = true},
     {0},
 };
