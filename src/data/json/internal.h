@@ -3,6 +3,7 @@
 #ifndef CORACLE_JSON_INTERNAL_H
 #define CORACLE_JSON_INTERNAL_H
 
+#include "json/paths.h"
 #include "json/scan.h"
 
 /* ---- Strings ---- */
@@ -88,15 +89,6 @@ enum walked {
 };
 /* Any budget but 0 makes progress. */
 enum walked walker_next(struct walker *, size_t *budget);
-
-/* ---- JSON pointers (RFC 6901): paths.c ---- */
-
-/* `pointer` is decoded from its JSON string. */
-bool pointer_is_valid(struct slice pointer);
-/* Takes the next token off the front of a valid pointer, and decodes it (RFC 6901, section 4). */
-void pointer_next_token(struct slice *rest, struct bytes *token);
-/* False: the token is no index of an array. */
-bool pointer_token_index(struct slice token, size_t *index);
 
 /* ---- Advice for likely mistakes in patches: mistakes.c ---- */
 

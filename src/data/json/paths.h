@@ -80,4 +80,13 @@ bool json_finder_step(struct json_finder *, size_t *budget);
  * of an array. Each call may have another `out`. */
 bool json_finder_copy(struct json_finder *, struct bytes *out, size_t *budget);
 
+/* ---- JSON pointers (RFC 6901) ---- */
+
+/* `pointer` is decoded from its JSON string. */
+bool pointer_is_valid(struct slice pointer);
+/* Takes the next token off the front of a valid pointer, and decodes it (RFC 6901, section 4). */
+void pointer_next_token(struct slice *rest, struct bytes *token);
+/* False: the token is no index of an array. */
+bool pointer_token_index(struct slice token, size_t *index);
+
 #endif

@@ -1,4 +1,4 @@
-/* Fast steps over JSON text, for json/ and filter/. They expect text that json_check() has accepted, unless
+/* Fast steps over JSON text, for json/, filter/ and schema/. They expect text that json_check() has accepted, unless
  * they say otherwise. */
 #ifndef CORACLE_JSON_SCAN_H
 #define CORACLE_JSON_SCAN_H

@@ -1,2 +1,4 @@
 coracle_module(schema)
-target_link_libraries(coracle_schema PUBLIC Coracle::base Coracle::json)
+target_link_libraries(coracle_schema
+  PUBLIC Coracle::base Coracle::json
+  PRIVATE PkgConfig::libsodium PkgConfig::libutf8proc)

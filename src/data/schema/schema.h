@@ -15,7 +15,27 @@
 
 #include "json/text.h"
 
-enum { SCHEMA_BYTES_MAX = 64 * 1024 }; /* of a schema's text */
+enum {
+  SCHEMA_BYTES_MAX = 64 * 1024,
+  /* These two limit the subschemas that apply to one value, through $ref, allOf and the like. */
+  SCHEMA_CHAIN_MAX = 64,
+  SCHEMA_BRANCHES_MAX = 100000,
+
+  /* A pattern has about one step for each character, class and operator, with its counts written out. */
+  SCHEMA_PATTERN_BYTES_MAX = 4096,
+  SCHEMA_PATTERN_STEPS_MAX = 10000,
+  SCHEMA_PATTERNS_STEPS_MAX = 60000, /* All different patterns of a schema count together. */
+  SCHEMA_LOOKAROUNDS_MAX = 12,
+  SCHEMA_GROUP_DEPTH_MAX = 32,
+
+  /* These apply to the numbers of a schema, and to those of a document whose value a rule needs. */
+  SCHEMA_NUMBER_BYTES_MAX = 1000,
+  SCHEMA_EXPONENT_DIGITS_MAX = 15,
+  SCHEMA_DIVISOR_DIGITS_MAX = 18, /* multipleOf may have this many significant digits. */
+
+  /* A check may take this many units for each byte of the document, and of 64 KiB more. */
+  SCHEMA_WORK_MAX = 256,
+};
 
 enum schema_result {
   SCHEMA_MORE, /* the budget is used up, and there is more to do */

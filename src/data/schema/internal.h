@@ -1,0 +1,213 @@
+/* A compiled schema. The schema's text is on a tape, and each subschema is a *node* with a list of rules. A
+ * rule refers to the tape for its operands. compile.c makes all this, validate.c runs the rules, and
+ * violation.c puts a broken rule into words. */
+#ifndef CORACLE_SCHEMA_INTERNAL_H
+#define CORACLE_SCHEMA_INTERNAL_H
+
+#include "schema/arithmetic.h"
+#include "schema/pattern.h"
+#include "schema/tape.h"
+
+/* ---- Keywords ---- */
+
+/* A set of types has the bit 1 << json_type for each, and one more for whole numbers. */
+enum {
+  TYPE_NULL = 1 << JSON_NULL,
+  TYPE_BOOLEAN = 1 << JSON_FALSE | 1 << JSON_TRUE,
+  TYPE_NUMBER = 1 << JSON_NUMBER,
+  TYPE_STRING = 1 << JSON_STRING,
+  TYPE_ARRAY = 1 << JSON_ARRAY,
+  TYPE_OBJECT = 1 << JSON_OBJECT,
+  TYPE_INTEGER = 2 * TYPE_OBJECT,
+  TYPE_ANY = TYPE_INTEGER - 1,
+};
+
+/* Each row has the keyword, the form of its value, and the types that its rule applies to. Rules run in this
+ * order. A keyword without types has no rule of its own: it belongs to another one, or checks nothing. */
+#define KEYWORDS(X)                                                                                          \
+  X(TYPE, "type", TYPES, 0)                                                                                  \
+  X(CONST, "const", ANY, TYPE_ANY)                                                                           \
+  X(ENUM, "enum", VALUES, TYPE_ANY)                                                                          \
+  X(MINIMUM, "minimum", NUMBER, TYPE_NUMBER)                                                                 \
+  X(EXCLUSIVE_MINIMUM, "exclusiveMinimum", NUMBER, TYPE_NUMBER)                                              \
+  X(MAXIMUM, "maximum", NUMBER, TYPE_NUMBER)                                                                 \
+  X(EXCLUSIVE_MAXIMUM, "exclusiveMaximum", NUMBER, TYPE_NUMBER)                                              \
+  X(MULTIPLE_OF, "multipleOf", NUMBER, TYPE_NUMBER)                                                          \
+  X(MIN_LENGTH, "minLength", COUNT, TYPE_STRING)                                                             \
+  X(MAX_LENGTH, "maxLength", COUNT, TYPE_STRING)                                                             \
+  X(PATTERN, "pattern", STRING, TYPE_STRING)                                                                 \
+  X(MIN_ITEMS, "minItems", COUNT, TYPE_ARRAY)                                                                \
+  X(MAX_ITEMS, "maxItems", COUNT, TYPE_ARRAY)                                                                \
+  X(PREFIX_ITEMS, "prefixItems", SCHEMA_LIST, 0)                                                             \
+  X(ITEMS, "items", SCHEMA, TYPE_ARRAY)                                                                      \
+  X(CONTAINS, "contains", SCHEMA, TYPE_ARRAY)                                                                \
+  X(MIN_CONTAINS, "minContains", COUNT, 0)                                                                   \
+  X(MAX_CONTAINS, "maxContains", COUNT, 0)                                                                   \
+  X(UNIQUE_ITEMS, "uniqueItems", BOOLEAN, TYPE_ARRAY)                                                        \
+  X(MIN_PROPERTIES, "minProperties", COUNT, TYPE_OBJECT)                                                     \
+  X(MAX_PROPERTIES, "maxProperties", COUNT, TYPE_OBJECT)                                                     \
+  X(PROPERTY_NAMES, "propertyNames", SCHEMA, TYPE_OBJECT)                                                    \
+  X(PROPERTIES, "properties", SCHEMA_MAP, TYPE_OBJECT)                                                       \
+  X(PATTERN_PROPERTIES, "patternProperties", SCHEMA_MAP, 0)                                                  \
+  X(ADDITIONAL_PROPERTIES, "additionalProperties", SCHEMA, 0)                                                \
+  X(REQUIRED, "required", NAMES, TYPE_OBJECT)                                                                \
+  X(DEPENDENT_REQUIRED, "dependentRequired", NAMES_MAP, TYPE_OBJECT)                                         \
+  X(DEPENDENT_SCHEMAS, "dependentSchemas", SCHEMA_MAP, TYPE_OBJECT)                                          \
+  X(REF, "$ref", STRING, TYPE_ANY)                                                                           \
+  X(ALL_OF, "allOf", SCHEMA_LIST, TYPE_ANY)                                                                  \
+  X(ANY_OF, "anyOf", SCHEMA_LIST, TYPE_ANY)                                                                  \
+  X(ONE_OF, "oneOf", SCHEMA_LIST, TYPE_ANY)                                                                  \
+  X(NOT, "not", SCHEMA, TYPE_ANY)                                                                            \
+  X(IF, "if", SCHEMA, TYPE_ANY)                                                                              \
+  X(THEN, "then", SCHEMA, 0)                                                                                 \
+  X(ELSE, "else", SCHEMA, 0)                                                                                 \
+  X(UNEVALUATED_ITEMS, "unevaluatedItems", SCHEMA, TYPE_ARRAY)                                               \
+  X(UNEVALUATED_PROPERTIES, "unevaluatedProperties", SCHEMA, TYPE_OBJECT)                                    \
+  X(DEFS, "$defs", SCHEMA_MAP, 0)                                                                            \
+  X(DEFINITIONS, "definitions", SCHEMA_MAP, 0)                                                               \
+  X(SCHEMA, "$schema", STRING, 0)                                                                            \
+  X(ID, "$id", STRING, 0)                                                                                    \
+  X(ANCHOR, "$anchor", STRING, 0)                                                                            \
+  X(DYNAMIC_ANCHOR, "$dynamicAnchor", STRING, 0)                                                             \
+  X(DYNAMIC_REF, "$dynamicRef", UNSUPPORTED, 0)                                                              \
+  X(RECURSIVE_REF, "$recursiveRef", UNSUPPORTED, 0)                                                          \
+  X(DEPENDENCIES, "dependencies", UNSUPPORTED, 0)                                                            \
+  X(ADDITIONAL_ITEMS, "additionalItems", UNSUPPORTED, 0)
+
+enum __attribute__((packed)) keyword {
+#define X(id, name, form, types) KEYWORD_##id,
+  KEYWORDS(X)
+#undef X
+      KEYWORDS_COUNT,
+  /* This rule has no keyword. It checks a field with a constant before the others, so that an alternative
+   * which is not meant fails early, and for the right reason. */
+  KEYWORD_TAG,
+};
+
+const char *keyword_name(enum keyword);
+
+/* ---- Nodes and rules ---- */
+
+/* Tokens are those of the schema's tape. Token 0 is the whole schema, so as an operand it means "none". */
+struct rule {
+  enum keyword keyword;
+  uint8_t types;    /* The rule skips values of other types. */
+  uint32_t operand; /* the keyword's value; for a tag, the field's name */
+  union {
+    double estimate; /* for minimum and its like: number_estimate() of the operand */
+    uint32_t count;  /* for minLength and its like; for required, the number of different names */
+    uint32_t target; /* for $ref: the subschema */
+    uint32_t prefix; /* for items: the value of prefixItems */
+    struct divisor divisor;
+    struct {
+      uint32_t min, max;
+    } contains;
+    struct {
+      uint32_t patterns, additional;
+    } properties;
+    struct {
+      uint32_t then, otherwise;
+    } condition;
+  };
+};
+
+struct node {
+  uint32_t token, first_rule;
+  uint8_t n_rules;
+  uint8_t types;         /* The schema `false` allows none. */
+  uint8_t tracked_types; /* Values of these types meet unevaluatedItems or unevaluatedProperties here. */
+  bool is_target;        /* A $ref leads here. */
+};
+
+/* What the compiler has found out about a token. */
+struct meaning {
+  uint16_t node;    /* A subschema or its anchor has 1 + the index of the node. */
+  uint16_t pattern; /* A pattern has its index in schema.patterns. */
+  bool is_required; /* This name in `properties` is also in `required`. */
+};
+
+_Static_assert(SCHEMA_BYTES_MAX / 2 < UINT16_MAX - 2, "tokens, nodes and patterns have 16-bit numbers");
+
+struct schema {
+  size_t references;
+  enum schema_result result;
+  struct compiler *compiler; /* owned; NULL once there is a result */
+  struct bytes text;
+  struct tape tape;
+  struct meaning *meanings; /* by token */
+  ARRAY_OF(struct node) nodes;
+  ARRAY_OF(struct rule) rules;
+  struct patterns patterns;
+  bool names_id;
+
+  /* This hash table has each name of an object and each string of an array, by its container and its text. */
+  struct slot {
+    uint16_t container, token;
+  } * slots;
+  uint32_t slot_mask;
+  uint64_t hash_key;
+
+  struct trail refused;
+  const char *refused_rule;
+  struct bytes refusal;
+};
+
+static inline const struct node *schema_node(const struct schema *schema, uint32_t token) {
+  return &schema->nodes.at[schema->meanings[token].node - 1];
+}
+
+static inline uint64_t hash_word(uint64_t hash, uint64_t word) {
+  hash = (hash ^ word) * UINT64_C(0x9e3779b97f4a7c15);
+  return hash ^ hash >> 32;
+}
+
+/* Returns the slot with that name or string of the container, or else the empty slot where it belongs. */
+static inline struct slot *schema_slot(const struct schema *schema, uint32_t container, struct slice text) {
+  uint64_t hash = hash_word(schema->hash_key, (uint64_t)container << 32 | text.n), word = 0;
+  if (text.n >= sizeof word) {
+    for (size_t i = 0; i + sizeof word < text.n; i += sizeof word) {
+      memcpy(&word, text.at + i, sizeof word);
+      hash = hash_word(hash, word);
+    }
+    memcpy(&word, text.at + text.n - sizeof word, sizeof word);
+  } else {
+    for (size_t i = 0; i < text.n; i++) word = word << 8 | (uint8_t)text.at[i];
+  }
+  for (hash = hash_word(hash_word(hash, word), 0);; hash++) {
+    struct slot *slot = &schema->slots[hash & schema->slot_mask];
+    if (slot->token == 0 ||
+        (slot->container == container && slice_equal(tape_text(&schema->tape, slot->token), text)))
+      return slot;
+  }
+}
+
+/* Returns the first token in the container with that name or string, or 0. */
+static inline uint32_t schema_find(const struct schema *schema, uint32_t container, struct slice text) {
+  return text.n < schema->text.n ? schema_slot(schema, container, text)->token : 0;
+}
+
+/* ---- Violations: violation.c ---- */
+
+struct violation {
+  enum __attribute__((packed)) violation_kind {
+    VIOLATION_RULE,
+    VIOLATION_FORBIDDEN, /* The keyword has applied the schema `false`. */
+    VIOLATION_NUMBER_LIMIT,
+    VIOLATION_WORK_LIMIT,
+  } kind;
+  enum keyword keyword;
+  uint8_t types;    /* for type: those that are allowed */
+  uint32_t tagged;  /* If the value is the tag of an object, this is 1 + the object's token. */
+  uint32_t value;   /* a token of the document */
+  uint32_t operand; /* a token of the schema: the keyword's value, or the name of a missing field */
+  /* uniqueItems has two indexes here, oneOf two alternatives, minContains and maxContains their limit,
+   * dependentRequired the name that requires, and additionalProperties the value of `properties`. */
+  uint32_t numbers[2];
+};
+
+/* `trail` leads to the violation's value, and is extended to a missing field. Returns the name of the rule.
+ */
+const char *violation_describe(const struct violation *, const struct schema *, const struct tape *document,
+                               struct trail *trail, struct bytes *detail);
+
+#endif

@@ -1,0 +1,187 @@
+/* Puts a violation into words. A sentence quotes the schema and the names of fields, but no value of the
+ * document: the result of a patch may hold values that the client has no right to read. */
+#include "schema/internal.h"
+
+enum { SHOWN_BYTES = 200 };
+
+static void append_quoted(struct bytes *out, struct slice text) {
+  struct bytes cut = {0};
+  text_append_cut(&cut, text, SHOWN_BYTES);
+  name_quote(slice_of_bytes(&cut), out);
+  bytes_close(&cut);
+}
+
+static void append_types(struct bytes *out, unsigned types) {
+  static const struct {
+    unsigned bits;
+    const char *words;
+  } names[] = {{TYPE_STRING, "a string"},   {TYPE_NUMBER, "a number"}, {TYPE_INTEGER, "an integer"},
+               {TYPE_BOOLEAN, "a boolean"}, {TYPE_ARRAY, "an array"},  {TYPE_OBJECT, "an object"},
+               {TYPE_NULL, "null"}};
+  if ((types & TYPE_NUMBER) != 0) types &= ~(unsigned)TYPE_INTEGER;
+  for (size_t i = 0, shown = 0; types != 0; i++) {
+    if ((types & names[i].bits) == 0) continue;
+    types &= ~names[i].bits;
+    bytes_printf(out, "%s%s", shown++ == 0 ? "" : types == 0 ? " or " : ", ", names[i].words);
+  }
+}
+
+static void append_constant(struct bytes *out, const struct tape *tape, uint32_t token) {
+  static const char *const words[] = {[JSON_NULL] = "null",
+                                      [JSON_FALSE] = "false",
+                                      [JSON_TRUE] = "true",
+                                      [JSON_ARRAY] = "the array in the schema",
+                                      [JSON_OBJECT] = "the object in the schema"};
+  if (tape_type(tape, token) == JSON_STRING)
+    append_quoted(out, tape_text(tape, token));
+  else if (tape_type(tape, token) == JSON_NUMBER)
+    text_append_cut(out, tape_text(tape, token), SHOWN_BYTES);
+  else
+    bytes_append_string(out, words[tape_type(tape, token)]);
+}
+
+static void append_enum(struct bytes *out, const struct tape *tape, uint32_t array) {
+  const size_t full = out->n + SHOWN_BYTES;
+  uint32_t left = tape_size(tape, array);
+  bytes_append_string(out, left > 0 ? "must be " : "is not allowed, since its \"enum\" is empty");
+  for (uint32_t item = array + 1; left > 0 && (out->n < full || left == 1);
+       item = tape_next(tape, item), left--) {
+    if (item > array + 1) bytes_append_string(out, left == 1 ? " or " : ", ");
+    append_constant(out, tape, item);
+  }
+  if (left > 0) bytes_printf(out, ", or one of %s more", GROUPED(left));
+}
+
+/* Names the field of `properties` that an unknown name is likely a misspelling of. Only the first fields are
+ * compared, to keep the time short. */
+static void append_suggestion(struct bytes *out, const struct tape *tape, uint32_t properties,
+                              struct slice unknown) {
+  enum { NAMES_MAX = 64, NAME_BYTES = 32 };
+  char texts[1 + NAMES_MAX][NAME_BYTES] = {{0}};
+  const char *names[NAMES_MAX];
+  size_t n = 0, seen = 0;
+  if (unknown.n >= NAME_BYTES) return;
+  memcpy(texts[NAMES_MAX], unknown.at, unknown.n);
+  for (uint32_t name = properties + 1; name < tape_next(tape, properties) && seen++ < NAMES_MAX;
+       name = tape_next(tape, name + 1)) {
+    const struct slice text = tape_text(tape, name);
+    if (text.n >= NAME_BYTES || text.n < 3) continue;
+    names[n] = memcpy(texts[n], text.at, text.n);
+    n++;
+  }
+  const char *nearest = nearest_word(texts[NAMES_MAX], names, n);
+  if (nearest == NULL) return;
+  bytes_append_string(out, " Did you mean ");
+  append_quoted(out, slice_of(nearest));
+  bytes_append_string(out, "?");
+}
+
+/* These rules read "must BEFORE OPERAND UNITS". */
+static const struct {
+  const char *before, *unit;
+} bounds[KEYWORDS_COUNT] = {
+    [KEYWORD_CONST] = {"be", NULL},
+    [KEYWORD_MINIMUM] = {"be at least", NULL},
+    [KEYWORD_EXCLUSIVE_MINIMUM] = {"be greater than", NULL},
+    [KEYWORD_MAXIMUM] = {"be at most", NULL},
+    [KEYWORD_EXCLUSIVE_MAXIMUM] = {"be less than", NULL},
+    [KEYWORD_MULTIPLE_OF] = {"be a multiple of", NULL},
+    [KEYWORD_MIN_LENGTH] = {"have at least", "character"},
+    [KEYWORD_MAX_LENGTH] = {"have at most", "character"},
+    [KEYWORD_MIN_ITEMS] = {"have at least", "item"},
+    [KEYWORD_MAX_ITEMS] = {"have at most", "item"},
+    [KEYWORD_MIN_PROPERTIES] = {"have at least", "field"},
+    [KEYWORD_MAX_PROPERTIES] = {"have at most", "field"},
+};
+
+static void append_rule(struct bytes *out, const struct violation *v, const struct tape *schema,
+                        enum json_type type) {
+  switch (v->keyword) {
+  case KEYWORD_TYPE:
+    bytes_append_string(out, "must be ");
+    append_types(out, v->types);
+    bytes_append_string(out, ", but is ");
+    append_types(out, 1U << type);
+    if (type == JSON_NUMBER && (v->types & TYPE_INTEGER) != 0) bytes_append_string(out, " with a fraction");
+    break;
+  case KEYWORD_ENUM:
+    append_enum(out, schema, v->operand);
+    break;
+  case KEYWORD_PATTERN:
+    bytes_append_string(out, "must match the pattern /");
+    text_append_cut(out, tape_text(schema, v->operand), SHOWN_BYTES);
+    bytes_append_string(out, "/");
+    break;
+  case KEYWORD_CONTAINS:
+  case KEYWORD_MIN_CONTAINS:
+  case KEYWORD_MAX_CONTAINS:
+    bytes_printf(out, "must have at %s %s %s \"contains\"",
+                 v->keyword == KEYWORD_MAX_CONTAINS ? "most" : "least", GROUPED(v->numbers[0]),
+                 v->numbers[0] == 1 ? "item that matches" : "items that match");
+    break;
+  case KEYWORD_UNIQUE_ITEMS:
+    bytes_printf(out, "must not repeat an item, but items %u and %u are equal", v->numbers[0], v->numbers[1]);
+    break;
+  case KEYWORD_REQUIRED:
+    bytes_append_string(out, "is required, but missing");
+    break;
+  case KEYWORD_DEPENDENT_REQUIRED:
+    bytes_append_string(out, "is missing, but required together with ");
+    append_constant(out, schema, v->numbers[0]);
+    break;
+  case KEYWORD_ANY_OF:
+  case KEYWORD_ONE_OF:
+    if (v->numbers[1] == 0)
+      bytes_printf(out, "matches none of the alternatives of \"%s\"", keyword_name(v->keyword));
+    else
+      bytes_printf(out, "must match only one alternative of \"oneOf\", but matches %u and %u", v->numbers[0],
+                   v->numbers[1]);
+    break;
+  case KEYWORD_NOT:
+    bytes_append_string(out, "matches a schema that \"not\" forbids");
+    break;
+  default:
+    bytes_printf(out, "must %s ", bounds[v->keyword].before);
+    append_constant(out, schema, v->operand);
+    if (bounds[v->keyword].unit != NULL)
+      bytes_printf(out, " %s%s", bounds[v->keyword].unit,
+                   slice_is(tape_text(schema, v->operand), "1") ? "" : "s");
+  }
+}
+
+const char *violation_describe(const struct violation *v, const struct schema *schema,
+                               const struct tape *document, struct trail *trail, struct bytes *out) {
+  const bool is_rule = v->kind == VIOLATION_RULE;
+  if (is_rule && (v->keyword == KEYWORD_REQUIRED || v->keyword == KEYWORD_DEPENDENT_REQUIRED))
+    trail_append(trail, tape_text(&schema->tape, v->operand));
+  if (trail->pointer.n == 0) {
+    bytes_append_string(out, "The document ");
+  } else {
+    bytes_append_string(out, trail->ends_at_name ? "The name of the field " : "The field ");
+    append_quoted(out, slice_of_bytes(&trail->dotted));
+    bytes_append_string(out, " ");
+  }
+  switch (v->kind) {
+  case VIOLATION_WORK_LIMIT:
+    bytes_append_string(
+        out,
+        "needs too much work to check against the schema. Simplify the schema's patterns or alternatives.");
+    return "limit";
+  case VIOLATION_NUMBER_LIMIT:
+    bytes_printf(out,
+                 "has a number that is too long to check: the limits are %s characters, and %d digits in the "
+                 "exponent.",
+                 GROUPED(SCHEMA_NUMBER_BYTES_MAX), SCHEMA_EXPONENT_DIGITS_MAX);
+    return "limit";
+  case VIOLATION_FORBIDDEN:
+    bytes_append_string(out, "is not allowed by the schema.");
+    if (v->keyword == KEYWORD_ADDITIONAL_PROPERTIES && v->numbers[0] != 0)
+      append_suggestion(out, &schema->tape, v->numbers[0], tape_text(document, v->value - 1));
+    break;
+  case VIOLATION_RULE:
+    append_rule(out, v, &schema->tape, tape_type(document, v->value));
+    bytes_append_string(out, ".");
+    break;
+  }
+  return keyword_name(trail->ends_at_name ? KEYWORD_PROPERTY_NAMES : v->keyword);
+}
