@@ -55,7 +55,7 @@ class Writers(Background):
         elif status in (200, 201):
             self.accepted.append((way, name))
         else:
-            assert (status, problem["code"], problem["path"]) == (422, "schema_violated", "/n"), (way, problem)
+            assert (status, problem["code"], problem.get("path")) == (422, "schema_violated", "/n"), (way, problem)
             self.rejected.append((way, name))
 
     @staticmethod
@@ -90,7 +90,7 @@ def raise_minimum(cluster, work, declared):
     minimum = work.minimum + 1
 
     def is_declared():
-        leader = cluster.wait_leader([node for node in cluster.nodes if node.is_running()])
+        leader = cluster.wait_leader([node for node in cluster.nodes if node.is_running])
         if leader.request("PUT", f"{SCHEMA}?existing=keep", at_least(minimum)).status not in (200, 201):
             return None
         listed = leader.get("/v1/schemas")
@@ -138,7 +138,7 @@ def test_a_schema_survives_restarts_and_recovery(make_cluster, tmp_path):
     assert node.stop() == 0
     assert node.start().wait_ready().put("b", '{"n":4}').code == "schema_violated"
     assert node.request("DELETE", SCHEMA).status == 204
-    wait_until("it is logged", lambda: "removes the schema of items" in node.log())
+    node.wait_logged("removes the schema of items")
     assert node.stop() == 0
     log = run(tmp_path, "inspect", node.data_dir, "--log", status=0).stdout
     assert "declare-schema items" in log and "remove-schema items" in log

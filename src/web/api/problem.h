@@ -114,7 +114,7 @@ const char *problem_code(enum problem);
 /* The details of PROBLEM_INVALID_ID and PROBLEM_INVALID_COLLECTION. */
 extern const char invalid_id_detail[], invalid_collection_detail[];
 
-enum { PROBLEM_DETAIL_BYTES_MAX = 1024 }; /* a longer detail is truncated */
+enum { PROBLEM_DETAIL_BYTES_MAX = 1024, PROBLEM_PATH_BYTES_MAX = 512 }; /* a longer detail is truncated */
 
 /* Appends the problem as a JSON object without its closing brace, so that the caller can add fields. */
 __attribute__((format(printf, 3, 4))) void problem_begin_body(struct bytes *, enum problem,
@@ -139,7 +139,7 @@ struct error {
   char index[MEMBER_BYTES_MAX + 1];         /* the index that rejects the write or would help, or empty */
   char other_id[DOCUMENT_ID_BYTES_MAX + 1]; /* the document that has the value already, or empty */
   const char *rule;                         /* the schema's keyword that is violated or refused, or NULL */
-  char path[512]; /* with `rule`: a JSON pointer to the place, without a final NUL */
+  char path[PROBLEM_PATH_BYTES_MAX]; /* with `rule`: a JSON pointer to the place, without a final NUL */
   size_t path_bytes;
 };
 

@@ -170,7 +170,7 @@ struct schema_change {
   uint64_t began_ms;
   struct schema *schema;              /* a reference */
   struct schema_validator *validator; /* owned */
-  struct trial trial;
+  struct schema_trial trial;
   uint64_t term; /* in which the trial began */
 
   /* The round. */
@@ -178,7 +178,7 @@ struct schema_change {
   uint64_t settled_index; /* the view must have this entry */
   uint64_t order;         /* replica_proposal_order() when that index was taken */
   struct store_view *view;
-  struct bytes suspects; /* as in struct trial; empty if the round reads the whole collection; owned */
+  struct bytes suspects; /* as in struct schema_trial; empty if the round reads the whole collection; owned */
   size_t suspects_at;    /* offset of the next one */
   struct store_record *const *records; /* the next documents of the collection, in the view */
   size_t records_n;
@@ -196,7 +196,7 @@ static void close_view(struct schema_change *c, struct replica *replica) {
 
 static void release(struct job *job) {
   struct schema_change *c = CONTAINER_OF(job, struct schema_change, job);
-  trial_end(&c->trial);
+  schema_trial_end(&c->trial);
   close_view(c, job->replica);
   schema_validator_free(c->validator);
   schema_release(c->schema);
@@ -284,7 +284,7 @@ static void count_violation(struct schema_change *c) {
 
 static enum api_action propose(struct exchange *x, struct schema_change *c) {
   struct error error;
-  trial_end(&c->trial);
+  schema_trial_end(&c->trial);
   if (schema_is_declared(x, c->collection, c->text)) return respond_report(x, c, 200);
   if (!schema_declaration_propose(x, &c->job, c->collection, c->text, &error))
     return respond_error(&x->response, &error);
@@ -312,7 +312,7 @@ static enum api_action start(struct exchange *x, struct schema_change *c) {
       !may_declare(x, c->collection, c->text, &error))
     return respond_error(&x->response, &error);
   if (c->keeps_existing) return c->is_dry_run ? respond_report(x, c, 200) : propose(x, c);
-  if (!c->is_dry_run && !trial_begin(&c->trial, x, c->collection, c->schema, c->text)) {
+  if (!c->is_dry_run && !schema_trial_begin(&c->trial, x, c->collection, c->schema, c->text)) {
     if (x->view->now_ms < c->began_ms + OTHER_TRIAL_WAIT_MS)
       return job_await_next_entry(x, &c->job, ENTRY_WAIT_MS);
     return respond_problem(&x->response, PROBLEM_WRITE_CONFLICT,
@@ -383,7 +383,7 @@ static enum api_action read_document(struct exchange *x, struct schema_change *c
   const enum schema_result result = schema_validator_step(c->validator, budget);
   c->is_within = result == SCHEMA_MORE;
   if (result != SCHEMA_INVALID) return API_WORKING;
-  trial_end(&c->trial); /* the declaration has failed, and only counts from now on */
+  schema_trial_end(&c->trial); /* the declaration has failed, and only counts from now on */
   if (c->suspects.n > 0)
     read_whole_collection(c);
   else
@@ -405,7 +405,7 @@ static enum api_action declaration_step(struct exchange *x, struct job *job, siz
   struct schema_change *c = CONTAINER_OF(job, struct schema_change, job);
   enum api_action action = API_WORKING;
   /* The writes of another leader know nothing of the trial. */
-  if (trial_has_begun(&c->trial) && (x->view->role != CORACLE_RAFT_LEADER || x->view->term != c->term))
+  if (schema_trial_has_begun(&c->trial) && (x->view->role != CORACLE_RAFT_LEADER || x->view->term != c->term))
     return respond_not_leader(&x->response);
   while (action == API_WORKING && *budget > 0)
     action = c->stage == STAGE_COMPILING  ? compile(x, c, budget)

@@ -105,16 +105,16 @@ static struct known_schema *newest_schema(struct known_schemas *s, const struct 
 
 /* ---- Trials ---- */
 
-static struct trial *find_trial(const struct known_schemas *s, struct slice collection) {
+static struct schema_trial *find_trial(const struct known_schemas *s, struct slice collection) {
   for (struct list_link *link = list_first(&s->trials); link != NULL; link = list_next(&s->trials, link)) {
-    struct trial *trial = CONTAINER_OF(link, struct trial, link);
+    struct schema_trial *trial = CONTAINER_OF(link, struct schema_trial, link);
     if (slice_equal(trial->collection, collection)) return trial;
   }
   return NULL;
 }
 
-bool trial_begin(struct trial *trial, const struct exchange *x, struct slice collection,
-                 struct schema *schema, struct slice text) {
+bool schema_trial_begin(struct schema_trial *trial, const struct exchange *x, struct slice collection,
+                        struct schema *schema, struct slice text) {
   struct known_schemas *s = schemas_of(x);
   if (find_trial(s, collection) != NULL) return false;
   trial->collection = collection;
@@ -124,10 +124,21 @@ bool trial_begin(struct trial *trial, const struct exchange *x, struct slice col
   return true;
 }
 
-void trial_end(struct trial *trial) {
-  if (trial_has_begun(trial)) list_remove(&trial->link);
+void schema_trial_end(struct schema_trial *trial) {
+  if (schema_trial_has_begun(trial)) list_remove(&trial->link);
   bytes_close(&trial->suspects);
-  *trial = (struct trial){0};
+  *trial = (struct schema_trial){0};
+}
+
+/* A client that keeps retrying one write adds its id only once. */
+static void add_suspect(struct bytes *suspects, struct slice id) {
+  if (suspects->n >= TRIAL_SUSPECTS_BYTES_MAX) return;
+  if (suspects->n > id.n) {
+    const uint8_t *last = suspects->data + suspects->n - 1 - id.n;
+    if ((last == suspects->data || last[-1] == '\0') && memcmp(last, id.at, id.n) == 0) return;
+  }
+  bytes_append_slice(suspects, id);
+  bytes_append(suspects, "", 1);
 }
 
 /* ---- Stamps ---- */
@@ -135,7 +146,7 @@ void trial_end(struct trial *trial) {
 /* What a document of one collection has to pass now. */
 struct demands {
   struct known_schema *declared; /* or NULL */
-  struct trial *trial;           /* NULL if there is none, or it has the declared schema */
+  struct schema_trial *trial;    /* NULL if there is none, or it has the declared schema */
   uint64_t stamp;                /* 0 if both are NULL */
 };
 
@@ -147,8 +158,11 @@ static struct demands demands_of(struct known_schemas *s, const struct exchange 
   return d;
 }
 
+/* A schema that is alone has the same stamp on trial as when it is declared. A suspect passes only the trial.
+ */
 static bool meets(const struct demands *d, uint64_t stamp) {
-  return d->stamp == 0 || d->stamp == (stamp & ~(uint64_t)STAMP_SUSPECT);
+  if (d->stamp == 0 || stamp == d->stamp) return true;
+  return d->trial != NULL && stamp == (d->stamp | STAMP_SUSPECT);
 }
 
 /* No document has revision 0, so such a write can never succeed. The record of a refusal is one. */
@@ -169,10 +183,7 @@ bool conformance_admit(const struct exchange *x, const struct command *c, struct
   if (!meets(&d, c->stamp))
     return error_set(error, PROBLEM_BUSY, "The schema of %.*s has changed during the request; try again.",
                      (int)c->collection.n, c->collection.at);
-  if (d.trial != NULL && (c->stamp & STAMP_SUSPECT) && d.trial->suspects.n < TRIAL_SUSPECTS_BYTES_MAX) {
-    bytes_append_slice(&d.trial->suspects, c->id);
-    bytes_append(&d.trial->suspects, "", 1);
-  }
+  if (d.trial != NULL && (c->stamp & STAMP_SUSPECT)) add_suspect(&d.trial->suspects, c->id);
   return true;
 }
 

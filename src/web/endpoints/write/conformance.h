@@ -43,7 +43,7 @@ bool schema_fault_to_error(struct schema_fault, enum problem, struct error *);
 
 enum { TRIAL_SUSPECTS_BYTES_MAX = 64 * 1024 };
 
-struct trial {
+struct schema_trial {
   struct list_link link;
   struct slice collection; /* not owned */
   struct schema *schema;   /* compiled; not owned */
@@ -54,10 +54,10 @@ struct trial {
 };
 
 /* Begins the trial in an all-zero struct. Returns false if the collection has another one. */
-bool trial_begin(struct trial *, const struct exchange *, struct slice collection, struct schema *,
-                 struct slice text);
-void trial_end(struct trial *); /* accepts an all-zero struct, and leaves it so */
-static inline bool trial_has_begun(const struct trial *trial) {
+bool schema_trial_begin(struct schema_trial *, const struct exchange *, struct slice collection,
+                        struct schema *, struct slice text);
+void schema_trial_end(struct schema_trial *); /* accepts an all-zero struct, and leaves it so */
+static inline bool schema_trial_has_begun(const struct schema_trial *trial) {
   return list_is_linked(&trial->link);
 }
 

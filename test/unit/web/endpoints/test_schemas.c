@@ -221,10 +221,13 @@ TEST(a_path_that_is_too_long_gives_way_to_its_parent) {
   char body[700];
   struct client c;
   open_items(&c);
-  expect(&c, "PUT", SCHEMA, "{\"properties\":{\"a\":{\"additionalProperties\":false}}}", 201);
-  snprintf(body, sizeof body, "{\"a\":{\"%0600d\":1}}", 0);
+  expect(&c, "PUT", SCHEMA,
+         "{\"properties\":{\"a\":{\"$ref\":\"#/$defs/o\"}},"
+         "\"$defs\":{\"o\":{\"type\":\"object\",\"additionalProperties\":{\"$ref\":\"#/$defs/o\"}}}}",
+         201);
+  snprintf(body, sizeof body, "{\"a\":{\"%0250d\":{\"b\":{\"%0250d\":{\"too far\":1}}}}}", 0, 0);
   expect(&c, "POST", ITEMS, body, 422);
-  assert_has(&c, "\"path\":\"/a\",");
+  assert_has(&c, "0\",\"rule\":\"type\"");
   expect(&c, "POST", ITEMS, "{\"a\":{\"\\u0001\\\"/\":1}}", 422);
   assert_has(&c, "\"path\":\"/a/\\u0001\\\"~1\",");
   client_close(&c);
