@@ -34,6 +34,8 @@ const UNSEEN = {
 const SELDOM = ['/', '/metrics', '/v1/cluster', '/v1/cluster/events', '/v1/changes'].flatMap((path) =>
   ['GET', 'HEAD'].map((method) => `${method} ${path} 503`),
 ).concat('POST /v1/cluster/backups 503');
+// The leader would have to be lost between a declaration's read and its commit.
+SELDOM.push('PUT /v1/collections/{collection}/schema/current 504');
 
 // Of the protocol, for any path: the file has them as "default".
 const OF_THE_PROTOCOL = ['400', '404', '405', '408', '413', '414', '415', '417', '431', '501', '505'];

@@ -334,7 +334,7 @@ def test_members_and_tokens_without_others(make_cluster):
     cluster = make_cluster(3, ["--follower-writes", "forward"]).start()
     leader, (follower, other) = cluster.wait_formed()
     changes = [("PUT", SIZE, '{"size":3}'), ("DELETE", MEMBERS + other.name, None), ("POST", FORGET, None)]
-    changes += [change[:3] for change in CHANGES_OF_TOKENS] + [("PUT", SCHEMA, "true"), ("DELETE", SCHEMA, None)]
+    changes += [change[:3] for change in CHANGES_OF_TOKENS] + [("DELETE", SCHEMA, None)]
     assert follower.put("first", "{}").status == 201  # else some would wait for a connection, and never be sent
     leader.pause()
     with contextlib.ExitStack() as stack:
@@ -348,5 +348,5 @@ def test_members_and_tokens_without_others(make_cluster):
     cluster.wait_leader([follower, other])
     wait_until("it is out", lambda: follower.request("DELETE", MEMBERS + leader.name).status == 200)
     other.kill()
-    for method, path, body in [*changes, ("GET", TOKENS, None), ("HEAD", TOKENS, None)]:
+    for method, path, body in [*changes, ("PUT", SCHEMA, "true"), ("GET", TOKENS, None), ("HEAD", TOKENS, None)]:
         wait_until("no leader", lambda r=(method, path + "?wait_ms=0", body): follower.request(*r).status == 503)

@@ -66,11 +66,12 @@ class Writers(Background):
         if way in ("patch", "claim", "filter", "merge") and (empty := node.request("PUT", path, "{}")).status != 201:
             return empty.status, empty.json()
         operations = [{"method": "put", "path": f"items/{name}", "body": document}]
+        increment = {"op": "increment", "path": "/n", "value": n, "from": 0}
         answer = node.request(*{
             "post": ("POST", ITEMS, text),
             "put": ("PUT", path, text),
             "patch": ("PATCH", path, text),
-            "increment": ("PATCH", f"{path}?create=true", json.dumps([{"op": "increment", "path": "/n", "value": n}])),
+            "increment": ("PATCH", f"{path}?create=true", json.dumps([increment])),
             "transaction": ("POST", "/v1/transactions", json.dumps({"operations": operations})),
             "claim": ("PATCH", f"{ITEMS}?id:eq={name}&limit=1", text),
             "filter": ("PATCH", f"{ITEMS}?id:eq={name}&limit=all", text),
@@ -78,8 +79,8 @@ class Writers(Background):
             "merge": ("POST", f"{ITEMS}?existing=merge", text + "\n", {"Content-Type": NDJSON}),
             "csv": ("POST", ITEMS, f"id,n\n{name},{n}\n", {"Content-Type": "text/csv"}),
         }[way])  # fmt: skip
-        body = answer.json()
-        return body.get("status", answer.status), body.get("problem", body)
+        body = answer.json().get("problem", answer.json())
+        return body.get("status", answer.status), body
 
     def wait_more(self):
         self.wait_for(4 * CLIENTS, lambda: len(self.accepted) + len(self.rejected))

@@ -35,18 +35,23 @@ static void forget_schema(struct known_schema *known) {
   free(known);
 }
 
-/* Forgets the schemas that were not used for longest, until the others fit into so many bytes. */
-static void trim(struct known_schemas *s, size_t bytes_max) {
+/* Frees the schemas that were not used for longest, until the others fit. The hash of a text that the store
+ * still has is kept, so that a transaction over many collections does not compute it in each slice. */
+static void trim(struct known_schemas *s) {
   size_t bytes = 0;
   for (struct list_link *link = list_first(&s->all), *next; link != NULL; link = next) {
     struct known_schema *known = CONTAINER_OF(link, struct known_schema, link);
+    const bool is_stored = known->version.record != NULL && known->version.record->references > 1;
     next = list_next(&s->all, link);
-    if (bytes >= bytes_max) {
+    if (bytes < COMPILED_BYTES_MAX) {
+      if (!is_stored) bytes += sizeof *known + COLLECTION_BYTES_MAX + known->version.body.n;
+      if (known->schema != NULL) bytes += schema_memory(known->schema);
+    } else if (is_stored) {
+      schema_release(known->schema);
+      known->schema = NULL;
+    } else {
       forget_schema(known);
-      continue;
     }
-    bytes += sizeof *known + COLLECTION_BYTES_MAX + known->version.body.n;
-    if (known->schema != NULL) bytes += schema_memory(known->schema);
   }
 }
 
@@ -59,7 +64,7 @@ static void init_schemas(const struct api *api, void *state) {
 
 static void close_schemas(void *state) {
   struct known_schemas *s = state;
-  trim(s, 0);
+  while (!list_is_empty(&s->all)) forget_schema(CONTAINER_OF(list_first(&s->all), struct known_schema, link));
   schema_validator_free(s->spare);
 }
 
@@ -98,7 +103,7 @@ static struct known_schema *newest_schema(struct known_schemas *s, const struct 
     made->schema = schema_retain(known->schema);
   if (known != NULL) forget_schema(known);
   list_insert_before(s->all.ends.next, &made->link);
-  trim(s, COMPILED_BYTES_MAX);
+  trim(s);
   x->call->units += newest.body.n / 4;
   return made;
 }
@@ -246,7 +251,7 @@ static enum schema_result continue_check(struct conformance *c, struct known_sch
           "A newer version of Coracle has declared the collection's schema, and the leader cannot check "
           "it. Upgrade all nodes, or declare another schema.");
     if (compiled != SCHEMA_VALID) return compiled;
-    if (*budget < before) trim(s, COMPILED_BYTES_MAX);
+    if (*budget < before) trim(s);
     c->validator = s->spare != NULL ? s->spare : schema_validator_new(x->api->secret);
     s->spare = NULL;
     schema_validator_begin(c->validator, c->schema, c->document);
