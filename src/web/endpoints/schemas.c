@@ -11,7 +11,6 @@
 #include <stdlib.h>
 
 #include "api/access.h"
-#include "api/audit.h"
 #include "api/content.h"
 #include "api/leader.h"
 #include "api/outcomes.h"
@@ -20,6 +19,7 @@
 #include "api/proposals.h"
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/write/audit.h"
 #include "endpoints/write/conformance.h"
 
 enum {
