@@ -82,9 +82,12 @@ static const struct range emoji_components[] = {{'#', '#'},
 
 uint32_t character_properties(uint32_t point) {
   const utf8proc_property_t *property = utf8proc_get_property((utf8proc_int32_t)point);
-  return UINT32_C(1) << property->category |
-         (property->boundclass == UTF8PROC_BOUNDCLASS_EXTENDED_PICTOGRAPHIC ? PICTOGRAPHIC
-                                                                            : NOT_PICTOGRAPHIC);
+  /* Unicode reserves the free places of these blocks for emoji, so those newer than our tables count too. */
+  const bool is_reserved = property->category == UTF8PROC_CATEGORY_CN &&
+                           ((point >= 0x1f000 && point <= 0x1faff) || (point >= 0x1fc00 && point <= 0x1fffd));
+  const bool is_pictographic =
+      is_reserved || property->boundclass == UTF8PROC_BOUNDCLASS_EXTENDED_PICTOGRAPHIC;
+  return UINT32_C(1) << property->category | (is_pictographic ? PICTOGRAPHIC : NOT_PICTOGRAPHIC);
 }
 
 bool charset_search(const struct charsets *all, const struct charset *set, uint32_t point,

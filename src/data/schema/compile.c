@@ -95,6 +95,8 @@ static bool refuse_value(struct schema *s, enum keyword keyword, uint32_t token,
 /* ---- The index ---- */
 
 static void begin_index(struct schema *s) {
+  s->tape.tokens.capacity = s->tape.tokens.n;
+  s->tape.tokens.at = memory_realloc(s->tape.tokens.at, ARRAY_BYTES(s->tape.tokens));
   uint32_t slots = 16;
   while (slots < 2 * s->tape.tokens.n) slots *= 2;
   s->slots = memory_zalloc(slots * sizeof *s->slots);

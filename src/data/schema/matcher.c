@@ -176,9 +176,11 @@ static bool is_word(struct slice text, size_t position) {
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_';
 }
 
-/* Returns the character that is not ASCII behind or before the position, and moves the position over it. */
-static uint32_t take_wide(struct slice text, uint32_t *position, bool is_backward) {
+/* Returns the character behind or before the position, and moves the position over it. */
+static uint32_t take_character(struct slice text, uint32_t *position, bool is_backward) {
   const uint8_t *bytes = (const uint8_t *)text.at;
+  if (bytes[*position - is_backward] < ASCII_END)
+    return is_backward ? bytes[--*position] : bytes[(*position)++];
   utf8proc_int32_t point;
   if (is_backward) {
     do --*position;
@@ -190,62 +192,86 @@ static uint32_t take_wide(struct slice text, uint32_t *position, bool is_backwar
   return (uint32_t)point;
 }
 
-/* Continues the current pass until it ends, or *units reaches STEP_UNITS_MAX. A lookaround ends with
- * MATCH_NONE. The two flags are constants at each call, so that each kind of pass gets a tight loop. */
-static inline __attribute__((always_inline)) enum match
-run_pass(struct matcher *m, const struct patterns *patterns, const struct pattern *pattern, struct slice text,
-         uint32_t *state_at, uint32_t *units_at, bool is_lookaround, bool is_backward) {
-  struct transition *transitions = patterns->cache->transitions;
-  const uint32_t mask = patterns->cache->mask, pass = m->pass, last = is_backward ? 0 : (uint32_t)text.n;
-  const bool has_boundary = pattern->has_boundary;
+static inline uint64_t key_of(uint32_t state, uint32_t context, uint32_t symbol) {
+  return (uint64_t)state << 40 | (uint64_t)context << 24 | symbol;
+}
+
+/* The transitions of a state lie side by side, so those of a small automaton rarely replace each other. */
+static inline uint32_t hash_of(uint32_t state, uint32_t context, uint32_t symbol) {
+  return state * 9 + (context * UINT32_C(0x9e3779b1) >> 16) + symbol;
+}
+
+/* A place in a pass. */
+struct run {
+  uint32_t state, position, units;
+};
+
+/* Passes the characters that need nothing but a lookup: ASCII away from the ends of the text, with a cached
+ * transition that does not end the pass. This is only a shortcut for run_pass(). */
+static inline __attribute__((always_inline)) struct run
+run_cached(struct run run, const struct matcher *m, const struct step_cache *cache,
+           const struct pattern *pattern, struct slice text, bool is_lookaround, bool is_backward) {
+  const struct transition *transitions = cache->transitions;
+  const uint32_t mask = cache->mask, pass = m->pass, last = is_backward ? 0 : (uint32_t)text.n;
   uint16_t *marks = m->marks.at;
-  uint32_t state = *state_at, units = *units_at, position = m->position;
-  enum match match = MATCH_MORE;
-  while (match == MATCH_MORE && units < STEP_UNITS_MAX) {
-    const uint32_t here = position, marked = pass > 0 ? marks[here] : 0;
-    uint32_t context = marked, point = NO_CHARACTER, symbol = NO_CHARACTER;
+  while (run.position != last && run.units < STEP_UNITS_MAX) {
+    const uint8_t byte = (uint8_t)text.at[run.position - is_backward];
+    if (byte >= ASCII_END) break;
+    const uint32_t context = pass > 0 ? marks[run.position] : 0, symbol = pattern->classes[byte];
+    const struct transition *step = &transitions[hash_of(run.state, context, symbol) & mask];
+    if (step->key != key_of(run.state, context, symbol)) break;
+    if (is_lookaround)
+      marks[run.position] = (uint16_t)(context | (uint32_t)step->accepts << pass);
+    else if (step->accepts || step->next == STATE_DEAD)
+      break;
+    run =
+        (struct run){step->next, is_backward ? run.position - 1 : run.position + 1, run.units + step->units};
+  }
+  return run;
+}
+
+/* Continues the current pass until it ends, or the units reach STEP_UNITS_MAX. A lookaround ends with
+ * MATCH_NONE. */
+static enum match run_pass(struct run *run, struct matcher *m, const struct patterns *patterns,
+                           const struct pattern *pattern, struct slice text, bool is_backward) {
+  const struct step_cache *cache = patterns->cache;
+  const bool is_lookaround = m->pass < pattern->n_lookarounds;
+  while (run->units < STEP_UNITS_MAX) {
+    const uint32_t here = run->position, marked = m->pass > 0 ? m->marks.at[here] : 0;
+    uint32_t context = marked, point = NO_CHARACTER;
     if (here == 0) context |= 1U << CONTEXT_BEGIN;
     if (here == text.n) context |= 1U << CONTEXT_END;
-    if (has_boundary && is_word(text, (size_t)here - 1) != is_word(text, here))
+    if (pattern->has_boundary && is_word(text, (size_t)here - 1) != is_word(text, here))
       context |= 1U << CONTEXT_BOUNDARY;
-    if (here != last) {
-      point = (uint8_t)text.at[here - is_backward];
-      if (point < ASCII_END) {
-        symbol = pattern->classes[point];
-        position = is_backward ? here - 1 : here + 1;
-      } else {
-        uint32_t behind = here;
-        symbol = point = take_wide(text, &behind, is_backward);
-        position = behind;
-      }
-    }
+    if (here != (is_backward ? 0 : text.n)) point = take_character(text, &run->position, is_backward);
 
-    const uint64_t input = (uint64_t)symbol << 16 | context, key = (uint64_t)state << 40 | input;
-    struct transition *step =
-        &transitions[(state * 9 + (uint32_t)(input * UINT64_C(0x9e3779b97f4a7c15) >> 48)) & mask];
-    if (step->key != key) *step = follow(patterns, state, context, point, key);
-    state = step->next;
-    units += step->units;
-    if (is_lookaround) marks[here] = (uint16_t)(marked | (uint32_t)step->accepts << pass);
-    if (!is_lookaround && step->accepts)
-      match = MATCH_FOUND;
-    else if (state == STATE_DEAD)
-      match = MATCH_NONE;
+    const uint32_t symbol = point < ASCII_END ? pattern->classes[point] : point;
+    const uint64_t key = key_of(run->state, context, symbol);
+    struct transition *step = &cache->transitions[hash_of(run->state, context, symbol) & cache->mask];
+    if (step->key != key) *step = follow(patterns, run->state, context, point, key);
+    run->state = step->next;
+    run->units += step->units;
+    if (is_lookaround) m->marks.at[here] = (uint16_t)(marked | (uint32_t)step->accepts << m->pass);
+    if (!is_lookaround && step->accepts) return MATCH_FOUND;
+    if (run->state == STATE_DEAD) return MATCH_NONE;
+
+    if (pattern->has_boundary) continue;
+    /* Constant flags give each kind of pass a tight loop. */
+    *run = !is_lookaround ? run_cached(*run, m, cache, pattern, text, false, false)
+           : is_backward  ? run_cached(*run, m, cache, pattern, text, true, true)
+                          : run_cached(*run, m, cache, pattern, text, true, false);
   }
-  m->position = position;
-  *state_at = state;
-  *units_at = units;
-  return match;
+  return MATCH_MORE;
 }
 
 enum match matcher_step(struct matcher *m, const struct patterns *patterns, uint32_t index, struct slice text,
                         uint64_t *work) {
   const struct pattern *pattern = &patterns->list.at[index];
   const struct pass *passes = &patterns->passes.at[pattern->first_pass];
-  uint32_t state = STATE_DEAD, units = 0;
+  struct run run = {.state = STATE_DEAD, .position = m->position};
   uint64_t unused_key;
   if (m->is_running) {
-    state = find_state(patterns->cache, m->paths.at, m->paths.n, &unused_key);
+    run.state = find_state(patterns->cache, m->paths.at, m->paths.n, &unused_key);
   } else {
     m->pass = 0;
     if (pattern->n_lookarounds > 0) ARRAY_RESERVE(m->marks, text.n + 1);
@@ -253,24 +279,18 @@ enum match matcher_step(struct matcher *m, const struct patterns *patterns, uint
   enum match match;
   for (;; m->pass++) {
     const struct pass *pass = &passes[m->pass];
-    if (state == STATE_DEAD) {
-      state = pass->state;
-      m->position = pass->is_backward ? (uint32_t)text.n : 0;
-    }
-    if (m->pass == pattern->n_lookarounds) {
-      match = run_pass(m, patterns, pattern, text, &state, &units, false, false);
-      break;
-    }
-    match = pass->is_backward ? run_pass(m, patterns, pattern, text, &state, &units, true, true)
-                              : run_pass(m, patterns, pattern, text, &state, &units, true, false);
-    if (match == MATCH_MORE) break;
+    if (run.state == STATE_DEAD)
+      run = (struct run){pass->state, pass->is_backward ? (uint32_t)text.n : 0, run.units};
+    match = run_pass(&run, m, patterns, pattern, text, pass->is_backward);
+    if (match == MATCH_MORE || m->pass == pattern->n_lookarounds) break;
   }
-  *work += units;
+  *work += run.units;
   m->is_running = match == MATCH_MORE;
   if (m->is_running) {
-    m->paths.n = patterns->cache->states[state];
+    m->position = run.position;
+    m->paths.n = patterns->cache->states[run.state];
     ARRAY_RESERVE(m->paths, m->paths.n);
-    memcpy(m->paths.at, &patterns->cache->states[state + 1], m->paths.n * sizeof *m->paths.at);
+    memcpy(m->paths.at, &patterns->cache->states[run.state + 1], m->paths.n * sizeof *m->paths.at);
   }
   return match;
 }

@@ -7,7 +7,7 @@ enum { STEP_BYTES = 1024, TOKEN_UNITS = 4, ESCAPE_UNITS = 6 };
 void tape_begin(struct tape *tape, struct slice text, bool hides_id) {
   tape->text = text;
   tape->at = text.at;
-  tape->tokens.n = tape->depth = 0;
+  tape->tokens.n = tape->depth = tape->items = 0;
   tape->decoded.n = 0;
   tape->is_in_text = false;
   tape->hides_id = hides_id && text.at[0] == '{';
@@ -18,14 +18,6 @@ void tape_close(struct tape *tape) {
   free(tape->tokens.at);
   bytes_close(&tape->decoded);
   *tape = (struct tape){0};
-}
-
-/* Until an object is closed, its size counts both names and values. */
-static inline struct token *add_token(struct tape *tape, enum json_type type, const char *at) {
-  if (tape->depth > 0) tape->tokens.at[tape->open[tape->depth - 1]].size++;
-  struct token *token = ARRAY_PUSH(tape->tokens);
-  *token = (struct token){.offset = (uint32_t)(at - tape->text.at), .type = (uint8_t)type};
-  return token;
 }
 
 static inline const char *read_number(struct tape *tape, struct token *token, const char *at,
@@ -68,60 +60,73 @@ static const char *read_string(struct tape *tape, struct token *token, const cha
   return tape->is_in_text ? at : at + 1;
 }
 
-static inline void end_top_field(struct tape *tape) {
-  if (tape->tokens.n > tape->field && slice_is(tape_text(tape, tape->field), "id")) {
-    tape->tokens.n = tape->field;
-    tape->tokens.at[0].size -= 2;
-    tape->hides_id = false;
-  }
-  tape->field = tape->tokens.n;
+/* Ends a top-level field before token `end`. Returns false if it is the id. */
+static bool keeps_field(struct tape *tape, uint32_t end) {
+  const uint32_t name = tape->field;
+  tape->hides_id = end == name || !slice_is(tape_text(tape, name), "id");
+  if (tape->hides_id) tape->field = end;
+  return tape->hides_id;
 }
 
 size_t tape_step(struct tape *tape) {
-  const char *at = tape->at, *end = tape->text.at + tape->text.n;
+  const char *text = tape->text.at, *at = tape->at, *end = text + tape->text.n;
   const char *stop = end - at > STEP_BYTES ? at + STEP_BYTES : end;
-  size_t units = 1;
-  struct token *token;
+  ARRAY_RESERVE(tape->tokens, tape->tokens.n + (size_t)(stop - at));
+  struct token *tokens = tape->tokens.at;
+  uint32_t n = tape->tokens.n, items = tape->items;
+  size_t units = 1, added = 0;
   if (tape->is_in_text) {
-    token = &tape->tokens.at[tape->tokens.n - 1];
-    at = token->type == JSON_STRING ? read_string(tape, token, at, stop, &units)
-                                    : read_number(tape, token, at, stop);
+    struct token *last = &tokens[n - 1];
+    at = last->type == JSON_STRING ? read_string(tape, last, at, stop, &units)
+                                   : read_number(tape, last, at, stop);
   }
   while (at < stop) {
     const char c = *at++;
+    const uint32_t offset = (uint32_t)(at - text);
     if (c == '"') {
       const char *plain_end = scan_plain(at, stop);
-      token = add_token(tape, JSON_STRING, at);
-      token->size = token->characters = (uint32_t)(plain_end - at);
-      if (plain_end < stop && *plain_end == '"')
-        at = plain_end + 1;
-      else
-        at = read_string(tape, token, plain_end, stop, &units);
+      const uint32_t size = (uint32_t)(plain_end - at);
+      tokens[n] = (struct token){.offset = offset, .size = size, .characters = size, .type = JSON_STRING};
+      at = plain_end < stop && *plain_end == '"' ? plain_end + 1
+                                                 : read_string(tape, &tokens[n], plain_end, stop, &units);
       if (at < stop && *at == ':') at++;
-    } else if (c == ',') {
-      if (tape->hides_id && tape->depth == 1) end_top_field(tape);
+    } else if (c == ',' || c == '}' || c == ']') {
+      if (tape->hides_id && tape->depth == 1 && !keeps_field(tape, n)) {
+        n = tape->field;
+        items -= 2;
+      }
+      if (c == ',') continue;
+      struct token *container = &tokens[tape->open[--tape->depth]];
+      const uint32_t outer_items = container->size;
+      container->size = c == '}' ? items / 2 : items;
+      container->end = n;
+      items = outer_items;
       continue;
     } else if (c == '-' || (c >= '0' && c <= '9')) {
-      at = read_number(tape, add_token(tape, JSON_NUMBER, at - 1), at - 1, stop);
+      tokens[n] = (struct token){.offset = offset - 1, .size = 1, .type = JSON_NUMBER};
+      at = read_number(tape, &tokens[n], at, stop);
     } else if (c == '{' || c == '[') {
-      add_token(tape, c == '{' ? JSON_OBJECT : JSON_ARRAY, at);
-      tape->open[tape->depth++] = tape->tokens.n - 1;
-    } else if (c == '}' || c == ']') {
-      if (tape->hides_id && tape->depth == 1) end_top_field(tape);
-      token = &tape->tokens.at[tape->open[--tape->depth]];
-      token->end = tape->tokens.n;
-      if (c == '}') token->size /= 2;
+      /* While a container is open, its size keeps the count of the outer one. */
+      tokens[n] = (struct token){.size = items + 1, .type = c == '{' ? JSON_OBJECT : JSON_ARRAY};
+      tape->open[tape->depth++] = n++;
+      items = 0;
+      added++;
+      continue;
     } else if (c == 't' || c == 'f' || c == 'n') {
-      add_token(tape, c == 't' ? JSON_TRUE : c == 'f' ? JSON_FALSE : JSON_NULL, at);
+      tokens[n] = (struct token){.type = c == 't' ? JSON_TRUE : c == 'f' ? JSON_FALSE : JSON_NULL};
       at += c == 'f' ? strlen("alse") : strlen("rue");
     } else {
       continue;
     }
-    units += TOKEN_UNITS;
+    n++;
+    items++;
+    added++;
   }
-  units += (size_t)(at - tape->at) / 4;
+  const size_t bytes = (size_t)(at - tape->at);
+  tape->tokens.n = n;
+  tape->items = items;
   tape->at = at;
-  return units;
+  return units + bytes / 4 + TOKEN_UNITS * added;
 }
 
 /* ---- Trails ---- */

@@ -32,6 +32,7 @@ struct tape {
   bool is_in_text; /* The last token is a string or number whose end is still to come. */
   bool hides_id;
   uint32_t field; /* the name of the current top-level field */
+  uint32_t items; /* The innermost open container has this many names and values so far. */
   uint32_t depth, open[JSON_DEPTH_MAX];
 };
 

@@ -32,7 +32,10 @@ struct frame {
   struct progress {
     uint32_t item, index; /* the next item of the value, as its token and its number */
     uint32_t option;      /* the next token of the rule's operand */
-    uint32_t count;
+    union {
+      uint32_t count;
+      uint32_t expected; /* the likely next name of `properties` */
+    };
     bool is_waiting; /* A subschema is being tried, or its verdict has not been taken yet. */
     bool is_evaluated;
   } progress;
@@ -409,6 +412,20 @@ static enum outcome check_names(struct schema_validator *v, struct frame *f) {
   return HOLDS;
 }
 
+/* Fields mostly come in the schema's order, so the name behind the last one is tried before the hash table.
+ */
+static inline uint32_t find_property(struct schema_validator *v, struct progress *p, uint32_t properties,
+                                     uint32_t name) {
+  const struct tape *tape = &v->schema->tape;
+  const uint32_t guess = p->expected != 0 ? p->expected : properties + 1;
+  const struct slice text = tape_text(&v->tape, name);
+  const bool is_right = guess < tape->tokens.at[properties].end && slice_equal(tape_text(tape, guess), text);
+  const uint32_t property = is_right ? guess : find(v, properties, name);
+  if (is_right) v->work += 1 + text.n / 16;
+  if (property != 0) p->expected = tape_next(tape, property + 1);
+  return property;
+}
+
 /* Returns the next subschema of patternProperties for the current field. With 0, it has paused or is done. */
 static uint32_t next_pattern_property(struct schema_validator *v, struct frame *f) {
   struct progress *p = &f->progress;
@@ -432,7 +449,7 @@ static enum outcome check_fields(struct schema_validator *v, struct frame *f) {
     enum keyword keyword = KEYWORD_PROPERTIES;
     uint32_t subschema = 0;
     if (p->option == 0) {
-      const uint32_t property = rule->operand != 0 ? find(v, rule->operand, name) : 0;
+      const uint32_t property = rule->operand != 0 ? find_property(v, p, rule->operand, name) : 0;
       f->n_required += v->schema->meanings[property].is_required;
       if (property != 0) subschema = property + 1;
       p->is_evaluated = false;
