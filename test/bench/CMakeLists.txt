@@ -7,6 +7,12 @@ set_target_properties(coracle-bench-turns PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${
 # No turn of a node may take more units of work than it has, whatever it is asked for.
 coracle_test(NAME turns LABEL bench COMMAND coracle-bench-turns 5000 1)
 
+# `make bench NAME=validator`: the schema validator alone.
+add_executable(coracle-bench-validator validator.c)
+target_link_libraries(coracle-bench-validator PRIVATE Coracle::schema)
+coracle_compile(coracle-bench-validator)
+set_target_properties(coracle-bench-validator PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
+
 # `make bench`: Coracle beside the ceilings, Redis and etcd.
 add_executable(coracle-ceiling ceiling.c)
 target_link_libraries(coracle-ceiling PRIVATE Coracle::base Llhttp::llhttp PkgConfig::jansson PkgConfig::libuv)

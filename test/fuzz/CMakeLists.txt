@@ -39,6 +39,8 @@ coracle_fuzz(NAME fuzz_snapshot MODULES disk raft base LIBRARIES coracle_fake_fi
 coracle_fuzz(NAME fuzz_http MODULES http base)
 coracle_fuzz(NAME fuzz_json_check MODULES json base LIBRARIES coracle_json_judge)
 coracle_fuzz(NAME fuzz_json_patch MODULES json base LIBRARIES coracle_json_judge)
+coracle_fuzz(NAME fuzz_schema MODULES schema json base LIBRARIES coracle_schema_case PkgConfig::jansson INPUTS 5000)
+target_sources(fuzz_schema PRIVATE schema_model.c)
 coracle_fuzz(NAME fuzz_backup MODULES endpoints LIBRARIES fake_replica INPUTS 10000)
 coracle_fuzz(NAME fuzz_query MODULES query json base)
 coracle_fuzz(NAME fuzz_filter MODULES query json base)

@@ -78,12 +78,18 @@ target_include_directories(coracle_json_judge PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}
 target_link_libraries(coracle_json_judge PUBLIC Coracle::base PRIVATE PkgConfig::jansson)
 coracle_compile(coracle_json_judge)
 
+add_library(coracle_schema_case STATIC data/schema/schema_case.c)
+target_include_directories(coracle_schema_case PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/data/schema)
+target_link_libraries(coracle_schema_case PUBLIC Coracle::schema)
+coracle_compile(coracle_schema_case)
+
 coracle_unit(MODULE base USES base)
 
 # data/
 coracle_unit(MODULE json SUPPORT json_patch_case.c USES json LIBRARIES coracle_json_judge PkgConfig::jansson)
 coracle_unit(MODULE filter SUPPORT condition_model.c USES filter LIBRARIES PkgConfig::jansson)
 coracle_unit(MODULE csv USES csv)
+coracle_unit(MODULE schema USES schema LIBRARIES coracle_schema_case)
 coracle_unit(MODULE index USES store LIBRARIES PkgConfig::libxxhash)
 coracle_unit(MODULE store USES store LIBRARIES PkgConfig::libxxhash)
 coracle_unit(MODULE query USES query LIBRARIES api_client fake_replica)

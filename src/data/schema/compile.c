@@ -143,6 +143,8 @@ static bool add_node(struct schema *s, enum keyword keyword, uint32_t token) {
   if (keyword == KEYWORD_ITEMS && tape_type(&s->tape, token) == JSON_ARRAY)
     return refuse_value(s, keyword, token,
                         "one schema for all items. For a tuple, draft 2020-12 has \"prefixItems\"");
+  if (token == 0 && !is_schema(&s->tape, token))
+    return refuse(s, "type", 0, "The schema", "must be an object, true or false");
   if (!is_schema(&s->tape, token))
     return refuse_value(s, keyword, token, "a schema: an object, true or false");
   if (s->meanings[token].node != 0) return true;
