@@ -8,7 +8,8 @@ enum {
   COMPILED_BYTES_MAX = 8 * 1024 * 1024, /* of the schemas that a leader keeps compiled */
   SPARE_BYTES_MAX = 256 * 1024,         /* a validator that has grown beyond this is not reused */
   DOCUMENT_UNITS = 16,                  /* cost of beginning a check, as bytes of JSON parsed */
-  STAMP_SUSPECT = 1,                    /* this bit of a stamp says that the document has failed the trial */
+  HASHED_PER_UNIT = 4,
+  STAMP_SUSPECT = 1, /* this bit of a stamp says that the document has failed the trial */
 };
 
 /* ---- The schemas in use ---- */
@@ -64,7 +65,10 @@ static void init_schemas(const struct api *api, void *state) {
 
 static void close_schemas(void *state) {
   struct known_schemas *s = state;
-  while (!list_is_empty(&s->all)) forget_schema(CONTAINER_OF(list_first(&s->all), struct known_schema, link));
+  for (struct list_link *link = list_first(&s->all), *next; link != NULL; link = next) {
+    next = list_next(&s->all, link);
+    forget_schema(CONTAINER_OF(link, struct known_schema, link));
+  }
   schema_validator_free(s->spare);
 }
 
@@ -87,25 +91,31 @@ static struct known_schema *newest_schema(struct known_schemas *s, const struct 
   const struct document_version newest = replica_newest_schema(x->replica, collection);
   if (newest.revision == 0) return NULL;
   struct known_schema *known = find_known(s, collection);
-  if (known != NULL && known->version.body.at == newest.body.at) {
-    list_remove(&known->link);
-    list_insert_before(s->all.ends.next, &known->link);
-    return known;
+  if (known == NULL) {
+    trim(s);
+    known = memory_zalloc(sizeof *known + collection.n);
+    known->collection_bytes = collection.n;
+    memcpy(known->collection, collection.at, collection.n);
+    list_append(&s->all, &known->link);
   }
-  struct known_schema *made = memory_zalloc(sizeof *made + collection.n);
-  made->version = newest;
+  struct list_link *first = list_first(&s->all);
+  if (first != &known->link) {
+    list_remove(&known->link);
+    list_insert_before(first, &known->link);
+  }
+  if (known->version.body.at == newest.body.at) return known;
+
+  /* A text that has only moved from its log entry into the store is not compiled again. */
+  if (!slice_equal(known->version.body, newest.body)) {
+    schema_release(known->schema);
+    known->schema = NULL;
+    known->hash = api_keyed_hash(x->api, newest.body.at, newest.body.n);
+    x->call->units += newest.body.n / HASHED_PER_UNIT;
+  }
+  document_version_unref(&known->version);
+  known->version = newest;
   document_version_ref(&newest);
-  made->hash = api_keyed_hash(x->api, newest.body.at, newest.body.n);
-  made->collection_bytes = collection.n;
-  memcpy(made->collection, collection.at, collection.n);
-  /* The text moves from its log entry into the store, and need not be compiled again for that. */
-  if (known != NULL && known->hash == made->hash && known->schema != NULL)
-    made->schema = schema_retain(known->schema);
-  if (known != NULL) forget_schema(known);
-  list_insert_before(s->all.ends.next, &made->link);
-  trim(s);
-  x->call->units += newest.body.n / 4;
-  return made;
+  return known;
 }
 
 /* ---- Trials ---- */
