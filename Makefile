@@ -8,8 +8,8 @@ NAME =
 # ROOM is the former name of MODULE.
 MODULE = $(ROOM)
 
-TORTURES = processes once sale bookings unique locks desk holders calls undo moments power sim
-PYTHON_BENCHES = abuse backup change export groups history_cost lists reads restart rolling sdk streams tls undo unique
+TORTURES = processes once sale bookings unique schemas locks desk holders calls undo moments power sim
+PYTHON_BENCHES = abuse backup change export groups history_cost lists reads restart rolling schemas sdk streams tls undo unique
 BENCHES = $(sort busy checks compare distance page static turns $(PYTHON_BENCHES))
 
 CORACLE = $(BUILD)/release/coracle
@@ -257,6 +257,10 @@ torture-sale: everything
 torture-bookings: KILLS = 50
 torture-bookings: everything
 	CORACLE_TORTURE_ROUNDS=$(KILLS) $(CLUSTER_TEST) test/cluster/test_bookings.py
+
+torture-schemas: KILLS = 20
+torture-schemas: everything
+	CORACLE_TORTURE_ROUNDS=$(KILLS) CORACLE_SCHEMA_CLIENTS=64 $(CLUSTER_TEST) test/cluster/test_schemas.py -k killed
 
 torture-unique: KILLS = 20
 torture-unique: everything

@@ -41,7 +41,8 @@ foreach(name closed_nodes commands forget history sale unique)
   coracle_suite(old_${name} OLD e6aa1d3 COMMAND ${pytest} ../cluster/old_${name}.py)
 endforeach()
 coracle_suite(old_5e71778 OLD 5e71778
-  COMMAND ${pytest} ../cluster/old_protocol_10.py ../cluster/old_claims.py "${nodes}::test_upgraded_and_back[forward]")
+  COMMAND ${pytest} ../cluster/old_protocol_10.py ../cluster/old_claims.py ../cluster/old_schemas.py
+    "${nodes}::test_upgraded_and_back[forward]")
 coracle_suite(old_clients OLD 5e71778 COMMAND ./old_clients.sh ${commit_5e71778})
 foreach(release bookworm trixie)
   coracle_suite(package_${release} OLD 229a7cd COMMAND ./debian_package.sh ${PROJECT_BINARY_DIR} ${release})

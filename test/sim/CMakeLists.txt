@@ -56,6 +56,7 @@ set_target_properties(coracle-linearize PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PR
 # The simulator itself.
 add_executable(coracle-sim
   bookings_check.c bookings_model.c bookings_request.c
+  ceilings.c
   coracle_sim.c
   crowd.c crowd_check.c crowd_request.c
   faults.c faults_copy.c faults_network.c faults_room.c faults_store.c strangers.c
@@ -84,5 +85,6 @@ foreach(workload stock jobs signups bookings)
   coracle_test(NAME sim_${workload} LABEL sim COMMAND coracle-sim --workload ${workload} --first 3)
   coracle_test(NAME sim_${workload}_long LABEL sim LONG COMMAND coracle-sim --workload ${workload} --seeds 4..12)
 endforeach()
+coracle_test(NAME sim_schemas LABEL sim COMMAND coracle-sim --workload schemas --first 3)
 coracle_test(NAME sim_same_seed_same_trace LABEL sim LONG
   COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/same_seed.sh $<TARGET_FILE:coracle-sim>)

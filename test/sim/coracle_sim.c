@@ -77,7 +77,8 @@ static void aborted(int number) {
 __attribute__((noreturn)) static void usage(void) {
   fprintf(stderr,
           "usage: coracle-sim --seed N [--hash | --datagrams] | --seeds A..B | --first N | --minutes M\n"
-          "                   [--jobs N] [--keep-going] [--workload mixed|stock|jobs|signups|bookings]\n");
+          "                   [--jobs N] [--keep-going] [--workload "
+          "mixed|stock|jobs|signups|bookings|schemas]\n");
   exit(EXIT_USAGE);
 }
 
@@ -160,6 +161,8 @@ static void print_counts(const uint64_t counts[COUNTS_N]) {
   printf("crowd: %" PRIu64 " writes, %" PRIu64 " of them patches committed with their base; %" PRIu64
          " rejections\n",
          counts[COUNT_CROWD_WRITES], counts[COUNT_CHAINED], counts[COUNT_CROWD_REJECTIONS]);
+  printf("schemas: %" PRIu64 " declared, %" PRIu64 " writes behind one, %" PRIu64 " refusals\n",
+         counts[COUNT_SCHEMAS], counts[COUNT_CONFORMING], counts[COUNT_VIOLATIONS]);
   printf("by filter: %" PRIu64 " claims, %" PRIu64 " other patches\n", counts[COUNT_CLAIMS],
          counts[COUNT_BY_FILTER]);
   printf("unique indexes: %" PRIu64 " declared, %" PRIu64 " failed on duplicates; %" PRIu64

@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "bookings.h"
+#include "ceilings.h"
 #include "faults.h"
 
 #include <inttypes.h>
@@ -19,6 +20,10 @@ void crowd_begin(struct sim *s) {
   for (int i = 0; i < CROWD_DOCUMENTS; i++) s->crowd->states[i] = QUEUE_OF(struct crowd_state);
   if (s->plan.workload == WORKLOAD_BOOKINGS) s->crowd->bookings = bookings_new();
   s->world->observe = s->crowd->bookings != NULL ? bookings_check_change : crowd_check_change;
+  if (s->plan.workload == WORKLOAD_SCHEMAS) {
+    s->crowd->ceilings = ceilings_new();
+    s->world->observe = ceilings_check_change;
+  }
   s->world->observer = s;
 }
 
@@ -30,6 +35,7 @@ void crowd_free(struct sim *s) {
     free(*r);
   }
   bookings_free(crowd->bookings);
+  ceilings_free(crowd->ceilings);
   queue_close(&crowd->requests);
   ledger_close(&crowd->writes);
   for (int i = 0; i < CROWD_DOCUMENTS; i++) queue_close(&crowd->states[i]);
@@ -69,7 +75,7 @@ static struct crowd_request *new_request(struct sim *s) {
   struct crowd_request *r = memory_zalloc(sizeof *r);
   *(struct crowd_request **)queue_push(&crowd->requests) = r;
   r->first_index = crowd_model(s)->applied;
-  (crowd->bookings != NULL ? bookings_draw : crowd_draw)(s, r);
+  (crowd->bookings != NULL ? bookings_draw : crowd->ceilings != NULL ? ceilings_draw : crowd_draw)(s, r);
   for (const struct crowd_write *write = r->writes; write < r->writes + r->writes_n; write++) {
     *ledger_put(&crowd->writes, write->value) = crowd->requests.n;
     crowd->sent_values[write->document] = write->value;
@@ -96,7 +102,10 @@ static void send_request(struct sim *s, struct crowd_client *c) {
   c->closed_n = connection->closed_n;
   c->position = client->asked.n;
   const bool allows_any_order = is_pipelining(s) && happens(s, 85);
-  (c->request->booking != NULL ? bookings_send : crowd_send)(client, c->request, allows_any_order);
+  if (s->crowd->ceilings != NULL)
+    ceilings_send(s, client, c->request, allows_any_order);
+  else
+    (c->request->booking != NULL ? bookings_send : crowd_send)(client, c->request, allows_any_order);
   c->is_waiting = true;
   c->sent_ms = now_ms;
   c->next_ms = now_ms + 1;
@@ -124,9 +133,10 @@ static void poll_response(struct sim *s, struct crowd_client *c) {
   if (c->closed_n != connection->closed_n) {
     finish_try(s, c, CROWD_UNKNOWN);
   } else if (client_answers(client) > c->position) {
-    const enum crowd_verdict verdict =
-        (c->request->booking != NULL ? bookings_check_response : crowd_check_response)(
-            s, c->request, client_answer(client, c->position));
+    const enum crowd_verdict verdict = (c->request->booking != NULL  ? bookings_check_response
+                                        : s->crowd->ceilings != NULL ? ceilings_check_response
+                                                                     : crowd_check_response)(
+        s, c->request, client_answer(client, c->position));
     if (verdict == CROWD_CONTINUES) {
       c->is_waiting = false;
       c->next_ms = world_now_ms(s->world) + sim_dice(s, 2);

@@ -8,7 +8,7 @@
  *   crowd_request.c  draws a request, and writes it as HTTP
  *   crowd_check.c    compares each committed change with its request, and each response with the log
  *
- * The workload of bookings.h uses only crowd.c. */
+ * The workloads of bookings.h and ceilings.h use only crowd.c. */
 #ifndef CORACLE_SIM_CROWD_H
 #define CORACLE_SIM_CROWD_H
 
@@ -99,6 +99,7 @@ struct crowd {
   uint64_t sent_values[CROWD_DOCUMENTS]; /* the newest value that was sent for each document */
   uint64_t applied_us[CROWD_DOCUMENTS];  /* when each document last changed */
   struct bookings *bookings;             /* owned; NULL in the other workloads */
+  struct ceilings *ceilings;             /* likewise */
 };
 
 /* crowd.c */

@@ -205,28 +205,28 @@ static void draw_crowd(struct plan *plan, struct random *random) {
   if (!plan->durable) plan->compact_bytes = plan->every_ms[FAULT_SENDER] = plan->every_ms[FAULT_FORGET] = 0;
   if (one_in(random, 2)) plan->follower_writes = API_FORWARD_WRITES;
   for (int i = 0; i < plan->nodes; i++) plan->drift_ppm[i] /= TAMED;
-  if (plan->workload == WORKLOAD_BOOKINGS) draw_bookings(plan, random);
+  if (plan->workload >= WORKLOAD_BOOKINGS) draw_bookings(plan, random);
   if (plan->workload != WORKLOAD_SIGNUPS) return;
   plan->older = 0;
   if (!one_in(random, 4)) plan->operations_per_turn = 1; /* a declaration then takes several steps */
 }
 
 /* Tests and mutants name low seeds, so those keep the mixed workload. Of the others, half have a crowd of
- * the first three kinds, and every third of the rest has bookings. */
+ * the first three kinds, and every third of the rest has bookings or schemas. */
 enum workload workload_of_seed(uint64_t seed) {
   enum { CROWD_SEED_MIN = 1000000 };
   struct random random = {.state = seed * 0xff51afd7ed558ccdu + 1};
   if (seed < CROWD_SEED_MIN) return WORKLOAD_MIXED;
-  if (one_in(&random, 2)) return one_in(&random, 3) ? WORKLOAD_BOOKINGS : WORKLOAD_MIXED;
+  if (one_in(&random, 2))
+    return one_in(&random, 3) ? (enum workload)between(&random, WORKLOAD_BOOKINGS, WORKLOAD_SCHEMAS)
+                              : WORKLOAD_MIXED;
   return (enum workload)between(&random, WORKLOAD_MIXED + 1, WORKLOAD_SIGNUPS);
 }
 
 const char *workload_name(enum workload workload) {
-  static const char *const names[WORKLOADS_N] = {[WORKLOAD_MIXED] = "mixed",
-                                                 [WORKLOAD_STOCK] = "stock",
-                                                 [WORKLOAD_JOBS] = "jobs",
-                                                 [WORKLOAD_SIGNUPS] = "signups",
-                                                 [WORKLOAD_BOOKINGS] = "bookings"};
+  static const char *const names[WORKLOADS_N] = {
+      [WORKLOAD_MIXED] = "mixed",     [WORKLOAD_STOCK] = "stock",       [WORKLOAD_JOBS] = "jobs",
+      [WORKLOAD_SIGNUPS] = "signups", [WORKLOAD_BOOKINGS] = "bookings", [WORKLOAD_SCHEMAS] = "schemas"};
   return names[workload];
 }
 

@@ -78,6 +78,7 @@ enum workload {
   WORKLOAD_JOBS,     /* claims, changes and deletions by filter, beside edits */
   WORKLOAD_SIGNUPS,  /* few addresses, and a unique index that comes and goes */
   WORKLOAD_BOOKINGS, /* reads, and transactions that check them, beside writes of every kind */
+  WORKLOAD_SCHEMAS,  /* writes of every kind, and a schema that keeps changing */
   WORKLOADS_N,
 };
 
@@ -188,6 +189,9 @@ enum count {
   COUNT_CHECKED,   /* committed transactions with checks */
   COUNT_CONFIRMED, /* successful transactions of checks alone */
   COUNT_CHECKS_REFUSED,
+  COUNT_SCHEMAS,
+  COUNT_CONFORMING, /* documents that were written behind a schema */
+  COUNT_VIOLATIONS, /* refused writes and declarations */
   COUNTS_N,
 };
 

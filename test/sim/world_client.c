@@ -139,6 +139,7 @@ static void check(struct client *client, const struct asked *asked, const struct
   if (strncmp(target, "/v1/collections/", 16) != 0)
     return;                                        /* a transaction names none, or one several times */
   if (strstr(target, "/indexes/") != NULL) return; /* nor has an index a revision */
+  if (strstr(target, "/schema/") != NULL) return;  /* nor has a schema */
   if (strstr(target, "existing=") != NULL) return; /* an import has many */
   if (strstr(target, "limit=") != NULL) return;    /* so has a change by filter */
   WORLD_CHECK(w, tag != NULL && tag[0] == '"');

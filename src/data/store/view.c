@@ -91,7 +91,7 @@ uint64_t store_view_count(const struct store_view *view, struct slice collection
 }
 
 uint64_t store_view_total(const struct store_view *view) {
-  return view->numbers.documents - record_tree_count(&view->index, slice_of(TOKENS_COLLECTION));
+  return visible_documents(&view->index);
 }
 
 const struct store_numbers *store_view_numbers(const struct store_view *view) {

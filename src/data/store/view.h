@@ -38,7 +38,7 @@ struct store_numbers {
   struct state_hash state_hash;
 };
 const struct store_numbers *store_view_numbers(const struct store_view *);
-/* The number of documents that store_view_records() gives: without tokens. */
+/* The number of documents that store_view_records() gives: without schemas and tokens. */
 uint64_t store_view_total(const struct store_view *);
 
 /* Gives the documents in the order of (collection, id), several at a time. Sets *records to an array of the

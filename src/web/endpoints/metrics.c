@@ -295,7 +295,7 @@ static void append_document_metrics(const struct exchange *x, struct bytes *out)
   const struct api_view *view = x->view;
   const struct measures *measures = view->measures;
   append_gauge(out, "coracle_documents", "Number of documents stored on this node.",
-               store_documents(store) - store_count(store, slice_of(TOKENS_COLLECTION)));
+               store_client_documents(store));
   append_gauge(out, "coracle_documents_bytes",
                "Total size of all documents, including their ids and collection names.", store_bytes(store));
   if (x->api->data_bytes_max > 0)

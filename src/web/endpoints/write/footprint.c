@@ -274,6 +274,8 @@ static bool begin_entry(struct footprint *f, const struct exchange *x, bool is_c
   case COMMAND_CHECK_UNIQUE:
   case COMMAND_RAISE_PROTOCOL:
   case COMMAND_FORGET:
+  case COMMAND_DECLARE_SCHEMA:
+  case COMMAND_REMOVE_SCHEMA:
     break;
   }
   return false;
