@@ -49,10 +49,46 @@ def test_many_changes_are_few_rows(make_cluster):
         "had 0 documents", "IN BULK: 1,000 created", "IN BULK: 1,000 replaced", "DROPPED with 1,000 documents",
         "29 created", "created n29",
     ], text  # fmt: skip
-    assert text.endswith(f"  coracle undo items --to {drop - 1} --data-dir {node.data_dir}\n")
+    assert text.endswith(f"  coracle undo items --to {drop - 1} --until {drop} --data-dir {node.data_dir}\n")
     assert f"pass --until {drop - 1}." in history(node, "items", "--limit", 2).stdout
     rows = changes(node, "items", "--since", drop - 1, "--until", drop)
     assert [(row["kind"], row["documents"]) for row in rows] == [("state", 1000), ("drop", 1000)]
+
+
+def test_all_collections_are_listed(make_cluster):
+    """Goal: indexes and tokens have rows too. The printed command takes back the newest bulk change, with the last
+    document that had an entry of its own, and no write before, during or after it."""
+    cluster = make_cluster(1).start()
+    node = cluster.wait_leader()
+
+    def load(numbers):
+        lines = "".join(f'{{"id":"d{number}","price":1}}\n' for number in numbers)
+        assert node.request("POST", ITEMS, lines, {"Content-Type": NDJSON}).status == 200
+
+    load(range(3))
+    assert node.request("PATCH", f"{ITEMS}?price:eq=1&limit=all", '{"price":2}').status == 200
+    begun = time.monotonic()
+    load(range(3, 6))
+    assert node.request("PATCH", f"{ITEMS}/d0", '{"price":3}').status == 200
+    load([6])
+    if time.monotonic() - begun > 1.5:
+        pytest.skip("this machine may have paused so long between two batches that they count as separate changes")
+    assert node.request("PUT", "/v1/collections/users/indexes/mail?unique=true").status == 201
+    assert node.request("DELETE", "/v1/collections/users/indexes/mail").status == 204
+    secret = {"CORACLE_SECRET_FILE": str(cluster.folder / "secret")}
+    run(node.folder, "token", "add", "shop", "--may", "read", "--yes", "--node", node.address, status=0, **secret)
+    assert node.put("ada", "{}", "users").status == 201
+    wait_until("the last write", lambda: changes(node)[-1].get("id") == "ada")
+
+    text = history(node).stdout
+    assert [" ".join(row.split()) for row in re.findall(r"(?m)^.*? [\d-]*\d  (\D.*)$", text)] == [
+        "- had 0 documents", "items IN BULK: 3 created", "items IN BULK: 3 replaced", "items IN BULK: 4 created",
+        "items replaced d0", "users asked for the unique index mail", "users removed the unique index mail",
+        "- added the token shop", "users created ada",
+    ], text  # fmt: skip
+    assert changes(node)[-3].items() >= {"kind": "setting", "collection": "users", "name": "mail"}.items()
+    run(node.folder, *text.splitlines()[-1].split()[1:], "--node", node.address, "--yes", status=0, **secret)
+    assert [document["price"] for document in node.get(ITEMS).json()] == [3, 2, 2]
 
 
 def test_large_transactions_are_one_row(make_cluster):
@@ -81,7 +117,7 @@ def test_the_versions_of_a_document(make_cluster):
     assert '"n": 1.10}' in history(node, "--output", "json", "--", "items", name).stdout
     text = history(node, "--", "items", name).stdout + history(node, "items").stdout
     assert not re.search("[\u009b\u202e]", text)
-    word = re.search(r"coracle undo --to \d+ --data-dir \S+ -- items (.*)", text)[1]
+    word = re.search(r"coracle undo --to \d+ --until \d+ --data-dir \S+ -- items (.*)", text)[1]
     echoed = run(node.folder, wrapper=["bash", "-c", f"printf %s {word}"]).stdout
     assert echoed == name, text
 
@@ -99,7 +135,6 @@ def test_the_data_directory_is_found(make_cluster, tmp_path):
     assert nodes[0].stop() == 0
     assert f"From the history in {nodes[1].data_dir}:" in run(tmp_path, "history", "items", status=0).stdout
     assert "not a data directory" in run(tmp_path, "history", "items", "--data-dir", share, status=1).stderr
-    assert "name a collection" in run(tmp_path, "history", status=2).stderr
     assert "not a collection's name" in run(tmp_path, "history", "~tokens", status=2).stderr
 
 

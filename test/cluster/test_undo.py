@@ -4,8 +4,10 @@ import json
 import os
 import random
 import re
+import shutil
 import signal
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from client import document_path, wait_until
@@ -84,7 +86,7 @@ def test_the_same_bytes_come_back(node):
     } | {f"plain{number}": "{ }" for number in range(5)}
     stored = {name: ok(node.put(name, body.encode())).body for name, body in bodies.items()}
     before = revision_before(node, "DELETE", ITEMS)
-    assert node.wait_logged(rf"run 'coracle undo --to {before} items'")
+    assert node.wait_logged(rf"run 'coracle undo --to {before} --until {before + 1} items'")
 
     shown = run(node.folder, *words(node, "items", "--to", before, "--dry-run"), status=0).stdout
     assert re.search(r"restore +9 +deleted since +17, a/b", shown) and "\u202e" not in shown, shown
@@ -118,10 +120,71 @@ def test_later_writes_stay_unless_asked(node):
     terminal = ask_at_terminal(node, "items", "--to", before, "--delete-new")
     late = {name: ok(node.put(name, '{"n":1e999}')).body for name in "bdy"}
     assert terminal.end(b"y\n")[0] == 4
-    assert "Written: 4 of 7." in terminal.text and f"--to {before}" in terminal.text
+    assert "Written: 4 of 7." in terminal.text
     assert sorted(re.findall(r"(\w): it was written or deleted after the count", terminal.text)) == list(late)
     expected = {name: b'{"id": "%s", "n": 1}' % name.encode() for name in "ace"} | late | {"x": None}
     assert {name: body_of(node, name) for name in expected} == expected
+
+    ok(node.request("DELETE", ITEMS + "/e"))
+    advice = re.search(r"repeat it with (.*)", terminal.text)[1].split()
+    assert undo(node, "items", *advice, status=4) == {"unchanged": 4, "keep_later": 3}
+    assert {name: body_of(node, name) for name in expected} == expected | {"e": None}
+
+
+def test_a_range_is_shown_and_taken_back(node):
+    """Goal: the text names each change and each write that stays, also one that arrives after the count."""
+    before = fill(node, dict.fromkeys("abcd", 1))
+    last = ok(node.request("PATCH", ITEMS + "?n:eq=1&limit=all&expires_in=900", '{"n":0,"x":{"y":"\\u009b"}}'))
+    span = ["items", "--to", before, "--until", last.header("coracle-revision")]
+    ok(node.request("PATCH", ITEMS + "/a", '{"n":5}'))
+    terminal = ask_at_terminal(node, *span, "--diff", "--where", "id:ne=d")
+    ok(node.request("PATCH", ITEMS + "/b", '{"paid":true}'))
+    assert terminal.end(b"y\n")[0] == 4
+    for line in ("revert b", "  n: 0 -> 1", '  x: {"y":"\\u009b"} -> (none)', "  a: the field n was changed since"):
+        assert line in terminal.text.splitlines(), terminal.text
+    assert re.search(r"\(time to live\): \d+ s -> \(none\)", terminal.text) and "'id:ne=d'" in terminal.text
+
+    assert undo(node, *span, status=4)["written"] == 2
+    assert [(row["document"], row["expires_in"]) for row in node.get(ITEMS + "?with=expires_in").json()] == [
+        ({"id": "a", "n": 5}, None), ({"id": "b", "n": 1, "paid": True}, None),
+        ({"id": "c", "n": 1}, None), ({"id": "d", "n": 1}, None),
+    ]  # fmt: skip
+    for wrong in (["--until", before], ["--where", "n=1"], ["--where", "n:near=1"], ["--where", "{"], ["--only-bulk"]):
+        assert wrong[0] in run(node.folder, *words(node, "items", "--to", before, *wrong), status=2).stderr
+
+
+@pytest.mark.parametrize("indexes", [0, 1, 8])
+def test_only_the_bulk_change_is_taken_back(node, indexes):
+    """Goal: also its last small entry, and under a unique index its transactions. Payments and claims stay, both those
+    that race with it and those that come after it in the range."""
+    for name in ["n?unique=true", *"abcdefg"][:indexes]:
+        ok(node.request("PUT", f"{ITEMS}/indexes/{name}"))
+    before = fill(node, {f"d{n:04}": n for n in range(1793)})  # one more than a multiple of each size of a batch
+    paid = []
+    with ThreadPoolExecutor(1) as pool:
+        mistake = pool.submit(revision_before, node, "PATCH", ITEMS + "?n:gte=0&limit=all", '{"wrong":true}')
+        while not paid or not mistake.done():
+            paid.append(f"d{len(paid) * 97 % 1793:04}")
+            ok(node.request("PATCH", f"{ITEMS}/{paid[-1]}", '{"paid":true}'))
+        assert mistake.result() >= before
+    last = ok(node.request("PATCH", ITEMS + "?id:eq=d0001&limit=1", '{"paid":true}')).header("coracle-revision")
+    assert undo(node, "items", "--to", before, "--until", last, "--only-bulk") == {"revert": 1793, "written": 1793}
+    assert not export_lines(node, "items", "wrong:exists=true")
+    found = export_lines(node, "items", "paid:eq=true").splitlines()
+    assert {json.loads(line)["id"] for line in found} == {*paid, "d0001"}
+
+
+def test_a_copy_of_the_data_directory_is_enough(node, tmp_path):
+    before = fill(node, {"a": 1, "b": 1})
+    ok(node.request("DELETE", ITEMS))
+    node.stop()
+    shutil.copytree(node.data_dir, tmp_path / "copy")
+    node.start()
+    wait_until("the node leads", lambda: node.view()["writes_taken"])
+    late = ok(node.put("b", "{}")).body
+    command = ["undo", "items", "--to", before, "--yes", "--node", node.address, "--data-dir", tmp_path / "copy"]
+    assert "Written: 1 of 2." in run(node.folder, *command, status=4).stdout
+    assert (body_of(node, "a"), body_of(node, "b")) == (b'{"id": "a", "n": 1}', late)
 
 
 def test_deadlines_are_absolute(node):
@@ -144,19 +207,20 @@ def test_deadlines_are_absolute(node):
 
 def test_a_restart_revives_no_expired_document(node):
     """Goal: the cluster clock loses the time since the drop, and the node's notes make up for it."""
-
-    def noted_ms():
-        done = run(node.folder, "history", "items", "--data-dir", node.data_dir, "--output=json", status=0)
-        row = json.loads(done.stdout)["changes"][-1]
-        return row["kind"] == "drop" and row.get("unix_ms", row.get("by_unix_ms"))
-
     ok(node.request("PUT", f"{ITEMS}/long?expires_in=1000", "{}"))
     before = ok(node.request("PUT", f"{ITEMS}/short?expires_in=2", "{}")).header("coracle-revision")
     ok(node.request("DELETE", ITEMS))
-    wait_until("the node notes the drop", noted_ms)
-    due_s = noted_ms() / 1000 + 2.1
+
+    def is_overdue():
+        """The node takes notes only while there are writes, and does not count a time in which it stood still."""
+        ok(node.put("a", "{}", "other"))
+        done = run(node.folder, "history", "other", "--data-dir", node.data_dir, "--output=json", "--limit=9999")
+        times = [row.get("unix_ms") for row in json.loads(done.stdout)["changes"][1:]]
+        time.sleep(0.1)
+        return sum(b - a for a, b in zip(times, times[1:]) if a and b) > 2100
+
+    wait_until("the node has seen the deadline pass", is_overdue)
     node.kill()
-    wait_until("the deadline has passed", lambda: time.time() > due_s)
     node.start()
     wait_until("the node leads", lambda: node.view()["writes_taken"])
     assert undo(node, "items", "--to", before) == {"restore": 1, "expired": 1, "written": 1}

@@ -1,5 +1,5 @@
 set_source_files_properties(main.c PROPERTIES HEADER_FILE_ONLY ON) # the program compiles it, the library does not
 coracle_module(cmd)
 target_link_libraries(coracle_cmd PUBLIC Coracle::base Coracle::terminal Coracle::client Coracle::offline
-  PRIVATE Coracle::api Coracle::csv Coracle::disk Coracle::endpoints Coracle::http Coracle::join Coracle::json Coracle::net
+  PRIVATE Coracle::api Coracle::csv Coracle::disk Coracle::endpoints Coracle::filter Coracle::http Coracle::join Coracle::json Coracle::net
     Coracle::raft Coracle::store Coracle::tls PkgConfig::jansson PkgConfig::libsodium)

@@ -1,6 +1,6 @@
-/* `coracle history`: lists the changes of a collection or the versions of a document, from the files of a
- * node on this host. Many changes become few rows, and drops and bulk changes stand out among ordinary
- * writes. */
+/* `coracle history`: lists the changes of all collections or of one, or the versions of a document, from the
+ * files of a node on this host. Many changes become few rows, and drops and bulk changes stand out among
+ * ordinary writes. */
 #include "api/response.h"
 #include "base/memory.h"
 #include "client/client.h"
@@ -23,8 +23,8 @@ struct history_options {
 
 /* ---- Rows ---- */
 
-enum row_kind { ROW_WRITES, ROW_BULK, ROW_DROP, ROW_STATE, ROW_UNKNOWN };
-static const char *const ROW_KINDS[] = {"writes", "bulk", "drop", "state", "unknown"};
+enum row_kind { ROW_WRITES, ROW_BULK, ROW_DROP, ROW_STATE, ROW_UNKNOWN, ROW_SETTING };
+static const char *const ROW_KINDS[] = {"writes", "bulk", "drop", "state", "unknown", "setting"};
 
 enum { WRITE_KINDS = PAST_EXPIRED + 1 };
 static const char *const WRITE_NAMES[WRITE_KINDS] = {"created", "replaced", "deleted", "expired"};
@@ -34,7 +34,11 @@ struct row {
   uint64_t first, last;         /* revisions */
   uint64_t documents;           /* that were written or dropped, or that existed */
   uint64_t counts[WRITE_KINDS]; /* of the writes, by enum past_change_kind */
-  struct bytes id;              /* if the row is a single write */
+  struct bytes collection;      /* empty if the row sums up several, or is about a token */
+  struct bytes id;              /* of a single write, or the name of an index or token */
+  const char *setting;          /* what a ROW_SETTING did to `id` */
+  enum past_form form;          /* of a bulk change */
+  uint64_t possible_end;        /* the last revision whose small entry may belong to that bulk change, or 0 */
   struct bytes body;            /* if it is a version of the one document that was asked for */
   bool expires;                 /* that version has a time to live */
 };
@@ -52,6 +56,7 @@ struct listing {
 
 static void row_close(struct listing *listing, struct row *row) {
   listing->body_bytes -= row->body.n;
+  bytes_close(&row->collection);
   bytes_close(&row->id);
   bytes_close(&row->body);
 }
@@ -72,6 +77,8 @@ static void shorten(struct listing *listing) {
     }
     struct row *sum = &rows[kept - 1];
     sum->last = rows[i].last;
+    if (!slice_equal(slice_of_bytes(&sum->collection), slice_of_bytes(&rows[i].collection)))
+      sum->collection.n = 0;
     sum->documents += rows[i].documents;
     for (size_t k = 0; k < WRITE_KINDS; k++) sum->counts[k] += rows[i].counts[k];
     row_close(listing, &rows[i]);
@@ -83,58 +90,87 @@ static void shorten(struct listing *listing) {
   memmove(rows, rows + removed, listing->n * sizeof *rows);
 }
 
-/* Returns the row that the change belongs to, or NULL. A bulk change is many entries of one kind in quick
- * succession, and other writes may pass in between. */
-static struct row *find_row(struct listing *listing, const struct past_change *change) {
+static bool is_of_collection(const struct row *row, const struct past_change *change) {
+  return slice_equal(slice_of_bytes(&row->collection), change->collection);
+}
+
+/* Returns the bulk change that may still be running in the collection, or NULL. A bulk change is many entries
+ * in quick succession, and other writes may pass in between. */
+static struct row *find_bulk_row(const struct listing *listing, const struct past_change *change) {
   enum { BULK_PAUSE_MS_MAX = 2500 };
+  for (size_t i = listing->n; i-- > 0;) {
+    struct row *row = &listing->rows[i];
+    if (row->kind == ROW_WRITES || row->kind == ROW_SETTING || !is_of_collection(row, change)) continue;
+    const uint64_t wall_ms = past_time_of(listing->past, change->revision, NULL);
+    const bool is_recent = wall_ms <= past_time_of(listing->past, row->last, NULL) + BULK_PAUSE_MS_MAX;
+    return row->kind == ROW_BULK && is_recent ? row : NULL;
+  }
+  return NULL;
+}
+
+/* Returns the row that the change belongs to, or NULL. */
+static struct row *find_row(struct listing *listing, const struct past_change *change) {
   if (listing->subject.id.n > 0 || change->kind > PAST_EXPIRED || listing->n == 0) return NULL;
-  if (listing->rows[listing->current].last == change->revision) return &listing->rows[listing->current];
-  if (!change->is_bulk) return NULL;
-  struct row *row = &listing->rows[listing->n - 1];
-  while (row > listing->rows && row->kind == ROW_WRITES) row--;
-  if (row->kind != ROW_BULK || row->counts[change->kind] == 0) return NULL;
-  const uint64_t wall_ms = past_time_of(listing->past, change->revision, NULL);
-  return wall_ms <= past_time_of(listing->past, row->last, NULL) + BULK_PAUSE_MS_MAX ? row : NULL;
+  struct row *row = &listing->rows[listing->current];
+  if (row->last == change->revision && is_of_collection(row, change)) return row;
+  row = change->form != PAST_ORDINARY ? find_bulk_row(listing, change) : NULL;
+  if (row == NULL || row->form != change->form) return NULL;
+  if (change->is_bulk || change->continues_bulk) return row;
+  if (change->end_score > 0) row->possible_end = change->revision;
+  return NULL;
 }
 
 static enum row_kind kind_of_row(const struct listing *listing, const struct past_change *change) {
   if (change->kind == PAST_DROPPED) return ROW_DROP;
   if (change->kind == PAST_EXISTED) return ROW_STATE;
   if (change->kind == PAST_UNKNOWN) return ROW_UNKNOWN;
-  return change->is_bulk && listing->subject.id.n == 0 ? ROW_BULK : ROW_WRITES;
+  if (change->kind == PAST_SETTING) return ROW_SETTING;
+  /* The first entry of a change by filter may fail, and is then repeated in parts. */
+  const bool is_bulk = change->is_bulk || (change->continues_bulk && change->form != PAST_IMPORT);
+  return is_bulk && listing->subject.id.n == 0 ? ROW_BULK : ROW_WRITES;
 }
 
-static void add_change(void *argument, const struct past_change *change) {
+static void add_change(void *argument, const struct past_change *reported) {
+  static const char *const token_settings[WRITE_KINDS] = {"added the token", "changed the token",
+                                                          "removed the token", "let expire the token"};
   struct listing *listing = argument;
-  struct row *row = find_row(listing, change);
+  struct past_change change = *reported;
+  if (collection_is_tokens(change.collection))
+    change = (struct past_change){.kind = PAST_SETTING,
+                                  .revision = change.revision,
+                                  .id = change.id,
+                                  .setting = token_settings[change.kind]};
+  struct row *row = find_row(listing, &change);
   if (row == NULL) {
     if (listing->n == 2 * listing->limit || listing->body_bytes > BODY_BYTES_MAX) shorten(listing);
     row = &listing->rows[listing->n++];
-    *row = (struct row){.kind = kind_of_row(listing, change), .first = change->revision};
-    bytes_append_slice(&row->id, change->id);
+    *row = (struct row){.kind = kind_of_row(listing, &change),
+                        .first = change.revision,
+                        .form = change.form,
+                        .setting = change.setting};
+    bytes_append_slice(&row->collection, change.collection);
+    bytes_append_slice(&row->id, change.id);
   }
-  if (change->record != NULL) {
-    bytes_append_slice(&row->body, store_record_body(change->record));
-    row->expires = change->record->expires;
+  if (change.record != NULL) {
+    bytes_append_slice(&row->body, store_record_body(change.record));
+    row->expires = change.record->expires;
     listing->body_bytes += row->body.n;
   }
   listing->current = (size_t)(row - listing->rows);
-  row->last = change->revision;
-  row->documents += change->documents;
-  if (change->kind <= PAST_EXPIRED) row->counts[change->kind]++;
+  row->last = change.revision;
+  row->documents += change.documents;
+  if (change.kind <= PAST_EXPIRED) row->counts[change.kind]++;
 }
 
-/* Returns the row that the user most likely wants to undo: the last drop or bulk change that lost something,
- * or else the last change. Returns NULL if nothing has changed. */
+/* Returns the row that the user most likely wants to undo: the last drop or bulk change, or else the last
+ * change. Returns NULL if there is none. */
 static const struct row *likely_mistake(const struct listing *listing) {
   const struct row *last = NULL;
   for (size_t i = listing->n; i-- > 0;) {
     const struct row *row = &listing->rows[i];
-    if (row->kind == ROW_STATE || row->kind == ROW_UNKNOWN || row->counts[PAST_EXPIRED] == row->documents)
-      continue;
-    if (listing->subject.id.n > 0 || (row->kind != ROW_WRITES && row->counts[PAST_CREATED] < row->documents))
-      return row;
-    if (last == NULL) last = row;
+    if (row->kind > ROW_DROP || row->counts[PAST_EXPIRED] == row->documents) continue;
+    if (listing->subject.id.n > 0 || row->kind != ROW_WRITES) return row;
+    if (last == NULL && row->first == row->last && row->collection.n > 0) last = row;
   }
   return last;
 }
@@ -157,6 +193,8 @@ static void append_change(const struct listing *listing, const struct row *row, 
     bytes_printf(out, "DROPPED with %s document%s", GROUPED(row->documents), plural);
   else if (row->kind == ROW_BULK)
     bytes_append_string(out, "IN BULK: ");
+  else if (row->kind == ROW_SETTING)
+    bytes_append_string(out, row->setting);
 
   const bool is_single = row->kind == ROW_WRITES && row->documents == 1;
   const char *separator = "";
@@ -167,20 +205,23 @@ static void append_change(const struct listing *listing, const struct row *row, 
     separator = ", ";
   }
   if (row->expires) bytes_append_string(out, " (expiring)");
-  if (row->body.n == 0 && (!is_single || is_document)) return;
+  const bool shows_id = (is_single || row->kind == ROW_SETTING) && !is_document && row->id.n > 0;
+  if (row->body.n == 0 && !shows_id) return;
   bytes_append_string(out, " ");
   terminal_show(slice_of_bytes(is_document ? &row->body : &row->id), TEXT_COLUMNS, out);
 }
 
-static void append_undo_command(const struct history_options *options, uint64_t revision, struct bytes *out) {
-  const struct option_arguments *arguments = &options->arguments;
+static void append_undo_command(const struct history_options *options, const struct listing *listing,
+                                const struct row *row, struct bytes *out) {
+  const struct slice id = listing->subject.id;
+  const bool looks_like_option = row->collection.data[0] == '-' || (id.n > 0 && id.at[0] == '-');
+  const uint64_t last = row->possible_end > row->last ? row->possible_end : row->last;
   struct bytes words = {0};
-  bool looks_like_option = false;
-  for (size_t i = 0; i < arguments->n; i++) {
-    append_shell_word(&words, slice_of(arguments->at[i]));
-    looks_like_option = looks_like_option || arguments->at[i][0] == '-';
-  }
-  bytes_printf(out, "coracle undo%s --to %" PRIu64, looks_like_option ? "" : bytes_text(&words), revision);
+  append_shell_word(&words, slice_of_bytes(&row->collection));
+  if (id.n > 0) append_shell_word(&words, id);
+  bytes_printf(out, "coracle undo%s --to %" PRIu64 " --until %" PRIu64 "%s",
+               looks_like_option ? "" : bytes_text(&words), row->first - 1, last,
+               row->first < last ? " --only-bulk" : "");
   if (options->local.data_dir != NULL) {
     bytes_append_string(out, " --data-dir");
     append_shell_word(out, slice_of(options->local.data_dir));
@@ -191,12 +232,15 @@ static void append_undo_command(const struct history_options *options, uint64_t 
 
 static void append_text(const struct history_options *options, const struct local_node *node,
                         const struct listing *listing, struct bytes *out) {
-  struct table table = {.columns = 3, .right = "110"};
+  const bool is_of_all = listing->subject.collection.n == 0;
+  struct table table = {.columns = 3 + is_of_all, .right = is_of_all ? "1100" : "110"};
   struct bytes change = {0};
   bytes_append_string(out, "From the history in ");
   terminal_show(slice_of(node->path), SIZE_MAX, out);
   bytes_printf(out, "%s:\n\n", node->owner.in_use ? "" : ", whose node is not running");
-  table_cell(&table, "TIME"), table_cell(&table, "REVISION"), table_cell(&table, "CHANGE");
+  table_cell(&table, "TIME"), table_cell(&table, "REVISION");
+  if (is_of_all) table_cell(&table, "COLLECTION");
+  table_cell(&table, "CHANGE");
   for (const struct row *row = listing->rows; row < listing->rows + listing->n; row++) {
     bool was_away;
     const uint64_t wall_ms = past_time_of(listing->past, row->first, &was_away);
@@ -206,6 +250,10 @@ static void append_text(const struct history_options *options, const struct loca
       table_cell(&table, "%" PRIu64, row->first);
     else
       table_cell(&table, "%" PRIu64 "-%" PRIu64, row->first, row->last);
+    if (is_of_all && row->collection.n == 0)
+      table_cell(&table, "%s", row->kind == ROW_WRITES ? "(several)" : "-");
+    else if (is_of_all)
+      table_text(&table, slice_of_bytes(&row->collection), SIZE_MAX);
     change.n = 0;
     append_change(listing, row, &change);
     table_text(&table, slice_of_bytes(&change), SIZE_MAX);
@@ -218,15 +266,12 @@ static void append_text(const struct history_options *options, const struct loca
                  listing->rows[0].first - (listing->rows[0].kind != ROW_STATE));
   const struct row *mistake = likely_mistake(listing);
   if (mistake == NULL) {
-    bytes_append_string(out, "\nThere is no change to undo in this part of the history.\n");
+    bytes_append_string(out, "\nThis part of the history has no single change to undo.\n");
     return;
   }
-  bytes_printf(
-      out,
-      "\nTo undo a change and all later ones, go back to the revision before it. For revision %" PRIu64
-      ":\n  ",
-      mistake->first);
-  append_undo_command(options, mistake->first - 1, out);
+  bytes_printf(out, "\nTo take back the change at revision %" PRIu64 ", and keep all other writes:\n  ",
+               mistake->first);
+  append_undo_command(options, listing, mistake, out);
   bytes_append_string(out, "\n");
 }
 
@@ -243,7 +288,11 @@ static void append_json_row(const struct listing *listing, const struct row *row
   if (row->kind == ROW_DROP || row->kind == ROW_STATE) field_u64(out, "documents", row->documents);
   for (size_t k = 0; k < WRITE_KINDS; k++)
     if (row->counts[k] > 0) field_u64(out, WRITE_NAMES[k], row->counts[k]);
-  if (row->documents == 1 && row->id.n > 0) field_string(out, "id", slice_of_bytes(&row->id));
+  if (listing->subject.collection.n == 0 && row->collection.n > 0)
+    field_string(out, "collection", slice_of_bytes(&row->collection));
+  if (row->kind == ROW_SETTING) field_text(out, "change", row->setting);
+  if (row->id.n > 0 && (row->documents == 1 || row->kind == ROW_SETTING))
+    field_string(out, row->kind == ROW_SETTING ? "name" : "id", slice_of_bytes(&row->id));
   if (row->body.n > 0) {
     field_bool(out, "expires", row->expires);
     field_name(out, "document");
@@ -272,7 +321,7 @@ static int find_revision(struct past *past, const char *text, const struct past_
                          uint64_t *revision, struct disk_fault *fault) {
   struct moment moment;
   const int error = moment_parse(text, clock_wall_ms(), &moment, fault);
-  return error != 0 ? error : past_find_revision(past, &moment, subject, revision, fault);
+  return error != 0 ? error : local_node_find_revision(past, &moment, subject, revision, fault);
 }
 
 /* On success the fault names damage in the history, or is empty. */
@@ -292,7 +341,7 @@ static int list_changes(const struct history_options *options, struct past *past
     return CORACLE_ENOTFOUND;
   }
   error = past_visit_changes(past, &listing->subject, since, until,
-                             &(struct past_visitor){add_change, listing}, fault);
+                             &(struct past_visitor){.change = add_change, .argument = listing}, fault);
   shorten(listing);
   return error;
 }
@@ -307,7 +356,7 @@ static int show_history(const struct history_options *options) {
                               .limit = options->limit,
                               .rows = memory_alloc(2 * options->limit * sizeof(struct row))};
     /* check_options() has accepted the arguments. */
-    (void)local_node_read_subject(&options->arguments, &listing.subject, NULL);
+    if (options->arguments.n > 0) (void)local_node_read_subject(&options->arguments, &listing.subject, NULL);
     error = list_changes(options, node.past, &listing, &fault);
     if (error == 0 && options->output == CLIENT_JSON)
       append_json(&listing, &out);
@@ -331,7 +380,7 @@ static int show_history(const struct history_options *options) {
 static bool check_options(const void *values, struct bytes *why) {
   const struct history_options *options = values;
   struct past_subject subject;
-  return local_node_read_subject(&options->arguments, &subject, why);
+  return options->arguments.n == 0 || local_node_read_subject(&options->arguments, &subject, why);
 }
 
 int history_command(int argc, char **argv) {
@@ -361,11 +410,12 @@ int history_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "history",
-      .summary = "Shows the changes of a collection, or the versions of one document, with their times and "
+      .summary = "Shows the changes of all collections and tokens, those of one collection, or the versions "
+                 "of one document, with their times and "
                  "revisions. It reads the files of a node on this host, and changes nothing. Writes that "
                  "were rejected are not shown.",
       OPTION_TABLE(table),
-      .argument = "COLLECTION [ID]",
+      .argument = "[COLLECTION [ID]]",
       .argument_offset = offsetof(struct history_options, arguments),
       .arguments_max = 2,
       .check = check_options,

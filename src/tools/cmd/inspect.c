@@ -277,10 +277,11 @@ static void print_command(const struct log_record *record, FILE *out) {
   }
   if (command.type == COMMAND_DROP)
     fprintf(out,
-            ", the whole collection ('coracle undo --to %" PRIu64 " %s%.*s' brings it back; "
+            ", the whole collection ('coracle undo --to %" PRIu64 " --until %" PRIu64
+            " %s%.*s' brings it back; "
             "'coracle recover --until %" PRIu64 "' takes all collections back)",
-            record->index - 1, command.collection.at[0] == '-' ? "-- " : "", (int)command.collection.n,
-            command.collection.at, record->index - 1);
+            record->index - 1, record->index, command.collection.at[0] == '-' ? "-- " : "",
+            (int)command.collection.n, command.collection.at, record->index - 1);
   if (command.unique == UNIQUE_CASELESS) fputs(", caseless", out);
   if (command.protocol != 0) fprintf(out, "to version %" PRIu64, command.protocol);
   if (command.type == COMMAND_CLOCK)

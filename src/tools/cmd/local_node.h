@@ -27,7 +27,7 @@ struct local_node_options {
 
 /* Begins the row of an option whose text is for moment_parse(). */
 #define MOMENT_OPTION(name, offset)                                                                          \
-  TEXT_OPTION(name, "WHEN", offset), .max = 100, .allowed = MOMENT_FORMS, .refuse = local_node_refuse_moment
+  TEXT_OPTION(name, "WHEN", offset), .max = 300, .allowed = MOMENT_FORMS, .refuse = local_node_refuse_moment
 const char *local_node_refuse_moment(const void *field);
 
 struct local_node {
@@ -44,6 +44,11 @@ struct local_node {
 MUST_CHECK int local_node_open(struct local_node *, const struct local_node_options *, const uint8_t *cluster,
                                struct disk_fault *);
 void local_node_close(struct local_node *);
+
+/* Does past_find_revision(), and waits a moment if the node has yet to note the
+ * time of its newest writes. */
+MUST_CHECK int local_node_find_revision(struct past *, const struct moment *, const struct past_subject *,
+                                        uint64_t *revision, struct disk_fault *);
 
 /* Checks the arguments COLLECTION [ID]. Returns false, and appends the reason, if they are not valid. */
 bool local_node_read_subject(const struct option_arguments *, struct past_subject *, struct bytes *why);

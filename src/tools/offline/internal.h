@@ -1,7 +1,8 @@
 /* The files of this module share this header.
  *
- *   past.c    the revisions and times that a directory has
- *   replay.c  rebuilds documents from its history, and finds their changes */
+ *   past.c     the revisions and times that a directory has
+ *   replay.c   rebuilds documents from its history
+ *   changes.c  tells what a log entry has changed */
 #ifndef CORACLE_OFFLINE_INTERNAL_H
 #define CORACLE_OFFLINE_INTERNAL_H
 
@@ -32,6 +33,7 @@ struct past {
   uint64_t history_from;      /* the oldest revision that it was opened for */
   struct history_note *notes; /* owned */
   size_t notes_n;
+  bool awaits_note; /* the notes must be read again */
 };
 
 /* Makes past->history cover the revisions from `from` on, as far as the directory has them. */
@@ -52,5 +54,23 @@ struct entry_writes {
 };
 struct entry_writes entry_writes_of(const struct log_record *);
 bool entry_writes_next(struct entry_writes *, struct command *write);
+
+/* ---- changes.c ---- */
+
+/* The caller sets the first two fields. */
+struct change_reporter {
+  const struct past_subject *subject;
+  const struct past_visitor *visitor;
+  struct bytes retries; /* the ids that a change by filter has yet to try again, each with a NUL */
+  /* If the last entry of a change by filter was full, its form, and its collection and last id with a NUL
+   * between them. */
+  enum past_form open_form;
+  struct bytes open_at;
+};
+/* Does state_apply(). If `reports`, it also tells the visitor what the entry did to the subject. */
+MUST_CHECK int changes_apply(struct change_reporter *, struct store *, const struct log_record *,
+                             bool reports, struct disk_fault *);
+void change_reporter_close(struct change_reporter *);
+uint64_t subject_count_documents(const struct past_subject *, const struct store *);
 
 #endif

@@ -77,8 +77,14 @@ const char *moment_format(uint64_t wall_ms, char text[MOMENT_TEXT_BYTES]) {
   return text;
 }
 
-/* Turns a local time, given as if it were UTC, into an instant. */
-static bool resolve_local_time(time_t local, time_t *instant, struct disk_fault *fault) {
+static bool has_abbreviation(time_t instant, struct slice zone) {
+  struct tm local;
+  return localtime_r(&instant, &local) != NULL && slice_is_caseless(zone, local.tm_zone);
+}
+
+/* Turns a local time, given as if it were UTC, into an instant. An abbreviation of a zone may mean several
+ * zones, so it must be empty or this host's. */
+static bool resolve_local_time(time_t local, struct slice zone, time_t *instant, struct disk_fault *fault) {
   if (!settle_local_zone()) {
     disk_fault_set(fault, "is in a time zone that this host does not know: correct the variable TZ, or add "
                           "an offset such as +01:00");
@@ -87,6 +93,14 @@ static bool resolve_local_time(time_t local, time_t *instant, struct disk_fault 
   const time_t early = local - local_offset_s(local - DAY_S), late = local - local_offset_s(local + DAY_S);
   const bool has_early = early + local_offset_s(early) == local,
              has_late = late + local_offset_s(late) == local;
+  if (zone.n > 0) {
+    *instant = has_early && has_abbreviation(early, zone) ? early : late;
+    if (*instant + local_offset_s(*instant) == local && has_abbreviation(*instant, zone)) return true;
+    disk_fault_set(fault,
+                   "is not in this host's time zone: write an offset such as +01:00 in place of '%.*s'",
+                   (int)zone.n, zone.at);
+    return false;
+  }
   *instant = has_early ? early : late;
   if (early == late || has_early != has_late) return true;
   if (has_early)
@@ -159,16 +173,54 @@ static bool take_duration(const char **at, uint64_t *seconds) {
   return false;
 }
 
-/* Takes "2026-12-24" and the 'T' or spaces behind it. *midnight is its start, as if it were in UTC. */
-static bool take_date(const char **at, time_t *midnight) {
-  uint64_t year, month, day;
-  if (!take_number(at, 4, 4, &year) || !take_character(at, '-') || !take_number(at, 2, 2, &month) ||
-      !take_character(at, '-') || !take_number(at, 2, 2, &day) || (**at != ' ' && !take_character(at, 'T')))
-    return false;
+/* Takes one of the names of three letters, and returns its number from 1 on; or returns 0. */
+static unsigned take_name(const char **at, const char *names) {
+  for (size_t i = 0; names[3 * i] != '\0'; i++) {
+    const char name[] = {names[3 * i], names[3 * i + 1], names[3 * i + 2], '\0'};
+    if (take_word(at, name)) return (unsigned)i + 1;
+  }
+  return 0;
+}
+
+/* A time as it is written. */
+struct clock_time {
+  uint64_t year, month, day; /* 0 if they are not given */
+  uint64_t of_day_ms;
+  bool has_offset;
+  long offset_s;
+  struct slice zone; /* an abbreviation such as CET, or empty */
+};
+
+/* Takes a year between the other parts, where date(1) puts it in many countries. */
+static void take_year(const char **at, struct clock_time *time) {
+  if (time->month == 0 || time->year != 0 || strspn(*at, "0123456789") != 4) return;
+  take_number(at, 4, 4, &time->year);
   skip_spaces(at);
-  struct tm fields = {.tm_year = (int)year - 1900, .tm_mon = (int)month - 1, .tm_mday = (int)day};
-  *midnight = timegm(&fields);
-  return year > 1970 && fields.tm_mon == (int)month - 1; /* timegm() turns February 30 into a day of March */
+}
+
+/* Takes "2026-12-24" with the 'T' or spaces behind it, "Dec 24" or "24 Dec", each perhaps after the day of
+ * the week. Returns false if the text begins like one of these, but is none. */
+static bool take_date(const char **at, struct clock_time *time) {
+  static const char months[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
+  const bool has_weekday = take_name(at, "MonTueWedThuFriSatSun") != 0;
+  if (has_weekday && take_character(at, ',')) skip_spaces(at);
+  const size_t digits = strspn(*at, "0123456789");
+  if (digits == 4) {
+    if (!take_number(at, 4, 4, &time->year) || !take_character(at, '-') ||
+        !take_number(at, 2, 2, &time->month) || !take_character(at, '-') ||
+        !take_number(at, 2, 2, &time->day) || (**at != ' ' && !take_character(at, 'T')))
+      return false;
+  } else if (digits > 0 && (*at)[digits] == ' ') {
+    if (!take_number(at, 1, 2, &time->day)) return false;
+    skip_spaces(at);
+    time->month = take_name(at, months);
+  } else {
+    time->month = take_name(at, months);
+    if (time->month == 0) return !has_weekday;
+    if (!take_number(at, 1, 2, &time->day) || **at != ' ') return false;
+  }
+  skip_spaces(at);
+  return time->month != 0 && (digits != 4 || time->year != 0);
 }
 
 static bool take_time_of_day(const char **at, uint64_t *ms) {
@@ -180,20 +232,53 @@ static bool take_time_of_day(const char **at, uint64_t *ms) {
     fraction_ms = take_milliseconds(at);
   }
   skip_spaces(at);
+  const bool is_pm = take_word(at, "PM");
+  if (is_pm || take_word(at, "AM")) hour = hour == 0 || hour > 12 ? 24 : hour % 12 + (is_pm ? 12 : 0);
   *ms = (hour * HOUR_S + minute * MINUTE_S + second) * 1000 + fraction_ms;
   return hour < 24 && minute < 60 && second < 60;
 }
 
-/* Takes "Z", "UTC", "+01", "+0100" or "+01:00". */
-static bool take_zone(const char **at, long *offset_s) {
-  uint64_t hours, minutes = 0;
-  *offset_s = 0;
-  if (take_word(at, "Z") || take_word(at, "UTC")) return true;
-  const bool is_west = take_character(at, '-');
-  if ((!is_west && !take_character(at, '+')) || !take_number(at, 2, 2, &hours)) return false;
-  if ((take_character(at, ':') || **at != '\0') && !take_number(at, 2, 2, &minutes)) return false;
-  *offset_s = (long)(hours * HOUR_S + minutes * MINUTE_S) * (is_west ? -1 : 1);
+/* Takes "Z", "UTC", "GMT", "+01", "+0100", "+01:00" or an abbreviation, if there is one. */
+static bool take_zone(const char **at, struct clock_time *time) {
+  uint64_t hours = 0, minutes = 0;
+  const bool is_west = take_character(at, '-'), has_sign = is_west || take_character(at, '+');
+  time->has_offset = has_sign || take_word(at, "Z") || take_word(at, "UTC") || take_word(at, "GMT");
+  if (has_sign && !take_number(at, 2, 2, &hours)) return false;
+  if (has_sign && (take_character(at, ':') || isdigit((unsigned char)**at)) &&
+      !take_number(at, 2, 2, &minutes))
+    return false;
+  for (time->zone.at = *at; !time->has_offset && isalpha((unsigned char)**at); ++*at) time->zone.n++;
+  skip_spaces(at);
+  time->offset_s = (long)(hours * HOUR_S + minutes * MINUTE_S) * (is_west ? -1 : 1);
   return hours < 24 && minutes < 60;
+}
+
+/* Reads the name of a backup, such as DIRECTORY/coracle-20261224T133005Z.ndjson, or only the time in it. */
+static bool read_backup_name(const char *at, struct clock_time *time) {
+  uint64_t hour, minute, second;
+  if (strrchr(at, '/') != NULL) at = strrchr(at, '/') + 1;
+  if (take_word(&at, "coracle") && !take_character(&at, '-')) return false;
+  if (!take_number(&at, 4, 4, &time->year) || !take_number(&at, 2, 2, &time->month) ||
+      !take_number(&at, 2, 2, &time->day) || !take_character(&at, 'T') || !take_number(&at, 2, 2, &hour) ||
+      !take_number(&at, 2, 2, &minute) || !take_number(&at, 2, 2, &second) || !take_character(&at, 'Z'))
+    return false;
+  time->has_offset = true;
+  time->of_day_ms = (hour * HOUR_S + minute * MINUTE_S + second) * 1000;
+  return (*at == '\0' || *at == '.') && time->year != 0 && time->month != 0 && hour < 24 && minute < 60 &&
+         second < 60;
+}
+
+/* Sets *midnight to the start of the date, as if it were in UTC. journalctl prints no year, so a date without
+ * one is the latest such day. */
+static bool find_midnight(const struct clock_time *time, time_t today, time_t *midnight) {
+  struct tm fields = {0};
+  gmtime_r(&today, &fields);
+  const int month = (int)time->month - 1, day = (int)time->day;
+  const bool is_ahead = month > fields.tm_mon || (month == fields.tm_mon && day > fields.tm_mday + 1);
+  const int year = time->year != 0 ? (int)time->year - 1900 : fields.tm_year - is_ahead;
+  fields = (struct tm){.tm_year = year, .tm_mon = month, .tm_mday = day};
+  *midnight = timegm(&fields);
+  return year > 70 && fields.tm_mon == month; /* timegm() turns February 30 into a day of March */
 }
 
 /* ---- Whole texts ---- */
@@ -226,21 +311,25 @@ static bool parse_time_ago(const char *at, struct moment *moment) {
 /* Leaves the fault as it is if the text has another form. */
 static bool parse_clock_time(const char *at, struct moment *moment, struct disk_fault *fault) {
   const time_t now = (time_t)(moment->now_ms / 1000);
-  time_t midnight = 0, instant;
-  uint64_t of_day_ms;
-  long offset_s = local_offset_s(now);
-  const bool has_date = strspn(at, "0123456789") == 4, is_yesterday = take_word(&at, "yesterday");
-  if (has_date && !take_date(&at, &midnight)) return false;
-  if (!has_date && !is_yesterday) take_word(&at, "today");
-  if (!take_time_of_day(&at, &of_day_ms)) return false;
-  const bool has_zone = *at != '\0';
-  if (has_zone && (!take_zone(&at, &offset_s) || *at != '\0')) return false;
+  struct clock_time time = {0};
+  bool is_yesterday = false;
+  if (!read_backup_name(at, &time)) {
+    time = (struct clock_time){0};
+    is_yesterday = take_word(&at, "yesterday");
+    if (!is_yesterday && !take_word(&at, "today") && !take_date(&at, &time)) return false;
+    take_year(&at, &time);
+    if (!take_time_of_day(&at, &time.of_day_ms) || !take_zone(&at, &time)) return false;
+    take_year(&at, &time);
+    if (*at != '\0') return false;
+  }
 
-  if (!has_date) midnight = ((now + offset_s) / DAY_S - is_yesterday) * DAY_S;
-  const time_t local = midnight + (time_t)(of_day_ms / 1000);
-  instant = local - offset_s;
-  if (!has_zone && !resolve_local_time(local, &instant, fault)) return false;
-  moment->wall_ms = (uint64_t)instant * 1000 + of_day_ms % 1000;
+  const time_t today = (now + (time.has_offset ? time.offset_s : local_offset_s(now))) / DAY_S * DAY_S;
+  time_t midnight = is_yesterday ? today - DAY_S : today;
+  if (time.month != 0 && !find_midnight(&time, today, &midnight)) return false;
+  const time_t local = midnight + (time_t)(time.of_day_ms / 1000);
+  time_t instant = local - time.offset_s;
+  if (!time.has_offset && !resolve_local_time(local, time.zone, &instant, fault)) return false;
+  moment->wall_ms = (uint64_t)instant * 1000 + time.of_day_ms % 1000;
   return true;
 }
 

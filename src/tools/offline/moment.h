@@ -1,5 +1,6 @@
 /* A moment in the past as a user names it: a revision, "10 minutes ago", or a time of day with or without a
- * date and a zone. A time without a zone is local, as the variable TZ or the host defines that. */
+ * date and a zone, also as date(1), journalctl and a backup's name have it. A time without a zone is local,
+ * as the variable TZ or the host defines that. */
 #ifndef CORACLE_OFFLINE_MOMENT_H
 #define CORACLE_OFFLINE_MOMENT_H
 

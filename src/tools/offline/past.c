@@ -120,7 +120,7 @@ int past_seek(struct past *past, uint64_t revision, struct snapshot_reader **ima
 /* ---- Writes ---- */
 
 bool subject_is_target(const struct past_subject *subject, const struct command *write) {
-  return subject == NULL ||
+  return subject == NULL || subject->collection.n == 0 ||
          (slice_equal(subject->collection, write->collection) &&
           (subject->id.n == 0 || write->type == COMMAND_DROP || slice_equal(subject->id, write->id)));
 }
@@ -179,12 +179,13 @@ uint64_t past_time_of(const struct past *past, uint64_t revision, bool *was_away
 }
 
 uint64_t past_age_ms(const struct past *past, uint64_t revision, uint64_t now_wall_ms) {
-  uint64_t noted_ms = now_wall_ms;
+  uint64_t age_ms = 0, next_ms = past->options.in_use ? now_wall_ms : 0;
   for (size_t i = past->notes_n; i-- > 0 && past->notes[i].index >= revision;) {
-    if (past->notes[i].clock_was_set || past->notes[i].time_ms > noted_ms) return 0;
-    noted_ms = past->notes[i].time_ms;
+    const struct history_note *note = &past->notes[i];
+    if (!note->has_gap && next_ms > note->time_ms) age_ms += next_ms - note->time_ms;
+    next_ms = note->time_ms;
   }
-  return now_wall_ms - noted_ms;
+  return age_ms;
 }
 
 /* The places in the notes at which the wall clock had one reading. */
@@ -193,6 +194,7 @@ struct occurrences {
   const struct history_note *first; /* the note before the first time */
   uint64_t last_revision;           /* the newest that may have been committed by the last time */
   bool is_open;                     /* the node has not followed its cluster since that time */
+  bool is_in_gap;                   /* it did not follow its cluster at that time, but did later */
   const struct history_note
       *step; /* the note before the clock was last set, unless that came earlier; or NULL */
 };
@@ -209,7 +211,8 @@ static struct occurrences find_occurrences(const struct past *past, uint64_t wal
       if (found.n++ == 0) found.first = note;
       found.last_revision = note->index;
       const bool is_long_after = wall_ms - note->time_ms > PRECISION_MS;
-      if (is_long_after && !is_last && note->has_gap) found.last_revision = next->index;
+      found.is_in_gap = is_long_after && !is_last && note->has_gap;
+      if (found.is_in_gap) found.last_revision = next->index;
       if (is_long_after && is_last) {
         found.is_open = note->has_gap || !past->options.in_use;
         /* A node that was frozen may have caught up before it notes the gap. */
@@ -238,10 +241,26 @@ static int find_revision_of_time(struct past *past, const struct moment *moment,
                    found.step->index, TIME_TEXT(found.step->time_ms));
     return CORACLE_ENOTFOUND;
   }
+  if (moment->is_relative && found.is_in_gap) {
+    disk_fault_set(fault,
+                   "counting back from now ends after revision %" PRIu64
+                   ", in a time that this node has missed and in which its clock may have been set. Give a "
+                   "time of day or a revision; 'coracle history' shows both",
+                   *revision);
+    return CORACLE_ENOTFOUND;
+  }
   if (!found.is_open &&
       (*revision == found.last_revision || is_untouched(past, subject, *revision, found.last_revision)))
     return 0;
 
+  if (found.n == 1 && !found.is_open && found.first == &past->notes[past->notes_n - 1]) {
+    disk_fault_set(fault,
+                   "this node has not yet noted when revisions %" PRIu64 " to %" PRIu64
+                   " were written. Repeat the command, or give a revision",
+                   *revision + 1, found.last_revision);
+    past->awaits_note = true;
+    return CORACLE_EBUSY;
+  }
   if (found.n > 1)
     disk_fault_set(fault,
                    "%s is ambiguous, because this host's clock was set back: it first meant revision %" PRIu64
@@ -266,7 +285,13 @@ static int find_revision_of_time(struct past *past, const struct moment *moment,
 int past_find_revision(struct past *past, const struct moment *moment, const struct past_subject *subject,
                        uint64_t *revision, struct disk_fault *fault) {
   *revision = moment->revision;
-  int error = moment->is_time ? find_revision_of_time(past, moment, subject, revision, fault) : 0;
+  int error = 0;
+  if (past->awaits_note) {
+    past->awaits_note = false;
+    free(past->notes);
+    error = history_read_notes(past->files, &past->notes, &past->notes_n, fault);
+  }
+  if (error == 0 && moment->is_time) error = find_revision_of_time(past, moment, subject, revision, fault);
   if (error == 0 && *revision > past->newest) error = find_newest(past, fault); /* it may be a moment old */
   if (error != 0) return error;
 

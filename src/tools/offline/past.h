@@ -44,19 +44,20 @@ uint64_t past_oldest(struct past *);
  * written in the second before, unless the node was away then. *was_away tells that; it may be NULL. */
 uint64_t past_time_of(const struct past *, uint64_t revision, bool *was_away);
 
-/* Returns how much time has passed at least since the revision was written, by the wall clock. That is 0 if
- * the node has no note of it, or if the clock was set since. */
+/* Returns how much time has passed at least since the revision was written. Gaps in the notes do not count,
+ * because the clock may have been set forward in them. */
 uint64_t past_age_ms(const struct past *, uint64_t revision, uint64_t now_wall_ms);
 
 /* One collection, or one document of it. */
 struct past_subject {
-  struct slice collection;
+  struct slice collection; /* past_visit_changes() takes an empty one for all collections and the tokens */
   struct slice id; /* empty for the whole collection */
 };
 
 /* Returns the revision that a moment means. For a time, that is a state from at most about a second before
  * it, and never a later one. A time at which this node did not follow its cluster is accepted only if the
- * subject was not written meanwhile; a NULL subject stands for all documents. */
+ * subject was not written meanwhile; a NULL subject stands for all documents. CORACLE_EBUSY means that a
+ * running node has yet to note the time of its newest writes; the next call reads the notes again. */
 MUST_CHECK int past_find_revision(struct past *, const struct moment *, const struct past_subject *,
                                   uint64_t *revision, struct disk_fault *);
 
@@ -85,20 +86,45 @@ enum past_change_kind {
   PAST_DROPPED,
   PAST_EXISTED, /* no change, but the state at which a range of changes begins */
   PAST_UNKNOWN, /* the changes from `revision` up to the next PAST_EXISTED are missing or damaged */
+  PAST_SETTING, /* an index was declared or removed; only if the subject is all collections */
+};
+
+/* The log does not say which request an entry belongs to. Its form tells which bulk change it may be part of.
+ */
+enum past_form {
+  PAST_ORDINARY,
+  PAST_IMPORT,
+  PAST_PATCH_BY_FILTER,
+  PAST_DELETE_BY_FILTER,
+  PAST_TRANSACTIONS,
+  PAST_DROP
 };
 
 struct past_change {
   enum past_change_kind kind;
   uint64_t revision;
-  uint64_t documents;                /* the number of the subject's documents that it concerns */
-  bool is_bulk;                      /* part of an import, a restore or a change by filter */
-  struct slice id;                   /* empty unless one document was written */
-  const struct store_record *record; /* the version from now on, if the subject is one document; or NULL */
+  uint64_t documents; /* the number of the subject's documents that it concerns */
+  enum past_form form;
+  bool is_bulk;        /* the entry is so large that it must be part of a bulk change */
+  bool continues_bulk; /* it is small, but part of an import, or the retry of a change by filter */
+  /* Not 0 if the entry is small, and fits behind the last full one of a change by filter. Of several such
+   * entries, the one with the highest score is the most likely to be the end of that change. */
+  size_t end_score;
+  struct slice collection;
+  struct slice id;               /* the document that was written, or the name of the index; else empty */
+  const char *setting;           /* PAST_SETTING: what has happened, such as "removed the unique index" */
+  struct store_record *record;   /* the version from now on, if versions are reported; or NULL */
+  struct store_record *previous; /* likewise the version before the entry */
+  const struct store *store;     /* after the entry; NULL for PAST_UNKNOWN */
 };
 
 struct past_visitor {
   void (*change)(void *argument, const struct past_change *); /* which is borrowed during the call */
   void *argument;
+  /* Versions are reported for a whole collection too, and a drop first reports the deletion of each document.
+   */
+  bool wants_versions;
+  uint64_t held_bytes; /* the visitor's own memory, which counts towards the limit */
 };
 
 /* Reports the changes of the subject after revision `since` and up to `until`, in order. Writes that were

@@ -1,4 +1,4 @@
-/* Replays a node's history into a store that keeps few bodies, to rebuild documents and to find their
+/* Replays a node's history into a store that keeps few bodies, to rebuild documents and to report their
  * changes. */
 #include "offline/internal.h"
 
@@ -13,7 +13,7 @@ struct replay {
   const struct past_subject *subject; /* NULL keeps all bodies */
   uint64_t bodies_after;              /* the subject's bodies are kept from the next revision on */
   uint64_t other_bytes;               /* memory that the caller holds, which counts towards the limit */
-  const struct past_visitor *visitor; /* NULL if nobody wants the changes */
+  struct change_reporter reporter;    /* it has no visitor if nobody wants the changes */
 
   struct bytes unique_collections; /* names, each with a NUL: unique indexes read their bodies */
   struct image_decoder *decoder;   /* borrowed while the snapshot's unique indexes are yet to be noted */
@@ -26,6 +26,7 @@ struct replay {
 static void replay_close(struct replay *replay) {
   store_free(replay->store);
   bytes_close(&replay->unique_collections);
+  change_reporter_close(&replay->reporter);
 }
 
 /* ---- The bodies that are kept ---- */
@@ -73,7 +74,8 @@ static void configure_store(struct replay *replay, struct store *store) {
 
 static uint64_t memory_for_store(const struct replay *replay) {
   const uint64_t limit = replay->past->options.memory_bytes;
-  return limit - smaller_of(limit, replay->other_bytes);
+  const struct past_visitor *visitor = replay->reporter.visitor;
+  return limit - smaller_of(limit, replay->other_bytes + (visitor != NULL ? visitor->held_bytes : 0));
 }
 
 static int fail_for_memory(const struct replay *replay, struct disk_fault *fault) {
@@ -83,73 +85,6 @@ static int fail_for_memory(const struct replay *replay, struct disk_fault *fault
                  "spare more, or copy the data directory to a host that can",
                  replay->past->options.memory_bytes >> 20);
   return CORACLE_EFULL;
-}
-
-/* ---- Changes ---- */
-
-/* The leader deletes expired documents in batches, on condition of their revisions. So does a deletion by
- * filter, and the entry does not say what time it is. But the log carries the clock every 20 s while
- * documents expire. */
-static bool is_expiry(const struct store *store, const struct command *command, const struct command *write) {
-  enum { CLOCK_AGE_MS_MAX = 21000 };
-  if (command->type != COMMAND_BATCH || write->type != COMMAND_DELETE ||
-      write->condition != COMMAND_IF_REVISION)
-    return false;
-  const struct store_record *record = store_get(store, write->collection, write->id);
-  if (record == NULL || record->revision != write->revision) return true; /* it fails, and proves nothing */
-  return record->expires && store_record_expires_ms(record) <= store_clock_ms(store) + CLOCK_AGE_MS_MAX;
-}
-
-/* Imports and changes by filter write batches, and an undo writes large transactions. */
-static bool is_bulk(const struct command *command) {
-  enum { BULK_TRANSACTION_MIN = 32 };
-  return command->operations_n >= (command->type == COMMAND_BATCH ? 2 : BULK_TRANSACTION_MIN);
-}
-
-static uint64_t count_documents(const struct store *store, const struct past_subject *subject) {
-  if (subject->id.n == 0) return store_count(store, subject->collection);
-  return store_get(store, subject->collection, subject->id) != NULL;
-}
-
-/* Applies an entry, and tells the visitor what it did to the subject. */
-static int apply_and_report(struct replay *replay, const struct log_record *entry, struct entry_writes writes,
-                            struct disk_fault *fault) {
-  const struct past_subject *subject = replay->subject;
-  const struct command command = writes.command;
-  struct entry_writes preview = writes;
-  struct command write;
-  struct store_result result;
-  bool expires = true;
-  while (expires && entry_writes_next(&preview, &write))
-    expires = is_expiry(replay->store, &command, &write) || !subject_is_target(subject, &write);
-  const uint64_t dropped = command.type == COMMAND_DROP ? count_documents(replay->store, subject) : 0;
-  const int error = state_apply(replay->store, entry, &result, fault);
-  if (error != 0) return error;
-
-  const bool has_operations = command.operations_n > 0;
-  const bool took_effect = !result.replayed && (!has_operations || result.outcome == STORE_DONE);
-  for (size_t i = 0; took_effect && entry_writes_next(&writes, &write); i++) {
-    const struct store_operation done =
-        has_operations ? result.operations[i] : (struct store_operation){result.outcome, result.record};
-    struct past_change change = {
-        .revision = entry->index, .documents = 1, .id = write.id, .is_bulk = is_bulk(&command) && !expires};
-    if (!subject_is_target(subject, &write)) continue;
-    if (done.outcome == STORE_CREATED || done.outcome == STORE_REPLACED) {
-      change.kind = done.outcome == STORE_CREATED ? PAST_CREATED : PAST_REPLACED;
-      if (subject->id.n > 0) change.record = done.record;
-    } else if (done.outcome == STORE_DELETED) {
-      change.kind = expires ? PAST_EXPIRED : PAST_DELETED;
-    } else if (done.outcome == STORE_DROPPED && dropped > 0) {
-      change.kind = PAST_DROPPED;
-      change.documents = dropped;
-    } else {
-      continue;
-    }
-    replay->visitor->change(replay->visitor->argument, &change);
-  }
-  store_result_close(&result);
-  replay->reported = entry->index;
-  return 0;
 }
 
 /* ---- Replaying ---- */
@@ -213,14 +148,15 @@ static int replay_until(struct replay *replay, uint64_t until, struct disk_fault
       error = restart_with_more_bodies(replay, until, fault);
       continue;
     }
-    if (replay->visitor != NULL && entry.index > replay->reported) {
-      error = apply_and_report(replay, &entry, writes, fault);
+    if (replay->reporter.visitor != NULL) {
+      error = changes_apply(&replay->reporter, replay->store, &entry, entry.index > replay->reported, fault);
     } else {
       error = state_apply(replay->store, &entry, &result, fault);
       store_result_close(&result);
     }
     if (error != 0) return error;
     replay->applied = entry.index;
+    if (entry.index > replay->reported) replay->reported = entry.index;
     if (state_memory_bytes(replay->store) > memory_for_store(replay)) return fail_for_memory(replay, fault);
   }
   return error;
@@ -258,7 +194,7 @@ static int rebuild_documents(struct replay *replay, uint64_t revision, struct pa
   const struct past_subject *subject = replay->subject;
   const int error = replay_start(replay, revision, fault);
   if (error == 0) {
-    const size_t n = (size_t)count_documents(replay->store, subject);
+    const size_t n = (size_t)subject_count_documents(subject, replay->store);
     struct slice after = {0};
     *documents = (struct past_documents){memory_alloc(n * sizeof(struct store_record *)), n, revision,
                                          store_clock_ms(replay->store)};
@@ -326,15 +262,18 @@ int past_visit_changes(struct past *past, const struct past_subject *subject, ui
                        const struct past_visitor *visitor, struct disk_fault *fault) {
   struct replay replay = {.past = past,
                           .subject = subject,
-                          .visitor = visitor,
-                          .bodies_after = subject->id.n > 0 ? 0 : UINT64_MAX};
+                          .reporter = {subject, visitor},
+                          .bodies_after = subject->id.n > 0 || visitor->wants_versions ? 0 : UINT64_MAX};
   struct disk_fault damage = {0};
   int error = 0;
   for (bool is_lost = false, continues = false; since <= until;) {
     error = replay_start(&replay, since, fault);
     if (error == 0 && !continues) {
-      struct past_change start = {
-          .kind = PAST_EXISTED, .revision = since, .documents = count_documents(replay.store, subject)};
+      struct past_change start = {.kind = PAST_EXISTED,
+                                  .revision = since,
+                                  .documents = subject_count_documents(subject, replay.store),
+                                  .collection = subject->collection,
+                                  .store = replay.store};
       if (subject->id.n > 0) start.record = store_get(replay.store, subject->collection, subject->id);
       visitor->change(visitor->argument, &start);
       is_lost = false;

@@ -9,23 +9,34 @@ import { tell } from './notices.js';
  * @param {Headers} headers */
 export const revisionBefore = (headers) => Number(headers.get('Coracle-Revision-Before')) || undefined;
 
+/** Returns a revision that includes a request's last write. @param {Headers} headers */
+export const lastRevision = (headers) => Number(headers.get('Coracle-Revision')) || undefined;
+
 /**
  * @param {string} text what has happened
- * @param {{collection: string, id?: string, before?: number, onlyMissing?: boolean, expires?: boolean}} change
- *   `before` is the revision to return to; without it the notice has no command. `onlyMissing` leaves existing
- *   documents as they are. `expires` says that changed documents have a time to live.
+ * @param {{collection: string, id?: string, before?: number, last?: number, isBulk?: boolean, onlyMissing?: boolean,
+ *   expires?: boolean}} change
+ *   `before` is the revision before the change; without it the notice has no command. `last` is its last revision,
+ *   if that is known. `isBulk` says that it was one change by filter. `onlyMissing` leaves existing documents as they
+ *   are. `expires` says that changed documents have a time to live.
  * @param {string} [action] @param {() => void} [act] as for tell()
  */
-export function tellUndo(text, { collection, id, before, onlyMissing, expires }, action, act) {
+export function tellUndo(text, { collection, id, before, last, isBulk, onlyMissing, expires }, action, act) {
   if (!before) return tell(text, action, act);
   const names = [collection, ...(id === undefined ? [] : [id])];
   const options = ['--to', String(before)];
-  if (onlyMissing) options.push('--keep-changed');
-  else if (expires) options.push('--include-expiring');
+  const isExact = last !== undefined && (isBulk || last === before + 1);
+  if (last) options.push('--until', String(last));
+  if (last && last > before + 1) options.push(isBulk ? '--only-bulk' : '--keep-new');
+  if (onlyMissing && !isExact) options.push('--keep-changed');
+  if (expires && !onlyMissing) options.push('--include-expiring');
   const words = names.some((name) => name.startsWith('-')) ? [...options, '--', ...names] : [...names, ...options];
   const line = new CurlLine('The command that undoes it');
-  line.show(['sudo coracle undo', ...words.map(quote)].join(' '));
-  const others = ` It also takes back later changes of ${id === undefined ? collection : 'the document'}, and asks first.`;
-  const hint = make('p', {}, 'To undo it, run this on the host of a node.', !onlyMissing && others);
+  // The page cannot know how the node was started, and sudo would hide the files of a user's own node.
+  line.show(['coracle undo', ...words.map(quote)].join(' '));
+  const how = 'as the user who started it. Put "sudo" first for a service, or "docker exec -it CONTAINER" for a container.';
+  const others = `${last ? 'simultaneous' : 'later'} changes of ${id === undefined ? collection : 'the document'}`;
+  const warning = !isExact && !onlyMissing && ` It also takes back ${others}, and asks first.`;
+  const hint = make('p', {}, `To undo it, run this on the host of a node, ${how}`, warning);
   return tell(text, action, act, make('div', { class: 'undo' }, hint, line.element));
 }

@@ -1,27 +1,71 @@
 #include "cmd/undo/plan.h"
 
 #include "base/memory.h"
+#include "filter/query.h"
 
 #include <stdlib.h>
 
-/* A time to live is written in whole seconds, so an earlier undo has left a slightly later deadline. */
-enum { DEADLINE_SLACK_MS = 2000 };
+_Static_assert((int)UNDO_SEED_BYTES == (int)JSON_SEED_BYTES, "the seed is for json_check()");
 
-static bool are_equal(const struct store_record *then, const struct store_record *now) {
-  const uint64_t then_ms = store_record_expires_ms(then), now_ms = store_record_expires_ms(now);
-  return then->expires == now->expires && now_ms >= then_ms && now_ms - then_ms <= DEADLINE_SLACK_MS &&
-         slice_equal(store_record_body(then), store_record_body(now));
+bool undo_is_json(const struct undo_rules *rules, struct slice text) {
+  struct json_error error;
+  return json_check(text, rules->seed, &error);
 }
 
-static enum undo_action choose_action(const struct store_record *then, const struct store_record *now,
-                                      const struct undo_rules *rules, uint64_t clock_ms) {
-  const bool has_version = then != NULL && !undo_is_expired(then, clock_ms);
-  if (now == NULL) return has_version ? UNDO_RESTORE : UNDO_EXPIRED;
-  if (then != NULL && (then == now || are_equal(then, now))) return UNDO_UNCHANGED;
+bool undo_selects(const struct undo_rules *rules, const struct store_record *record) {
+  enum judgement judgement = JUDGEMENT_MORE;
+  if (rules->where == NULL) return true;
+  if (!undo_is_json(rules, store_record_body(record))) return false;
+  judge_begin(rules->where, store_record_body(record));
+  while (judgement == JUDGEMENT_MORE) judgement = judge_step(rules->where, &(size_t){SIZE_MAX});
+  return judgement == JUDGEMENT_HOLDS;
+}
+
+struct undo_version undo_version_of(const struct store_record *record) {
+  if (record == NULL) return (struct undo_version){0};
+  return (struct undo_version){store_record_body(record), store_record_expires_ms(record)};
+}
+
+bool undo_has_deadline(uint64_t wanted_ms, uint64_t now_ms) {
+  /* A time to live is written in whole seconds, so an earlier undo has left a slightly later deadline. */
+  enum { SLACK_MS = 2000 };
+  return wanted_ms == 0 ? now_ms == 0 : now_ms >= wanted_ms && now_ms - wanted_ms <= SLACK_MS;
+}
+
+bool undo_is_unchanged(const struct undo_write *write) {
+  const struct undo_version now = undo_version_of(write->now);
+  return undo_has_deadline(write->wanted.expires_ms, now.expires_ms) &&
+         slice_equal(write->wanted.body, now.body);
+}
+
+static enum undo_action choose_action(const struct undo_write *write, const struct undo_rules *rules,
+                                      uint64_t clock_ms) {
+  const bool has_version = write->wanted.body.at != NULL && !undo_is_expired(write->wanted, clock_ms);
+  const bool was_permanent = has_version && write->wanted.expires_ms == 0;
+  if (undo_is_unchanged(write)) return UNDO_UNCHANGED;
+  if (write->now == NULL) return has_version ? UNDO_RESTORE : UNDO_EXPIRED;
   if (has_version && rules->keep_changed) return UNDO_KEEP_CHANGED;
   if (!has_version && !rules->delete_new) return UNDO_KEEP_NEW;
-  if (now->expires && !rules->include_expiring) return UNDO_KEEP_EXPIRING;
+  if (write->now->expires && !was_permanent && !rules->include_expiring) return UNDO_KEEP_EXPIRING;
   return has_version ? UNDO_REVERT : UNDO_DELETE;
+}
+
+void undo_plan_count(struct undo_plan *plan, enum undo_action action, struct slice id) {
+  const uint64_t number = plan->counts[action]++;
+  if (number < UNDO_EXAMPLES_MAX) plan->examples[action][number] = id;
+}
+
+void undo_plan_add(struct undo_plan *plan, struct undo_write write, const struct undo_rules *rules,
+                   uint64_t clock_ms) {
+  const enum undo_action action = choose_action(&write, rules, clock_ms);
+  undo_plan_count(plan, action, write.id);
+  if (action > UNDO_DELETE) return;
+  if (action == UNDO_DELETE) write.wanted = (struct undo_version){0};
+  if (plan->writes_n == plan->writes_capacity) {
+    plan->writes_capacity = 2 * plan->writes_capacity + 1;
+    plan->writes = memory_realloc(plan->writes, plan->writes_capacity * sizeof write);
+  }
+  plan->writes[plan->writes_n++] = write;
 }
 
 /* Orders the writes so that unique indexes seldom reject one. Each change could only take a value that was
@@ -36,37 +80,37 @@ static int compare_writes(const void *one, const void *other) {
   return a_revision != 0 ? -by_id : by_id;
 }
 
+void undo_plan_order(struct undo_plan *plan) {
+  plan->order = memory_alloc(plan->writes_n * sizeof(struct undo_write *));
+  for (size_t i = 0; i < plan->writes_n; i++) plan->order[i] = &plan->writes[i];
+  qsort(plan->order, plan->writes_n, sizeof(struct undo_write *), compare_writes);
+}
+
 void undo_plan_make(struct undo_plan *plan, const struct past_documents *then,
                     const struct past_documents *now, const struct undo_rules *rules, uint64_t clock_ms) {
-  struct bytes writes = {0};
   *plan = (struct undo_plan){0};
   for (size_t i = 0, j = 0; i < then->n || j < now->n;) {
     const int order =
         i == then->n  ? 1
         : j == now->n ? -1
                       : slice_compare(store_record_id(then->records[i]), store_record_id(now->records[j]));
-    struct undo_write write = {.then = order <= 0 ? then->records[i++] : NULL,
-                               .now = order >= 0 ? now->records[j++] : NULL};
-    const enum undo_action action = choose_action(write.then, write.now, rules, clock_ms);
-    const uint64_t number = plan->counts[action]++;
-    if (number < UNDO_EXAMPLES_MAX) plan->examples[action][number] = undo_write_id(&write);
-    if (action == UNDO_DELETE) write.then = NULL;
-    if (action <= UNDO_DELETE) bytes_append(&writes, &write, sizeof write);
+    const struct store_record *first = order <= 0 ? then->records[i++] : now->records[j];
+    const struct undo_write write = {.id = store_record_id(first),
+                                     .wanted = undo_version_of(order <= 0 ? first : NULL),
+                                     .now = order >= 0 ? now->records[j++] : NULL};
+    if (undo_selects(rules, first)) undo_plan_add(plan, write, rules, clock_ms);
   }
-  plan->writes = (void *)writes.data;
-  plan->writes_n = writes.n / sizeof *plan->writes;
-  plan->order = memory_alloc(plan->writes_n * sizeof(struct undo_write *));
-  for (size_t i = 0; i < plan->writes_n; i++) plan->order[i] = &plan->writes[i];
-  qsort(plan->order, plan->writes_n, sizeof(struct undo_write *), compare_writes);
+  undo_plan_order(plan);
 }
 
 void undo_plan_close(struct undo_plan *plan) {
   free(plan->writes);
   free(plan->order);
+  free(plan->conflicts);
 }
 
 static int compare_id_with_write(const void *id, const void *write) {
-  return slice_compare(*(const struct slice *)id, undo_write_id(write));
+  return slice_compare(*(const struct slice *)id, ((const struct undo_write *)write)->id);
 }
 
 struct undo_write *undo_plan_find(const struct undo_plan *plan, struct slice id) {

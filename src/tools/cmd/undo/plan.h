@@ -1,66 +1,99 @@
-/* The plan of an undo: what happens to each document when a collection goes back to an earlier revision.
+/* The plan of an undo: what happens to each document. It comes from two states of a collection, or from a
+ * range of revisions (range.h).
  *
  * Deadlines are absolute. A version that is past its deadline counts as absent, since it would be gone by now
  * without the mistake too. A document that exists and expires may be a lock that somebody holds, so it stays
- * unless the user asks for it. */
+ * unless it was permanent before, or the user asks for it. */
 #ifndef CORACLE_CMD_UNDO_PLAN_H
 #define CORACLE_CMD_UNDO_PLAN_H
 
 #include "offline/past.h"
 
-#include <assert.h>
+struct judge;
+enum { UNDO_SEED_BYTES = 16 }; /* json/text.h cannot be included beside jansson */
 
 /* The user's choices. */
 struct undo_rules {
-  bool keep_changed, delete_new, include_expiring;
+  bool keep_changed, delete_new, include_expiring, only_bulk;
+  struct judge *where;           /* NULL selects all documents */
+  uint8_t seed[UNDO_SEED_BYTES]; /* random, for json_check() */
 };
+
+/* Returns true if the text is valid JSON. A bug in version 0.1.0 could store other documents. */
+bool undo_is_json(const struct undo_rules *, struct slice text);
+bool undo_selects(const struct undo_rules *, const struct store_record *);
+
+struct undo_version {
+  struct slice body;   /* at == NULL: there is no document */
+  uint64_t expires_ms; /* by the cluster clock; 0: never */
+};
+struct undo_version undo_version_of(const struct store_record *); /* accepts NULL */
+/* Returns true if `now_ms` is the deadline `wanted_ms`, as exactly as an undo can write it. */
+bool undo_has_deadline(uint64_t wanted_ms, uint64_t now_ms);
+
+static inline bool undo_is_expired(struct undo_version version, uint64_t clock_ms) {
+  return version.expires_ms != 0 && version.expires_ms <= clock_ms;
+}
 
 /* The first three are writes. */
 enum undo_action {
-  UNDO_RESTORE,       /* the document was deleted since */
-  UNDO_REVERT,        /* it was changed since */
-  UNDO_DELETE,        /* it was created since */
+  UNDO_RESTORE,       /* the document was deleted */
+  UNDO_REVERT,        /* it was changed */
+  UNDO_DELETE,        /* it was created */
   UNDO_UNCHANGED,     /* it has the same bytes and deadline */
   UNDO_KEEP_CHANGED,  /* the rules keep it */
   UNDO_KEEP_NEW,      /* likewise */
   UNDO_KEEP_EXPIRING, /* likewise */
   UNDO_EXPIRED,       /* it is gone, and past its deadline */
+  UNDO_KEEP_LATER,    /* a later write has overtaken the mistake; other fields may still be reverted */
   UNDO_ACTIONS_N
 };
 
 enum undo_state { UNDO_PENDING, UNDO_BLOCKED, UNDO_FINISHED };
 
 struct undo_write {
-  const struct store_record *then; /* the version to write; NULL deletes the document */
-  const struct store_record *now;  /* the version that was counted; NULL if there is none */
-  enum undo_state state;           /* for the writer */
+  struct slice id;
+  struct undo_version wanted;     /* the version to write */
+  const struct store_record *now; /* the version that was counted; NULL if there is none */
+  enum undo_state state;          /* for the writer */
+};
+
+/* Returns true if the document is the wanted version already. */
+bool undo_is_unchanged(const struct undo_write *);
+
+static inline enum undo_action undo_write_action(const struct undo_write *write) {
+  return write->wanted.body.at == NULL ? UNDO_DELETE : write->now == NULL ? UNDO_RESTORE : UNDO_REVERT;
+}
+
+/* A document that keeps a later write where the mistake had changed it. */
+struct undo_conflict {
+  struct slice id;
+  const char *reason; /* it may contain a user's text */
 };
 
 enum { UNDO_EXAMPLES_MAX = 3 };
 
+/* All zero is an empty plan. The documents must outlive it. */
 struct undo_plan {
   struct undo_write *writes; /* in the order of ids; owned */
   struct undo_write **order; /* the same writes, in the order in which to make them; owned */
-  size_t writes_n;
+  size_t writes_n, writes_capacity;
+  struct undo_conflict *conflicts; /* counts[UNDO_KEEP_LATER] of them, in the order of ids; owned */
   uint64_t counts[UNDO_ACTIONS_N];
   struct slice examples[UNDO_ACTIONS_N][UNDO_EXAMPLES_MAX]; /* the first ids of each action */
 };
 
-/* `clock_ms` is the cluster clock. The documents must outlive the plan. */
+/* Plans to put all documents back as they were then. `clock_ms` is the cluster clock. */
 void undo_plan_make(struct undo_plan *, const struct past_documents *then, const struct past_documents *now,
                     const struct undo_rules *, uint64_t clock_ms);
 void undo_plan_close(struct undo_plan *);
 
+/* These are the steps of making a plan. Documents come in the order of their ids. */
+void undo_plan_add(struct undo_plan *, struct undo_write, const struct undo_rules *, uint64_t clock_ms);
+void undo_plan_count(struct undo_plan *, enum undo_action, struct slice id);
+void undo_plan_order(struct undo_plan *);
+
 /* Returns the write of a document, or NULL if the plan leaves the document alone. */
 struct undo_write *undo_plan_find(const struct undo_plan *, struct slice id);
-
-static inline struct slice undo_write_id(const struct undo_write *write) {
-  assert(write->then != NULL || write->now != NULL);
-  return store_record_id(write->then != NULL ? write->then : write->now);
-}
-
-static inline bool undo_is_expired(const struct store_record *record, uint64_t clock_ms) {
-  return record->expires && store_record_expires_ms(record) <= clock_ms;
-}
 
 #endif

@@ -1,9 +1,13 @@
-/* `coracle undo` puts a collection or a document back as it was. It reads both states from a node's data
- * directory, counts the differences (plan.h), asks, and writes through the running cluster (writer.h). */
+/* `coracle undo` takes back a range of revisions (range.h), or puts a collection or a document back as it
+ * was. It reads a node's data directory, counts the differences (plan.h), asks, and writes through the
+ * running cluster (writer.h). */
 #include "api/response.h"
 #include "cmd/commands.h"
 #include "cmd/local_node.h"
+#include "cmd/undo/fields.h"
+#include "cmd/undo/range.h"
 #include "cmd/undo/writer.h"
+#include "filter/query.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"
 
@@ -13,15 +17,15 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { LAG_PAUSE_MS = 100, EXAMPLE_COLUMNS = 28 };
+enum { LAG_PAUSE_MS = 100, EXAMPLE_COLUMNS = 28, PRINT_BYTES = 64 * 1024 };
 
 struct undo_options {
   struct client_options client;
   struct local_node_options local;
   struct option_arguments arguments;
-  const char *to;
+  const char *to, *until, *where;
   struct undo_rules rules;
-  bool dry_run, yes;
+  bool keep_new, diff, dry_run, yes;
   uint64_t timeout_s;
 };
 
@@ -35,18 +39,40 @@ static const struct option OPTIONS[] = {
         .help = "The moment to go back to. It is required; 'coracle history' helps to find it.",
     },
     {
+        MOMENT_OPTION("until", offsetof(struct undo_options, until)),
+        .has_no_variable = true,
+        .initial_help = "all changes since --to are taken back",
+        .help = "The last moment of the mistake. Later writes stay, also those to other fields of the same "
+                "documents.",
+    },
+    {
+        UNDO_FLAG("only-bulk", rules.only_bulk),
+        .help = "With --until: take back only imports, changes by filter and drops, and keep the writes that "
+                "came in between.",
+    },
+    {
+        TEXT_OPTION("where", "FILTER", offsetof(struct undo_options, where)),
+        .max = FILTER_BYTES_MAX,
+        .allowed = "FIELD:OPERATOR=VALUE, or a filter in JSON",
+        .has_no_variable = true,
+        .help = "Undo only documents that matched this before they were changed or deleted, or as they were "
+                "created.",
+    },
+    {
         UNDO_FLAG("keep-changed", rules.keep_changed),
         .help = "Keep the documents that were changed since then, and only bring back the deleted ones.",
     },
     {
         UNDO_FLAG("delete-new", rules.delete_new),
-        .help = "Delete the documents that were created since then.",
+        .help = "Delete the documents that were created since then. This is the default with --until.",
     },
+    {UNDO_FLAG("keep-new", keep_new), .help = "Keep those documents. This is the default without --until."},
     {
         UNDO_FLAG("include-expiring", rules.include_expiring),
         .help = "Also change or delete documents that exist and expire. Do not use this on locks: a lock "
                 "could get two holders.",
     },
+    {UNDO_FLAG("diff", diff), .help = "First show each change, and name each document that is left."},
     {UNDO_FLAG("dry-run", dry_run), .help = "Only count the documents, and write nothing."},
     {
         UNDO_FLAG("yes", yes),
@@ -57,20 +83,44 @@ static const struct option OPTIONS[] = {
     RETRY_OPTION(struct undo_options, timeout_s),
 };
 
+/* The caller closes the query, also after an error. */
+static bool read_filter(const char *text, const struct undo_rules *rules, struct query *query,
+                        struct bytes *why) {
+  const struct slice filter = json_trim(slice_of(text));
+  const char *equals = strchr(text, '=');
+  const size_t name_n = equals != NULL ? (size_t)(equals - text) : 0;
+  const bool is_json = filter.n > 0 && filter.at[0] == '{';
+  if (is_json ? !undo_is_json(rules, filter) : memchr(text, ':', name_n) == NULL) {
+    bytes_append_string(why, "write FIELD:OPERATOR=VALUE, such as plan:eq=pro, or a filter in valid JSON");
+    return false;
+  }
+  if (is_json ? !query_add_json(query, filter, why)
+              : !query_add_condition(query, (struct slice){text, name_n}, slice_of(text + name_n + 1), why))
+    return false;
+  query_finish(query, rules->seed);
+  return true;
+}
+
 static bool check_options(const void *values, struct bytes *why) {
   const struct undo_options *options = values;
   struct past_subject subject;
   if (!local_node_read_subject(&options->arguments, &subject, why)) return false;
-  if (options->to == NULL) bytes_append_string(why, "--to is missing: give " MOMENT_FORMS);
-  return options->to != NULL;
+  const size_t empty_n = why->n;
+  if (options->to == NULL)
+    bytes_append_string(why, "--to is missing: give " MOMENT_FORMS);
+  else if (options->rules.only_bulk && options->until == NULL)
+    bytes_append_string(why, "--only-bulk needs --until: give the last revision of the bulk change");
+  else if (options->keep_new && options->rules.delete_new)
+    bytes_append_string(why, "--keep-new and --delete-new contradict each other");
+  return why->n == empty_n;
 }
 
 static const struct option_command COMMAND = {
     .name = "undo",
     .summary =
-        "Puts a collection, or one document of it, back as it was at an earlier time. Run it on the host "
-        "of any node. It counts the documents and asks before it writes them. The exit status is 4 if "
-        "some could not be written.",
+        "Takes back the changes of a collection, or of one document, between --to and --until. Run it on the "
+        "host of any node. It counts the documents and asks before it writes them. The exit status is 4 if "
+        "some are left as they are.",
     OPTION_TABLE(OPTIONS),
     .argument = "COLLECTION [ID]",
     .argument_offset = offsetof(struct undo_options, arguments),
@@ -82,11 +132,14 @@ struct undo {
   const struct undo_options *options;
   struct client client;
   struct past_subject subject;
-  struct moment moment;
+  struct undo_rules rules;
+  struct moment to_moment, until_moment;
   uint8_t cluster[CLUSTER_ID_BYTES];
   uint64_t cluster_revision; /* it includes all writes that were acknowledged before the command began */
   struct undo_target target;
-  struct past_documents then, now;
+  uint64_t to, until, from;        /* revisions; `from` is the newest that was counted */
+  struct past_documents then, now; /* without --until */
+  struct undo_range range;         /* with it */
   struct undo_plan plan;
   struct undo_report report;
 };
@@ -130,17 +183,21 @@ static enum outcome read_cluster(struct undo *undo) {
   return outcome;
 }
 
-/* Opens the data directory once it has the cluster's revision. A node that lags would give a wrong count. */
-static enum outcome open_current_node(struct undo *undo, struct local_node *node) {
+/* Opens the data directory once it has the cluster's revision. A node that lags would give a wrong count. A
+ * copy never catches up, so it only needs `copy_revision`; the conditions of the writes protect the rest. */
+static enum outcome open_current_node(struct undo *undo, struct local_node *node, uint64_t copy_revision) {
   const uint64_t until_ms = clock_now_ms() + undo->target.timeout_ms;
   struct disk_fault fault;
   while (local_node_open(node, &undo->options->local, undo->cluster, &fault) == 0) {
     const uint64_t newest = past_newest(node->past);
-    if (newest >= undo->cluster_revision) return OUTCOME_DONE;
-    client_fail(&undo->client,
-                "the data directory %s ends at revision %" PRIu64 ", but the cluster is at %" PRIu64
-                ". Start its node and let it catch up, or run this command on another node's host",
-                node->path, newest, undo->cluster_revision);
+    const bool is_copy = !node->owner.in_use && undo->options->local.data_dir != NULL;
+    if (newest >= undo->cluster_revision || (is_copy && newest >= copy_revision)) return OUTCOME_DONE;
+    client_fail(
+        &undo->client,
+        "the data directory %s ends at revision %" PRIu64 ", but the cluster is at %" PRIu64
+        ". If it is a copy, take a newer one. If not, start its node and let it catch up, or run this "
+        "command on another node's host",
+        node->path, newest, undo->cluster_revision);
     local_node_close(node);
     if (clock_now_ms() >= until_ms) return OUTCOME_UNAVAILABLE;
     clock_pause_ms(LAG_PAUSE_MS);
@@ -148,66 +205,133 @@ static enum outcome open_current_node(struct undo *undo, struct local_node *node
   return fail(undo, fault.text);
 }
 
+static bool is_from_copy(const struct undo *undo) {
+  return undo->from < undo->cluster_revision;
+}
+
 /* A node that restarts continues from the last clock in the log, and the log has none while no document
  * expires. The sessions of a dropped collection would then come back after their deadlines. */
-static void correct_cluster_clock(struct undo *undo, const struct past *past) {
+static void correct_cluster_clock(struct undo *undo, const struct past *past, uint64_t revision,
+                                  uint64_t logged_ms) {
   struct undo_target *target = &undo->target;
-  const uint64_t clock_ms = undo->then.clock_ms + past_age_ms(past, undo->then.revision, clock_wall_ms());
+  const uint64_t clock_ms = logged_ms + past_age_ms(past, revision, clock_wall_ms());
   if (target->clock_ms == 0 || clock_ms <= undo_target_clock_ms(target)) return;
   target->clock_ms = clock_ms;
   target->clock_read_ms = clock_now_ms();
 }
 
-static enum outcome count_documents(struct undo *undo) {
+static enum outcome fail_for_subject(struct undo *undo) {
+  client_fail(&undo->client,
+              "there is no such %s, neither now nor at revision %" PRIu64
+              ". Check the name, or find an earlier revision with 'coracle history'",
+              undo->subject.id.n > 0 ? "document" : "collection", undo->to);
+  return OUTCOME_MISSING;
+}
+
+static enum outcome compare_states(struct undo *undo, struct past *past) {
+  struct disk_fault fault;
+  if (past_compare(past, &undo->subject, undo->to, &undo->then, &undo->now, &fault) != 0)
+    return fail(undo, fault.text);
+  if (undo->then.n + undo->now.n == 0 && !undo->rules.delete_new) return fail_for_subject(undo);
+  correct_cluster_clock(undo, past, undo->to, undo->then.clock_ms);
+  undo_plan_make(&undo->plan, &undo->then, &undo->now, &undo->rules, undo_target_clock_ms(&undo->target));
+  return OUTCOME_DONE;
+}
+
+static enum outcome follow_range(struct undo *undo, struct past *past) {
+  struct undo_range *range = &undo->range;
+  struct disk_fault fault;
+  if (undo->until <= undo->to) {
+    client_fail(&undo->client,
+                "--until means revision %" PRIu64 ", which is not after the revision of --to, %" PRIu64
+                ". --to is the moment before the mistake; 'coracle history' shows the revisions",
+                undo->until, undo->to);
+    return OUTCOME_INVALID;
+  }
+  *range = (struct undo_range){.to = undo->to, .until = undo->until, .rules = &undo->rules};
+  if (undo_range_follow(range, past, &undo->subject, &fault) != 0) return fail(undo, fault.text);
+  if (range->missing_revision != 0) {
+    client_fail(&undo->client,
+                "revision %" PRIu64
+                " is missing or damaged in this node's history, and --until needs it. Run "
+                "this on another node's host",
+                range->missing_revision);
+    return OUTCOME_FAILED;
+  }
+  if (!range->has_subject) return fail_for_subject(undo);
+  correct_cluster_clock(undo, past, range->clock_revision, range->clock_ms);
+  undo_range_plan(range, &undo->plan, undo_target_clock_ms(&undo->target));
+  return OUTCOME_DONE;
+}
+
+static enum outcome count_documents(struct undo *undo, uint64_t copy_revision) {
+  const bool has_until = undo->options->until != NULL;
   struct local_node node;
   struct disk_fault fault;
-  uint64_t revision;
-  if (moment_parse(undo->options->to, clock_wall_ms(), &undo->moment, &fault) != 0) {
-    client_fail(&undo->client, "--to %s", fault.text); /* the clock was set since the option was checked */
+  enum outcome outcome = open_current_node(undo, &node, copy_revision);
+  if (outcome != OUTCOME_DONE) return outcome;
+  undo->client.error[0] = '\0';
+  int error = local_node_find_revision(node.past, &undo->to_moment, &undo->subject, &undo->to, &fault);
+  if (error == 0 && has_until)
+    error = local_node_find_revision(node.past, &undo->until_moment, &undo->subject, &undo->until, &fault);
+  undo->from = past_newest(node.past);
+  if (!has_until) undo->until = undo->from;
+  outcome =
+      error != 0 ? fail(undo, fault.text) : (has_until ? follow_range : compare_states)(undo, node.past);
+  local_node_close(&node);
+  return outcome;
+}
+
+static void close_plan(struct undo *undo) {
+  undo_plan_close(&undo->plan);
+  undo->plan = (struct undo_plan){0};
+  undo_range_close(&undo->range);
+  past_documents_close(&undo->then);
+  past_documents_close(&undo->now);
+}
+
+static enum outcome make_plan(struct undo *undo) {
+  const char *until = undo->options->until;
+  const uint64_t now_ms = clock_wall_ms();
+  struct disk_fault fault;
+  /* These fail if the clock was set since the options were checked. */
+  const bool has_to = moment_parse(undo->options->to, now_ms, &undo->to_moment, &fault) == 0;
+  if (!has_to || (until != NULL && moment_parse(until, now_ms, &undo->until_moment, &fault) != 0)) {
+    client_fail(&undo->client, "%s %s", has_to ? "--until" : "--to", fault.text);
     return OUTCOME_INVALID;
   }
   enum outcome outcome = read_cluster(undo);
-  if (outcome == OUTCOME_DONE) outcome = open_current_node(undo, &node);
-  if (outcome != OUTCOME_DONE) return outcome;
-  const bool is_read =
-      past_find_revision(node.past, &undo->moment, &undo->subject, &revision, &fault) == 0 &&
-      past_compare(node.past, &undo->subject, revision, &undo->then, &undo->now, &fault) == 0;
-  if (is_read) correct_cluster_clock(undo, node.past);
-  local_node_close(&node);
-  if (!is_read) return fail(undo, fault.text);
-  undo->client.error[0] = '\0';
-
-  if (undo->then.n + undo->now.n == 0 && !undo->options->rules.delete_new) {
-    client_fail(&undo->client,
-                "there is no such %s, neither now nor at revision %" PRIu64
-                ". Check the name, or find an earlier revision with 'coracle history'",
-                undo->subject.id.n > 0 ? "document" : "collection", revision);
-    return OUTCOME_MISSING;
+  if (outcome == OUTCOME_DONE)
+    outcome =
+        count_documents(undo, until != NULL ? undo->until_moment.revision : undo->to_moment.revision + 1);
+  if (outcome == OUTCOME_DONE && until == NULL && is_from_copy(undo) && undo->plan.writes_n == 0) {
+    close_plan(undo); /* the mistake may be newer than the copy */
+    outcome = count_documents(undo, UINT64_MAX);
   }
-  for (size_t i = 0; i < undo->then.n && undo->target.clock_ms == 0; i++)
-    if (undo->then.records[i]->expires) {
+  for (size_t i = 0; i < undo->plan.writes_n && undo->target.clock_ms == 0; i++)
+    if (undo->plan.writes[i].wanted.expires_ms != 0) {
       client_fail_node_too_old(&undo->client,
                                "an undo of documents that expire; give a newer one with --node");
       return OUTCOME_FAILED;
     }
-  undo_plan_make(&undo->plan, &undo->then, &undo->now, &undo->options->rules,
-                 undo_target_clock_ms(&undo->target));
-  return OUTCOME_DONE;
+  return outcome;
 }
 
 /* ---- Output ---- */
 
 static const struct {
-  const char *field, *verb, *reason;
+  const char *field, *verb, *reason, *reason_in_range;
 } ACTIONS[UNDO_ACTIONS_N] = {
-    [UNDO_RESTORE] = {"restore", "restore", "deleted since"},
-    [UNDO_REVERT] = {"revert", "revert", "changed since"},
-    [UNDO_DELETE] = {"delete", "delete", "created since"},
-    [UNDO_UNCHANGED] = {"unchanged", "keep", "unchanged"},
-    [UNDO_KEEP_CHANGED] = {"keep_changed", "keep", "changed since"},
-    [UNDO_KEEP_NEW] = {"keep_new", "keep", "created since; see --delete-new"},
-    [UNDO_KEEP_EXPIRING] = {"keep_expiring", "keep", "expiring; see --include-expiring"},
-    [UNDO_EXPIRED] = {"expired", "skip", "expired since"},
+    [UNDO_RESTORE] = {"restore", "restore", "deleted since", "deleted then"},
+    [UNDO_REVERT] = {"revert", "revert", "changed since", "changed then"},
+    [UNDO_DELETE] = {"delete", "delete", "created since", "created then"},
+    [UNDO_UNCHANGED] = {"unchanged", "keep", "unchanged", "nothing to take back"},
+    [UNDO_KEEP_CHANGED] = {"keep_changed", "keep", "changed since", "changed then"},
+    [UNDO_KEEP_NEW] = {"keep_new", "keep", "created since; see --delete-new", "created then"},
+    [UNDO_KEEP_EXPIRING] = {"keep_expiring", "keep", "expiring; see --include-expiring",
+                            "expiring; see --include-expiring"},
+    [UNDO_EXPIRED] = {"expired", "skip", "expired since", "expired since"},
+    [UNDO_KEEP_LATER] = {"keep_later", "keep", NULL, "later writes to the same fields"},
 };
 
 static const char *const RESULTS[UNDO_RESULTS_N] = {[UNDO_WRITTEN] = "written",
@@ -220,16 +344,123 @@ static uint64_t count_failures(const struct undo_report *report) {
   return report->counts[UNDO_CHANGED] + report->counts[UNDO_NOT_UNIQUE] + report->counts[UNDO_REJECTED];
 }
 
+/* Prints what has gathered, so that a long list takes little memory. */
+static void print_if_long(struct bytes *out) {
+  if (out->n < PRINT_BYTES) return;
+  client_print(out);
+  out->n = 0;
+}
+
+static void append_value(const struct undo *undo, struct slice value, struct bytes *out) {
+  if (value.at == NULL)
+    bytes_append_string(out, "(none)");
+  else if (undo_is_json(&undo->rules, value))
+    terminal_show_json(value, out);
+  else
+    bytes_append_string(out, "(not valid JSON)");
+}
+
+struct difference_text {
+  const struct undo *undo;
+  struct bytes *out;
+};
+
+static void append_difference(void *argument, struct slice path, struct slice from, struct slice to) {
+  const struct difference_text *text = argument;
+  bytes_append_string(text->out, "  ");
+  terminal_show(path, SIZE_MAX, text->out);
+  if (path.n > 0) bytes_append_string(text->out, ": ");
+  append_value(text->undo, from, text->out);
+  bytes_append_string(text->out, " -> ");
+  append_value(text->undo, to, text->out);
+  bytes_append_string(text->out, "\n");
+}
+
+static void append_time_to_live(const struct undo *undo, uint64_t expires_ms, struct bytes *out) {
+  const uint64_t seconds = seconds_until_deadline(expires_ms, undo_target_clock_ms(&undo->target));
+  bytes_printf(out, "%s%s", seconds > 0 ? GROUPED(seconds) : "(none)", seconds > 0 ? " s" : "");
+}
+
+static void print_differences(const struct undo *undo) {
+  struct bytes out = {0};
+  struct difference_text text = {undo, &out};
+  for (size_t i = 0; i < undo->plan.writes_n; i++) {
+    const struct undo_write *write = &undo->plan.writes[i];
+    const struct undo_version now = undo_version_of(write->now), wanted = write->wanted;
+    const enum undo_action action = undo_write_action(write);
+    bytes_printf(&out, "%s ", ACTIONS[action].verb);
+    terminal_show(write->id, SIZE_MAX, &out);
+    bytes_append_string(&out, "\n");
+    if (action == UNDO_REVERT && undo_is_json(&undo->rules, now.body) &&
+        undo_is_json(&undo->rules, wanted.body))
+      fields_compare(now.body, wanted.body, &(struct field_visitor){append_difference, &text});
+    else
+      append_difference(&text, (struct slice){0}, now.body, wanted.body);
+    if (action != UNDO_DELETE && !undo_has_deadline(wanted.expires_ms, now.expires_ms)) {
+      bytes_append_string(&out, "  (time to live): ");
+      append_time_to_live(undo, now.expires_ms, &out);
+      bytes_append_string(&out, " -> ");
+      append_time_to_live(undo, wanted.expires_ms, &out);
+      bytes_append_string(&out, "\n");
+    }
+    print_if_long(&out);
+  }
+  if (undo->plan.writes_n > 0) bytes_append_string(&out, "\n");
+  client_print(&out);
+  bytes_close(&out);
+}
+
+static void append_reason(struct slice id, const char *reason, struct bytes *out) {
+  bytes_append_string(out, "  ");
+  terminal_show(id, SIZE_MAX, out);
+  bytes_append_string(out, ": ");
+  terminal_show(slice_of(reason), SIZE_MAX, out);
+  bytes_append_string(out, "\n");
+}
+
+static size_t count_shown_conflicts(const struct undo *undo) {
+  return smaller_of(undo->plan.counts[UNDO_KEEP_LATER], undo->options->diff ? SIZE_MAX : UNDO_FAILURES_MAX);
+}
+
+/* Appends what the user should know beside the counts. */
+static void append_remarks(const struct undo *undo, struct bytes *out) {
+  const struct undo_plan *plan = &undo->plan;
+  const size_t conflicts_n = plan->counts[UNDO_KEEP_LATER], shown_n = count_shown_conflicts(undo);
+  if (conflicts_n > 0) bytes_append_string(out, "These later writes stay:\n");
+  for (size_t i = 0; i < shown_n; i++) append_reason(plan->conflicts[i].id, plan->conflicts[i].reason, out);
+  if (conflicts_n > shown_n)
+    bytes_printf(out, "  and %s more; --diff names all\n", GROUPED(conflicts_n - shown_n));
+  if (undo->range.others_n > 0 && undo->rules.only_bulk)
+    bytes_printf(out, "Other writes in these revisions, which stay: %s.\n", GROUPED(undo->range.others_n));
+  else if (undo->range.others_n > 0 && undo->range.bulk_n > 0)
+    bytes_printf(out,
+                 "Beside a bulk change, this takes back other writes in these revisions: %s. --only-bulk "
+                 "keeps them.\n",
+                 GROUPED(undo->range.others_n));
+  if (is_from_copy(undo))
+    bytes_printf(out,
+                 "The data directory ends at revision %" PRIu64 ", and the cluster is at %" PRIu64
+                 ". Documents that were written in between stay as they are.\n",
+                 undo->from, undo->cluster_revision);
+}
+
 static void append_plan(const struct undo *undo, struct bytes *out) {
+  const bool has_until = undo->options->until != NULL;
   struct table table = {.columns = 4, .right = "0100"};
   struct bytes ids = {0};
-  if (undo->moment.is_time)
-    bytes_printf(out, "%s is revision %" PRIu64 ".\n", TIME_TEXT(undo->moment.wall_ms), undo->then.revision);
+  if (undo->to_moment.is_time)
+    bytes_printf(out, "%s is revision %" PRIu64 ".\n", TIME_TEXT(undo->to_moment.wall_ms), undo->to);
+  if (undo->until_moment.is_time)
+    bytes_printf(out, "%s is revision %" PRIu64 ".\n", TIME_TEXT(undo->until_moment.wall_ms), undo->until);
   bytes_append_slice(out, undo->subject.collection);
   if (undo->subject.id.n > 0) bytes_append_string(out, "/");
   terminal_show(undo->subject.id, SIZE_MAX, out);
-  bytes_printf(out, ", from revision %" PRIu64 " back to %" PRIu64 ":\n", undo->now.revision,
-               undo->then.revision);
+  if (!has_until)
+    bytes_printf(out, ", from revision %" PRIu64 " back to %" PRIu64 ":\n", undo->from, undo->to);
+  else if (undo->until == undo->to + 1)
+    bytes_printf(out, ", taking back revision %" PRIu64 ":\n", undo->until);
+  else
+    bytes_printf(out, ", taking back revisions %" PRIu64 " to %" PRIu64 ":\n", undo->to + 1, undo->until);
   for (size_t action = 0; action < UNDO_ACTIONS_N; action++) {
     const uint64_t n = undo->plan.counts[action];
     if (n == 0) continue;
@@ -240,11 +471,12 @@ static void append_plan(const struct undo *undo, struct bytes *out) {
     }
     table_cell(&table, "  %s", ACTIONS[action].verb);
     table_cell(&table, "%s", GROUPED(n));
-    table_cell(&table, "%s", ACTIONS[action].reason);
+    table_cell(&table, "%s", has_until ? ACTIONS[action].reason_in_range : ACTIONS[action].reason);
     table_cell(&table, "%s%s", bytes_text(&ids), n > UNDO_EXAMPLES_MAX ? ", ..." : "");
   }
   table_end(&table, out);
   bytes_close(&ids);
+  append_remarks(undo, out);
 }
 
 static void append_report(const struct undo *undo, struct bytes *out) {
@@ -254,13 +486,8 @@ static void append_report(const struct undo *undo, struct bytes *out) {
   if (counts[UNDO_TOO_LATE] > 0)
     bytes_printf(out, "Expired meanwhile: %s.\n", GROUPED(counts[UNDO_TOO_LATE]));
   if (failures_n > 0) bytes_printf(out, "Left as they are: %s.\n", GROUPED(failures_n));
-  for (size_t i = 0; i < report->failures_n; i++) {
-    bytes_append_string(out, "  ");
-    terminal_show(report->failures[i].id, SIZE_MAX, out);
-    bytes_append_string(out, ": ");
-    terminal_show(slice_of(report->failures[i].reason), SIZE_MAX, out);
-    bytes_append_string(out, "\n");
-  }
+  for (size_t i = 0; i < report->failures_n; i++)
+    append_reason(report->failures[i].id, report->failures[i].reason, out);
   if (failures_n > report->failures_n)
     bytes_printf(out, "  and %s more\n", GROUPED(failures_n - report->failures_n));
   if (counts[UNDO_NOT_UNIQUE] > 0)
@@ -268,11 +495,67 @@ static void append_report(const struct undo *undo, struct bytes *out) {
         out, "To free a unique value, change or delete the other document, or delete the index.\n");
 }
 
+/* The advice names the end of the count, so the second run takes back no write that has come since. */
+static void append_advice(const struct undo *undo, struct bytes *out) {
+  const struct undo_rules *rules = &undo->rules;
+  bytes_printf(out,
+               "The undo is incomplete. To count again and continue, %srepeat it with --to %" PRIu64
+               " --until %" PRIu64 "%s%s%s%s",
+               is_from_copy(undo) ? "take a new copy and " : "", undo->to, undo->until,
+               rules->only_bulk ? " --only-bulk" : "", rules->keep_changed ? " --keep-changed" : "",
+               rules->delete_new ? "" : " --keep-new", rules->include_expiring ? " --include-expiring" : "");
+  if (rules->where != NULL) {
+    bytes_append_string(out, " --where");
+    append_shell_word(out, slice_of(undo->options->where));
+  }
+  bytes_append_string(out, "\n");
+}
+
+static void append_json_reason(struct slice id, const char *reason, struct bytes *out) {
+  array_begin_object(out);
+  field_string(out, "id", id);
+  field_text(out, "reason", reason);
+  bytes_append_string(out, "}");
+}
+
+static void append_json_version(const struct undo *undo, const char *name, struct undo_version version,
+                                struct bytes *out) {
+  if (version.body.at == NULL) return;
+  field_open_nested(out, name, "{");
+  field_name(out, "document");
+  bytes_append_slice(out, undo_is_json(&undo->rules, version.body) ? version.body : slice_of("null"));
+  if (version.expires_ms != 0)
+    field_u64(out, "expires_in",
+              seconds_until_deadline(version.expires_ms, undo_target_clock_ms(&undo->target)));
+  bytes_append_string(out, "}");
+}
+
+static void append_json_changes(const struct undo *undo, struct bytes *out) {
+  struct bytes change = {0};
+  bytes_append_string(out, ",\"changes\":[");
+  for (size_t i = 0; i < undo->plan.writes_n; i++) {
+    const struct undo_write *write = &undo->plan.writes[i];
+    change.n = 0;
+    bytes_append_string(&change, "{");
+    field_string(&change, "id", write->id);
+    field_text(&change, "action", ACTIONS[undo_write_action(write)].field);
+    append_json_version(undo, "from", undo_version_of(write->now), &change);
+    append_json_version(undo, "to", write->wanted, &change);
+    bytes_append_string(&change, "}");
+    if (i > 0) bytes_append_string(out, ",");
+    terminal_show_json(slice_of_bytes(&change), out);
+    print_if_long(out);
+  }
+  bytes_append_string(out, "]");
+  bytes_close(&change);
+}
+
 static void print_json(const struct undo *undo) {
   struct bytes out = {0};
   bytes_append_string(&out, "{");
-  field_u64(&out, "to", undo->then.revision);
-  field_u64(&out, "from", undo->now.revision);
+  field_u64(&out, "to", undo->to);
+  field_u64(&out, "until", undo->until);
+  field_u64(&out, "from", undo->from);
   field_open_nested(&out, "plan", "{");
   for (size_t i = 0; i < UNDO_ACTIONS_N; i++) field_u64(&out, ACTIONS[i].field, undo->plan.counts[i]);
   bytes_append_string(&out, "}");
@@ -280,14 +563,21 @@ static void print_json(const struct undo *undo) {
   for (size_t i = 0; i < UNDO_RESULTS_N; i++) field_u64(&out, RESULTS[i], undo->report.counts[i]);
   bytes_append_string(&out, "}");
   field_open_nested(&out, "failures", "[");
-  for (size_t i = 0; i < undo->report.failures_n; i++) {
-    array_begin_object(&out);
-    field_string(&out, "id", undo->report.failures[i].id);
-    field_text(&out, "reason", undo->report.failures[i].reason);
-    bytes_append_string(&out, "}");
-  }
+  for (size_t i = 0; i < undo->report.failures_n; i++)
+    append_json_reason(undo->report.failures[i].id, undo->report.failures[i].reason, &out);
+  bytes_append_string(&out, "]");
+  field_open_nested(&out, "later_writes", "[");
+  for (size_t i = 0; i < count_shown_conflicts(undo); i++)
+    append_json_reason(undo->plan.conflicts[i].id, undo->plan.conflicts[i].reason, &out);
   bytes_append_string(&out, "]}");
-  client_print_json(slice_of_bytes(&out));
+
+  struct bytes shown = {0};
+  terminal_show_json(slice_of_bytes(&out), &shown);
+  shown.n--; /* the closing brace */
+  if (undo->options->diff) append_json_changes(undo, &shown);
+  bytes_append_string(&shown, "}\n");
+  client_print(&shown);
+  bytes_close(&shown);
   bytes_close(&out);
 }
 
@@ -304,6 +594,7 @@ static enum outcome confirm_and_write(struct undo *undo) {
   const bool is_text = undo->options->client.output == CLIENT_TEXT;
   enum outcome outcome = OUTCOME_DONE;
   struct bytes text = {0};
+  if (is_text && undo->options->diff) print_differences(undo);
   append_plan(undo, &text);
   if (is_text) client_print(&text);
   const bool writes = undo->plan.writes_n > 0 && !undo->options->dry_run;
@@ -321,16 +612,35 @@ static enum outcome confirm_and_write(struct undo *undo) {
                                                        : "There is nothing to write.\n");
   }
   if (outcome == OUTCOME_DONE && count_failures(&undo->report) > 0) outcome = OUTCOME_CONFLICT;
-  if (outcome != OUTCOME_DONE)
-    bytes_printf(&text,
-                 "The undo is incomplete. To count again and continue, repeat it with --to %" PRIu64 ".\n",
-                 undo->then.revision);
+  if (outcome != OUTCOME_DONE) append_advice(undo, &text);
+  const uint64_t left_n = undo->plan.counts[UNDO_KEEP_LATER] + undo->plan.counts[UNDO_KEEP_EXPIRING];
+  if (outcome == OUTCOME_DONE && undo->options->until != NULL && !undo->options->dry_run && left_n > 0)
+    outcome = OUTCOME_CONFLICT;
   if (is_text)
     client_print(&text);
   else
     print_json(undo);
   bytes_close(&text);
   return outcome;
+}
+
+/* Sets undo->rules. The query and its judge must outlive them. */
+static enum outcome read_rules(struct undo *undo, struct query *query, struct judge *where) {
+  const struct undo_options *options = undo->options;
+  struct bytes why = {0}, shown = {0};
+  undo->rules = options->rules;
+  if (options->until != NULL) undo->rules.delete_new = !options->keep_new;
+  if (sodium_init() < 0) return fail(undo, "cannot initialize libsodium");
+  randombytes_buf(undo->rules.seed, sizeof undo->rules.seed);
+  if (options->where == NULL) return OUTCOME_DONE;
+
+  const bool is_valid = read_filter(options->where, &undo->rules, query, &why);
+  terminal_show(slice_of_bytes(&why), SIZE_MAX, &shown);
+  if (!is_valid) client_fail(&undo->client, "--where is not a filter: %s", bytes_text(&shown));
+  bytes_close(&why);
+  bytes_close(&shown);
+  undo->rules.where = where;
+  return is_valid ? OUTCOME_DONE : OUTCOME_INVALID;
 }
 
 int undo_command(int argc, char **argv) {
@@ -345,15 +655,18 @@ int undo_command(int argc, char **argv) {
                                      .timeout_ms = options.timeout_s * 1000};
   client_open(&undo.client, COMMAND.name, &options.client);
 
-  enum outcome outcome = count_documents(&undo);
+  struct query query = {0};
+  struct judge where = {.query = &query};
+  enum outcome outcome = read_rules(&undo, &query, &where);
+  if (outcome == OUTCOME_DONE) outcome = make_plan(&undo);
   if (outcome == OUTCOME_DONE) outcome = confirm_and_write(&undo);
   if (outcome == OUTCOME_DONE && !client_flush_stdout(&undo.client)) outcome = OUTCOME_FAILED;
   client_print_error(&undo.client);
 
   undo_report_close(&undo.report);
-  undo_plan_close(&undo.plan);
-  past_documents_close(&undo.then);
-  past_documents_close(&undo.now);
+  close_plan(&undo);
+  judge_close(&where);
+  query_close(&query);
   client_close(&undo.client);
   return (int)outcome;
 }

@@ -84,7 +84,7 @@ static void finish(struct writer *writer, struct undo_write *write, enum undo_re
   report->counts[result]++;
   if (reason != NULL && report->failures_n < UNDO_FAILURES_MAX)
     report->failures[report->failures_n++] =
-        (struct undo_failure){undo_write_id(write), memory_strndup(reason, strlen(reason))};
+        (struct undo_failure){write->id, memory_strndup(reason, strlen(reason))};
   pthread_mutex_unlock(&writer->mutex);
 }
 
@@ -94,13 +94,12 @@ static void finish(struct writer *writer, struct undo_write *write, enum undo_re
 static bool batch_add(struct writer *writer, struct batch *batch, struct undo_write *write,
                       uint64_t bytes_max) {
   if (write->state == UNDO_FINISHED) return true;
-  if (write->then != NULL && write->then->expires &&
-      undo_is_expired(write->then, undo_target_clock_ms(writer->target))) {
+  if (write->wanted.expires_ms != 0 && undo_is_expired(write->wanted, undo_target_clock_ms(writer->target))) {
     finish(writer, write, UNDO_TOO_LATE, NULL);
     return true;
   }
-  const size_t bytes = OPERATION_BYTES + writer->target->collection.n + 3 * undo_write_id(write).n +
-                       (write->then != NULL ? write->then->body_bytes : 0);
+  const size_t bytes =
+      OPERATION_BYTES + writer->target->collection.n + 3 * write->id.n + write->wanted.body.n;
   if (batch->n == COMMAND_TRANSACTION_MAX || (batch->n > 0 && batch->bytes + bytes > bytes_max)) return false;
   batch->writes[batch->n++] = write;
   batch->bytes += bytes;
@@ -110,23 +109,24 @@ static bool batch_add(struct writer *writer, struct batch *batch, struct undo_wr
 static void append_path(struct bytes *out, const struct undo_target *target, const struct undo_write *write) {
   bytes_append_slice(out, target->collection);
   bytes_append_string(out, "/");
-  percent_encode(out, undo_write_id(write));
+  percent_encode(out, write->id);
 }
 
 static void append_operation(struct bytes *out, const struct undo_target *target,
                              const struct undo_write *write, uint64_t clock_ms) {
-  bytes_append_string(out, write->then != NULL ? "{\"method\":\"put\"" : "{\"method\":\"delete\"");
+  bytes_append_string(out, write->wanted.body.at != NULL ? "{\"method\":\"put\"" : "{\"method\":\"delete\"");
   bytes_append_string(out, ",\"path\":\"");
   append_path(out, target, write);
   if (write->now != NULL)
     bytes_printf(out, "\",\"if_match\":\"%" PRIu64 "\"", write->now->revision);
   else
     bytes_append_string(out, "\",\"if_none_match\":\"*\"");
-  if (write->then != NULL) {
-    if (write->then->expires)
-      bytes_printf(out, ",\"expires_in\":%" PRIu64, seconds_until_expiry(write->then, clock_ms));
+  if (write->wanted.body.at != NULL) {
+    if (write->wanted.expires_ms != 0)
+      bytes_printf(out, ",\"expires_in\":%" PRIu64,
+                   seconds_until_deadline(write->wanted.expires_ms, clock_ms));
     bytes_append_string(out, ",\"body\":");
-    bytes_append_slice(out, store_record_body(write->then));
+    bytes_append_slice(out, write->wanted.body);
   }
   bytes_append_string(out, "}");
 }
@@ -152,12 +152,12 @@ static enum outcome request_batch(struct worker *worker, const struct batch *bat
     }
     bytes_append_string(body, "]}");
   } else {
-    call.method = first->then != NULL ? "PUT" : "DELETE";
+    call.method = first->wanted.body.at != NULL ? "PUT" : "DELETE";
     bytes_append_string(&path, "/v1/collections/");
     append_path(&path, target, first);
-    if (first->then != NULL && first->then->expires)
-      bytes_printf(&path, "?expires_in=%" PRIu64, seconds_until_expiry(first->then, clock_ms));
-    if (first->then != NULL) bytes_append_slice(body, store_record_body(first->then));
+    if (first->wanted.expires_ms != 0)
+      bytes_printf(&path, "?expires_in=%" PRIu64, seconds_until_deadline(first->wanted.expires_ms, clock_ms));
+    bytes_append_slice(body, first->wanted.body);
     if (first->now != NULL)
       bytes_printf(&headers, "If-Match: \"%" PRIu64 "\"\r\n", first->now->revision);
     else
@@ -215,7 +215,8 @@ static enum batch_outcome read_rejection(struct worker *worker, const struct bat
              "the document %s has the same value in the unique index %s", other_id,
              string_field(problem, "index"));
     if (other_id[0] == '\0') outcome = BATCH_REPEAT; /* the response to a retry lacks the names */
-  } else if (status == 400 || status == 413 || strcmp(code, "too_many_values") == 0) {
+  } else if (status == 400 || status == 413 || strcmp(code, "too_many_values") == 0 ||
+             strcmp(code, "schema_violated") == 0) {
     const char *detail = string_field(problem, "detail");
     snprintf(rejection->reason, sizeof rejection->reason, "%s",
              detail[0] != '\0' ? detail : worker->client.error);

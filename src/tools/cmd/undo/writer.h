@@ -25,7 +25,7 @@ enum undo_result {
   UNDO_TOO_LATE,   /* the old version has expired since the count */
   UNDO_CHANGED,    /* another client has written the document since the count */
   UNDO_NOT_UNIQUE, /* another document keeps its value in a unique index */
-  UNDO_REJECTED,   /* the cluster does not take the document, for example because it is too large now */
+  UNDO_REJECTED,   /* the cluster does not take the document, for its size or because of a schema */
   UNDO_RESULTS_N
 };
 

@@ -42,6 +42,19 @@ TEST(test_each_form_means_its_instant) {
       {"2026-12-24T17:00:00+0200", HOUR_MS + 500},
       {"2026-10-24 18:00", HOUR_MS * 24 * 61 + 500}, /* in summer time */
       {"@1798127999.5", 1000},
+      {"Dec 24 16:00:00", HOUR_MS + 500}, /* journalctl */
+      {"Dec 04 16:00:00.500000", HOUR_MS * (24 * 20 + 1)},
+      {"Dec 31 17:00:00", HOUR_MS * 24 * 358 + 500},
+      {"Thu 2026-12-24 16:00:00 CET", HOUR_MS + 500},
+      {"Thu Dec 24 15:00:00 UTC 2026", HOUR_MS + 500}, /* date */
+      {"Fri Dec  4 04:00:00 PM CET 2026", HOUR_MS * (24 * 20 + 1) + 500},
+      {"Thu 24 Dec 2026 12:00:00 AM CET", 17 * HOUR_MS + 500},
+      {"Thu 24 Dec 18:00:00 +03 2026", HOUR_MS + 500},
+      {"Thu, 24 Dec 2026 15:00:00 GMT", HOUR_MS + 500},
+      {"Sun Oct 25 02:00:00 CEST 2026", HOUR_MS * (24 * 60 + 16) + 500}, /* that hour occurs twice */
+      {"Sun Oct 25 02:00:00 CET 2026", HOUR_MS * (24 * 60 + 15) + 500},
+      {"20261224T150000Z", HOUR_MS + 500},
+      {"/var/backups/coracle/coracle-20261224T150000Z.ndjson", HOUR_MS + 500},
   };
   struct moment moment;
   struct disk_fault fault;
@@ -66,8 +79,12 @@ TEST(test_unclear_times_are_refused) {
                                           "1h ago now",
                                           "18446744073709551616",
                                           "24:00",
-                                          "12:00 pm",
-                                          "12:00 CET",
+                                          "13:00 pm",
+                                          "Thu 12:00",
+                                          "24 12:00",
+                                          "Dec 32 12:00",
+                                          "2026-13-01 12:00",
+                                          "20260024T150000Z",
                                           "2026-12-24",
                                           "2026-02-30 12:00",
                                           "@",
@@ -75,6 +92,8 @@ TEST(test_unclear_times_are_refused) {
   use_zone(CENTRAL_EUROPE);
   for (size_t i = 0; i < sizeof malformed / sizeof *malformed; i++)
     assert_refused(malformed[i], "is not a revision");
+  assert_refused("12:00 IST", "in place of 'IST'");
+  assert_refused("12:00 CEST", "is not in this host's time zone");
   assert_refused("17:00:01", "is in the future: this host's time is 2026-12-24 17:00:00 +01:00");
   assert_refused("2026-10-25 02:30", "'2026-10-25 02:30:00 +02:00' or '2026-10-25 02:30:00 +01:00'");
   assert_refused("2026-03-29 02:30", "'2026-03-29 01:30:00 +01:00' or '2026-03-29 03:30:00 +02:00'");

@@ -284,7 +284,8 @@ static struct follower follow_all(struct node *node) {
   struct follower follower = {.node = node};
   struct past *past = open_past(node, UINT64_MAX, true);
   assert_int_equal(past_visit_changes(past, &subject, past_oldest(past), node->last,
-                                      &(struct past_visitor){follow, &follower}, &node->fault),
+                                      &(struct past_visitor){.change = follow, .argument = &follower},
+                                      &node->fault),
                    0);
   assert_true(!follower.is_lost && follower.changes > 10);
   follow_until(&follower, node->last);
@@ -305,6 +306,39 @@ TEST(test_changes_are_those_that_took_effect) {
 
   assert_int_equal(node.table->remove(node.table->context, HISTORY_FOLDER "/0000000000000004.log"), 0);
   assert_int_equal(follow_all(&node).gaps, 1);
+  close_node(&node);
+}
+
+static void append_size(void *sizes, const struct past_change *change) {
+  if (change->kind == PAST_REPLACED)
+    bytes_append_string(sizes, change->is_bulk ? "B" : change->continues_bulk ? "c" : ".");
+}
+
+TEST(test_the_retry_of_a_bulk_change_is_told_from_a_claim) {
+  const struct past_subject subject = subject_of("jobs", "");
+  struct command writes[3];
+  struct bytes sizes = {0};
+  struct node node;
+  open_node(&node);
+  for (size_t i = 0; i < 3; i++) {
+    writes[i] = put_command("jobs", &"a\0b\0c"[2 * i], "{}");
+    commit(&node, writes[i]);
+    writes[i].condition = COMMAND_IF_BASE;
+    writes[i].revision = node.last;
+  }
+  commit(&node, put_command("jobs", "a", "{}")); /* revision 4 overtakes the change */
+  commit(&node, (struct command){.type = COMMAND_BATCH, .operations = writes, .operations_n = 2});
+  commit(&node, (struct command){.type = COMMAND_BATCH, .operations = &writes[2], .operations_n = 1});
+  for (size_t i = 0; i < 2; i++) { /* the retry, and then a claim of the same document */
+    writes[0].revision = i == 0 ? 4 : node.last;
+    commit(&node, (struct command){.type = COMMAND_BATCH, .operations = writes, .operations_n = 1});
+  }
+  struct past *past = open_past(&node, UINT64_MAX, true);
+  const struct past_visitor visitor = {.change = append_size, .argument = &sizes};
+  assert_int_equal(past_visit_changes(past, &subject, 3, node.last, &visitor, &node.fault), 0);
+  assert_string_equal(bytes_text(&sizes), ".B.c.");
+  bytes_close(&sizes);
+  past_free(past);
   close_node(&node);
 }
 
@@ -377,19 +411,46 @@ TEST(test_a_time_is_a_revision_or_is_refused) {
   close_node(&node);
 }
 
+TEST(test_a_time_waits_for_its_note) {
+  struct node node;
+  struct moment moment;
+  uint64_t revision;
+  open_node(&node);
+  write_at(&node, 100, "orders");
+  note(&node, 110, true, false); /* the node is down, and its clock may be set */
+  note(&node, 200, false, false);
+  commit(&node, drop_command("orders"));
+  struct past *past = open_past(&node, UINT64_MAX, true);
+  assert_int_equal(moment_parse("10 seconds ago", 300000, &moment, &node.fault), 0);
+  assert_int_equal(past_find_revision(past, &moment, NULL, &revision, &node.fault), CORACLE_EBUSY);
+  disk_note_time(node.disk, &(struct disk_note){.commit = commit_of(1), .time_ms = 299000});
+  note(&node, 300, false, false);
+  assert_int_equal(past_find_revision(past, &moment, NULL, &revision, &node.fault), 0);
+  assert_int_equal(revision, 1);
+
+  assert_int_equal(moment_parse("2 minutes ago", 300000, &moment, &node.fault), 0);
+  assert_int_equal(past_find_revision(past, &moment, NULL, &revision, &node.fault), CORACLE_ENOTFOUND);
+  assert_message(&node, "its clock may have been set");
+  past_free(past);
+  close_node(&node);
+}
+
 TEST(test_an_age_is_never_too_high) {
   struct node node;
   open_node(&node);
   write_at(&node, 100, "orders"); /* revision 1 */
   note(&node, 110, true, true);   /* the clock is set forward */
   write_at(&node, 200, "orders");
-  note(&node, 210, true, false); /* the node is down */
+  note(&node, 210, true, false); /* the node is down, and nobody sees its clock */
   write_at(&node, 250, "orders");
   struct past *past = open_past(&node, UINT64_MAX, true);
-  assert_int_equal(past_age_ms(past, 1, 300000), 0);
-  assert_int_equal(past_age_ms(past, 2, 300000), 100000);
-  assert_int_equal(past_age_ms(past, 2, 240000), 0); /* the clock is set back */
+  assert_int_equal(past_age_ms(past, 1, 300000), 70000);
+  assert_int_equal(past_age_ms(past, 2, 300000), 60000);
+  assert_int_equal(past_age_ms(past, 2, 240000), 10000); /* the clock is set back */
   assert_int_equal(past_age_ms(past, 4, 300000), 0);
+  past_free(past);
+  past = open_past(&node, UINT64_MAX, false); /* a copy, perhaps on another host */
+  assert_int_equal(past_age_ms(past, 2, 300000), 10000);
   past_free(past);
   close_node(&node);
 }

@@ -1,0 +1,25 @@
+/* Compares and merges versions of a document field by field.
+ *
+ * Objects are opened at any depth. Everything else is one value: an array, and also an object that only some
+ * of the versions have. Values are compared by their meaning, because a client that reads and writes a
+ * document may spell all of it anew. All texts have passed json_check(). */
+#ifndef CORACLE_CMD_UNDO_FIELDS_H
+#define CORACLE_CMD_UNDO_FIELDS_H
+
+#include "base/bytes.h"
+
+/* `path` is like a.b, and empty for the whole document. A missing value has at == NULL. */
+struct field_visitor {
+  void (*field)(void *argument, struct slice path, struct slice from, struct slice to);
+  void *argument;
+};
+
+/* Reports each field in which two documents differ. */
+void fields_compare(struct slice from, struct slice to, const struct field_visitor *);
+
+/* Appends `wanted` with the changes that lead from `old` to `new`. Where `wanted` has a third value, that of
+ * `new` wins, and `conflicts` is told. Returns false if the result has the same meaning as `new`. */
+bool fields_merge(struct slice wanted, struct slice old, struct slice new, struct bytes *out,
+                  const struct field_visitor *conflicts);
+
+#endif

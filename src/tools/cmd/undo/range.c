@@ -1,0 +1,277 @@
+#include "cmd/undo/range.h"
+
+#include "base/memory.h"
+#include "cmd/undo/fields.h"
+
+#include <search.h>
+#include <stdlib.h>
+
+/* A document that the mistake has written. */
+struct document {
+  struct slice id;
+  struct store_record *base;    /* a reference to the version that holds `id`, and `wanted` unless merged */
+  struct store_record *current; /* a reference, or NULL */
+  struct undo_version wanted;
+  char *merged;     /* the wanted body if no version has it; owned */
+  char *conflict;   /* why a part of the mistake stays, or NULL; owned */
+  bool is_selected; /* --where matches it */
+  bool has_later_write;
+  bool is_all_in_bulk; /* only bulk changes of the range have written it, and those take no lock */
+};
+
+static size_t count_documents(const struct undo_range *range) {
+  return range->documents.n / sizeof(struct document *);
+}
+
+static struct document *document_at(const struct undo_range *range, size_t i) {
+  return ((struct document **)(void *)range->documents.data)[i];
+}
+
+static int compare_documents(const void *a, const void *b) {
+  return slice_compare(((const struct document *)a)->id, ((const struct document *)b)->id);
+}
+
+static int compare_pointers(const void *a, const void *b) {
+  return compare_documents(*(struct document *const *)a, *(struct document *const *)b);
+}
+
+/* Estimates the memory that a document takes beside the replay's store, with its part of the plan. */
+static uint64_t memory_of(const struct document *document) {
+  enum { DOCUMENT_BYTES = 240 };
+  return DOCUMENT_BYTES + document->id.n +
+         (document->base != document->current ? document->base->body_bytes : 0) +
+         (document->merged != NULL ? document->wanted.body.n : 0) +
+         (document->conflict != NULL ? strlen(document->conflict) : 0);
+}
+
+static void set_current(struct document *document, struct store_record *record) {
+  if (record != NULL) store_record_ref(record);
+  store_record_unref(document->current);
+  document->current = record;
+}
+
+/* Makes a whole version the wanted one. */
+static void want(struct document *document, struct store_record *record) {
+  free(document->merged);
+  document->merged = NULL;
+  document->wanted = undo_version_of(record);
+  if (record == NULL) return;
+  store_record_ref(record);
+  store_record_unref(document->base);
+  document->base = record;
+  document->id = store_record_id(record);
+}
+
+/* ---- Later writes ---- */
+
+static void add_conflict(struct document *document, const char *before, struct slice name,
+                         const char *after) {
+  enum { NAME_BYTES_MAX = 200, TEXT_BYTES_MAX = 1000 };
+  struct bytes text = {0};
+  const char *earlier = document->conflict != NULL ? document->conflict : "";
+  const size_t n = strlen(earlier);
+  if (n > TEXT_BYTES_MAX) return;
+  bytes_printf(&text, "%s%s%s", earlier, n > 0 ? "; " : "", before);
+  size_t shown = smaller_of(name.n, NAME_BYTES_MAX);
+  while (shown < name.n && (name.at[shown] & 0xc0) == 0x80) shown--; /* a character stays whole */
+  bytes_printf(&text, "%.*s%s", (int)shown, shown > 0 ? name.at : "", after);
+  if (text.n > TEXT_BYTES_MAX) bytes_append_string(&text, "; ...");
+  free(document->conflict);
+  document->conflict = memory_strndup(bytes_text(&text), text.n);
+  bytes_close(&text);
+}
+
+static void add_document_conflict(struct document *document, const char *reason) {
+  add_conflict(document, reason, (struct slice){0}, "");
+}
+
+static void add_field_conflict(void *document, struct slice path, struct slice wanted, struct slice now) {
+  (void)wanted, (void)now;
+  add_conflict(document, "the field ", path, " was changed since");
+}
+
+static uint64_t merge_deadlines(struct document *document, uint64_t old_ms, uint64_t new_ms) {
+  const uint64_t wanted_ms = document->wanted.expires_ms;
+  if (old_ms == new_ms) return wanted_ms;
+  if (!undo_has_deadline(wanted_ms, old_ms) && !undo_has_deadline(wanted_ms, new_ms))
+    add_document_conflict(document, "its time to live was changed since");
+  return new_ms;
+}
+
+/* Merges a write that is no part of the mistake into the wanted version. `record` is NULL for a deletion. */
+static void keep_write(const struct undo_range *range, struct document *document, struct store_record *record,
+                       bool is_expiry) {
+  const struct undo_version wanted = document->wanted, old = undo_version_of(document->current),
+                            new = undo_version_of(record);
+  const bool has_wanted_deadline = undo_has_deadline(wanted.expires_ms, old.expires_ms);
+  const bool is_settled = slice_equal(wanted.body, old.body) || slice_equal(wanted.body, new.body);
+  struct bytes merged = {0};
+  bool is_merged = false;
+  document->has_later_write = true;
+
+  if (record == NULL) {
+    if (is_expiry && !has_wanted_deadline) return; /* the mistake has set that deadline */
+    if (!is_expiry && wanted.body.at != NULL && !(is_settled && has_wanted_deadline))
+      add_document_conflict(document, "it was deleted since");
+    want(document, NULL);
+    return;
+  }
+  if (wanted.body.at == NULL || old.body.at == NULL) {
+    if (!is_settled)
+      add_document_conflict(document, old.body.at == NULL ? "it was created again since"
+                                                          : "it was written again since it was created");
+    want(document, record);
+    return;
+  }
+  const uint64_t expires_ms = merge_deadlines(document, old.expires_ms, new.expires_ms);
+  if (!is_settled && undo_is_json(range->rules, wanted.body) && undo_is_json(range->rules, old.body) &&
+      undo_is_json(range->rules, new.body))
+    is_merged = fields_merge(wanted.body, old.body, new.body, &merged,
+                             &(struct field_visitor){add_field_conflict, document});
+  else if (!is_settled)
+    add_document_conflict(document, "it was changed since, and a version of it is not valid JSON");
+  want(document, record);
+  document->wanted.expires_ms = expires_ms;
+  if (is_merged) {
+    document->merged = memory_strndup(bytes_text(&merged), merged.n);
+    document->wanted.body = (struct slice){document->merged, merged.n};
+  }
+  bytes_close(&merged);
+}
+
+static void follow_write(struct undo_range *range, struct document *document, struct store_record *record,
+                         bool is_mistake, bool is_expiry) {
+  range->visitor.held_bytes -= memory_of(document);
+  if (!is_mistake && document->is_selected) keep_write(range, document, record, is_expiry);
+  set_current(document, record);
+  if (!document->is_selected) want(document, record);
+  range->visitor.held_bytes += memory_of(document);
+}
+
+/* ---- The changes ---- */
+
+static struct document *add_document(struct undo_range *range, const struct past_change *change) {
+  struct store_record *first = change->previous != NULL ? change->previous : change->record;
+  struct document *document = memory_alloc(sizeof *document);
+  *document = (struct document){.is_selected = undo_selects(range->rules, first), .is_all_in_bulk = true};
+  want(document, first);
+  want(document, change->previous);
+  if (tsearch(document, &range->tree, compare_documents) == NULL) memory_exhausted();
+  bytes_append(&range->documents, &document, sizeof(struct document *));
+  range->visitor.held_bytes += memory_of(document);
+  return document;
+}
+
+static void visit_write(struct undo_range *range, const struct past_change *change) {
+  /* A small change by filter is known only by its place. */
+  const bool is_first = change->revision == range->to + 1 && change->form != PAST_ORDINARY;
+  const bool is_last = range->rules->only_bulk ? change->revision == range->bulk_end : change->end_score > 0;
+  const bool is_bulk = change->is_bulk || change->continues_bulk || is_first || is_last;
+  const bool is_in_range = change->revision <= range->until && change->kind != PAST_EXPIRED;
+  const bool is_mistake = is_in_range && (is_bulk || !range->rules->only_bulk);
+  struct document *const *found =
+      tfind(&(struct document){.id = change->id}, &range->tree, compare_documents);
+  struct document *document = found != NULL ? *found : is_mistake ? add_document(range, change) : NULL;
+  range->bulk_n += is_in_range && is_bulk;
+  range->others_n += is_in_range && !is_bulk;
+  if (document == NULL) return;
+  if (is_mistake && !change->is_bulk && !change->continues_bulk && !is_last) document->is_all_in_bulk = false;
+  follow_write(range, document, change->record, is_mistake, change->kind == PAST_EXPIRED);
+}
+
+/* After a gap in the history, all that has happened to a document in it counts as one write. */
+static void bridge_gap(struct undo_range *range, const struct past_change *change) {
+  for (size_t i = 0; i < count_documents(range); i++) {
+    struct document *document = document_at(range, i);
+    struct store_record *record = store_get(change->store, change->collection, document->id);
+    if (record != NULL ? record->revision >= range->missing_revision : document->current != NULL)
+      follow_write(range, document, record, false, false);
+  }
+  range->missing_revision = 0;
+}
+
+static void visit_change(void *argument, const struct past_change *change) {
+  struct undo_range *range = argument;
+  range->has_subject = range->has_subject || change->documents > 0;
+  if (change->store != NULL && change->revision <= range->until) {
+    range->clock_revision = change->revision;
+    range->clock_ms = store_clock_ms(change->store);
+  }
+  if (change->kind <= PAST_EXPIRED) visit_write(range, change);
+  if (change->kind == PAST_UNKNOWN && range->missing_revision == 0)
+    range->missing_revision = change->revision;
+  if (change->kind == PAST_EXISTED && range->missing_revision > range->until) bridge_gap(range, change);
+
+  /* A later drop would also have deleted the documents that the mistake has deleted before. */
+  for (size_t i = 0;
+       change->kind == PAST_DROPPED && change->revision > range->until && i < count_documents(range); i++)
+    if (document_at(range, i)->wanted.body.at != NULL)
+      follow_write(range, document_at(range, i), NULL, false, false);
+}
+
+static void find_bulk_end(void *argument, const struct past_change *change) {
+  struct undo_range *range = argument;
+  if (change->is_bulk) range->bulk_end = range->bulk_end_score = 0;
+  if (change->end_score <= range->bulk_end_score) return;
+  range->bulk_end = change->revision;
+  range->bulk_end_score = change->end_score;
+}
+
+int undo_range_follow(struct undo_range *range, struct past *past, const struct past_subject *subject,
+                      struct disk_fault *fault) {
+  const struct past_visitor first_pass = {.change = find_bulk_end, .argument = range};
+  const int error = range->rules->only_bulk
+                        ? past_visit_changes(past, subject, range->to, range->until, &first_pass, fault)
+                        : 0;
+  if (error != 0) return error;
+  return past_visit_changes(past, subject, range->to, past_newest(past), undo_range_visitor(range), fault);
+}
+
+const struct past_visitor *undo_range_visitor(struct undo_range *range) {
+  range->visitor = (struct past_visitor){.change = visit_change, .argument = range, .wants_versions = true};
+  return &range->visitor;
+}
+
+/* ---- The plan ---- */
+
+void undo_range_plan(struct undo_range *range, struct undo_plan *plan, uint64_t clock_ms) {
+  struct undo_rules rules = *range->rules;
+  struct bytes conflicts = {0};
+  *plan = (struct undo_plan){0};
+  if (range->documents.n > 0)
+    qsort(range->documents.data, count_documents(range), sizeof(struct document *), compare_pointers);
+  for (size_t i = 0; i < count_documents(range); i++) {
+    const struct document *document = document_at(range, i);
+    const struct undo_write write = {
+        .id = document->id, .wanted = document->wanted, .now = document->current};
+    if (!document->is_selected) continue;
+    const bool is_overdue = document->has_later_write && write.now != NULL &&
+                            undo_is_expired(write.wanted, clock_ms) && !undo_is_unchanged(&write);
+    const struct undo_conflict conflict = {
+        write.id, is_overdue ? "it was written since, and its old deadline has passed" : document->conflict};
+    if (conflict.reason != NULL) {
+      bytes_append(&conflicts, &conflict, sizeof conflict);
+      undo_plan_count(plan, UNDO_KEEP_LATER, write.id);
+      if (is_overdue || undo_is_unchanged(&write)) continue;
+    }
+    rules.include_expiring = range->rules->include_expiring || document->is_all_in_bulk;
+    undo_plan_add(plan, write, &rules, clock_ms);
+  }
+  plan->conflicts = (void *)conflicts.data;
+  undo_plan_order(plan);
+}
+
+static void free_document(void *argument) {
+  struct document *document = argument;
+  store_record_unref(document->base);
+  store_record_unref(document->current);
+  free(document->merged);
+  free(document->conflict);
+  free(document);
+}
+
+void undo_range_close(struct undo_range *range) {
+  tdestroy(range->tree, free_document);
+  bytes_close(&range->documents);
+  *range = (struct undo_range){0};
+}

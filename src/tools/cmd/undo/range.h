@@ -1,0 +1,41 @@
+/* Finds out what each document would be without the writes of a range of revisions, the "mistake".
+ *
+ *     undo_range_follow(&range, past, &subject, &fault);
+ *     undo_range_plan(&range, &plan, clock_ms);
+ *
+ * From the mistake's first write of a document on, this keeps a wanted version beside the real one. Each
+ * other write is merged into the wanted version, and wins wherever both have changed something. Comparing
+ * with today's version alone would miss a field that was changed and changed back. So an earlier undo is a
+ * write like any other, after which nothing is left to take back. */
+#ifndef CORACLE_CMD_UNDO_RANGE_H
+#define CORACLE_CMD_UNDO_RANGE_H
+
+#include "cmd/undo/plan.h"
+
+/* The caller sets the first three fields. */
+struct undo_range {
+  uint64_t to, until; /* the revision before the mistake, and its last one */
+  const struct undo_rules *rules;
+
+  uint64_t bulk_end; /* the small entry that ends the range's last bulk change, or 0 */
+  size_t bulk_end_score;
+  struct past_visitor visitor;
+  void *tree;             /* of the documents, for tsearch() */
+  struct bytes documents; /* pointers to them; owned */
+
+  bool has_subject;                  /* the collection or document has existed at some time since `to` */
+  uint64_t missing_revision;         /* the history lacks it, and the undo needs it; or 0 */
+  uint64_t bulk_n, others_n;         /* the range's writes that are part of a bulk change, and the others */
+  uint64_t clock_revision, clock_ms; /* a revision, and the cluster clock as the log had it then */
+};
+
+/* Replays the history from `to` on. It may lack revisions, so check `missing_revision` afterwards. */
+MUST_CHECK int undo_range_follow(struct undo_range *, struct past *, const struct past_subject *,
+                                 struct disk_fault *);
+/* Returns the visitor of that replay. */
+const struct past_visitor *undo_range_visitor(struct undo_range *);
+/* The range must outlive the plan. */
+void undo_range_plan(struct undo_range *, struct undo_plan *, uint64_t clock_ms);
+void undo_range_close(struct undo_range *);
+
+#endif
