@@ -108,6 +108,23 @@ def test_a_document_that_is_too_large_now(node):
     assert counts["written"] == 2 and re.search("4,?096", counts["failures"]["b"]), counts
 
 
+def test_a_schema_stops_only_its_violators(make_cluster):
+    """Goal: the replay reads a schema from the log and from a snapshot."""
+    node = make_cluster(1, ["--compact-bytes=4096"]).start().wait_leader()
+    fill(node, {"a": 1, "b": "x", "c": 1})
+    schema = '{"properties":{"n":{"type":"integer"}}}'
+    ok(node.request("PUT", ITEMS + "/schema/current?existing=keep", schema))
+    wait_until("a snapshot", lambda: ok(node.put("a", schema, "other")) and any(node.data_dir.glob("snapshot/[0-9]*")))
+    before = revision_before(node, "DELETE", ITEMS)
+    counts = undo(node, "items", "--to", before, "--until", before + 1, status=4)
+    assert (counts["written"], counts["rejected"], list(counts["failures"])) == (2, 1, ["b"]), counts
+
+    ok(node.request("DELETE", ITEMS + "/schema/current"))
+    assert undo(node, "items", "--to", before, "--until", before + 1) == {"restore": 1, "unchanged": 2, "written": 1}
+    text = run(node.folder, "history", "--data-dir", node.data_dir, status=0).stdout
+    assert re.findall(r"items +(.* schema)", text) == ["declared a schema", "removed the schema"], text
+
+
 def test_later_writes_stay_unless_asked(node):
     """Goal: a write between the count and the undo is never overwritten, whatever numbers its document has."""
     before = fill(node, dict.fromkeys("abcde", 1))

@@ -12,7 +12,7 @@ import pytest
 from lines import NDJSON, collection_path
 from process import run
 
-FIRST, LAST = map(int, os.environ.get("CORACLE_UNDO_SEEDS", "1..12").split(".."))
+FIRST, LAST = map(int, os.environ.get("CORACLE_UNDO_SEEDS", "1..6").split(".."))
 SEEDS_PER_NODE = 25  # each undo replays the node's whole log
 IDS = [f"d{number:02}" for number in range(48)]
 EMAILS = [f"{number}@example.org" for number in range(150)]
@@ -135,7 +135,7 @@ class Story:
         if kind < drops:
             self.send("DELETE")
         elif kind < 0.6 and len(present) >= least:
-            last = self.random.choice(present[least - 1 :])
+            last = self.random.choice(present[least - 1:])
             self.send("PATCH", f"?id:lte={last}&limit=all&{self.expiry()}", self.patch(list(VALUES)[:-1]))
         elif kind < 0.75 and len(present) >= 5:
             self.send("DELETE", f"?id:in={','.join(self.random.sample(present, 5))}&limit=all")

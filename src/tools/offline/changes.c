@@ -4,8 +4,7 @@
 #include "store/unique.h"
 
 uint64_t subject_count_documents(const struct past_subject *subject, const struct store *store) {
-  if (subject->collection.n == 0)
-    return store_documents(store) - store_count(store, slice_of(TOKENS_COLLECTION));
+  if (subject->collection.n == 0) return store_client_documents(store);
   if (subject->id.n == 0) return store_count(store, subject->collection);
   return store_get(store, subject->collection, subject->id) != NULL;
 }
@@ -193,6 +192,10 @@ static const char *describe_setting(const struct store *store, const struct comm
   case COMMAND_REMOVE_INDEX:
     return is_unique(store, command->collection, command->id) ? "removed the unique index"
                                                               : "removed the index";
+  case COMMAND_DECLARE_SCHEMA:
+    return "declared a schema";
+  case COMMAND_REMOVE_SCHEMA:
+    return "removed the schema";
   default:
     return NULL;
   }

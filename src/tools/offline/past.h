@@ -86,7 +86,7 @@ enum past_change_kind {
   PAST_DROPPED,
   PAST_EXISTED, /* no change, but the state at which a range of changes begins */
   PAST_UNKNOWN, /* the changes from `revision` up to the next PAST_EXISTED are missing or damaged */
-  PAST_SETTING, /* an index was declared or removed; only if the subject is all collections */
+  PAST_SETTING, /* an index or schema was declared or removed; only if the subject is all collections */
 };
 
 /* The log does not say which request an entry belongs to. Its form tells which bulk change it may be part of.

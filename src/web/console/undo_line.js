@@ -34,9 +34,9 @@ export function tellUndo(text, { collection, id, before, last, isBulk, onlyMissi
   const line = new CurlLine('The command that undoes it');
   // The page cannot know how the node was started, and sudo would hide the files of a user's own node.
   line.show(['coracle undo', ...words.map(quote)].join(' '));
-  const how = 'as the user who started it. Put "sudo" first for a service, or "docker exec -it CONTAINER" for a container.';
+  const how = 'Put "sudo" first if it runs as a service, or "docker exec -it CONTAINER" if it runs in a container.';
   const others = `${last ? 'simultaneous' : 'later'} changes of ${id === undefined ? collection : 'the document'}`;
   const warning = !isExact && !onlyMissing && ` It also takes back ${others}, and asks first.`;
-  const hint = make('p', {}, `To undo it, run this on the host of a node, ${how}`, warning);
+  const hint = make('p', {}, `To undo it, run this on the host of a node. ${how}`, warning);
   return tell(text, action, act, make('div', { class: 'undo' }, hint, line.element));
 }

@@ -157,7 +157,7 @@ static enum outcome request_batch(struct worker *worker, const struct batch *bat
     append_path(&path, target, first);
     if (first->wanted.expires_ms != 0)
       bytes_printf(&path, "?expires_in=%" PRIu64, seconds_until_deadline(first->wanted.expires_ms, clock_ms));
-    bytes_append_slice(body, first->wanted.body);
+    if (first->wanted.body.at != NULL) bytes_append_slice(body, first->wanted.body);
     if (first->now != NULL)
       bytes_printf(&headers, "If-Match: \"%" PRIu64 "\"\r\n", first->now->revision);
     else
