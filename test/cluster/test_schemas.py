@@ -55,7 +55,7 @@ class Writers(Background):
         elif status in (200, 201):
             self.accepted.append((way, name))
         else:
-            assert (status, problem["code"], problem["path"]) == (422, "schema_violated", "/n"), (way, problem)
+            assert (status, problem["code"], problem.get("path")) == (422, "schema_violated", "/n"), (way, problem)
             self.rejected.append((way, name))
 
     @staticmethod
@@ -66,11 +66,12 @@ class Writers(Background):
         if way in ("patch", "claim", "filter", "merge") and (empty := node.request("PUT", path, "{}")).status != 201:
             return empty.status, empty.json()
         operations = [{"method": "put", "path": f"items/{name}", "body": document}]
+        increment = {"op": "increment", "path": "/n", "value": n, "from": 0}
         answer = node.request(*{
             "post": ("POST", ITEMS, text),
             "put": ("PUT", path, text),
             "patch": ("PATCH", path, text),
-            "increment": ("PATCH", f"{path}?create=true", json.dumps([{"op": "increment", "path": "/n", "value": n}])),
+            "increment": ("PATCH", f"{path}?create=true", json.dumps([increment])),
             "transaction": ("POST", "/v1/transactions", json.dumps({"operations": operations})),
             "claim": ("PATCH", f"{ITEMS}?id:eq={name}&limit=1", text),
             "filter": ("PATCH", f"{ITEMS}?id:eq={name}&limit=all", text),
@@ -78,8 +79,8 @@ class Writers(Background):
             "merge": ("POST", f"{ITEMS}?existing=merge", text + "\n", {"Content-Type": NDJSON}),
             "csv": ("POST", ITEMS, f"id,n\n{name},{n}\n", {"Content-Type": "text/csv"}),
         }[way])  # fmt: skip
-        body = answer.json()
-        return body.get("status", answer.status), body.get("problem", body)
+        body = answer.json().get("problem", answer.json())
+        return body.get("status", answer.status), body
 
     def wait_more(self):
         self.wait_for(4 * CLIENTS, lambda: len(self.accepted) + len(self.rejected))
@@ -90,7 +91,7 @@ def raise_minimum(cluster, work, declared):
     minimum = work.minimum + 1
 
     def is_declared():
-        leader = cluster.wait_leader([node for node in cluster.nodes if node.is_running()])
+        leader = cluster.wait_leader([node for node in cluster.nodes if node.is_running])
         if leader.request("PUT", f"{SCHEMA}?existing=keep", at_least(minimum)).status not in (200, 201):
             return None
         listed = leader.get("/v1/schemas")
@@ -138,7 +139,7 @@ def test_a_schema_survives_restarts_and_recovery(make_cluster, tmp_path):
     assert node.stop() == 0
     assert node.start().wait_ready().put("b", '{"n":4}').code == "schema_violated"
     assert node.request("DELETE", SCHEMA).status == 204
-    wait_until("it is logged", lambda: "removes the schema of items" in node.log())
+    node.wait_logged("removes the schema of items")
     assert node.stop() == 0
     log = run(tmp_path, "inspect", node.data_dir, "--log", status=0).stdout
     assert "declare-schema items" in log and "remove-schema items" in log
