@@ -24,7 +24,7 @@ const dialog = (page) => page.getByRole('dialog');
 async function undo(page) {
   const line = await label(page, 'The command that undoes it').textContent();
   const { url, data } = cluster.leader;
-  const command = line.replace(/^sudo coracle undo/, `"$CORACLE_BIN" undo --yes --node ${url} --data-dir '${data}'`);
+  const command = line.replace(/^coracle undo/, `"$CORACLE_BIN" undo --yes --node ${url} --data-dir '${data}'`);
   execFileSync('sh', ['-c', command], { timeout: LIMIT_MS, stdio: 'pipe' });
 }
 
@@ -292,7 +292,8 @@ test('a slow list offers an index; the leader is killed in the middle of a chang
   await see(page, `interrupted, because a node was lost. ${done} of 30,000 documents are changed`);
   await press(page, 'Continue');
   await dialog(page).waitFor({ state: 'detached' });
-  assert.match(await label(page, 'The command that undoes it').textContent(), /^sudo coracle undo large --to \d+$/);
+  const line = await label(page, 'The command that undoes it').textContent();
+  assert.match(line, /^coracle undo large --to \d+ --until \d+ --keep-new$/);
   assert.equal(await count(`large?n:eq=${round}`), 30000);
 });
 

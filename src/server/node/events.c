@@ -107,9 +107,10 @@ void events_log_drop(struct node *node, const struct replica_result *result) {
   const char *name = command.collection.at;
   outbox_log(&node->outbox, NODE_LOG_INFO,
              "collection %.*s was dropped at revision %" PRIu64
-             ": to get its documents back, run 'coracle undo --to %" PRIu64 " %s%.*s' on the host of a node "
-             "that keeps a history%s",
-             n, name, result->index, result->index - 1, name[0] == '-' ? "-- " : "", n, name, remark);
+             ": to get its documents back, run 'coracle undo --to %" PRIu64 " --until %" PRIu64
+             " %s%.*s' on the host of a node that keeps a history%s",
+             n, name, result->index, result->index - 1, result->index, name[0] == '-' ? "-- " : "", n, name,
+             remark);
   outbox_log_number(&node->outbox, "revision", result->index);
 }
 

@@ -29,8 +29,8 @@
   X(restore, "restore the documents of a backup into a cluster")                                             \
   X(import, "import documents from a CSV, JSON or NDJSON file")                                              \
   X(csv, "convert a CSV file to JSON documents")                                                             \
-  X(history, "show what has changed in a collection, and when")                                              \
-  X(undo, "put a collection or document back as it was")                                                     \
+  X(history, "show what has changed, and when")                                                              \
+  X(undo, "take back a mistake, such as a drop")                                                             \
   X(secret, "generate a cluster secret")                                                                     \
   X(inspect, "show the contents of a data directory and check it for damage")                                \
   X(recover, "start a new cluster from one node after most nodes are lost")

@@ -471,7 +471,7 @@ static int find_revision(const struct files *files, const char *until,
   if (error != 0 || !moment.is_time) return error;
   error = open_past(files, request->in_use, key, &past, fault);
   if (error != 0) return error;
-  error = past_find_revision(past, &moment, NULL, &request->until, fault);
+  error = local_node_find_revision(past, &moment, NULL, &request->until, fault);
   bytes_printf(out, "%s is revision %" PRIu64 ".\n", TIME_TEXT(moment.wall_ms), request->until);
   /* A hung node has the same files as an idle one, and this command does not ask the cluster. */
   const uint64_t noted_ms = past_time_of(past, request->until, NULL);

@@ -199,8 +199,11 @@ void response_write_etag(const struct response *r, uint64_t revision) {
  *
  * The store extends each time to live by 0.2 % to allow for clock drift. That margin is subtracted here. */
 uint64_t seconds_until_expiry(const struct store_record *record, uint64_t clock_ms) {
+  return seconds_until_deadline(store_record_expires_ms(record), clock_ms);
+}
+
+uint64_t seconds_until_deadline(uint64_t expires_ms, uint64_t clock_ms) {
   enum { MS_PER_S = 1000 };
-  const uint64_t expires_ms = store_record_expires_ms(record);
   if (expires_ms == 0) return 0;
   const uint64_t left_ms = expires_ms > clock_ms ? expires_ms - clock_ms : 0;
   const uint64_t left_s = (left_ms - left_ms / 501 + MS_PER_S - 1) / MS_PER_S;

@@ -74,6 +74,7 @@ void response_append_document_path(const struct response *, struct slice collect
 
 /* Returns a document's remaining time to live in seconds, rounded up, or 0 if it does not expire. */
 uint64_t seconds_until_expiry(const struct store_record *, uint64_t clock_ms);
+uint64_t seconds_until_deadline(uint64_t expires_ms, uint64_t clock_ms);
 
 /* ---- JSON fields ----
  *

@@ -95,6 +95,8 @@ export class Transactions {
     this.rejected = [];
     /** The revision before the first write. @type {number | undefined} */
     this.before = undefined;
+    /** That of the last write. @type {number | undefined} */
+    this.last = undefined;
   }
 
   get isDone() {
@@ -130,7 +132,8 @@ export class Transactions {
     try {
       const { headers } = await write('POST', '/v1/transactions', { ...this.sent, headers: MINIMAL });
       this.isUnsure = false;
-      this.before ??= Number(headers.get('ETag')?.replace(/\D/g, '')) - 1;
+      this.last = Number(headers.get('ETag')?.replace(/\D/g, ''));
+      this.before ??= this.last - 1;
       this.changed += this.queue.splice(0, n).length;
     } catch (error) {
       if (!(error instanceof Problem)) throw error;

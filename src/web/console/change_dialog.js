@@ -10,7 +10,7 @@ import { button, fill, make, say, set } from './dom.js';
 import { count } from './list.js';
 import { PatchForm } from './patch_form.js';
 import { mayHaveHappened, messageOf, Problem } from './request.js';
-import { revisionBefore, tellUndo } from './undo_line.js';
+import { lastRevision, revisionBefore, tellUndo } from './undo_line.js';
 import { written } from './written.js';
 
 const NAMED_MAX = 8; // ids in a sentence
@@ -42,6 +42,8 @@ export class ChangeDialog {
     this.excess = 0;
     /** The revision before the first write. @type {number | undefined} */
     this.before = undefined;
+    /** That of the last write, if it is known. @type {number | undefined} */
+    this.last = undefined;
     /** @type {Transactions | undefined} */
     this.transactions = undefined;
     this.hasRecounted = this.hasBegun = this.isInterrupted = this.isBusy = this.shallStop = false;
@@ -171,6 +173,7 @@ export class ChangeDialog {
     try {
       const { changed, headers } = await changeByFilter(this.collection, this.filters, limit, edit);
       this.before ??= revisionBefore(headers);
+      this.last = lastRevision(headers);
       this.outcome = `${this.verb}d ${documents(changed)}${this.isInterrupted ? ' after the interruption' : ''}.`;
       this.window.close();
     } catch (error) {
@@ -214,6 +217,7 @@ export class ChangeDialog {
     this.stop.hidden = true;
     this.submit.focus();
     this.before ??= job.before;
+    this.last = job.isUnsure ? undefined : job.last;
     this.isInterrupted ||= job.changed > 0 || job.isUnsure;
     const sentences = [
       job.changed === job.limit ? `${this.verb}d ${documents(job.changed)}.` : progress(),
@@ -234,7 +238,9 @@ export class ChangeDialog {
     const expires = target.expires || this.form?.action.value === 'expire';
     const more = this.excess > 0 ? ` ${written(this.excess)} more had begun to match.` : '';
     const id = target.rows?.length === 1 ? target.rows[0].id : undefined;
-    if (outcome) tellUndo(outcome + more, { collection, id, before, onlyMissing: !this.form, expires });
+    const isBulk = !this.transactions && !this.isInterrupted;
+    const change = { collection, id, before, last: this.last, isBulk, onlyMissing: !this.form, expires };
+    if (outcome) tellUndo(outcome + more, change);
     // Rows that may be changed already do not stay chosen, so that nobody changes them twice.
     if (job?.isUnsure) this.listener.end([], []);
     else this.listener.end(job ? [...job.conflicts, ...job.rejected] : [], job?.queue ?? target.rows ?? []);

@@ -103,7 +103,8 @@ export function openDrop(collection, count) {
       if (name.value !== collection) throw new Error(`The name does not match. Type ${collection} to confirm.`);
       const { headers } = await write('DELETE', pathOf(collection));
       dialog.close();
-      tellUndo(`Dropped ${collection}.`, { collection, before: revisionBefore(headers), onlyMissing: true });
+      const before = revisionBefore(headers);
+      tellUndo(`Dropped ${collection}.`, { collection, before, last: before && before + 1, onlyMissing: true });
       await load();
     },
   }).open(
