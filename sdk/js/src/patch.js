@@ -7,6 +7,7 @@ import { ExactNumber, parse, stringify } from './json.js';
 import { isPlainObject } from './options.js';
 
 const DIGITS_MAX = 1000;
+const POINTER = /^(\/([^/~]|~[01])*)*$/;
 
 /** @param {unknown} value */
 const isNumber = (value) => typeof value === 'number' || typeof value === 'bigint' || value instanceof ExactNumber;
@@ -77,6 +78,9 @@ function merge(target, patch) {
 class Slot {
   /** @param {{document: unknown}} root @param {string} pointer */
   constructor(root, pointer) {
+    if (typeof pointer !== 'string' || !POINTER.test(pointer)) {
+      failPatch(`"${pointer}" is no JSON pointer`, 'invalid_patch');
+    }
     const steps = `document${pointer}`.split('/').map((step) => step.replaceAll('~1', '/').replaceAll('~0', '~'));
     this.pointer = pointer;
     this.step = String(steps.pop());
@@ -90,7 +94,8 @@ class Slot {
 
   /** @returns {unknown[]} */
   get elements() {
-    return Array.isArray(this.value ?? []) ? (this.value ?? []) : failPatch(`"${this.pointer}" is no array`);
+    if (this.value === null || (this.value === undefined && isPlainObject(this.holder))) return [];
+    return Array.isArray(this.value) ? this.value : failPatch(`"${this.pointer}" is no array`);
   }
 
   /** @param {unknown} value */
@@ -104,8 +109,8 @@ class Slot {
 
   /** @param {unknown} value */
   set(value) {
-    if (this.value === undefined) this.add(value);
-    else setField(this.holder, this.step, value);
+    if (Array.isArray(this.holder)) this.remove(); // This fails for a missing element, which only `add` may create.
+    this.add(value);
   }
 
   remove() {
@@ -121,11 +126,11 @@ const PATCH_OPERATIONS = {
   add: (slot, { value }) => slot.add(value),
   remove: (slot) => slot.remove(),
   replace(slot, { value }) {
-    slot.remove();
-    slot.add(value);
+    if (slot.existing !== value) slot.set(value);
   },
   copy: (slot, { from }, root) => slot.add(copyAsJson(new Slot(root, from).existing)),
   move(_, { from, path }, root) {
+    if (path.startsWith(`${from}/`)) failPatch(`"${path}" is inside the value that moves`);
     const value = new Slot(root, from).remove();
     new Slot(root, path).add(value); // the removal may have shifted an array
   },
@@ -133,6 +138,9 @@ const PATCH_OPERATIONS = {
     if (!isEqual(slot.value, value)) failPatch(`"${slot.pointer}" has another value`, 'patch_test_failed');
   },
   increment(slot, { value, from, min, max }) {
+    if (!isNumber(value) || ![from, min, max].every((bound) => bound === undefined || isNumber(bound))) {
+      failPatch('value, from, min and max must be numbers', 'invalid_patch');
+    }
     const start = slot.value === undefined ? from : slot.value;
     const sum = isNumber(start) ? addDecimals(start, value) : failPatch(`"${slot.pointer}" is no number`);
     if ((isNumber(min) && isLess(sum, min)) || (isNumber(max) && isLess(max, sum))) {
@@ -149,13 +157,24 @@ const PATCH_OPERATIONS = {
   },
 };
 
-/** Returns the patched document. It may change both arguments. @param {object} document @param {any} patch */
-export function applyPatch(document, patch) {
-  if (!Array.isArray(patch)) return merge(document, patch);
+/** @param {object} document @param {any[]} operations */
+function operate(document, operations) {
   const root = { document };
-  for (const operation of patch) {
-    if (!Object.hasOwn(PATCH_OPERATIONS, operation.op)) failPatch(`"${operation.op}" is unknown`, 'invalid_patch');
-    PATCH_OPERATIONS[operation.op](new Slot(root, operation.path), operation, root);
+  for (const operation of operations) {
+    const op = operation?.op;
+    if (!Object.hasOwn(PATCH_OPERATIONS, op)) failPatch(`"${op}" is unknown`, 'invalid_patch');
+    if (operation.value === undefined && !['remove', 'copy', 'move'].includes(op)) {
+      failPatch(`"${op}" has no value`, 'invalid_patch');
+    }
+    PATCH_OPERATIONS[op](new Slot(root, operation.path), operation, root);
   }
   return root.document;
+}
+
+/** Returns the patched document. It may change both arguments. @param {{id: unknown}} document @param {any} patch */
+export function applyPatch(document, patch) {
+  const { id } = document;
+  const result = Array.isArray(patch) ? operate(document, patch) : merge(document, patch);
+  const hasOtherId = result?.id !== undefined && String(result.id) !== String(id);
+  return isPlainObject(result) && !hasOtherId ? { id, ...result } : failPatch('the result is no document with this id');
 }

@@ -97,7 +97,7 @@ export class Transaction {
     const own = this.#operations.find((write) => documentPathOf(write) === path);
     if (own && own.method !== 'patch') return own.body && { id, ...copyAsJson(own.body) };
     const document = (await this.#snapshot.read({ path })).document ?? (own?.create ? { id } : undefined);
-    return own && document ? { id: document.id, ...applyPatch(document, copyAsJson(own.body)) } : document;
+    return own && document ? applyPatch(document, copyAsJson(own.body)) : document;
   }
 
   /** @param {unknown} collection @param {unknown} filter @param {api.ListOptions<any>} [options] */

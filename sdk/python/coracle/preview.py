@@ -15,6 +15,7 @@ from .errors import Conflict, Document
 _MISSING: Any = object()
 _SUM_DIGITS_MAX = 1000
 _is_index = re.compile("0|[1-9][0-9]{0,9}").fullmatch
+_is_pointer = re.compile("(/([^/~]|~[01])*)*").fullmatch
 
 
 def _misfit(reason: str, code: str = "patch_not_applicable") -> Conflict:
@@ -58,7 +59,7 @@ class _Slot:
     """The place that a JSON pointer names, and its value before any change. `root` has the document under ""."""
 
     def __init__(self, root: Document, pointer: object) -> None:
-        if not isinstance(pointer, str) or pointer[:1] not in ("", "/"):
+        if not isinstance(pointer, str) or not _is_pointer(pointer):
             raise _misfit(f"{pointer!r} is no JSON pointer", "invalid_patch")
         *parents, self._step = [step.replace("~1", "/").replace("~0", "~") for step in pointer.split("/")]
         self._holder: Any = root
@@ -98,6 +99,8 @@ class _Slot:
 
 
 def _incremented(slot: _Slot, operation: Document) -> Decimal:
+    if any(_as_decimal(operation[name]) is None for name in ("from", "min", "max") if name in operation):
+        raise _misfit("from, min and max must be numbers", "invalid_patch")
     start = _as_decimal(operation.get("from") if slot.value is _MISSING else slot.value)
     step, low, high = (_as_decimal(operation.get(name)) for name in ("value", "min", "max"))
     if start is None or step is None:
@@ -111,15 +114,14 @@ def _incremented(slot: _Slot, operation: Document) -> Decimal:
     return total
 
 
-def _apply_patch(document: Document, patch: object, parse: Callable[[bytes], Any]) -> Any:
-    """Returns the patched document. It may change both arguments. `parse` gives sums the client's types of numbers."""
-    if not isinstance(patch, list):
-        return _merge(document, patch)
+def _operate(document: Document, patch: list[Any], parse: Callable[[bytes], Any]) -> Any:
     root = {"": document}
     for operation in patch:
         if not isinstance(operation, dict):
             raise _misfit("an operation is no dict", "invalid_patch")
         op, slot, value = operation.get("op"), _Slot(root, operation.get("path")), operation.get("value")
+        if "value" not in operation and op not in ("remove", "copy", "move"):
+            raise _misfit(f"the operation {op!r} has no value", "invalid_patch")
         if op == "add":
             slot.add(value)
         elif op == "remove":
@@ -130,6 +132,8 @@ def _apply_patch(document: Document, patch: object, parse: Callable[[bytes], Any
         elif op == "copy":
             slot.add(copy.deepcopy(_Slot(root, operation.get("from")).existing()))
         elif op == "move":
+            if slot.pointer.startswith(f"{operation.get('from')}/"):
+                raise _misfit(f'"{slot.pointer}" is inside the value that moves')
             moved = _Slot(root, operation.get("from")).remove()
             _Slot(root, slot.pointer).add(moved)  # The removal may have shifted an array.
         elif op == "test":
@@ -143,6 +147,13 @@ def _apply_patch(document: Document, patch: object, parse: Callable[[bytes], Any
                 slot.set([*others, value] if op == "include" else others)
         else:
             raise _misfit(f"the operation {op!r} is unknown", "invalid_patch")
-    if not isinstance(root.get(""), dict):
-        raise _misfit("the result is no document")
-    return root[""]
+    return root.get("")
+
+
+def _apply_patch(document: Document, patch: object, parse: Callable[[bytes], Any]) -> Document:
+    """Returns the patched document. It may change both arguments. `parse` gives sums the client's types of numbers."""
+    id = document["id"]
+    result = _operate(document, patch, parse) if isinstance(patch, list) else _merge(document, patch)
+    if not isinstance(result, dict) or str(result.get("id", id)) != str(id):
+        raise _misfit("the result is no document with this id")
+    return {"id": id, **result}

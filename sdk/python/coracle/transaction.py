@@ -59,8 +59,7 @@ class _Transaction:
         document = (await self._snapshot.read({"path": _document_path(name, id)}))["document"]
         if not write or (document is None and not write.get("create")):
             return document
-        document = document or {"id": id}
-        return {"id": document["id"], **_apply_patch(document, write["body"], self._db._parse)}
+        return _apply_patch(document or {"id": id}, write["body"], self._db._parse)
 
     @_call
     async def list(

@@ -3,8 +3,6 @@ and reads from several threads or tasks. The clients run in this process."""
 
 import asyncio
 import enum
-import json
-import random
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 from datetime import date
@@ -13,7 +11,7 @@ from decimal import Decimal
 import pytest
 from test_python import run
 
-from coracle import AsyncCoracle, Conflict, Coracle, CoracleError, Row
+from coracle import AsyncCoracle, Conflict, Coracle, Row
 
 
 @pytest.fixture
@@ -90,32 +88,3 @@ def test_gathered_reads_share_a_request(db, proxy, name):
 
     first, second, count = run(main())
     assert (first, second, count) == ({"id": "a"}, {"id": "a"}, 1) and first is not second
-
-
-def test_get_after_a_random_patch_agrees_with_the_node(db, name):
-    chance = random.Random(1)
-    old = {"n": 0.1, "t": True, "z": None, "a": [1, True, {"k": 1.0}, None], "o": {"a": [2], "~/": 1}}
-    paths = ["/n", "/t", "/z", "/x", "/x/y", "/a", "/a/0", "/a/1", "/a/2/k", "/a/4", "/a/-", "/o", "/o/a", "/o/~0~1"]
-    values = [1, 0.2, True, None, {"k": 1}, [2], Decimal("1e-30")]
-
-    def operation():
-        op = chance.choice(["add", "remove", "replace", "copy", "move", "test", "increment", "include", "exclude"])
-        if op == "increment":
-            return {"op": op, "path": chance.choice(paths), "value": chance.choice([1, 0.2, values[-1]]), "from": 5}
-        other = {"from": chance.choice(paths)} if op in ("copy", "move") else {"value": chance.choice(values)}
-        return {"op": op, "path": chance.choice(paths), **({} if op == "remove" else other)}
-
-    def outcome(call):
-        try:
-            return json.dumps(call(), sort_keys=True, default=str)  # Unlike ==, the text tells True from 1.
-        except CoracleError:
-            return "refused"
-
-    db[name].add_all({"id": id, **old} for id in range(150))
-    for id in range(150):
-        patch = [operation() for _ in range(chance.randint(1, 2))]
-        with pytest.raises(KeyError), db.transaction() as tx:
-            tx.patch(name, id, patch)
-            seen = outcome(lambda: tx.get(name, id))
-            raise KeyError
-        assert seen == outcome(lambda: db[name].patch(id, patch)), patch

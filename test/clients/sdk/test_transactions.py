@@ -1,6 +1,9 @@
 """Goal: a transaction that reads sees one state, commits only on that state, and takes effect once. The driver stops
 in each run of the function, so that the test can write in between."""
 
+import json
+import random
+
 from test_cases import increment, kind, methods_of, stored
 from test_reads import fill
 
@@ -106,6 +109,44 @@ def test_get_sees_own_writes(connect, cluster, name):
 
     begin(client).tx("patch", name, "p", {"n": increment(1, max=1)})
     assert kind(client.begin("tx", "get", name, "p").error()) == ("Conflict", "increment_out_of_range")
+
+
+def test_get_after_a_random_patch_agrees_with_the_node(connect, cluster, name):
+    chance = random.Random(1)
+    old = {"n": 0.1, "t": True, "z": None, "a": [1, True, {"k": 1.0}, {}, None], "o": {"a": [2], "~/": 1}}
+    paths = ["/n", "/t", "/z", "/x", "/x/y", "/a", "/a/0", "/a/1", "/a/2/k", "/a/5", "/a/-", "/o", "/o/a", "/o/~0~1"]
+    values = [1, 0.2, True, None, {"k": 1}, [2], {"$exact": "1.0e-30"}]
+
+    def operation():
+        op = chance.choice(["add", "remove", "replace", "copy", "move", "test", "increment", "include", "exclude"])
+        if op == "increment":
+            return {"op": op, "path": chance.choice(paths), "value": chance.choice([1, 0.2, values[-1]]), "from": 5}
+        other = {"from": chance.choice(paths)} if op in ("copy", "move") else {"value": chance.choice(values)}
+        return {"op": op, "path": chance.choice(paths), **({} if op == "remove" else other)}
+
+    def outcome(*command):
+        event = client.begin(*command).event()
+        assert event.get("error") != "misuse", event
+        return json.dumps(event.get("result", "refused"), sort_keys=True)  # Unlike ==, the text tells True from 1.
+
+    rare = [
+        {"op": "exclude", "path": "/x/y", "value": 1}, {"op": "include", "path": "/a/-", "value": 1},
+        {"op": "increment", "path": "/a/5", "value": 1, "from": 0}, {"op": "increment", "path": "/n", "value": "1"},
+        {"op": "increment", "path": "/n", "value": 1, "max": "9"}, {"op": "move", "from": "/a/2", "path": "/a/2/k"},
+        {"op": "add", "path": "/x"}, {"op": "add", "path": "/~2", "value": 1}, {"op": "remove", "path": "n"},
+        {"op": "remove", "path": ""}, {"op": "replace", "path": "", "value": []}, None,
+        {"op": "replace", "path": "", "value": {}}, {"op": "remove", "path": "/id"},
+        {"op": "replace", "path": "/id", "value": "other"},
+    ]
+    patches = [{"id": "other"}, {"id": None}, *([each] for each in rare)]
+    patches += [[operation() for _ in range(chance.randint(1, 2))] for _ in range(100)]
+    fill(cluster.leader, name, [{"id": str(id), **old} for id in range(len(patches))])
+    client = connect()
+    for id, patch in enumerate(patches):
+        begin(client).tx("patch", name, id, patch)
+        seen = outcome("tx", "get", name, id)
+        assert end(client, fail="Undo.")["message"] == "Undo."
+        assert seen == outcome("collection", name, "patch", id, patch), patch
 
 
 def test_lost_responses(connect, cluster, proxy, name):
