@@ -72,6 +72,9 @@ export class CoracleError extends Error {
   problem: Problem;
   /** After `precondition_failed` or `document_exists`, the revision of `problem.current`. */
   revision?: number;
+  /** Why the collection's schema has rejected a document, also within a transaction, an import or a change by filter.
+   *  The replayed response to a repeated write lacks it. */
+  violation: Violation | undefined;
   /** The write may have taken effect, or may still do so. */
   outcomeUnknown: boolean;
 }
@@ -193,6 +196,50 @@ export interface Collection<T, Read = T> {
   drop(options?: Abortable): Promise<void>;
   /** Declares an index, unless it exists. `'*'` is the index of words. */
   index(fields: Some<Field<T> | '*'>, options?: { unique?: boolean | 'caseless' } & Abortable): Promise<void>;
+  /** Declares the schema that all later writes must fit, in place of any other. If existing documents violate it, this
+   *  throws `documents_violate_schema`, whose `problem` is a `SchemaCheck`. */
+  schema(schema: JsonSchema | StandardJsonSchema, options?: SchemaOptions): Promise<SchemaCheck>;
+  getSchema(options?: Abortable): Promise<Record<string, any> | boolean | undefined>;
+  /** Returns whether the collection had a schema. */
+  removeSchema(options?: Abortable): Promise<boolean>;
+}
+
+// ---- Schemas ----
+
+/** A JSON Schema of draft 2020-12. */
+export type JsonSchema = { readonly [keyword: string]: unknown } | boolean;
+/** A schema that converts itself, such as one of zod 4.2 or later. Documents must fit its output. */
+export interface StandardJsonSchema {
+  readonly '~standard': { readonly jsonSchema: { output(options: { target: 'draft-2020-12' }): object } };
+}
+
+export interface SchemaOptions extends Abortable {
+  /** With `'keep'`, existing documents are not checked. Each must fit when it is next written. */
+  existing?: 'check' | 'keep';
+  /** Only check the existing documents. Violations are then a result, not an error. */
+  dryRun?: boolean;
+  /** How long to wait for the response. The default is 300. */
+  timeoutSeconds?: number;
+}
+
+export interface SchemaCheck {
+  collection: string;
+  /** The number of existing documents that were checked. */
+  checked: number;
+  /** The number of those that violate the schema. */
+  violations: number;
+  /** The first ten of them. */
+  documents: (Violation & { id: string })[];
+}
+
+export interface Violation {
+  /** The document, if the call has concerned several and the node names it. */
+  id?: string;
+  /** A JSON pointer to the field, even to a missing one. `''` is the whole document. */
+  path: string;
+  /** The schema's keyword, such as `'required'`. */
+  rule: string;
+  detail: string;
 }
 
 // ---- Patches ----

@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { ask } from './lib/client.js';
 import { withCluster } from './lib/cluster.js';
-import { editor, LIMIT_MS, open, press, row, shows, type } from './console/browser.js';
+import { button, editor, label, LIMIT_MS, open, press, row, see, shows, type } from './console/browser.js';
 
 const cluster = withCluster();
 const ITEMS = '/v1/collections/items';
@@ -114,6 +114,52 @@ test('the line for curl saves the same', { timeout: LIMIT_MS }, async (t) => {
     timeout: LIMIT_MS,
   });
   assert.deepEqual(JSON.parse(answer), { id, n: 2, text: '\'\n" $HOME !!' });
+});
+
+test('a schema is checked, declared, enforced and removed', { timeout: LIMIT_MS }, async (t) => {
+  const shops = '/v1/collections/shops';
+  const schemaStatus = async () => (await ask(cluster.leader, 'GET', `${shops}/schema/current`)).status;
+  const withZip = (zip) => `{"properties": {"a/b": {"items": {"properties": {"zip": ${zip}}, "required": ["zip"]}}}}`;
+  await ask(cluster.leader, 'PUT', `${shops}/old`, { body: '{"a/b":[{"zip":"01067"},{"zip":80331}]}' });
+  const page = await open(t, `${cluster.followers[0].url}/#/c/shops`);
+  await press(page, 'Schema');
+  await see(page, 'This collection has no schema.');
+  await type(page, 'The schema as JSON', withZip('\n{"type": "text"}'));
+  await press(page, 'Check the documents');
+  await see(page, 'Line 2, character 10');
+  await type(page, 'The schema as JSON', withZip('true'));
+  await button(page, 'Check the documents').dblclick();
+  await see(page, 'It fits the 1 document.');
+  await type(page, 'The schema as JSON', withZip('{"type": "string"}'));
+  await press(page, 'Check the documents');
+  await see(page, 'It rejects 1 of 1 document.');
+  await page.getByRole('dialog').getByRole('link', { name: 'old' }).waitFor();
+  assert.equal(await schemaStatus(), 404);
+  await press(page, 'Declare it anyway');
+  await see(page, 'Declared the schema of shops.');
+
+  await openItem(page, 'old');
+  await see(page, /As of revision/);
+  for (const [second, place] of [['{}', 'Line 2, character 1'], ['{\n"zip": 1}', 'Line 3, character 8']]) {
+    await editor(page).fill(`{"a/b": [{"zip": "01067"},\n${second}]}`);
+    await press(page, 'Save');
+    await page.locator('.mistake').getByText(place).waitFor();
+    assert.match(await page.locator('.mistake').textContent(), /zip/);
+  }
+
+  const other = await page.context().newPage();
+  await other.goto(`${cluster.leader.url}/#/c/shops`);
+  await press(other, 'Schema');
+  await see(other, 'Every write must fit');
+  assert.deepEqual(JSON.parse(await label(other, 'The schema as JSON').inputValue()), JSON.parse(withZip('{"type": "string"}')));
+  await press(other, 'Remove');
+  await press(other, 'Remove it');
+  await see(other, 'Removed the schema of shops.');
+  assert.equal(await schemaStatus(), 404);
+  // The same text is a new write, not a repetition of the rejected one.
+  await page.bringToFront();
+  await press(page, 'Save');
+  await see(page, 'Saved old.');
 });
 
 test('import, export and drop', { timeout: LIMIT_MS }, async (t) => {

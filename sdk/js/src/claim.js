@@ -15,8 +15,9 @@ import { runTransaction } from './transaction.js';
 
 const WRITE_ATTEMPTS_MAX = 100;
 
-/** The job does not fit into a document, or into the store. @param {unknown} error */
-export const lacksSpace = (error) => hasCode(error, 'document_too_large', 'store_full');
+/** The job does not fit into a document, the store, or the queue's schema. With fewer fields it may.
+ *  @param {unknown} error */
+export const doesNotFit = (error) => hasCode(error, 'document_too_large', 'store_full', 'schema_violated');
 
 export class Claim {
   #db;
@@ -72,7 +73,7 @@ export class Claim {
         return await this.patch({ ...version, worker: null });
       } catch (error) {
         if (hasCode(error, 'job_lost')) return;
-        if (!lacksSpace(error) || version === versions.at(-1)) throw error;
+        if (!doesNotFit(error) || version === versions.at(-1)) throw error;
       }
     }
   }

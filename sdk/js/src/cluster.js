@@ -41,7 +41,8 @@ function errorOfResponse(response) {
  *  @param {CoracleError} error @param {Prepared} request */
 const isFinalRefusal = ({ status, code }, { headers }) =>
   headers.has('Idempotency-Key') &&
-  (status === 412 || (status === 409 && code !== 'cluster_too_old' && code !== 'write_conflict'));
+  (status === 412 || code === 'schema_violated' ||
+    (status === 409 && code !== 'cluster_too_old' && code !== 'write_conflict'));
 
 /** Says what a failed attempt means: whether it may have taken effect, and where to retry it.
  *  @param {any} error @returns {{isUnknown: boolean, retry?: 'here' | 'elsewhere'}} */

@@ -15,6 +15,7 @@ import {
 } from './options.js';
 import { READ_CALLS, allPages, countQuery, groupsQuery, listQuery, pagesOf } from './queries.js';
 import { readTogether } from './reads.js';
+import { declareSchema, deleteSchema, readSchema } from './schema.js';
 import { backoffMs, pause } from './time.js';
 
 /** @import * as api from '../coracle.js' */
@@ -209,6 +210,21 @@ export class Collection {
     const name = segment(String(check('The first argument of index()', FIELD_NAMES, fields)));
     const parameters = query({ unique: unique === 'caseless' ? unique : isOn(unique) || undefined });
     await this.#db.request('PUT', `${this.path}/indexes/${name}${parameters}`, { retry: 'plain', signal });
+  }
+
+  /** @type {Methods['schema']} */
+  schema(schema, options) {
+    return declareSchema(this.#db, this, schema, options);
+  }
+
+  /** @type {Methods['getSchema']} */
+  getSchema(options) {
+    return readSchema(this.#db, this, options);
+  }
+
+  /** @type {Methods['removeSchema']} */
+  removeSchema(options) {
+    return deleteSchema(this.#db, this, options);
   }
 
   /** @type {Methods['changes']} */

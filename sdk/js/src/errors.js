@@ -14,6 +14,9 @@ export class CoracleError extends Error {
     this.code = problem.code;
     this.status = problem.status;
     this.problem = problem;
+    const { code, id = problem.id, path, rule, detail } = problem.problem ?? problem;
+    /** @type {api.Violation | undefined} */
+    this.violation = code === 'schema_violated' && rule ? { id, path, rule, detail } : undefined;
   }
 }
 

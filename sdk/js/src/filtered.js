@@ -9,7 +9,7 @@ import { encodeFilter, hasNe } from './filter.js';
 import { stringify } from './json.js';
 import { sendChange } from './matches.js';
 import {
-  COUNT, EXPIRY, FIELDS, FUNCTION, SEARCH, SECONDS, SORTING, checkOptions, optionsOf, orNull, orWord,
+  COUNT, EXPIRY, FIELDS, FUNCTION, SEARCH, SORTING, TIMEOUT, checkOptions, optionsOf, orNull, orWord,
 } from './options.js';
 import { newId } from './time.js';
 
@@ -24,7 +24,7 @@ const SELECTION = { ...SEARCH, ...SORTING };
 const CHANGE_ALL = {
   ...SELECTION,
   limit: orNull(orWord(COUNT, 'all')),
-  timeoutSeconds: { takes: 'a number of seconds above 0', test: (value) => SECONDS.test(value) && value > 0 },
+  timeoutSeconds: TIMEOUT,
   // The options of a list may have these. They do not change which documents match.
   offset: orNull({ takes: '0, since a change cannot skip documents', test: (value) => value === 0 || value === '0' }),
   fields: FIELDS,

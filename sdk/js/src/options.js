@@ -44,6 +44,8 @@ export const NUMBER = { takes: 'a number', test: (value) => Number.isFinite(asNu
 /** @type {Kind} */
 export const SECONDS = { takes: 'a number of seconds', test: (value) => asNumber(value) >= 0 };
 /** @type {Kind} */
+export const TIMEOUT = { takes: 'a number of seconds above 0', test: (value) => asNumber(value) > 0 };
+/** @type {Kind} */
 export const TEXT = { takes: 'a string', test: (value) => typeof value === 'string' };
 /** @type {Kind} */
 export const FUNCTION = { takes: 'a function', test: (value) => typeof value === 'function' };

@@ -1,6 +1,6 @@
 // Claims the jobs of a queue and runs them, by the rules of docs/locks.md.
 
-import { Claim, lacksSpace } from './claim.js';
+import { Claim, doesNotFit } from './claim.js';
 import { encodePatch, increment, query } from './encode.js';
 import { CoracleError, hasCode, revisionOf } from './errors.js';
 import { encodeFilter } from './filter.js';
@@ -25,7 +25,7 @@ let isSuspectsTurnTaken = false;
 
 /** The node has rejected a write because of this one job. @param {unknown} error @returns {error is CoracleError} */
 const concernsOneJob = (error) =>
-  lacksSpace(error) || (error instanceof CoracleError && [400, 409, 422].includes(error.status ?? 0));
+  doesNotFit(error) || (error instanceof CoracleError && [400, 409, 422].includes(error.status ?? 0));
 
 export class QueueWorker {
   #db;
@@ -110,7 +110,7 @@ export class QueueWorker {
         const lock = new Lock(this.#db, `${this.#jobs.name}.workers`, newId(), seconds);
         if (await lock.take(stop)) this.#alive = lock;
       } catch (error) {
-        if (!hasCode(error, 'store_full')) throw error;
+        if (!doesNotFit(error)) throw error;
       }
     }
     if (performance.now() < this.#nextLook) return;
@@ -174,9 +174,9 @@ export class QueueWorker {
         return claim && { claim, lease: alive };
       }
     } catch (error) {
-      if (!lacksSpace(error)) throw error;
+      if (!doesNotFit(error)) throw error;
     }
-    // There is no room for the worker's id. So the job stays ready, and is postponed for as long as it runs.
+    // The worker's id does not fit. So the job stays ready, and is postponed for as long as it runs.
     const { seconds } = this.#options;
     const postponed = () => ({ due: Date.now() + seconds * 1000 });
     const describeLoss = () => jobLost(claim?.job.id ?? '');

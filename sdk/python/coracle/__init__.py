@@ -10,7 +10,7 @@ AsyncCoracle has the same calls for asyncio. docs/sdk.md is the manual. Every no
 from .arguments import Expiry as Expiry, Fields as Fields, Id as Id, Number as Number  # noqa: F401
 from .client import AsyncCoracle, Coracle
 from .collection import AsyncCollection, Collection
-from .errors import Conflict, CoracleError, Document as Document, Unavailable  # noqa: F401
+from .errors import Conflict, CoracleError, Document as Document, Unavailable, Violation as Violation  # noqa: F401
 from .filters import Filter as Filter  # noqa: F401
 from .jobs import AsyncJob, AsyncQueue, Job, Queue
 from .lists import Changes
@@ -19,6 +19,7 @@ from .messages import Reply
 from .patches import Patch as Patch, exclude, include, increment  # noqa: F401
 from .queries import Collation as Collation, Expand as Expand, Page, Row as Row, T as T  # noqa: F401
 from .reads import Read as Read, View as View  # noqa: F401
+from .schemas import Schema as Schema, SchemaCheck as SchemaCheck  # noqa: F401
 from .transaction import AsyncTransaction, Transaction
 
 __version__ = "0.3.0"

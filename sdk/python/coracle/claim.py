@@ -12,7 +12,8 @@ from .errors import _MISMATCH, Conflict, CoracleError, Document, _ignoring
 from .matches import _collection_path
 
 _WRITE_ATTEMPTS_MAX = 100
-_NO_SPACE = ("document_too_large", "store_full")  # The job does not fit into a document, or into the store.
+# The job does not fit into a document, the store, or the queue's schema. With fewer fields it may.
+_NO_FIT = ("document_too_large", "store_full", "schema_violated")
 
 
 def _new_job(data: object, id: object, delay_seconds: object) -> Document:
@@ -73,5 +74,5 @@ class _Claim:
             except CoracleError as error:
                 if error.code == "job_lost":
                     return
-                if error.code not in _NO_SPACE or version is versions[-1]:
+                if error.code not in _NO_FIT or version is versions[-1]:
                     raise

@@ -30,6 +30,7 @@ from .queries import (
     _Query,
 )
 from .reads import _read_together
+from .schemas import Schema, SchemaCheck, _json_schema, _request_schema
 from .signatures import _Get, _Later, _List
 
 
@@ -311,6 +312,32 @@ class _Collection(_Named[T]):
         name = _segment(_name(_fields("The index's list of fields", fields), "The index's list of fields"))
         query = _query(unique=unique if unique == "caseless" else _flag("unique", unique) or None)
         await self._db._request("PUT", f"{self._path}/indexes/{name}{query}", retry="plain")
+
+    @_call
+    async def schema(
+        self, schema: Schema, *, existing: Literal["check", "keep"] = "check", dry_run: bool = False,
+        timeout_seconds: float = 300,
+    ) -> SchemaCheck:
+        """Declares the JSON Schema, or pydantic model, that all later writes must fit. If existing documents violate
+        it, this raises documents_violate_schema, unless `existing` is "keep". A dry run only checks them."""
+        if existing not in ("check", "keep"):
+            raise _wrong("existing", existing, '"check" or "keep"')
+        query = _query(existing=existing, dry_run=_flag("dry_run", dry_run) or None)
+        body, seconds = _json_schema(schema), _timeout("timeout_seconds", timeout_seconds)
+        await _find_current_node(self._db, self.name)  # A node that hangs must not get the long attempt.
+        reply = await _request_schema(self._db, self.name, "PUT", query, body=body, attempt_seconds=seconds)
+        return cast(SchemaCheck, reply and reply.body)
+
+    @_call
+    async def get_schema(self) -> Document | bool | None:
+        """Returns the JSON Schema, or None."""
+        reply = await _request_schema(self._db, self.name, "GET")
+        return None if reply is None else reply.body
+
+    @_call
+    async def remove_schema(self) -> bool:
+        """Returns whether the collection had a schema."""
+        return await _request_schema(self._db, self.name, "DELETE") is not None
 
 
 class Collection(_Collection[T], _Blocking):

@@ -5,11 +5,20 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Any
+from typing import Any, TypedDict
 
 Document = dict[str, Any]
 
 _log = logging.getLogger("coracle")
+
+
+class Violation(TypedDict):
+    """Why a schema rejects a document."""
+
+    id: str | None  # the document, if the call has concerned several and the node names it
+    path: str  # a JSON pointer to the field, even to a missing one; "" is the whole document
+    rule: str  # the schema's keyword, such as "required"
+    detail: str
 
 
 class CoracleError(Exception):
@@ -23,6 +32,15 @@ class CoracleError(Exception):
         self.status: int | None = problem.get("status")
         self.revision: int | None = None  # of problem["current"]
         self.outcome_unknown = False  # the write may have taken effect, or may still do so
+
+    @property
+    def violation(self) -> Violation | None:
+        """Why the collection's schema has rejected a document, also within a transaction, an import or a change by
+        filter. The replayed response to a repeated write lacks it."""
+        cause: Document = {"id": self.problem.get("id"), **self.problem.get("problem", self.problem)}
+        if cause.get("code") != "schema_violated" or "rule" not in cause:
+            return None
+        return Violation(id=cause["id"], path=cause["path"], rule=cause["rule"], detail=cause["detail"])
 
     def __str__(self) -> str:
         return " ".join(problem["detail"] for problem in (self.problem, self.problem.get("problem")) if problem)
@@ -51,7 +69,8 @@ class _NotSent(OSError):
 def _is_final(error: CoracleError) -> bool:
     """The cluster remembers these refusals with the idempotency key. After any other error, an earlier attempt may
     still take effect."""
-    return error.status in (409, 412) and error.code not in ("cluster_too_old", "write_conflict")
+    is_conflict = error.status in (409, 412) and error.code not in ("cluster_too_old", "write_conflict")
+    return is_conflict or error.code == "schema_violated"
 
 
 def _unavailable(request: str, cause: Exception, outcome_unknown: bool) -> Unavailable:

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from .arguments import Id, _function, _positive, _segment
 from .calls import _Awaiting, _Blocking, _call, _iterate, _run
-from .claim import _NO_SPACE, _Claim, _new_job
+from .claim import _NO_FIT, _Claim, _new_job
 from .clock import _now_ms
 from .cluster import _Cluster
 from .collection import AsyncCollection, Collection
@@ -67,7 +67,7 @@ class _Job(Generic[_E]):
         if not isinstance(error, Exception):
             return False  # KeyboardInterrupt, SystemExit and a cancellation end the worker
         _log.error('The job "%s" has failed in try %d.', self.id, self.tries, exc_info=error)
-        with suppress(Unavailable), _ignoring(*_NO_SPACE):  # it is put back later
+        with suppress(Unavailable), _ignoring(*_NO_FIT):  # it is put back later
             await self._fail(f"{type(error).__name__}: {error}")
         return True
 
@@ -178,7 +178,8 @@ class _Queue(Generic[_J]):
                             return
                         await job._fail("The loop went on without finishing the job. Use `with job:`.")
                 except CoracleError as error:
-                    if not isinstance(error, Unavailable) and error.status != 507 and error.code != "job_lost":
+                    is_passing = isinstance(error, Unavailable) or error.status == 507
+                    if not is_passing and error.code not in ("job_lost", "schema_violated"):
                         raise
                     _log.warning("%s", error)
                     worker.end_job()

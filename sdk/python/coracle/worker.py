@@ -9,7 +9,7 @@ import time
 from typing import Any
 
 from .arguments import _query
-from .claim import _NO_SPACE, _Claim
+from .claim import _NO_FIT, _Claim
 from .clock import _new_id, _now_ms
 from .cluster import _Cluster
 from .collection import AsyncCollection
@@ -32,7 +32,7 @@ _suspects_turns: dict[int, threading.Lock] = {}
 
 
 def _concerns_one_job(error: CoracleError) -> bool:
-    return error.code in _NO_SPACE or error.status in (400, 409, 422)
+    return error.code in _NO_FIT or error.status in (400, 409, 422)
 
 
 class _Worker:
@@ -112,7 +112,7 @@ class _Worker:
                 if not self._has_index:
                     await self._jobs.index(["state", "due"])
                     self._has_index = True
-            with _ignoring("store_full"):
+            with _ignoring(*_NO_FIT):
                 lock: _Lock[Any] = _Lock(self._db, self._workers.name, _new_id(), self._seconds)
                 self._alive = lock if await lock._take() else None
         if time.monotonic() >= self._next_look:
@@ -126,14 +126,14 @@ class _Worker:
 
     async def _claim(self) -> _Claim | None:
         if self._alive:
-            with _ignoring(*_NO_SPACE):
+            with _ignoring(*_NO_FIT):
                 return await self._send_claim(state="running", worker=self._alive.name)
 
         async def postpone(**options: Any) -> None:
             assert claim
             await claim.postpone(self._seconds, **options)
 
-        # There is no room for the worker's id. So the job stays ready, and is postponed for as long as it runs.
+        # The worker's id does not fit. So the job stays ready, and is postponed for as long as it runs.
         self._lease = _Lease(self._db, self._seconds, postpone)
         if claim := await self._send_claim(due=_now_ms() + self._seconds * 1000):
             self._lease._keep_renewing(f"job {claim.job['id']}")

@@ -16,6 +16,7 @@
   X(delete, "delete a document")                                                                             \
   X(list, "list documents, groups or collections")                                                           \
   X(watch, "print changes as they happen")                                                                   \
+  X(schema, "show, propose, set or remove a collection's schema")                                            \
   X(lock, "run a command while holding a lock")                                                              \
   X(status, "show a cluster's health")                                                                       \
   X(doctor, "check this host for problems that would stop a node")                                           \

@@ -18,6 +18,7 @@ import { Refresher } from './refresher.js';
 import { isRefusal, messageOf, needsNewerNode, pathOf, pause, Problem } from './request.js';
 import { may, onRights } from './rights.js';
 import { conditionsOf, go, hashOf, queryText, sorted, valueOf, withValue } from './route.js';
+import { SchemaDialog } from './schema.js';
 import { Selection } from './selection.js';
 import { Summary } from './summary.js';
 import { DocumentTable } from './table.js';
@@ -64,6 +65,7 @@ export class CollectionView {
       import: button('Import', acts.import),
       export: button('Export', acts.export),
       indexes: button('Indexes', () => openIndexes(name)),
+      schema: button('Schema', () => new SchemaDialog(name)),
       drop: button('Drop', acts.drop),
     };
     this.filters.toggles.append(this.summary.toggle, toggleFor('Columns', this.chooser.element), this.caseless);
@@ -213,7 +215,7 @@ export class CollectionView {
     const mayWrite = may('write', this.name);
     const isFiltered = this.conditions.length > 0;
     this.buttons.create.hidden = this.buttons.import.hidden = !mayWrite;
-    this.buttons.export.hidden = this.buttons.indexes.hidden = !may('read', this.name);
+    this.buttons.export.hidden = this.buttons.indexes.hidden = this.buttons.schema.hidden = !may('read', this.name);
     this.buttons.drop.hidden = !mayWrite || isFiltered; // it would also take the documents that are not shown
     this.advice.offer.hidden = !mayWrite;
     this.table.element.classList.toggle('choosable', mayWrite);

@@ -1,6 +1,6 @@
 // A window over the page. The browser keeps the focus in it, and gives it back afterwards.
 
-import { button, byId, make } from './dom.js';
+import { button, byId, fill, make } from './dom.js';
 
 let windows = 0;
 
@@ -32,6 +32,14 @@ export class Dialog {
     this.element.append(...children.filter((child) => child instanceof Node));
     document.body.append(this.element);
     this.element.showModal();
+  }
+
+  /** For mayLeave(): offers to close without saving, and returns false. @param {HTMLElement} status */
+  askToDiscard(status) {
+    const discard = button('Discard them', () => this.close(), { class: 'link', 'data-key': 'discard' });
+    fill(status, 'You have changes that are not saved. ', discard);
+    discard.focus();
+    return false;
   }
 
   leave() {

@@ -169,10 +169,19 @@ export class Editor {
       const name = decodeURIComponent((response.headers.get('Location') ?? '').split('/').pop() ?? '');
       this.done(isNew ? `Created ${name}.` : `Saved ${this.id}.`);
     } catch (error) {
+      if (error instanceof Problem && error.code === 'schema_violated') return this.showViolation(error, json);
       if (!isClash(error)) throw error;
       this.id ??= String(JSON.parse(json).id);
       this.compare(await stored(this.collection, this.id));
     }
+  }
+
+  /** @param {Problem} problem @param {string} json the text that the schema has rejected */
+  showViolation({ body, message }, json) {
+    this.sent.json = ''; // The schema may change, but the old key would get the same refusal again.
+    if (body.path === undefined || json !== this.json()) return this.say(message);
+    this.say("Not saved: the document does not fit the collection's schema.");
+    return this.field.showRefusal(body.path, message);
   }
 
   /** @param {string} news */
@@ -245,13 +254,6 @@ export class Editor {
   }
 
   mayLeave() {
-    if (!this.isDirty) return true;
-    const discard = button('Discard them', () => this.window.close(), {
-      class: 'link',
-      'data-key': 'discard',
-    });
-    this.say('You have changes that are not saved. ', discard);
-    discard.focus();
-    return false;
+    return !this.isDirty || this.window.askToDiscard(this.about);
   }
 }

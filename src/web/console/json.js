@@ -54,7 +54,7 @@ class Reader {
     else if (first === '"') value = { kind: 'string', text: this.string() };
     else if (this.take(NUMBER)) value = { kind: 'number' };
     else value = this.word();
-    return { ...value, source: this.text.slice(start, this.at) };
+    return { ...value, start, source: this.text.slice(start, this.at) };
   }
 
   /** @returns {{kind: 'word'}} */
@@ -140,6 +140,17 @@ export function readDocument(text) {
   const value = read(text);
   if (!value.members) throw new Mistake('A document must be a JSON object: { … }', text.search(/\S/));
   return { ...value, members: value.members };
+}
+
+/** Returns the offset of the value that a JSON pointer names, or of its nearest parent if it is missing.
+ * @param {Value} value @param {string} pointer */
+export function offsetOf(value, pointer) {
+  for (const step of pointer.split('/').slice(1)) {
+    const part = value.members?.get(step.replaceAll('~1', '/').replaceAll('~0', '~')) ?? value.items?.[Number(step)];
+    if (!part) break;
+    value = part;
+  }
+  return value.start ?? 0;
 }
 
 /** On one line, without spaces. @param {Value} value @returns {string} */

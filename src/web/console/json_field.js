@@ -1,7 +1,7 @@
 // A field for a document: numbered lines, and a mistake is marked where it is.
 
 import { button, fill, make, say, set } from './dom.js';
-import { Mistake, readDocument } from './json.js';
+import { Mistake, offsetOf, readDocument } from './json.js';
 
 const TYPING_MS = 500; // nobody is told of a mistake in the middle of a word
 const MARKS_MAX = 500;
@@ -10,8 +10,12 @@ const MARKS_MAX = 500;
 const linesIn = (text) => text.split('\n').length;
 
 export class JsonField {
-  /** @param {string} label @param {() => void} onChange after each pause in typing */
-  constructor(label, onChange) {
+  /** @param {string} label @param {() => void} onChange after each pause in typing
+   * @param {(text: string) => Value} reader throws a Mistake for a text that the field does not take */
+  constructor(label, onChange, reader = readDocument) {
+    this.reader = reader;
+    /** A node's objection stays until the text changes. @type {{text: string, mistake: Mistake} | undefined} */
+    this.refusal = undefined;
     this.lines = 0;
     this.offset = 0; // of the mistake
     this.isRight = true;
@@ -84,17 +88,28 @@ export class JsonField {
    * @returns {Value | undefined} */
   document() {
     try {
-      const document = readDocument(this.text.value);
+      const document = this.reader(this.text.value);
       fill(this.mistake);
       this.mark([], '');
       this.isRight = true;
       set(this.text, { 'aria-invalid': undefined });
+      if (this.refusal?.text === this.text.value) this.show(this.refusal.mistake);
+      else this.refusal = undefined;
       return document;
     } catch (error) {
       if (!(error instanceof Mistake)) throw error;
       this.show(error);
       return undefined;
     }
+  }
+
+  /** Shows a node's objection to the text at the place that it names. @param {string} pointer
+   * @param {string} sentence */
+  showRefusal(pointer, sentence) {
+    const text = this.value;
+    this.refusal = { text, mistake: new Mistake(sentence.replace(/\.$/, ''), offsetOf(this.reader(text), pointer)) };
+    this.show(this.refusal.mistake);
+    this.goToMistake();
   }
 
   /** @param {Mistake} mistake */

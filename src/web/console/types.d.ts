@@ -167,6 +167,8 @@ interface Value {
   kind: 'object' | 'array' | 'string' | 'number' | 'word';
   /** As it is written. */
   source: string;
+  /** Its offset in the text that it was read from. */
+  start?: number;
   /** What a string says. */
   text?: string;
   members?: Map<string, Value>;

@@ -156,8 +156,8 @@ async function obey() {
     try {
       say({ result: (await COMMANDS[command](...decode(values), decode(options))) ?? null });
     } catch (error) {
-      const { name, code, message, outcomeUnknown: unknown, problem } = error;
-      say({ error: error instanceof CoracleError ? name : 'misuse', code, message, unknown, problem });
+      const { name, code, message, outcomeUnknown: unknown, problem, violation } = error;
+      say({ error: error instanceof CoracleError ? name : 'misuse', code, message, unknown, problem, violation });
     }
   }
 }

@@ -276,7 +276,7 @@ class Commands:
                 say(result=await getattr(self, command)(*decode(values), **decode(options)))
             except CoracleError as error:
                 details = {"code": error.code, "unknown": error.outcome_unknown, "problem": error.problem}
-                say(error=type(error).__name__, message=str(error), **details)
+                say(error=type(error).__name__, message=str(error), violation=error.violation, **details)
             except Failure as error:
                 say(error="Failure", message=str(error))
             except (TypeError, ValueError) as error:

@@ -80,6 +80,18 @@ tickets.list(collation="german")  # type: ignore
 print(next(tickets.list(expand={"user": "users"}))["subject"])  # type: ignore
 
 
+class Model:
+    @classmethod
+    def model_json_schema(cls, by_alias: bool = True) -> dict[str, object]:
+        return {}
+
+
+print(tickets.schema(Model, dry_run=True)["documents"][0]["path"].upper())
+tickets.schema(tickets.get_schema() or {"type": "object"}, existing="keep")
+tickets.schema(Ticket)  # type: ignore
+tickets.schema({}, existing="merge")  # type: ignore
+
+
 async def main() -> None:
     async with AsyncCoracle("db1:8001") as db:
         later = db.collection("tickets", Ticket)

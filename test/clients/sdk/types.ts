@@ -1,6 +1,7 @@
 // A program for tsc, which is never run. Each line after @ts-expect-error is a mistake that the types must catch.
 
-import { type Collection, Conflict, Coracle, exclude, include, increment } from '../../../sdk/js/coracle.js';
+import { z } from 'zod';
+import { type Collection, Conflict, Coracle, type CoracleError, exclude, include, increment } from '../../../sdk/js/coracle.js';
 
 interface Ticket {
   subject: string;
@@ -173,3 +174,16 @@ await db.read((view) => [view.count(orders, { totl: 1 })]);
 await db.read(() => [orders.count()]);
 // @ts-expect-error
 await db.transaction((tx) => tx.list(orders, {}, { sort: 'totl' }));
+
+// ---- Schemas
+
+const fit = await orders.schema(z.object({ total: z.number() }), { dryRun: true });
+texts.push(fit.documents[0].id, fit.documents[0].path);
+await orders.schema({ type: 'object', required: ['total'] }, { existing: 'keep' });
+await orders.schema(z.toJSONSchema(z.object({}), { io: 'input' }));
+await orders.schema((await orders.getSchema()) ?? true);
+await orders.removeSchema().catch((error) => texts.push((error as CoracleError).violation?.rule));
+// @ts-expect-error
+orders.schema();
+// @ts-expect-error
+orders.schema({}, { existing: 'merge' });

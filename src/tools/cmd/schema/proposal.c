@@ -1,0 +1,183 @@
+#include "cmd/schema/proposal.h"
+
+#include "base/memory.h"
+#include "json/text.h"
+
+#include <stdlib.h>
+
+enum {
+  LEVELS_MAX = 12,        /* objects and arrays below this level are described only by their type */
+  FIELDS_MAX = 200,       /* of one object */
+  TEXT_BYTES_MAX = 60000, /* of the schema, which leaves a margin to what a node takes */
+  SHAPE_BYTES = 160,      /* the most text that one shape needs, apart from its name and the shapes in it */
+};
+
+enum type { STRING, INTEGER, NUMBER, BOOLEAN, ARRAY, OBJECT, NOTHING, TYPES };
+
+static const char *const type_names[TYPES] = {"string", "integer", "number", "boolean",
+                                              "array",  "object",  "null"};
+
+/* All the values that were seen at one path. */
+struct shape {
+  struct bytes name; /* of the field, as JSON with quotes; empty for the documents and for elements */
+  bool has_type[TYPES];
+  uint64_t values_n, objects_n;
+  struct shape *fields;   /* the first field of the objects */
+  struct shape *next;     /* the next field of the parent */
+  struct shape *elements; /* of the arrays; NULL if they are not described */
+  bool has_any_fields;    /* the objects have fields that are not described */
+  bool has_any_elements;  /* the arrays have elements that are not described */
+};
+
+struct proposal {
+  struct shape documents;
+  size_t text_bytes; /* the most that all shapes need in the schema */
+};
+
+/* A field's name may stand in the schema twice, in "properties" and in "required". Characters that a terminal
+ * cannot show are printed as escapes. */
+static size_t text_bytes_of(struct slice name) {
+  size_t bytes = SHAPE_BYTES;
+  for (size_t i = 0; i < name.n; i++) bytes += 2 * ((uint8_t)name.at[i] < 0x7f ? 1 : strlen("\\u007f"));
+  return bytes;
+}
+
+/* Returns NULL if the schema has no space for another shape. */
+static struct shape *shape_new(struct proposal *proposal, struct slice name, unsigned level) {
+  if (level > LEVELS_MAX || proposal->text_bytes + text_bytes_of(name) > TEXT_BYTES_MAX) return NULL;
+  struct shape *shape = memory_zalloc(sizeof *shape);
+  bytes_append_slice(&shape->name, name);
+  proposal->text_bytes += text_bytes_of(name);
+  return shape;
+}
+
+/* Frees a shape and those that follow it. */
+static void shapes_free(struct proposal *proposal, struct shape *shape) {
+  for (struct shape *next; shape != NULL; shape = next) {
+    next = shape->next;
+    shapes_free(proposal, shape->fields);
+    shapes_free(proposal, shape->elements);
+    proposal->text_bytes -= text_bytes_of(slice_of_bytes(&shape->name));
+    bytes_close(&shape->name);
+    free(shape);
+  }
+}
+
+struct proposal *proposal_new(void) {
+  return memory_zalloc(sizeof(struct proposal));
+}
+
+void proposal_free(struct proposal *proposal) {
+  shapes_free(proposal, proposal->documents.fields);
+  free(proposal);
+}
+
+/* ---- Adding documents ---- */
+
+static enum type type_of(struct slice value) {
+  static const enum type types[] = {
+      [JSON_NULL] = NOTHING,  [JSON_FALSE] = BOOLEAN, [JSON_TRUE] = BOOLEAN, [JSON_NUMBER] = NUMBER,
+      [JSON_STRING] = STRING, [JSON_ARRAY] = ARRAY,   [JSON_OBJECT] = OBJECT};
+  const enum type type = types[json_type(value)];
+  return type == NUMBER && json_is_integer(value) ? INTEGER : type;
+}
+
+/* Returns the field's shape, or NULL if it is not described. Documents mostly have their fields in one order,
+ * so the field after `previous` is tried first. */
+static struct shape *find_field(struct proposal *proposal, struct shape *object, const struct shape *previous,
+                                struct slice name, unsigned level) {
+  struct shape **link = &object->fields;
+  size_t n = 0;
+  if (previous != NULL && previous->next != NULL && slice_equal(slice_of_bytes(&previous->next->name), name))
+    return previous->next;
+  for (; *link != NULL; link = &(*link)->next, n++)
+    if (json_strings_equal(slice_of_bytes(&(*link)->name), name)) return *link;
+  /* A field that was left out once stays out, since its shape would lack those values. */
+  if (!object->has_any_fields && n < FIELDS_MAX) *link = shape_new(proposal, name, level);
+  object->has_any_fields |= *link == NULL;
+  return *link;
+}
+
+/* The names of a map are data. Forgetting them leaves the schema's space to real fields. */
+static void forget_optional_fields(struct proposal *proposal, struct shape *object) {
+  for (struct shape **link = &object->fields, *field; (field = *link) != NULL;) {
+    if (field->values_n == object->objects_n) {
+      link = &field->next;
+      continue;
+    }
+    *link = field->next;
+    field->next = NULL;
+    shapes_free(proposal, field);
+  }
+}
+
+static void add_value(struct proposal *proposal, struct shape *shape, struct slice value, unsigned level) {
+  const enum type type = type_of(value);
+  struct slice name, part;
+  shape->has_type[type] = true;
+  shape->values_n++;
+  if (type == OBJECT) {
+    struct shape *field = NULL;
+    shape->objects_n++;
+    for (struct json_cursor fields = json_open(value); json_next_member(&fields, &name, &part);) {
+      /* A node allows the id unless the schema names it, and a new document need not have one. */
+      if (level == 0 && json_strings_equal(name, slice_of("\"id\""))) continue;
+      field = find_field(proposal, shape, field, name, level + 1);
+      if (field != NULL) add_value(proposal, field, part, level + 1);
+    }
+    if (shape->has_any_fields) forget_optional_fields(proposal, shape);
+  }
+  if (type != ARRAY) return;
+  for (struct json_cursor elements = json_open(value);
+       !shape->has_any_elements && json_next_element(&elements, &part);) {
+    if (shape->elements == NULL) shape->elements = shape_new(proposal, (struct slice){0}, level + 1);
+    shape->has_any_elements = shape->elements == NULL;
+    if (shape->elements != NULL) add_value(proposal, shape->elements, part, level + 1);
+  }
+}
+
+void proposal_add(struct proposal *proposal, struct slice document) {
+  add_value(proposal, &proposal->documents, document, 0);
+}
+
+/* ---- Writing the schema ---- */
+
+static void write_types(const struct shape *shape, struct bytes *out) {
+  struct bytes list = {0};
+  size_t n = 0;
+  for (enum type type = 0; type < TYPES; type++)
+    if (shape->has_type[type] && !(type == INTEGER && shape->has_type[NUMBER]))
+      bytes_printf(&list, "%s\"%s\"", n++ > 0 ? "," : "", type_names[type]);
+  bytes_printf(out, n == 1 ? "\"type\":%s" : "\"type\":[%s]", bytes_text(&list));
+  bytes_close(&list);
+}
+
+static void write_shape(const struct shape *shape, struct bytes *out) {
+  struct bytes required = {0};
+  bytes_append_string(out, "{");
+  write_types(shape, out);
+  if (shape->elements != NULL) {
+    bytes_append_string(out, ",\"items\":");
+    write_shape(shape->elements, out);
+  }
+  for (const struct shape *field = shape->fields; field != NULL; field = field->next) {
+    bytes_append_string(out, field == shape->fields ? ",\"properties\":{" : ",");
+    bytes_append_slice(out, slice_of_bytes(&field->name));
+    bytes_append_string(out, ":");
+    write_shape(field, out);
+    if (field->next == NULL) bytes_append_string(out, "}");
+    if (field->values_n < shape->objects_n) continue;
+    if (required.n > 0) bytes_append_string(&required, ",");
+    bytes_append_slice(&required, slice_of_bytes(&field->name));
+  }
+  if (required.n > 0) bytes_printf(out, ",\"required\":[%s]", bytes_text(&required));
+  /* Objects that were always empty say nothing about their fields. */
+  if (shape->fields != NULL && !shape->has_any_fields)
+    bytes_append_string(out, ",\"additionalProperties\":false");
+  bytes_append_string(out, "}");
+  bytes_close(&required);
+}
+
+void proposal_write(const struct proposal *proposal, struct bytes *out) {
+  write_shape(&proposal->documents, out);
+}

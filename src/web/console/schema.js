@@ -1,0 +1,164 @@
+// The schema of a collection. A changed one is declared only after a dry run has shown how the documents fit it.
+
+import { ActionDialog } from './action_dialog.js';
+import { curl } from './curl.js';
+import { CurlLine } from './curl_line.js';
+import { Dialog } from './dialog.js';
+import { button, fill, make, say, set } from './dom.js';
+import { compact, inLines, read } from './json.js';
+import { JsonField } from './json_field.js';
+import { here } from './nodes.js';
+import { tell } from './notices.js';
+import { askText, hasCode, messageOf, pathOf, Problem, write } from './request.js';
+import { may } from './rights.js';
+import { hashOf } from './route.js';
+import { counted, written } from './written.js';
+
+const EMPTY_SCHEMA = '{\n  "type": "object",\n  "properties": {},\n  "required": []\n}';
+const CHECK = 'Check the documents';
+
+export class SchemaDialog {
+  /** @param {string} collection */
+  constructor(collection) {
+    this.collection = collection;
+    this.path = `${pathOf(collection)}/schema/current`;
+    this.opened = '';
+    this.isBusy = false;
+    /** The query with which the button sends the schema. */
+    this.query = '?dry_run=true';
+    this.window = new Dialog(`Schema of ${collection}`, 'editor');
+    this.window.mayLeave = () => this.mayLeave();
+    this.about = make('p', { class: 'about', role: 'status' });
+    this.field = new JsonField('The schema as JSON', () => this.showCurl(), read);
+    this.field.text.readOnly = true;
+    this.field.text.addEventListener('input', () => this.offer(CHECK, '?dry_run=true'));
+    this.result = make('div', { class: 'faults', role: 'status' });
+    // The second half of a double click must not declare the schema.
+    const onclick = (/** @type {MouseEvent} */ { detail }) => detail < 2 && this.act(() => this.put());
+    this.send = make('button', { type: 'button', class: 'main', onclick }, CHECK);
+    this.remove = button('Remove', () => this.openRemoval(), { hidden: true });
+    this.actions = make('footer', { class: 'actions', hidden: true }, this.send, this.remove);
+    this.curl = new CurlLine();
+    const sides = make('div', { class: 'sides' }, this.field.element);
+    this.window.open(this.about, sides, this.result, this.actions, this.curl.element);
+    this.showCurl();
+    this.act(() => this.load());
+  }
+
+  /** @param {() => Promise<void>} work */
+  async act(work) {
+    if (this.isBusy) return;
+    this.isBusy = true;
+    set(this.send, { 'aria-disabled': true });
+    await work().catch((error) => {
+      // Only an older node has no such route.
+      const text = hasCode(error, 'not_found') ? 'Schemas need Coracle 0.3. Upgrade all nodes.' : messageOf(error);
+      if (this.window.closing.signal.aborted) tell(text);
+      fill(this.result, make('p', { class: 'wrong' }, text));
+    });
+    set(this.send, { 'aria-disabled': undefined });
+    this.isBusy = false;
+  }
+
+  async load() {
+    const { collection, field } = this;
+    const found = await askText(this.path).catch((error) => {
+      if (!hasCode(error, 'schema_not_found')) throw error;
+    });
+    const mayWrite = may('write', collection);
+    this.opened = field.value = found ? inLines(read(found.text)) : EMPTY_SCHEMA;
+    field.element.hidden = !found && !mayWrite;
+    field.text.readOnly = this.actions.hidden = !mayWrite;
+    this.remove.hidden = !found;
+    field.text.setSelectionRange(0, 0);
+    field.text.focus();
+    if (found) return say(this.about, 'Every write must fit this JSON Schema.');
+    const proposal = ['To start from its documents, run ', make('code', {}, `coracle schema ${collection} --propose`)];
+    return fill(this.about, 'This collection has no schema. ', ...(mayWrite ? proposal : []));
+  }
+
+  /** Sets what the button does next. @param {string} verb @param {string} query @param {Child[]} result */
+  offer(verb, query, ...result) {
+    this.query = query;
+    say(this.send, verb);
+    fill(this.result, ...result);
+  }
+
+  json() {
+    const schema = this.field.document();
+    return schema && compact(schema);
+  }
+
+  showCurl() {
+    const json = this.field.value === this.opened ? undefined : this.json();
+    const url = here().url + this.path;
+    this.curl.show(json === undefined ? curl(url) : curl(url + this.query, { method: 'PUT', json }));
+  }
+
+  async put() {
+    const [json, text, query] = [this.json(), this.field.value, this.query];
+    if (json === undefined) return this.field.goToMistake();
+    fill(this.result, 'Checking the documents…');
+    try {
+      const check = await (await write('PUT', this.path + query, { json })).json();
+      if (query !== '?dry_run=true') return this.end(`Declared the schema of ${this.collection}.`);
+      if (text === this.field.value) this.showCheck(check);
+    } catch (error) {
+      if (!(error instanceof Problem) || text !== this.field.value || this.window.closing.signal.aborted) throw error;
+      // A document may have been written since the dry run.
+      if (error.code === 'documents_violate_schema') return this.showCheck(error.body);
+      if (error.code !== 'invalid_schema' || error.body.path === undefined) throw error;
+      fill(this.result);
+      this.field.showRefusal(error.body.path, error.message);
+    }
+    return undefined;
+  }
+
+  /** @param {{checked: number, violations: number, documents: {id: string, detail: string}[]}} check */
+  showCheck({ checked, violations, documents }) {
+    const { collection } = this;
+    const all = counted(checked, 'document');
+    // Another window keeps the schema that is being edited.
+    const link = (/** @type {string} */ id) =>
+      make('a', { href: hashOf({ collection, id, query: [] }), target: '_blank' }, id);
+    if (violations === 0) this.offer('Declare it', '', `It fits the ${all}. It is not declared yet.`);
+    else {
+      const advice = 'If you declare it anyway, they stay, and each must fit when it is next written.';
+      const list = make('ul', {}, ...documents.map(({ id, detail }) => make('li', {}, link(id), ` ${detail}`)));
+      const again = button('Check again', () => this.checkAgain(), { class: 'link' });
+      const summary = make('p', { class: 'wrong' }, `It rejects ${written(violations)} of ${all}. ${advice} `, again);
+      this.offer('Declare it anyway', '?existing=keep', summary, list);
+    }
+    this.showCurl();
+  }
+
+  checkAgain() {
+    this.offer(CHECK, '?dry_run=true');
+    this.send.focus();
+    this.send.click();
+  }
+
+  openRemoval() {
+    new ActionDialog('Remove the schema', 'Remove it', {
+      isDanger: true,
+      line: () => curl(here().url + this.path, { method: 'DELETE' }),
+      act: async (dialog) => {
+        await write('DELETE', this.path).catch((error) => {
+          if (!hasCode(error, 'schema_not_found')) throw error; // the response to an earlier try may have been lost
+        });
+        dialog.close();
+        this.end(`Removed the schema of ${this.collection}.`);
+      },
+    }).open(make('p', {}, `Without its schema, ${this.collection} takes any document.`));
+  }
+
+  /** @param {string} news */
+  end(news) {
+    this.window.close();
+    tell(news);
+  }
+
+  mayLeave() {
+    return this.field.value === this.opened || this.window.askToDiscard(this.about);
+  }
+}

@@ -1,0 +1,101 @@
+"""Goal: all clients declare schemas alike, tell where a document violates one, and keep their queues and locks sane
+in a collection that has one."""
+
+import os
+
+import pytest
+from test_cases import increment, kind, methods_of
+from test_jobs import put_job, stored
+
+PRICED = {"properties": {"price": {"type": "number", "maximum": {"$exact": "12345678901234567890.1"}}}}
+
+
+def place(error):
+    violation = error["violation"]
+    assert "price" in violation["detail"] and violation["detail"] in error["message"]
+    return error["code"], violation["path"], violation["rule"]
+
+
+def test_declare_read_and_remove(connect, name):
+    call, fail = methods_of(connect(), name)
+    call("add_all", [{"id": "a", "price": 1}, {"id": "b", "price": "2"}])
+    check = call("schema", PRICED, dry_run=True)
+    assert (check["checked"], check["violations"], [each["id"] for each in check["documents"]]) == (2, 1, ["b"])
+    error = fail("schema", PRICED)
+    assert kind(error) == ("Conflict", "documents_violate_schema")
+    assert error["problem"]["documents"] == check["documents"]
+    assert kind(fail("schema", {"type": "price"})) == ("CoracleError", "invalid_schema")
+    for schema, options in ((None, {}), ("{}", {}), ([], {}), (True, {"dry": True}), (True, {"existing": "merge"})):
+        assert fail("schema", schema, **options)["error"] == "misuse"
+    assert (call("get_schema"), call("remove_schema")) == (None, False)
+
+    for schema in (False, PRICED):
+        assert call("schema", schema, existing="keep")["checked"] == 0
+        assert call("get_schema") == schema
+    assert (call("remove_schema"), call("get_schema")) == (True, None)
+
+
+def test_each_write_tells_its_violation(connect, proxy, name):
+    client = connect([proxy])
+    call, fail = methods_of(client, name)
+    call("schema", PRICED)
+    call("put", "a", {"price": 1})
+    bad = {"price": "1"}
+    for method, *values in (["add", bad], ["put", "a", bad], ["patch", "a", bad], ["claim", {"price": 1}, bad]):
+        assert place(fail(method, *values)) == ("schema_violated", "/price", "type")
+    assert place(fail("patch", "a", {"price": increment(10**20)})) == ("schema_violated", "/price", "maximum")
+    for code, error in (
+        ("schema_violated", fail("patch_all", {"price": 1}, bad)),
+        ("import_incomplete", fail("add_all", [{}, {"id": "a", **bad}], existing="replace")),
+    ):
+        assert (place(error), error["violation"]["id"]) == ((code, "/price", "type"), "a")
+
+    # The function does not run again, although it has read.
+    assert client.begin("transact").event() == {"run": 1}
+    client.tx("put", name, "a", {**client.tx("get", name, "a"), **bad})
+    assert place(client.begin("end").error()) == ("transaction_failed", "/price", "type")
+
+    proxy.once("PUT", "lose")
+    error = fail("put", "a", bad)
+    assert (error["code"], error["unknown"]) == ("schema_violated", False)
+
+
+def test_a_worker_needs_no_more_fields_than_a_push(connect, cluster, name):
+    node, worker = cluster.leader, connect()
+    fields = {"data": {"type": "string"}, "state": {}, "due": {}, "tries": {}}
+    put_job(node, name, "a-old", data=1, due=0)
+    worker.collection(name, "schema", {"properties": fields, "additionalProperties": False}, existing="keep")
+    worker.collection(f"{name}.workers", "schema", False)
+    assert worker.begin("push", name, 2).error()["violation"]["path"] == "/data"
+    for id in "bc":
+        put_job(node, name, id)
+    assert worker.begin("work", name, tries=1).event() == {"job": "b", "tries": 1}
+    assert worker.begin("end", fail="The schema has no place for this.").event() == {"job": "c", "tries": 1}
+    worker.end(stop=True)
+    assert {id: job["state"] for id, job in stored(node, name).items()} == {"a-old": "ready", "b": "failed"}
+
+
+def test_a_worker_outlasts_a_job_that_a_new_schema_rejects(connect, cluster, name):
+    worker = connect()
+    for id in "ab":
+        put_job(cluster.leader, name, id)
+    assert worker.begin("work", name).event()["job"] == "a"
+    worker.collection(name, "schema", {"properties": {"data": {"const": "b"}}}, existing="keep")
+    assert worker.begin("end", fail="It cannot even be put back.").event()["job"] == "b"
+    worker.end(stop=True)
+
+
+def test_a_lock_that_a_schema_rejects_is_not_waited_for(connect, name):
+    client = connect()
+    client.collection("locks", "schema", {"properties": {"id": {"not": {"const": name}}}}, existing="keep")
+    try:
+        assert client.begin("lock", name).error()["code"] == "schema_violated"
+    finally:
+        client.collection("locks", "remove_schema")
+
+
+@pytest.mark.skipif("CORACLE_OLD_TREE" not in os.environ, reason="old_clients.sh provides the released nodes")
+def test_schemas_with_released_nodes(connect, name):
+    _, fail = methods_of(connect(), name)
+    for error in (fail("schema", PRICED), fail("get_schema"), fail("remove_schema")):
+        assert error["code"] == "cluster_too_old" and "0.3.0" in error["message"]

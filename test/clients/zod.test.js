@@ -1,0 +1,140 @@
+// Goal: with a schema from zod, a node takes exactly the documents that zod takes. The documents are random: good
+// ones, most of which then get one or two small changes. CORACLE_SCHEMA_DOCUMENTS sets their number for each schema.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { z } from 'zod';
+import { Coracle } from '../../sdk/js/coracle.js';
+import { withCluster } from './lib/cluster.js';
+import { Dice, SEED } from './lib/random.js';
+
+const DOCUMENTS = Number(process.env.CORACLE_SCHEMA_DOCUMENTS ?? 1000);
+const BATCH = 1000;
+const cluster = withCluster();
+const dice = new Dice();
+
+const some = (most, make) => Array.from({ length: dice.below(most + 1) }, make);
+const text = (letters, length) => Array.from({ length }, () => dice.one([...letters])).join('');
+const hex = (length) => text('0123456789abcdefABCDEF', length);
+const digits = (below, first = 0) => String(first + dice.below(below - first)).padStart(2, '0');
+const maybe = (fields) => (dice.chance(50) ? fields : {});
+const word = () => text('abcxyz', 2 + dice.below(4));
+const uuid = () => `${hex(8)}-${hex(4)}-${1 + dice.below(8)}${hex(3)}-${dice.one('89ab')}${hex(3)}-${hex(12)}`;
+const date = () => `${dice.one([1900, 2000, 2023, 2024])}-${dice.one(['02', digits(13, 1)])}-${digits(30, 22)}`;
+const time = () => `${date()}T${digits(24)}:${digits(60)}:${digits(60)}${dice.one(['', '.5', '.123'])}`;
+const email = () => `${word()}${dice.one(['', '.', '+', "'", '_'])}${word()}@${word()}.${dice.one(['org', 'co.uk'])}`;
+
+const Topic = z.strictObject({
+  name: z.string().min(2).max(5),
+  get below() {
+    return z.array(Topic).max(2).optional();
+  },
+});
+const topic = (depth) => ({ name: word(), ...(depth > 0 && maybe({ below: some(2, () => topic(depth - 1)) })) });
+
+/** Each schema, with a maker of good documents. The objects are strict, since zod would drop unknown fields. */
+const MODELS = {
+  users: [
+    z.strictObject({
+      key: z.uuid(),
+      email: z.email(),
+      born: z.iso.date().nullable(),
+      seen: z.iso.datetime({ offset: true }).optional(),
+      age: z.int().min(0).lt(150),
+      role: z.enum(['admin', 'guest']),
+      handle: z.string().regex(/^(?!x)[a-z][\w-]{1,7}$/),
+      host: z.union([z.ipv4(), z.hostname()]).optional(),
+      settings: z.record(z.string().startsWith('a'), z.union([z.boolean(), z.number()])),
+      address: z.looseObject({ city: z.string().nonempty(), zip: z.string().length(5) }).nullish(),
+    }),
+    () => ({
+      ...{ key: uuid(), email: email(), born: dice.one([date(), null]), age: dice.one([0, 42, 149]) },
+      ...{ role: dice.one(['admin', 'guest']), handle: `a${word()}`, settings: maybe({ [`a${word()}`]: true, a: 2.5 }) },
+      ...maybe({ seen: time() + dice.one(['Z', '+01:00']) }),
+      ...maybe({ host: dice.one([`10.0.${dice.below(256)}.255`, `${word()}.example`]) }),
+      ...maybe({ address: { city: word(), zip: text('0189', 5), floor: 3 } }),
+    }),
+  ],
+  orders: [
+    z.strictObject({
+      created: z.iso.datetime(),
+      lines: z.array(z.strictObject({ n: z.int32().positive(), price: z.number().min(0).multipleOf(0.01) })).max(3),
+      payment: z.discriminatedUnion('kind', [
+        z.strictObject({ kind: z.literal('card'), last: z.string().regex(/^\d{4}$/) }),
+        z.strictObject({ kind: z.literal('invoice'), to: z.email(), period: z.iso.duration() }),
+      ]),
+      place: z.tuple([z.number().min(-90).max(90), z.number()], z.string()),
+      note: z.base64().or(z.null()),
+      topic: Topic,
+    }),
+    () => ({
+      created: `${time()}Z`,
+      lines: some(3, () => ({ n: dice.one([1, 7, 2 ** 31 - 1]), price: dice.below(10000) / 100 })),
+      payment: dice.one([
+        { kind: 'card', last: text('0189', 4) },
+        { kind: 'invoice', to: email(), period: dice.one(['P30D', 'P1Y2M', 'PT1.5S', 'P2W']) },
+      ]),
+      place: [dice.one([-90, 0.5, 90]), 13.4, ...some(1, word)],
+      note: dice.one([null, btoa(word())]),
+      topic: topic(2),
+    }),
+  ],
+};
+
+/** Returns a value that is nearly this one. */
+function nearly(value) {
+  if (dice.chance(15)) return dice.one([null, true, 0, 1.5, '', '7', [], {}]);
+  if (typeof value === 'number') return dice.one([value + 1, value - 1, -value, value + 0.5, value + 0.125, `${value}`]);
+  if (typeof value === 'string') {
+    const letters = [...value];
+    letters.splice(dice.below(letters.length + 1), dice.below(2), ...text('01239axZT.-+@:= \né٣😀', dice.below(2)));
+    return letters.join('');
+  }
+  if (Array.isArray(value)) return dice.one([value.slice(1), [...value, value[0] ?? 0]]);
+  return value && typeof value === 'object' ? { ...value, [word()]: 1 } : `${value}`;
+}
+
+function change(holder) {
+  const field = dice.one(Object.keys(holder));
+  const value = holder[field];
+  if (typeof value === 'object' && Object.keys(value ?? {}).length > 0 && dice.chance(75)) change(value);
+  else if (!Array.isArray(holder) && dice.chance(10)) delete holder[field];
+  else holder[field] = nearly(value);
+}
+
+const connect = (name) => new Coracle(cluster.leader.url).collection(name);
+
+for (const [name, [schema, make]] of Object.entries(MODELS)) {
+  test(`the node agrees with zod on ${name}`, async (t) => {
+    const collection = connect(name);
+    await collection.schema(schema);
+    let rejected = 0;
+    for (let left = DOCUMENTS; left > 0; left -= BATCH) {
+      const documents = Array.from({ length: Math.min(left, BATCH) }, make);
+      for (const document of documents) some(2, () => change(document));
+      const failures = await collection.addAll(documents).then(() => [], ({ problem }) => problem.failures);
+      const byIndex = new Map(failures.map((failure) => [failure.index, failure]));
+      for (const [index, document] of documents.entries()) {
+        const [ours, theirs] = [byIndex.get(index), schema.safeParse(document).error];
+        if (ours?.code === (theirs && 'schema_violated')) continue;
+        assert.fail(`Seed ${SEED}: ${JSON.stringify(document)}\nThe node: ${ours?.detail}\nzod: ${theirs?.message}`);
+      }
+      rejected += failures.length;
+      await collection.drop();
+    }
+    t.diagnostic(`${rejected} of ${DOCUMENTS} documents were rejected`);
+    assert.ok(rejected > DOCUMENTS / 4 && rejected < (DOCUMENTS * 3) / 4);
+  });
+}
+
+test("a zod schema describes its output, and a converted one stays as it is", async () => {
+  const collection = connect('converted');
+  const Note = z.object({ text: z.string(), stars: z.number().default(0) });
+  await collection.schema(Note);
+  await collection.add(Note.parse({ text: 'a', unknown: 1 }));
+  const pathOf = (document) => collection.add(document).then(() => 'stored', ({ violation }) => violation.path);
+  assert.deepEqual([await pathOf({ text: 'a' }), await pathOf({ text: 'a', stars: 1, txet: 'b' })], ['/stars', '/txet']);
+  await collection.schema(z.toJSONSchema(Note, { io: 'input' }));
+  assert.equal(await pathOf({ text: 'a', txet: 'b' }), 'stored');
+  await assert.rejects(collection.schema((await import('zod/v3')).z.object({})), /does not convert itself/);
+});
