@@ -104,7 +104,7 @@ for (const [width, height] of SCREENS) {
     await page.getByText(/As of revision/).waitFor();
     await fits('a document');
     await press(page, 'Close');
-    for (const name of ['Import', 'Export', 'Drop', 'New', 'Indexes']) {
+    for (const name of ['Import', 'Export', 'Drop', 'New', 'Indexes', 'Schema']) {
       await press(page, name);
       await page.getByRole('dialog').waitFor();
       await fits(name);

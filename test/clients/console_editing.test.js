@@ -151,7 +151,8 @@ test('a schema is checked, declared, enforced and removed', { timeout: LIMIT_MS 
   await other.goto(`${cluster.leader.url}/#/c/shops`);
   await press(other, 'Schema');
   await see(other, 'Every write must fit');
-  assert.deepEqual(JSON.parse(await label(other, 'The schema as JSON').inputValue()), JSON.parse(withZip('{"type": "string"}')));
+  const shown = await label(other, 'The schema as JSON').inputValue();
+  assert.deepEqual(JSON.parse(shown), JSON.parse(withZip('{"type": "string"}')));
   await press(other, 'Remove');
   await press(other, 'Remove it');
   await see(other, 'Removed the schema of shops.');

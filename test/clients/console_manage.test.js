@@ -269,6 +269,10 @@ test('what a token may not do is not offered', { timeout: LIMIT_MS }, async (t) 
   await see('email,created');
   assert.deepEqual(await buttons(), ['×', 'Copy']);
   await page.keyboard.press('Escape');
+  await press('Schema');
+  await see('This collection has no schema.');
+  assert.deepEqual(await buttons(), ['×', 'Copy']);
+  await page.keyboard.press('Escape');
   await page.goto(`${cluster.followers[0].url}/#/tokens`);
   await see('sign in with a token that may manage');
   assert.equal(await page.getByRole('main').getByRole('button').count(), 0);

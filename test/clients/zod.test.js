@@ -84,7 +84,10 @@ const MODELS = {
 /** Returns a value that is nearly this one. */
 function nearly(value) {
   if (dice.chance(15)) return dice.one([null, true, 0, 1.5, '', '7', [], {}]);
-  if (typeof value === 'number') return dice.one([value + 1, value - 1, -value, value + 0.5, value + 0.125, `${value}`]);
+  if (typeof value === 'number') {
+    // The sum is rounded, since zod's multipleOf() forgives the errors of floating point, and a node does not.
+    return dice.one([-value, `${value}`, ...[1, -1, 0.5, 0.001].map((step) => Number((value + step).toFixed(3)))]);
+  }
   if (typeof value === 'string') {
     const letters = [...value];
     letters.splice(dice.below(letters.length + 1), dice.below(2), ...text('01239axZT.-+@:= \né٣😀', dice.below(2)));
@@ -127,7 +130,7 @@ for (const [name, [schema, make]] of Object.entries(MODELS)) {
   });
 }
 
-test("a zod schema describes its output, and a converted one stays as it is", async () => {
+test('a zod schema describes its output, and a converted one stays as it is', async () => {
   const collection = connect('converted');
   const Note = z.object({ text: z.string(), stars: z.number().default(0) });
   await collection.schema(Note);

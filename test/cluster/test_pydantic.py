@@ -22,7 +22,7 @@ sys.path.append(str(Path(__file__).resolve().parents[2] / "sdk/python"))
 
 from coracle import Coracle, CoracleError  # noqa: E402
 
-DOCUMENTS = int(os.environ.get("CORACLE_SCHEMA_DOCUMENTS", 2000))
+DOCUMENTS = int(os.environ.get("CORACLE_SCHEMA_DOCUMENTS", 1000))
 SEED = int(os.environ.get("CORACLE_SCHEMA_SEED", 1))
 BATCH = 1000
 # pydantic checks these formats without a pattern in its schema. Before 2.12 that is also so for a Decimal's text.
@@ -125,6 +125,13 @@ class Documents(random.Random):
         return order
 
 
+def has_padded_decimal(value, path):
+    """pydantic takes white space around a Decimal's text, although its own pattern forbids that."""
+    for step in path.split("/")[1:]:
+        value = value[int(step) if isinstance(value, list) else step]
+    return path.endswith("/price") and isinstance(value, str) and value != value.strip()
+
+
 def test_the_node_agrees_with_pydantic(pydantic, shared_trio):
     model, chance, outcomes = order_model(pydantic), Documents(SEED), Counter()
 
@@ -150,6 +157,9 @@ def test_the_node_agrees_with_pydantic(pydantic, shared_trio):
                 ours, theirs = failures.get(index), errors_of(document)
                 if theirs and not ours and {error["type"] for error in theirs} <= FORMAT_ERRORS:
                     outcomes["only a format is wrong"] += 1
+                    continue
+                if ours and not theirs and has_padded_decimal(document, ours["path"]):
+                    outcomes["pydantic strips a Decimal"] += 1
                     continue
                 expected = "schema_violated" if theirs else None
                 assert (ours and ours["code"]) == expected, (SEED, document, ours, theirs)

@@ -88,6 +88,13 @@ def test_mistakes(schema, tmp_path):
     assert "type" in schema("x", "--set", "-", input='{"type": "text"}', status=USAGE).stderr
 
 
+def test_other_commands_give_up_at_once(schema, shared_trio, tmp_path):
+    node = shared_trio.wait_leader().address
+    schema("locks", "--set", "-", input='{"required": ["owner"]}')
+    assert "owner" in run(tmp_path, "put", "locks", "a", "{}", status=CONFLICT, CORACLE_NODE=node).stderr
+    assert "owner" in run(tmp_path, "lock", "a", "--", "true", status=125, CORACLE_NODE=node).stderr
+
+
 def random_value(chance, depth):
     kind = chance.randrange(8 if depth else 5)
     if kind < 5:

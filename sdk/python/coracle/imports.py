@@ -89,6 +89,7 @@ class _Import:
                     self._ids[line.number] = line.id
                 else:
                     problem = {name: result.get(name) for name in ("status", "code", "detail")}
+                    problem.update({name: result[name] for name in ("path", "rule") if name in result})
                     self._failures.append({"index": line.number, "id": line.id, **problem})
             if not (batch := again):
                 return

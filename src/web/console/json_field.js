@@ -107,7 +107,7 @@ export class JsonField {
    * @param {string} sentence */
   showRefusal(pointer, sentence) {
     const text = this.value;
-    this.refusal = { text, mistake: new Mistake(sentence.replace(/\.$/, ''), offsetOf(this.reader(text), pointer)) };
+    this.refusal = { text, mistake: new Mistake(sentence, offsetOf(this.reader(text), pointer)) };
     this.show(this.refusal.mistake);
     this.goToMistake();
   }
@@ -122,7 +122,7 @@ export class JsonField {
     this.mark([line - 1], 'wrong');
     set(this.text, { 'aria-invalid': true });
     const there = button(`Line ${line}, character ${column}`, () => this.goToMistake(), { class: 'link' });
-    fill(this.mistake, there, `: ${message}.`);
+    fill(this.mistake, there, `: ${message}${/[.?]$/.test(message) ? '' : '.'}`);
   }
 
   goToMistake() {

@@ -118,9 +118,9 @@ export class SchemaDialog {
   showCheck({ checked, violations, documents }) {
     const { collection } = this;
     const all = counted(checked, 'document');
-    // Another window keeps the schema that is being edited.
+    // Another window keeps the schema that is being edited. With an opener it inherits the token.
     const link = (/** @type {string} */ id) =>
-      make('a', { href: hashOf({ collection, id, query: [] }), target: '_blank' }, id);
+      make('a', { href: hashOf({ collection, id, query: [] }), target: '_blank', rel: 'opener' }, id);
     if (violations === 0) this.offer('Declare it', '', `It fits the ${all}. It is not declared yet.`);
     else {
       const advice = 'If you declare it anyway, they stay, and each must fit when it is next written.';

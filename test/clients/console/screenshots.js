@@ -55,6 +55,7 @@ const VIEWS = {
   days: ['/c/tickets?status:eq=closed&group=created:10', (page) => see(page, 'highest')],
   editor: ['/c/tickets/17', (page) => see(page, 'As of revision')],
   indexes: ['/c/tickets', (page) => press(page, 'Indexes').then(() => see(page, 'compound'))],
+  schema: ['/c/tickets', (page) => press(page, 'Schema').then(() => see(page, 'no schema'))],
   duplicates: [
     '/c/tickets',
     async (page) => {

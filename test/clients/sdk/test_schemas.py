@@ -16,8 +16,14 @@ def place(error):
     return error["code"], violation["path"], violation["rule"]
 
 
-def test_declare_read_and_remove(connect, name):
-    call, fail = methods_of(connect(), name)
+def test_a_collection(connect, proxy, name):
+    client = connect([proxy])
+    declare_read_and_remove(client, name)
+    write_in_each_way(client, proxy, f"{name}-writes")
+
+
+def declare_read_and_remove(client, name):
+    call, fail = methods_of(client, name)
     call("add_all", [{"id": "a", "price": 1}, {"id": "b", "price": "2"}])
     check = call("schema", PRICED, dry_run=True)
     assert (check["checked"], check["violations"], [each["id"] for each in check["documents"]]) == (2, 1, ["b"])
@@ -35,8 +41,7 @@ def test_declare_read_and_remove(connect, name):
     assert (call("remove_schema"), call("get_schema")) == (True, None)
 
 
-def test_each_write_tells_its_violation(connect, proxy, name):
-    client = connect([proxy])
+def write_in_each_way(client, proxy, name):
     call, fail = methods_of(client, name)
     call("schema", PRICED)
     call("put", "a", {"price": 1})
@@ -60,8 +65,14 @@ def test_each_write_tells_its_violation(connect, proxy, name):
     assert (error["code"], error["unknown"]) == ("schema_violated", False)
 
 
-def test_a_worker_needs_no_more_fields_than_a_push(connect, cluster, name):
-    node, worker = cluster.leader, connect()
+def test_queues_and_locks(connect, cluster, name):
+    client = connect()
+    work_with_only_the_fields_of_a_push(client, cluster.leader, name)
+    outlast_a_job_that_a_new_schema_rejects(client, cluster.leader, f"{name}-changed")
+    fail_to_lock_at_once(client, name)
+
+
+def work_with_only_the_fields_of_a_push(worker, node, name):
     fields = {"data": {"type": "string"}, "state": {}, "due": {}, "tries": {}}
     put_job(node, name, "a-old", data=1, due=0)
     worker.collection(name, "schema", {"properties": fields, "additionalProperties": False}, existing="keep")
@@ -75,18 +86,16 @@ def test_a_worker_needs_no_more_fields_than_a_push(connect, cluster, name):
     assert {id: job["state"] for id, job in stored(node, name).items()} == {"a-old": "ready", "b": "failed"}
 
 
-def test_a_worker_outlasts_a_job_that_a_new_schema_rejects(connect, cluster, name):
-    worker = connect()
+def outlast_a_job_that_a_new_schema_rejects(worker, node, name):
     for id in "ab":
-        put_job(cluster.leader, name, id)
+        put_job(node, name, id)
     assert worker.begin("work", name).event()["job"] == "a"
     worker.collection(name, "schema", {"properties": {"data": {"const": "b"}}}, existing="keep")
     assert worker.begin("end", fail="It cannot even be put back.").event()["job"] == "b"
     worker.end(stop=True)
 
 
-def test_a_lock_that_a_schema_rejects_is_not_waited_for(connect, name):
-    client = connect()
+def fail_to_lock_at_once(client, name):
     client.collection("locks", "schema", {"properties": {"id": {"not": {"const": name}}}}, existing="keep")
     try:
         assert client.begin("lock", name).error()["code"] == "schema_violated"

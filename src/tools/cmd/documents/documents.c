@@ -182,7 +182,7 @@ static enum outcome request_document(struct client *client, const struct documen
   else if (has_failed_condition)
     client_fail(client, "the document %s has revision %" PRIu64 ", not %" PRIu64, id, revision,
                 options->if_revision);
-  return outcome;
+  return reply_has_error_code(&client->reply, "schema_violated") ? OUTCOME_CONFLICT : outcome;
 }
 
 static enum outcome get_document(struct client *client, const struct document_options *options) {
