@@ -143,8 +143,9 @@ export function readDocument(text) {
 }
 
 /** Returns the offset of the value that a JSON pointer names, or of its nearest parent if it is missing.
- * @param {Value} value @param {string} pointer */
-export function offsetOf(value, pointer) {
+ * @param {Value} whole @param {string} pointer */
+export function offsetOf(whole, pointer) {
+  let value = whole;
   for (const step of pointer.split('/').slice(1)) {
     const part = value.members?.get(step.replaceAll('~1', '/').replaceAll('~0', '~')) ?? value.items?.[Number(step)];
     if (!part) break;

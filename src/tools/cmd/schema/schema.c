@@ -16,6 +16,7 @@
 enum {
   FILE_BYTES_MAX = 4000000, /* with white space, which is not sent */
   CHECK_MS = 300 * 1000,    /* for the node to check the existing documents */
+  PROGRESS_AFTER_MS = 2000,
   DETAIL_COLUMNS_MAX = 200,
 };
 
@@ -172,7 +173,7 @@ static void print_violations(struct slice check) {
   if (!json_member(check, "documents", &documents) || json_type(documents) != JSON_ARRAY) return;
   table_cell(&table, "ID"), table_cell(&table, "VIOLATION");
   for (struct json_cursor rows = json_open(documents); json_next_element(&rows, &document);)
-    for (size_t i = 0; i < table.columns && json_type(document) == JSON_OBJECT; i++) {
+    for (size_t i = 0; i < sizeof columns / sizeof *columns && json_type(document) == JSON_OBJECT; i++) {
       if (json_member(document, columns[i], &value) && json_type(value) == JSON_STRING)
         json_decode(value, &text);
       table_text(&table, slice_of_bytes(&text), DETAIL_COLUMNS_MAX);
@@ -250,7 +251,8 @@ static bool take_documents(void *context, struct slice piece) {
 }
 
 static enum outcome propose_schema(struct client *client, const struct schema_options *options) {
-  struct export_reader reader = {.proposal = proposal_new()};
+  struct export_reader reader = {.proposal = proposal_new(),
+                                 .progress.next_ms = clock_now_ms() + PROGRESS_AFTER_MS};
   const struct http_client_stream stream = {
       .context = &reader, .accept = "application/x-ndjson", .write = take_documents};
   struct retry retry = {.until_ms = clock_now_ms() + options->timeout_seconds * 1000};
