@@ -46,6 +46,7 @@ python3-pytest
 python3-nacl
 python3-cryptography
 python3-yaml
+python3-pydantic
 groff-base
 jq
 openssl
