@@ -57,6 +57,7 @@ static const struct range digits[] = {{'0', '9'}, {0}};
 static const struct range word[] = {{'0', '9'}, {'A', 'Z'}, {'_', '_'}, {'a', 'z'}, {0}};
 static const struct range line_ends[] = {{'\n', '\n'}, {'\r', '\r'}, {0x2028, 0x2029}, {0}};
 static const struct range ascii[] = {{0, ASCII_END - 1}, {0}};
+static const struct range regional_indicators[] = {{0x1f1e6, 0x1f1ff}, {0}};
 static const struct range spaces[] = {{'\t', '\r'},
                                       {' ', ' '},
                                       {0xa0, 0xa0},
@@ -144,8 +145,12 @@ void charset_add_class(struct charsets *all, char letter) {
 }
 
 bool charset_add_property(struct charsets *all, struct slice name, bool is_negated) {
-  if (slice_is(name, "ASCII") || slice_is(name, "Emoji_Component")) {
-    add_list(all, slice_is(name, "ASCII") ? ascii : emoji_components, is_negated);
+  const struct range *list = slice_is(name, "ASCII")                ? ascii
+                             : slice_is(name, "Emoji_Component")    ? emoji_components
+                             : slice_is(name, "Regional_Indicator") ? regional_indicators
+                                                                    : NULL;
+  if (list != NULL) {
+    add_list(all, list, is_negated);
     return true;
   }
   if (slice_is(name, "Extended_Pictographic")) {

@@ -260,11 +260,11 @@ static bool is_misspelling(struct slice word, struct slice keyword) {
 
 /* An unknown keyword is an annotation. A misspelt one would then check nothing, so it is refused. */
 static void read_unknown(struct schema *s, uint32_t name) {
-  for (enum keyword keyword = 0; keyword < KEYWORD_DEFS; keyword++) {
+  for (unsigned keyword = 0; keyword < KEYWORD_DEFS; keyword++) {
     if (!is_misspelling(tape_text(&s->tape, name), keywords[keyword].name)) continue;
-    refuse(s, keyword_name(keyword), name, "The keyword",
+    refuse(s, keywords[keyword].name.at, name, "The keyword",
            "is unknown. Write \"%s\", or begin the name with \"x-\" if it is only a note",
-           keyword_name(keyword));
+           keywords[keyword].name.at);
     return;
   }
 }
@@ -386,8 +386,9 @@ static void step_node(struct schema *s) {
   }
   node->first_rule = s->rules.n;
   if (c->given[KEYWORD_PROPERTIES] != 0) add_tag(s, c->given[KEYWORD_PROPERTIES]);
-  for (enum keyword keyword = 0; keyword < KEYWORDS_COUNT; keyword++) {
-    struct rule rule = {.keyword = keyword, .types = keywords[keyword].types, .operand = c->given[keyword]};
+  for (unsigned keyword = 0; keyword < KEYWORDS_COUNT; keyword++) {
+    struct rule rule = {
+        .keyword = (enum keyword)keyword, .types = keywords[keyword].types, .operand = c->given[keyword]};
     if (make_rule(s, node, &rule)) *ARRAY_PUSH(s->rules) = rule;
   }
   node->n_rules = (uint8_t)(s->rules.n - node->first_rule);

@@ -1,7 +1,7 @@
 /* Parses a pattern into a tree (ECMA-262, "Patterns"), and turns the tree into instructions.
  *
- * Two things that the flag u forbids are accepted, because many patterns have them and their meaning is
- * plain: a backslash before any punctuation, and a hyphen beside a class, as in [\w-.]. */
+ * Three things that the flag u forbids are accepted, because many patterns have them and their meaning is
+ * plain: a backslash before any punctuation, a lone ] or }, and a hyphen beside a class, as in [\w-.]. */
 #include "schema/pattern.h"
 
 #include "schema/schema.h"
@@ -239,7 +239,7 @@ static uint32_t parse_lookaround(struct parser *p, bool is_ahead) {
 
 static uint32_t parse_atom(struct parser *p) {
   if (sees(p, "*+?")) return fail(p, "has a *, + or ? with nothing to repeat");
-  if (sees(p, "{}]")) return fail(p, "has a stray {, } or ]. Put a backslash before it");
+  if (sees(p, "{")) return fail(p, "has a { with nothing to repeat. Put a backslash before it");
   if (!take(p, "(")) return add_term(p, (struct term){.kind = TERM_SET, .argument = parse_set(p)});
   if (take(p, "?<")) {
     const char *name = p->at;

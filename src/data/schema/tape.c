@@ -147,7 +147,7 @@ void trail_begin(struct trail *trail, uint32_t target) {
 }
 
 void trail_append(struct trail *trail, struct slice name) {
-  enum { NAME_BYTES_MAX = 256 };
+  enum { NAME_BYTES_MAX = 512 };
   if (trail->pointer.n > 0) bytes_append_string(&trail->dotted, ".");
   const size_t from = trail->dotted.n;
   text_append_cut(&trail->dotted, name, NAME_BYTES_MAX);

@@ -137,14 +137,14 @@ static inline enum outcome apply(struct schema_validator *v, uint32_t subschema,
   bool is_tracked = false;
   if (token->type >= JSON_ARRAY) {
     const struct frame *outer = v->frames.n > 0 ? &v->frames.at[v->frames.n - 1] : NULL;
-    is_tracked = (node->tracked_types & type) != 0 ||
-                 (outer != NULL && outer->value == value && outer->tracking != UNTRACKED);
+    /* An outer frame that tracks the items needs more than a remembered verdict. */
+    const bool reports_items = outer != NULL && outer->value == value && outer->tracking != UNTRACKED;
+    is_tracked = reports_items || (node->tracked_types & type) != 0;
     if (v->failure.node == node && v->failure.value == value) {
       v->violation = v->failure.violation;
       return BROKEN;
     }
-    if (token->satisfied == v->schema->meanings[subschema].node && !(is_tracked && outer->value == value))
-      return HOLDS;
+    if (token->satisfied == v->schema->meanings[subschema].node && !reports_items) return HOLDS;
   }
   struct frame *f = ARRAY_PUSH(v->frames);
   f->node = node;

@@ -77,7 +77,7 @@ TEST(large_documents_take_linear_work_and_memory) {
 
 TEST(a_long_name_is_cut_in_a_violation) {
   expect("{'additionalProperties':false}", repeated("{'x", "é", 5000, "':1}"),
-         repeated("additionalProperties /x", "é", 127, "...: "));
+         repeated("additionalProperties /x", "é", 255, "...: "));
 }
 
 TEST(a_validator_can_abandon_a_document_anywhere_and_gives_memory_back) {
