@@ -10,7 +10,7 @@ MODULE = $(ROOM)
 
 TORTURES = processes once sale bookings unique schemas locks desk holders calls undo moments power sim
 PYTHON_BENCHES = abuse backup change export groups history_cost lists reads restart rolling schemas sdk streams tls undo unique
-BENCHES = $(sort busy checks compare distance page static turns $(PYTHON_BENCHES))
+BENCHES = $(sort busy checks compare distance page static turns validator $(PYTHON_BENCHES))
 
 CORACLE = $(BUILD)/release/coracle
 # Most tests wait more than they compute.
@@ -318,9 +318,9 @@ bench-sdk: $(NODE_MODULES)
 $(PYTHON_BENCHES:%=bench-%): bench-%: build | setup-all
 	$(BENCH_PYTHON) test/bench/$*.py $(CORACLE) $(ARGS)
 
-bench-turns: $(BUILD)/release/CTestTestfile.cmake
-	cmake --build $(BUILD)/release --target coracle-bench-turns
-	$(BUILD)/release/coracle-bench-turns $(ARGS)
+bench-turns bench-validator: $(BUILD)/release/CTestTestfile.cmake
+	cmake --build $(BUILD)/release --target coracle-$@
+	$(BUILD)/release/coracle-$@ $(ARGS)
 
 bench-page: everything $(NODE_MODULES)
 	test/clients/run.sh $(BUILD)/release console/first_view.js

@@ -118,6 +118,15 @@ CONSTANTS = {
     "Requests from one address that lack a needed token": ("REFUSED_MAX", 1),
     "Imports at a time": ("import_slots", 1),
     "[Schemas](schemas.md) of a cluster": ("SCHEMAS_MAX", 1),
+    "Bytes of a schema": ("SCHEMA_BYTES_MAX", 1),
+    "Subschemas that apply to one value, through `$ref`, `allOf` and the like": ("SCHEMA_BRANCHES_MAX", 1),
+    "Bytes of a `pattern`": ("SCHEMA_PATTERN_BYTES_MAX", 1),
+    "Steps of a `pattern`: characters, classes and operators, with counts such as `{9}` written out": (
+        "SCHEMA_PATTERN_STEPS_MAX", 1
+    ),
+    "Significant digits of `multipleOf`": ("SCHEMA_DIVISOR_DIGITS_MAX", 1),
+    "Characters of a number that a schema has or checks": ("SCHEMA_NUMBER_BYTES_MAX", 1),
+    "Work of checking a document against a schema": ("SCHEMA_WORK_MAX", 1),
     "Bytes of the `path` in a schema's violation": ("PROBLEM_PATH_BYTES_MAX", 1),
     "Declarations of schemas at a time": ("declaration_slots", 1),
     "Exports at a time": ("export_slots", 1),
