@@ -8,9 +8,9 @@ NAME =
 # ROOM is the former name of MODULE.
 MODULE = $(ROOM)
 
-TORTURES = processes once sale bookings unique locks desk holders calls undo moments power sim
-PYTHON_BENCHES = abuse backup change export groups history_cost lists reads restart rolling sdk streams tls undo unique
-BENCHES = $(sort busy checks compare distance page static turns $(PYTHON_BENCHES))
+TORTURES = processes once sale bookings unique schemas locks desk holders calls undo moments power sim
+PYTHON_BENCHES = abuse backup change export groups history_cost lists reads restart rolling schemas sdk streams tls undo unique
+BENCHES = $(sort busy checks compare distance page static turns validator $(PYTHON_BENCHES))
 
 CORACLE = $(BUILD)/release/coracle
 # Most tests wait more than they compute.
@@ -258,6 +258,10 @@ torture-bookings: KILLS = 50
 torture-bookings: everything
 	CORACLE_TORTURE_ROUNDS=$(KILLS) $(CLUSTER_TEST) test/cluster/test_bookings.py
 
+torture-schemas: KILLS = 20
+torture-schemas: everything
+	CORACLE_TORTURE_ROUNDS=$(KILLS) CORACLE_SCHEMA_CLIENTS=64 $(CLUSTER_TEST) test/cluster/test_schemas.py -k killed
+
 torture-unique: KILLS = 20
 torture-unique: everything
 	CORACLE_TORTURE_ROUNDS=$(KILLS) CORACLE_UNIQUE_CLIENTS=64 CORACLE_UNIQUE_ADDRESSES=1000 \
@@ -281,6 +285,7 @@ torture-calls: everything $(NODE_MODULES)
 torture-undo: DOCUMENTS = 1000000
 torture-undo: everything
 	CORACLE_UNDO_DOCUMENTS=$(DOCUMENTS) $(CLUSTER_TEST) test/cluster/test_undo.py -k wrong_patch
+	CORACLE_UNDO_SEEDS=1..500 $(CLUSTER_TEST) test/cluster/test_undo_model.py
 
 torture-moments: MOMENTS = 200
 torture-moments: everything
@@ -313,9 +318,9 @@ bench-sdk: $(NODE_MODULES)
 $(PYTHON_BENCHES:%=bench-%): bench-%: build | setup-all
 	$(BENCH_PYTHON) test/bench/$*.py $(CORACLE) $(ARGS)
 
-bench-turns: $(BUILD)/release/CTestTestfile.cmake
-	cmake --build $(BUILD)/release --target coracle-bench-turns
-	$(BUILD)/release/coracle-bench-turns $(ARGS)
+bench-turns bench-validator: $(BUILD)/release/CTestTestfile.cmake
+	cmake --build $(BUILD)/release --target coracle-$@
+	$(BUILD)/release/coracle-$@ $(ARGS)
 
 bench-page: everything $(NODE_MODULES)
 	test/clients/run.sh $(BUILD)/release console/first_view.js

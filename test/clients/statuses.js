@@ -13,6 +13,7 @@ const UNSEEN = {
   'GET /v1/replication 101':
     'takes the write token of a node, which only nodes tell each other (the unit tests have it)',
   'PUT /v1/cluster/size 409': 'takes a node of an older version (old_nodes.py has it)',
+  'DELETE /v1/collections/{collection}/schema/current 409': 'takes an older leader (old_schemas.py has one)',
   'POST /v1/cluster/forget 409': 'takes a node of an older version (old_forget.py has it)',
   'POST /v1/cluster/forget 507': 'takes a full disk (test_forget.py has one)',
   'PUT /v1/tokens/{id} 409': 'takes a node of an older version, as do the next four',
@@ -33,6 +34,8 @@ const UNSEEN = {
 const SELDOM = ['/', '/metrics', '/v1/cluster', '/v1/cluster/events', '/v1/changes'].flatMap((path) =>
   ['GET', 'HEAD'].map((method) => `${method} ${path} 503`),
 ).concat('POST /v1/cluster/backups 503');
+// The leader would have to be lost between a declaration's read and its commit.
+SELDOM.push('PUT /v1/collections/{collection}/schema/current 504');
 
 // Of the protocol, for any path: the file has them as "default".
 const OF_THE_PROTOCOL = ['400', '404', '405', '408', '413', '414', '415', '417', '431', '501', '505'];

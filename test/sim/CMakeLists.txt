@@ -56,6 +56,7 @@ set_target_properties(coracle-linearize PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PR
 # The simulator itself.
 add_executable(coracle-sim
   bookings_check.c bookings_model.c bookings_request.c
+  ceilings.c
   coracle_sim.c
   crowd.c crowd_check.c crowd_request.c
   faults.c faults_copy.c faults_network.c faults_room.c faults_standby.c faults_store.c strangers.c
@@ -86,5 +87,6 @@ foreach(workload stock jobs signups bookings)
 endforeach()
 coracle_test(NAME sim_standby LABEL sim COMMAND coracle-sim --seeds 2000000..2000002)
 coracle_test(NAME sim_standby_long LABEL sim LONG COMMAND coracle-sim --seeds 2000003..2000012)
+coracle_test(NAME sim_schemas LABEL sim COMMAND coracle-sim --workload schemas --first 3)
 coracle_test(NAME sim_same_seed_same_trace LABEL sim LONG
   COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/same_seed.sh $<TARGET_FILE:coracle-sim>)
