@@ -121,12 +121,21 @@ void snapshots_close(struct replica *r) {
   bytes_close(&s->stored);
 }
 
-/* Whether a peer is receiving the image of that index. */
-static bool is_sent(const struct replica *r, uint64_t index) {
+/* The most memory that the image's outdated documents take. */
+static uint64_t kept_bytes(const struct replica *r, const struct image *image) {
+  return smaller_of(store_outdated_bytes(r->store) - image->outdated_bytes,
+                    store_view_numbers(image->view)->bytes);
+}
+
+/* Whether the image must stay for a peer that is receiving it. A standby may take days, and must not cost the
+ * memory that writes need. So it holds an image only while that takes at most `spare_bytes`. */
+static bool is_sent(const struct replica *r, const struct image *image, uint64_t spare_bytes) {
   struct coracle_raft_status status;
   coracle_raft_status(r->raft, 0, &status);
   for (size_t i = 0; i < status.peers_n; i++)
-    if (status.peers[i].snapshot_index == index) return true;
+    if (status.peers[i].snapshot_index == image->index &&
+        (!coracle_raft_is_standby(r->raft, status.peers[i].id) || kept_bytes(r, image) <= spare_bytes))
+      return true;
   return false;
 }
 
@@ -165,11 +174,9 @@ uint64_t replica_discarded_index(const struct replica *r) {
  * that is not on the disk yet, is no burden. */
 static bool newest_is_a_burden(const struct replica *r) {
   const struct snapshots *s = &r->snapshots;
-  if (s->images_n == 0 || s->own != OWN_NONE || is_sent(r, s->images[s->images_n - 1].index)) return false;
-  const struct image *newest = &s->images[s->images_n - 1];
-  const uint64_t all = store_view_numbers(newest->view)->bytes;
-  const uint64_t outdated = store_outdated_bytes(r->store) - newest->outdated_bytes;
-  const uint64_t kept = outdated < all ? outdated : all; /* at most */
+  if (s->images_n == 0 || s->own != OWN_NONE || is_sent(r, &s->images[s->images_n - 1], s->memory_bytes))
+    return false;
+  const uint64_t kept = kept_bytes(r, &s->images[s->images_n - 1]);
   return kept > s->memory_bytes || (kept > s->compact_bytes && kept > image_bytes(r->store) / 2);
 }
 
@@ -190,7 +197,7 @@ void snapshots_tidy(struct replica *r) {
   const uint64_t sent_from = replica_snapshot_covers_forget(r) ? store_forget_revision(r->store) : 0;
   for (size_t i = 0; i + 1 < s->images_n;)
     if (coracle_raft_snapshot(r->raft)->index == s->images[i].index ||
-        (s->images[i].index >= sent_from && is_sent(r, s->images[i].index)))
+        (s->images[i].index >= sent_from && is_sent(r, &s->images[i], r->index_budget.bytes)))
       i++;
     else
       drop_image(r, i);

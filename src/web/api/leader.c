@@ -74,11 +74,15 @@ enum api_action respond_outcome_unknown(const struct response *r) {
 /* ---- The protocol version ---- */
 
 /* Only the leader knows the members' versions. A member that is out of contact has version 0 here, since it
- * may come back with any version. */
+ * may come back with any version. An absent standby is not waited for: it is upgraded when it returns. */
+static bool lacks_version(const struct api_member *member, uint64_t version) {
+  return member->level < version && !(member->standby && member->level == 0);
+}
+
 bool cluster_supports_protocol_version(const struct exchange *x, uint64_t version) {
   if (version == PROTOCOL_FIRST || version <= replica_protocol_version(x->replica)) return true;
   for (size_t i = 0; i < x->view->members_n; i++)
-    if (x->view->members[i].level < version) return false;
+    if (lacks_version(&x->view->members[i], version)) return false;
   return x->view->role == CORACLE_RAFT_LEADER;
 }
 
@@ -88,7 +92,7 @@ bool require_protocol_version(const struct exchange *x, uint64_t version, struct
   if (x->view->role != CORACLE_RAFT_LEADER) return leader_can_write(x->view, error);
   for (size_t i = 0; i < x->view->members_n; i++) {
     const struct api_member *member = &x->view->members[i];
-    if (member->level >= version) continue;
+    if (!lacks_version(member, version)) continue;
     bytes_printf(&names, "%s%s (%s)", names.n > 0 ? ", " : "", member->name,
                  member->level > 0 ? "older version" : "out of contact");
   }

@@ -28,6 +28,9 @@ struct api_member {
   bool has_tls;           /* clients should use HTTPS */
   struct address address; /* the IP address of the HTTP port, since HOST may be a name */
   bool voter;
+  bool standby;    /* a learner that is never promoted */
+  bool lag_known;  /* true for a standby, on the leader and on that standby */
+  uint64_t lag_ms; /* how much time of writes the standby lacks */
   bool self;
   bool match_known; /* true only on the leader, since no other node knows `match` */
   uint64_t match;   /* the member's Raft match index */

@@ -93,6 +93,7 @@ function memberOf(told, own) {
     name: told.name,
     url: places().find(({ id }) => id === told.id)?.url ?? told.http,
     votes: told.role === 'voter',
+    standby: told.standby === true,
     role: own?.role ?? '',
     up,
     silent_since: up ? 0 : (heard.get(told.id) ?? 0),

@@ -85,7 +85,7 @@ export class ClusterView {
   row(member, { commit, leader, members }, shown) {
     const role = member === leader ? 'leader' : member.role || 'running';
     const vote = member.votes ? '' : ', without a vote';
-    const state = member.up ? role + vote : silence(member.silent_since);
+    const state = !member.up ? silence(member.silent_since) : member.standby ? 'standby' : role + vote;
     const behind =
       member.log === null
         ? ''

@@ -47,7 +47,8 @@ function reachability(view, answers, acceptsWrites) {
   // leader hears it, or if the leader, which alone could tell, cannot be asked.
   const isBehindProxy = acceptsWrites && answers.size === 1 && !answers.has(view.leader?.id);
   const findings = [];
-  for (const { id, name, up } of view.members) {
+  for (const { id, name, up, standby } of view.members) {
+    if (standby) continue; // no write depends on it, and the leader has a finding if it lags
     const unready = answers.get(id)?.unready;
     if (unready && (acceptsWrites || up === false))
       findings.push({ severity: 'warning', text: `Node ${name} is running, but is not ready: ${unready}` });

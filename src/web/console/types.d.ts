@@ -54,6 +54,7 @@ interface Health {
 
 interface Member extends Place {
   votes: boolean;
+  standby: boolean;
   /** leader, follower or candidate; '' where nobody knows */
   role: string;
   up: boolean;

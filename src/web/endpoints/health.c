@@ -19,6 +19,7 @@
 enum {
   TOKEN_NOTICE_DAYS = 14, /* warn this many days before an access token expires */
   SECONDS_PER_DAY = 24 * 3600,
+  STANDBY_LAG_MS = 60000,   /* a standby that is further behind, or silent for longer, needs attention */
   FINDING_BYTES_MAX = 2048, /* a longer finding message is truncated */
 };
 
@@ -97,9 +98,31 @@ __attribute__((format(printf, 5, 6))) static void add_finding(struct bytes *out,
   bytes_append_string(out, "}");
 }
 
+/* No write depends on a standby, so its trouble is a warning only once the copy has grown old. */
+static void add_standby_finding(struct bytes *out, const struct api_member *member) {
+  const bool is_silent = member->up_known && !member->up;
+  const bool is_old =
+      member->lag_ms >= STANDBY_LAG_MS || (is_silent && member->last_contact_ms >= STANDBY_LAG_MS);
+  const enum api_voter_state state = is_silent                                ? API_VOTER_OUT_OF_CONTACT
+                                     : member->storage == STORAGE_FULL        ? API_VOTER_DISK_FULL
+                                     : member->storage == STORAGE_HANGS       ? API_VOTER_DISK_HANGS
+                                     : member->storage == STORAGE_MEMORY_FULL ? API_VOTER_MEMORY_SHORT
+                                                                              : API_VOTER_UNKNOWN;
+  if (!member->lag_known || (!is_old && state == API_VOTER_UNKNOWN)) return;
+  add_finding(out, "standby_behind", is_old ? WARNING : INFO, member->name,
+              "Standby %s %s Writes do not depend on it.", member->name,
+              state != API_VOTER_UNKNOWN
+                  ? problems[state].in_finding
+                  : "is more than a minute behind. Check its log, and its link to the leader.");
+}
+
 static void add_member_findings(struct bytes *out, const struct api_view *view,
                                 const struct api_member *member, bool accepts_writes) {
   const char *name = member->name;
+  if (member->standby) {
+    add_standby_finding(out, member);
+    return;
+  }
   /* voter_state is set only on the leader and only for voters, so check contact and disk directly first. */
   const enum api_voter_state state = member->up_known && !member->up    ? API_VOTER_OUT_OF_CONTACT
                                      : member->storage == STORAGE_FULL  ? API_VOTER_DISK_FULL
@@ -119,9 +142,11 @@ static void add_member_findings(struct bytes *out, const struct api_view *view,
 static void add_size_finding(struct bytes *out, const struct api_view *view, uint32_t voters) {
   if (!view->has_cluster || voters == view->report.size) return;
   char advice[80] = "A learner becomes a voter when it has caught up with the leader.";
-  if (view->members_n < view->report.size)
+  size_t nodes = 0; /* that vote, or could */
+  for (size_t i = 0; i < view->members_n; i++) nodes += !view->members[i].standby;
+  if (nodes < view->report.size)
     snprintf(advice, sizeof advice, "Start %zu more node%s, or run 'coracle resize'.",
-             view->report.size - view->members_n, plural_suffix(view->report.size - view->members_n));
+             view->report.size - nodes, plural_suffix(view->report.size - nodes));
   const bool has_too_few = voters < view->report.size;
   add_finding(out, has_too_few ? "too_few_voters" : "too_many_voters", has_too_few ? WARNING : INFO, NULL,
               "The cluster has %" PRIu32 " voter%s, but should have %" PRIu32 ". %s", voters,
