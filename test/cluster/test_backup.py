@@ -231,7 +231,7 @@ def test_what_is_no_whole_backup(make_cluster, tmp_path):
     # As Windows saves it: a mark in front, and other line ends.
     (tmp_path / "file").write_bytes(b"\xef\xbb\xbf" + whole.replace(b"\n", b"\r\n"))
     refused = run(tmp_path, "restore", "--node", node.address, tmp_path / "file")
-    assert refused.returncode == 1 and "existing=replace" in refused.stderr
+    assert refused.returncode == 1 and "use --existing replace" in refused.stderr
     assert run(tmp_path, "restore", "--node", node.address, "--existing", "replace", tmp_path / "file").returncode == 0
     assert export_lines(node, "many") == make_lines(1000)
 

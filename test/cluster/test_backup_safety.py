@@ -85,8 +85,34 @@ def test_checking_and_editing(saved, tmp_path):
     assert node.get(ALL).json() == []
     with subprocess.Popen(["cat", edited], stdout=subprocess.PIPE) as cat:
         piped = coracle("restore", "--without-tokens", "-", stdin=cat.stdout, status=1)
-    assert "1 documents are stored" in piped.stderr and "pass --edited" in piped.stderr
+    assert "1 documents are stored" in piped.stderr and "use --edited" in piped.stderr and "=" not in piped.stderr
     assert coracle("restore", "--existing=replace", "--edited", edited, status=0).stdout.startswith("1 documents")
+
+
+def test_the_command_advises_its_own_options(saved, tmp_path):
+    _, coracle, _ = saved
+    advice = coracle("restore", tmp_path / "all", status=1).stderr
+    assert "use --without-tokens" in advice and "use --existing replace" in advice
+    assert "coracle import" in coracle("restore", "-", input='{"id":"a"}\n', status=1).stderr
+
+
+def test_rejected_lines_are_listed(make_cluster, tmp_path):
+    """Goal: the command says what it has restored and what not, fails, and prints no control character of an id."""
+    node = make_cluster(1).start().wait_leader()
+    coracle = command_at(tmp_path, node)
+    assert node.request("PUT", f"{ALL}/items/indexes/n?unique=true").status == 201
+    assert node.put("holder", '{"n":1}').status == 201
+    documents = [{"id": f"\u00fc\u009b{i}", "n": 1} for i in range(22)] + [{"id": "fine"}]
+    lines = [{"collection": "items", "document": document} for document in documents]
+    lines += [{"collection": "items", "expires_in": 60, "document": {"id": "link"}}]
+    lines = [{"coracle_backup": 3, "time": "2001-01-01T00:00:00.000Z"}, *lines, {"end": True, "documents": 24}]
+    (tmp_path / "all").write_text("".join(json.dumps(line) + "\n" for line in lines))
+    done = coracle("restore", "--existing=replace", tmp_path / "all", status=1, encoding="utf-8")
+    assert done.stdout == "1 documents are restored. 1 more have expired since the backup, and are left out.\n"
+    assert len(re.findall('line \\d+, items/\u00fc \\d+: The document "holder"', done.stderr)) == 20
+    assert "and 2 more" in done.stderr
+    answer = json.loads(coracle("restore", "--existing=replace", "--output=json", tmp_path / "all", status=1).stdout)
+    assert {rejection["id"] for rejection in answer["rejections"]} == {d["id"] for d in documents[:-1]}
 
 
 def test_rotation(make_cluster, tmp_path):

@@ -8,6 +8,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <jansson.h>
+#include <locale.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -15,6 +16,7 @@
 enum {
   ATTEMPTS_MAX = 10,     /* maximum number of uploads if the leader keeps failing */
   NEXT_LEADER_MS = 1000, /* pause before the next attempt, so that a leader can be elected */
+  REJECTIONS_SHOWN_MAX = 20,
 };
 
 enum existing_document_policy { EXISTING_FAIL, EXISTING_REPLACE };
@@ -190,6 +192,22 @@ static bool confirm_overwrite(const struct restore_options *options, struct clie
   return confirm_overwrite;
 }
 
+/* Rewrites the node's advice in client->error, which names HTTP's parameters, with this command's options. */
+static void advise_options(struct client *client) {
+  static const struct {
+    const char *parameter, *option;
+  } names[] = {
+      {"use existing=replace", "use --existing replace"},
+      {"use tokens=false", "use --without-tokens"},
+      {"use edited=true", "use --edited"},
+  };
+  for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+    for (const char *at; (at = strstr(client->error, names[i].parameter)) != NULL;)
+      client_fail(client, "%.*s%s%s", (int)(at - client->error), client->error, names[i].option,
+                  at + strlen(names[i].parameter));
+}
+
+/* Returns true if the node has dealt with all lines, although it may have rejected some. */
 static bool send_backup(struct client *client, struct backup_source *source, const char *path) {
   const struct http_client_stream stream = {.context = source,
                                             .type = "application/x-ndjson",
@@ -198,7 +216,12 @@ static bool send_backup(struct client *client, struct backup_source *source, con
   const bool is_stored = client_request_streamed(client, "POST", path, &stream);
   progress_end(&source->progress);
   backup_text_end(&source->text);
-  return is_stored;
+  if (is_stored) return true;
+  advise_options(client);
+  json_t *problem = json_loadb((const char *)client->reply.body.data, client->reply.body.n, 0, NULL);
+  const bool is_finished = json_object_get(problem, "rejections") != NULL;
+  json_decref(problem);
+  return is_finished;
 }
 
 /* Sends the backup. If a leader failure interrupts the upload, sends it again where that is safe. */
@@ -229,11 +252,10 @@ static bool send_backup_with_retries(struct client *client, struct backup_source
   if (options->without_tokens && reply_has_error_code(&client->reply, "invalid_parameter"))
     return client_fail(client, "the leader is too old for --without-tokens; filter the tokens out of the "
                                "backup instead: grep -v '^{\"token\"' FILE | coracle restore --edited -");
+  /* A pipe was not checked in advance. For input that is no backup, the node would advise HTTP requests. */
+  if (reply_has_error_code(&client->reply, "invalid_backup") && source->text.verdict < BACKUP_TRUNCATED)
+    return fail_on_source(client, options->file, fault_of(&source->text, options), 0);
   client_print_error(client);
-  const bool is_changed =
-      source->text.verdict == BACKUP_MISMATCH || source->text.verdict == BACKUP_MISCOUNTED;
-  if (is_changed && client->reply.status == 400 && !options->edited)
-    fputs("To restore a backup that you edited on purpose, pass --edited.\n", stderr);
   if (client->reply.status == 0 && source->text.bytes > 0)
     fputs("Some documents may be stored. Restore the backup again with --existing replace.\n", stderr);
   return false;
@@ -266,20 +288,47 @@ static void append_token_outcomes(json_t *outcomes, struct bytes *out) {
   }
 }
 
-static void print_summary(const struct client *client, enum client_output output) {
-  const struct slice body = slice_of_bytes(&client->reply.body);
-  if (output == CLIENT_JSON) {
-    client_print_json(body);
-    return;
+/* Lists the lines that the cluster has rejected on standard error, and sets client->error. */
+static void report_rejections(struct client *client, const json_t *answer) {
+  const uint64_t rejected = (uint64_t)json_integer_value(json_object_get(answer, "rejected"));
+  const json_t *rejections = json_object_get(answer, "rejections");
+  struct bytes text = {0};
+  setlocale(LC_CTYPE, "C.UTF-8"); /* for terminal_show() */
+  for (size_t i = 0; i < json_array_size(rejections) && i < REJECTIONS_SHOWN_MAX; i++) {
+    const json_t *rejection = json_array_get(rejections, i);
+    const char *id = string_field(rejection, "id");
+    bytes_printf(&text, "  line %" JSON_INTEGER_FORMAT ", ",
+                 json_integer_value(json_object_get(rejection, "line")));
+    printable_append(&text, string_field(rejection, "collection"));
+    if (id[0] != '\0') bytes_append_string(&text, "/");
+    terminal_show(slice_of(id), SIZE_MAX, &text);
+    bytes_append_string(&text, ": ");
+    terminal_show(slice_of(string_field(rejection, "detail")), SIZE_MAX, &text);
+    bytes_append_string(&text, "\n");
   }
+  if (rejected > REJECTIONS_SHOWN_MAX)
+    bytes_printf(&text, "  and %s more; --output json lists %s\n", GROUPED(rejected - REJECTIONS_SHOWN_MAX),
+                 GROUPED(json_array_size(rejections)));
+  fprintf(stderr, "Not restored:\n%s", bytes_text(&text));
+  bytes_close(&text);
+  client_fail(client,
+              "the cluster has rejected %s of the backup's lines; all others are restored. To restore those "
+              "too, remove the causes, and restore again with --existing replace",
+              GROUPED(rejected));
+}
+
+static void print_summary(const json_t *answer) {
   struct bytes line = {0};
-  json_t *answer = json_loadb(body.at, body.n, 0, NULL);
   const json_int_t replaced = json_integer_value(json_object_get(answer, "replaced"));
-  const json_int_t documents = json_integer_value(json_object_get(answer, "documents"));
+  const json_int_t documents = json_integer_value(json_object_get(answer, "created")) + replaced;
+  const json_int_t expired = json_integer_value(json_object_get(answer, "expired"));
   bytes_printf(&line, "%s documents are restored", GROUPED((uint64_t)documents));
   if (replaced > 0)
     bytes_printf(&line, "; %s of them replaced existing documents", GROUPED((uint64_t)replaced));
   bytes_append_string(&line, ".");
+  if (expired > 0)
+    bytes_printf(&line, " %s more have expired since the backup, and are left out.",
+                 GROUPED((uint64_t)expired));
   json_t *outcomes = json_object_get(answer, "token_outcomes");
   if (json_object_get(answer, "tokens") != NULL && outcomes == NULL) /* older leaders omit this field */
     bytes_append_string(&line, " Tokens and rights are restored too: 'coracle token list' shows them.");
@@ -287,7 +336,20 @@ static void print_summary(const struct client *client, enum client_output output
   append_token_outcomes(outcomes, &line);
   client_print(&line);
   bytes_close(&line);
+}
+
+/* Prints the node's response. Returns false if it has rejected lines. */
+static bool report(struct client *client, enum client_output output) {
+  const struct slice body = slice_of_bytes(&client->reply.body);
+  json_t *answer = json_loadb(body.at, body.n, 0, NULL);
+  const bool is_complete = json_object_get(answer, "rejections") == NULL;
+  if (output == CLIENT_JSON)
+    client_print_json(body);
+  else
+    print_summary(answer);
+  if (!is_complete) report_rejections(client, answer);
   json_decref(answer);
+  return is_complete;
 }
 
 static bool restore(struct client *client, const void *values) {
@@ -304,15 +366,14 @@ static bool restore(struct client *client, const void *values) {
       !send_backup_with_retries(client, &source, options, is_leader_old))
     return false;
   if (fault_of(&source.text, options) != NULL) { /* a leader of 0.1.0 has accepted a wrong checksum */
-    print_summary(client, options->client.output);
+    report(client, options->client.output);
     return fail_on_source(client, options->file, fault_of(&source.text, options), 0);
   }
   if (source.text.is_partial)
     fputs("coracle restore: this backup is partial: it has only the collections that the token used for the "
           "backup could read\n",
           stderr);
-  print_summary(client, options->client.output);
-  return true;
+  return report(client, options->client.output);
 }
 
 int restore_command(int argc, char **argv) {

@@ -12,9 +12,8 @@
  *     {"end":true,"documents":2,"checksum":"5d1c0b7e42a6f39e"}
  *
  * A document has its own bytes. A document that goes over several lines stands as a string, or it would lose
- * its line breaks. "expires_in" has the seconds that a document had left; it lives that long from the moment
- * when it is restored. Indexes and then tokens come behind the first line. A backup without the last line was
- * cut off.
+ * its line breaks. "expires_in" has the seconds that a document had left at the backup's "time". Indexes and
+ * then tokens come behind the first line. A backup without the last line was cut off.
  *
  * The checksum covers all lines before the last: `head -n -1 FILE | xxhsum` prints it. The first line
  * announces it, so that its removal is noticed. Version 0.1.0 neither writes nor reads "time" and "checksum",
@@ -25,8 +24,8 @@
  * "partial":true and "rights_of":"NAME". Commands of 0.1.0 read no more than 256 bytes of that line.
  *
  * The line of a token has the record of the store (grant_encode()) in base64. That holds hashes, so nobody
- * can use a backup to come in. Unlike a document, a token does not live longer for being restored: it ends at
- * "expires_at_ms", in milliseconds since 1970. Version 0.1.0 neither writes nor reads that field.
+ * can use a backup to come in. A token ends at "expires_at_ms", in milliseconds since 1970. Version 0.1.0
+ * neither writes nor reads that field.
  *
  * The number in the first line is the version of the newest kind of line that this backup has. A new kind of
  * line needs a new version, so that older readers refuse such backups before they have stored anything.
@@ -66,12 +65,15 @@ struct backup_line {
   uint64_t expires_at_ms;  /* TOKEN; 0: the line does not say it */
   enum uniqueness unique;  /* INDEX */
   uint64_t version;        /* FIRST */
+  struct slice time;       /* FIRST, in its quotes; n == 0: the line does not say it */
   uint64_t documents;      /* FIRST, LAST; 0 if a FIRST does not say it */
   bool has_checksum;       /* FIRST: the line announces one; LAST: the line has one */
 };
 
 /* Takes white space between the parts of the line. `seed` is for json_check(). */
 void backup_line_read(struct slice text, const uint8_t *seed, struct backup_line *);
+/* Reads the time of a first line as a Unix time. Returns false unless it has the form that nodes write. */
+bool backup_time_read(struct slice time, uint64_t *wall_ms);
 
 /* A node records a whole backup when it has written the last line, but cannot know whether the client could
  * store it. With this value of the header Prefer, the node waits for POST /v1/cluster/backups instead. */

@@ -6,9 +6,11 @@
  * in the last line, so a mismatch keeps only the last batch, the plain indexes and the tokens from being
  * stored.
  *
+ * A line that conflicts with the cluster's documents does not end the restore (restore_rejections.h).
+ *
  * Without existing=replace nothing is overwritten. The store has to be empty at first; if others write to it
- * meanwhile, the restore ends where both have the same id. A token that was renewed or has expired since the
- * backup stays so in either case.
+ * meanwhile, their documents stay. In either case, a document or token that has expired since the backup is
+ * left out, and a token that was renewed is kept.
  *
  * Several batches are in the log at a time, since each takes as long as the disks of a majority do. Results
  * do not say which batch they are for: a batch that was applied is found by its documents. Batches that are
@@ -29,6 +31,7 @@
 #include "endpoints/bulk/backup.h"
 #include "endpoints/bulk/bulk.h"
 #include "endpoints/bulk/import.h"
+#include "endpoints/bulk/restore_rejections.h"
 #include "endpoints/write/document.h"
 #include "endpoints/write/index.h"
 
@@ -68,6 +71,7 @@ struct restore {
   bool is_unended;              /* the body has ended within the last line that was taken */
   bool has_begun, has_ended;    /* the first line has come, and the last */
   uint64_t documents, promised; /* that have come, and that there are by the last line, or else the first */
+  uint64_t time_ms;             /* Unix time of the backup; 0 if it has none */
 
   /* The document of the last line, until it is in a batch. */
   struct {
@@ -75,7 +79,9 @@ struct restore {
     bool is_string;               /* `text` still is the string that the document stands in */
     struct bytes collection;      /* owned */
     struct bytes text;            /* owned */
+    uint64_t line;                /* its number */
     uint64_t lasts_ms;            /* as in struct command */
+    uint64_t since_ms;            /* the Unix time from which `lasts_ms` counts; 0: from now */
     size_t text_at;               /* offset of `text` in the line; 0: it was taken out of its string */
     struct json_checker *checker; /* the check of a long one; owned; NULL: it has not begun */
   } document;
@@ -86,11 +92,16 @@ struct restore {
   bool was_rejected;             /* a batch was: no other is proposed until it is in the log */
   unsigned attempts;             /* to propose refused batches again */
   uint64_t created, replaced;    /* documents that were stored */
+  uint64_t expired;              /* documents that were left out, because their time to live is over */
+  struct rejections rejections;
 
   /* Plain indexes are declared when all documents are stored, one after the other. A unique index is declared
-   * at its line, before the documents, so that they need no check at the end. */
+   * at its line, before the documents, so that they need no check at the end. If the cluster's documents have
+   * duplicates then, it is declared again at the end, when the backup may have replaced them. */
   struct restored_index {
     struct bytes collection, member; /* owned */
+    enum uniqueness unique;
+    uint64_t line;
   } indexes[STORE_INDEXES_MAX];
   size_t indexes_n, declared_n;
   struct index_declaration declaration; /* the one that is under way; all zero: none is */
@@ -119,16 +130,13 @@ static enum api_action respond_over(struct exchange *x, const struct restore *r)
   const struct error *error = &r->error;
   const uint64_t stored = r->created + r->replaced;
   struct bytes body = {0};
-  char where[40] = "", what_is_stored[160];
+  char where[40] = "", what_is_stored[160] = " Nothing was stored.";
   if (r->error_line > 0) snprintf(where, sizeof where, "Line %" PRIu64 ": ", r->error_line);
+  const char *repeat = r->replaces ? "" : "; to repeat the restore, use existing=replace";
   if (stored > 0)
-    snprintf(what_is_stored, sizeof what_is_stored,
-             " %" PRIu64 " documents are stored; to repeat the restore, use existing=replace.", stored);
-  else
-    snprintf(what_is_stored, sizeof what_is_stored, "%s",
-             error->problem == PROBLEM_OUTCOME_UNKNOWN
-                 ? " Some documents may be stored; to repeat the restore, use existing=replace."
-                 : " Nothing was stored.");
+    snprintf(what_is_stored, sizeof what_is_stored, " %" PRIu64 " documents are stored%s.", stored, repeat);
+  else if (error->problem == PROBLEM_OUTCOME_UNKNOWN)
+    snprintf(what_is_stored, sizeof what_is_stored, " Some documents may be stored%s.", repeat);
   x->call->keep_alive = x->response.keep_alive = x->call->keep_alive && x->call->body_ended;
   problem_begin_body(&body, error->problem, "%s%s%s", where, error->detail, what_is_stored);
   if (r->error_line > 0) field_u64(&body, "line", r->error_line);
@@ -223,30 +231,70 @@ static enum api_action propose_tokens(struct exchange *x, struct restore *r) {
   return API_WAITING;
 }
 
-static void begin_declaration(struct restore *r, const struct restored_index *index, enum uniqueness unique) {
+static void begin_declaration(struct restore *r, const struct restored_index *index) {
   r->declaration = (struct index_declaration){.collection = slice_of_bytes(&index->collection),
                                               .name = slice_of_bytes(&index->member),
-                                              .unique = unique};
+                                              .unique = index->unique};
 }
 
 /* Continues with the index that is being declared. API_WORKING: that is done. `of` is NULL at first. */
 static enum api_action declare(struct exchange *x, struct restore *r, const struct replica_result *of) {
   struct error error;
   const enum declaration_progress progress = index_declaration_step(x, &r->job, &r->declaration, of, &error);
-  if (progress == DECLARATION_FAILED) return stop(x, r, 0, &error);
+  if (progress == DECLARATION_FAILED && !r->declaration.has_failed) return stop(x, r, 0, &error);
   if (progress == DECLARATION_WAITS) {
     r->awaited = AWAITS_INDEX;
     return API_WAITING;
   }
-  r->declared_n += r->declaration.unique == UNIQUE_NONE;
+  if (progress == DECLARATION_FAILED && r->has_ended)
+    rejections_add(&r->rejections, r->indexes[r->declared_n].line, r->declaration.collection,
+                   (struct slice){0}, &error);
+  r->declared_n += r->has_ended;
   r->declaration = (struct index_declaration){0};
   return API_WORKING;
 }
 
-/* The body has ended, and all documents are stored. */
+/* Answers a restore that has dealt with all lines. If some were rejected, the problem is that of the first.
+ */
+static enum api_action respond_finished(struct exchange *x, const struct restore *r) {
+  const struct rejections *rejections = &r->rejections;
+  const uint64_t stored = r->created + r->replaced;
+  struct bytes body = {0};
+  if (rejections->n == 0) {
+    bytes_append_string(&body, "{");
+    field_u64(&body, "documents", stored);
+  } else {
+    problem_begin_body(&body, rejections->first.problem,
+                       "%" PRIu64 " documents are stored, but the cluster has rejected %" PRIu64
+                       " of the backup's lines. Line %" PRIu64 ": %s",
+                       stored, rejections->n, rejections->first_line, rejections->first.detail);
+    field_u64(&body, "line", rejections->first_line);
+    field_u64(&body, "stored", stored);
+    error_append_violation(&rejections->first, &body);
+    rejections_append_fields(rejections, &body);
+  }
+  field_u64(&body, "created", r->created);
+  field_u64(&body, "replaced", r->replaced);
+  if (r->expired > 0) field_u64(&body, "expired", r->expired);
+  if (r->tokens_n > 0) {
+    field_u64(&body, "tokens", r->tokens_n);
+    field_open_nested(&body, "token_outcomes", "{");
+    for (size_t i = 0; i < r->tokens_n; i++) {
+      if (i > 0) bytes_append_string(&body, ",");
+      json_append_string(&body, slice_of_bytes(&r->tokens[i].name));
+      bytes_printf(&body, ":\"%s\"", token_outcomes[r->tokens[i].outcome]);
+    }
+    bytes_append_string(&body, "}");
+    access_audit(x, "restores %zu tokens", r->tokens_n);
+  }
+  if (rejections->n > 0) return respond_problem_body(&x->response, rejections->first.problem, &body);
+  bytes_append_string(&body, "}");
+  return respond_json(&x->response, 200, &body);
+}
+
+/* The body has ended, and all batches have their results. */
 static enum api_action finish(struct exchange *x, struct restore *r) {
   struct error error;
-  struct bytes body = {0};
   if (!r->has_begun) {
     reject(&error, "The request body is empty. " WHERE_TO_GET_ONE);
     return stop(x, r, 0, &error);
@@ -260,30 +308,14 @@ static enum api_action finish(struct exchange *x, struct restore *r) {
               r->promised, r->documents, r->has_ended ? " " IF_EDITED : "");
     return stop(x, r, 0, &error);
   }
+  if (rejections_begin_round(&r->rejections, r->created + r->replaced)) return API_WORKING;
   if (r->declared_n < r->indexes_n) {
-    begin_declaration(r, &r->indexes[r->declared_n], UNIQUE_NONE);
+    begin_declaration(r, &r->indexes[r->declared_n]);
     return declare(x, r, NULL);
   }
   if (r->tokens_n > 0 && r->tokens_done == 0 && !takes_tokens(x, &error)) return stop(x, r, 0, &error);
   const enum api_action action = propose_tokens(x, r);
-  if (action != API_WORKING) return action;
-  bytes_append_string(&body, "{");
-  field_u64(&body, "documents", r->documents);
-  field_u64(&body, "created", r->created);
-  field_u64(&body, "replaced", r->replaced);
-  if (r->tokens_n > 0) {
-    field_u64(&body, "tokens", r->tokens_n);
-    field_open_nested(&body, "token_outcomes", "{");
-    for (size_t i = 0; i < r->tokens_n; i++) {
-      if (i > 0) bytes_append_string(&body, ",");
-      json_append_string(&body, slice_of_bytes(&r->tokens[i].name));
-      bytes_printf(&body, ":\"%s\"", token_outcomes[r->tokens[i].outcome]);
-    }
-    bytes_append_string(&body, "}");
-    access_audit(x, "restores %zu tokens", r->tokens_n);
-  }
-  bytes_append_string(&body, "}");
-  return respond_json(&x->response, 200, &body);
+  return action != API_WORKING ? action : respond_finished(x, r);
 }
 
 /* ---- Lines ---- */
@@ -308,13 +340,23 @@ static bool take_first_line(const struct exchange *x, struct restore *r, struct 
     return false;
   if (line->version >= BACKUP_VERSION_UNIQUE && !require_protocol_version(x, PROTOCOL_UNIQUE, error))
     return false;
+  if (line->time.n > 0 && !backup_time_read(line->time, &r->time_ms))
+    return reject(error, "The backup's \"time\" must have the form \"2027-01-15T03:00:07.123Z\".");
   r->has_begun = true;
   r->promised = line->documents;
   return true;
 }
 
-/* Copies the document of a line. continue_document() then takes it on. */
-static bool open_document(const struct exchange *x, struct restore *r, const struct backup_line *line,
+/* Copies a document. continue_document() then takes it on. */
+static void open_document(struct restore *r, uint64_t line, struct slice collection, struct slice text) {
+  r->document.is_open = true;
+  r->document.line = line;
+  r->document.collection.n = r->document.text.n = 0;
+  bytes_append_slice(&r->document.collection, collection);
+  bytes_append_slice(&r->document.text, text);
+}
+
+static bool take_document(const struct exchange *x, struct restore *r, const struct backup_line *line,
                           struct error *error) {
   if (!collection_name_is_valid(line->collection))
     return error_set(error, PROBLEM_INVALID_COLLECTION, "%s", invalid_collection_detail);
@@ -322,14 +364,19 @@ static bool open_document(const struct exchange *x, struct restore *r, const str
   r->document.lasts_ms = 0;
   if (line->expires_in.n > 0 && !parse_ttl_seconds(line->expires_in, &r->document.lasts_ms))
     return reject(error, "\"expires_in\" must be " EXPIRES_IN_ALLOWED ".");
-  r->document.is_open = true;
+  open_document(r, r->reader.number, line->collection, line->value);
+  r->document.since_ms = r->time_ms;
   r->document.is_string = line->kind == BACKUP_TEXT;
-  r->document.collection.n = r->document.text.n = 0;
-  bytes_append_slice(&r->document.collection, line->collection);
-  bytes_append_slice(&r->document.text, line->value);
   r->document.text_at = line->value_at;
   r->documents++;
   return true;
+}
+
+static void take_due_document(struct restore *r, const struct postponed_document *due) {
+  open_document(r, due->line, slice_of_bytes(&due->collection), slice_of_bytes(&due->text));
+  r->document.lasts_ms = due->lasts_ms;
+  r->document.since_ms = due->since_ms;
+  rejections_drop_due(&r->rejections);
 }
 
 static bool add_index(const struct exchange *x, struct restore *r, const struct backup_line *line,
@@ -352,7 +399,9 @@ static bool add_index(const struct exchange *x, struct restore *r, const struct 
         "Invalid index in the backup: \"index\" must be the path to a field, such as \"address.city\".");
   bytes_append_slice(&index->collection, line->collection);
   if (!index_admit_declaration(x, line->collection, slice_of_bytes(&index->member), error)) return false;
-  if (line->unique != UNIQUE_NONE) begin_declaration(r, index, line->unique);
+  index->unique = line->unique;
+  index->line = r->reader.number;
+  if (line->unique != UNIQUE_NONE) begin_declaration(r, index);
   return true;
 }
 
@@ -432,7 +481,7 @@ static bool take_line(const struct exchange *x, struct restore *r, struct slice 
   switch (line.kind) {
   case BACKUP_DOCUMENT:
   case BACKUP_TEXT:
-    return open_document(x, r, &line, error);
+    return take_document(x, r, &line, error);
   case BACKUP_INDEX:
     return add_index(x, r, &line, error);
   case BACKUP_TOKEN:
@@ -452,6 +501,20 @@ static bool take_line(const struct exchange *x, struct restore *r, struct slice 
   return reject(
       error,
       "Invalid line in the backup: the file was changed or damaged, or a newer version of Coracle wrote it.");
+}
+
+/* Puts the open document into the batch with the time that it has left, unless it has expired. */
+static bool add_document(struct exchange *x, struct restore *r, struct new_document *document,
+                         struct error *error) {
+  const uint64_t since_ms = r->document.since_ms, lasts_ms = r->document.lasts_ms;
+  const uint64_t age_ms = since_ms > 0 && x->view->wall_ms > since_ms ? x->view->wall_ms - since_ms : 0;
+  if (lasts_ms > 0 && lasts_ms <= age_ms) {
+    r->expired++;
+    return true;
+  }
+  document->lasts_ms = lasts_ms > 0 ? lasts_ms - age_ms : 0;
+  return import_batch_add_document(x, &r->batches[r->filled], r->document.line,
+                                   slice_of_bytes(&r->document.collection), document, error);
 }
 
 /* Continues with the open document: checks it, takes it out of its string, checks the result, and puts it
@@ -491,10 +554,8 @@ static bool continue_document(struct exchange *x, struct restore *r, size_t *bud
   } else {
     struct new_document document;
     if (is_long) x->call->units += text.n / DECODED_PER_UNIT;
-    is_fine = new_document_prepare(x, json, own_id, collection, (struct slice){0}, &document, error);
-    document.lasts_ms = r->document.lasts_ms;
-    is_fine = is_fine && import_batch_add_document(x, &r->batches[r->filled], r->reader.number, collection,
-                                                   &document, error);
+    is_fine = new_document_prepare(x, json, own_id, collection, (struct slice){0}, &document, error) &&
+              add_document(x, r, &document, error);
     new_document_close(&document);
   }
   r->document.is_open = false;
@@ -521,13 +582,28 @@ static enum api_action propose(struct exchange *x, struct restore *r) {
   return API_WORKING;
 }
 
-/* A batch was applied. Returns the number of the first line whose document was not stored, as *error says;
- * 0: all are stored. */
-static uint64_t take_batch(struct restore *r, const struct store_result *result, struct error *error) {
+/* The store has not taken the document of that line. */
+static void take_rejection(const struct exchange *x, struct restore *r, const struct import_batch *batch,
+                           const struct import_line *line, const struct store_operation *operation) {
+  struct error error;
+  if (operation->outcome == STORE_NOT_UNIQUE && r->replaces &&
+      rejections_postpone(&r->rejections, batch, line, x->view->wall_ms))
+    return;
+  if (operation->outcome == STORE_EXISTS)
+    error_set(&error, PROBLEM_DOCUMENT_EXISTS,
+              "A document with this id already exists: another client wrote it during the restore, or the "
+              "backup has it twice.");
+  else
+    outcome_to_error(operation->outcome, operation->record, &error);
+  rejections_add(&r->rejections, line->number, import_line_collection(batch, line),
+                 import_line_id(batch, line), &error);
+}
+
+/* A batch was applied. */
+static void take_batch(const struct exchange *x, struct restore *r, const struct store_result *result) {
   /* The record has the id of the operation's document, whatever the outcome. Two batches that begin with the
    * same document, as no backup has it, may be taken for each other if they have the same length. */
   const struct store_record *first = result->operations[0].record;
-  uint64_t line = 0;
   size_t at = 0;
   for (; at < BATCHES_MAX; at++) {
     const struct import_batch *batch = &r->batches[at];
@@ -541,18 +617,11 @@ static uint64_t take_batch(struct restore *r, const struct store_result *result,
     const enum store_outcome outcome = result->operations[i].outcome;
     r->created += outcome == STORE_CREATED;
     r->replaced += outcome == STORE_REPLACED;
-    if (outcome == STORE_CREATED || outcome == STORE_REPLACED || line != 0) continue;
-    line = r->batches[at].lines[i].number;
-    if (outcome == STORE_EXISTS)
-      error_set(error, PROBLEM_DOCUMENT_EXISTS,
-                "A document with this id already exists: another client wrote it during the restore, or the "
-                "backup has it twice.");
-    else
-      outcome_to_error(outcome, result->operations[i].record, error);
+    if (outcome != STORE_CREATED && outcome != STORE_REPLACED)
+      take_rejection(x, r, &r->batches[at], &r->batches[at].lines[i], &result->operations[i]);
   }
   import_batch_clear(&r->batches[at]);
   r->is_proposed[at] = false;
-  return line;
 }
 
 /* ---- Results ---- */
@@ -577,10 +646,9 @@ static enum api_action look(struct exchange *x, struct restore *r, enum replica_
 }
 
 /* Takes the result of a batch or of tokens, or that of an index that was not applied. False: the restore is
- * over, as *fault says, due to *line if that is not 0. */
+ * over, as *error says. */
 static bool take_result(const struct exchange *x, struct restore *r, enum awaited awaited,
-                        const struct replica_result *of, uint64_t *line, struct error *error) {
-  *line = 0;
+                        const struct replica_result *of, struct error *error) {
   switch (of->verdict) {
   case REPLICA_APPLIED:
     r->attempts = 0;
@@ -594,8 +662,8 @@ static bool take_result(const struct exchange *x, struct restore *r, enum awaite
               "A token of the same name was created or changed during the restore, and was not overwritten.");
       return true;
     }
-    *line = take_batch(r, &of->store, error);
-    return *line == 0;
+    take_batch(x, r, &of->store);
+    return true;
   case REPLICA_UNKNOWN:
     return error_set(error, PROBLEM_OUTCOME_UNKNOWN,
                      "Contact with the leader was lost before it confirmed the last documents; send the "
@@ -619,7 +687,6 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   const enum awaited awaited = r->awaited;
   const bool is_last = job->proposals_n == 0;
   struct error error;
-  uint64_t line;
   r->awaited = AWAITS_BATCHES;
   if (awaited == AWAITS_LOOK) return look(x, r, of->verdict);
   if (awaited == AWAITS_INDEX && (!r->declaration.is_proposed || of->verdict == REPLICA_APPLIED))
@@ -631,7 +698,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
         return stop(x, r, 0, &error);
     return step_after_result(x, r);
   }
-  if (!take_result(x, r, awaited, of, &line, &error)) return stop(x, r, line, &error);
+  if (!take_result(x, r, awaited, of, &error)) return stop(x, r, 0, &error);
   if (r->is_over) return is_last ? respond_over(x, r) : API_WAITING;
   if (!r->was_rejected) return step_after_result(x, r);
   if (!is_last) return API_WAITING;
@@ -670,13 +737,18 @@ static enum api_action end_lines(struct exchange *x, struct restore *r, enum imp
 static enum api_action take_lines(struct exchange *x, struct restore *r, size_t *budget) {
   while (*budget > 0) {
     struct error error;
-    bool is_fine;
+    const struct import_batch *batch = &r->batches[r->filled];
+    const struct postponed_document *due = rejections_peek_due(&r->rejections);
+    bool is_fine = true;
     if (r->declaration.name.n > 0) return r->job.proposals_n > 0 ? API_WAITING : declare(x, r, NULL);
     if (r->document.is_open) {
       is_fine = continue_document(x, r, budget, &error);
       if (!is_fine) r->documents--;
+    } else if (due != NULL) {
+      if (import_batch_is_full(batch, due->text.n)) return propose(x, r);
+      budget_spend(budget, IMPORT_LINE_UNITS);
+      take_due_document(r, due);
     } else {
-      const struct import_batch *batch = &r->batches[r->filled];
       struct slice text;
       const enum import_found found =
           import_reader_next(&r->reader, x->call, line_bytes_max(x->api), budget, &text);
@@ -695,7 +767,8 @@ static enum api_action take_lines(struct exchange *x, struct restore *r, size_t 
     }
     /* A line that was cut off is no mistake of its own: finish() says what is missing. */
     const bool is_cut_off = r->is_unended && r->has_begun && !r->has_ended;
-    if (!is_fine && !is_cut_off) return stop(x, r, r->reader.number, &error);
+    if (!is_fine && !is_cut_off)
+      return stop(x, r, r->rejections.rounds > 0 ? r->document.line : r->reader.number, &error);
   }
   return API_WORKING;
 }
@@ -708,7 +781,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   }
   const enum api_action action = take_lines(x, r, budget);
   import_reader_make_room(&r->reader, x->call, action == API_NEEDS_BODY);
-  job->bytes = r->document.text.capacity;
+  job->bytes = r->document.text.capacity + r->rejections.held_bytes + r->rejections.list.capacity;
   for (size_t i = 0; i < BATCHES_MAX; i++) job->bytes += r->batches[i].text.capacity;
   return action;
 }
@@ -718,6 +791,7 @@ static void release(struct job *job) {
   bytes_close(&r->document.collection);
   bytes_close(&r->document.text);
   json_checker_free(r->document.checker);
+  rejections_close(&r->rejections);
   for (size_t i = 0; i < BATCHES_MAX; i++) bytes_close(&r->batches[i].text);
   for (size_t i = 0; i < r->indexes_n; i++) {
     bytes_close(&r->indexes[i].collection);
@@ -743,6 +817,7 @@ enum api_action backup_post(struct exchange *x) {
   static const struct job_type type = {step, result, release};
   if (!import_admit_request(x, line_bytes_max(x->api))) return API_RESPONDED;
   struct restore *r = memory_zalloc(sizeof *r);
+  rejections_init(&r->rejections);
   r->replaces = parameter_equals(x, "existing", "replace");
   r->skips_tokens = parameter_equals(x, "tokens", "false");
   r->is_edited = parameter_equals(x, "edited", "true");

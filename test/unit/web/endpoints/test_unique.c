@@ -200,7 +200,8 @@ TEST(a_backup_keeps_uniqueness) {
   ask(&to, "PUT", ITEMS "/twin", JSON, "{\"mail\":\"A@x\"}");
   ask_while(&to, "POST", "/v1/collections?existing=replace", NDJSON, from.body, take_step);
   assert_problem(&to, 409, "not_unique");
-  assert_body_has(&to, "Nothing was stored");
+  assert_body_has(
+      &to, "\"stored\":2,\"rejected\":1,\"rejections\":[{\"line\":3,\"collection\":\"items\",\"code\"");
   client_close(&from);
   client_close(&to);
 }
