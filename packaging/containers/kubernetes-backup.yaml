@@ -19,7 +19,7 @@ kind: CronJob
 metadata:
   name: coracle-backup
 spec:
-  schedule: "0 3 * * *"
+  schedule: "0 4 * * *"
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:

@@ -196,6 +196,22 @@ back_up() {
   expect '"last_backup":{' GET /v1/cluster
 }
 
+# Its settings choose another directory, a node that answers, and a command. Good runs do not count as failed attempts.
+back_up_elsewhere() {
+  local run
+  install -d -o coracle -g coracle /srv/backups /srv/copies
+  cat >/etc/coracle/backup.env <<'END'
+DIRECTORY=/srv/backups
+CORACLE_NODE=127.0.0.1:1,127.0.0.1:8001
+CORACLE_THEN='mv "$CORACLE_BACKUP_FILE" /srv/copies/last && ! touch /var/lib/coracle/written'
+END
+  for run in 1 2 3 4 5 6 7; do
+    systemctl start coracle-backup || fail "run $run has failed: $(journalctl -n 9 -u coracle-backup)"
+  done
+  quietly coracle restore --check /srv/copies/last
+  rm -r /etc/coracle/backup.env /srv/backups /srv/copies
+}
+
 use_service() {
   local before pid
   quietly dpkg -i /packages/new.deb
@@ -205,6 +221,7 @@ use_service() {
   expect 201 PUT /v1/collections/boats/oar '{"name":"oar"}'
 
   back_up
+  back_up_elsewhere
 
   before=$(pids)
   quietly systemctl reload coracle

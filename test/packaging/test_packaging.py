@@ -146,6 +146,17 @@ def test_systemd_takes_the_units(stage, tmp_path):
         run("systemd-analyze", "security", "--offline=true", "--threshold=15", "--no-pager", tmp_path / name)
 
 
+def test_the_timer_skips_no_night():
+    """Goal: its time exists on the night that daylight saving time begins, whichever hour a zone skips."""
+    if shutil.which("systemd-analyze") is None:
+        pytest.skip("not installed: systemd-analyze")
+    (when,) = re.findall("^OnCalendar=(.*)$", (SOURCE / "packaging/systemd/coracle-backup.timer").read_text(), re.M)
+    for hour in (0, 1, 2, 3, 23):
+        words = "calendar", "--base-time=2027-03-26 12:00", "--iterations=3", when
+        shown = run("systemd-analyze", *words, TZ=f"AAA0BBB,M3.5.0/{hour},M10.5.0")
+        assert re.findall(r"2027-03-(\d+) \S+ (?:AAA|BBB)", shown) == ["27", "28", "29"], shown
+
+
 # ---- Options that are written down
 
 

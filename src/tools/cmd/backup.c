@@ -2,10 +2,12 @@
  *
  * It reads from the node that the user names, leader or not: any node gives the same backup, and a follower
  * spares the leader. Looking for a follower by itself could lead to an address that cannot be reached from
- * here. The leader is asked only when the named node cannot answer now. */
+ * here. Only when that node cannot answer now, its leader is asked, and then the other addresses of --node.
+ */
 #include "base/memory.h"
 #include "client/client.h"
 #include "cmd/backup_text.h"
+#include "cmd/backup_then.h"
 #include "cmd/commands.h"
 #include "disk/files.h"
 #include "http/response.h"
@@ -182,25 +184,33 @@ static bool may_replace(struct client *client, const struct file *file) {
 
 /* ---- Rotation: --keep ---- */
 
+#define TWO "[0-9][0-9]"
+#define DATED "coracle-" TWO TWO TWO TWO "T" TWO TWO TWO "Z"
+#define EXTENSION ".ndjson"
+/* A backup whose --then has failed gets this extension, and only the newest is kept. Otherwise the retries of
+ * one night would either fill the disk, or replace the backups of a week. */
+#define UNSENT_EXTENSION ".unsent" EXTENSION
+
 /* Appends the path of a new backup in the directory. These names sort by time. */
 static void append_dated_name(struct bytes *out, const char *directory) {
   const time_t now = time(NULL);
   struct tm utc;
   char name[64];
-  strftime(name, sizeof name, "coracle-%Y%m%dT%H%M%SZ.ndjson", gmtime_r(&now, &utc));
+  strftime(name, sizeof name, "coracle-%Y%m%dT%H%M%SZ" EXTENSION, gmtime_r(&now, &utc));
   bytes_printf(out, "%s/%s", directory, name);
 }
 
-#define TWO "[0-9][0-9]"
-#define DATED_NAME "coracle-" TWO TWO TWO TWO "T" TWO TWO TWO "Z.ndjson"
-
 /* A power cut or SIGKILL leaves the temporary file behind. */
 static bool is_leftover(const struct dirent *entry) {
-  return fnmatch(DATED_NAME TEMPORARY_MARK "??????", entry->d_name, 0) == 0;
+  return fnmatch(DATED EXTENSION TEMPORARY_MARK "??????", entry->d_name, 0) == 0;
+}
+
+static bool is_unsent(const struct dirent *entry) {
+  return fnmatch(DATED UNSENT_EXTENSION, entry->d_name, 0) == 0;
 }
 
 static int has_dated_name(const struct dirent *entry) {
-  return fnmatch(DATED_NAME, entry->d_name, 0) == 0 || is_leftover(entry);
+  return fnmatch(DATED EXTENSION, entry->d_name, 0) == 0 || is_leftover(entry) || is_unsent(entry);
 }
 
 /* After a disaster, the nightly backups of a new, empty cluster must not replace those that are needed. */
@@ -208,8 +218,9 @@ static bool replaces_older_backups(const struct backup_text *text) {
   return !text->is_partial && text->documents > 0;
 }
 
-/* Deletes the files that are older than the newest `keep` good backups. Files with a later name than
- * `new_path` are ignored: they come from a wrong clock, or from a backup that runs at the same time. */
+/* Deletes unsent backups, and the files that are older than the newest `keep` good backups. Files with a
+ * later name than `new_path` are ignored: they come from a wrong clock, or from a backup that runs at the
+ * same time. */
 static bool delete_old_backups(struct client *client, const char *directory, const char *new_path,
                                uint64_t keep) {
   struct dirent **entries;
@@ -223,7 +234,7 @@ static bool delete_old_backups(struct client *client, const char *directory, con
     bytes_printf(&path, "%s/%s", directory, entries[i]->d_name);
     const char *name = bytes_text(&path);
     if (strcmp(name, new_path) >= 0) continue;
-    if (kept < keep) {
+    if (kept < keep && !is_unsent(entries[i])) {
       const struct backup_text text = backup_file_peek(name);
       kept += !is_leftover(entries[i]) && replaces_older_backups(&text);
     } else if (unlink(name) != 0 && errno != ENOENT) {
@@ -235,6 +246,22 @@ static bool delete_old_backups(struct client *client, const char *directory, con
   return is_fine;
 }
 
+/* Renames a backup whose --then has failed. The rename is not synced: a power cut at worst undoes it. */
+static bool mark_unsent(struct client *client, struct bytes *path) {
+  struct bytes unsent = {0};
+  bytes_append(&unsent, path->data, path->n - strlen(EXTENSION));
+  bytes_append_string(&unsent, UNSENT_EXTENSION);
+  const bool is_renamed = rename(bytes_text(path), bytes_text(&unsent)) == 0;
+  if (is_renamed) {
+    path->n = 0;
+    bytes_append_slice(path, slice_of_bytes(&unsent));
+  } else {
+    client_fail_on_file(client, bytes_text(path), "cannot be renamed", errno);
+  }
+  bytes_close(&unsent);
+  return is_renamed;
+}
+
 /* ---- The command ---- */
 
 struct backup_options {
@@ -242,6 +269,7 @@ struct backup_options {
   bool overwrite;
   bool tokens;
   uint64_t keep; /* 0: not given */
+  const char *then; /* NULL: not given */
   const char *file;
 };
 
@@ -267,6 +295,16 @@ static const struct option OPTIONS[] = {
                 "files of such names that are older than the last N backups. A failed, partial or empty "
                 "backup does not count, and deletes nothing.",
     },
+    {
+        TEXT_OPTION("then", "COMMAND", offsetof(struct backup_options, then)),
+        .initial_help = "no command",
+        .max = 4000,
+        .help =
+            "Run this shell command when FILE is complete, to copy it to another host. The command finds "
+            "the file's path in \"$" BACKUP_FILE_VARIABLE "\". The cluster records the backup's time only "
+            "if the command succeeds. If it fails, --keep names the file coracle-TIME" UNSENT_EXTENSION
+            ", and deletes only older files of that kind.",
+    },
 };
 
 static const struct option_command COMMAND = {
@@ -283,6 +321,7 @@ static const struct option_command COMMAND = {
 /* The backup on its way from the node to the file. */
 struct sink {
   int fd;
+  bool is_file;     /* it can be emptied for another attempt */
   int error;        /* why it could not be written; 0: it could */
   const char *path; /* of the request */
   struct backup_text text;
@@ -311,16 +350,39 @@ static bool ask(struct client *client, struct sink *sink) {
                                                        .stream = &stream});
 }
 
-static bool fetch(struct client *client, struct sink *sink) {
-  bool is_answered = ask(client, sink);
-  if (!is_answered && client->reply.status == 503) {
-    /* The node is behind, has no leader's stream, or has too much to do. Without another node to ask, its
-     * refusal is the one to show. */
-    char error[sizeof client->error];
-    memcpy(error, client->error, sizeof error);
-    const bool has_leader = client_find_leader(client, NULL) && strcmp(client->current, client->node) != 0;
-    is_answered = has_leader ? ask(client, sink) : client_fail(client, "%s", error);
+/* The node is down, behind or cut off, or has too much to do. Another one may answer. */
+static bool is_unavailable(const struct client *client) {
+  return client->reply.status == 0 || client->reply.status == 503 || client->reply.status == 504;
+}
+
+/* Discards the part of a backup that has arrived. Returns false if that is impossible. */
+static bool empty_sink(struct sink *sink) {
+  if (sink->error != 0 || (sink->text.bytes > 0 && !sink->is_file)) return false;
+  if (sink->text.bytes > 0 && (ftruncate(sink->fd, 0) != 0 || lseek(sink->fd, 0, SEEK_SET) != 0))
+    sink->error = errno;
+  backup_text_end(&sink->text);
+  sink->text = (struct backup_text){0};
+  return sink->error == 0;
+}
+
+/* If no node answers, client->error has the reason of the first. */
+static bool ask_any_node(struct client *client, struct sink *sink) {
+  char first_error[sizeof client->error] = "";
+  for (size_t i = 0; i < client->nodes_n; i++, client_next_node(client)) {
+    if (ask(client, sink)) return true;
+    if (!is_unavailable(client) || !empty_sink(sink)) return false;
+    if (i == 0) memcpy(first_error, client->error, sizeof first_error);
+    if (client->reply.status == 0 || !client_find_leader(client, NULL) ||
+        strcmp(client->current, client->node) == 0)
+      continue;
+    if (ask(client, sink)) return true;
+    if (!is_unavailable(client) || !empty_sink(sink)) return false;
   }
+  return client_fail(client, "%s", first_error);
+}
+
+static bool fetch(struct client *client, struct sink *sink) {
+  const bool is_answered = ask_any_node(client, sink);
   progress_end(&sink->progress);
   backup_text_end(&sink->text);
   if (sink->error != 0) return client_fail(client, "cannot write the backup: %s", strerror(sink->error));
@@ -337,22 +399,42 @@ static bool fetch(struct client *client, struct sink *sink) {
 
 /* Tells the cluster that a whole backup is stored. The backup is good even if that fails. */
 static void confirm(struct client *client, uint64_t begun_ms) {
-  char path[64];
-  snprintf(path, sizeof path, "/v1/cluster/backups?age_ms=%" PRIu64, clock_now_ms() - begun_ms);
-  /* A node of 0.1.0 answers 404. */
-  if (client_request(client, "POST", path, NULL) || client->reply.status == 404) return;
+  /* The node that served the backup may have gone while --then was running. */
+  for (size_t i = 0; i < client->nodes_n; i++, client_next_node(client)) {
+    char path[64];
+    snprintf(path, sizeof path, "/v1/cluster/backups?age_ms=%" PRIu64, clock_now_ms() - begun_ms);
+    /* A node of 0.1.0 answers 404. */
+    if (client_request(client, "POST", path, NULL) || client->reply.status == 404) return;
+    if (!is_unavailable(client)) break;
+  }
   fprintf(stderr, "coracle backup: the backup is saved, but the cluster has not recorded its time: %s\n",
           client->error);
 }
 
-/* `name` is NULL for standard output. */
-static bool save(struct client *client, const struct backup_options *options, const char *name) {
+/* Runs --then. If that fails, client->error says so, and with --keep the backup has become the unsent one. */
+static bool send_away(struct client *client, const struct backup_options *options, struct bytes *path,
+                      bool replaces_older) {
+  char why[BACKUP_THEN_WHY_MAX];
+  if (options->then == NULL || backup_then_run(options->then, bytes_text(path), why)) return true;
+  if (options->keep > 0 &&
+      (!mark_unsent(client, path) ||
+       (replaces_older && !delete_old_backups(client, options->file, bytes_text(path), UINT64_MAX))))
+    client_print_error(client);
+  return client_fail(client,
+                     "the command of --then %s, so this backup does not count as the cluster's last one. It "
+                     "was saved as %s",
+                     why, bytes_text(path));
+}
+
+/* `path` is empty for standard output. */
+static bool save(struct client *client, const struct backup_options *options, struct bytes *path) {
+  const bool to_output = path->n == 0;
   struct sink sink = {.fd = STDOUT_FILENO,
+                      .is_file = !to_output,
                       .path = options->tokens ? "/v1/collections?tokens=true" : "/v1/collections"};
   struct backup_text *text = &sink.text;
   struct file file = {.fd = -1};
-  const bool to_output = name == NULL;
-  if (!to_output && !open_file(client, &file, name, options->overwrite)) return false;
+  if (!to_output && !open_file(client, &file, bytes_text(path), options->overwrite)) return false;
   if (!to_output) sink.fd = file.fd;
   const uint64_t begun_ms = clock_now_ms();
   const bool is_fetched = fetch(client, &sink);
@@ -364,7 +446,6 @@ static bool save(struct client *client, const struct backup_options *options, co
   }
   const bool loses_tokens = file.overwrites && !options->tokens && backup_file_peek(file.name).has_tokens;
   if (!to_output && !keep_file(client, &file)) return false;
-  if (!may_be_partial) confirm(client, begun_ms);
 
   if (text->is_partial)
     fputs("coracle backup: this backup is partial: it has only the collections that you may read\n", stderr);
@@ -379,9 +460,13 @@ static bool save(struct client *client, const struct backup_options *options, co
   else if (!to_output || isatty(STDERR_FILENO))
     fprintf(out, "%s documents as of revision %" PRIu64 " are saved: %s bytes.\n", GROUPED(text->documents),
             text->revision, GROUPED(text->bytes));
+  fflush(out); /* before the output of --then */
+
+  const bool replaces_older = !may_be_partial && replaces_older_backups(text);
+  if (!send_away(client, options, path, replaces_older)) return false;
+  if (!may_be_partial) confirm(client, begun_ms);
   if (options->keep == 0) return true;
-  if (!may_be_partial && replaces_older_backups(text))
-    return delete_old_backups(client, options->file, name, options->keep);
+  if (replaces_older) return delete_old_backups(client, options->file, bytes_text(path), options->keep);
   fprintf(stderr, "coracle backup: no older backup is deleted, because this one %s\n",
           may_be_partial ? "may lack collections" : "has no documents");
   return true;
@@ -392,12 +477,17 @@ static bool run(struct client *client, const void *values) {
   const char *name = options->file == NULL || strcmp(options->file, "-") == 0 ? NULL : options->file;
   struct stat about;
   struct bytes path = {0};
-  if (options->keep == 0) return save(client, options, name);
-  if (name == NULL) return client_fail(client, "--keep needs a directory: coracle backup --keep N DIRECTORY");
-  if (stat(name, &about) != 0 || !S_ISDIR(about.st_mode))
+  if (name == NULL && options->keep > 0)
+    return client_fail(client, "--keep needs a directory: coracle backup --keep N DIRECTORY");
+  if (name == NULL && options->then != NULL)
+    return client_fail(client, "--then needs a file: coracle backup --then COMMAND FILE");
+  if (options->keep > 0 && (stat(name, &about) != 0 || !S_ISDIR(about.st_mode)))
     return client_fail_on_file(client, name, "is not a directory, which --keep needs; create it first", 0);
-  append_dated_name(&path, name);
-  const bool is_saved = save(client, options, bytes_text(&path));
+  if (options->keep > 0)
+    append_dated_name(&path, name);
+  else if (name != NULL)
+    bytes_append_string(&path, name);
+  const bool is_saved = save(client, options, &path);
   bytes_close(&path);
   return is_saved;
 }
