@@ -32,7 +32,7 @@ def leads(terminal):
         ("groups.md", 7),
         ("reads.md", 7),
         ("changes.md", 5),
-        ("import-export.md", 8),
+        ("import-export.md", 7),
         ("consistency.md", 2),
         ("cluster-api.md", 6),
         ("unique.md", 7),

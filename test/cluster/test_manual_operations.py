@@ -1,5 +1,5 @@
-"""docs/operations.md and docs/security.md as they stand: their shell commands are run on hosts that are addresses of
-loopback. Each section gets a cluster of its own, made by the section "Set up", so a reader can begin anywhere.
+"""docs/operations.md, backups.md and security.md as they stand: their shell commands are run on hosts that are addresses
+of loopback. Each section gets a cluster of its own, made by the section "Set up", so a reader can begin anywhere.
 
 Where a command is typed is in the paragraph before its block: "On db2", "On every host" (db1, db2 and db3); else it
 is db1. What the page says of hosts is replaced in one way, by place(): db1 is 127.0.0.1, db2 is 127.0.0.2, and so on;
@@ -23,7 +23,7 @@ from pages import Shown, commands_of, open_terminal
 from process import BINARY
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE, SECURITY = ROOT / "docs/operations.md", ROOT / "docs/security.md"
+PAGE, BACKUPS, SECURITY = (ROOT / "docs" / name for name in ("operations.md", "backups.md", "security.md"))
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
 HOSTS = ["db1", "db2", "db3"]
 
@@ -134,9 +134,9 @@ class Hosts:
 
 def sections():
     """{heading: [(Shown, its hosts)]}. The repairs are one section: each starts where another has ended. So is
-    all of security.md, whose later examples use the token of the first."""
+    all of backups.md and of security.md, whose later examples use the files and tokens of the first."""
     found = {}
-    for page, heading in ((PAGE, "## "), (SECURITY, "# ")):
+    for page, heading in ((PAGE, "## "), (BACKUPS, "# "), (SECURITY, "# ")):
         lines = page.read_text().splitlines()
         for step in steps(page):
             title = [line for line in lines[: step.number] if line.startswith(heading)][-1].removeprefix(heading)
@@ -196,7 +196,7 @@ def test_all_commands_are_listed():
 
 
 def test_variables_are_there():
-    """Goal: the same of the settings in the operators' page."""
-    known = "".join(help_of(command) for command in ("serve", "status"))
-    for variable in re.findall(r"\bCORACLE_\w+", PAGE.read_text()):
+    """Goal: the same of the settings in the operators' pages."""
+    known = "".join(help_of(command) for command in ("serve", "status", "backup"))
+    for variable in re.findall(r"\bCORACLE_\w+", PAGE.read_text() + BACKUPS.read_text()):
         assert re.search(rf"\b{variable}\b", known), variable
