@@ -153,10 +153,12 @@ def test_the_page(tmp_path, section):
         for step, names in sections()["Set up"] + sections()[section]:
             for host in names:
                 hosts.follow(step, host)
-        items = "curl -s --retry 20 %s http://db3:8001/v1/collections/items"
-        documents = hosts.type("db1", items % '-f -H "Authorization: Bearer $CORACLE_TOKEN"')
-        assert json.loads(documents) == [{"id": "oar", "price": 12.5}]
-        assert '"token_needed"' in hosts.type("db1", items % "")
+        # The drill of backups.md ends with two clusters: one from the standby, and one from a backup.
+        for host in ("db4", "db7") if section.startswith("Backups") else ("db3",):
+            items = f"curl -s --retry 20 %s http://{host}:8001/v1/collections/items"
+            with_token = items % '-f -H "Authorization: Bearer $CORACLE_TOKEN"'
+            assert json.loads(hosts.type("db1", with_token)) == [{"id": "oar", "price": 12.5}]
+            assert '"token_needed"' in hosts.type("db1", items % "")
 
 
 @functools.cache
