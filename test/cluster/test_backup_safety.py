@@ -115,6 +115,19 @@ def test_rejected_lines_are_listed(make_cluster, tmp_path):
     assert {rejection["id"] for rejection in answer["rejections"]} == {d["id"] for d in documents[:-1]}
 
 
+def test_schemas_are_restored(make_cluster, tmp_path):
+    """Goal: that holds for a schema that is larger than any document may be, and for a document that violates it."""
+    old, new = (make_cluster(1, more).start().wait_leader() for more in ([], ["--max-document-bytes=1024"]))
+    schema = json.dumps({"required": ["n"], "title": "x" * 60000}, indent=1)
+    assert old.put("a", "{}").status == 201
+    assert old.request("PUT", f"{ALL}/items/schema/current?existing=keep", schema).status == 201
+    command_at(tmp_path, old)("backup", tmp_path / "all", status=0)
+    coracle = command_at(tmp_path, new)
+    assert coracle("restore", tmp_path / "all", status=0).stdout == "1 documents are restored.\nSchemas added: items\n"
+    assert new.get(f"{ALL}/items/schema/current").body.decode() == schema
+    assert "line 3, items/a: " in coracle("restore", "--existing=replace", tmp_path / "all", status=1).stderr
+
+
 def test_rotation(make_cluster, tmp_path):
     """Goal: only good backups count and replace older ones. Files from a clock that was ahead do not count."""
     node = make_cluster(1).start().wait_leader()

@@ -1,5 +1,5 @@
-"""docs/operations.md, backups.md and security.md as they stand: their shell commands are run on hosts that are addresses
-of loopback. Each section gets a cluster of its own, made by the section "Set up", so a reader can begin anywhere.
+"""docs/operations.md, backups.md and security.md as they stand: their shell commands are run on hosts that are
+addresses of loopback. Each section gets its own cluster, made by the section "Set up", so a reader can begin anywhere.
 
 Where a command is typed is in the paragraph before its block: "On db2", "On every host" (db1, db2 and db3); else it
 is db1. What the page says of hosts is replaced in one way, by place(): db1 is 127.0.0.1, db2 is 127.0.0.2, and so on;
@@ -116,6 +116,7 @@ class Hosts:
         output, status = self.terminal.run(f"({commands})")
         assert status == 0, f"on {host}:\n{command}\nends with {status}:\n{output}{self.logs()}"
         self.revision = "".join(re.findall(r"Coracle-Revision-Before: (\d+)", output)[-1:]) or self.revision
+        output = output.removesuffix("\n") + "\n"  # a response's body ends without a newline
         return re.sub(" +", " ", re.sub(r"127\.0\.0\.(\d)\b", r"db\1", output))
 
     def logs(self):

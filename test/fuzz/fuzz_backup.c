@@ -32,14 +32,16 @@ static void write_line(struct fuzz_input *in, struct bytes *out) {
                                       "{\"collection\":\"c\",\"document\":}",
                                       "{\"collection\":\"c\"}",
                                       "{\"collection\":\"empty\",\"unique\":true,\"index\":\"a,b\"}",
+                                      "{\"collection\":\"c\",\"schema\":\"{\\\"required\\\":[\\\"y\\\"]}\"}",
+                                      "{\"collection\":\"d\",\"schema\":\"{\\\"type\\\":7}\"}",
                                       "{\"coracle_backup\":1}",
                                       "{\"end\":true}",
                                       "{}",
                                       "",
                                       "x"};
   const unsigned which = fuzz_byte(in), id = fuzz_u16(in);
-  if (which < 16)
-    bytes_append_string(out, lines[which % (sizeof lines / sizeof *lines)]);
+  if (which < sizeof lines / sizeof *lines)
+    bytes_append_string(out, lines[which]);
   else if (which < 64)
     bytes_printf(out, "{\"collection\":\"t\",\"text\":\"{\\n\\\"id\\\":%u}\"}", id);
   else
@@ -84,7 +86,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
   one.verdict = next_verdict;
   post_lines(&one, ALL, slice_of_bytes(&backup), piece_bytes, slice_units, &answer);
   const uint64_t stored = number_of(&answer, is_restored(&answer) ? "created" : "stored");
-  FUZZ_CHECK(store_documents(replica_store(one.replica)) == stored);
+  FUZZ_CHECK(store_client_documents(replica_store(one.replica)) == stored);
   if (is_restored(&answer)) {
     FUZZ_CHECK(number_of(&answer, "documents") == stored);
     post_lines(&other, ALL, slice_of_bytes(&backup), SIZE_MAX, SIZE_MAX, &whole);

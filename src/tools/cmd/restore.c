@@ -184,7 +184,10 @@ static bool confirm_overwrite(const struct restore_options *options, struct clie
   bytes_printf(
       &text, "Documents in the cluster at %s will be overwritten by those with the same ids in the backup.\n",
       client->current);
-  if (!options->without_tokens && backup_file_peek(options->file).has_tokens)
+  const struct backup_text backup = backup_file_peek(options->file);
+  if (backup.version >= BACKUP_VERSION_SCHEMAS)
+    bytes_append_string(&text, "The backup's schemas will replace those of the same collections.\n");
+  if (!options->without_tokens && backup.has_tokens)
     bytes_append_string(
         &text, "Tokens and their rights will be overwritten too, unless you pass --without-tokens.\n");
   const bool confirm_overwrite = client_confirm(client, bytes_text(&text));
@@ -261,18 +264,30 @@ static bool send_backup_with_retries(struct client *client, struct backup_source
   return false;
 }
 
-/* Appends one line per outcome of restoring tokens (added, replaced, ...), listing the tokens' names. */
-static void append_token_outcomes(json_t *outcomes, struct bytes *out) {
-  static const struct {
-    const char *outcome, *heading, *advice;
-  } kinds[] = {
-      {"added", "Tokens added",
-       "If you removed one of these since the backup, it works again; run 'coracle token remove NAME'.\n"},
-      {"replaced", "Tokens replaced by those of the backup", ""},
-      {"renewed", "Tokens kept, because they are newer than the backup", ""},
-      {"expired", "Tokens skipped, because they have expired", ""},
-  };
-  for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+/* How to report the tokens or schemas that have one outcome. A list of these ends with a NULL outcome. */
+struct outcome_text {
+  const char *outcome, *heading, *advice;
+};
+
+static const struct outcome_text TOKEN_TEXTS[] = {
+    {"added", "Tokens added",
+     "If you removed one of these since the backup, it works again; run 'coracle token remove NAME'.\n"},
+    {"replaced", "Tokens replaced by those of the backup", ""},
+    {"renewed", "Tokens kept, because they are newer than the backup", ""},
+    {"expired", "Tokens skipped, because they have expired", ""},
+    {0},
+};
+
+static const struct outcome_text SCHEMA_TEXTS[] = {
+    {"added", "Schemas added", ""},
+    {"replaced", "Schemas replaced by those of the backup", ""},
+    {"kept", "Schemas kept, although the backup has others", "To replace them, use --existing replace.\n"},
+    {0},
+};
+
+/* Appends one line per outcome (added, replaced, ...), with the names that have it. */
+static void append_outcomes(json_t *outcomes, const struct outcome_text *kinds, struct bytes *out) {
+  for (size_t i = 0; kinds[i].outcome != NULL; i++) {
     const size_t begin = out->n;
     const char *name;
     json_t *value;
@@ -333,7 +348,8 @@ static void print_summary(const json_t *answer) {
   if (json_object_get(answer, "tokens") != NULL && outcomes == NULL) /* older leaders omit this field */
     bytes_append_string(&line, " Tokens and rights are restored too: 'coracle token list' shows them.");
   bytes_append_string(&line, "\n");
-  append_token_outcomes(outcomes, &line);
+  append_outcomes(json_object_get(answer, "schema_outcomes"), SCHEMA_TEXTS, &line);
+  append_outcomes(outcomes, TOKEN_TEXTS, &line);
   client_print(&line);
   bytes_close(&line);
 }

@@ -30,7 +30,7 @@ static bool take_until(struct slice *rest, char end, struct slice *text) {
   return true;
 }
 
-/* Reads the line of a document or an index. Its value is all that stands before the last brace, unchecked. */
+/* Reads the line of a document, index or schema. Its value is all before the last brace, unchecked. */
 static bool read_document(struct slice text, struct backup_line *line) {
   struct slice rest = text;
   if (!take(&rest, "{") || !take(&rest, "\"collection\"") || !take(&rest, ":") || !take(&rest, "\"") ||
@@ -52,6 +52,8 @@ static bool read_document(struct slice text, struct backup_line *line) {
     line->kind = BACKUP_TEXT;
   else if (line->expires_in.n == 0 && take(&rest, "\"index\""))
     line->kind = BACKUP_INDEX;
+  else if (line->expires_in.n == 0 && line->unique == UNIQUE_NONE && take(&rest, "\"schema\""))
+    line->kind = BACKUP_SCHEMA;
   else
     return false;
   if (!take(&rest, ":")) return false;

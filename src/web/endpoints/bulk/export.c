@@ -43,6 +43,7 @@ struct export {
   /* Of a backup. */
   bool is_backup;
   bool is_recorded;                          /* at its end, it becomes the last backup */
+  const struct store_record *schema; /* the schema that is next; the view's; NULL: there are no more */
   const struct store_record *token;          /* the token that is next; the view's; NULL: there are no more */
   bool as_text;                              /* this document stands as a string */
   uint64_t clock_ms;                         /* replica_clock_ms() of the view */
@@ -131,6 +132,27 @@ static void append_some(struct export *e, size_t room, struct bytes *out) {
   begin_document(e, next);
 }
 
+/* Returns the schema behind e->schema, or the first one, of those that the client may see. */
+static const struct store_record *next_schema(const struct export *e) {
+  const struct store_record *schema = e->schema;
+  do {
+    schema = store_view_after(e->view, slice_of(SCHEMAS_COLLECTION),
+                              schema != NULL ? store_record_id(schema) : (struct slice){0});
+  } while (schema != NULL && !grant_allows_collection(e->grant, store_record_id(schema)));
+  return schema;
+}
+
+/* Appends the line of e->schema, and takes the next one. */
+static void append_schema(struct export *e, struct bytes *out) {
+  const struct slice text = store_record_body(e->schema);
+  bytes_append_string(out, "{");
+  field_string(out, "collection", store_record_id(e->schema));
+  bytes_append_string(out, ",\"schema\":\"");
+  append_escaped(out, text.at, text.n);
+  bytes_append_string(out, "\"}\n");
+  e->schema = next_schema(e);
+}
+
 /* Appends the line of e->token, and takes the next one. */
 static void append_token(struct export *e, struct bytes *out) {
   const struct slice id = store_record_id(e->token), record = store_record_body(e->token);
@@ -186,22 +208,26 @@ static void record_backup(const struct exchange *x, uint64_t wall_ms) {
   last_backup_record(api_last_backup(x->api), x->view->cluster, x->view->wall_ms, wall_ms);
 }
 
+static bool is_exhausted(const struct export *e) {
+  return e->schema == NULL && e->token == NULL && e->record == NULL;
+}
+
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct export *e = CONTAINER_OF(job, struct export, job);
   struct bytes *out = x->response.out, text = {0};
   if (e->is_before_head && e->grant->collections.n > 0 && !count_step(e, budget)) return API_WORKING;
   if (e->is_before_head) append_head(e, &text);
-  while (e->token != NULL && *budget > 0 && out->n + text.n < API_STREAM_BYTES) {
+  while (!is_exhausted(e) && *budget > 0 && out->n + text.n < API_STREAM_BYTES) {
     const size_t before = text.n;
-    append_token(e, &text);
-    budget_spend(budget, DOCUMENT_UNITS + text.n - before);
-  }
-  while (e->token == NULL && e->record != NULL && *budget > 0 && out->n + text.n < API_STREAM_BYTES) {
-    const size_t before = text.n;
-    append_some(e, API_STREAM_BYTES - out->n - text.n, &text);
+    if (e->schema != NULL)
+      append_schema(e, &text);
+    else if (e->token != NULL)
+      append_token(e, &text);
+    else
+      append_some(e, API_STREAM_BYTES - out->n - text.n, &text);
     budget_spend(budget, DOCUMENT_UNITS + e->grant->collections.n + text.n - before);
   }
-  const bool is_over = e->token == NULL && e->record == NULL;
+  const bool is_over = is_exhausted(e);
   if (e->is_backup) {
     backup_checksum_add(&e->checksum, slice_of_bytes(&text));
     budget_spend(budget, text.n / BACKUP_CHECKSUM_BYTES_PER_UNIT);
@@ -302,6 +328,8 @@ enum api_action backup_get(struct exchange *x) {
     field_string(&e->indexes, "index", index.member);
     bytes_append_string(&e->indexes, "}\n");
   }
+  e->schema = next_schema(e);
+  if (e->schema != NULL) e->version = BACKUP_VERSION_SCHEMAS;
   begin_document(e, take_next(e));
   return job_begin(x, &e->job, &export_type);
 }

@@ -1,12 +1,13 @@
-/* A restore stores the documents and indexes of a backup (backup.h), over all collections, and its tokens.
+/* A restore stores the documents, indexes and schemas of a backup (backup.h), and its tokens.
  *
  * The documents go into the log in batches, as those of an import do. But the restore has one answer for the
  * whole: when the last line has come, or at the first line that is wrong. Documents that were stored by then
  * stay, and the answer has their number. No restore deletes anything, and it may be repeated. The checksum is
- * in the last line, so a mismatch keeps only the last batch, the plain indexes and the tokens from being
- * stored.
+ * in the last line, so a mismatch keeps only the last batch, the plain indexes, the schemas and the
+ * tokens from being stored.
  *
- * A line that conflicts with the cluster's documents does not end the restore (restore_rejections.h).
+ * A line that conflicts with the cluster's documents or schemas does not end the restore
+ * (restore_rejections.h).
  *
  * Without existing=replace nothing is overwritten. The store has to be empty at first; if others write to it
  * meanwhile, their documents stay. In either case, a document or token that has expired since the backup is
@@ -32,6 +33,7 @@
 #include "endpoints/bulk/bulk.h"
 #include "endpoints/bulk/import.h"
 #include "endpoints/bulk/restore_rejections.h"
+#include "endpoints/bulk/restore_schemas.h"
 #include "endpoints/write/document.h"
 #include "endpoints/write/index.h"
 
@@ -47,7 +49,13 @@ enum {
 #define WHERE_TO_GET_ONE "To make a backup, GET /v1/collections as application/x-ndjson."
 
 /* The meaning of the next result. */
-enum awaited { AWAITS_BATCHES, AWAITS_LOOK, AWAITS_ROOM, AWAITS_INDEX, AWAITS_TOKENS };
+enum awaited { AWAITS_BATCHES, AWAITS_LOOK, AWAITS_ROOM, AWAITS_INDEX, AWAITS_SCHEMA, AWAITS_TOKENS };
+
+enum batch_state {
+  BATCH_OPEN,     /* it is empty, or is being filled */
+  BATCH_DUE,      /* it is proposed as soon as its documents are checked against the schemas */
+  BATCH_PROPOSED, /* until it is applied, or is due again */
+};
 
 /* What becomes of a token of the backup. Only the first two change the cluster. */
 enum token_outcome { TOKEN_ADDED, TOKEN_REPLACED, TOKEN_UNCHANGED, TOKEN_RENEWED, TOKEN_EXPIRED };
@@ -77,6 +85,7 @@ struct restore {
   struct {
     bool is_open;                 /* there is one */
     bool is_string;               /* `text` still is the string that the document stands in */
+    bool is_schema;               /* it is no document, but the collection's schema */
     struct bytes collection;      /* owned */
     struct bytes text;            /* owned */
     uint64_t line;                /* its number */
@@ -87,8 +96,8 @@ struct restore {
   } document;
 
   struct import_batch batches[BATCHES_MAX];
-  bool is_proposed[BATCHES_MAX]; /* until it is applied */
-  size_t filled;                 /* the batch that documents go to; it is not proposed */
+  enum batch_state states[BATCHES_MAX];
+  size_t filled;                 /* the batch that documents go to; it is open */
   bool was_rejected;             /* a batch was: no other is proposed until it is in the log */
   unsigned attempts;             /* to propose refused batches again */
   uint64_t created, replaced;    /* documents that were stored */
@@ -105,6 +114,8 @@ struct restore {
   } indexes[STORE_INDEXES_MAX];
   size_t indexes_n, declared_n;
   struct index_declaration declaration; /* the one that is under way; all zero: none is */
+
+  struct restored_schemas schemas;
 
   /* Tokens come last, when all else is stored: the client's own rights may end with them. */
   struct restored_token {
@@ -276,6 +287,7 @@ static enum api_action respond_finished(struct exchange *x, const struct restore
   field_u64(&body, "created", r->created);
   field_u64(&body, "replaced", r->replaced);
   if (r->expired > 0) field_u64(&body, "expired", r->expired);
+  restored_schemas_append_field(&r->schemas, &body);
   if (r->tokens_n > 0) {
     field_u64(&body, "tokens", r->tokens_n);
     field_open_nested(&body, "token_outcomes", "{");
@@ -292,8 +304,16 @@ static enum api_action respond_finished(struct exchange *x, const struct restore
   return respond_json(&x->response, 200, &body);
 }
 
+/* All but the tokens is stored. */
+static enum api_action finish_tokens(struct exchange *x, struct restore *r) {
+  struct error error;
+  if (r->tokens_n > 0 && r->tokens_done == 0 && !takes_tokens(x, &error)) return stop(x, r, 0, &error);
+  const enum api_action action = propose_tokens(x, r);
+  return action != API_WORKING ? action : respond_finished(x, r);
+}
+
 /* The body has ended, and all batches have their results. */
-static enum api_action finish(struct exchange *x, struct restore *r) {
+static enum api_action finish(struct exchange *x, struct restore *r, size_t *budget) {
   struct error error;
   if (!r->has_begun) {
     reject(&error, "The request body is empty. " WHERE_TO_GET_ONE);
@@ -313,9 +333,13 @@ static enum api_action finish(struct exchange *x, struct restore *r) {
     begin_declaration(r, &r->indexes[r->declared_n]);
     return declare(x, r, NULL);
   }
-  if (r->tokens_n > 0 && r->tokens_done == 0 && !takes_tokens(x, &error)) return stop(x, r, 0, &error);
-  const enum api_action action = propose_tokens(x, r);
-  return action != API_WORKING ? action : respond_finished(x, r);
+  if (r->schemas.waiting.n == 0) return finish_tokens(x, r);
+  if (*budget == 0) return API_WORKING;
+  if (!restored_schemas_step(&r->schemas, x, &r->job, r->replaces, &r->rejections, budget, &error))
+    return stop(x, r, 0, &error);
+  if (r->job.proposals_n == 0) return API_WORKING;
+  r->awaited = AWAITS_SCHEMA;
+  return API_WAITING;
 }
 
 /* ---- Lines ---- */
@@ -340,6 +364,8 @@ static bool take_first_line(const struct exchange *x, struct restore *r, struct 
     return false;
   if (line->version >= BACKUP_VERSION_UNIQUE && !require_protocol_version(x, PROTOCOL_UNIQUE, error))
     return false;
+  if (line->version >= BACKUP_VERSION_SCHEMAS && !require_protocol_version(x, PROTOCOL_SCHEMAS, error))
+    return false;
   if (line->time.n > 0 && !backup_time_read(line->time, &r->time_ms))
     return reject(error, "The backup's \"time\" must have the form \"2027-01-15T03:00:07.123Z\".");
   r->has_begun = true;
@@ -350,6 +376,7 @@ static bool take_first_line(const struct exchange *x, struct restore *r, struct 
 /* Copies a document. continue_document() then takes it on. */
 static void open_document(struct restore *r, uint64_t line, struct slice collection, struct slice text) {
   r->document.is_open = true;
+  r->document.is_schema = false;
   r->document.line = line;
   r->document.collection.n = r->document.text.n = 0;
   bytes_append_slice(&r->document.collection, collection);
@@ -366,9 +393,10 @@ static bool take_document(const struct exchange *x, struct restore *r, const str
     return reject(error, "\"expires_in\" must be " EXPIRES_IN_ALLOWED ".");
   open_document(r, r->reader.number, line->collection, line->value);
   r->document.since_ms = r->time_ms;
-  r->document.is_string = line->kind == BACKUP_TEXT;
+  r->document.is_schema = line->kind == BACKUP_SCHEMA;
+  r->document.is_string = line->kind != BACKUP_DOCUMENT;
   r->document.text_at = line->value_at;
-  r->documents++;
+  r->documents += !r->document.is_schema;
   return true;
 }
 
@@ -481,6 +509,7 @@ static bool take_line(const struct exchange *x, struct restore *r, struct slice 
   switch (line.kind) {
   case BACKUP_DOCUMENT:
   case BACKUP_TEXT:
+  case BACKUP_SCHEMA:
     return take_document(x, r, &line, error);
   case BACKUP_INDEX:
     return add_index(x, r, &line, error);
@@ -541,7 +570,7 @@ static bool continue_document(struct exchange *x, struct restore *r, size_t *bud
     error->offset += r->document.text_at;
     error->has_offset = error->has_offset && r->document.text_at > 0;
   } else if (r->document.is_string && json_type(json) != JSON_STRING) {
-    reject(error, "\"text\" in a backup line must be a string that contains the document.");
+    reject(error, "\"text\" or \"schema\" in a backup line must be a string that contains the JSON.");
   } else if (r->document.is_string) {
     struct bytes document = {0};
     if (is_long) x->call->units += text.n / DECODED_PER_UNIT;
@@ -551,6 +580,8 @@ static bool continue_document(struct exchange *x, struct restore *r, size_t *bud
     r->document.is_string = false;
     r->document.text_at = 0;
     return true;
+  } else if (r->document.is_schema) {
+    is_fine = restored_schemas_add(&r->schemas, r->document.line, collection, json, error);
   } else {
     struct new_document document;
     if (is_long) x->call->units += text.n / DECODED_PER_UNIT;
@@ -565,21 +596,53 @@ static bool continue_document(struct exchange *x, struct restore *r, size_t *bud
 
 /* ---- Batches ---- */
 
-/* Proposes the batch that is filled, if there is room for it in the log, and begins another. */
-static enum api_action propose(struct exchange *x, struct restore *r) {
+static void reject_document(struct restore *r, const struct import_batch *batch,
+                            const struct import_line *line, const struct error *error) {
+  rejections_add(&r->rejections, line->number, import_line_collection(batch, line),
+                 import_line_id(batch, line), error);
+}
+
+static void clear_batch(struct restore *r, size_t at) {
+  import_batch_clear(&r->batches[at]);
+  r->states[at] = BATCH_OPEN;
+}
+
+/* Checks a batch that is due against the cluster's schemas, and proposes the documents that pass. */
+static enum api_action propose_due(struct exchange *x, struct restore *r, size_t at, size_t *budget) {
+  struct import_batch *batch = &r->batches[at];
+  struct import_line *line = NULL;
   struct error error;
+  enum schema_result checked;
+  while ((checked = import_batch_check(x, batch, budget, &line, &error)) == SCHEMA_INVALID)
+    reject_document(r, batch, line, &error);
+  if (checked == SCHEMA_MORE) return API_WORKING;
+  r->states[at] = BATCH_PROPOSED;
+  if (batch->puts_n == 0)
+    clear_batch(r, at);
+  else if (!import_batch_propose(x, &r->job, batch, r->replaces, &error))
+    return stop(x, r, 0, &error);
+  return API_WORKING;
+}
+
+/* Makes the batch that is filled due, if there is room for it in the log, and begins another. */
+static enum api_action propose(struct exchange *x, struct restore *r, size_t *budget) {
+  const size_t full = r->filled;
   size_t proposed = 0, bytes = 0;
   for (size_t i = 0; i < BATCHES_MAX; i++) {
-    if (!r->is_proposed[i]) continue;
+    if (r->states[i] == BATCH_OPEN) continue;
     proposed++;
     bytes += r->batches[i].text.n;
   }
   if (proposed + 1 == BATCHES_MAX || bytes >= BATCHES_BYTES_MAX) return API_WAITING;
-  if (!import_batch_propose(x, &r->job, &r->batches[r->filled], r->replaces, &error))
-    return stop(x, r, 0, &error);
-  r->is_proposed[r->filled] = true;
-  while (r->is_proposed[r->filled]) r->filled = (r->filled + 1) % BATCHES_MAX;
-  return API_WORKING;
+  r->states[full] = BATCH_DUE;
+  while (r->states[r->filled] != BATCH_OPEN) r->filled = (r->filled + 1) % BATCHES_MAX;
+  return propose_due(x, r, full, budget);
+}
+
+/* Returns the first line from `line` on that was proposed. There must be one. */
+static const struct import_line *next_put(const struct import_line *line) {
+  while (!line->is_put) line++;
+  return line;
 }
 
 /* The store has not taken the document of that line. */
@@ -595,8 +658,7 @@ static void take_rejection(const struct exchange *x, struct restore *r, const st
               "backup has it twice.");
   else
     outcome_to_error(operation->outcome, operation->record, &error);
-  rejections_add(&r->rejections, line->number, import_line_collection(batch, line),
-                 import_line_id(batch, line), &error);
+  reject_document(r, batch, line, &error);
 }
 
 /* A batch was applied. */
@@ -607,21 +669,22 @@ static void take_batch(const struct exchange *x, struct restore *r, const struct
   size_t at = 0;
   for (; at < BATCHES_MAX; at++) {
     const struct import_batch *batch = &r->batches[at];
-    if (r->is_proposed[at] && batch->lines_n == result->operations_n &&
-        slice_equal(import_line_id(batch, &batch->lines[0]), store_record_id(first)) &&
-        slice_equal(import_line_collection(batch, &batch->lines[0]), store_record_collection(first)))
+    if (r->states[at] == BATCH_PROPOSED && batch->puts_n == result->operations_n &&
+        slice_equal(import_line_id(batch, next_put(batch->lines)), store_record_id(first)) &&
+        slice_equal(import_line_collection(batch, next_put(batch->lines)), store_record_collection(first)))
       break;
   }
   assert(at < BATCHES_MAX && "the result is for a batch that was proposed");
-  for (size_t i = 0; i < result->operations_n; i++) {
+  const struct import_line *line = r->batches[at].lines;
+  for (size_t i = 0; i < result->operations_n; i++, line++) {
+    line = next_put(line);
     const enum store_outcome outcome = result->operations[i].outcome;
     r->created += outcome == STORE_CREATED;
     r->replaced += outcome == STORE_REPLACED;
     if (outcome != STORE_CREATED && outcome != STORE_REPLACED)
-      take_rejection(x, r, &r->batches[at], &r->batches[at].lines[i], &result->operations[i]);
+      take_rejection(x, r, &r->batches[at], line, &result->operations[i]);
   }
-  import_batch_clear(&r->batches[at]);
-  r->is_proposed[at] = false;
+  clear_batch(r, at);
 }
 
 /* ---- Results ---- */
@@ -645,8 +708,8 @@ static enum api_action look(struct exchange *x, struct restore *r, enum replica_
   return stop(x, r, 0, &error);
 }
 
-/* Takes the result of a batch or of tokens, or that of an index that was not applied. False: the restore is
- * over, as *error says. */
+/* Takes the result of a batch, a schema or tokens, or that of an index that was not applied. False: the
+ * restore is over, as *error says. */
 static bool take_result(const struct exchange *x, struct restore *r, enum awaited awaited,
                         const struct replica_result *of, struct error *error) {
   switch (of->verdict) {
@@ -662,7 +725,10 @@ static bool take_result(const struct exchange *x, struct restore *r, enum awaite
               "A token of the same name was created or changed during the restore, and was not overwritten.");
       return true;
     }
-    take_batch(x, r, &of->store);
+    if (awaited == AWAITS_SCHEMA)
+      restored_schemas_take_result(&r->schemas, of->store.outcome);
+    else
+      take_batch(x, r, &of->store);
     return true;
   case REPLICA_UNKNOWN:
     return error_set(error, PROBLEM_OUTCOME_UNKNOWN,
@@ -679,7 +745,7 @@ static bool take_result(const struct exchange *x, struct restore *r, enum awaite
 
 /* Once a token is stored, the client's rights may have ended, and api_step_job() would end the restore. */
 static enum api_action step_after_result(struct exchange *x, struct restore *r) {
-  return r->tokens_done > 0 ? finish(x, r) : API_WORKING;
+  return r->tokens_done > 0 ? finish_tokens(x, r) : API_WORKING;
 }
 
 static enum api_action result(struct exchange *x, struct job *job, struct replica_result *of) {
@@ -694,8 +760,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   if (awaited == AWAITS_ROOM) { /* there are no other results to come */
     r->was_rejected = false;
     for (size_t i = 0; i < BATCHES_MAX; i++)
-      if (r->is_proposed[i] && !import_batch_propose(x, job, &r->batches[i], r->replaces, &error))
-        return stop(x, r, 0, &error);
+      if (r->states[i] == BATCH_PROPOSED) r->states[i] = BATCH_DUE;
     return step_after_result(x, r);
   }
   if (!take_result(x, r, awaited, of, &error)) return stop(x, r, 0, &error);
@@ -714,11 +779,14 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
 /* ---- The work ---- */
 
 static size_t line_bytes_max(const struct api *api) {
-  return 2 * api->document_bytes_max + BACKUP_FRAME_BYTES_MAX; /* all of a document may be escaped */
+  const size_t text_bytes =
+      api->document_bytes_max > SCHEMA_BYTES_MAX ? api->document_bytes_max : SCHEMA_BYTES_MAX;
+  return 2 * text_bytes + BACKUP_FRAME_BYTES_MAX; /* all of a document or schema may be escaped */
 }
 
 /* The body has no further line: it is wrong as a whole, or has ended, or more has to come. */
-static enum api_action end_lines(struct exchange *x, struct restore *r, enum import_found found) {
+static enum api_action end_lines(struct exchange *x, struct restore *r, enum import_found found,
+                                 size_t *budget) {
   struct error error;
   if (found == IMPORT_PART) return API_NEEDS_BODY;
   if (found == IMPORT_LONG && r->has_begun) {
@@ -730,11 +798,13 @@ static enum api_action end_lines(struct exchange *x, struct restore *r, enum imp
   else if (found == IMPORT_LONG || r->reader.form == IMPORT_VALUES)
     reject(&error, "The body is JSON, but not a backup. " WHERE_TO_GET_ONE);
   else
-    return r->job.proposals_n > 0 ? API_WAITING : finish(x, r);
+    return r->job.proposals_n > 0 ? API_WAITING : finish(x, r, budget);
   return stop(x, r, 0, &error);
 }
 
 static enum api_action take_lines(struct exchange *x, struct restore *r, size_t *budget) {
+  for (size_t i = 0; i < BATCHES_MAX; i++)
+    if (r->states[i] == BATCH_DUE) return propose_due(x, r, i, budget);
   while (*budget > 0) {
     struct error error;
     const struct import_batch *batch = &r->batches[r->filled];
@@ -743,9 +813,9 @@ static enum api_action take_lines(struct exchange *x, struct restore *r, size_t 
     if (r->declaration.name.n > 0) return r->job.proposals_n > 0 ? API_WAITING : declare(x, r, NULL);
     if (r->document.is_open) {
       is_fine = continue_document(x, r, budget, &error);
-      if (!is_fine) r->documents--;
+      if (!is_fine && !r->document.is_schema) r->documents--;
     } else if (due != NULL) {
-      if (import_batch_is_full(batch, due->text.n)) return propose(x, r);
+      if (import_batch_is_full(batch, due->text.n)) return propose(x, r, budget);
       budget_spend(budget, IMPORT_LINE_UNITS);
       take_due_document(r, due);
     } else {
@@ -757,8 +827,8 @@ static enum api_action take_lines(struct exchange *x, struct restore *r, size_t 
        */
       if (batch->lines_n > 0 && (found == IMPORT_DOCUMENT ? import_batch_is_full(batch, text.n)
                                                           : found != IMPORT_PART || r->job.proposals_n == 0))
-        return propose(x, r);
-      if (found != IMPORT_DOCUMENT || r->reader.form == IMPORT_VALUES) return end_lines(x, r, found);
+        return propose(x, r, budget);
+      if (found != IMPORT_DOCUMENT || r->reader.form == IMPORT_VALUES) return end_lines(x, r, found, budget);
       budget_spend(budget, IMPORT_LINE_UNITS + text.n / BACKUP_CHECKSUM_BYTES_PER_UNIT);
       r->is_unended = r->reader.bytes == r->reader.text_bytes;
       import_reader_take(&r->reader);
@@ -781,8 +851,10 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   }
   const enum api_action action = take_lines(x, r, budget);
   import_reader_make_room(&r->reader, x->call, action == API_NEEDS_BODY);
-  job->bytes = r->document.text.capacity + r->rejections.held_bytes + r->rejections.list.capacity;
-  for (size_t i = 0; i < BATCHES_MAX; i++) job->bytes += r->batches[i].text.capacity;
+  job->bytes = r->document.text.capacity + r->rejections.held_bytes + r->rejections.list.capacity +
+               restored_schemas_memory_bytes(&r->schemas);
+  for (size_t i = 0; i < BATCHES_MAX; i++)
+    job->bytes += r->batches[i].text.capacity + conformance_memory_bytes(&r->batches[i].conformance);
   return action;
 }
 
@@ -792,7 +864,8 @@ static void release(struct job *job) {
   bytes_close(&r->document.text);
   json_checker_free(r->document.checker);
   rejections_close(&r->rejections);
-  for (size_t i = 0; i < BATCHES_MAX; i++) bytes_close(&r->batches[i].text);
+  restored_schemas_close(&r->schemas);
+  for (size_t i = 0; i < BATCHES_MAX; i++) import_batch_release(&r->batches[i]);
   for (size_t i = 0; i < r->indexes_n; i++) {
     bytes_close(&r->indexes[i].collection);
     bytes_close(&r->indexes[i].member);
@@ -818,6 +891,7 @@ enum api_action backup_post(struct exchange *x) {
   if (!import_admit_request(x, line_bytes_max(x->api))) return API_RESPONDED;
   struct restore *r = memory_zalloc(sizeof *r);
   rejections_init(&r->rejections);
+  restored_schemas_init(&r->schemas);
   r->replaces = parameter_equals(x, "existing", "replace");
   r->skips_tokens = parameter_equals(x, "tokens", "false");
   r->is_edited = parameter_equals(x, "edited", "true");

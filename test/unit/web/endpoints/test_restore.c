@@ -1,5 +1,6 @@
-/* Goal: a restore counts the age of the backup against each time to live, and stores all that the cluster
- * does not reject. Method: backups are written here, and restored over documents that have changed since. */
+/* Goal: a restore counts the age of the backup against each time to live, stores all that the cluster
+ * does not reject, and declares its schemas last. Method: backups are written here, and restored over
+ * documents that have changed since. */
 #include <stdio.h>
 
 #include "api_client.h"
@@ -174,5 +175,141 @@ TEST(large_conflicts_take_bounded_memory) {
   assert_in_range(json_integer_value(json_object_get(problem, "line")), 100, 150);
   json_decref(problem);
   bytes_close(&lines);
+  client_close(&c);
+}
+
+/* ---- Schemas ---- */
+
+#define SCHEMA "/schema/current"
+#define NEEDS_N "{\n\"required\":[\"n\"]}"
+#define NEEDS_N_LINE "{\"collection\":\"items\",\"schema\":\"{\\n\\\"required\\\":[\\\"n\\\"]}\"}\n"
+#define ACCEPT "Accept: application/x-ndjson\r\n"
+
+static void upgrade_members(struct client *c) {
+  for (size_t i = 0; i < c->view.members_n; i++) c->members[i].level = PROTOCOL_SCHEMAS;
+}
+
+static void declare(struct client *c, const char *target, const char *schema) {
+  upgrade_members(c);
+  ask(c, "PUT", target, JSON, schema);
+  if (c->status / 100 != 2) fail_msg("%s", c->body);
+}
+
+TEST(only_a_backup_with_a_schema_has_the_new_format) {
+  struct client c;
+  char headers[256];
+  client_open(&c, LEADER, API_REDIRECT);
+  declare(&c, ITEMS SCHEMA, NEEDS_N);
+  ask(&c, "GET", "/v1/collections", ACCEPT, NULL);
+  assert_body_has(&c, "{\"coracle_backup\":6,");
+  assert_body_has(&c, "}\n" NEEDS_N_LINE "{\"end\":true,\"documents\":0,");
+
+  ask(&c, "POST", "/v1/tokens", JSON, "{\"name\":\"t\",\"may\":\"write\",\"collections\":[\"other\"]}");
+  json_t *made = body_json(&c);
+  snprintf(headers, sizeof headers, ACCEPT NDJSON "Authorization: Bearer %s\r\n",
+           json_string_value(json_object_get(made, "token")));
+  json_decref(made);
+  ask(&c, "GET", "/v1/collections", headers, NULL);
+  assert_body_has(&c, "{\"coracle_backup\":3,");
+  assert_null(strstr(c.body, "items"));
+  ask(&c, "POST", REPLACE, headers + strlen(ACCEPT), FIRST NEEDS_N_LINE LAST);
+  assert_problem(&c, 403, "not_allowed");
+
+  ask(&c, "DELETE", ITEMS SCHEMA, NULL, NULL);
+  ask(&c, "GET", "/v1/collections", ACCEPT, NULL);
+  assert_body_has(&c, "{\"coracle_backup\":1,");
+  client_close(&c);
+}
+
+TEST(a_schema_is_restored_behind_documents_that_violate_it) {
+  struct client from, to;
+  struct bytes large = {0};
+  bytes_printf(&large, "{\"title\":\"%60000s\"}", "");
+  client_open(&from, LEADER, API_REDIRECT);
+  ask(&from, "PUT", ITEMS "/old", JSON, "{}");
+  declare(&from, ITEMS SCHEMA "?existing=keep", NEEDS_N);
+  declare(&from, "/v1/collections/empty" SCHEMA, bytes_text(&large));
+  from.budget = 1;
+  ask(&from, "GET", "/v1/collections", ACCEPT, NULL);
+
+  client_open(&to, LEADER, API_REDIRECT);
+  upgrade_members(&to);
+  to.members[1].level = PROTOCOL_SCHEMAS - 1;
+  ask(&to, "POST", "/v1/collections", NDJSON, from.body);
+  assert_problem(&to, 409, "cluster_too_old");
+  assert_body_has(&to, "Nothing was stored");
+  upgrade_members(&to);
+  to.budget = 1;
+  ask(&to, "POST", "/v1/collections", NDJSON, from.body);
+  assert_string_equal(to.body, "{\"documents\":1,\"created\":1,\"replaced\":0,"
+                               "\"schema_outcomes\":{\"empty\":\"added\",\"items\":\"added\"}}");
+  ask(&to, "GET", ITEMS SCHEMA, NULL, NULL);
+  assert_string_equal(to.body, NEEDS_N);
+  ask(&to, "PUT", ITEMS "/new", JSON, "{}");
+  assert_problem(&to, 422, "schema_violated");
+  bytes_close(&large);
+  client_close(&from);
+  client_close(&to);
+}
+
+TEST(a_schema_is_replaced_only_where_that_is_said) {
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  declare(&c, ITEMS SCHEMA, "{}");
+  ask(&c, "POST", "/v1/collections", NDJSON, FIRST NEEDS_N_LINE LAST);
+  assert_body_has(&c, "{\"items\":\"kept\"}");
+  restore(&c, FIRST NEEDS_N_LINE); /* the backup is cut off */
+  assert_problem(&c, 400, "incomplete_backup");
+  restore(&c, FIRST "{\"collection\":\"a\",\"schema\":\"{\\\"type\\\":7}\"}\n" NEEDS_N_LINE LAST);
+  assert_problem(&c, 400, "invalid_schema");
+  assert_body_has(&c, "\"rejections\":[{\"line\":2,\"collection\":\"a\",");
+  assert_body_has(&c, "{\"items\":\"replaced\"}");
+  restore(&c, FIRST NEEDS_N_LINE LAST);
+  assert_body_has(&c, "{\"items\":\"unchanged\"}");
+  client_close(&c);
+}
+
+/* The first batch has no valid document. In the others, every second one is valid. */
+TEST(the_schema_of_the_cluster_rejects_documents) {
+  for (size_t budget = 0; budget < 100; budget += 50) {
+    struct client c;
+    struct bytes lines = {0};
+    client_open(&c, LEADER, API_REDIRECT);
+    restore_numbers(&c, 1000, 1000, -699, ""); /* this takes the value of the document 301 */
+    declare(&c, ITEMS SCHEMA, NEEDS_N);
+    bytes_append_string(&lines, FIRST);
+    for (int id = 0; id < 400; id++)
+      bytes_printf(&lines, "{\"collection\":\"items\",\"document\":{\"id\":%d,\"%s\":%d}}\n", id,
+                   id >= 128 && id % 2 == 1 ? "n" : "m", id);
+    bytes_append_string(&lines, LAST);
+    c.budget = budget;
+    restore(&c, bytes_text(&lines));
+    assert_problem(&c, 422, "schema_violated");
+    assert_body_has(&c, "\"line\":2,\"stored\":135,\"path\":\"/n\",\"rule\":\"required\",\"rejected\":265,");
+    assert_body_has(&c, "{\"line\":303,\"collection\":\"items\",\"id\":\"301\",\"code\":\"not_unique\"");
+    assert_int_equal(store_count(replica_store(c.replica), slice_of("items")), 136);
+    bytes_close(&lines);
+    client_close(&c);
+  }
+}
+
+/* The log refuses a batch at first, and a schema is declared before that batch is proposed again. */
+TEST(a_refused_batch_is_checked_again) {
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  c.verdict = REPLICA_BUSY;
+  ask_begin(&c, "POST", REPLACE, NDJSON,
+            slice_of(FIRST "{\"collection\":\"items\",\"document\":{\"id\":1}}\n"
+                           "{\"collection\":\"items\",\"document\":{\"id\":2,\"n\":2}}\n" LAST));
+  for (int i = 0; i < 20; i++) assert_true(ask_on(&c));
+  while (fake_replica_read(c.replica) == NULL) assert_true(ask_on(&c));
+  fake_replica_write(c.replica, &(struct command){.type = COMMAND_DECLARE_SCHEMA,
+                                                  .collection = slice_of("items"),
+                                                  .body = slice_of(NEEDS_N)});
+  c.verdict = REPLICA_APPLIED;
+  while (ask_on(&c)) continue;
+  ask_end(&c);
+  assert_problem(&c, 422, "schema_violated");
+  assert_body_has(&c, "\"line\":2,\"stored\":1,");
   client_close(&c);
 }
