@@ -110,6 +110,7 @@ def test_there_and_back_under_load(make_cluster, patience, tmp_path):
         "it is restored", lambda: (a := post_backup(followers[0], data, "?existing=replace"))[0] != 503 and a
     )
     assert restored == (200, {"documents": 10_044, "created": 0, "replaced": 10_044})
+    wait_until("it is logged", lambda: any(node.logged("by a restore") for node in new.nodes))
     check_tokens(old.nodes, new.nodes)
 
 

@@ -24,6 +24,7 @@
 #include <stdlib.h>
 
 #include "api/access.h"
+#include "api/audit.h"
 #include "api/content.h"
 #include "api/leader.h"
 #include "api/outcomes.h"
@@ -710,7 +711,7 @@ static enum api_action look(struct exchange *x, struct restore *r, enum replica_
 
 /* Takes the result of a batch, a schema or tokens, or that of an index that was not applied. False: the
  * restore is over, as *error says. */
-static bool take_result(const struct exchange *x, struct restore *r, enum awaited awaited,
+static bool take_result(struct exchange *x, struct restore *r, enum awaited awaited,
                         const struct replica_result *of, struct error *error) {
   switch (of->verdict) {
   case REPLICA_APPLIED:
@@ -725,10 +726,13 @@ static bool take_result(const struct exchange *x, struct restore *r, enum awaite
               "A token of the same name was created or changed during the restore, and was not overwritten.");
       return true;
     }
-    if (awaited == AWAITS_SCHEMA)
+    if (awaited == AWAITS_SCHEMA) {
       restored_schemas_take_result(&r->schemas, of->store.outcome);
-    else
-      take_batch(x, r, &of->store);
+      return true;
+    }
+    audit_bulk_entry(x, (struct slice){0}, "by a restore", of->index, of->store.operations,
+                     of->store.operations_n);
+    take_batch(x, r, &of->store);
     return true;
   case REPLICA_UNKNOWN:
     return error_set(error, PROBLEM_OUTCOME_UNKNOWN,
