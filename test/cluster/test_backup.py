@@ -110,6 +110,7 @@ def test_there_and_back_under_load(make_cluster, patience, tmp_path):
         "it is restored", lambda: (a := post_backup(followers[0], data, "?existing=replace"))[0] != 503 and a
     )
     assert restored == (200, {"documents": 10_044, "created": 0, "replaced": 10_044})
+    wait_until("it is logged", lambda: any(node.logged("by a restore") for node in new.nodes))
     check_tokens(old.nodes, new.nodes)
 
 
@@ -218,7 +219,7 @@ def test_what_is_no_whole_backup(make_cluster, tmp_path):
         "array": (b'[{"id":1}]\n', "not a backup"),
         "empty": (b"", "empty"),
         "utf-16": (whole.decode().encode("utf-16"), "UTF-16"),
-        "newer": (b"".join(make_backup(1)).replace(b'"coracle_backup":1', b'"coracle_backup":6'), "newer version"),
+        "newer": (b"".join(make_backup(1)).replace(b'"coracle_backup":1', b'"coracle_backup":7'), "newer version"),
     }
     for name, (data, wanted) in cases.items():
         (tmp_path / "file").write_bytes(data)
@@ -231,7 +232,7 @@ def test_what_is_no_whole_backup(make_cluster, tmp_path):
     # As Windows saves it: a mark in front, and other line ends.
     (tmp_path / "file").write_bytes(b"\xef\xbb\xbf" + whole.replace(b"\n", b"\r\n"))
     refused = run(tmp_path, "restore", "--node", node.address, tmp_path / "file")
-    assert refused.returncode == 1 and "existing=replace" in refused.stderr
+    assert refused.returncode == 1 and "use --existing replace" in refused.stderr
     assert run(tmp_path, "restore", "--node", node.address, "--existing", "replace", tmp_path / "file").returncode == 0
     assert export_lines(node, "many") == make_lines(1000)
 

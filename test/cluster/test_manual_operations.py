@@ -1,5 +1,5 @@
-"""docs/operations.md and docs/security.md as they stand: their shell commands are run on hosts that are addresses of
-loopback. Each section gets a cluster of its own, made by the section "Set up", so a reader can begin anywhere.
+"""docs/operations.md, backups.md and security.md as they stand: their shell commands are run on hosts that are
+addresses of loopback. Each section gets its own cluster, made by the section "Set up", so a reader can begin anywhere.
 
 Where a command is typed is in the paragraph before its block: "On db2", "On every host" (db1, db2 and db3); else it
 is db1. What the page says of hosts is replaced in one way, by place(): db1 is 127.0.0.1, db2 is 127.0.0.2, and so on;
@@ -23,7 +23,7 @@ from pages import Shown, commands_of, open_terminal
 from process import BINARY
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE, SECURITY = ROOT / "docs/operations.md", ROOT / "docs/security.md"
+PAGE, BACKUPS, SECURITY = (ROOT / "docs" / name for name in ("operations.md", "backups.md", "security.md"))
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
 HOSTS = ["db1", "db2", "db3"]
 
@@ -117,6 +117,7 @@ class Hosts:
         output, status = self.terminal.run(f"({commands})")
         assert status == 0, f"on {host}:\n{command}\nends with {status}:\n{output}{self.logs()}"
         self.revision = "".join(re.findall(r"Coracle-Revision-Before: (\d+)", output)[-1:]) or self.revision
+        output = output.removesuffix("\n") + "\n"  # a response's body ends without a newline
         return re.sub(" +", " ", re.sub(r"127\.0\.0\.(\d)\b", r"db\1", output))
 
     def logs(self):
@@ -135,9 +136,9 @@ class Hosts:
 
 def sections():
     """{heading: [(Shown, its hosts)]}. The repairs are one section: each starts where another has ended. So is
-    all of security.md, whose later examples use the token of the first."""
+    all of backups.md and of security.md, whose later examples use the files and tokens of the first."""
     found = {}
-    for page, heading in ((PAGE, "## "), (SECURITY, "# ")):
+    for page, heading in ((PAGE, "## "), (BACKUPS, "# "), (SECURITY, "# ")):
         lines = page.read_text().splitlines()
         for step in steps(page):
             title = [line for line in lines[: step.number] if line.startswith(heading)][-1].removeprefix(heading)
@@ -154,10 +155,12 @@ def test_the_page(tmp_path, section):
         for step, names in sections()["Set up"] + sections()[section]:
             for host in names:
                 hosts.follow(step, host)
-        items = "curl -s --retry 20 %s http://db3:8001/v1/collections/items"
-        documents = hosts.type("db1", items % '-f -H "Authorization: Bearer $CORACLE_TOKEN"')
-        assert json.loads(documents) == [{"id": "oar", "price": 12.5}]
-        assert '"token_needed"' in hosts.type("db1", items % "")
+        # The drill of backups.md ends with two clusters: one from the standby, and one from a backup.
+        for host in ("db4", "db7") if section.startswith("Backups") else ("db3",):
+            items = f"curl -s --retry 20 %s http://{host}:8001/v1/collections/items"
+            with_token = items % '-f -H "Authorization: Bearer $CORACLE_TOKEN"'
+            assert json.loads(hosts.type("db1", with_token)) == [{"id": "oar", "price": 12.5}]
+            assert '"token_needed"' in hosts.type("db1", items % "")
 
 
 @functools.cache
@@ -197,7 +200,7 @@ def test_all_commands_are_listed():
 
 
 def test_variables_are_there():
-    """Goal: the same of the settings in the operators' page."""
-    known = "".join(help_of(command) for command in ("serve", "status"))
-    for variable in re.findall(r"\bCORACLE_\w+", PAGE.read_text()):
+    """Goal: the same of the settings in the operators' pages."""
+    known = "".join(help_of(command) for command in ("serve", "status", "backup"))
+    for variable in re.findall(r"\bCORACLE_\w+", PAGE.read_text() + BACKUPS.read_text()):
         assert re.search(rf"\b{variable}\b", known), variable

@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <inttypes.h>
+#include <time.h>
 #define XXH_STATIC_LINKING_ONLY /* declares the hash's state */
 #include <xxhash.h>
 
@@ -29,7 +30,7 @@ static bool take_until(struct slice *rest, char end, struct slice *text) {
   return true;
 }
 
-/* Reads the line of a document or an index. Its value is all that stands before the last brace, unchecked. */
+/* Reads the line of a document, index or schema. Its value is all before the last brace, unchecked. */
 static bool read_document(struct slice text, struct backup_line *line) {
   struct slice rest = text;
   if (!take(&rest, "{") || !take(&rest, "\"collection\"") || !take(&rest, ":") || !take(&rest, "\"") ||
@@ -51,6 +52,8 @@ static bool read_document(struct slice text, struct backup_line *line) {
     line->kind = BACKUP_TEXT;
   else if (line->expires_in.n == 0 && take(&rest, "\"index\""))
     line->kind = BACKUP_INDEX;
+  else if (line->expires_in.n == 0 && line->unique == UNIQUE_NONE && take(&rest, "\"schema\""))
+    line->kind = BACKUP_SCHEMA;
   else
     return false;
   if (!take(&rest, ":")) return false;
@@ -80,11 +83,37 @@ void backup_line_read(struct slice text, const uint8_t *seed, struct backup_line
     return;
   }
   if (json_member(object, "documents", &value)) slice_to_u64(value, &line->documents);
+  if (json_member(object, "time", &value)) line->time = value;
   line->has_checksum = json_member(object, "checksum", &value);
   if (json_member(object, "coracle_backup", &value) && slice_to_u64(value, &line->version))
     line->kind = BACKUP_FIRST;
   else if (json_member(object, "end", &value) && slice_is(value, "true"))
     line->kind = BACKUP_LAST;
+}
+
+bool backup_time_read(struct slice time, uint64_t *wall_ms) {
+  static const char form[] = "\"0000-00-00T00:00:00.000Z\"";
+  enum { YEAR = 1, MONTH, DAY, HOUR, MINUTE, SECOND, MILLISECOND };
+  int parts[sizeof form] = {0};
+  if (time.n != sizeof form - 1) return false;
+  for (size_t i = 0, part = 0; i < time.n; i++) {
+    const char c = time.at[i];
+    if (form[i] == '0' && c >= '0' && c <= '9')
+      parts[part] = parts[part] * 10 + (c - '0');
+    else if (c == form[i])
+      part++;
+    else
+      return false;
+  }
+  const time_t wall_s = timegm(&(struct tm){.tm_year = parts[YEAR] - 1900,
+                                            .tm_mon = parts[MONTH] - 1,
+                                            .tm_mday = parts[DAY],
+                                            .tm_hour = parts[HOUR],
+                                            .tm_min = parts[MINUTE],
+                                            .tm_sec = parts[SECOND]});
+  if (wall_s < 0) return false;
+  *wall_ms = (uint64_t)wall_s * 1000 + (uint64_t)parts[MILLISECOND];
+  return true;
 }
 
 /* ---- The checksum ---- */
