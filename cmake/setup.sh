@@ -114,6 +114,7 @@ chromium-headless-shell
 libnss3-tools
 caddy
 prometheus
+rclone
 python3-requests
 python3-pip
 python3-setuptools

@@ -52,7 +52,7 @@ endforeach()
 # ---- Today's nodes ----
 
 file(GLOB files CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} sdk/test_*.py)
-foreach(file ${files} behind_nginx.py calls_at_once.py metrics.py ../cluster/in_a_browser.py
+foreach(file ${files} backup_with_rclone.py behind_nginx.py calls_at_once.py metrics.py ../cluster/in_a_browser.py
     ../cluster/clients_under_faults.py)
   cmake_path(GET file STEM name)
   string(REPLACE test_ sdk_ name ${name})

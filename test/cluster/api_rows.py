@@ -163,6 +163,8 @@ SCHEMAS = [
     Row("put of a schema", "PUT", SCHEMA, 201, body=NEEDS_N, expected=NO_STORE, shows='"checked":1,"violations":0'),
     Row("put of a schema that is violated", "PUT", SCHEMA, 409, "documents_violate_schema", body="false"),
     Row("put that violates a schema", "PUT", DOCUMENT, 422, "schema_violated", body="{}", before=WITH_SCHEMA),
+    Row("restore that violates a schema", "POST", ALL + "?existing=replace", 422, "schema_violated",
+        headers={"Content-Type": NDJSON}, body=BACKUP.replace('"n"', '"m"'), before=WITH_SCHEMA, shows='"rejected":1'),
     Row("deletion of a schema", "DELETE", SCHEMA, 204, before=WITH_SCHEMA, shows="^$"),
     Row("deletion of no schema", "DELETE", SCHEMA, 404, "schema_not_found"),
 ]  # fmt: skip

@@ -116,6 +116,10 @@ CONSTANTS = {
     "Requests under way on a connection": ("PIPELINE_MAX", 1),
     "Seconds without a request": ("IDLE_DEADLINE_MS", 1000),
     "Requests from one address that lack a needed token": ("REFUSED_MAX", 1),
+    "Rejected lines that a [restore](backups.md#restore) lists": ("RESTORE_LISTED_MAX", 1),
+    "Documents that a restore tries again, after later lines may have freed their unique values": (
+        "POSTPONED_BYTES_MAX", 1,
+    ),
     "Imports at a time": ("import_slots", 1),
     "[Schemas](schemas.md) of a cluster": ("SCHEMAS_MAX", 1),
     "Bytes of a schema": ("SCHEMA_BYTES_MAX", 1),
