@@ -201,6 +201,22 @@ size_t field_entries_update(struct field_entries *entries, struct field_span fie
                               (struct entry_set){after->record, &now, now.elements, now.elements_n}, batch);
 }
 
+size_t field_entries_collect(const struct field_sorters *sorters, struct field_span fields,
+                             const struct field_values *values) {
+  _Static_assert((int)INDEX_ELEMENTS_MAX <= (int)SORTER_DOCUMENT_ENTRIES_MAX, "a sorter takes all elements");
+  enum { ENTRY_UNITS = 16 };
+  struct key_parts parts;
+  struct field_key key;
+  encode_key_parts(&parts, fields, values);
+  field_sorter_add(sorters->values, make_key(&parts.fields[0], &parts, &key), values->record);
+  size_t units = ENTRY_UNITS + key.n;
+  for (size_t i = 0; i < parts.elements_n; i++) {
+    field_sorter_add(sorters->elements, make_key(&parts.elements[i], &parts, &key), values->record);
+    units += ENTRY_UNITS + key.n;
+  }
+  return units;
+}
+
 uint64_t field_entries_estimate_bytes(struct field_span fields, const struct field_values *values) {
   struct key_parts parts;
   struct field_key key;

@@ -2,7 +2,7 @@
 #ifndef CORACLE_INDEX_FIELD_ENTRIES_H
 #define CORACLE_INDEX_FIELD_ENTRIES_H
 
-#include "index/field_tree.h"
+#include "index/field_sorter.h"
 #include "json/paths.h"
 
 enum { INDEX_ELEMENTS_MAX = 32 }; /* most elements of one array that are indexed individually */
@@ -10,6 +10,11 @@ enum { INDEX_ELEMENTS_MAX = 32 }; /* most elements of one array that are indexed
 /* The two trees of a field index. An all-zero struct is empty. */
 struct field_entries {
   struct field_tree values, elements;
+};
+
+/* The entries for these two trees, while an index is built. */
+struct field_sorters {
+  struct field_sorter *values, *elements;
 };
 
 /* The values that one scan of a document found for a list of paths. */
@@ -30,6 +35,8 @@ size_t field_values_find(struct field_values *, const struct json_paths *, const
  * cost in store operations. */
 size_t field_entries_update(struct field_entries *, struct field_span, const struct field_values *before,
                             const struct field_values *after, struct field_batch *batch);
+/* Adds a document's entries to sorters that have room for them. Returns the cost in units. */
+size_t field_entries_collect(const struct field_sorters *, struct field_span, const struct field_values *);
 /* Estimates the bytes that a document's entries take, assuming that no other entry shares their keys. */
 uint64_t field_entries_estimate_bytes(struct field_span, const struct field_values *);
 

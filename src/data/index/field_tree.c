@@ -532,6 +532,19 @@ static bool is_full(struct field_node *node) {
   return node->n == LEAF_ENTRIES_MAX || key_bytes(as_leaf(node)) > LEAF_KEY_BYTES_MAX;
 }
 
+/* Returns a branch to a leaf, with the leaf's first entry as its separator. */
+static struct branch new_branch_to_leaf(struct field_tree *tree, struct field_node *node) {
+  struct field_key buffer;
+  const struct slice key = copy_group_key(as_leaf(node), 0, &buffer);
+  const struct slice id = store_record_id(documents_of(as_leaf(node))[0]);
+  struct separator *s = allocate_for_tree(tree, sizeof *s + key.n + id.n);
+  *s = (struct separator){.references = 1, .key_bytes = (uint16_t)key.n, .id_bytes = (uint16_t)id.n};
+  memcpy(s->data, key.at, key.n);
+  memcpy(s->data + key.n, id.at, id.n);
+  return (struct branch){
+      .head = probe_of(key, id, false).head, .node = node, .entries = node->n, .separator = s};
+}
+
 /* Moves the last entries of a leaf to a new leaf, and returns the branch that points to the new leaf. */
 static struct branch split_leaf(struct field_tree *tree, struct branch *left, const struct probe *probe) {
   struct field_leaf *leaf = as_leaf(left->node);
@@ -539,17 +552,8 @@ static struct branch split_leaf(struct field_tree *tree, struct branch *left, co
   /* Adding at the end suggests ascending order. The left leaf then stops growing, so keep it fuller. */
   const size_t keep =
       count_entries_up_to_probe(leaf, find_group(leaf, probe), probe) == n ? n - n / 8 : n / 2;
-  struct field_key buffer;
-  const struct slice key = copy_group_key(leaf, group_of_entry(leaf, keep), &buffer);
-  const struct slice id = store_record_id(documents_of(leaf)[keep]);
-  struct separator *s = allocate_for_tree(tree, sizeof *s + key.n + id.n);
-  *s = (struct separator){.references = 1, .key_bytes = (uint16_t)key.n, .id_bytes = (uint16_t)id.n};
-  memcpy(s->data, key.at, key.n);
-  memcpy(s->data + key.n, id.at, id.n);
-  const struct branch right = {.head = probe_of(key, id, false).head,
-                               .node = new_leaf_from_spans(tree, &(struct span){leaf, keep, n}, 1, SIZE_MAX),
-                               .entries = n - keep,
-                               .separator = s};
+  const struct branch right =
+      new_branch_to_leaf(tree, new_leaf_from_spans(tree, &(struct span){leaf, keep, n}, 1, SIZE_MAX));
   left->node = new_leaf_from_spans(tree, &(struct span){leaf, 0, keep}, 1, SIZE_MAX);
   drop_node(tree, &leaf->node);
   return right;
@@ -568,15 +572,18 @@ static struct branch split_inner(struct field_tree *tree, struct branch *left) {
   return right;
 }
 
+static struct inner *add_level(struct field_tree *tree) {
+  struct inner *root = new_inner(tree, tree->root->height + 1U);
+  root->branches[root->node.n++] = (struct branch){.node = tree->root, .entries = tree->entries};
+  tree->root = &root->node;
+  return root;
+}
+
 /* Full nodes are split on the way down, so a parent always has room for another branch. */
 static void insert_entry(struct field_tree *tree, const struct probe *probe,
                          const struct store_record *record) {
   if (tree->root == NULL) tree->root = &new_leaf(tree, sizeof(struct field_leaf))->node;
-  if (is_full(tree->root)) {
-    struct inner *root = new_inner(tree, tree->root->height + 1U);
-    root->branches[root->node.n++] = (struct branch){.node = tree->root, .entries = tree->entries};
-    tree->root = &root->node;
-  }
+  if (is_full(tree->root)) add_level(tree);
   struct field_node **reference = &tree->root;
   while ((*reference)->height > 0) {
     struct inner *inner = make_inner_writable(tree, reference);
@@ -595,6 +602,59 @@ static void insert_entry(struct field_tree *tree, const struct probe *probe,
   }
   leaf_insert(tree, reference, probe, record);
   tree->entries++;
+}
+
+/* ---- Building from the bottom ---- */
+
+static struct field_node *new_leaf_from_groups(struct field_tree *tree, const struct field_group *groups,
+                                               size_t n, const struct store_record *const *documents) {
+  const size_t prefix_n = common_prefix_bytes(groups[0].key, groups[n - 1].key);
+  const size_t entries = groups[n - 1].entries_end;
+  size_t suffixes = 0;
+  for (size_t g = 0; g < n; g++) suffixes += groups[g].key.n - prefix_n;
+  struct field_leaf *leaf = new_leaf(tree, sizeof *leaf + n * sizeof(struct group) + prefix_n + suffixes +
+                                               entries * sizeof *documents);
+  leaf->node.n = (uint16_t)entries;
+  leaf->groups_n = (uint16_t)n;
+  leaf->prefix_bytes = (uint16_t)prefix_n;
+  memcpy(prefix_of(leaf), groups[0].key.at, prefix_n);
+  for (size_t g = 0, end = 0; g < n; g++) {
+    memcpy(prefix_of(leaf) + prefix_n + end, groups[g].key.at + prefix_n, groups[g].key.n - prefix_n);
+    end += groups[g].key.n - prefix_n;
+    leaf->groups[g] = (struct group){(uint16_t)groups[g].entries_end, (uint16_t)end};
+  }
+  memcpy(documents_of(leaf), documents, entries * sizeof *documents);
+  return &leaf->node;
+}
+
+static struct branch *last_branch(struct field_node *node) {
+  return &as_inner(node)->branches[node->n - 1];
+}
+
+void field_tree_append_leaf(struct field_tree *tree, const struct field_group *groups, size_t groups_n,
+                            const struct store_record *const *documents) {
+  enum { BRANCHES_FILLED = BRANCHES_MAX - BRANCHES_MAX / 8 };
+  struct field_node *leaf = new_leaf_from_groups(tree, groups, groups_n, documents);
+  if (tree->root == NULL) {
+    tree->root = leaf;
+    tree->entries = leaf->n;
+    return;
+  }
+  struct inner *parent = NULL; /* the lowest node on the right edge that has room */
+  for (struct field_node *node = tree->root; node->height > 0; node = last_branch(node)->node)
+    if (node->n < BRANCHES_FILLED) parent = as_inner(node);
+  if (parent == NULL) parent = add_level(tree);
+  for (struct field_node *node = tree->root; node != &parent->node; node = last_branch(node)->node)
+    last_branch(node)->entries += leaf->n;
+  tree->entries += leaf->n;
+
+  struct branch branch = new_branch_to_leaf(tree, leaf);
+  while (branch.node->height + 1 < parent->node.height) {
+    struct inner *inner = new_inner(tree, branch.node->height + 1U);
+    inner->branches[inner->node.n++] = (struct branch){.node = branch.node, .entries = branch.entries};
+    branch.node = &inner->node;
+  }
+  parent->branches[parent->node.n++] = branch;
 }
 
 /* ---- Replacing and removing ---- */

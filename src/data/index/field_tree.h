@@ -42,6 +42,19 @@ struct field_key *field_batch_add(struct field_batch *, struct field_tree *, con
 /* Makes the changes in order, and empties the batch. */
 void field_batch_apply(struct field_batch *);
 
+/* The sizes at which a leaf for field_tree_append_leaf() is complete. They leave room for later writes. */
+enum { FIELD_LEAF_ENTRIES = 112, FIELD_LEAF_KEY_BYTES = 6 * FIELD_KEY_BYTES_MAX };
+
+/* The entries of a new leaf that have the same key. Each group begins where the one before it ends. */
+struct field_group {
+  struct slice key;
+  size_t entries_end;
+};
+
+/* Appends a leaf whose entries are sorted, and follow all others. The tree must not be shared. */
+void field_tree_append_leaf(struct field_tree *, const struct field_group *, size_t groups_n,
+                            const struct store_record *const *documents);
+
 /* Estimates the bytes that an entry takes if it shares no part of its key with its neighbours. */
 uint64_t field_tree_entry_bytes(struct slice key);
 /* Returns a copy-on-write copy of the tree, in constant time. The caller must free it. */

@@ -200,10 +200,14 @@ static uint32_t floor_power_of_two(uint32_t n) {
   return UINT32_C(1) << (31 - __builtin_clz(n));
 }
 
+/* The records of one page of memory get buckets that are close together. A build meets them one after the
+ * other, and would otherwise touch another page of a large table for each. */
 static uint32_t *bucket_of(const struct change *c, const struct store_record *record) {
+  enum { PAGE_BYTES = 4096, SMALL_RECORD_BYTES = 32 };
   const uint32_t n = c->class->documents, top = floor_power_of_two(n);
-  const uint64_t hash = (uint64_t)(uintptr_t)record * UINT64_C(0x9e3779b97f4a7c15);
-  const uint32_t bucket = (uint32_t)(hash >> 32) & (2 * top - 1);
+  const uint64_t address = (uintptr_t)record, hash = address / PAGE_BYTES * UINT64_C(0x9e3779b97f4a7c15);
+  const uint32_t bucket =
+      (uint32_t)((hash >> 32) + address % PAGE_BYTES / SMALL_RECORD_BYTES) & (2 * top - 1);
   return &slot_at(c, bucket < n ? bucket : bucket - top)->bucket;
 }
 
@@ -239,6 +243,15 @@ static void rehash_bucket(const struct change *c, uint32_t bucket) {
   }
 }
 
+/* Flips those bits in a column that are set in `bits`, which is word number `word` of a signature. */
+static inline void flip_bits(struct word_node *block, struct shape shape, size_t column, size_t word,
+                             uint64_t bits) {
+  for (; bits != 0; bits &= bits - 1) {
+    const size_t bit = (64 * word + (size_t)__builtin_ctzll(bits)) * shape.slots + column;
+    bits_of(block)[bit / 64] ^= UINT64_C(1) << bit % 64;
+  }
+}
+
 /* Puts a record into a slot, which may be empty. Only the signature bits that differ are written, because
  * each bit lies in a different cache line. */
 static void set_slot_record(struct change *c, uint32_t number, const struct store_record *record) {
@@ -255,12 +268,7 @@ static void set_slot_record(struct change *c, uint32_t number, const struct stor
   memset(after, 0, words_n * sizeof after[0]);
   if (old != NULL) c->units += signature_add_document(before, shape.rows, store_record_body(old));
   c->units += signature_add_document(after, shape.rows, store_record_body(record));
-  for (size_t i = 0; i < words_n; i++) {
-    for (uint64_t changed = before[i] ^ after[i]; changed != 0; changed &= changed - 1) {
-      const size_t bit = (64 * i + (size_t)__builtin_ctzll(changed)) * shape.slots + column;
-      bits_of(block)[bit / 64] ^= UINT64_C(1) << bit % 64;
-    }
-  }
+  for (size_t i = 0; i < words_n; i++) flip_bits(block, shape, column, i, before[i] ^ after[i]);
 }
 
 static size_t add_document(struct change c, const struct store_record *record) {
@@ -347,6 +355,77 @@ size_t word_index_sign_pending(struct word_index *index) {
 uint64_t word_index_estimate_bytes(const struct store_record *record) {
   const struct shape shape = block_shape_of_class(size_class_of_record(record));
   return (block_bytes(shape) + 2 * sizeof(struct word_node)) / shape.slots + 1;
+}
+
+/* ---- Building in bulk ----
+ *
+ * Each bit of a signature lies in another cache line. So a build writes whole words of the signature into the
+ * 64 by 64 bits of the block in which they belong, a *tile*, and later transposes each tile. Rows behind the
+ * last whole tile, and blocks with fewer than 64 slots, get their bits one by one. */
+
+static size_t tiles_per_signature(struct shape shape) {
+  return shape.slots >= 64 ? shape.rows / 64 : 0;
+}
+
+/* Returns the first word of a tile that has this column. Each further word follows one row later. */
+static uint64_t *tile_at(struct word_node *block, struct shape shape, size_t tile, size_t column) {
+  return bits_of(block) + tile * shape.slots + column / 64;
+}
+
+/* Swaps ever smaller squares (Warren, "Hacker's Delight", 7-3). */
+static void transpose_tile(uint64_t *tile, size_t row_words) {
+  uint64_t words[64], mask = UINT32_MAX;
+  for (size_t i = 0; i < 64; i++) words[i] = tile[i * row_words];
+#pragma GCC unroll 6
+  for (size_t size = 32; size > 0; size /= 2, mask ^= mask << size) {
+    for (size_t square = 0; square < 64; square += 2 * size) {
+      for (size_t i = square; i < square + size; i++) {
+        const uint64_t change = (words[i] >> size ^ words[i + size]) & mask;
+        words[i] ^= change << size;
+        words[i + size] ^= change;
+      }
+    }
+  }
+  for (size_t i = 0; i < 64; i++) tile[i * row_words] = words[i];
+}
+
+size_t word_index_append(struct word_index *index, const struct store_record *record) {
+  struct change c = begin_class_change(index, size_class_of_record(record));
+  const uint32_t number = c.class->documents++;
+  const size_t column = number & (c.shape.slots - 1), tiles = tiles_per_signature(c.shape);
+  struct word_node *block = make_block_writable(&c, number);
+  slots_of(block, c.shape)[column].record = record;
+  if (c.shape.rows == 0) return c.units;
+
+  uint64_t signature[ROWS_MAX / 64];
+  memset(signature, 0, u64_count_for_bits(c.shape.rows) * sizeof *signature);
+  c.units += signature_add_document(signature, c.shape.rows, store_record_body(record));
+  for (size_t i = 0; i < tiles; i++)
+    tile_at(block, c.shape, i, column)[column % 64 * (c.shape.slots / 64)] = signature[i];
+  for (size_t i = tiles; i < u64_count_for_bits(c.shape.rows); i++)
+    flip_bits(block, c.shape, column, i, signature[i]);
+  return c.units;
+}
+
+/* The hash table has its final size by now, so no bucket is split, and the cache misses can overlap. */
+bool word_index_finish_step(struct word_index *index, struct word_position *next, size_t *budget) {
+  enum { AHEAD = 16, LINK_UNITS = 16, TILE_UNITS = 128 };
+  for (; next->class < WORD_CLASSES; next->class ++, next->slot = 0) {
+    const struct change c = begin_class_change(index, next->class);
+    for (; next->slot < c.class->documents; next->slot++) {
+      if (*budget == 0) return false;
+      for (size_t i = 0; next->slot % 64 == 0 && i < tiles_per_signature(c.shape); i++) {
+        struct word_node *block = block_at(c.class, next->slot / c.shape.slots);
+        transpose_tile(tile_at(block, c.shape, i, next->slot % c.shape.slots), c.shape.slots / 64);
+        budget_spend(budget, TILE_UNITS);
+      }
+      if (next->slot + AHEAD < c.class->documents)
+        __builtin_prefetch(bucket_of(&c, slot_at(&c, next->slot + AHEAD)->record));
+      add_slot_to_hash_table(&c, next->slot);
+      budget_spend(budget, LINK_UNITS);
+    }
+  }
+  return true;
 }
 
 /* ---- Searching ---- */

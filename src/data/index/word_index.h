@@ -58,6 +58,20 @@ struct word_index word_index_share(const struct word_index *);
 /* Frees part of the index, working about as long as freeing `records` records. Returns true when done. */
 MUST_CHECK bool word_index_free_step(struct word_index *, size_t records);
 
+/* ---- Building in bulk ----
+ *
+ * Append all documents to an empty index, and then finish it. Only then may it be changed or searched. */
+
+/* All zero: the first document. */
+struct word_position {
+  uint32_t class, slot;
+};
+
+/* Returns the cost in units. */
+size_t word_index_append(struct word_index *, const struct store_record *);
+/* Finishes the documents from *next on, and advances it. Returns true when all are finished. */
+MUST_CHECK bool word_index_finish_step(struct word_index *, struct word_position *next, size_t *budget);
+
 /* ---- Searching ---- */
 
 /* Yields each candidate of a search once, in no particular order. It need not be closed. */

@@ -1,12 +1,12 @@
 /* Declares and builds a store's indexes, and limits their memory.
  *
- * Declarations are replicated commands. Each node builds the contents (field_index.h) for itself, a few
- * documents at a time, in id order. Writes update the part that is already built. Queries use an index only
- * once it is complete. A store without indexes pays nothing for any of this.
+ * Declarations are replicated commands. Each node builds the contents (field_index.h) for itself, in slices
+ * (index_build.c). Queries use an index only once it is complete, and writes then keep it up to date. A store
+ * without indexes pays nothing for any of this.
  *
  * Queries also work without indexes. So when memory runs short, a node discards an index's contents, and
  * rebuilds them when there is room. */
-#include "store/internal.h"
+#include "store/index_build.h"
 
 #include "base/memory.h"
 
@@ -17,29 +17,14 @@ _Static_assert(STORE_INDEXES_OF_ONE_MAX *INDEX_FIELDS_MAX <= JSON_PATHS_MAX, "on
 
 /* ---- Contents ---- */
 
-/* Appends an index's fields to the paths that a document is scanned for. `paths` only borrows them. */
-static struct field_span add_index_fields_to_paths(struct json_paths *paths, const struct declaration *d) {
-  const struct field_span fields = {paths->n, d->fields_n};
-  for (size_t i = 0; i < d->fields_n; i++) paths->paths[paths->n++] = d->fields[i];
-  return fields;
-}
-
-/* Updates an index for a changed document, at the latest when `batch` is applied. Returns the cost, counted
- * in store operations. */
-static size_t contents_update_document(struct index_contents *c, struct field_span fields,
-                                       const struct field_values *before, const struct field_values *after,
-                                       struct field_batch *batch, bool is_hurried) {
-  if (fields.n == 0) return word_index_change(&c->words, before->record, after->record, is_hurried);
-  return field_entries_update(&c->entries, fields, before, after, batch);
-}
-
 static uint64_t estimate_bytes_for_document(struct field_span fields, const struct field_values *values) {
   return fields.n > 0 ? field_entries_estimate_bytes(fields, values)
                       : word_index_estimate_bytes(values->record);
 }
 
 static uint64_t contents_bytes(const struct index_contents *c) {
-  return c->entries.values.bytes + c->entries.elements.bytes + c->words.bytes;
+  return c->entries.values.bytes + c->entries.elements.bytes + c->words.bytes +
+         (c->build != NULL ? index_build_bytes(c->build) : 0);
 }
 
 static struct index_contents contents_share(const struct index_contents *c) {
@@ -49,25 +34,28 @@ static struct index_contents contents_share(const struct index_contents *c) {
 }
 
 static bool contents_free_step(struct index_contents *c, size_t records) {
+  if (c->build != NULL && !index_build_free_step(c->build, records)) return false;
+  c->build = NULL;
   return field_tree_free_step(&c->entries.values, records) &&
          field_tree_free_step(&c->entries.elements, records) && word_index_free_step(&c->words, records);
 }
 
-/* Estimates the index's mean bytes per document, from samples spread over the collection. Never returns 0. */
+/* Estimates the index's mean bytes per document, from samples spread over the collection. Never returns 0.
+ * Adds the cost, in store operations, to *work. */
 static uint64_t estimate_mean_document_bytes(const struct declared_index *index,
-                                             const struct record_tree *documents) {
+                                             const struct record_tree *documents, size_t *work) {
   enum { SAMPLES = 16 };
   const struct slice collection = declaration_collection(index->declaration);
   const uint64_t first = record_tree_rank(documents, &(struct record_key){.collection = collection});
   const uint64_t n = record_tree_count(documents, collection);
   struct json_paths paths = {0};
-  const struct field_span fields = add_index_fields_to_paths(&paths, index->declaration);
+  const struct field_span fields = declaration_add_fields(index->declaration, &paths);
   uint64_t bytes = 0;
   for (uint64_t i = 0; n > 0 && i < SAMPLES; i++) {
     struct store_record *const *records;
     struct field_values values;
     record_tree_run_at(documents, first + n * i / SAMPLES, &records);
-    field_values_find(&values, &paths, records[0]);
+    *work += field_values_find(&values, &paths, records[0]);
     bytes += estimate_bytes_for_document(fields, &values);
   }
   const uint64_t bytes_min = field_tree_entry_bytes((struct slice){0});
@@ -77,9 +65,10 @@ static uint64_t estimate_mean_document_bytes(const struct declared_index *index,
 static uint64_t estimate_unbuilt_bytes(const struct declared_index *index,
                                        const struct record_tree *documents) {
   const uint64_t n = record_tree_count(documents, declaration_collection(index->declaration));
+  size_t work = 0;
   const uint64_t entry_bytes =
-      index->entry_bytes != 0 ? index->entry_bytes : estimate_mean_document_bytes(index, documents);
-  return (n - index->documents) * entry_bytes;
+      index->entry_bytes != 0 ? index->entry_bytes : estimate_mean_document_bytes(index, documents, &work);
+  return (n - smaller_of(n, index->documents)) * entry_bytes;
 }
 
 /* ---- Declarations ---- */
@@ -147,7 +136,7 @@ static struct declaration *declaration_new(struct slice collection, struct slice
 static void declaration_unref(struct declaration *d) {
   if (--d->references > 0) return;
   struct json_paths paths = {0};
-  add_index_fields_to_paths(&paths, d);
+  declaration_add_fields(d, &paths);
   json_paths_close(&paths);
   free(d);
 }
@@ -207,15 +196,20 @@ enum store_outcome store_declare_index(struct store *store, struct slice collect
   return STORE_CREATED;
 }
 
-/* Empties an index. store_build_indexes_step() frees the old entries later, in steps. A few are freed at
- * once, because a client can fill and drop small collections faster than there are steps. */
-static void discard_index_entries(struct declared_indexes *m, struct declared_index *index) {
+/* store_build_indexes_step() frees the contents later, in steps. Those of a few documents are freed at once,
+ * because a client can fill and drop small collections faster than there are steps. A build may hold many
+ * more documents than its index has. */
+static void discard_contents(struct declared_indexes *m, struct index_contents contents, uint64_t documents) {
   enum { FEW_DOCUMENTS = 512 };
-  if (index->documents > FEW_DOCUMENTS || !contents_free_step(&index->contents, SIZE_MAX)) {
-    m->removed = memory_realloc(m->removed, (m->removed_n + 1) * sizeof *m->removed);
-    m->removed[m->removed_n++] = index->contents;
-  }
-  bytes_close(&index->built);
+  if (documents <= FEW_DOCUMENTS &&
+      contents_free_step(&contents, contents.build != NULL ? FEW_DOCUMENTS : SIZE_MAX))
+    return;
+  m->removed = memory_realloc(m->removed, (m->removed_n + 1) * sizeof *m->removed);
+  m->removed[m->removed_n++] = contents;
+}
+
+static void discard_index_entries(struct declared_indexes *m, struct declared_index *index) {
+  discard_contents(m, index->contents, index->documents);
   *index = (struct declared_index){.declaration = index->declaration, .entry_bytes = index->entry_bytes};
 }
 
@@ -249,7 +243,8 @@ void declared_indexes_clear_entries(struct declared_indexes *m, struct slice col
 /* ---- Writes ---- */
 
 static bool is_built_up_to_id(const struct declared_index *index, struct slice id) {
-  return index->is_ready || slice_compare(id, slice_of_bytes(&index->built)) <= 0;
+  return index->is_ready ||
+         (index->contents.build != NULL && index_build_has_passed(index->contents.build, id));
 }
 
 void declared_indexes_scan_ahead(struct store *store, struct slice collection, struct slice id) {
@@ -259,7 +254,7 @@ void declared_indexes_scan_ahead(struct store *store, struct slice collection, s
   paths.n = 0;
   for (size_t i = find_index_position(m, collection, (struct slice){0});
        is_index_on_collection(m, i, collection); i++)
-    add_index_fields_to_paths(&paths, m->all[i].declaration);
+    declaration_add_fields(m->all[i].declaration, &paths);
   struct store_record *record = paths.n > 0 ? store_get(store, collection, id) : NULL;
   if (record == NULL || record->body_bytes <= SHORT_BYTES_MAX) return;
   struct document_scan *scan = queue_push(&m->scans);
@@ -308,7 +303,7 @@ void declared_indexes_apply_write(struct declared_indexes *m, const struct store
   struct field_values before, after;
   struct field_batch batch;
   paths.n = batch.n = 0;
-  for (size_t i = 0; i < n; i++) fields[i] = add_index_fields_to_paths(&paths, indexes[i].declaration);
+  for (size_t i = 0; i < n; i++) fields[i] = declaration_add_fields(indexes[i].declaration, &paths);
   find_old_values(m, &before, &paths, old);
   m->work += field_values_find(&after, &paths, record);
   for (size_t i = 0; i < n; i++) {
@@ -318,10 +313,8 @@ void declared_indexes_apply_write(struct declared_indexes *m, const struct store
       continue;
     }
     const uint64_t bytes_before = contents_bytes(&indexes[i].contents);
-    m->work += contents_update_document(&indexes[i].contents, fields[i], &before, &after, &batch,
-                                        m->work >= ENTRY_WORK_MAX);
-    if (old == NULL) indexes[i].documents++;
-    if (record == NULL) indexes[i].documents--;
+    m->work +=
+        declared_index_update(&indexes[i], fields[i], &before, &after, &batch, m->work >= ENTRY_WORK_MAX);
     if (record == NULL || !m->budget.is_used_up) continue;
     /* A replacement can add entries too, for the elements of an array. */
     field_batch_apply(&batch);
@@ -332,49 +325,62 @@ void declared_indexes_apply_write(struct declared_indexes *m, const struct store
 
 /* ---- Building ---- */
 
-/* Adds documents to an index until m->work reaches `until`, the index is complete, or memory runs out. */
-static void continue_index_build(struct declared_indexes *m, struct declared_index *index,
-                                 const struct record_tree *documents, size_t until) {
-  const struct slice collection = declaration_collection(index->declaration);
-  /* Estimate only now: while a snapshot loads, indexes are declared before the documents are verified. */
-  if (index->entry_bytes == 0) index->entry_bytes = estimate_mean_document_bytes(index, documents);
-  if (index->built.n == 0 && estimate_unbuilt_bytes(index, documents) > m->budget.bytes) {
-    index->lacks_memory = true;
+static bool is_building(const struct declared_index *index) {
+  return !index->is_ready && !index->lacks_memory;
+}
+
+/* Begins to build as many of a collection's n indexes as fit into the budget. The others wait for memory. */
+static void begin_builds(struct declared_indexes *m, struct declared_index *indexes, size_t n,
+                         const struct record_tree *documents) {
+  /* Estimate only now: while a snapshot loads, indexes are declared before the documents are verified. A
+   * step has time for one estimate, since the samples may be long. */
+  for (struct declared_index *index = indexes; index < indexes + n; index++) {
+    if (!is_building(index) || index->entry_bytes != 0) continue;
+    index->entry_bytes = estimate_mean_document_bytes(index, documents, &m->work);
     return;
   }
-  static const struct field_values no_document;
-  struct field_batch batch;
-  batch.n = 0;
-  struct json_paths paths = {0};
-  const struct field_span fields = add_index_fields_to_paths(&paths, index->declaration);
-  while (m->work < until) {
-    const struct record_key key = {.collection = collection, .id = slice_of_bytes(&index->built)};
-    struct store_record *const *records;
-    const size_t n = record_tree_run_after(documents, &key, &records);
-    size_t i = 0;
-    for (; i < n && m->work < until && slice_equal(store_record_collection(records[i]), collection); i++) {
-      struct field_values values;
-      m->work += field_values_find(&values, &paths, records[i]);
-      const uint64_t bytes = estimate_bytes_for_document(fields, &values);
-      if (bytes > m->budget.bytes) {
-        discard_index_for_memory(m, index);
-        return;
-      }
-      m->budget.bytes -= bytes;
-      const size_t work =
-          contents_update_document(&index->contents, fields, &no_document, &values, &batch, false);
-      field_batch_apply(&batch);
-      m->work += work > 0 ? work : 1;
-      index->documents++;
-    }
-    if (i == 0) {
-      index->is_ready = true;
-      bytes_close(&index->built);
-      return;
-    }
-    index->built.n = 0;
-    bytes_append_slice(&index->built, store_record_id(records[i - 1]));
+  uint64_t left_bytes = m->budget.bytes;
+  for (struct declared_index *index = indexes; index < indexes + n; index++) {
+    if (!is_building(index)) continue;
+    const uint64_t bytes = estimate_unbuilt_bytes(index, documents);
+    index->lacks_memory = bytes > left_bytes;
+    if (index->lacks_memory) continue;
+    left_bytes -= bytes;
+    index_build_begin(index, documents);
   }
+}
+
+/* Takes the growth of a build off the budget. If the budget is too small, it discards the index instead. */
+static void charge_growth(struct declared_indexes *m, struct declared_index *index) {
+  const uint64_t bytes = contents_bytes(&index->contents);
+  const uint64_t growth = bytes - smaller_of(bytes, index->charged_bytes);
+  if (growth > m->budget.bytes) {
+    discard_index_for_memory(m, index);
+    return;
+  }
+  m->budget.bytes -= growth;
+  index->charged_bytes += growth;
+}
+
+/* Takes one step for the collection of index `first`. Its indexes begin together, so that its documents are
+ * read once. An index that is declared meanwhile waits until the others are complete. */
+static void continue_builds(struct declared_indexes *m, size_t first, const struct record_tree *documents,
+                            size_t operations) {
+  const struct slice collection = declaration_collection(m->all[first].declaration);
+  struct declared_index *begun[STORE_INDEXES_OF_ONE_MAX];
+  size_t n = 0, begun_n = 0;
+  for (; is_index_on_collection(m, first + n, collection); n++)
+    if (m->all[first + n].contents.build != NULL) begun[begun_n++] = &m->all[first + n];
+  if (begun_n == 0) {
+    begin_builds(m, &m->all[first], n, documents);
+    return;
+  }
+  const bool is_complete = index_build_step(begun, begun_n, documents, operations, &m->work);
+  for (size_t i = 0; i < begun_n; i++) charge_growth(m, begun[i]);
+  if (!is_complete || begun[0]->lacks_memory) return;
+  discard_contents(m, (struct index_contents){.build = begun[0]->contents.build}, begun[0]->documents);
+  begun[0]->contents.build = NULL;
+  begun[0]->is_ready = true;
 }
 
 static void sign_pending_documents(struct declared_indexes *m, struct declared_index *index, size_t until) {
@@ -384,10 +390,6 @@ static void sign_pending_documents(struct declared_indexes *m, struct declared_i
     if (m->budget.is_used_up && contents_bytes(&index->contents) > bytes_before)
       discard_index_for_memory(m, index);
   }
-}
-
-static bool is_building(const struct declared_index *index) {
-  return !index->is_ready && !index->lacks_memory;
 }
 
 size_t store_build_indexes_step(struct store *store, size_t operations) {
@@ -401,8 +403,8 @@ size_t store_build_indexes_step(struct store *store, size_t operations) {
       m->removed_n--;
   }
   for (size_t i = 0; i < m->n; i++) sign_pending_documents(m, &m->all[i], until);
-  for (size_t i = 0; i < m->n && m->work < until; i++)
-    if (is_building(&m->all[i])) continue_index_build(m, &m->all[i], &store->index, until);
+  for (size_t i = 0; i < m->n; i++)
+    while (m->work < until && is_building(&m->all[i])) continue_builds(m, i, &store->index, until - m->work);
   return store_take_index_work_count(store);
 }
 
@@ -411,6 +413,12 @@ bool store_index_work_is_done(const struct store *store) {
     if (is_building(&store->indexes.all[i]) || word_index_has_pending(&store->indexes.all[i].contents.words))
       return false;
   return store->indexes.removed_n == 0;
+}
+
+size_t store_count_index_builds(const struct store *store) {
+  size_t n = 0;
+  for (size_t i = 0; i < store->indexes.n; i++) n += is_building(&store->indexes.all[i]);
+  return n;
 }
 
 size_t store_take_index_work_count(struct store *store) {
@@ -439,9 +447,13 @@ void store_set_index_memory_budget(struct store *store, struct index_budget budg
   struct declared_indexes *m = &store->indexes;
   m->budget = budget;
   if (budget.bytes == 0 && m->removed_n == 0) discard_oversized_index(store);
-  for (size_t i = 0; i < m->n; i++)
-    if (m->all[i].lacks_memory)
-      m->all[i].lacks_memory = estimate_unbuilt_bytes(&m->all[i], &store->index) > budget.bytes;
+  for (size_t i = 0; i < m->n; i++) {
+    struct declared_index *index = &m->all[i];
+    /* A build holds old versions of documents, so it takes memory even while its index does not grow. */
+    if (budget.bytes == 0 && index->contents.build != NULL) discard_index_for_memory(m, index);
+    if (index->lacks_memory)
+      index->lacks_memory = estimate_unbuilt_bytes(index, &store->index) > budget.bytes;
+  }
 }
 
 bool store_index_fits_in_memory(const struct store *store, struct slice collection, struct slice member,
@@ -502,7 +514,6 @@ bool declared_indexes_free_step(struct declared_indexes *m, size_t records) {
     struct declared_index *index = &m->all[m->n - 1];
     if (!contents_free_step(&index->contents, records)) return false;
     declaration_unref(index->declaration);
-    bytes_close(&index->built);
   }
   for (; m->removed_n > 0; m->removed_n--)
     if (!contents_free_step(&m->removed[m->removed_n - 1], records)) return false;

@@ -11,6 +11,9 @@
  * has no fields. Any other name is a single field. */
 size_t index_name_fields(struct slice name, struct slice fields[INDEX_FIELDS_MAX]);
 
+/* Returns how many indexes are being built, or are about to be. One that waits for memory is not. */
+size_t store_count_index_builds(const struct store *);
+
 /* A completely built index. Its pointers stay valid as long as the store view does. */
 struct field_index {
   struct slice name; /* as declared, such as "status,created" */

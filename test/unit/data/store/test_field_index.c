@@ -470,7 +470,7 @@ TEST(a_build_that_runs_short_frees_itself) {
   struct store *store = store_of_many();
   declare(store, "items", "a");
   store_set_index_memory_budget(store, (struct index_budget){.bytes = MANY_BYTES});
-  store_build_indexes_step(store, MANY / 2);
+  store_build_indexes_step(store, MANY / 20);
   limit_and_build(store, 100);
   assert_index(store, false, 0);
   put(store, MANY + 2, "items", "1", "{}");

@@ -1,0 +1,222 @@
+/* Builds the contents of indexes in bulk, in slices, while writes go on.
+ *
+ * A build takes a copy-on-write copy of the collection, which writes do not change, and has three phases:
+ *
+ * 1. It reads each document of the copy once, for all indexes of the collection that began together.
+ * 2. It assembles each index: field trees from their sorted entries, or the hash table of the words.
+ * 3. It catches up. It compares the copy with the collection in the order of the ids, and updates the index
+ *    for each document that differs. From here on, writes update the part that it has passed. So it ends even
+ *    if the same documents are written again and again.
+ *
+ * Like a view, the copy keeps the old version of each document that is written meanwhile. */
+#include "store/index_build.h"
+
+#include "base/memory.h"
+
+#include <stdlib.h>
+
+enum { OPERATION_UNITS = 256 }; /* this many units take as long as one store operation */
+
+struct index_build {
+  enum { BUILD_READING, BUILD_ASSEMBLING, BUILD_CATCHING_UP } phase;
+  struct record_tree documents;  /* the collection when the build began */
+  struct field_sorters sorters;  /* owned; NULL for the index of words */
+  struct word_position finished; /* how far the index of words is assembled */
+  struct bytes passed_id;        /* the last id that the catch-up has passed; owned */
+};
+
+/* The units that a step may still take, and those that its last document has taken beyond them. */
+struct allowance {
+  size_t left, exceeded;
+};
+
+static void spend(struct allowance *allowance, size_t units) {
+  if (units > allowance->left) allowance->exceeded += units - allowance->left;
+  budget_spend(&allowance->left, units);
+}
+
+void index_build_begin(struct declared_index *index, const struct record_tree *documents) {
+  struct index_build *build = index->contents.build = memory_zalloc(sizeof *build);
+  struct record_tree all = record_tree_share(documents);
+  build->documents = record_tree_cut(&all, declaration_collection(index->declaration));
+  record_tree_close(&all);
+  if (index->declaration->fields_n == 0) return;
+  build->sorters = (struct field_sorters){field_sorter_new(SORTER_RUN_ENTRIES, SORTER_FAN_IN),
+                                          field_sorter_new(SORTER_RUN_ENTRIES, SORTER_FAN_IN)};
+}
+
+bool index_build_free_step(struct index_build *build, size_t records) {
+  if (!field_sorter_free_step(build->sorters.values, records)) return false;
+  build->sorters.values = NULL;
+  if (!field_sorter_free_step(build->sorters.elements, records)) return false;
+  build->sorters.elements = NULL;
+  if (!record_tree_free_step(&build->documents, records)) return false;
+  bytes_close(&build->passed_id);
+  free(build);
+  return true;
+}
+
+uint64_t index_build_bytes(const struct index_build *build) {
+  if (build->sorters.values == NULL) return 0;
+  return field_sorter_bytes(build->sorters.values) + field_sorter_bytes(build->sorters.elements);
+}
+
+bool index_build_has_passed(const struct index_build *build, struct slice id) {
+  return build->passed_id.n > 0 && slice_compare(id, slice_of_bytes(&build->passed_id)) <= 0;
+}
+
+/* ---- Reading ---- */
+
+static bool make_room_for_document(struct declared_index *const *indexes, size_t n, size_t *budget) {
+  for (size_t i = 0; i < n; i++) {
+    const struct field_sorters *sorters = &indexes[i]->contents.build->sorters;
+    if (sorters->values != NULL && !(field_sorter_make_room(sorters->values, budget) &&
+                                     field_sorter_make_room(sorters->elements, budget)))
+      return false;
+  }
+  return *budget > 0;
+}
+
+static void prefetch_document(const struct store_record *record) {
+  enum { LINE_BYTES = 64, LINES = 4 };
+  for (size_t i = 0; i < LINES; i++) __builtin_prefetch((const char *)record + i * LINE_BYTES);
+}
+
+/* The indexes have the same copy of the collection, and have read it equally far. */
+static void read_documents(struct declared_index *const *indexes, size_t n, struct allowance *allowance) {
+  enum { DOCUMENT_UNITS = 32, AHEAD = 4 };
+  const struct record_tree *documents = &indexes[0]->contents.build->documents;
+  struct json_paths paths;
+  struct field_span fields[STORE_INDEXES_OF_ONE_MAX];
+  paths.n = 0;
+  for (size_t i = 0; i < n; i++) fields[i] = declaration_add_fields(indexes[i]->declaration, &paths);
+
+  struct store_record *const *records;
+  for (size_t records_n; (records_n = record_tree_run_at(documents, indexes[0]->documents, &records)) > 0;) {
+    for (size_t r = 0; r < records_n; r++) {
+      struct field_values values;
+      if (r + AHEAD < records_n) prefetch_document(records[r + AHEAD]);
+      if (!make_room_for_document(indexes, n, &allowance->left)) return;
+      size_t units = DOCUMENT_UNITS + OPERATION_UNITS * field_values_find(&values, &paths, records[r]);
+      for (size_t i = 0; i < n; i++) {
+        struct index_contents *contents = &indexes[i]->contents;
+        units += fields[i].n > 0 ? field_entries_collect(&contents->build->sorters, fields[i], &values)
+                                 : word_index_append(&contents->words, records[r]);
+        indexes[i]->documents++;
+      }
+      spend(allowance, units);
+    }
+  }
+  for (size_t i = 0; i < n; i++) indexes[i]->contents.build->phase = BUILD_ASSEMBLING;
+}
+
+/* ---- Assembling ---- */
+
+static bool assemble(struct index_contents *c, size_t *budget) {
+  const struct field_sorters *sorters = &c->build->sorters;
+  if (sorters->values == NULL) return word_index_finish_step(&c->words, &c->build->finished, budget);
+  return field_sorter_finish(sorters->values, &c->entries.values, budget) &&
+         field_sorter_finish(sorters->elements, &c->entries.elements, budget);
+}
+
+/* ---- Catching up ---- */
+
+/* Reads the documents of one collection in a tree. */
+struct walk {
+  const struct record_tree *tree;
+  uint64_t rank, end;
+  struct store_record *const *records; /* those from `rank` on in its leaf */
+  size_t n;
+};
+
+static struct walk walk_after(const struct record_tree *tree, struct slice collection, struct slice id) {
+  return (struct walk){
+      .tree = tree,
+      .rank = record_tree_rank(tree, &(struct record_key){.collection = collection, .id = id}),
+      .end = record_tree_rank(tree, &(struct record_key){.collection = collection, .past_collection = true})};
+}
+
+/* Returns NULL at the end. */
+static const struct store_record *walk_peek(struct walk *w) {
+  if (w->rank == w->end) return NULL;
+  if (w->n == 0)
+    w->n = (size_t)smaller_of(record_tree_run_at(w->tree, w->rank, &w->records), w->end - w->rank);
+  return w->records[0];
+}
+
+static void walk_skip(struct walk *w, size_t n) {
+  w->rank += n;
+  w->records += n;
+  w->n -= n;
+}
+
+/* Returns the cost in store operations. */
+static size_t update_document(struct declared_index *index, const struct store_record *old,
+                              const struct store_record *record) {
+  struct json_paths paths;
+  struct field_values before, after;
+  struct field_batch batch;
+  paths.n = batch.n = 0;
+  const struct field_span fields = declaration_add_fields(index->declaration, &paths);
+  size_t work = 1 + field_values_find(&before, &paths, old) + field_values_find(&after, &paths, record);
+  work += declared_index_update(index, fields, &before, &after, &batch, false);
+  field_batch_apply(&batch);
+  return work;
+}
+
+/* Returns true when the index has caught up. */
+static bool catch_up(struct declared_index *index, const struct record_tree *documents,
+                     struct allowance *allowance) {
+  enum { LEAF_UNITS = 64 };
+  struct index_build *build = index->contents.build;
+  const struct slice collection = declaration_collection(index->declaration);
+  struct walk then = walk_after(&build->documents, collection, slice_of_bytes(&build->passed_id));
+  struct walk now = walk_after(documents, collection, slice_of_bytes(&build->passed_id));
+  const struct store_record *passed = NULL;
+  for (;;) {
+    const struct store_record *old = walk_peek(&then), *record = walk_peek(&now);
+    if (old == NULL && record == NULL) return true;
+    if (allowance->left == 0) break;
+    if (old == record) {
+      size_t n = 1;
+      while (n < then.n && n < now.n && then.records[n] == now.records[n]) n++;
+      passed = now.records[n - 1];
+      walk_skip(&then, n);
+      walk_skip(&now, n);
+      spend(allowance, LEAF_UNITS);
+      continue;
+    }
+    const int order = old == NULL      ? 1
+                      : record == NULL ? -1
+                                       : slice_compare(store_record_id(old), store_record_id(record));
+    if (order <= 0) walk_skip(&then, 1);
+    if (order >= 0) walk_skip(&now, 1);
+    passed = order <= 0 ? old : record;
+    spend(allowance,
+          OPERATION_UNITS * update_document(index, order <= 0 ? old : NULL, order >= 0 ? record : NULL));
+  }
+  if (passed != NULL) {
+    build->passed_id.n = 0;
+    bytes_append_slice(&build->passed_id, store_record_id(passed));
+  }
+  return false;
+}
+
+/* ---- A step ---- */
+
+bool index_build_step(struct declared_index *const *indexes, size_t n, const struct record_tree *documents,
+                      size_t operations, size_t *work) {
+  struct declared_index *index = indexes[0];
+  struct index_build *build = index->contents.build;
+  const size_t units = OPERATION_UNITS * (size_t)smaller_of(operations, SIZE_MAX / (2 * OPERATION_UNITS));
+  struct allowance allowance = {.left = units};
+  bool has_caught_up = false;
+  if (build->phase == BUILD_READING)
+    read_documents(indexes, n, &allowance);
+  else if (build->phase == BUILD_CATCHING_UP)
+    has_caught_up = catch_up(index, documents, &allowance);
+  else if (assemble(&index->contents, &allowance.left))
+    build->phase = BUILD_CATCHING_UP;
+  *work += (units - allowance.left + allowance.exceeded + OPERATION_UNITS - 1) / OPERATION_UNITS;
+  return has_caught_up;
+}

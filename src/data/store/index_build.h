@@ -1,0 +1,42 @@
+/* Builds the contents of declared indexes. Only field_index.c uses this: it decides which indexes are built,
+ * and limits their memory. */
+#ifndef CORACLE_STORE_INDEX_BUILD_H
+#define CORACLE_STORE_INDEX_BUILD_H
+
+#include "store/internal.h"
+
+/* Appends an index's fields to the paths that a document is scanned for. `paths` only borrows them. */
+static inline struct field_span declaration_add_fields(const struct declaration *d,
+                                                       struct json_paths *paths) {
+  const struct field_span fields = {paths->n, d->fields_n};
+  for (size_t i = 0; i < d->fields_n; i++) paths->paths[paths->n++] = d->fields[i];
+  return fields;
+}
+
+/* Updates an index for a changed document, at the latest when `batch` is applied. Returns the cost, counted
+ * in store operations. */
+static inline size_t declared_index_update(struct declared_index *index, struct field_span fields,
+                                           const struct field_values *before,
+                                           const struct field_values *after, struct field_batch *batch,
+                                           bool is_hurried) {
+  struct index_contents *c = &index->contents;
+  if (before->record == NULL) index->documents++;
+  if (after->record == NULL) index->documents--;
+  if (fields.n == 0) return word_index_change(&c->words, before->record, after->record, is_hurried);
+  return field_entries_update(&c->entries, fields, before, after, batch);
+}
+
+/* Begins to build an empty index from the documents that the store has now. */
+void index_build_begin(struct declared_index *, const struct record_tree *documents);
+/* Continues the build of the first of n indexes that began together, for about so many operations, and adds
+ * their number to *work. Returns true when that index is complete; the caller then frees its build. */
+MUST_CHECK bool index_build_step(struct declared_index *const *, size_t n,
+                                 const struct record_tree *documents, size_t operations, size_t *work);
+/* Returns true if a write to this document has to update the index. */
+bool index_build_has_passed(const struct index_build *, struct slice id);
+/* Returns the memory of the entries that are not in the index yet. */
+uint64_t index_build_bytes(const struct index_build *);
+/* As record_tree_free_step(). */
+MUST_CHECK bool index_build_free_step(struct index_build *, size_t records);
+
+#endif

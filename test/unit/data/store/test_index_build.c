@@ -1,0 +1,276 @@
+/* Goal: an index that is built in bulk equals one that single writes have kept, whatever happens between the
+ * slices of its build. A build ends under any writes, and stays within its slices and its memory.
+ *
+ * CORACLE_BUILD_SEEDS sets how many seeds the random test tries. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/random.h"
+#include "store/internal.h"
+#include "store_images.h"
+#include "unit.h"
+
+#define ITEMS "items"
+
+static const char *const names[] = {"*", "a", "a,text", "b.c", "tags", "tags,a"};
+enum { NAMES_N = sizeof names / sizeof *names };
+
+static void execute(struct store *store, struct command command) {
+  outcome(store, store_revision(store) + 1, &command);
+}
+
+static struct command index_command(enum command_type type, const char *name) {
+  return (struct command){.type = type, .collection = slice_of(ITEMS), .id = slice_of(name)};
+}
+
+static struct store_index index_of(const struct store *store, const char *name) {
+  struct store_index index;
+  assert_true(store_find_index(store, slice_of(ITEMS), slice_of(name), &index));
+  return index;
+}
+
+/* Returns the work that it took. */
+static size_t build_all(struct store *store) {
+  size_t work = 0;
+  while (!store_index_work_is_done(store)) work += store_build_indexes_step(store, 100);
+  return work;
+}
+
+static void declare_all(struct store *store) {
+  for (size_t i = 0; i < NAMES_N; i++) execute(store, index_command(COMMAND_DECLARE_INDEX, names[i]));
+}
+
+/* ---- Beside single writes ---- */
+
+static void assert_same_version(const struct store_view *view, const struct store_record *built,
+                                const struct store_record *kept) {
+  assert_true(slice_equal(store_record_id(built), store_record_id(kept)));
+  assert_ptr_equal(built,
+                   record_tree_find(store_view_documents(view), slice_of(ITEMS), store_record_id(kept)));
+}
+
+static void assert_same_tree(const struct store_view *view, const struct field_tree *built,
+                             const struct field_tree *kept) {
+  struct field_cursor a = {.tree = built}, b = {.tree = kept};
+  assert_int_equal(field_tree_entry_count(built), field_tree_entry_count(kept));
+  for (uint64_t rank = 0; rank < field_tree_entry_count(kept); rank++) {
+    struct field_key one, other;
+    field_cursor_key(&a, rank, &one);
+    field_cursor_key(&b, rank, &other);
+    assert_true(slice_equal(field_key_slice(&one), field_key_slice(&other)));
+    assert_same_version(view, field_cursor_document(&a, rank), field_cursor_document(&b, rank));
+  }
+}
+
+/* Returns a hash of the ids that the index of words leaves, in whatever order. */
+static struct state_hash candidates_of(const struct store_view *view, const char *words) {
+  struct query query = {0};
+  struct bytes fault = {0};
+  struct word_reader reader;
+  struct state_hash sum = {0};
+  assert_true(query_set_search(&query, slice_of(words), &fault));
+  assert_true(word_reader_open(&reader, store_view_word_index(view, slice_of(ITEMS)), &query));
+  for (size_t budget = SIZE_MAX; !word_reader_is_at_end(&reader);) {
+    const struct store_record *record = word_reader_next(&reader, &budget);
+    if (record == NULL) continue;
+    assert_same_version(view, record, record);
+    state_hash_add(&sum, state_hash_of(store_record_id(record).at, record->id_bytes));
+  }
+  query_close(&query);
+  return sum;
+}
+
+/* Compares the indexes that `built` has ready. `kept` has them all. */
+static void assert_same_indexes(const struct store *built, const struct store *kept) {
+  struct store_view *a = store_view_take_documents(built), *b = store_view_take_documents(kept);
+  struct field_index some[STORE_INDEXES_OF_ONE_MAX], all[STORE_INDEXES_OF_ONE_MAX];
+  const size_t n = store_view_field_indexes(a, slice_of(ITEMS), some);
+  assert_int_equal(store_view_field_indexes(b, slice_of(ITEMS), all), NAMES_N - 1);
+  for (size_t i = 0, k = 0; i < n; i++) {
+    while (!slice_equal(some[i].name, all[k].name)) k++;
+    assert_same_tree(a, some[i].values, all[k].values);
+    assert_same_tree(a, some[i].elements, all[k].elements);
+  }
+  static const char *const searches[] = {"lamp", "p12", "oar7", "r31", "text"};
+  const struct word_index *words = store_view_word_index(a, slice_of(ITEMS));
+  for (size_t i = 0; words != NULL && i < sizeof searches / sizeof *searches; i++)
+    assert_true(state_hash_equal(candidates_of(a, searches[i]), candidates_of(b, searches[i])));
+  struct store_index index;
+  for (size_t i = 0; store_index_at(built, i, &index); i++)
+    if (index.is_ready) assert_int_equal(index.documents, store_view_count(a, slice_of(ITEMS)));
+  store_view_free(a);
+  store_view_free(b);
+}
+
+struct twins {
+  struct store *built, *kept;
+  struct random random;
+  uint64_t ids;
+};
+
+static void apply_to_both(struct twins *t, struct command command) {
+  execute(t->built, command);
+  execute(t->kept, command);
+  store_take_index_work_count(t->built); /* otherwise writes would leave their words pending */
+  store_take_index_work_count(t->kept);
+}
+
+/* The collections "h" and "j" are the neighbours of the indexed one. */
+static void write_at_random(struct twins *t, bool removes) {
+  struct random *r = &t->random;
+  struct bytes body = {0};
+  char id[24];
+  snprintf(id, sizeof id, "%d", (int)random_below(r, t->ids));
+  const char *collection = random_below(r, 8) > 0 ? ITEMS : random_below(r, 2) == 0 ? "h" : "j";
+  const int padding = random_below(r, 50) == 0 ? 1 << random_below(r, 16) : (int)random_below(r, 100);
+  bytes_printf(&body, "{\"text\":\"%s%d\",%*s\"b\":{\"c\":%d},\"tags\":[0",
+               random_below(r, 2) ? "lamp" : "oar", (int)random_below(r, 500), padding, "",
+               (int)random_below(r, 3));
+  for (uint64_t n = random_below(r, random_below(r, 4) == 0 ? 40 : 3); n > 0; n--)
+    bytes_printf(&body, ",%d", (int)random_below(r, 200));
+  bytes_printf(&body, "],\"%c\":%d}", random_below(r, 5) > 0 ? 'a' : 'z', (int)random_below(r, 1000) - 100);
+  apply_to_both(t, removes ? delete_command(collection, id) : put_command(collection, id, bytes_text(&body)));
+  bytes_close(&body);
+}
+
+static void disturb(struct twins *t) {
+  struct random *r = &t->random;
+  const uint64_t what = random_below(r, 10000);
+  const char *name = names[random_below(r, NAMES_N)];
+  if (what < 1)
+    apply_to_both(t, drop_command(ITEMS));
+  else if (what < 5)
+    apply_to_both(t, drop_command("h"));
+  else if (what < 12)
+    execute(t->built, index_command(COMMAND_REMOVE_INDEX, name));
+  else if (what < 100)
+    execute(t->built, index_command(COMMAND_DECLARE_INDEX, name));
+  else if (what < 106)
+    store_set_index_memory_budget(t->built, (struct index_budget){.bytes = random_below(r, 4) * 100 * t->ids,
+                                                                  .is_used_up = random_below(r, 4) == 0});
+  else if (what < 200)
+    store_set_index_memory_budget(t->built, (struct index_budget){.bytes = UINT64_MAX});
+  else if (what < 2500)
+    write_at_random(t, random_below(r, 3) == 0);
+  store_step(t->built, 5);
+  store_step(t->kept, 5);
+}
+
+static void run_seed(uint64_t seed) {
+  struct twins t = {store_new(test_hash_key), store_new(test_hash_key), {seed}, seed % 2 == 0 ? 1200 : 100};
+  declare_all(t.kept);
+  build_all(t.kept);
+  for (int round = 0; round < 4; round++) {
+    for (size_t i = 0; i < NAMES_N; i++) execute(t.built, index_command(COMMAND_REMOVE_INDEX, names[i]));
+    while (store_count(t.kept, slice_of(ITEMS)) < t.ids / 2) write_at_random(&t, false);
+    declare_all(t.built);
+    for (int step = 1; !store_index_work_is_done(t.built); step++) {
+      disturb(&t);
+      store_build_indexes_step(t.built, round % 2 == 0 ? 1 : 1 + random_below(&t.random, 20));
+      if (step % 1000 == 0) assert_same_indexes(t.built, t.kept);
+    }
+    assert_same_indexes(t.built, t.kept);
+    store_set_index_memory_budget(t.built, (struct index_budget){.bytes = UINT64_MAX});
+    build_all(t.built);
+    for (int i = 0; i < 100; i++) write_at_random(&t, i % 2 == 0);
+    assert_same_indexes(t.built, t.kept);
+  }
+  execute(t.built, index_command(COMMAND_REMOVE_INDEX, "a"));
+  declare_all(t.built);
+  store_build_indexes_step(t.built, 50);
+  while (!store_free_step(t.built, 3)) continue;
+  store_free(t.kept);
+}
+
+TEST(a_build_equals_single_writes) {
+  const char *seeds = getenv("CORACLE_BUILD_SEEDS");
+  for (uint64_t seed = 1; seed <= (seeds != NULL ? strtoull(seeds, NULL, 10) : 6); seed++) {
+    print_message("seed %d\n", (int)seed);
+    run_seed(seed);
+  }
+}
+
+/* ---- Work and memory ---- */
+
+static void put_numbered(struct store *store, int number, int padding) {
+  struct bytes body = {0};
+  char id[16];
+  snprintf(id, sizeof id, "%06d", number);
+  bytes_printf(&body, "{\"text\":\"%*s\",\"a\":%d,\"tags\":[%d]}", padding, "", number * 7919 % 100003,
+               number % 9);
+  execute(store, put_command(ITEMS, id, bytes_text(&body)));
+  bytes_close(&body);
+}
+
+static struct store *store_of(int documents, int padding) {
+  struct store *store = store_new(test_hash_key);
+  for (int i = 0; i < documents; i++) put_numbered(store, i, padding);
+  return store;
+}
+
+TEST(each_document_is_read_once_for_all_indexes) {
+  struct store *one = store_of(400, 10000), *five = store_of(400, 10000);
+  execute(one, index_command(COMMAND_DECLARE_INDEX, "b.c"));
+  declare_all(five);
+  execute(five, index_command(COMMAND_REMOVE_INDEX, "*"));
+  assert_true(build_all(five) < build_all(one) * 3 / 2);
+  store_free(one);
+  store_free(five);
+}
+
+TEST(a_build_ends_although_writes_are_faster) {
+  enum { DOCUMENTS = 200 };
+  struct store *store = store_of(DOCUMENTS, 0);
+  execute(store, index_command(COMMAND_DECLARE_INDEX, "a"));
+  for (int step = 0; !index_of(store, "a").is_ready; step++) {
+    assert_true(step < 2 * DOCUMENTS);
+    store_build_indexes_step(store, 1);
+    for (int i = 0; i < 10; i++) put_numbered(store, (10 * step + i) % DOCUMENTS, 0);
+  }
+  store_free(store);
+}
+
+TEST(steps_are_short_and_memory_stays_near_the_final) {
+  enum { DOCUMENTS = 20000, STEP = 50 };
+  struct store *store = store_of(DOCUMENTS, 0);
+  uint64_t peak_bytes = 0, bytes = 0;
+  size_t steps = 0;
+  declare_all(store);
+  for (; !store_index_work_is_done(store); steps++) {
+    assert_in_range(store_build_indexes_step(store, STEP), 0, STEP + 5);
+    bytes = 0;
+    for (size_t i = 0; i < NAMES_N; i++) bytes += index_of(store, names[i]).memory_bytes;
+    if (bytes > peak_bytes) peak_bytes = bytes;
+  }
+  assert_true(steps > DOCUMENTS / STEP);
+  assert_in_range(peak_bytes, bytes, bytes * 6 / 5);
+  store_free(store);
+}
+
+TEST(an_index_that_fits_does_not_wait_for_one_that_does_not) {
+  struct store *store = store_of(1000, 100);
+  execute(store, index_command(COMMAND_DECLARE_INDEX, "a,text"));
+  execute(store, index_command(COMMAND_DECLARE_INDEX, "b.c"));
+  store_set_index_memory_budget(store, (struct index_budget){.bytes = 50000});
+  assert_int_equal(store_count_index_builds(store), 2);
+  build_all(store);
+  assert_true(index_of(store, "a,text").lacks_memory);
+  assert_true(index_of(store, "b.c").is_ready);
+  assert_int_equal(store_count_index_builds(store), 0);
+  store_free(store);
+}
+
+TEST(a_build_lets_go_of_old_documents_when_memory_is_short) {
+  struct store *store = store_of(1000, 0);
+  struct store_record *old = store_record_ref(store_get(store, slice_of(ITEMS), slice_of("000500")));
+  execute(store, index_command(COMMAND_DECLARE_INDEX, "a"));
+  store_build_indexes_step(store, 1);
+  put_numbered(store, 500, 1);
+  assert_int_equal(old->references, 2);
+  store_set_index_memory_budget(store, (struct index_budget){.bytes = 0});
+  assert_true(index_of(store, "a").lacks_memory);
+  build_all(store);
+  assert_int_equal(old->references, 1);
+  store_record_unref(old);
+  store_free(store);
+}
