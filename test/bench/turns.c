@@ -105,8 +105,9 @@ static void send_now(struct bench *b) {
   b->sent.n = 0;
 }
 
-/* The answer to the only request under way; its status must be of that class. */
-static void take_answer(struct bench *b, int status) {
+/* The answer to the only request under way; its status must be of that class, unless that is 0. Returns the
+ * status. */
+static int take_answer(struct bench *b, int status) {
   struct http_response_parser *parser = http_response_parser_new(ANSWER_BYTES_MAX);
   struct http_response response;
   struct bytes *in = &b->client->in;
@@ -117,22 +118,24 @@ static void take_answer(struct bench *b, int status) {
     if (i > 0 || in->n == 0) host_turn(&b->host);
     if (in->n == 0) continue;
     got = http_response_parser_execute(parser, in->data, in->n, &consumed, &response);
-    if (got == 1 && response.status / 100 != status / 100) fail("another answer", in);
+    if (got == 1 && status != 0 && response.status / 100 != status / 100) fail("another answer", in);
     bytes_consume(in, consumed);
   }
   if (got < 0) fail("no HTTP", in);
+  status = response.status;
   http_response_close(&response);
   http_response_parser_free(parser);
+  return status;
 }
 
-static void ask(struct bench *b, const char *head, struct slice body, int status) {
+static int ask(struct bench *b, const char *head, struct slice body, int status) {
   bytes_printf(&b->sent, "%s HTTP/1.1\r\nHost: x\r\n", head);
   if (body.at != NULL)
     bytes_printf(&b->sent, "Content-Type: application/json\r\nContent-Length: %zu\r\n", body.n);
   bytes_append_string(&b->sent, "\r\n");
   bytes_append_slice(&b->sent, body);
   send_now(b);
-  take_answer(b, status);
+  return take_answer(b, status);
 }
 
 /* ---- Imports ---- */
@@ -618,6 +621,27 @@ static void transact(struct bench *b) {
   bytes_close(&body);
 }
 
+/* ---- Builds of indexes ---- */
+
+/* Declares the indexes, waits until they are built, and removes them. */
+static void build_indexes(struct bench *b, const char *collection, const char *const *names) {
+  char head[128];
+  for (const char *const *name = names; *name != NULL; name++) {
+    snprintf(head, sizeof head, "PUT /v1/collections/%s/indexes/%s", collection, *name);
+    ask(b, head, (struct slice){0}, 201);
+  }
+  while (ask(b, "GET /readyz?indexes=true", (struct slice){0}, 0) == 503)
+    for (int i = 0; i < 20; i++) host_turn(&b->host);
+  for (const char *const *name = names; *name != NULL; name++) {
+    snprintf(head, sizeof head, "DELETE /v1/collections/%s/indexes/%s", collection, *name);
+    ask(b, head, (struct slice){0}, 204);
+  }
+}
+
+static void build_six(struct bench *b) {
+  build_indexes(b, "c", (const char *const[]){"n", "name", "tags", "price", "in_stock,price", "*", NULL});
+}
+
 /* ---- Unique indexes ---- */
 
 /* The index is removed again, so that the other kinds run without it. */
@@ -691,6 +715,12 @@ static void transact_on_texts(struct bench *b, const char *word, size_t bytes) {
   ask(b, "POST /v1/transactions", slice_of_bytes(&body), 200);
   settle(b);
   bytes_close(&body);
+}
+
+static void build_on_texts(struct bench *b) {
+  put_texts(b, ligature, TEXT_BYTES, "");
+  build_indexes(b, "texts", (const char *const[]){"n", "text,n", "tags", "tags,text", "*", NULL});
+  ask(b, "DELETE /v1/collections/texts", (struct slice){0}, 204);
 }
 
 static void remove_texts_in_every_way(struct bench *b, const char *index, const char *word, size_t bytes) {
@@ -796,6 +826,8 @@ static const struct kind kinds[] = {
     {"a transaction of 128 operations, a megabyte", NULL, transact},
     {"a change by filter of up to 200,000 documents", fill_second, change_by_filter},
     {"a change by filter of large documents", put_many, change_large_by_filter},
+    {"six indexes, built on all documents", NULL, build_six},
+    {"five indexes, built on 128 costly texts", NULL, build_on_texts},
     {"an import with a unique index", empty_second, import_unique},
     {"a unique index on up to 200,000 documents", fill_second, declare_unique},
     {"a unique value of a megabyte, 60 levels deep", NULL, put_deep_unique},

@@ -344,7 +344,7 @@ uint64_t handover_choose(struct node *node) {
   struct handover *h = &node->handover;
   struct coracle_raft_status status;
   const struct coracle_raft_peer_status *best = NULL;
-  bool best_can = false, best_has_room = false;
+  bool best_can = false, best_has_room = false, best_is_quick = false;
   node_status(node, &status);
   h->is_own = h->is_under_way;
   h->is_under_way = false;
@@ -352,18 +352,22 @@ uint64_t handover_choose(struct node *node) {
   for (size_t i = 0; i < status.peers_n; i++) {
     const struct coracle_raft_peer_status *peer = &status.peers[i];
     if (!peer->voter || !peer->link || is_self(node, peer)) continue;
-    /* A voter that can take writes comes first, then one with room, then the one with most of the log. Of two
-     * equal ones the last target comes second: it was tried in vain. */
+    /* A voter that can take writes comes first, and of those one that has its indexes. Then comes one with
+     * room, then the one with most of the log. Of two equal ones the last target comes second: it was tried
+     * in vain, so its indexes do not count either. */
     const bool can = can_take_writes(node, peer),
                has_room = peers_storage_of(node->peers, peer->id) == STORAGE_FINE;
+    const bool is_quick = can && peer->id != h->target && !peers_is_indexing(node->peers, peer->id);
     const bool is_better = best == NULL                 ? true
                            : can != best_can            ? can
+                           : is_quick != best_is_quick  ? is_quick
                            : has_room != best_has_room  ? has_room
                            : peer->match != best->match ? peer->match > best->match
                                                         : best->id == h->target;
     if (!is_better) continue;
     best = peer;
     best_can = can;
+    best_is_quick = is_quick;
     best_has_room = has_room;
   }
   if (best == NULL || (h->is_own && !best_can)) return 0;

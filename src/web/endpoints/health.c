@@ -129,6 +129,16 @@ static void add_size_finding(struct bytes *out, const struct api_view *view, uin
               has_too_few ? advice : "The leader will demote the extra voters to learners.");
 }
 
+/* A node without a vote cannot take over from another, so nothing has to wait for its indexes. */
+static void add_index_finding(struct bytes *out, const struct api_view *view, size_t builds) {
+  bool is_voter = false;
+  for (size_t i = 0; i < view->members_n; i++) is_voter |= view->members[i].self && view->members[i].voter;
+  if (builds > 0 && is_voter)
+    add_finding(out, "indexes_building", WARNING, view->name,
+                "Node %s is building %zu index%s, so its lists are slow. Wait before you stop another node.",
+                view->name, builds, builds == 1 ? "" : "es");
+}
+
 /* Adds the findings that only this node can make, because they concern its options and its counters. */
 static void add_local_findings(struct bytes *out, const struct api_view *view,
                                const struct health_report_inputs *facts) {
@@ -182,6 +192,7 @@ void health_append_json_field(struct bytes *out, const struct api_view *view,
   add_size_finding(out, view, voters);
   if (view->report.handover_failure != NULL)
     add_finding(out, "handover_failed", INFO, view->name, "%s", view->report.handover_failure);
+  add_index_finding(out, view, facts->index_builds);
   add_local_findings(out, view, facts);
   const uint64_t days = (facts->token_expiry_s + SECONDS_PER_DAY - 1) / SECONDS_PER_DAY;
   if (days > 0 && days <= TOKEN_NOTICE_DAYS)
