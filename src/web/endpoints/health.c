@@ -51,7 +51,13 @@ static const char *plural_suffix(uint64_t n) {
   return n == 1 ? "" : "s";
 }
 
-/* Appends a summary such as "size 3, 3 voters, 1 of them silent; none of the others may fail". */
+/* A node without a vote cannot take over from another, so nothing has to wait for its indexes. */
+static bool is_indexing_voter(const struct api_member *member) {
+  return member->voter && member->is_indexing;
+}
+
+/* Appends a summary such as "size 3, 3 voters, 1 of them silent; none of the others may fail". People and
+ * scripts restart the next node when it says that one may fail, so it does not say so during a build. */
 static void append_summary(struct bytes *out, const struct api_view *view, uint32_t voters) {
   uint32_t unavailable = 0, silent = 0;
   if (view->has_cluster) bytes_printf(out, "size %" PRIu32 ", ", view->report.size);
@@ -66,6 +72,8 @@ static void append_summary(struct bytes *out, const struct api_view *view, uint3
     if (state == API_VOTER_OUT_OF_CONTACT) silent = n;
   }
 
+  uint32_t indexing = 0;
+  for (size_t i = 0; i < view->members_n; i++) indexing += is_indexing_voter(&view->members[i]);
   const char *others = unavailable > 0 ? " of the others" : "";
   if (view->leader == NULL)
     bytes_append_string(out, "; no leader, so no writes");
@@ -75,6 +83,9 @@ static void append_summary(struct bytes *out, const struct api_view *view, uint3
     bytes_append_string(out, "; the remaining voters are not a majority");
   else if (view->report.may_fail == 0)
     bytes_printf(out, "; none%s may fail", others);
+  else if (indexing > 0)
+    bytes_printf(out, "; wait until %" PRIu32 " of them %s built indexes", indexing,
+                 indexing == 1 ? "has" : "have");
   else
     bytes_printf(out, "; %" PRIu32 "%s may fail", view->report.may_fail, others);
 }
@@ -112,6 +123,10 @@ static void add_member_findings(struct bytes *out, const struct api_view *view,
                 problems[state].in_finding, name);
   else if (problems[state].code != NULL)
     add_finding(out, problems[state].code, WARNING, name, "Node %s %s", name, problems[state].in_finding);
+  if (is_indexing_voter(member))
+    add_finding(out, "indexes_building", WARNING, name,
+                "Node %s is building indexes, so its lists are slow. Wait before you stop another node.",
+                name);
   if (!member->voter && view->report.no_vote_reason != NULL)
     add_finding(out, "no_vote", INFO, name, "Node %s has no vote: %s", name, view->report.no_vote_reason);
 }
@@ -127,16 +142,6 @@ static void add_size_finding(struct bytes *out, const struct api_view *view, uin
               "The cluster has %" PRIu32 " voter%s, but should have %" PRIu32 ". %s", voters,
               plural_suffix(voters), view->report.size,
               has_too_few ? advice : "The leader will demote the extra voters to learners.");
-}
-
-/* A node without a vote cannot take over from another, so nothing has to wait for its indexes. */
-static void add_index_finding(struct bytes *out, const struct api_view *view, size_t builds) {
-  bool is_voter = false;
-  for (size_t i = 0; i < view->members_n; i++) is_voter |= view->members[i].self && view->members[i].voter;
-  if (builds > 0 && is_voter)
-    add_finding(out, "indexes_building", WARNING, view->name,
-                "Node %s is building %zu index%s, so its lists are slow. Wait before you stop another node.",
-                view->name, builds, builds == 1 ? "" : "es");
 }
 
 /* Adds the findings that only this node can make, because they concern its options and its counters. */
@@ -197,7 +202,6 @@ void health_append_json_field(struct bytes *out, const struct api_view *view,
   add_size_finding(out, view, voters);
   if (view->report.handover_failure != NULL)
     add_finding(out, "handover_failed", INFO, view->name, "%s", view->report.handover_failure);
-  add_index_finding(out, view, facts->index_builds);
   add_local_findings(out, view, facts);
   const uint64_t days = (facts->token_expiry_s + SECONDS_PER_DAY - 1) / SECONDS_PER_DAY;
   if (days > 0 && days <= TOKEN_NOTICE_DAYS)

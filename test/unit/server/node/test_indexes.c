@@ -65,7 +65,11 @@ TEST(a_restarted_node_says_when_it_has_its_indexes) {
   assert_answer(w, node, "GET", WITH_INDEXES "&consistency=stale", NULL, 503, "building indexes");
   assert_answer(w, node, "GET", "/readyz?indexes=false", NULL, 200, NULL);
   assert_true(warns(w, node));
-  WORLD_UNTIL(w, has_indexes(w, node), BUILD_MS);
+  assert_true(warns(w, world_leader(w)));
+  assert_answer(w, world_leader(w), "GET", "/v1/cluster", NULL, 200,
+                "wait until 1 of them has built indexes");
+  WORLD_UNTIL(w, has_indexes(w, node) && !warns(w, world_leader(w)), BUILD_MS);
+  assert_answer(w, world_leader(w), "GET", "/v1/cluster", NULL, 200, "; 1 may fail");
   assert_false(warns(w, node));
   assert_answer(w, node, "GET", "/v1/collections/c/indexes/a,b7", NULL, 200, "\"state\":\"ready\"");
   world_free(w);
