@@ -25,9 +25,9 @@ INDEXES = ["user", "status", "created", "tags", "total", WORDS]
 BUILD_DEADLINE_S = 900.0
 
 
-def declare_and_wait(node: Node, names: list[str]) -> None:
+def declare_and_wait(node: Node) -> None:
     """Asks /v1/indexes, which older versions of the program have too."""
-    for name in names:
+    for name in INDEXES:
         ask(node, "PUT", f"{ORDERS}/indexes/{name}")
 
     def are_ready() -> bool:
@@ -63,7 +63,7 @@ def measure_restart(node: Node) -> None:
     start(node)
     ready_s, ready_cpu_s, start_peak = time.perf_counter() - begin, node.processor_s(), node.memory_bytes("VmHWM")
     reset_peak_memory(node)
-    declare_and_wait(node, [])
+    declare_and_wait(node)  # an interrupted run may have removed some
     built_s, built_cpu_s = time.perf_counter() - begin, node.processor_s()
     print(f"ready after {ready_s:.2f} s and at most {start_peak >> 20} MiB; indexes after {built_s:.2f} s, "
           f"{built_s / ready_s:.1f} times as long")
@@ -76,7 +76,7 @@ def measure_declaration(node: Node) -> None:
         ask(node, "DELETE", f"{ORDERS}/indexes/{name}")
     reset_peak_memory(node)
     begin, begin_cpu_s = time.perf_counter(), node.processor_s()
-    declare_and_wait(node, INDEXES)
+    declare_and_wait(node)
     print(f"declared again in {time.perf_counter() - begin:.2f} s; processor: {node.processor_s() - begin_cpu_s:.2f} s")
     print_memory_and_turns(node)
 
