@@ -50,6 +50,7 @@ enum {
   PROTOCOL_BACKUP_CHECKSUMS = 10,      /* a restore checks the backup, unless it is marked as edited */
 
   PROTOCOL_CLAIMS_WITHOUT_IDS = 11, /* a replayed claim needs no id in its note, and a forget erases them */
+  PROTOCOL_INDEXING_REPORTS = 11,   /* a follower reports whether it is building indexes */
   PROTOCOL_CHECKS = 11,             /* a leader knows the operation check of transactions */
   PROTOCOL_JSON_FILTERS = 11,       /* a leader knows filters in JSON, their new operators, and collation */
   PROTOCOL_STANDBY = 11,            /* a Raft configuration marks the learners that are never promoted */

@@ -210,6 +210,7 @@ enum frame_type {
   FRAME_DATA = 14,          /* either way, over a stream for writes */
   FRAME_WAITING = 15,       /* follower to leader */
   FRAME_BACKUP = 16,        /* either way */
+  FRAME_INDEXING = 17,      /* follower to leader */
 };
 
 struct frame {
@@ -305,8 +306,8 @@ MUST_CHECK int hello_decode(const struct frame *, struct hello *); /* *hello is 
 void storage_report_encode(enum storage_condition, struct bytes *out);
 MUST_CHECK int storage_report_decode(const struct frame *, enum storage_condition *);
 
-/* REACHED and WAITING: u8, 0 or 1. The follower reaches the leader's HTTP port; its clients wait for commits.
- */
+/* REACHED, WAITING and INDEXING: u8, 0 or 1. The follower reaches the leader's HTTP port; its clients wait
+ * for commits; it is building indexes. */
 void flag_report_encode(enum frame_type, bool flag, struct bytes *out);
 MUST_CHECK int flag_report_decode(const struct frame *, bool *flag);
 
@@ -360,6 +361,7 @@ struct link {
   enum storage_condition storage;      /* to a follower: its own report; UNKNOWN: none has come */
   enum reach reach;                    /* to a follower: its report of this node's HTTP port */
   bool is_waiting;                     /* the follower's last report: its clients wait for commits */
+  bool is_indexing;                    /* the follower's last report: it is building indexes */
   uint64_t waited_ms;                  /* from a leader: when a client of this node last waited for commits */
   uint64_t backup_told_ms;             /* the time of the last backup, as last sent to the peer */
   uint64_t writes_failed_ms; /* to a follower: when a stream for writes last could not be opened; 0: never */

@@ -314,6 +314,8 @@ static enum frame_verdict receive_frame(struct peers *p, struct link *link, cons
     if (flag_report_decode(frame, &link->is_waiting) != 0) return VERDICT_REFUSED;
     coracle_raft_announce_at_once(replica_raft(p->replica), link->peer, link->is_waiting);
     return VERDICT_TAKEN;
+  case FRAME_INDEXING:
+    return flag_report_decode(frame, &link->is_indexing) == 0 ? VERDICT_TAKEN : VERDICT_REFUSED;
   case FRAME_BACKUP: {
     struct reader payload = reader_of(frame->payload.at, frame->payload.n);
     const uint64_t wall_ms = get_u64(&payload);

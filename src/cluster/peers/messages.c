@@ -259,6 +259,16 @@ void peers_tell_waiting(struct peers *p, bool is_waiting) {
   messages_send_frame(p, leader, &frame);
 }
 
+void peers_tell_indexing(struct peers *p, bool is_indexing) {
+  struct link *leader = p->leader;
+  struct bytes frame = {0};
+  if (leader == NULL || leader->stream->closing || is_indexing == leader->is_indexing) return;
+  if (leader->stream->peer_level < PROTOCOL_INDEXING_REPORTS) return;
+  leader->is_indexing = is_indexing;
+  flag_report_encode(FRAME_INDEXING, is_indexing, &frame);
+  messages_send_frame(p, leader, &frame);
+}
+
 uint64_t peers_exchange_backup_time(struct peers *p, uint64_t wall_ms) {
   enum { REPEAT_MS = 60000 }; /* a peer has ignored the time if its clock was behind */
   const uint64_t heard_ms = p->backup_heard_ms;

@@ -350,6 +350,11 @@ bool peers_is_waiting(struct peers *p, uint64_t follower) {
   return link != NULL && link->is_waiting;
 }
 
+bool peers_is_indexing(struct peers *p, uint64_t follower) {
+  const struct link *link = link_find(p, follower, STREAM_FOLLOWER);
+  return link != NULL && link->is_indexing;
+}
+
 enum reach peers_reach_of(struct peers *p, uint64_t follower) {
   const struct link *link = link_find(p, follower, STREAM_FOLLOWER);
   return link != NULL ? link->reach : REACH_UNKNOWN;

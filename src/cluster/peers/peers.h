@@ -208,6 +208,10 @@ bool peers_is_leaving(struct peers *, uint64_t follower);
 void peers_tell_waiting(struct peers *, bool is_waiting);
 /* That follower has said that its clients wait for commits. */
 bool peers_is_waiting(struct peers *, uint64_t follower);
+/* Tells the leader whether this node is building indexes, when that changes; to be called in every turn. */
+void peers_tell_indexing(struct peers *, bool is_indexing);
+/* That follower has said that it is building indexes. One of an older version never says so. */
+bool peers_is_indexing(struct peers *, uint64_t follower);
 /* Sends the time of the last backup (0: none is known) to the peers that lack it. Returns the time that a
  * peer has sent since the last call, or 0. */
 uint64_t peers_exchange_backup_time(struct peers *, uint64_t wall_ms);

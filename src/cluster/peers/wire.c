@@ -224,7 +224,7 @@ int frame_next(const void *data, size_t n, size_t *consumed, size_t *needed, str
   const uint8_t *tag = get_raw(&r, SEAL_TAG_BYTES);
   uint8_t type = get_u8(&r);
   if (payload_bytes > FRAME_BYTES_MAX) return CORACLE_ELIMIT;
-  if (type < FRAME_HELLO || type > FRAME_BACKUP || memcmp(tag, zeros, SEAL_TAG_BYTES) != 0)
+  if (type < FRAME_HELLO || type > FRAME_INDEXING || memcmp(tag, zeros, SEAL_TAG_BYTES) != 0)
     return CORACLE_EMALFORMED;
   if (reader_left(&r) < payload_bytes) {
     *needed = FRAME_HEADER_BYTES + payload_bytes;

@@ -7,7 +7,8 @@
  *   store.c         the documents: records, changes, reading, dropping
  *   table.c         the hash table that finds a record
  *   record_tree.c   the tree in which records lie in order
- *   field_index.c   indexes on fields: declarations, builds and memory
+ *   field_index.c   indexes on fields: declarations, writes and memory
+ *   index_build.c   builds their contents in bulk
  *   unique.c        unique indexes: their tables and checks
  *   unique_values.c the values of a document in a unique index
  *   expiring.c      the clock, and such a tree in the order of time
@@ -191,6 +192,7 @@ bool declaration_read(struct reader *, struct slice *collection, struct slice *m
 struct index_contents {
   struct field_entries entries;
   struct word_index words; /* of the index without fields */
+  struct index_build *build; /* owned; NULL unless the contents are being built */
 };
 
 struct declared_index {
@@ -199,7 +201,7 @@ struct declared_index {
   uint64_t documents; /* in the contents */
   bool is_ready, lacks_memory;
   uint64_t entry_bytes; /* of memory for each document, estimated; 0: not yet */
-  struct bytes built; /* until it is ready: the id of the last document in it; owned */
+  uint64_t charged_bytes; /* the most memory that its build has had, and has taken off the budget */
 };
 
 struct document_scan {

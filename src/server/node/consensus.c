@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/protocol.h"
 #include "node/internal.h"
+#include "store/field_index.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -589,6 +590,7 @@ bool consensus_settle(struct node *node) {
     consensus_take_upgraded(node);
   }
   peers_tell_waiting(node->peers, api_next_watcher_poll_ms(node->api) != UINT64_MAX);
+  peers_tell_indexing(node->peers, store_count_index_builds(replica_store(node->replica)) > 0);
   while (join_next_action(node->join, &action)) {
     any = true;
     carry_out_join(node, &action);

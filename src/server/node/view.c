@@ -2,6 +2,7 @@
  * writes, if it does not. Each reason is a sentence for clients, which also says what to do. */
 #include "base/protocol.h"
 #include "node/internal.h"
+#include "store/field_index.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -71,6 +72,8 @@ static void fill_member(struct node *node, const struct coracle_raft_status *sta
   if (!self && peer->last_contact_ms <= now_ms) member->last_contact_ms = now_ms - peer->last_contact_ms;
   member->up = self || (peer->link && peer->last_contact_ms != 0 &&
                         member->last_contact_ms < node->options.settings.election_timeout_ms);
+  member->is_indexing = self ? store_count_index_builds(replica_store(node->replica)) > 0
+                             : peers_is_indexing(node->peers, peer->id);
   member->voter_state = voters_judge(node, status, peer, member->up);
   member->level = self    ? node->options.level
                   : leads ? peers_follower_level(node->peers, peer->id)

@@ -38,6 +38,7 @@ struct api_member {
   uint64_t last_contact_ms; /* time since the last message from the member */
   bool up_known;
   bool up;
+  bool is_indexing; /* it is building indexes; only the node itself and the leader know that */
   enum storage_condition storage;
   enum api_voter_state voter_state;
   uint64_t level; /* the protocol version used with the member (base/protocol.h); 0 if unknown */

@@ -11,6 +11,7 @@
 #include "base/commit.h"
 #include "coracle/version.h"
 #include "endpoints/endpoints.h"
+#include "store/field_index.h"
 
 enum api_action root_get(struct exchange *x) {
   static const struct {
@@ -285,15 +286,24 @@ enum {
   READY_WAIT_MAX_MS = 800, /* stays below the one-second timeout of many health probes */
 };
 
+const struct parameter readyz_parameters[] = {
+    {"indexes", PARAMETER_CHOICE, .choices = "true,false", .allowed = "true or false"},
+    {0},
+};
+
 enum api_action livez_get(struct exchange *x) {
   struct bytes body = {0};
   bytes_append_string(&body, "{\"status\":\"ok\"}");
   return respond_json(&x->response, 200, &body);
 }
 
-/* Responds with 200 and the storage state. A node with a full disk counts as ready, since it serves reads. */
+/* Responds with 200 and the storage state. A node with a full disk counts as ready, since it serves reads.
+ * The indexes are looked at last, when the node has applied all their declarations. */
 static enum api_action respond_ready(struct exchange *x) {
   struct bytes body = {0};
+  if (parameter_equals(x, "indexes", "true") && store_count_index_builds(replica_store(x->replica)) > 0)
+    return respond_not_ready(&x->response,
+                             "This node is still building indexes; GET /v1/indexes shows which.");
   bytes_append_string(&body, "{\"status\":\"ok\"");
   append_storage_field(&body, x->view->storage);
   bytes_append_string(&body, "}");

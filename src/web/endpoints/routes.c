@@ -77,7 +77,7 @@ static const struct route routes[] = {
     {"/", HTTP_GET_, BY_ANY, NEED_STATUS, root_get, .produces = MEDIA_JSON | MEDIA_PAGE},
     {"/page/{id}", HTTP_GET_, BY_ANY, NEED_NOTHING, page_file_get, .flags = ROUTE_FOR_BROWSERS},
     {"/livez", HTTP_GET_, BY_ANY, NEED_NOTHING, livez_get, .produces = MEDIA_JSON, .flags = ROUTE_PLAIN_HTTP},
-    {"/readyz", HTTP_GET_, BY_ANY, NEED_NOTHING, readyz_get, TAKES(staleness_parameters),
+    {"/readyz", HTTP_GET_, BY_ANY, NEED_NOTHING, readyz_get, TAKES(staleness_parameters, readyz_parameters),
      .produces = MEDIA_JSON, .flags = ROUTE_PLAIN_HTTP},
     {"/metrics", HTTP_GET_, BY_ANY, NEED_WATCH, metrics_get, .produces = MEDIA_TEXT},
     {"/openapi.json", HTTP_GET_, BY_ANY, NEED_NOTHING, openapi_get, .produces = MEDIA_JSON},

@@ -32,6 +32,7 @@ static const struct slice_request node[] = {
     GET(200, "/livez"),
     GET(200, "/readyz?consistency=linearizable"),
     GET(200, "/readyz?" STALE),
+    GET(200, "/readyz?indexes=true"),
     GET(200, "/metrics"),
     GET(200, "/v1/cluster"),
     GET(200, "/v1/cluster/events?after=0"),
