@@ -108,7 +108,8 @@ static const char *write_request(enum kind kind, const struct crowd_write *w, st
                  w->amount % 3, w->value);
   } else if (kind != KIND_DELETE && kind != KIND_REMOVE) {
     if (kind == KIND_TRANSACTION)
-      bytes_printf(body, "{\"operations\":[{\"method\":\"put\",\"path\":\"" CROWD_COLLECTION "/d%d\",\"body\":",
+      bytes_printf(body,
+                   "{\"operations\":[{\"method\":\"put\",\"path\":\"" CROWD_COLLECTION "/d%d\",\"body\":",
                    w->document);
     bytes_printf(body, "{\"v\":%" PRIu64 ",\"n\":%d", w->value, w->amount);
     if (kind != KIND_CLAIM && kind != KIND_BY_FILTER) bytes_printf(body, ",\"id\":\"d%d\"", w->document);
@@ -166,7 +167,8 @@ void ceilings_check_change(void *sim, const struct model_change *change) {
     if (r->writes[0].is_over)
       world_fail(s->world, "v %" PRIu64 " was refused, but takes effect at %" PRIu64, value, change->index);
     if (kind_of(s, r) == KIND_DECLARE && count_above(&state, number) > 0)
-      world_fail(s->world, "the ceiling %d is declared at %" PRIu64 " below a document", number, change->index);
+      world_fail(s->world, "the ceiling %d is declared at %" PRIu64 " below a document", number,
+                 change->index);
     if (!is_schema && state.ceiling != ABSENT && number > state.ceiling)
       world_fail(s->world, "v %" PRIu64 " writes %d at %" PRIu64 ", behind the ceiling %d", value, number,
                  change->index, state.ceiling);

@@ -178,8 +178,9 @@ static void sift_up(struct best *b, size_t i, const struct ranked *ranked, size_
   b->ranked[i] = *ranked;
 }
 
-/* Puts a document into the heap, whose top is free. Most documents belong near the bottom, and all do in a list
- * of the newest first. So the free place moves down first, which takes one comparison for each level, not two. */
+/* Puts a document into the heap, whose top is free. Most documents belong near the bottom, and all do in a
+ * list of the newest first. So the free place moves down first, which takes one comparison for each level,
+ * not two. */
 static void sift_down(struct best *b, const struct ranked *ranked, size_t *budget) {
   size_t i = 0;
   for (size_t child; (child = 2 * i + 1) < b->n; i = child) {

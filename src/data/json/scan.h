@@ -1,5 +1,5 @@
-/* Fast steps over JSON text, for json/, filter/ and schema/. They expect text that json_check() has accepted, unless
- * they say otherwise. */
+/* Fast steps over JSON text, for json/, filter/ and schema/. They expect text that json_check() has accepted,
+ * unless they say otherwise. */
 #ifndef CORACLE_JSON_SCAN_H
 #define CORACLE_JSON_SCAN_H
 

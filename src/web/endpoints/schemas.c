@@ -147,7 +147,8 @@ bool schema_declaration_propose(struct exchange *x, struct job *job, struct slic
       !job_try_propose(x, job, &command, growth_bytes_of(x, collection, text), error))
     return false;
   /* This is logged at the proposal, since a client that disconnects gets no result. */
-  audit_change(x, 0, "%s the schema of %.*s", is_new ? "declares" : "replaces", (int)collection.n, collection.at);
+  audit_change(x, 0, "%s the schema of %.*s", is_new ? "declares" : "replaces", (int)collection.n,
+               collection.at);
   return true;
 }
 

@@ -24,7 +24,6 @@
 #include <stdlib.h>
 
 #include "api/access.h"
-#include "api/audit.h"
 #include "api/content.h"
 #include "api/leader.h"
 #include "api/outcomes.h"
@@ -35,6 +34,7 @@
 #include "endpoints/bulk/import.h"
 #include "endpoints/bulk/restore_rejections.h"
 #include "endpoints/bulk/restore_schemas.h"
+#include "endpoints/write/audit.h"
 #include "endpoints/write/document.h"
 #include "endpoints/write/index.h"
 

@@ -68,12 +68,14 @@ static struct coracle_raft_entry *entry_of(const char *schema, uint64_t index, u
 /* Replica 2 gets an entry from the leader of that term, which does not commit it. */
 static void append_uncommitted(struct scene *s, struct coracle_raft_position previous,
                                struct coracle_raft_entry *entry) {
-  const struct coracle_raft_message append = {
-      .type = CORACLE_RAFT_APPEND,
-      .from = 1,
-      .to = 2,
-      .term = entry->term,
-      .append = {.previous_index = previous.index, .previous_term = previous.term, .entries = &entry, .entries_n = 1}};
+  const struct coracle_raft_message append = {.type = CORACLE_RAFT_APPEND,
+                                              .from = 1,
+                                              .to = 2,
+                                              .term = entry->term,
+                                              .append = {.previous_index = previous.index,
+                                                         .previous_term = previous.term,
+                                                         .entries = &entry,
+                                                         .entries_n = 1}};
   step(s, 2, (struct coracle_raft_event){.type = CORACLE_RAFT_RECEIVE, .message = &append});
   coracle_raft_entry_unref(entry);
 }

@@ -139,12 +139,12 @@ TEST(a_leader_that_returns_offers_a_new_stream) {
   world_free(w);
 }
 
-/* The leader opens a stream for writes while the follower is stopped. The follower rejects that stream when it
- * runs again, perhaps after its new replication stream has opened. */
+/* The leader opens a stream for writes while the follower is stopped. The follower rejects that stream when
+ * it runs again, perhaps after its new replication stream has opened. */
 TEST(a_stream_from_before_a_return_delays_no_write) {
   for (uint64_t seed = 1; seed <= 10; seed++) {
-    struct world *w = world_new_formed(
-        &(struct world_options){.seed = seed, .nodes = 2, .expect = 2, .follower_writes = API_FORWARD_WRITES});
+    struct world *w = world_new_formed(&(struct world_options){
+        .seed = seed, .nodes = 2, .expect = 2, .follower_writes = API_FORWARD_WRITES});
     const int leader = world_leader(w), follower = 1 - leader;
     world_pause(w, leader);
     world_run(w, 10000);

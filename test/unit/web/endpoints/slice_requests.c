@@ -262,8 +262,8 @@ static const struct slice_request imports[] = {
 
 #define SCHEMA ITEMS "/schema/current"
 #define TEXTS(n)                                                                                             \
-  "{$SPACE\"properties\":{\"a\":{\"minLength\":9},\"body\":{\"pattern\":\"end[0-9]+$\"},\"n\":{\"maximum\":" n  \
-  "},\"b\":{\"uniqueItems\":true}}}"
+  "{$SPACE\"properties\":{\"a\":{\"minLength\":9},\"body\":{\"pattern\":\"end[0-9]+$\"},\"n\":{"             \
+  "\"maximum\":" n "},\"b\":{\"uniqueItems\":true}}}"
 #define TOO_HIGH "{" LARGE ",\"n\":99}"
 
 static const struct slice_request schemas[] = {

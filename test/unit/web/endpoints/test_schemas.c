@@ -27,7 +27,8 @@ static const struct way {
     {"PATCH", ITEMS "/new?create=true", JSON, BAD, 422},
     {"PATCH", ITEMS "/a", JSON, "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":0.5}]", 422},
     {"PATCH", ITEMS "?n:eq=1&limit=1", JSON, BAD, 422},
-    {"POST", TRANSACTIONS, JSON, "{\"operations\":[{\"method\":\"post\",\"path\":\"items\",\"body\":" BAD "}]}", 409},
+    {"POST", TRANSACTIONS, JSON,
+     "{\"operations\":[{\"method\":\"post\",\"path\":\"items\",\"body\":" BAD "}]}", 409},
     {"POST", TRANSACTIONS, JSON,
      "{\"operations\":[{\"method\":\"check\",\"path\":\"items/a\",\"if_match\":\"*\"},"
      "{\"method\":\"put\",\"path\":\"others/b\",\"body\":{}},"
@@ -111,7 +112,8 @@ TEST(a_schema_that_comes_between_any_two_slices_judges_the_write) {
       c.between = declare_between;
       ask(&c, way->method, way->target, way->headers, way->body);
       c.between = NULL;
-      const bool was_ahead = store_schema(replica_store(c.replica), slice_of("items"))->revision == before + 1;
+      const bool was_ahead =
+          store_schema(replica_store(c.replica), slice_of("items"))->revision == before + 1;
       if (was_ahead) assert_refused(&c, way);
       client_close(&c);
       if (!was_ahead) break;
@@ -211,7 +213,8 @@ TEST(an_import_stores_the_other_lines_and_a_change_by_filter_stops) {
 
   ask(&c, "POST", ITEMS "?summary=true", NDJSON "Prefer: return=minimal\r\n",
       "{\"n\":1}\n{\"id\":\"x\"}\n{\"n\":2}\nnone\n{\"id\":\"y\",\"n\":null}\n{\"n\":3}\n");
-  assert_ptr_equal(strstr(c.body, "{\"line\":2,\"status\":422,\"id\":\"x\",\"code\":\"schema_violated\""), c.body);
+  assert_ptr_equal(strstr(c.body, "{\"line\":2,\"status\":422,\"id\":\"x\",\"code\":\"schema_violated\""),
+                   c.body);
   assert_has(&c, "\"rule\":\"required\"}\n{\"line\":4,\"status\":400,");
   assert_has(&c, "\"rule\":\"type\"}\n{\"summary\":{\"created\":3,\"replaced\":0,\"failed\":3}}");
   client_close(&c);
@@ -440,7 +443,8 @@ TEST(a_limited_token_sees_and_takes_only_its_share) {
   open_items(&c);
   expect(&c, "PUT", SCHEMA, NUMBERS, 201);
   expect(&c, "POST", "/v1/tokens",
-         "{\"name\":\"app\",\"may\":\"write\",\"collections\":[\"app*\"],\"token\":\"app-0123456789abcdef0123456789abcdef\"}",
+         "{\"name\":\"app\",\"may\":\"write\",\"collections\":[\"app*\"],\"token\":\"app-"
+         "0123456789abcdef0123456789abcdef\"}",
          201);
   expect(&c, "POST", "/v1/tokens",
          "{\"name\":\"admin\",\"may\":\"manage\",\"token\":\"admin-0123456789abcdef0123456789abcdef\"}", 201);
@@ -454,7 +458,9 @@ TEST(a_limited_token_sees_and_takes_only_its_share) {
   for (int is_limited = 1; is_limited >= 0; is_limited--) {
     do {
       snprintf(target, sizeof target, "/v1/collections/app%d/schema/current", n);
-      ask(&c, "PUT", target, is_limited ? JSON APP : JSON "Authorization: Bearer admin-0123456789abcdef0123456789abcdef\r\n", "true");
+      ask(&c, "PUT", target,
+          is_limited ? JSON APP : JSON "Authorization: Bearer admin-0123456789abcdef0123456789abcdef\r\n",
+          "true");
     } while (c.status == 201 && ++n);
     assert_problem(&c, 409, "too_many_schemas");
     assert_int_equal(n, is_limited ? 512 : 1023);
