@@ -91,6 +91,41 @@ def test_all_collections_are_listed(make_cluster):
     assert [document["price"] for document in node.get(ITEMS).json()] == [3, 2, 2]
 
 
+def test_a_new_import_does_not_join_an_old_one(make_cluster):
+    """Goal: also while the node has not noted its time. Otherwise the printed command would take back both."""
+    node = make_cluster(1).start().wait_leader()
+    lines, headers = "{}\n{}\n", {"Content-Type": NDJSON}
+    assert node.request("POST", ITEMS, lines, headers).status == 200
+    last = wait_until("its time", lambda: (row := changes(node, "items")[-1]).get("created") and (
+        row.get("unix_ms") or row.get("by_unix_ms")))  # fmt: skip
+    wait_until("a pause", lambda: time.time() * 1000 > last + 2600)
+    wait_noted(node, "other", node.put("a", "{}", "other").revision)  # the next note comes a second after this one
+    assert node.request("POST", ITEMS, lines, headers).status == 200
+
+    def created():
+        counts = [row["created"] for row in changes(node, "items") if "created" in row]
+        return sum(counts) == 4 and counts
+
+    assert wait_until("both imports", created) == [2, 2]
+
+
+def test_large_transactions_do_not_hide_an_import(make_cluster):
+    """Method: two imports in quick succession stand for the batches of one."""
+    node = make_cluster(1).start().wait_leader()
+    operations = [{"method": "put", "path": f"items/d{number}", "body": {}} for number in range(40)]
+    begun = time.monotonic()
+    assert node.request("POST", ITEMS, "{}\n{}\n", {"Content-Type": NDJSON}).status == 200
+    assert node.request("POST", "/v1/transactions", json.dumps({"operations": operations})).status == 200
+    assert node.request("POST", ITEMS, "{}\n{}\n", {"Content-Type": NDJSON}).status == 200
+    if time.monotonic() - begun > 1.5:
+        pytest.skip("this machine may have paused so long between two batches that they count as separate changes")
+    wait_noted(node, "items", node.put("last", "{}").revision)
+    (row,) = [row for row in changes(node, "items") if row.get("created") == 4]
+    text = history(node, "items").stdout
+    assert f"--to {row['revision'] - 1} --until {row['last_revision']} --only-bulk" in text, text
+    assert "It may also take back" in text
+
+
 def test_large_transactions_are_one_row(make_cluster):
     """Goal: an undo, which writes transactions, shows as a bulk change too."""
     node = make_cluster(1).start().wait_leader()

@@ -191,6 +191,18 @@ def test_only_the_bulk_change_is_taken_back(node, indexes):
     assert {json.loads(line)["id"] for line in found} == {*paid, "d0001"}
 
 
+@pytest.mark.parametrize("index, size", [("n?unique=true", 2), ("n", 40)])
+def test_a_write_that_looks_like_the_bulk_change_stays(node, index, size):
+    """Method: the patch ends with a full entry. A transaction follows, on the next ids."""
+    ok(node.request("PUT", f"{ITEMS}/indexes/{index}"))
+    before = fill(node, {f"d{n:04}": n for n in range(256 + size)})
+    ok(node.request("PATCH", ITEMS + "?id:lt=d0256&limit=all", '{"wrong":true}'))
+    payments = [{"method": "patch", "path": f"items/d{256 + n:04}", "body": {"paid": True}} for n in range(size)]
+    last = ok(node.request("POST", "/v1/transactions", json.dumps({"operations": payments}))).header("coracle-revision")
+    assert undo(node, "items", "--to", before, "--until", last, "--only-bulk") == {"revert": 256, "written": 256}
+    assert len(export_lines(node, "items", "paid:eq=true").splitlines()) == size
+
+
 def test_a_copy_of_the_data_directory_is_enough(node, tmp_path):
     before = fill(node, {"a": 1, "b": 1})
     ok(node.request("DELETE", ITEMS))

@@ -52,6 +52,7 @@ struct listing {
   size_t current;   /* the row that took the last change */
   uint64_t omitted; /* the number of older rows that were removed */
   size_t body_bytes;
+  uint64_t now_ms; /* the time of day before the files were read */
 };
 
 static void row_close(struct listing *listing, struct row *row) {
@@ -94,6 +95,12 @@ static bool is_of_collection(const struct row *row, const struct past_change *ch
   return slice_equal(slice_of_bytes(&row->collection), change->collection);
 }
 
+/* The node has not yet noted the time of its last second of writes. */
+static uint64_t time_or_now(const struct listing *listing, uint64_t revision) {
+  const uint64_t wall_ms = past_time_of(listing->past, revision, NULL);
+  return wall_ms != 0 ? wall_ms : listing->now_ms;
+}
+
 /* Returns the bulk change that may still be running in the collection, or NULL. A bulk change is many entries
  * in quick succession, and other writes may pass in between. */
 static struct row *find_bulk_row(const struct listing *listing, const struct past_change *change) {
@@ -101,8 +108,9 @@ static struct row *find_bulk_row(const struct listing *listing, const struct pas
   for (size_t i = listing->n; i-- > 0;) {
     struct row *row = &listing->rows[i];
     if (row->kind == ROW_WRITES || row->kind == ROW_SETTING || !is_of_collection(row, change)) continue;
-    const uint64_t wall_ms = past_time_of(listing->past, change->revision, NULL);
-    const bool is_recent = wall_ms <= past_time_of(listing->past, row->last, NULL) + BULK_PAUSE_MS_MAX;
+    if (row->form == PAST_TRANSACTIONS && change->form != PAST_TRANSACTIONS) continue; /* of other clients */
+    const bool is_recent =
+        time_or_now(listing, change->revision) <= time_or_now(listing, row->last) + BULK_PAUSE_MS_MAX;
     return row->kind == ROW_BULK && is_recent ? row : NULL;
   }
   return NULL;
@@ -162,6 +170,13 @@ static void add_change(void *argument, const struct past_change *reported) {
   if (change.kind <= PAST_EXPIRED) row->counts[change.kind]++;
 }
 
+/* Large transactions that begin during another bulk change are most likely the ordinary work of clients. */
+static bool is_beside_bulk_change(const struct listing *listing, const struct row *row) {
+  for (const struct row *other = listing->rows; row->form == PAST_TRANSACTIONS && other < row; other++)
+    if (other->kind == ROW_BULK && other->form != PAST_TRANSACTIONS && other->last > row->first) return true;
+  return false;
+}
+
 /* Returns the row that the user most likely wants to undo: the last drop or bulk change, or else the last
  * change. Returns NULL if there is none. */
 static const struct row *likely_mistake(const struct listing *listing) {
@@ -169,6 +184,7 @@ static const struct row *likely_mistake(const struct listing *listing) {
   for (size_t i = listing->n; i-- > 0;) {
     const struct row *row = &listing->rows[i];
     if (row->kind > ROW_DROP || row->counts[PAST_EXPIRED] == row->documents) continue;
+    if (is_beside_bulk_change(listing, row)) continue;
     if (listing->subject.id.n > 0 || row->kind != ROW_WRITES) return row;
     if (last == NULL && row->first == row->last && row->collection.n > 0) last = row;
   }
@@ -211,11 +227,15 @@ static void append_change(const struct listing *listing, const struct row *row, 
   terminal_show(slice_of_bytes(is_document ? &row->body : &row->id), TEXT_COLUMNS, out);
 }
 
+static uint64_t last_revision_of(const struct row *row) {
+  return row->possible_end > row->last ? row->possible_end : row->last;
+}
+
 static void append_undo_command(const struct history_options *options, const struct listing *listing,
                                 const struct row *row, struct bytes *out) {
   const struct slice id = listing->subject.id;
   const bool looks_like_option = row->collection.data[0] == '-' || (id.n > 0 && id.at[0] == '-');
-  const uint64_t last = row->possible_end > row->last ? row->possible_end : row->last;
+  const uint64_t last = last_revision_of(row);
   struct bytes words = {0};
   append_shell_word(&words, slice_of_bytes(&row->collection));
   if (id.n > 0) append_shell_word(&words, id);
@@ -269,8 +289,12 @@ static void append_text(const struct history_options *options, const struct loca
     bytes_append_string(out, "\nThis part of the history has no single change to undo.\n");
     return;
   }
-  bytes_printf(out, "\nTo take back the change at revision %" PRIu64 ", and keep all other writes:\n  ",
-               mistake->first);
+  bytes_printf(
+      out, "\nTo take back the change at revision %" PRIu64 "%s:\n  ", mistake->first,
+      mistake->first == last_revision_of(mistake)
+          ? ", and keep all other writes"
+          : ", run the command below. It may also take back\n"
+            "transactions, claims and bulk changes of the same moment; --diff shows each change first");
   append_undo_command(options, listing, mistake, out);
   bytes_append_string(out, "\n");
 }
@@ -350,9 +374,11 @@ static int show_history(const struct history_options *options) {
   struct disk_fault fault = {0};
   struct local_node node;
   struct bytes out = {0};
+  const uint64_t now_ms = clock_wall_ms();
   int error = local_node_open(&node, &options->local, NULL, &fault);
   if (error == 0) {
     struct listing listing = {.past = node.past,
+                              .now_ms = now_ms,
                               .limit = options->limit,
                               .rows = memory_alloc(2 * options->limit * sizeof(struct row))};
     /* check_options() has accepted the arguments. */

@@ -37,6 +37,8 @@ export function tellUndo(text, { collection, id, before, last, isBulk, onlyMissi
   const how = 'Put "sudo" first if it runs as a service, or "docker exec -it CONTAINER" if it runs in a container.';
   const others = `${last ? 'simultaneous' : 'later'} changes of ${id === undefined ? collection : 'the document'}`;
   const warning = !isExact && !onlyMissing && ` It also takes back ${others}, and asks first.`;
-  const hint = make('p', {}, `To undo it, run this on the host of a node. ${how}`, warning);
+  const doubt = options.includes('--only-bulk')
+    && ' It may also take back simultaneous transactions, claims and bulk changes; --diff shows each change first.';
+  const hint = make('p', {}, `To undo it, run this on the host of a node. ${how}`, warning, doubt);
   return tell(text, action, act, make('div', { class: 'undo' }, hint, line.element));
 }

@@ -148,6 +148,72 @@ static void follow_write(struct undo_range *range, struct document *document, st
   range->visitor.held_bytes += memory_of(document);
 }
 
+/* ---- Which entries are the bulk change ---- */
+
+/* The log does not say which request has written an entry, so a first replay looks for signs. */
+struct bulk_search {
+  struct undo_range *range;
+  bool has_bulk;
+  struct bulk_end {
+    uint64_t revision;
+    size_t score;
+  } best, newest; /* of the entries that may end the change; more writes of the newest may follow */
+};
+
+struct field_search {
+  struct undo_range *range;
+  bool adds, has_known, has_other;
+};
+
+static void visit_field(void *argument, struct slice path, struct slice from, struct slice to) {
+  struct field_search *search = argument;
+  size_t hash = 0;
+  (void)from, (void)to;
+  for (size_t i = 0; i < path.n; i++) hash = 31 * hash + (uint8_t)path.at[i];
+  bool *is_known = &search->range->patched_fields[hash % sizeof search->range->patched_fields];
+  if (search->adds) *is_known = search->range->has_patched_fields = true;
+  *(*is_known ? &search->has_known : &search->has_other) = true;
+}
+
+static struct field_search search_fields(struct undo_range *range, const struct past_change *change,
+                                         bool adds) {
+  struct field_search search = {.range = range, .adds = adds};
+  if (change->form != PAST_PATCH_BY_FILTER || change->previous == NULL || change->record == NULL)
+    return search;
+  const struct slice from = store_record_body(change->previous), to = store_record_body(change->record);
+  if (undo_is_json(range->rules, from) && undo_is_json(range->rules, to))
+    fields_compare(from, to, &(struct field_visitor){visit_field, &search});
+  return search;
+}
+
+/* One patch changes the same fields throughout, so a write that changes only others is no part of it. */
+static bool is_of_other_patch(struct undo_range *range, const struct past_change *change) {
+  if (!range->has_patched_fields) return false;
+  const struct field_search search = search_fields(range, change, false);
+  return search.has_other && !search.has_known;
+}
+
+static struct bulk_end best_end(const struct bulk_search *search) {
+  return search->newest.score > search->best.score ? search->newest : search->best;
+}
+
+static void search_bulk(void *argument, const struct past_change *change) {
+  struct bulk_search *search = argument;
+  struct undo_range *range = search->range;
+  if (change->is_bulk && !search->has_bulk) range->keeps_transactions = change->form != PAST_TRANSACTIONS;
+  if (change->form == PAST_TRANSACTIONS && range->keeps_transactions) return;
+  if (change->is_bulk) {
+    *search = (struct bulk_search){.range = range, .has_bulk = true};
+    search_fields(range, change, true);
+  }
+  if (change->end_score == 0) return;
+  if (change->revision != search->newest.revision) {
+    search->best = best_end(search);
+    search->newest = (struct bulk_end){change->revision, change->end_score};
+  }
+  if (is_of_other_patch(range, change)) search->newest.score = 0;
+}
+
 /* ---- The changes ---- */
 
 static struct document *add_document(struct undo_range *range, const struct past_change *change) {
@@ -166,7 +232,9 @@ static void visit_write(struct undo_range *range, const struct past_change *chan
   /* A small change by filter is known only by its place. */
   const bool is_first = change->revision == range->to + 1 && change->form != PAST_ORDINARY;
   const bool is_last = range->rules->only_bulk ? change->revision == range->bulk_end : change->end_score > 0;
-  const bool is_bulk = change->is_bulk || change->continues_bulk || is_first || is_last;
+  const bool continues = change->continues_bulk && !is_of_other_patch(range, change);
+  const bool is_kept = change->form == PAST_TRANSACTIONS && range->keeps_transactions;
+  const bool is_bulk = !is_kept && (change->is_bulk || continues || is_first || is_last);
   const bool is_in_range = change->revision <= range->until && change->kind != PAST_EXPIRED;
   const bool is_mistake = is_in_range && (is_bulk || !range->rules->only_bulk);
   struct document *const *found =
@@ -209,21 +277,15 @@ static void visit_change(void *argument, const struct past_change *change) {
       follow_write(range, document_at(range, i), NULL, false, false);
 }
 
-static void find_bulk_end(void *argument, const struct past_change *change) {
-  struct undo_range *range = argument;
-  if (change->is_bulk) range->bulk_end = range->bulk_end_score = 0;
-  if (change->end_score <= range->bulk_end_score) return;
-  range->bulk_end = change->revision;
-  range->bulk_end_score = change->end_score;
-}
-
 int undo_range_follow(struct undo_range *range, struct past *past, const struct past_subject *subject,
                       struct disk_fault *fault) {
-  const struct past_visitor first_pass = {.change = find_bulk_end, .argument = range};
-  const int error = range->rules->only_bulk
-                        ? past_visit_changes(past, subject, range->to, range->until, &first_pass, fault)
-                        : 0;
-  if (error != 0) return error;
+  if (range->rules->only_bulk) {
+    struct bulk_search search = {.range = range};
+    const struct past_visitor visitor = {.change = search_bulk, .argument = &search, .wants_versions = true};
+    const int error = past_visit_changes(past, subject, range->to, range->until, &visitor, fault);
+    if (error != 0) return error;
+    range->bulk_end = best_end(&search).revision;
+  }
   return past_visit_changes(past, subject, range->to, past_newest(past), undo_range_visitor(range), fault);
 }
 

@@ -18,7 +18,10 @@ struct undo_range {
   const struct undo_rules *rules;
 
   uint64_t bulk_end; /* the small entry that ends the range's last bulk change, or 0 */
-  size_t bulk_end_score;
+  bool keeps_transactions;   /* the range's first bulk change is of another form, so large ones are not it */
+  bool patched_fields[4096]; /* by the hash of its path: a patch by filter in the range has changed that field
+                              */
+  bool has_patched_fields;
   struct past_visitor visitor;
   void *tree;             /* of the documents, for tsearch() */
   struct bytes documents; /* pointers to them; owned */

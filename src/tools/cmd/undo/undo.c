@@ -48,7 +48,8 @@ static const struct option OPTIONS[] = {
     {
         UNDO_FLAG("only-bulk", rules.only_bulk),
         .help = "With --until: take back only imports, changes by filter and drops, and keep the writes that "
-                "came in between.",
+                "came in between. A transaction or a claim can be mistaken for a part of them; check with "
+                "--diff.",
     },
     {
         TEXT_OPTION("where", "FILTER", offsetof(struct undo_options, where)),
