@@ -120,9 +120,11 @@ static void add_standby_finding(struct bytes *out, const struct api_member *memb
                                      : member->storage == STORAGE_MEMORY_FULL ? API_VOTER_MEMORY_SHORT
                                                                               : API_VOTER_UNKNOWN;
   if (!member->lag_known || (!is_old && state == API_VOTER_UNKNOWN)) return;
+  /* Deleting documents would not help: the standby must first take the entries that have stored them. */
   add_finding(out, "standby_behind", is_old ? WARNING : INFO, member->name,
               "Standby %s %s Writes do not depend on it.", member->name,
-              state != API_VOTER_UNKNOWN
+              state == API_VOTER_MEMORY_SHORT ? "is short of memory. Give the process more memory."
+              : state != API_VOTER_UNKNOWN
                   ? problems[state].in_finding
                   : "is more than a minute behind. Check its log, and its link to the leader.");
 }

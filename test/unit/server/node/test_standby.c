@@ -5,6 +5,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "node/internal.h"
+#include "node_look.h"
+#include "peers/internal.h"
 #include "unit.h"
 
 enum { SEEDS = SEEDS_TO_RUN(2), FORM_MS = 5000, STANDBY = 3 };
@@ -14,7 +17,7 @@ static struct world *voters_of(struct world_options options) {
   options.nodes = STANDBY + 1;
   options.durable = options.has_standby = options.one_cluster = true;
   options.peers = options.seed % 2 == 0;
-  options.compact_bytes = 4000;
+  if (options.compact_bytes == 0) options.compact_bytes = 4000;
   struct world *w = world_new(&options);
   for (int i = 0; i < STANDBY; i++) world_start(w, i);
   WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
@@ -153,12 +156,65 @@ TEST(it_causes_no_extra_snapshot) {
   assert_answer(w, leader, "DELETE", "/v1/collections/c/x", NULL, 204, NULL);
   world_run(w, 12000);
   assert_int_equal(replica_discarded_index(replica), 0);
+  assert_cluster_says(w, "Standby d is short of memory. Give the process more memory.");
   assert_answer(w, STANDBY, "GET", "/v1/collections/c/x?consistency=stale", NULL, 200, NULL);
 
   write_some(w, 40);
   WORLD_UNTIL(w, world_has_logged(w, leader, "the standby ran out of memory"), FORM_MS);
   world_limit_memory(w, STANDBY, 31);
   WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
+  world_free(w);
+}
+
+static size_t unread_bytes(struct world *w) {
+  struct peers *peers = world_node(w, world_leader(w))->peers;
+  const struct link *link = link_find(peers, w->processes[STANDBY].id, STREAM_FOLLOWER);
+  WORLD_CHECK(w, link != NULL);
+  return link->stream->undrained_bytes;
+}
+
+/* After each of these writes the cluster is idle, so the leader sends the hash of its store. */
+TEST(nothing_piles_up_for_it_while_it_is_full) {
+  static char body[60000];
+  snprintf(body, sizeof body, "{\"text\":\"%0*d\"}", (int)sizeof body - 20, 0);
+  struct world *w = voters_of((struct world_options){.seed = 1, .compact_bytes = 1 << 26});
+  add_standby(w);
+  process_step(w, STANDBY, (struct node_event){.type = NODE_MEMORY, .max_bytes = 32000, .left_bytes = 0});
+  process_poke(w, STANDBY);
+  for (int i = 0; i < 200; i++) {
+    WORLD_CHECK(w, world_status(w, world_leader(w), "PUT", "/v1/collections/c/x", body) / 100 == 2);
+    if (unread_bytes(w) > 2 * sizeof body) break;
+  }
+  world_run(w, 3000);
+  const size_t before = unread_bytes(w);
+  assert_true(before > 2 * sizeof body);
+  for (int i = 0; i < 10; i++) {
+    write_some(w, 1);
+    world_run(w, 1500);
+  }
+  assert_int_equal(unread_bytes(w), before);
+  world_free(w);
+}
+
+/* 'coracle forget' asks each member that the leader lists. */
+TEST(a_forget_is_not_done_until_it_has_forgotten) {
+  struct world *w = voters_of((struct world_options){.seed = 1});
+  const int leader = world_leader(w);
+  add_standby(w);
+  write_some(w, 1);
+  world_kill(w, STANDBY);
+  assert_answer(w, leader, "POST", "/v1/cluster/forget", NULL, 202, NULL);
+  const uint64_t revision = store_forget_revision(replica_store(node_replica(world_node(w, leader))));
+  WORLD_UNTIL(w, node_forgotten(world_node(w, leader)) == revision, FORM_MS);
+  assert_cluster_says(w, "\"name\":\"d\"");
+
+  set_trouble(w, DISK_FULL, true);
+  world_start(w, STANDBY);
+  world_run(w, FORM_MS);
+  assert_true(node_forgotten(world_node(w, STANDBY)) < revision);
+  set_trouble(w, DISK_FULL, false);
+  WORLD_UNTIL(w, node_forgotten(world_node(w, STANDBY)) == revision, 60000);
+  assert_answer(w, STANDBY, "GET", "/v1/cluster", NULL, 200, "\"done\":true");
   world_free(w);
 }
 
