@@ -345,7 +345,10 @@ static bool take_back(struct connections *c, struct call *call, const struct rep
   if (client == NULL || !call->is_write || !is_refused || call->body_streams || call->begun) return false;
   if (api_call_is_partly_done(&call->api)) return false;
   if (call->request != NULL) return resend_later(c, call);
-  if (!client->has_request || client->taken_back || list_last(&client->calls) != &call->link) return false;
+  /* The parser must still hold this very request. A deferred one is a later request, which has no call yet.
+   */
+  if (!client->has_request || client->deferred || list_last(&client->calls) != &call->link) return false;
+  if (client->taken_back) return false;
   client->is_proven = call->api.is_proven; /* the nonce of its proof is used up */
   call_free(c, call);
   client->taken_back = client->deferred = true;

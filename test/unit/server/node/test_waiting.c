@@ -108,6 +108,28 @@ TEST(it_waits_while_leadership_is_handed_on) {
   }
 }
 
+/* The patch proposes its refusal after a read. A hand-over that has begun meanwhile refuses that proposal,
+ * while the next request of the connection waits for the new leader. */
+TEST(a_refused_write_does_not_get_the_response_of_the_next) {
+  for (uint64_t steps = 0; steps < 12; steps++) {
+    struct world *w = formed_with(1, API_FORWARD_WRITES);
+    const int old = world_leader(w), next = (old + 1) % 3;
+    struct client client;
+    world_pause(w, next); /* so the hand-over lasts */
+    client_open(&client, w, old);
+    world_run(w, 1);
+    client_ask_if(&client, "PATCH", "/v1/collections/c/missing", "{}",
+                  "Prefer: order=any\r\nIdempotency-Key: k\r\n");
+    for (uint64_t i = 0; i < steps; i++) world_step(w, world_now_ms(w) + 1);
+    client_ask_if(&client, "PUT", "/v1/collections/c/y", "{}", "Prefer: order=any\r\n");
+    WORLD_CHECK(w, world_transfer(w, old, next));
+    WORLD_UNTIL(w, client_answers(&client) == 2, 3000);
+    WORLD_CHECK(w, client_answer(&client, 0)->status >= 400);
+    client_close(&client);
+    world_free(w);
+  }
+}
+
 /* All that a new cluster begins with are there, and have no votes yet. */
 static bool begins(struct world *w) {
   struct join_situation situation;
