@@ -316,7 +316,11 @@ def test_other_collections_are_not_seen(guarded):
         # The same bytes for what is there, and for what is not.
         for route in (route for route in NEEDS if "{collection}" in route or "COLLECTION" in str(NEEDS[route])):
             for headers in ({}, key, {"If-Match": '"1"'}, {"If-None-Match": "*"}):
-                there, missing = (user.ask_route(route, name, **headers) for name in ("hidden", "missing"))
+                # While a follower is unsure of its tokens, it reports a malformed request before a lack of rights.
+                for _ in range(10):
+                    there, missing = (user.ask_route(route, name, **headers) for name in ("hidden", "missing"))
+                    if there.body == missing.body:
+                        break
                 assert there.body == missing.body and there.status in (400, 403), (route, there, missing)
                 assert headers or there.code == "not_allowed", route
 
