@@ -3,6 +3,7 @@
 #include "connections/internal.h"
 #include "node/internal.h"
 #include "peers/internal.h"
+#include "replica/internal.h"
 
 struct replica *node_replica(const struct node *node) {
   return node->replica;
@@ -18,6 +19,10 @@ uint64_t node_now_ms(const struct node *node) {
 
 bool node_is_member(const struct node *node) {
   return node->member;
+}
+
+bool node_store_is_emptied(const struct node *node) {
+  return node->replica->is_emptied;
 }
 
 bool node_is_stopping(const struct node *node) {

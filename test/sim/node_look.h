@@ -13,6 +13,7 @@ struct join *node_join(const struct node *);
 uint64_t node_now_ms(const struct node *); /* as it was last told */
 bool node_is_member(const struct node *);  /* it belongs to a cluster */
 bool node_is_stopping(const struct node *);
+bool node_store_is_emptied(const struct node *); /* to make room for a snapshot that comes in */
 void node_situation(struct node *, struct join_situation *);
 uint64_t node_applied_shown(struct node *); /* the index that answers to clients name now */
 bool node_can_forward(struct node *); /* it has a way to pass writes on to its leader */

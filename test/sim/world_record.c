@@ -128,7 +128,8 @@ void record_applied(struct world *w, int node, struct cluster_record *cluster, u
 void record_documents(struct world *w, int node, struct cluster_record *cluster, uint64_t applied) {
   struct committed *committed = queue_at(&cluster->committed, applied - 1);
   const struct store *store = replica_store(node_replica(w->processes[node].node));
-  if (w->options.broken) return;
+  /* A node that is short of memory may apply an entry and empty its store in one turn. */
+  if (w->options.broken || node_store_is_emptied(w->processes[node].node)) return;
   const struct state_hash state = store_state_hash(store);
   if (committed->has_state && !state_hash_equal(committed->state, state))
     world_fail(w, "%c has other documents at %" PRIu64 " than another node had", 'a' + node, applied);
