@@ -81,7 +81,7 @@ static int compare_ranked(const void *a, const void *b) {
 TEST(the_first_ones_are_those_of_all) {
   enum { ALL = 500 };
   struct random random = {3};
-  static char ids[ALL][8];
+  static char ids[ALL][24];
   for (int run = 0; run < 200; run++) {
     struct ranked all[ALL];
     const size_t n = 1 + (size_t)random_below(&random, ALL), max = 1 + (size_t)random_below(&random, ALL);
