@@ -16,8 +16,10 @@ static size_t all_texts(char texts[ALL_N][LENGTH_MAX + 1]) {
   size_t n = 0;
   strcpy(texts[n++], "");
   for (size_t i = 0; i < n; i++)
-    for (size_t l = 0; l < LETTERS_N && strlen(texts[i]) < LENGTH_MAX; l++)
-      snprintf(texts[n++], LENGTH_MAX + 1, "%s%c", texts[i], letters[l]);
+    for (size_t l = 0; l < LETTERS_N && strlen(texts[i]) < LENGTH_MAX; l++) {
+      memmove(texts[n], texts[i], sizeof texts[i]);
+      texts[n++][strlen(texts[i])] = letters[l];
+    }
   qsort(texts, n, sizeof *texts, (int (*)(const void *, const void *))strcmp);
   return n;
 }
