@@ -14,7 +14,7 @@ enum { LENGTH_MAX = 3, LETTERS_N = 5, ALL_N = 1 + LETTERS_N * (1 + LETTERS_N * (
 static size_t all_texts(char texts[ALL_N][LENGTH_MAX + 1]) {
   static const char letters[] = "-ABab";
   size_t n = 0;
-  strcpy(texts[n++], "");
+  memset(texts[n++], 0, sizeof *texts);
   for (size_t i = 0; i < n; i++)
     for (size_t l = 0; l < LETTERS_N && strlen(texts[i]) < LENGTH_MAX; l++) {
       memmove(texts[n], texts[i], sizeof texts[i]);
