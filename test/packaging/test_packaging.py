@@ -146,6 +146,7 @@ def test_systemd_takes_the_units(stage, tmp_path):
         run("systemd-analyze", "security", "--offline=true", "--threshold=15", "--no-pager", tmp_path / name)
 
 
+@pytest.mark.long
 def test_the_timer_skips_no_night():
     """Goal: its time exists on the night that daylight saving time begins, whichever hour a zone skips."""
     if shutil.which("systemd-analyze") is None:

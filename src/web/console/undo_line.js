@@ -12,6 +12,13 @@ export const revisionBefore = (headers) => Number(headers.get('Coracle-Revision-
 /** Returns a revision that includes a request's last write. @param {Headers} headers */
 export const lastRevision = (headers) => Number(headers.get('Coracle-Revision')) || undefined;
 
+/** The command has no sudo: the page cannot know how the node was started, and sudo would hide a user's own node.
+ * @param {string[]} names @param {string[]} options */
+function undoCommand(names, options) {
+  const words = names.some((name) => name.startsWith('-')) ? [...options, '--', ...names] : [...names, ...options];
+  return ['coracle undo', ...words.map(quote)].join(' ');
+}
+
 /**
  * @param {string} text what has happened
  * @param {{collection: string, id?: string, before?: number, last?: number, isBulk?: boolean, onlyMissing?: boolean,
@@ -30,10 +37,8 @@ export function tellUndo(text, { collection, id, before, last, isBulk, onlyMissi
   if (last && last > before + 1) options.push(isBulk ? '--only-bulk' : '--keep-new');
   if (onlyMissing && !isExact) options.push('--keep-changed');
   if (expires && !onlyMissing) options.push('--include-expiring');
-  const words = names.some((name) => name.startsWith('-')) ? [...options, '--', ...names] : [...names, ...options];
   const line = new CurlLine('The command that undoes it');
-  // The page cannot know how the node was started, and sudo would hide the files of a user's own node.
-  line.show(['coracle undo', ...words.map(quote)].join(' '));
+  line.show(undoCommand(names, options));
   const how = 'Put "sudo" first if it runs as a service, or "docker exec -it CONTAINER" if it runs in a container.';
   const others = `${last ? 'simultaneous' : 'later'} changes of ${id === undefined ? collection : 'the document'}`;
   const warning = !isExact && !onlyMissing && ` It also takes back ${others}, and asks first.`;
