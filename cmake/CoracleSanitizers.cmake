@@ -6,9 +6,9 @@ function(coracle_sanitize target)
     return()
   endif()
   # -g1: a report names functions and lines, and a sixth of the compiler's time is saved.
-  # The code of the unit tests runs too briefly to repay optimizing.
+  # The code of the unit tests runs too briefly to repay optimizing. Those of net/ and tls/ race real deadlines.
   set(level -O1)
-  if(target MATCHES "^unit_")
+  if(target MATCHES "^unit_" AND NOT target MATCHES "^unit_(net|tls)")
     set(level -O0)
   endif()
   target_compile_options(${target} PRIVATE

@@ -78,12 +78,16 @@ TEST_WITH(test_commands_in_one_packet_are_answered_in_order, start_server, stop_
 
 enum { BIG = 16 * 1024 * 1024 };
 
+/* A closing stream waits only a few seconds for its reader, so this compares whole buffers. */
 static void expect_pattern(int fd, size_t n) {
-  static char buffer[64 * 1024];
+  enum { PERIOD = 23 };
+  static char buffer[64 * 1024], pattern[sizeof buffer + PERIOD];
+  for (size_t i = 0; i < sizeof pattern; i++) pattern[i] = (char)('a' + i % PERIOD);
   for (size_t at = 0; at < n;) {
     ssize_t got = recv(fd, buffer, n - at < sizeof buffer ? n - at : sizeof buffer, 0);
     assert_true(got > 0);
-    for (size_t i = 0; i < (size_t)got; i++, at++) assert_int_equal(buffer[i], 'a' + at % 23);
+    assert_true(memcmp(buffer, pattern + at % PERIOD, (size_t)got) == 0);
+    at += (size_t)got;
   }
 }
 
