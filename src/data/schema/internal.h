@@ -119,7 +119,7 @@ struct node {
   bool is_target;        /* A $ref leads here. */
 };
 
-/* What the compiler has found out about a token. */
+/* The compiler records here which node or pattern a token stands for. */
 struct meaning {
   uint16_t node;    /* A subschema or its anchor has 1 + the index of the node. */
   uint16_t pattern; /* A pattern has its index in schema.patterns. */

@@ -158,7 +158,7 @@ static void add_suspect(struct bytes *suspects, struct slice id) {
 
 /* ---- Stamps ---- */
 
-/* What a document of one collection has to pass now. */
+/* The schemas that a document of one collection is checked against now. */
 struct demands {
   struct known_schema *declared; /* or NULL */
   struct schema_trial *trial;    /* NULL if there is none, or it has the declared schema */

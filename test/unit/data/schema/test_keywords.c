@@ -1,5 +1,5 @@
-/* What each keyword accepts, and the words of its violation. fuzz_schema.c compares combinations with a
- * model. */
+/* Tests the values that each keyword accepts, and the words of its violation. fuzz_schema.c compares
+ * combinations with a model. */
 #include "schema_expect.h"
 
 TEST(a_violation_has_its_rule_its_path_and_a_sentence) {
