@@ -679,6 +679,14 @@ void judge_begin(struct judge *j, struct slice document) {
   j->has_values = false;
 }
 
+void judge_begin_match(struct judge *j, struct slice document) {
+  judge_begin(j, document);
+  j->is_sifted = true;
+  j->condition = NULL;
+  j->word = j->query->words_n;
+  json_finder_begin(&j->finder, &j->query->paths, document);
+}
+
 enum judgement judge_step(struct judge *j, size_t *budget) {
   const struct query *q = j->query;
   if (!j->is_sifted) {

@@ -190,23 +190,43 @@ static void sift_down(struct best *b, const struct ranked *ranked, size_t *budge
   sift_up(b, i, ranked, budget);
 }
 
+/* A sorted array in reverse is a heap. */
+static void turn_into_heap(struct best *b, size_t *budget) {
+  for (size_t i = 0; i < b->n / 2; i++) {
+    const struct ranked first = b->ranked[i];
+    b->ranked[i] = b->ranked[b->n - 1 - i];
+    b->ranked[b->n - 1 - i] = first;
+  }
+  budget_spend(budget, b->n);
+  b->is_heap = true;
+}
+
 void best_add(struct best *b, const struct ranked *ranked, size_t *budget) {
-  enum { CAPACITY_MIN = 64 };
+  enum { CAPACITY_MIN = 32, SORTED_MAX = 1024 /* keeps turn_into_heap() short */ };
+  if (b->n == 0) b->is_heap = false;
   if (b->n == b->max) {
-    if (is_behind(b, &b->ranked[0], ranked, budget)) sift_down(b, ranked, budget);
+    if (!is_behind(b, best_last(b), ranked, budget)) return;
+    if (!b->is_heap) turn_into_heap(b, budget);
+    sift_down(b, ranked, budget);
     return;
   }
   if (b->n == b->capacity) {
     b->capacity = b->capacity == 0 ? CAPACITY_MIN : 2 * b->capacity;
     b->ranked = memory_realloc(b->ranked, b->capacity * sizeof *b->ranked);
   }
-  sift_up(b, b->n++, ranked, budget);
+  if (!b->is_heap && b->n > 0 && (b->n == SORTED_MAX || is_behind(b, best_last(b), ranked, budget)))
+    turn_into_heap(b, budget);
+  if (b->is_heap)
+    sift_up(b, b->n++, ranked, budget);
+  else
+    b->ranked[b->n++] = *ranked;
 }
 
 struct ranked best_take_last(struct best *b, size_t *budget) {
   assert(b->n > 0);
-  const struct ranked last = b->ranked[0];
-  if (--b->n > 0) sift_down(b, &b->ranked[b->n], budget);
+  const struct ranked last = *best_last(b);
+  budget_spend(budget, 1);
+  if (--b->n > 0 && b->is_heap) sift_down(b, &b->ranked[b->n], budget);
   return last;
 }
 

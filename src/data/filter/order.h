@@ -44,17 +44,23 @@ struct ranked {
   const void *document; /* the caller's */
 };
 
-/* Keeps the first documents of all that are added, so memory does not grow with their number. It is a heap
- * with the last of them on top. All zero except for the first two before the first use. */
+/* Keeps the first documents of all that are added, so memory does not grow with their number. It is a sorted
+ * array while they arrive in order, as they do from an index, and otherwise a heap with the last of them on
+ * top. All zero except for the first two before the first use. */
 struct best {
   const struct query *query; /* not owned */
   size_t max;                /* documents to keep, at least one */
   struct ranked *ranked;     /* owned */
   size_t n, capacity;
+  bool is_heap;
 };
 
 /* Keeps the document if it is among the first. Its work comes off the budget. */
 void best_add(struct best *, const struct ranked *, size_t *budget);
+/* Returns the last document; there must be one. */
+static inline const struct ranked *best_last(const struct best *b) {
+  return &b->ranked[b->is_heap ? 0 : b->n - 1];
+}
 /* Takes out the last document; there must be one. */
 struct ranked best_take_last(struct best *, size_t *budget);
 void best_close(struct best *);

@@ -281,6 +281,9 @@ struct judge {
 };
 
 void judge_begin(struct judge *, struct slice document);
+/* Begins with a document that is known to match, so that judge_step() only finds its fields. judge_chose()
+ * does not work for it. */
+void judge_begin_match(struct judge *, struct slice document);
 /* Any budget but 0 makes progress. The finder has the fields only after JUDGEMENT_HOLDS. */
 enum judgement judge_step(struct judge *, size_t *budget);
 /* After JUDGEMENT_HOLDS: returns true if the filter is the first alternative of its choice that holds, and so

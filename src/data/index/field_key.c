@@ -26,9 +26,10 @@ size_t field_key_prefix_bytes(struct slice key, size_t parts) {
 bool field_key_take_part(struct slice *rest, struct value_key *part) {
   if (rest->n == 0) return false;
   const uint8_t *bytes = (const uint8_t *)rest->at;
-  size_t i = 0;
-  for (part->n = 0; bytes[i] != PART_END; i++)
-    part->bytes[part->n++] = bytes[i] == ESCAPE ? (uint8_t)(bytes[++i] - 1) : bytes[i];
+  size_t i = 0, n = 0;
+  for (; bytes[i] != PART_END; i++)
+    part->bytes[n++] = bytes[i] == ESCAPE ? (uint8_t)(bytes[++i] - 1) : bytes[i];
+  part->n = (uint8_t)n;
   *rest = (struct slice){rest->at + i + 1, rest->n - i - 1};
   return true;
 }

@@ -172,7 +172,7 @@ static enum scan_result handle_match(struct scan *scan, size_t *budget) {
     end_pass(scan);
   } else if (best->n == best->max && scan->is_reading && !scan->is_counting &&
              range_is_ordered(scan->reader.range) &&
-             order_compare(query, &match.place, &best->ranked[0].place) >= 0) {
+             order_compare(query, &match.place, &best_last(best)->place) >= 0) {
     reader_stop_early(&scan->reader); /* the rest of this range sorts after all the kept matches */
   }
   return SCAN_MORE;
@@ -202,10 +202,12 @@ static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget
     }
     scan->examined++;
     if (scan->stage == SCAN_LOOKS) scan->patience--;
-    /* Evaluating the filters also extracts the sort values, so only an unsorted list can skip it. */
-    if (scan->is_reading && scan->reader.range->is_sure && scan->selection->query.keys_n == 0)
+    if (!scan->is_reading || !scan->reader.range->is_sure)
+      judge_begin(&scan->judge, store_record_body(scan->record));
+    else if (scan->selection->query.keys_n > 0)
+      judge_begin_match(&scan->judge, store_record_body(scan->record));
+    else
       return handle_match(scan, budget);
-    judge_begin(&scan->judge, store_record_body(scan->record));
   }
   const enum judgement judgement = judge_step(&scan->judge, budget);
   scan->is_judging = judgement == JUDGEMENT_MORE;

@@ -59,7 +59,7 @@ struct scan {
   bool has_matched; /* `judge`, which evaluates the filters, has found a match */
   bool is_judging;  /* the budget ran out while `record` was being checked */
 
-  struct best best; /* a heap of the matches that sort first; it is then sorted in place */
+  struct best best;           /* the matches that sort first; they are then sorted in place */
   size_t sorted_n, sorted_at; /* number of sorted matches, and position of the next one to return */
 };
 

@@ -79,11 +79,11 @@ static int compare_ranked(const void *a, const void *b) {
 }
 
 TEST(the_first_ones_are_those_of_all) {
-  enum { ALL = 500 };
+  enum { ALL = 1500 };
   struct random random = {3};
   static char ids[ALL][24];
-  for (int run = 0; run < 200; run++) {
-    struct ranked all[ALL];
+  for (int run = 0; run < 90; run++) {
+    static struct ranked all[ALL];
     const size_t n = 1 + (size_t)random_below(&random, ALL), max = 1 + (size_t)random_below(&random, ALL);
     struct best best = {.query = &by_two, .max = max};
     size_t budget = SIZE_MAX;
@@ -94,8 +94,14 @@ TEST(the_first_ones_are_those_of_all) {
       all[i] = (struct ranked){.place = place_of(value), .document = ids[i]};
       all[i].place.id = slice_of(ids[i]);
       all[i].place.values[1] = slice_of(second);
-      best_add(&best, &all[i], &budget);
     }
+    /* None, the first ones, or all arrive in order. */
+    qsort(all,
+          run % 3 == 0   ? 0
+          : run % 3 == 1 ? (size_t)random_below(&random, n)
+                         : n,
+          sizeof *all, compare_ranked);
+    for (size_t i = 0; i < n; i++) best_add(&best, &all[i], &budget);
     assert_int_equal(best.n, n < max ? n : max);
     qsort(all, n, sizeof *all, compare_ranked);
     for (size_t i = best.n; i-- > 0;)
