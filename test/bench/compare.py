@@ -280,12 +280,21 @@ class Run:
             if missing := bench.missing():
                 raise Failure(f"{contestant.name} lacks acknowledged writes: {' '.join(missing[:10])}")
 
+    def with_peers(self, ability: str) -> list[Contestant]:
+        """Nodes on several hosts need --peers, and then take longer to elect a leader."""
+        contestants = self.contestants(ability)
+        for coracle in (each for each in contestants if isinstance(each, Coracle)):
+            coracle.has_peers = True
+        return contestants
+
     def failover(self) -> None:
-        with self.started(self.contestants("failover")) as contestants:
+        with self.started(self.with_peers("failover")) as contestants:
             self.lose_leaders(contestants, {"SIGKILL": signal.SIGKILL, "SIGSTOP": signal.SIGSTOP}, self.options.rounds)
+        with self.started(self.contestants("coracle")) as coracles:
+            self.lose_leaders(coracles, {"SIGKILL, without `--peers`": signal.SIGKILL}, self.options.rounds)
 
     def kills(self) -> None:
-        with self.started(self.contestants("coracle")) as coracles:
+        with self.started(self.with_peers("coracle")) as coracles:
             for coracle in coracles:
                 coracle.prepare_import(self.options.documents)()
                 coracle.settle()
@@ -359,7 +368,7 @@ def read_options() -> argparse.Namespace:
     add("--link-mbit", type=count, default=200, help="the rate of each link there, in Mbit/s (200)")
     add("--kills", type=count, default=50, help="rounds of the part kills (50)")
     add("--write", nargs="?", type=Path, const=report.PAGE, metavar="FILE",
-        help="rewrites the tables in docs/figures.md, or in FILE, and the picture beside it")
+        help="rewrites the tables in docs/internals/benchmarks.md, or in FILE, and the picture beside it")
     options = parser.parse_args()
 
     options.coracles = {"Coracle": options.binary}

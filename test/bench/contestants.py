@@ -25,8 +25,10 @@ from measure import (
 )  # fmt: skip
 
 import failover
+from client import LOOPBACK
 from lines import NDJSON
 from load_clients import Load, connect, redis_benchmark, wrk
+from peers import PeerCluster
 from process import Process, free_port
 
 # The document of reads and writes. It has members of several types, since checking JSON is part of a write.
@@ -134,9 +136,14 @@ class Coracle(Contestant):
         super().__init__(name)
         self.binary = binary
         self.options: list[str] = []
+        self.has_peers = False
 
     def start(self) -> None:
-        self.cluster = ClusterMaker(self.folder, self.binary)(3, self.options)
+        maker = ClusterMaker(self.folder, self.binary)
+        if self.has_peers:
+            self.cluster = maker.adopt(PeerCluster(self.folder, [LOOPBACK] * 3, self.options))
+        else:
+            self.cluster = maker(3, self.options)
         self.nodes = self.cluster.nodes
         self.cluster.start().wait_formed()
 

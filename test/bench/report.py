@@ -12,7 +12,7 @@ import subprocess
 from pathlib import Path
 from xml.sax.saxutils import escape
 
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "figures.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs" / "internals" / "benchmarks.md"
 PICTURE = "figures.svg"
 BEGIN, END = "<!-- make bench: begin -->", "<!-- make bench: end -->"
 

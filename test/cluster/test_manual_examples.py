@@ -71,7 +71,7 @@ def test_readme(tmp_path):
     """Goal: the same of the README, whose nodes have no options: first one alone, and then two more."""
     lines = (ROOT / "README.md").read_text().splitlines()
     serve = next(line.strip() for line in lines if line.startswith("    ") and line.endswith("coracle serve"))
-    shown, three = commands_of(ROOT / "README.md"), lines.index("## Three nodes")
+    shown, three = commands_of(ROOT / "README.md"), lines.index("### Three nodes")
     ready = "curl -fs http://127.0.0.1:%d/readyz"
     with open_terminal(tmp_path / "here") as terminal:
         terminal.run('mkdir -p build/release && ln -s "$(command -v coracle)" build/release/')
