@@ -8,7 +8,7 @@
 import { createHash, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { increment } from 'coracle'; // not from a registry: docs/sdk.md says how to install it
+import { increment } from 'coracle'; // not from a registry: docs/clients.md says how to install it
 
 /** An error that is the user's, with a message to show. */
 export class UserError extends Error {}

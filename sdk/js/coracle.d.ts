@@ -1,4 +1,4 @@
-// The interface of Coracle's JavaScript client. docs/sdk.md is its manual.
+// The interface of Coracle's JavaScript client. docs/clients.md is its manual.
 
 /** A client of one cluster. Make one, and share it. */
 export class Coracle {

@@ -3,7 +3,7 @@
 //   const db = new Coracle(['db1:8001', 'db2:8001', 'db3:8001']);
 //   const ticket = await db.collection('tickets').add({ subject: 'The printer is on fire' });
 //
-// coracle.d.ts describes the interface, and docs/sdk.md is the manual. A node serves all sources as one file,
+// coracle.d.ts describes the interface, and docs/clients.md is the manual. A node serves all sources as one file,
 // /client.js.
 
 export { Coracle } from './src/client.js';

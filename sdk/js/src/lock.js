@@ -1,4 +1,4 @@
-// Locks follow docs/locks.md, so they work together with other clients.
+// Locks follow docs/internals/clients.md, so they work together with other clients.
 
 import { conditionHeaders, query, segment } from './encode.js';
 import { Conflict, Unavailable, hasCode, isMismatch, revisionOf } from './errors.js';

@@ -1,4 +1,4 @@
-// Queues follow docs/locks.md, so they work together with other clients.
+// Queues follow docs/internals/clients.md, so they work together with other clients.
 
 import { segment } from './encode.js';
 import { hasCode, isMismatch } from './errors.js';

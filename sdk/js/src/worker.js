@@ -1,4 +1,4 @@
-// Claims the jobs of a queue and runs them, by the rules of docs/locks.md.
+// Claims the jobs of a queue and runs them, by the rules of docs/internals/clients.md.
 
 import { Claim, doesNotFit } from './claim.js';
 import { encodePatch, increment, query } from './encode.js';

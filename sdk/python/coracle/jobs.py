@@ -1,4 +1,5 @@
-"""Queues and their jobs, as programs see them. They follow docs/locks.md, so they work together with other clients."""
+"""Queues and their jobs, as programs see them.
+They follow docs/internals/clients.md, so they work together with other clients."""
 
 from __future__ import annotations
 

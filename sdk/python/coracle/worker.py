@@ -1,4 +1,4 @@
-"""Claims the jobs of a queue, one at a time, by the rules of docs/locks.md."""
+"""Claims the jobs of a queue, one at a time, by the rules of docs/internals/clients.md."""
 
 from __future__ import annotations
 
