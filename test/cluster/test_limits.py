@@ -1,4 +1,4 @@
-"""docs/limits.md says what is so. Each row of its table is tried on a running node, at the limit and one beyond it;
+"""docs/limits.md says what is so. Each row of its tables is tried on a running node, at the limit and one beyond it;
 where that would take long, its number is held against the constant in the source, or `coracle serve --help`."""
 
 import json
@@ -12,6 +12,7 @@ from process import BINARY
 
 ROOT = Path(__file__).resolve().parents[2]
 SOURCES = [path.read_text() for folder in ("src", "include") for path in sorted((ROOT / folder).rglob("*.[ch]"))]
+PAGE = (ROOT / "docs/limits.md").read_text()
 ITEMS = "/v1/collections/items"
 ITEM = f"{ITEMS}/a"
 UNITS = {"KiB": 1024, "MiB": 1024 * 1024}
@@ -67,16 +68,17 @@ TRIED = {
     "`*` in such a field": lambda size: reads({"path": "items", "expand": "a" + ".*" * size + ":items"}),
     "Operations of a JSON patch": patch,
     "Documents of a page": lambda size: request_bytes("GET", f"{ITEMS}?limit={size}"),
-    "Filters of a request, with the fields of `sort` and `search`": lambda size: request_bytes(
+    "Filters, with the fields of `sort` and `search`": lambda size: request_bytes(
         "GET", f"{ITEMS}?sort=a" + "&a:ne=1" * (size - 1)
     ),
+    "Fields of `sort`": lambda size: request_bytes("GET", f"{ITEMS}?sort={names(size)}"),
     "Fields of a search": lambda size: request_bytes("GET", f"{ITEMS}?q=a&search={names(size)}"),
     "Fields of `group`": lambda size: request_bytes("GET", f"{ITEMS}?group={names(size)}"),
     "Fields of `sum`, `min`, `max` and `avg` together": lambda size: request_bytes(
         "GET", f"{ITEMS}?sum=f0&max={names(size - 1)}"
     ),
     "Milliseconds to wait for a leader": lambda size: request_bytes("GET", f"{ITEMS}?wait_ms={size}"),
-    "Milliseconds that a long poll for changes waits": lambda size: request_bytes("GET", f"/v1/changes?wait_ms={size}"),
+    "Milliseconds of a long poll": lambda size: request_bytes("GET", f"/v1/changes?wait_ms={size}"),
     "Collections of a stream": lambda size: request_bytes(
         "GET", f"/v1/changes?collection={','.join(f'c{i}' for i in range(size))}"
     ),
@@ -89,62 +91,55 @@ TRIED = {
     "Headers of a request": lambda size: headers(8192, size),
 }
 CONSTANTS = {
-    "Bytes of a [table](import-export.md#import-over-http) sent to a node or the console": ("API_TABLE_BYTES_MAX", 1),
-    "Columns of such a table; bytes of their names; of a row": ("CSV_COLUMNS_MAX", 1),
-    "Export as CSV": ("CSV_COLUMNS_MAX", 1),
-    "Documents of a sorted list that `offset` and `limit` reach": ("SELECTION_SORTED_MAX", 1),
-    "Bytes of a string that count in a sort": ("ORDER_STRING_BYTES_MAX", 1),
+    "Bytes of a [table](import-export.md) sent over HTTP": ("API_TABLE_BYTES_MAX", 1),
+    "Columns of such a table": ("CSV_COLUMNS_MAX", 1),
+    "Columns of a CSV export": ("CSV_COLUMNS_MAX", 1),
+    "Sorted documents that `offset` and `limit` reach": ("SELECTION_SORTED_MAX", 1),
     "Claims at a time on one collection": ("CLAIM_PERMITS_MAX", 1),
     "Words of a search": ("QUERY_WORDS_MAX", 1),
     "[Groups](groups.md) of a result": ("GROUPS_MAX", 1),
-    "Memory of a result's groups": ("GROUPS_BYTES_MAX", 1),
+    "Memory of these groups": ("GROUPS_BYTES_MAX", 1),
     "Elements, or combinations of them, by which one document is grouped": ("GROUPS_OF_DOCUMENT_MAX", 1),
     "Bytes of a value in `group`, `min` or `max`": ("GROUP_VALUE_BYTES_MAX", 1),
     "Digits of a number in `sum` or `avg`": ("DECIMAL_DIGITS_MAX", 1),
-    "Bytes at the start of a document in which an index finds a field": ("LOOKED_AT_BYTES", 1),
+    "Start of a document in which an index finds a field": ("WALK_STEPS_MAX", 1 / 64),  # a step is 64 bytes
     "Values of a document in a [unique index](unique.md)": ("UNIQUE_VALUES_MAX", 1),
-    "Seconds that a `PUT` waits for an index to become unique": ("CHECK_WAIT_MS", 1000),
+    "Seconds to wait until an index is unique": ("CHECK_WAIT_MS", 1000),
     "Fields of an index": ("INDEX_FIELDS_MAX", 1),
-    "Elements of an array that an index holds": ("INDEX_ELEMENTS_MAX", 1),
+    "Elements of an array in an index": ("INDEX_ELEMENTS_MAX", 1),
     "Bytes of a value that an index tells apart": ("VALUE_KEY_BYTES_MAX", 1, 2),  # a key adds two bytes to its value
     # A value may be a string or a number.
-    "Combinations of values that a list looks up in a compound index": ("KEY_RANGES_MAX", 2),
+    "Combinations of values looked up in a compound index": ("KEY_RANGES_MAX", 2),
     "Bytes of a document in the index of words": ("WORD_DOCUMENT_BYTES_MAX", 1),
     "Indexes of a collection": ("STORE_INDEXES_OF_ONE_MAX", 1),
-    "Bytes of a transaction's documents, after its patches": ("CORACLE_RAFT_ENTRY_BYTES_MAX", 1),
+    "Bytes of its documents, after patches": ("CORACLE_RAFT_ENTRY_BYTES_MAX", 1),
     "Idempotency keys remembered": ("STORE_KEYS_MAX", 1),
     "Requests under way on a connection": ("PIPELINE_MAX", 1),
+    "Seconds to send headers": ("HEAD_DEADLINE_MS", 1000),
+    "Seconds to send a body, or 64 KiB of an import": ("BODY_DEADLINE_MS", 1000),
+    "Seconds without reading a response": ("DRAIN_DEADLINE_MS", 1000),
     "Seconds without a request": ("IDLE_DEADLINE_MS", 1000),
     "Requests from one address that lack a needed token": ("REFUSED_MAX", 1),
-    "Rejected lines that a [restore](backups.md#restore) lists": ("RESTORE_LISTED_MAX", 1),
-    "Documents that a restore tries again, after later lines may have freed their unique values": (
-        "POSTPONED_BYTES_MAX", 1,
-    ),
-    "Imports at a time": ("import_slots", 1),
-    "[Schemas](schemas.md) of a cluster": ("SCHEMAS_MAX", 1),
+    "Rejected lines that a restore lists": ("RESTORE_LISTED_MAX", 1),
+    "Documents that a restore tries again after a unique conflict": ("POSTPONED_BYTES_MAX", 1),
+    "Imports": ("import_slots", 1),
     "Bytes of a schema": ("SCHEMA_BYTES_MAX", 1),
-    "Subschemas that apply to one value, through `$ref`, `allOf` and the like": ("SCHEMA_BRANCHES_MAX", 1),
+    "Subschemas that apply to one value": ("SCHEMA_BRANCHES_MAX", 1),
     "Bytes of a `pattern`": ("SCHEMA_PATTERN_BYTES_MAX", 1),
-    "Steps of a `pattern`: characters, classes and operators, with counts such as `{9}` written out": (
-        "SCHEMA_PATTERN_STEPS_MAX", 1
-    ),
+    "Steps of a `pattern`: characters, classes and operators, with `{9}` written out": ("SCHEMA_PATTERN_STEPS_MAX", 1),
     "Significant digits of `multipleOf`": ("SCHEMA_DIVISOR_DIGITS_MAX", 1),
-    "Characters of a number that a schema has or checks": ("SCHEMA_NUMBER_BYTES_MAX", 1),
-    "Work of checking a document against a schema": ("SCHEMA_WORK_MAX", 1),
-    "Bytes of the `path` in a schema's violation": ("PROBLEM_PATH_BYTES_MAX", 1),
-    "Declarations of schemas at a time": ("declaration_slots", 1),
-    "Exports at a time": ("export_slots", 1),
-    "Filtered or sorted lists at a time": ("list_slots", 1),
-    "Documents of a [change by filter](api.md#changes-by-filter) with `sort`": ("SELECTION_SORTED_MAX", 1),
-    "Documents in the response to such a change": ("CHANGE_LISTED_MAX", 1),
-    "Changes by filter at a time, other than claims": ("change_slots", 1),
-    "Bytes of a read's fields, apart from `filter`": ("READ_FIELDS_BYTES_MAX", 1),
+    "Characters of a number": ("SCHEMA_NUMBER_BYTES_MAX", 1),
+    "Declarations of schemas": ("declaration_slots", 1),
+    "Exports": ("export_slots", 1),
+    "Filtered, sorted or grouped lists": ("list_slots", 1),
+    "Sorted documents of a change by filter or a CSV export": ("SELECTION_SORTED_MAX", 1),
+    "Changes by filter, other than claims": ("change_slots", 1),
+    "Bytes of a read, without `filter`": ("READ_FIELDS_BYTES_MAX", 1),
     "Values that a request expands": ("READING_LOOKUPS_MAX", 1),
     "Bytes of the results of reads, or of a page with `expand`": ("READING_BYTES_MAX", 1),
-    "Documents that a transaction's checks examine": ("CHECKS_EXAMINED_MAX", 1),
-    "Levels of `$and`, `$or`, `$not` and `any` in a [filter as JSON](lists.md#filters-as-json)": (
-        "FILTER_DEPTH_MAX", 1
-    ),
+    "Documents that its checks examine": ("CHECKS_EXAMINED_MAX", 1),
+    "Attempts of its checks": ("CHECK_ATTEMPTS_MAX", 1),
+    "Levels of a [filter as JSON](lists.md#filters-as-json)": ("FILTER_DEPTH_MAX", 1),
     "Conditions of such a filter": ("FILTER_CONDITIONS_MAX", 1),
     "Values of such a filter": ("FILTER_LIST_VALUES_MAX", 1),
     "Bytes of such a filter": ("FILTER_BYTES_MAX", 1),
@@ -153,13 +148,28 @@ CONSTANTS = {
     "Tokens with the same name": ("GRANT_TOKENS_MAX", 1),
     "Characters of a token that was made elsewhere": ("HTTP_TOKEN_BYTES_MIN", 1),
 }
+# Limits outside the first number of a row: the words before the number, and its constant.
+IN_TEXT = {
+    "a page also ends at ": "PAGE_BYTES_MAX",
+    "A sort compares the first ": "ORDER_STRING_BYTES_MAX",
+    "bytes of a string, or ": "ORDER_CASELESS_BYTES_MAX",
+    "returns its documents up to `limit=": "CHANGE_LISTED_MAX",
+    "A cluster may have ": "SCHEMAS_MAX",
+    "if its check takes ": "SCHEMA_WORK_MAX",
+    "`path` of over ": "PROBLEM_PATH_BYTES_MAX",
+}
 
 
 def rows():
-    """[(what, limit, beyond it)] of those that have one."""
-    lines = (ROOT / "docs/limits.md").read_text().splitlines()
-    cells = [line.strip("| ").split(" | ") for line in lines if line.startswith("| ")]
-    return [row for row in cells if len(row) == 3 and re.match(r"\d", row[1])]
+    """[(what, limit, beyond it)] of those that have one. A sentence gives the last for a table of two columns."""
+    found, beyond = [], ""
+    for line in PAGE.splitlines():
+        if line.startswith("Beyond these"):
+            beyond = line.rpartition(" gets ")[2]
+        cells = [cell.strip() for cell in line.split("|")[1:-1]] + [beyond]
+        if line.startswith("| ") and re.match(r"\d", cells[1]):
+            found.append(cells[:3])
+    return found
 
 
 def number_of(text):
@@ -200,3 +210,15 @@ def test_limit(shared_trio, what, limit, beyond):
             assert (answer.code == code) == refused, (size, answer)
             assert not refused or answer.status == int(status)
     assert known, "this row is held against nothing yet"
+
+
+@pytest.mark.parametrize("before", IN_TEXT)
+def test_limit_in_text(before):
+    """Goal: the same of the limits that the page gives in sentences."""
+    _, rest = " ".join(PAGE.split()).split(before)
+    assert number_of(rest) == constant(IN_TEXT[before])
+
+
+def test_no_row_is_missing():
+    """Goal: the page still has every limit that is listed here."""
+    assert TRIED.keys() | CONSTANTS.keys() <= {what for what, _, _ in rows()}
