@@ -4,8 +4,9 @@
 
 SOURCE is the project's folder. openapi.json has every route of src/web/endpoints/routes.c, with its methods and query
 parameters, and no other. It says of each that needs a right that the answer can be 401. Every code of a problem, with its
-status, is in openapi.json and in the table of docs/api.md, and no other. What "coracle serve --help" prints is in
-docs/options.md; that is looked at when the binary is named as a second argument.
+status, is in openapi.json and in the table of docs/api.md, and no other. The table of docs/options.md has
+the options of "coracle serve --help", with their values and defaults, and no others; that is looked at when the binary is
+named as a second argument.
 Exit status: 0 all is well, 1 something is missing.
 """
 
@@ -23,6 +24,9 @@ PARAMETER = re.compile(r'^    \{"(\w+)",', re.MULTILINE)
 PROBLEM = re.compile(r'X\(\w+, (\d+), "(\w+)",')
 TIMEOUT = re.compile(r'(408), "(\w+)",')  # the one problem that is made where the clock is
 ROW = re.compile(r"^\| ([\d, ]+) \| ((?:`\w+`(?:, )?)+) \|", re.MULTILINE)
+OPTION_HELP = re.compile(r"^  (--.+)\n((?:      .+\n)+)", re.MULTILINE)
+OPTION_DEFAULT = re.compile(r"Default: (.*?)\. (?:Allowed|Environment):")
+OPTION_ROW = re.compile(r"^\| `(--.+?)` \|(.*?)\|", re.MULTILINE)
 
 
 def paths_of(text):
@@ -117,10 +121,16 @@ def check_problems(source, document):
             yield f"openapi.json: no response says when it is {code}"
 
 
-def check_options(source, binary):
-    shown = subprocess.run([binary, "serve", "--help"], capture_output=True, text=True, check=True).stdout
-    if shown not in (source / "docs/options.md").read_text():
-        yield "docs/options.md: is not what coracle serve --help prints"
+def check_options(shown, page):
+    """`shown` is the help. A default in the table may leave out the help's explanation, which follows a comma."""
+    options = {name: "".join(OPTION_DEFAULT.findall(" ".join(text.split()))) for name, text in OPTION_HELP.findall(shown)}
+    options.pop("--help", None)
+    rows = {name.replace("\\|", "|"): default.replace("`", "").strip() for name, default in OPTION_ROW.findall(page)}
+    for name in sorted(options.keys() ^ rows.keys()):
+        yield f"docs/options.md: the table of options {'has' if name in rows else 'lacks'} {name}"
+    for name in sorted(options.keys() & rows.keys()):
+        if not f"{options[name]},".startswith(f"{rows[name]},"):
+            yield f"docs/options.md: the default of {name} is not '{rows[name]}' but '{options[name]}'"
 
 
 def check(source, binary=None):
@@ -128,7 +138,8 @@ def check(source, binary=None):
     yield from check_routes(source, document)
     yield from check_problems(source, document)
     if binary is not None:
-        yield from check_options(source, binary)
+        shown = subprocess.run([binary, "serve", "--help"], capture_output=True, text=True, check=True).stdout
+        yield from check_options(shown, (source / "docs/options.md").read_text())
 
 
 def main(arguments):

@@ -27,6 +27,17 @@ PAGE = """| status | code | | |
 | 400 | `malformed_request` | | |
 | 404, 408 | `not_found` | | |
 """
+HELP = """  --fast
+      Hurry. Environment: CORACLE_FAST.
+
+  --level low|high
+      The level. Default:
+      10, which is low. Environment: CORACLE_LEVEL.
+
+  --help
+      Print this text.
+"""
+OPTIONS = "| `--fast` | | Hurry. |\n| `--level low\\|high` | `10` | The level. |\n"
 
 
 def operation(*parameters):
@@ -123,6 +134,15 @@ class Docs(unittest.TestCase):
             "docs/api.md: the table of problems has 408 not_found",
             "docs/api.md: the table of problems lacks 408 request_timeout",
         )
+
+    def test_options(self):
+        def found(old, new):
+            return [line.removeprefix("docs/options.md: ") for line in docs.check_options(HELP, OPTIONS.replace(old, new))]
+
+        self.assertEqual(found("", ""), [])
+        self.assertEqual(found("--fast", "--slow"), ["the table of options lacks --fast", "the table of options has --slow"])
+        for wrong in ("1", ""):
+            self.assertEqual(found("10", wrong), [f"the default of --level low|high is not '{wrong}' but '10, which is low'"])
 
 
 if __name__ == "__main__":

@@ -69,6 +69,10 @@ static bool may_keep_address(const struct join *j, const struct join_situation *
 
 void bind_tick(struct join *j, const struct join_situation *s) {
   char address[ADDRESS_TEXT_MAX];
+  if (j->options.is_temporary) {
+    if (join_is_fresh(j)) bind_found(j);
+    return;
+  }
   if (j->across_hosts) {
     probes_tick(j, s);
     return;

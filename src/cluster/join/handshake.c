@@ -354,6 +354,7 @@ static void receive_follower_credentials(struct join *j, const struct join_situa
 /* ---- Both sides ---- */
 
 void handshake_tick(struct join *j, const struct join_situation *s) {
+  if (j->options.is_temporary) return;
   /* The holder of the address has nobody to send to. While a bind is being tried, that may be this node. */
   if (j->holding || j->bind_pending || join_is_between_cores(j, s)) return;
   if (!join_leads(s)) {

@@ -34,7 +34,7 @@ struct join *join_new(const struct join_options *options, uint64_t now_ms) {
     j->host.port = options->advertised.port;
   }
   j->host.has_tls = options->has_tls;
-  j->is_told = options->expect != 0 || j->across_hosts;
+  j->is_told = options->expect != 0 || j->across_hosts || options->is_temporary;
   if (options->expect == 0) j->options.expect = j->across_hosts ? listed_voters(j) : 1;
   j->random.state = options->seed;
   j->now_ms = j->started_ms = j->leaderless_since_ms = j->answered_ms = now_ms;
@@ -410,6 +410,11 @@ uint32_t join_size(const struct join *j, const struct join_situation *s) {
   return listed_voters(j) > size ? listed_voters(j) : size;
 }
 
+bool join_is_forming(const struct join *j, const struct join_situation *s) {
+  return s->member && j->now_ms < j->awaits_until_ms && j->seen_voters <= 1 && size_logged(s) == 0 &&
+         coracle_raft_configuration_voters(s->configuration) == 1 && !join_is_waiting(s);
+}
+
 uint32_t size_awaited(const struct join *j, const struct join_situation *s) {
   const uint32_t logged = size_logged(s);
   return logged != 0 ? logged : j->options.expect;
@@ -460,6 +465,13 @@ static bool find_voteless_reason(const struct join *j, const struct join_situati
              "voter %.64s has been unreachable for over a minute: if it is gone permanently, run 'coracle "
              "remove %.64s' so that a learner can replace it",
              name, name);
+    return true;
+  }
+  if (voters == 1 && !j->is_told && size_logged(s) == 0) {
+    snprintf(
+        text, n,
+        "the cluster had fewer than three nodes in its first ten minutes, so it has 1 voter; run 'coracle "
+        "resize 3' to have 3 voters");
     return true;
   }
   /* An even number survives no more losses than the odd one below. */
@@ -582,9 +594,15 @@ enum join_verdict join_remove(struct join *j, const struct join_situation *s, ui
   return JOIN_PENDING;
 }
 
-enum join_verdict join_resize(struct join *j, const struct join_situation *s, uint32_t size) {
+enum join_verdict join_resize(struct join *j, const struct join_situation *s, uint32_t size, char *why,
+                              size_t n) {
   struct coracle_raft_configuration next = *s->configuration;
   char text[SENTENCE_BYTES_MAX];
+  if (j->options.is_temporary && size > 1) {
+    snprintf(why, n,
+             "No other node can join a temporary node: for a cluster, start nodes without --temporary");
+    return JOIN_REFUSED_ORDER;
+  }
   if (!join_can_change(s)) return JOIN_PENDING;
   if (next.members_n > 0 && join_member_size(&next.members[0]) == size) return JOIN_DONE;
   set_size(&next, size);

@@ -152,6 +152,7 @@ struct join_options {
   uint8_t cluster[CLUSTER_ID_BYTES]; /* to which it belonged when it ended; zero: it starts fresh */
   bool memory_storage;               /* it loses its data when it ends, and never comes back under this id */
   bool is_standby;                   /* it founds no cluster, and asks to join as a standby */
+  bool is_temporary;                 /* it founds a cluster of size 1 at once, and sends no datagrams */
   uint32_t heartbeat_ms;
   uint32_t election_timeout_ms;
 };
@@ -276,6 +277,9 @@ const char *join_writes_stopped(struct join *, const struct join_situation *);
 bool join_begins(const struct join *, const struct join_situation *);
 /* Returns how many members are to vote; 0: this node belongs to no cluster. */
 uint32_t join_size(const struct join *, const struct join_situation *);
+/* Tells whether the size is only the default for a young cluster: nobody has asked for more than its one
+ * voter, and it has never had more. */
+bool join_is_forming(const struct join *, const struct join_situation *);
 /* Returns how many members are to be voters now, which may be fewer: see coracle_raft_want_voters(). */
 uint32_t join_voters_wanted(const struct join *, const struct join_situation *);
 /* Explains in one sentence why there are learners that get no vote, and how they would get one; NULL: there
@@ -298,6 +302,7 @@ enum join_verdict { JOIN_DONE, JOIN_PENDING, JOIN_REFUSED_ORDER };
  * the size (base/protocol.h). */
 enum join_verdict join_remove(struct join *, const struct join_situation *, uint64_t id, bool may_set_size,
                               char *why, size_t why_bytes);
-enum join_verdict join_resize(struct join *, const struct join_situation *, uint32_t size);
+enum join_verdict join_resize(struct join *, const struct join_situation *, uint32_t size, char *why,
+                              size_t why_bytes);
 
 #endif

@@ -3,6 +3,8 @@
  *   serve.c        starts one node and ends it: secret, port, data directory, loop
  *   home.c         chooses the data directory, and reads what the node has left in it
  *   shell.c        runs the loop's turns: tells the node what happened, and carries out its effects
+ *   ready.c        tells the user where the node is, once it serves clients
+ *   temporary.c    stops a temporary node that was left behind
  *   listener.c     the HTTP port
  *   stream.c       the TCP connections, and their TLS
  *   certificate.c  the certificate that clients see, and its renewal
@@ -142,6 +144,38 @@ bool service_notify(const char *fields);
 void service_ready(struct shell *);
 void service_close(struct shell *);
 
+/* ---- ready.c: the end of the start ---- */
+
+struct ready_notice {
+  const struct serve_options *options;         /* the caller's */
+  char url[sizeof "https://" + HOST_TEXT_MAX]; /* at which a user reaches the node; it has no path */
+  uint16_t container_port;   /* the HTTP port, if a container may publish it at another address; else 0 */
+  uint64_t learner_since_ms; /* when the node was first ready without a vote; 0: never */
+  bool is_given;
+};
+
+/* `bound` is the HTTP port's address, and `advertised` the address or name that clients use. */
+void ready_notice_init(struct ready_notice *, const struct serve_options *, const struct address *bound,
+                       const struct address *advertised);
+/* To be called between turns. True when the node serves clients, and the notice was not given yet. */
+bool ready_notice_is_due(struct shell *);
+/* Logs the URL. A temporary node also prints it on stdout. */
+void ready_notice_give(struct shell *);
+
+/* ---- temporary.c: a temporary node that was left behind ---- */
+
+enum { TEMPORARY_IDLE_MS = 600000 };
+
+struct temporary_use {
+  bool has_parent;  /* the process that started the node still runs */
+  bool lost_reader; /* stdout is a pipe or a socket whose other end is closed */
+  uint64_t idle_ms; /* since the node last had a connection */
+};
+/* Returns why the node should stop, or NULL. */
+const char *temporary_stop_reason(const struct temporary_use *);
+/* Stops the node as soon as there is such a reason. `parent` is the process that started it. */
+void temporary_watch(struct shell *, pid_t parent);
+
 /* ---- job.c: blocking calls ---- */
 
 typedef void job_function(void *argument);
@@ -220,7 +254,7 @@ struct shell {
   uint64_t wake_ms; /* its time */
   uv_signal_t sigterm, sigint, sighup;
   bool had_terminal;                      /* when it began */
-  const char *secret_file;                /* the caller's */
+  const char *secret_file;                /* the caller's; NULL: the node is temporary */
   uint8_t secrets[2 * NODE_SECRET_BYTES]; /* both, as the node has them */
   bool stepped;                           /* the node was told something since its effects were carried out */
   uint64_t steps;                         /* of the node */
@@ -233,6 +267,12 @@ struct shell {
   struct measures measures; /* the node reads them for GET /metrics */
   uint64_t turn_began_us;   /* of the loop; 0: nothing has happened since it last looked at its sockets */
   struct service *service;  /* owned by machine.c; NULL: no service manager listens, or not yet */
+  struct ready_notice ready;
+
+  /* temporary.c */
+  uv_timer_t abandoned; /* runs only in a temporary node */
+  pid_t parent;         /* the process that started the node */
+  uint64_t used_ms;     /* when the node last had a connection */
 
   /* The disk. */
   struct disk_thread *disk_thread; /* owned; NULL: storage is memory */

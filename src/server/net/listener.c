@@ -83,7 +83,8 @@ static int accept_some(struct shell *shell, int n) {
     if (fd < 0 && errno == EAGAIN) return 0;
     if (fd < 0) continue;
 
-    struct node_stream *node_stream = node_accept(shell->node, shell_now_ms());
+    shell->used_ms = shell_now_ms();
+    struct node_stream *node_stream = node_accept(shell->node, shell->used_ms);
     shell->stepped = true;
     if (node_stream == NULL) {
       close(fd);

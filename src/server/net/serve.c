@@ -27,6 +27,7 @@ struct start {
       *options;           /* serve()'s; names that are to be bound have become addresses in there */
   bool is_durable;        /* storage is disk */
   bool hangup_is_ignored; /* SIGHUP is, since before this process began */
+  pid_t parent;           /* the process that started this one */
   char name[NODE_NAME_BYTES_MAX + 1];
   struct home home; /* the data directory */
   char *secret_file;
@@ -51,6 +52,10 @@ static int find_secret(struct start *start) {
   uint8_t fresh[SECRET_FILE_BYTES];
   const char *given = start->options->secret_file;
   int error = 0;
+  if (start->options->settings.is_temporary) {
+    randombytes_buf(start->secret, sizeof start->secret);
+    return 0;
+  }
   start->secret_file = given != NULL ? memory_strndup(given, strlen(given))
                                      : files_default_path("XDG_CONFIG_HOME", "/.config", "/secret");
   const char *file = start->secret_file;
@@ -106,12 +111,13 @@ static int open_http(struct start *start, struct serve_options *options) {
   struct address reached = options->advertise;
   if (reached.port == 0) reached.port = start->http.port;
   if (start->http_name.family != ADDRESS_NONE) start->http_name.port = start->http.port;
-  if (!address_is_name(&reached)) {
-    start->advertised = reached.family == ADDRESS_NONE ? start->http : reached;
+  if (address_is_name(&reached)) {
+    start->http_name = reached;
+    if (settings->peers.n > 0) return listener;
+  } else if (reached.family != ADDRESS_NONE) {
+    start->advertised = reached;
     return listener;
   }
-  start->http_name = reached;
-  if (settings->peers.n > 0) return listener;
   /* Nodes that share a host reach each other there, whatever name clients use. */
   start->advertised = start->http;
   if (address_is_wildcard(&start->http)) {
@@ -127,11 +133,14 @@ static int open_http(struct start *start, struct serve_options *options) {
 static struct node *make_node(struct start *start, const struct shell *shell) {
   const struct serve_options *options = start->options;
   const bool is_found = start->advertised.family != ADDRESS_NONE;
+  /* Each member has a UDP address in the log. That of a temporary node is never used. */
+  const struct address udp = options->settings.is_temporary      ? start->advertised
+                             : address_is_name(&shell->election) ? resolver_own(shell, shell->election.port)
+                                                                 : udp_address(shell);
   struct node_options node = {
       .name = start->name,
       .settings = options->settings,
-      .udp =
-          address_is_name(&shell->election) ? resolver_own(shell, shell->election.port) : udp_address(shell),
+      .udp = udp,
       .http = is_found ? start->advertised : resolver_own(shell, start->http.port),
       .advertised = start->http_name,
       .loopback = address_is_loopback(&start->http),
@@ -163,6 +172,10 @@ static struct node *make_node(struct start *start, const struct shell *shell) {
   return made;
 }
 
+static const struct address *address_for_clients(const struct start *start) {
+  return start->http_name.family != ADDRESS_NONE ? &start->http_name : &start->advertised;
+}
+
 static void log_start(struct shell *shell, const struct start *start) {
   char http[ADDRESS_TEXT_MAX], election[HOST_TEXT_MAX], udp[ADDRESS_TEXT_MAX], reached[HOST_TEXT_MAX];
   const struct host_names *names = &start->options->settings.names;
@@ -170,8 +183,7 @@ static void log_start(struct shell *shell, const struct start *start) {
   log_printf(&shell->log, NODE_LOG_INFO, "coracle %s: HTTP address %s, election address %s, UDP address %s",
              CORACLE_VERSION, address_format(&start->http, http),
              host_name_format(names, &shell->election, election), address_format(&own, udp));
-  const struct address *advertised =
-      start->http_name.family != ADDRESS_NONE ? &start->http_name : &start->advertised;
+  const struct address *advertised = address_for_clients(start);
   if (!address_equal(&start->http, advertised))
     log_printf(&shell->log, NODE_LOG_INFO, "this node's advertised HTTP address is %s",
                host_name_format(names, advertised, reached));
@@ -244,13 +256,19 @@ static int run(struct start *start, int listener) {
   shell->listener = listener;
   const uint16_t former_port =
       start->is_durable ? node_restored_udp(&recovery->restored, recovery->found.id).port : 0;
-  error = udp_open(shell, &settings->election, settings->peers.n > 0, former_port);
+  /* A temporary node opens no UDP socket, so no other node can find it. */
+  error = settings->is_temporary ? uv_udp_init(&shell->loop, &shell->udp)
+                                 : udp_open(shell, &settings->election, settings->peers.n > 0, former_port);
   if (error != 0) {
     explain_udp_failure(start, error);
     goto close_shell;
   }
   start->connections_max = descriptors_provide(&shell->log, settings->connections_max);
-  log_start(shell, start);
+  ready_notice_init(&shell->ready, start->options, &start->http, address_for_clients(start));
+  if (settings->is_temporary)
+    temporary_watch(shell, start->parent);
+  else
+    log_start(shell, start);
   if (access("/proc/self/statm", R_OK) != 0)
     log_printf(
         &shell->log, NODE_LOG_WARN,
@@ -354,8 +372,10 @@ static void release_entry(void *entry, size_t bytes) {
 
 int serve(const struct serve_options *given) {
   struct serve_options options = *given;
-  struct start start = {
-      .options = &options, .is_durable = options.storage == SERVE_DISK, .home = {.lock = -1}};
+  struct start start = {.options = &options,
+                        .is_durable = options.storage == SERVE_DISK,
+                        .parent = getppid(),
+                        .home = {.lock = -1}};
   int status = STATUS_FAILED;
   start.hangup_is_ignored = set_signals_for_start();
   memory_detect_limits();
@@ -387,7 +407,8 @@ int serve(const struct serve_options *given) {
       .keeps_data = start.is_durable,
       .election = options.settings.election,
   };
-  if (home_open(&start.home, options.data_dir, &wish, start.why, sizeof start.why) != 0) {
+  if (!options.settings.is_temporary &&
+      home_open(&start.home, options.data_dir, &wish, start.why, sizeof start.why) != 0) {
     close(listener);
     goto done;
   }

@@ -277,6 +277,12 @@ static void on_before_sleep(uv_prepare_t *prepare) {
   struct shell *shell = prepare->data;
   struct measures *measures = &shell->measures;
   turn(shell);
+  if (ready_notice_is_due(shell)) {
+    /* The node warns of open access when its next turn begins, and the URL is to be the last line. */
+    shell_step(shell, (struct node_event){.type = NODE_TICK});
+    turn(shell);
+    ready_notice_give(shell);
+  }
 
   if (!shell->exiting && process_watch_look(&shell->process, measures)) {
     measures->resident_bytes = shell->memory.resident_bytes;
@@ -346,7 +352,7 @@ static void on_hangup(uv_signal_t *signal, int number) {
     on_signal(signal, number);
     return;
   }
-  reload_secrets(shell);
+  if (shell->secret_file != NULL) reload_secrets(shell);
   certificate_look(shell, true);
 }
 
@@ -370,6 +376,7 @@ int shell_open(struct shell *shell, enum node_log_level level, const char *name,
   uv_idle_init(&shell->loop, &shell->handshake);
   uv_timer_init(&shell->loop, &shell->disk_deadline);
   uv_timer_init(&shell->loop, &shell->sample);
+  uv_timer_init(&shell->loop, &shell->abandoned);
 
   shell->loop.data = shell;
   shell->sigterm.data = shell->sigint.data = shell->sighup.data = shell;
@@ -409,7 +416,7 @@ void shell_close(struct shell *shell, int status) {
       (uv_handle_t *)&shell->accept_again, (uv_handle_t *)&shell->sweep,
       (uv_handle_t *)&shell->udp,          (uv_handle_t *)&shell->disk_deadline,
       (uv_handle_t *)&shell->sighup,       (uv_handle_t *)&shell->handshake,
-      (uv_handle_t *)&shell->sample,
+      (uv_handle_t *)&shell->sample,       (uv_handle_t *)&shell->abandoned,
   };
   shell->exiting = true;
   if (!resolver_end(shell)) {

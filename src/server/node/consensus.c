@@ -322,7 +322,7 @@ static void tend_order(struct node *node, const struct join_situation *s) {
              older);
     verdict = JOIN_REFUSED_ORDER;
   } else {
-    verdict = join_resize(node->join, s, order->size);
+    verdict = join_resize(node->join, s, order->size, order->why, sizeof order->why);
   }
   if (verdict == JOIN_DONE) order->state = ORDER_DONE;
   if (verdict == JOIN_REFUSED_ORDER) order->state = ORDER_REFUSED;

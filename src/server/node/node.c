@@ -63,6 +63,7 @@ struct node *node_new(const struct node_options *options, uint64_t now_ms) {
                               .http = options->http,
                               .memory_storage = !options->durable,
                               .is_standby = settings->is_standby,
+                              .is_temporary = settings->is_temporary,
                               .heartbeat_ms = (uint32_t)settings->heartbeat_ms,
                               .election_timeout_ms = (uint32_t)settings->election_timeout_ms};
   memcpy(join.token, options->token, sizeof join.token);
@@ -234,7 +235,8 @@ static void check_deadlines(struct node *node) {
 
 /* The node will be restarted, so the cluster keeps the member. A leader hands leadership over, so that no
  * write waits for an election, and the requests under way are answered. For up to half a second each
- * connection gets one more answer, which says that it closes. */
+ * connection gets one more answer, which says that it closes. A temporary node does not wait for that: its
+ * clients have no other node, and a test run waits for its end. */
 void node_stop(struct node *node) {
   const struct coracle_raft *raft = replica_raft(node->replica);
   struct coracle_raft_status status;
@@ -242,7 +244,7 @@ void node_stop(struct node *node) {
   node_status(node, &status);
   outbox_event(&node->outbox, EVENT_STOPPING, NODE_LOG_INFO, "stopping this node");
   node->stop_deadline_ms = node->outbox.now_ms + STOP_MS;
-  node->drain_deadline_ms = node->outbox.now_ms + STOP_MS / 2;
+  node->drain_deadline_ms = node->outbox.now_ms + (node->options.settings.is_temporary ? 0 : STOP_MS / 2);
   node->deadline_check_ms = node->outbox.now_ms;
   connections_drain(node->connections);
   if (!peers_node_leads(node->peers)) {

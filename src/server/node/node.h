@@ -27,7 +27,7 @@ enum {
 };
 
 /* The options of `coracle serve` that the node goes by. `coracle serve --help` has their descriptions,
- * defaults and ranges (src/main/serve.c). */
+ * defaults and ranges (cmd/serve.c). */
 struct node_settings {
   struct address election; /* the well-known UDP address */
   /* Across hosts: the election addresses of all nodes, each the only UDP socket of its node. `election` is
@@ -37,6 +37,7 @@ struct node_settings {
   struct host_names names; /* the texts of addresses that stand for names; see NODE_RESOLVED */
   uint64_t expect; /* voters that must have joined before the first write; 0: as many as peers, or 1 */
   bool is_standby; /* it copies a cluster, and never founds one, votes or leads */
+  bool is_temporary; /* it is a cluster of its own, without a UDP socket, a secret file or a data directory */
   uint64_t heartbeat_ms;
   uint64_t election_timeout_ms;
   uint64_t document_bytes_max;
@@ -150,6 +151,15 @@ bool node_next_effect(struct node *, uint64_t now_ms, struct node_effect *);
 
 /* Appends a line for people: the node's role, its leader, or why there is none. */
 void node_summary(struct node *, struct bytes *out);
+
+enum node_readiness {
+  NODE_STARTING,      /* it cannot serve clients yet */
+  NODE_READY_ALONE,   /* it is the only member of a cluster that is forming: see join_is_forming() */
+  NODE_READY_LEADER,  /* any other leader that accepts writes */
+  NODE_READY_VOTER,   /* a follower that has the cluster's documents, and votes */
+  NODE_READY_LEARNER, /* the same without a vote */
+};
+enum node_readiness node_readiness(struct node *);
 
 /* How far the log is committed. The shell notes it beside the durable data; struct disk_commit (disk/disk.h)
  * says what for. */

@@ -220,6 +220,7 @@ const struct api_view *node_view(struct node *node) {
                         .members = node->members,
                         .members_n = raft->peers_n,
                         .report.size = join_size(node->join, &situation),
+                        .report.is_forming = join_is_forming(node->join, &situation),
                         .report.no_vote_reason = join_voteless_reason(node->join),
                         .storage = node->options.durable ? shortage_of_storage(node) : STORAGE_IN_MEMORY,
                         .measures = node->options.measures,
@@ -288,6 +289,18 @@ uint64_t node_fresh_ms(const struct node *node, uint64_t now_ms) {
   if (!node->member) return 0;
   coracle_raft_status(replica_raft(node->replica), now_ms, &status);
   return status.fresh_ms + node->options.settings.heartbeat_ms + LAG_MS_MAX >= now_ms ? status.fresh_ms : 0;
+}
+
+enum node_readiness node_readiness(struct node *node) {
+  const struct api_view *view = node_view(node);
+  if (view->leader == NULL || view->is_stopping || view->incomplete) return NODE_STARTING;
+  if (view->leader->self) {
+    if (!view->committed_own_term || view->writes_stopped != NULL) return NODE_STARTING;
+    return view->report.is_forming && view->members_n == 1 ? NODE_READY_ALONE : NODE_READY_LEADER;
+  }
+  for (size_t i = 0; view->leader_linked && i < view->members_n; i++)
+    if (view->members[i].self) return view->members[i].voter ? NODE_READY_VOTER : NODE_READY_LEARNER;
+  return NODE_STARTING;
 }
 
 void node_summary(struct node *node, struct bytes *out) {

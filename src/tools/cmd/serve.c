@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -75,6 +76,15 @@ static const char *validate_history(const void *field) {
 
 static const struct option serve_table[] = {
     {
+        FLAG_OPTION("temporary", FIELD(settings.is_temporary)),
+        .has_no_variable = true,
+        .help =
+            "Run a node for an application's tests. It takes a free port unless --http names one, and "
+            "prints its URL on stdout once it accepts writes. It keeps nothing on disk, never meets another "
+            "node, ignores all CORACLE_ variables, and logs only warnings and errors by default. It stops "
+            "by itself if it is left behind.",
+    },
+    {
         ADDRESS_OPTION("election", "HOST:PORT", FIELD(settings.election)),
         .names = FIELD(settings.names),
         .initial = "127.0.0.1:8000",
@@ -90,9 +100,11 @@ static const struct option serve_table[] = {
         .initial_help = "no list, which means that all nodes run on one host",
         .min = 1,
         .refuse = validate_peer_addresses,
-        .help = "The --election addresses of all nodes, including this node. Needed when the nodes run on "
-                "different hosts. The list must be identical on all nodes. Host names are resolved "
-                "repeatedly, so a host may appear later or change its IP address.",
+        .help =
+            "The --election addresses of all nodes, including this node. Needed when the nodes run on "
+            "different hosts. A new cluster forms only if all nodes have the same list. Later the lists may "
+            "differ, and a new node needs only its own address and one member's. Host names are resolved "
+            "repeatedly, so a host may appear later or change its IP address.",
     },
     {
         NUMBER_OPTION("expect", "N", FIELD(settings.expect)),
@@ -141,8 +153,10 @@ static const struct option serve_table[] = {
         CHOICE_OPTION("storage", FIELD(storage)),
         .choices = "disk|memory", /* in the order of enum serve_storage */
         .initial = "disk",
-        .help = "Whether the node stores its data on disk or only in memory. With memory, every start "
-                "creates a new, empty member, and data is lost if a majority of the nodes stops at once.",
+        .help =
+            "Whether the node stores its data on disk or only in memory. With memory, every start "
+            "creates a new, empty member, and data is lost if a majority of the nodes stops at once. Such a "
+            "node still joins the cluster at its --election address: for tests, use --temporary.",
     },
     {
         PATH_OPTION("secret-file", "PATH", FIELD(secret_file)),
@@ -150,7 +164,9 @@ static const struct option serve_table[] = {
             "$XDG_CONFIG_HOME/coracle/secret, or ~/.config/coracle/secret, created if it is missing",
         .help =
             "The file with the cluster secret, which encrypts and authenticates the traffic between nodes. "
-            "It must be the same on all nodes, with mode 0600. 'coracle secret generate PATH' creates one.",
+            "It must be the same on all nodes. Only its owner may write it, and only its owner and group may "
+            "read it, unless a container mounts it as a secret. 'coracle secret generate PATH' creates one. "
+            "Required unless --election is a loopback address.",
     },
     {
         PATH_OPTION("tls-cert", "PATH", FIELD(tls_cert)),
@@ -170,7 +186,8 @@ static const struct option serve_table[] = {
         .initial = "50",
         .min = 1,
         .max = 10000,
-        .help = "The interval between the leader's heartbeats, in milliseconds.",
+        .help =
+            "The interval between the leader's heartbeats, in milliseconds. Must be the same on all nodes.",
     },
     {
         NUMBER_OPTION("election-timeout-ms", "MS", FIELD(settings.election_timeout_ms)),
@@ -178,7 +195,8 @@ static const struct option serve_table[] = {
         .min = 10,
         .max = 600000,
         .help = "How long a follower waits for a heartbeat before it starts an election, in milliseconds. "
-                "Must be greater than --heartbeat-ms. Each wait is a random time between this value and "
+                "Must be the same on all nodes, and greater than --heartbeat-ms. Each wait is a random time "
+                "between this value and "
                 "twice this value.",
     },
     {
@@ -193,7 +211,7 @@ static const struct option serve_table[] = {
         .initial_help = "0, which sets the limit to three quarters of the memory that the process may use",
         .max = 1ull << 50,
         .help = "The maximum total size of all documents, including their collection names and ids. At this "
-                "limit the leader accepts only writes that reduce the size.",
+                "limit the leader rejects writes that would increase the size.",
     },
     {
         NUMBER_OPTION("compact-bytes", "BYTES", FIELD(settings.compact_bytes)),
@@ -219,7 +237,8 @@ static const struct option serve_table[] = {
         .initial_help = "a tenth of the disk, up to 4 GiB",
         .min = 1 << 20,
         .max = 1ull << 50,
-        .help = "The most disk space that the history may take. Beyond it, the oldest part is deleted.",
+        .help = "The most disk space that the history may take. Beyond it, the oldest part is deleted, but "
+                "not the moment before a drop or bulk change within --history.",
     },
     {
         NUMBER_OPTION("max-connections", "N", FIELD(settings.connections_max)),
@@ -227,8 +246,8 @@ static const struct option serve_table[] = {
         .min = 1,
         .max = 100000,
         .help = "The maximum number of client connections, if the limit on open files allows that many. At "
-                "the maximum, a new connection replaces the one that has been idle longest; if none is idle, "
-                "the new connection is rejected.",
+                "the maximum, a new connection replaces an idle or stalled one, or one of a client that has "
+                "more than its share. If there is none, the new client gets 503.",
     },
     {
         CHOICE_OPTION("follower-writes", FIELD(settings.follower_writes)),
@@ -262,6 +281,56 @@ static const struct option serve_table[] = {
     },
 };
 
+enum { SERVE_OPTIONS_N = sizeof serve_table / sizeof *serve_table };
+
+#define NEVER_JOINS "cannot be used with --temporary: a temporary node never meets other nodes"
+
+static const char *refuse_cluster_option(const void *field) {
+  (void)field;
+  return NEVER_JOINS;
+}
+
+static const char *refuse_disk_option(const void *field) {
+  (void)field;
+  return "cannot be used with --temporary: a temporary node keeps nothing on disk";
+}
+
+static const char *refuse_disk_storage(const void *field) {
+  return *(const enum serve_storage *)field == SERVE_DISK ? refuse_disk_option(field) : NULL;
+}
+
+/* How options differ with --temporary. NULL leaves that part of the option as it is. */
+static const struct {
+  const char *name, *initial;
+  const char *(*refuse)(const void *field);
+} temporary_changes[] = {
+    {"election", NULL, refuse_cluster_option},
+    {"peers", NULL, refuse_cluster_option},
+    {"expect", NULL, refuse_cluster_option},
+    {"secret-file", NULL, refuse_cluster_option},
+    {"data-dir", NULL, refuse_disk_option},
+    {"history", NULL, refuse_disk_option},
+    {"history-bytes", NULL, refuse_disk_option},
+    {"storage", "memory", refuse_disk_storage},
+    {"http", "127.0.0.1:0", NULL},
+    {"name", "temporary", NULL},
+    {"log-level", "warn", NULL},
+};
+
+/* Makes the options of a temporary node. None has a variable, since the variables of a developer's shell
+ * describe another node. */
+static void make_temporary_table(struct option table[SERVE_OPTIONS_N]) {
+  for (size_t i = 0; i < SERVE_OPTIONS_N; i++) {
+    table[i] = serve_table[i];
+    table[i].has_no_variable = true;
+    for (size_t k = 0; k < sizeof temporary_changes / sizeof *temporary_changes; k++) {
+      if (strcmp(table[i].name, temporary_changes[k].name) != 0) continue;
+      if (temporary_changes[k].initial != NULL) table[i].initial = temporary_changes[k].initial;
+      if (temporary_changes[k].refuse != NULL) table[i].refuse = temporary_changes[k].refuse;
+    }
+  }
+}
+
 static bool check_heartbeat_vs_timeout(const void *values, struct bytes *why) {
   const struct node_settings *settings = &((const struct serve_options *)values)->settings;
   if (settings->heartbeat_ms < settings->election_timeout_ms) return true;
@@ -292,13 +361,16 @@ static bool check_option_combinations(const void *values, struct bytes *why) {
   if (is_remote && options->secret_file == NULL)
     fault = "--election is not a loopback address, so the nodes need a shared secret: pass --secret-file, "
             "with the same file on each host (see 'coracle secret generate')";
+  else if (settings->is_standby && settings->is_temporary)
+    fault = "--standby " NEVER_JOINS;
   else if (settings->is_standby && options->storage == SERVE_MEMORY)
     fault = "--standby keeps a copy on disk for 'coracle recover', so it cannot have --storage=memory";
   else if (peers.n > 0 && !address_list_has(&peers, &settings->election))
     fault = "--peers must include this node's own --election address";
   else if (validate_peer_addresses(&peers) != NULL)
     fault = "--election cannot reach the addresses of --peers: give an address of the same kind";
-  else if (http->family != ADDRESS_NONE && address_is_wildcard(http) && advertised->family == ADDRESS_NONE)
+  else if (http->family != ADDRESS_NONE && address_is_wildcard(http) && advertised->family == ADDRESS_NONE &&
+           !settings->is_temporary)
     fault = "--http is a wildcard address, which clients and other nodes cannot connect to: pass --advertise "
             "HOST too";
   else if (is_remote && peers.n > 1 && !is_reachable)
@@ -350,15 +422,30 @@ static bool is_open_file_limit_too_low(void) {
   return getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < DESCRIPTORS_MIN;
 }
 
+/* The flag is looked for first, because it decides how the other options are read. It cannot be another
+ * option's value: such a value needs the form --NAME=VALUE. */
+static int read_options(int argc, char **argv, struct serve_options *options) {
+  struct option table[SERVE_OPTIONS_N];
+  struct option_command chosen = command;
+  for (int i = 1; i < argc; i++) {
+    if (strcmp(argv[i], "--temporary") != 0) continue;
+    make_temporary_table(table);
+    chosen.options = table;
+  }
+  return options_read(&chosen, argc, argv, options);
+}
+
 int serve_command(int argc, char **argv) {
   struct serve_options options = {0};
   struct bytes warnings = {0};
-  int status = options_read(&command, argc, argv, &options);
+  int status = read_options(argc, argv, &options);
   if (status != OPTIONS_GO_ON) return status;
   read_history_ms(options.history, &options.history_ms);
   options.settings.peers = peers_with_standby(&options.settings);
   options_find_misspelled(&command, others, &warnings);
   options.warnings = bytes_text(&warnings);
+  /* A service manager that listens belongs to the test runner. */
+  if (options.settings.is_temporary) unsetenv("NOTIFY_SOCKET");
   /* Log rotation scripts send SIGUSR1 and SIGUSR2, which would otherwise kill the node. */
   signal(SIGUSR1, SIG_IGN);
   signal(SIGUSR2, SIG_IGN);

@@ -161,6 +161,14 @@ static void add_size_finding(struct bytes *out, const struct api_view *view, uin
   char advice[80] = "A learner becomes a voter when it has caught up with the leader.";
   size_t nodes = 0; /* that vote, or could */
   for (size_t i = 0; i < view->members_n; i++) nodes += !view->members[i].standby;
+  if (view->report.is_forming) {
+    add_finding(out, "too_few_voters", INFO, NULL, "%s",
+                nodes == 1 ? "This node runs alone, which is enough to try Coracle. To survive the loss of a "
+                             "node, start two more."
+                : nodes == 2 ? "The cluster is forming. Start one more node, and all three will vote."
+                             : "The cluster is forming. The new nodes will vote when they have caught up.");
+    return;
+  }
   if (nodes < view->report.size)
     snprintf(advice, sizeof advice, "Start %zu more node%s, or run 'coracle resize'.",
              view->report.size - nodes, plural_suffix(view->report.size - nodes));

@@ -108,6 +108,8 @@ TEST(visitors_cost_a_single_node_nothing) {
     world_run(w, 5000);
     assert_int_equal(voters(w), 1);
     assert_answer(w, 0, "GET", "/v1/cluster", NULL, 200, "coracle resize 3");
+    for (int i = 0; i < 3; i++)
+      assert_true(world_has_logged(w, i, "first ten minutes, so it has 1 voter; run 'coracle resize 3'"));
     world_kill(w, 1);
     world_kill(w, 2);
     world_run(w, 2 * ELECTION_TIMEOUT_MS);
