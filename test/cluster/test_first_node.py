@@ -66,7 +66,8 @@ def test_the_last_line_has_the_address_for_clients(tmp_path, options, url):
     """Goal: the line names no wildcard, and follows the warning that other hosts need no token."""
     files = Authority(tmp_path).certify("db.test") if "tls" in options else ()
     with open_terminal(tmp_path / "here") as here:
-        here.run(f"coracle serve {options.format(*files)} 2>log & until grep -qs 'ready: open' log; do sleep 0.02; done")
+        here.run(f"coracle serve {options.format(*files)} 2>log &")
+        here.run("until grep -qs 'ready: open' log; do sleep 0.02; done")
         here.run("curl -s http://127.0.0.1:8001/readyz")
         lines = (tmp_path / "here/log").read_text().splitlines()
     assert f": ready: open {url}" in lines[-1]

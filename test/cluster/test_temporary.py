@@ -57,7 +57,7 @@ def test_the_first_request_is_served_and_nothing_is_written(tmp_path):
 
 
 def test_what_applications_use(tmp_path):
-    """Goal: the features that depend on the cluster's clock or protocol version work without a HOME, and without voters."""
+    """Goal: the features that depend on the cluster's clock or protocol version work, also without a HOME."""
     with temporary(tmp_path) as (_, port):
         users, node = "/v1/collections/users", ["--node", f"127.0.0.1:{port}"]
         assert ask(port, "PUT", f"{users}/indexes/email?unique=true")[0] == 201
@@ -166,7 +166,8 @@ def test_beside_the_other_run(db):
         (tmp_path / "here/test_shop.py").write_text(recipe + meeting)
         here.run("coracle serve 2>log & until grep -qs 'ready: open' log; do sleep 0.02; done")
         here.run(f"curl -so coracle.py {node}/client.py; curl -sX PUT --json '{{}}' {node}/v1/collections/orders/mine")
-        run_tests = f"PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 {sys.executable} -B -m pytest -q -p no:cacheprovider test_shop.py"
+        here.run("export PYTEST_DISABLE_PLUGIN_AUTOLOAD=1")
+        run_tests = f"{sys.executable} -B -m pytest -q -p no:cacheprovider test_shop.py"
         output, _ = here.run(f"({run_tests} & {run_tests}; wait)")
         assert output.count("2 passed") == 2, output
         assert here.run(f"curl -s {node}/v1/collections/orders")[0] == '[{"id":"mine"}]'

@@ -196,8 +196,7 @@ static const struct option serve_table[] = {
         .max = 600000,
         .help = "How long a follower waits for a heartbeat before it starts an election, in milliseconds. "
                 "Must be the same on all nodes, and greater than --heartbeat-ms. Each wait is a random time "
-                "between this value and "
-                "twice this value.",
+                "between this value and twice this value.",
     },
     {
         NUMBER_OPTION("max-document-bytes", "BYTES", FIELD(settings.document_bytes_max)),

@@ -477,6 +477,11 @@ struct last_backup *node_last_backup(struct node *node) {
   return &none;
 }
 
+enum node_readiness node_readiness(struct node *node) {
+  (void)node;
+  return NODE_STARTING;
+}
+
 void node_summary(struct node *node, struct bytes *out) {
   (void)node;
   bytes_append_string(out, "a fake");
