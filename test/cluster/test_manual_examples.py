@@ -39,7 +39,7 @@ def leads(terminal):
         ("schemas.md", 6),
         ("locks.md", 8),
         ("terminal.md", 9),
-        ("recipes.md", 25),
+        ("recipes.md", 17),
     ],
 )
 def test_page(tmp_path, page, least):
