@@ -1,8 +1,11 @@
-"""`coracle get`, `put`, `delete`, `list` and `watch`, as scripts and people use them."""
+"""The commands for documents, `coracle index` and `coracle export`, as scripts and people use them."""
 
+import contextlib
 import json
 import os
 import signal
+import socketserver
+import threading
 
 import pytest
 from certificates import Authority
@@ -78,7 +81,13 @@ def test_wrong_arguments_send_nothing(tmp_path, fake_node):
         ["delete", "a", "."], ["delete", "a", ".."], ["delete", ".", "a"], ["delete", "a?", "b"], ["delete", "a/b"],
         ["delete", "a", "b", "c"], ["delete", "a", "b", "--if-revision", ""], ["put", "a", "{}"], ["put", "a", "b"],
         ["put", "a", "b", "{"], ["list", ""], ["list", "a", "name=Ada"], ["list", "--sum", "n"], ["watch", ""],
-        ["get", "a", "b", "--node", f"{node.address},"],
+        ["get", "a", "b", "--node", f"{node.address},"], ["add"], ["add", "{}"], ["add", "a", "b"],
+        ["add", "a", "[{}]"], ["patch", "a", "{}"], ["patch", "a", "[]"], ["patch", "a", "", "{}"],
+        ["patch", "a", "..", "{}"], ["patch", "a", "b", "5"], ["patch", "a", "b", "{}", "--expires-in", "1500ms"],
+        ["count"], ["count", "a", "{n:1}"], ["count", "a", "{}", "{}"], ["index", "a"], ["index", "remove", "a"],
+        ["index", "remove", "a", ".."], ["index", "remove", "a", "n", "--unique"], ["index", "add", "a", "n,"],
+        ["index", "add", "a", "n", "--caseless"], ["index", "add", "a", "n", "--words"], ["export"],
+        ["export", "a", "a.csv"], ["export", "a", "--file", "a.xlsx"], ["export", "a", "--sort", "n"],
     ):  # fmt: skip
         done = run(tmp_path, *words, CORACLE_NODE=node.address, status=USAGE)
         assert done.stdout == "" and done.stderr.count("\n") == 1, done
@@ -115,6 +124,150 @@ def test_groups(coracle, tmp_path, nodes):
     ]
 
 
+def test_add_and_patch(coracle, shared_trio):
+    def seconds_left():
+        return int(shared_trio.nodes[0].get(f"/v1/collections/stock/{id}").header("coracle-expires-in"))
+
+    id, revision = json.loads(coracle("add", "stock", "--expires-in", "2h", input='{"left":1,"note":0}')).values()
+    coracle("patch", "stock", id, '{"note":null}', "--if-revision", revision)
+    assert 3600 < seconds_left() <= 7200
+    coracle("patch", "stock", id, '{"left":9}', "--if-revision", revision, status=CONFLICT)
+    sell = '[{"op":"increment","path":"/left","value":-1,"min":0}]'
+    assert coracle("patch", "stock", id, sell, "--expires-in", "30m", "--output", "text").startswith("patched, ")
+    assert "below" in coracle("patch", "stock", id, sell, status=CONFLICT)
+    assert json.loads(coracle("get", "stock", id)) == {"id": id, "left": 0} and 900 < seconds_left() <= 1800
+    assert "coracle put" in coracle("add", "stock", json.dumps({"id": id}), status=CONFLICT)
+    coracle("patch", "stock", "left:eq=0", '{"left":5}', status=MISSING)  # an id is never a filter
+    assert json.loads(coracle("patch", "stock", "new", "{}", "--create"))["created"]
+
+
+def test_a_replayed_add_tells_its_id(coracle, shared_trio, fake_node):
+    leader, proxy, path = shared_trio.wait_leader(), fake_node("a"), "/v1/collections/added"
+
+    def pass_on():
+        headers = {name: proxy.headers[name] for name in ("Idempotency-Key", "Content-Type", "Prefer")}
+        assert leader.request("POST", path, proxy.asked[-1].split(" ", 2)[2], headers).status == 201
+        return problem(504, "outcome_unknown", "The leader was lost.")
+
+    proxy.replies["POST", path] = pass_on
+    ids = [
+        json.loads(coracle("add", "added", document, CORACLE_NODE=f"{proxy.address},{leader.address}"))["id"]
+        for document in ("{}", json.dumps({"id": 'a/%41 "é'}))
+    ]
+    assert [json.loads(line)["id"] for line in coracle("list", "added").splitlines()] == ids
+
+
+def test_count_and_filters_as_json(coracle):
+    for n, text in enumerate(['a&"b', "x=y", "x=y"]):
+        coracle("put", "counted", n, json.dumps({"n": n, "s": text}))
+    for words, count in (
+        ([], 3), (['s:eq=a&"b'], 1), (["n:in=0,1", '{"s":"x=y"}'], 1), (['{"n":"1"}'], 0), (["--search", "y"], 2),
+    ):  # fmt: skip
+        assert coracle("count", "counted", *words) == f"{count}\n"
+        assert coracle("list", "counted", *words) == coracle("export", "counted", *words)
+        assert coracle("list", "counted", *words).count("\n") == count
+
+
+def test_indexes(coracle):
+    def listed():
+        lines = coracle("index", "list", "users").splitlines()
+        return {index["member"]: index.get("unique") for index in map(json.loads, lines)}
+
+    coracle("put", "users", "ada", '{"mail":"a@x","team":1}')
+    coracle("put", "users", "eve", '{"mail":"A@x","team":1}')
+    coracle("index", "add", "others", "n")
+    assert "eve has the same value as ada" in coracle("index", "add", "users", "team", "--unique", status=CONFLICT)
+    coracle("index", "add", "users", "mail", "--unique", "--caseless", status=CONFLICT)
+    assert listed() == {}
+    coracle("index", "add", "users", "team,mail", "--unique")
+    coracle("index", "add", "users", "--words")
+    assert listed() == {"*": None, "team,mail": True}
+    assert "exists (unique)" in coracle("index", "add", "users", "team,mail", "--output", "text")
+    coracle("add", "users", '{"mail":"a@x","team":1}', status=CONFLICT)
+    coracle("index", "remove", "users", "team,mail")
+    coracle("index", "remove", "users", "team,mail", status=MISSING)
+    assert listed() == {"*": None}
+
+
+def test_an_unfinished_index_is_not_called_unique(coracle, fake_node):
+    node, path = fake_node("a"), "/v1/collections/a/indexes/n"
+    index = {"collection": "a", "member": "n", "state": "building"}
+    checked = index | {"state": "ready", "check": {"unique": True, "documents_left": 1234}}
+    node.replies = {
+        ("PUT", path): (201, index, {}),
+        ("PUT", f"{path}?unique=true"): problem(504, "outcome_unknown", "Not yet."),
+        ("GET", path): ok(checked),
+        ("GET", "/v1/indexes"): ok([checked]),
+    }
+    way = ["--node", node.address, "--output", "text"]
+    assert "being built" in coracle("index", "add", "a", "n", *way)
+    why = coracle("index", "add", "a", "n", "--unique", "--timeout", "500ms", *way, status=UNAVAILABLE)
+    assert "not unique yet" in why or "may not be unique yet" in why  # the latter if this machine stalls
+    row = coracle("index", *way).splitlines()[1]
+    assert " plain " in row and row.endswith("being checked for duplicates, with 1,234 documents left")
+
+
+@pytest.mark.parametrize("ending, options", [("ndjson", []), ("csv", ["--exported"])])
+def test_import_reads_an_export(coracle, tmp_path, nodes, ending, options):
+    documents = [
+        '{"id":7,"n":12345678901234567890,"s":"=1;\\"a\\"\\u000a,b","v":{"a":[1.50]}}',
+        '{"id":"a","n":1.250,"s":"01067","v":"true"}',
+    ]
+    for id, document in zip((7, "a"), documents):
+        coracle("put", "source", id, document)
+    file = tmp_path / f"copy-{ending}.{ending}"
+    assert json.loads(coracle("export", "source", "--file", file)) == {"documents": 2, "bytes": file.stat().st_size}
+    assert "--overwrite" in coracle("export", "source", "--file", file, status=1)
+    run(tmp_path, "import", file, *options, CORACLE_NODE=nodes, status=0)
+    assert coracle("export", f"copy-{ending}").splitlines() == documents
+
+
+@contextlib.contextmanager
+def breaking_server(text):
+    """Yields the address of a server whose responses break off after this text."""
+
+    class Handler(socketserver.StreamRequestHandler):
+        def handle(self):
+            while self.rfile.readline().strip():
+                pass
+            head = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
+            self.wfile.write(head + b"%x\r\n%s\r\n" % (len(text.encode()), text.encode()))
+
+    with socketserver.TCPServer((LOOPBACK, 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
+        try:
+            yield f"{LOOPBACK}:{server.server_address[1]}"
+        finally:
+            server.shutdown()
+
+
+def test_a_broken_export_keeps_the_file_or_starts_again(coracle, fake_node, nodes, tmp_path):
+    node, file = fake_node("a"), tmp_path / "exports" / "kept.ndjson"
+    file.parent.mkdir()
+    file.write_text("good")
+    words = ["export", "kept", "--file", file, "--overwrite", "--node"]
+    coracle("put", "kept", "a", "{}")
+    for text in ("<html>\n", '{"id":'):
+        node.replies["GET", "/v1/collections/kept"] = ok(text)
+        assert "nothing was saved" in coracle(*words, node.address, status=1)
+    with breaking_server('{"id":"longer than the next"}\n') as address:
+        assert "nothing was saved" in coracle(*words, address, status=UNAVAILABLE)
+        assert [path.read_text() for path in file.parent.iterdir()] == ["good"]
+        coracle(*words, f"{address},{nodes}")
+    assert file.read_text() == '{"id":"a"}\n'
+
+
+@pytest.mark.parametrize(
+    "form, text", [("ndjson", '{"id":"a"}\n'), ("csv", '\ufeff"id"\r\n"a"\r\n'), ("csv", '\ufeff"id"\r\n"a\n')]
+)
+def test_a_broken_export_in_a_pipe_fails_its_import(nodes, tmp_path, form, text):
+    with breaking_server(text) as address:
+        done = run(tmp_path, "export", "a", "--format", form, "--node", f"{address},{nodes}", status=UNAVAILABLE)
+    assert "incomplete" in done.stderr
+    words = ["import", "-", "--collection", "piped", "--node", nodes]
+    assert "quote" in run(tmp_path, *words, input=done.stdout, cwd=tmp_path, status=1).stderr
+
+
 def test_text_at_a_terminal(coracle, tmp_path, nodes):
     coracle("put", "shown", "a", '{"name": "日本語", "n": 12345678901234567890}')
     coracle("put", "shown", "b", '{"name": "\\u001b[2J\u009b\u202e",\r"n": 1, "\\u0007x": [null]}')
@@ -126,6 +279,9 @@ def test_text_at_a_terminal(coracle, tmp_path, nodes):
     assert at_a_terminal(tmp_path, nodes, "get", "shown", "b") == "id    b\nname   [2J\nn     1\n x    [null]\n"
     escaped = '{"id":"b","name": "\\u001b[2J\\u009b\\u202e", "n": 1, "\\u0007x": [null]}'
     assert at_a_terminal(tmp_path, nodes, "get", "shown", "b", "--output", "json") == escaped + "\n"
+    for form in ("ndjson", "csv"):
+        shown = at_a_terminal(tmp_path, nodes, "export", "shown", "--format", form)
+        assert "日本語" in shown and not set(shown) & set("\x1b\x07\u009b\u202e")
     watcher = Terminal(tmp_path, "watch", "shown", "--since", "0", CORACLE_NODE=nodes)
     watcher.wait(f"shown/b  {escaped}")
     coracle("delete", "shown", "b")

@@ -173,6 +173,7 @@ def test_set_at_a_node_without_patch(tmp_path, fake_node):
     node.replies["PUT", "/v1/tokens/shop"] = ok(shop)
     for words, sent in (
         ("--may read", '{"may":"read","collections":["shop-*"]}'),
+        ("--expires-in 2m", '{"may":"write","collections":["shop-*"],"expires_in":120}'),
         ("--expires-in 60", '{"may":"write","collections":["shop-*"],"expires_in":60}'),
         ("--collections *", '{"may":"write","collections":null}'),
         ("--may nothing", '{"may":"nothing"}'),
@@ -236,7 +237,7 @@ def test_bad_lines(shell):
         ("add shop --may manage --collections items", "--collections applies only to --may read and --may write"),
         ("add shop --may read --collections items,,carts", "is not a list of collections, such as 'items,carts-*'"),
         ("add shop --may read --collections *s", "is not a list of collections"),
-        ("add shop --may read --expires-in 3m", "is not a duration such as 90d, 12h or 3600"),
+        ("add shop --may read --expires-in 3w", "is not a duration of whole seconds, such as 90s"),
         ("add shop --may read --expires-in 0", "is not a duration"),
         ("renew shop --may read", "--may and --collections apply only to 'token add' and 'token set'"),
         ("renew shop --done --from x", "--done and --undo apply only to 'token renew'"),

@@ -4,109 +4,25 @@
  * spares the leader. Looking for a follower by itself could lead to an address that cannot be reached from
  * here. Only when that node cannot answer now, its leader is asked, and then the other addresses of --node.
  */
-#include "base/memory.h"
 #include "client/client.h"
 #include "cmd/backup_text.h"
 #include "cmd/backup_then.h"
 #include "cmd/commands.h"
+#include "cmd/whole_file.h"
 #include "disk/files.h"
 #include "http/response.h"
 #include "terminal/clock.h"
-#include "terminal/signals.h"
 
 #include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <fnmatch.h>
 #include <inttypes.h>
 #include <jansson.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
-
-/* ---- The file ---- */
-
-/* The file gets its name only when all of it is on the disk. Until then it has a temporary name beside it,
- * and is removed when the command fails or is ended by a signal. Only its owner may read it. */
-struct file {
-  int fd;
-  bool overwrites;
-  const char *name; /* not owned */
-  char *temporary;  /* owned */
-};
-
-#define TEMPORARY_MARK ".tmp-"
-
-static const char *volatile unfinished; /* the temporary name, for the signal handler */
-
-static void remove_and_end(int number) {
-  if (unfinished != NULL) unlink(unfinished);
-  signals_die(number);
-}
-
-static void drop_file(struct file *file) {
-  if (file->fd >= 0) close(file->fd);
-  if (unfinished != NULL) unlink(unfinished);
-  unfinished = NULL;
-  free(file->temporary);
-  *file = (struct file){.fd = -1};
-}
-
-static bool open_file(struct client *client, struct file *file, const char *name, bool overwrites) {
-  struct stat there;
-  *file = (struct file){.fd = -1, .overwrites = overwrites, .name = name};
-  if (lstat(name, &there) != 0) {
-    if (errno != ENOENT) return client_fail_on_file(client, name, "cannot be accessed", errno);
-  } else if (!S_ISREG(there.st_mode)) {
-    return client_fail_on_file(
-        client, name, "exists and is not a regular file; choose another name, or write to standard output",
-        0);
-  } else if (!overwrites) {
-    return client_fail_on_file(client, name, "already exists; choose another name, or pass --overwrite", 0);
-  }
-
-  signals_catch_interrupt_once(remove_and_end);
-  if (asprintf(&file->temporary, "%s" TEMPORARY_MARK "XXXXXX", name) < 0) memory_exhausted();
-  file->fd = mkostemp(file->temporary, O_CLOEXEC); /* mode 0600 */
-  if (file->fd < 0) {
-    client_fail_on_file(client, name, "cannot be written", errno);
-    drop_file(file);
-    return false;
-  }
-  unfinished = file->temporary;
-  return true;
-}
-
-/* Renames the file unless the new name exists. Not every file system can do that in one step. */
-static bool rename_to_free(const char *from, const char *to) {
-  enum { NO_REPLACE = 1 }; /* RENAME_NOREPLACE; musl has neither that name nor renameat2() */
-  if (syscall(SYS_renameat2, AT_FDCWD, from, AT_FDCWD, to, NO_REPLACE) == 0) return true;
-  if (errno != EINVAL && errno != ENOSYS) return false;
-  if (access(to, F_OK) == 0) {
-    errno = EEXIST;
-    return false;
-  }
-  return rename(from, to) == 0;
-}
-
-/* Gives the complete file its name. */
-static bool keep_file(struct client *client, struct file *file) {
-  bool is_kept = fsync(file->fd) == 0;
-  if (close(file->fd) != 0) is_kept = false;
-  file->fd = -1;
-  is_kept = is_kept && (file->overwrites ? rename(file->temporary, file->name) == 0
-                                         : rename_to_free(file->temporary, file->name));
-  if (is_kept) unfinished = NULL;
-  const int error = is_kept ? files_sync_directory_of(file->name) : errno;
-  is_kept = is_kept && (error == 0 || error == EINVAL); /* some file systems cannot sync a directory */
-  if (!is_kept) client_fail_on_file(client, file->name, "cannot be written", error);
-  drop_file(file);
-  return is_kept;
-}
 
 /* ---- Partial backups ---- */
 
@@ -174,7 +90,7 @@ static bool gather_collections(struct client *client, const char *name, bool ask
 
 /* A partial backup may replace a file only if the collections that it lacks are gone, and not hidden. False:
  * client->error says why it may not. */
-static bool may_replace(struct client *client, const struct file *file) {
+static bool may_replace(struct client *client, const struct whole_file *file) {
   json_t *known = json_object();
   const bool is_fine = gather_collections(client, file->temporary, false, known) &&
                        gather_collections(client, file->name, true, known);
@@ -433,19 +349,19 @@ static bool save(struct client *client, const struct backup_options *options, st
                       .is_file = !to_output,
                       .path = options->tokens ? "/v1/collections?tokens=true" : "/v1/collections"};
   struct backup_text *text = &sink.text;
-  struct file file = {.fd = -1};
-  if (!to_output && !open_file(client, &file, bytes_text(path), options->overwrite)) return false;
+  struct whole_file file = {.fd = -1};
+  if (!to_output && !whole_file_open(client, &file, bytes_text(path), options->overwrite)) return false;
   if (!to_output) sink.fd = file.fd;
   const uint64_t begun_ms = clock_now_ms();
   const bool is_fetched = fetch(client, &sink);
   const bool may_be_partial = is_fetched && find_whether_partial(client, text);
   if (!is_fetched || !were_credentials_taken(client, text) ||
       (may_be_partial && file.overwrites && !may_replace(client, &file))) {
-    drop_file(&file);
+    whole_file_drop(&file);
     return false;
   }
   const bool loses_tokens = file.overwrites && !options->tokens && backup_file_peek(file.name).has_tokens;
-  if (!to_output && !keep_file(client, &file)) return false;
+  if (!to_output && !whole_file_keep(client, &file)) return false;
 
   if (text->is_partial)
     fputs("coracle backup: this backup is partial: it has only the collections that you may read\n", stderr);

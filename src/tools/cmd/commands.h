@@ -2,22 +2,34 @@
  *
  * The row X(NAME, SUMMARY) declares `int NAME_command(int argc, char **argv)`, where argv[0] is NAME. The
  * function returns the exit status: 0 on success, 1 after an error message on standard error, 2 for a bad
- * option. `coracle help`, the manual page and the shell completions list the rows in this order. */
+ * option. `coracle help`, the manual page and the shell completions list the rows in this order.
+ * GROUP(TITLE) is a heading of `coracle help`. */
 #ifndef CORACLE_CMD_COMMANDS_H
 #define CORACLE_CMD_COMMANDS_H
 
 #include "base/bytes.h"
 
-#define COMMANDS(X)                                                                                          \
+#define COMMANDS(GROUP, X)                                                                                   \
+  GROUP("Nodes")                                                                                             \
   X(serve, "run one node")                                                                                   \
   X(demo, "run a guided demo of a three-node cluster on this host")                                          \
+  GROUP("Documents")                                                                                         \
   X(get, "print a document")                                                                                 \
+  X(add, "add a document with a new id")                                                                     \
   X(put, "create or replace a document")                                                                     \
+  X(patch, "change a part of a document")                                                                    \
   X(delete, "delete a document")                                                                             \
   X(list, "list documents, groups or collections")                                                           \
+  X(count, "count documents")                                                                                \
   X(watch, "print changes as they happen")                                                                   \
-  X(schema, "show, propose, set or remove a collection's schema")                                            \
   X(lock, "run a command while holding a lock")                                                              \
+  GROUP("Collections")                                                                                       \
+  X(index, "list, add or remove indexes")                                                                    \
+  X(schema, "show, propose, set or remove a collection's schema")                                            \
+  X(import, "import documents from a CSV, JSON or NDJSON file")                                              \
+  X(export, "export documents as NDJSON or CSV")                                                             \
+  X(csv, "convert a CSV file to JSON documents")                                                             \
+  GROUP("The cluster")                                                                                       \
   X(status, "show a cluster's health")                                                                       \
   X(doctor, "check this host for problems that would stop a node")                                           \
   X(members, "list the members of a cluster")                                                                \
@@ -25,19 +37,19 @@
   X(resize, "set the number of voting members")                                                              \
   X(lead, "transfer leadership to another node")                                                             \
   X(token, "manage access tokens and their rights")                                                          \
-  X(forget, "erase deleted documents and old versions from all nodes")                                       \
+  X(secret, "generate a cluster secret")                                                                     \
+  GROUP("Backups and history")                                                                               \
   X(backup, "save all documents of a cluster to a file")                                                     \
   X(restore, "restore the documents of a backup into a cluster")                                             \
-  X(import, "import documents from a CSV, JSON or NDJSON file")                                              \
-  X(csv, "convert a CSV file to JSON documents")                                                             \
   X(history, "show what has changed, and when")                                                              \
   X(undo, "take back a mistake, such as a drop")                                                             \
-  X(secret, "generate a cluster secret")                                                                     \
+  X(forget, "erase deleted documents and old versions from all nodes")                                       \
   X(inspect, "show the contents of a data directory and check it for damage")                                \
   X(recover, "start a new cluster from one node after most nodes are lost")
 
 #define COMMAND_DECLARATION(name, summary) int name##_command(int argc, char **argv);
-COMMANDS(COMMAND_DECLARATION)
+#define NO_DECLARATION(title)
+COMMANDS(NO_DECLARATION, COMMAND_DECLARATION)
 
 /* Validates the environment variables as `coracle serve` would. Appends to `refusal` the error that would
  * stop a node, and to `warnings` a sentence per misspelled variable. Each message ends with a NUL. */

@@ -12,7 +12,7 @@ enum { POLL_INTERVAL_MS = 100 };
 
 struct forget_options {
   struct client_options client;
-  uint64_t timeout_s;
+  uint64_t timeout_ms;
   bool check, yes;
 };
 
@@ -190,7 +190,7 @@ static bool wait_and_report(struct client *client, uint64_t revision, uint64_t t
 
 static bool forget(struct client *client, const void *values) {
   const struct forget_options *options = values;
-  const uint64_t timeout_ms = options->timeout_s * 1000;
+  const uint64_t timeout_ms = options->timeout_ms;
   if (options->check) {
     /* A node that is ready has applied all that is committed, so it knows the last forget. */
     const struct http_client_call call = {.method = "GET", .url = "/readyz", .timeout_ms = RETRY_ATTEMPT_MS};
@@ -223,10 +223,10 @@ int forget_command(int argc, char **argv) {
           .help = "Do not forget again. Only show which nodes have finished the last forget.",
       },
       {
-          NUMBER_OPTION("timeout", "SECONDS", offsetof(struct forget_options, timeout_s)),
-          .initial = "60",
-          .min = 1,
-          .max = 86400,
+          DURATION_OPTION("timeout", offsetof(struct forget_options, timeout_ms)),
+          .initial = "60s",
+          .min = 100,
+          .max = DAY_MS,
           .help = "How long to retry the request, and then how long to wait for the nodes. The command does "
                   "not wait for a node that is down or has a full disk.",
       },

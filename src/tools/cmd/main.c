@@ -3,6 +3,7 @@
 #include "base/commit.h"
 #include "base/protocol.h"
 #include "cmd/commands.h"
+#include "cmd/guess.h"
 #include "coracle/version.h"
 #include "terminal/manual.h"
 #include "terminal/options.h"
@@ -11,72 +12,83 @@
 #include <stdio.h>
 #include <string.h>
 
+#define HEADING(title) {"", NULL, title},
 #define ROW(name, summary) {#name, name##_command, summary},
 
 static const struct subcommand {
-  const char *name;
-  int (*run)(int argc, char **argv); /* NULL for the two commands that main() answers itself */
+  const char *name;                  /* empty for a heading */
+  int (*run)(int argc, char **argv); /* NULL for a heading, and for the commands that main() answers itself */
   const char *help;
 } subcommands[] = {
-    COMMANDS(ROW) /* and: */
+    COMMANDS(HEADING, ROW) /* and: */
+    {"", NULL, "This program"},
     {"version", NULL, "print the version"},
-    {"help", NULL, "print this text"},
+    {"help", NULL, "print this text, or describe one command"},
 };
 
 enum { SUBCOMMANDS_N = sizeof subcommands / sizeof subcommands[0] };
 
 static void print_usage(FILE *out) {
   fputs("usage: coracle COMMAND [--OPTION VALUE]...\n\n"
-        "A small replicated store of JSON documents, behind plain HTTP.\n\n",
+        "A small replicated store of JSON documents, behind plain HTTP.\n",
         out);
-  for (size_t i = 0; i < SUBCOMMANDS_N; i++)
-    fprintf(out, "  %-8s  %s\n", subcommands[i].name, subcommands[i].help);
+  for (size_t i = 0; i < SUBCOMMANDS_N; i++) {
+    if (subcommands[i].name[0] == '\0')
+      fprintf(out, "\n%s:\n", subcommands[i].help);
+    else
+      fprintf(out, "  %-8s  %s\n", subcommands[i].name, subcommands[i].help);
+  }
   fputs("\n"
-        "'coracle COMMAND --help' lists the options of a command.\n",
+        "'coracle help COMMAND' describes a command and its options.\n",
         out);
 }
 
-/* Prints that there is no such subcommand, and which one may have been meant. */
-static void refuse_unknown(const char *name) {
+/* Returns NULL, after an error message, if there is no such subcommand. */
+static const struct subcommand *find_subcommand(const char *name) {
   const char *names[SUBCOMMANDS_N];
+  size_t n = 0;
   struct bytes error = {0};
-  for (size_t i = 0; i < SUBCOMMANDS_N; i++) names[i] = subcommands[i].name;
-  const char *nearest = nearest_word(name, names, SUBCOMMANDS_N);
+  if (strcmp(name, "--version") == 0) name = "version";
+  if (strcmp(name, "--help") == 0 || strcmp(name, "-h") == 0) name = "help";
+  for (size_t i = 0; i < SUBCOMMANDS_N; i++) {
+    if (subcommands[i].name[0] == '\0') continue;
+    if (strcmp(name, subcommands[i].name) == 0) return &subcommands[i];
+    names[n++] = subcommands[i].name;
+  }
   options_show(name, &error);
-  if (nearest != NULL)
-    bytes_printf(&error, "; did you mean %s?", nearest);
-  else
-    bytes_append_string(&error, "; see 'coracle help'");
+  bytes_append_string(&error, "; ");
+  guess_append_advice(name, names, n, &error);
   fprintf(stderr, "coracle: unknown command %s\n", bytes_text(&error));
   bytes_close(&error);
+  return NULL;
 }
 
 int main(int argc, char **argv) {
-  const struct subcommand *subcommand = NULL;
   signals_reset_interrupts();
+  /* The image's entry point is this program. Command lines for images without one name the program again. */
+  if (argc > 1 && (strcmp(argv[1], "coracle") == 0 || strcmp(argv[1], "/usr/bin/coracle") == 0)) {
+    argc--;
+    argv++;
+  }
   if (argc < 2) {
     print_usage(stderr);
     return 2;
   }
-  if (argc == 2 && manual_is_asked(argv[1])) { /* by man(1), or by a shell's completion */
+  /* man(1) or a shell's completion asks. The words that may follow "help" are the commands too. */
+  const bool completes_help =
+      argc == 3 && strcmp(argv[1], "help") == 0 && strcmp(argv[2], "--help=words") == 0;
+  if (completes_help || (argc == 2 && manual_is_asked(argv[1]))) {
     struct manual_command commands[SUBCOMMANDS_N];
     size_t n = 0;
     for (size_t i = 0; i < SUBCOMMANDS_N; i++)
       if (subcommands[i].run != NULL)
         commands[n++] = (struct manual_command){subcommands[i].name, subcommands[i].help};
-    manual_print_program(argv[1], commands, n);
+    manual_print_program(argv[argc - 1], commands, n);
     return 0;
   }
 
-  const char *name = argv[1];
-  if (strcmp(name, "--version") == 0) name = "version";
-  if (strcmp(name, "--help") == 0 || strcmp(name, "-h") == 0) name = "help";
-  for (size_t i = 0; i < SUBCOMMANDS_N && subcommand == NULL; i++)
-    if (strcmp(name, subcommands[i].name) == 0) subcommand = &subcommands[i];
-  if (subcommand == NULL) {
-    refuse_unknown(name);
-    return 2;
-  }
+  const struct subcommand *subcommand = find_subcommand(argv[1]);
+  if (subcommand == NULL) return 2;
 
   const bool is_manual = argc == 3 && manual_is_asked(argv[2]);
   if (subcommand->run != NULL) {
@@ -85,10 +97,14 @@ int main(int argc, char **argv) {
     return subcommand->run(argc - 1, argv + 1); /* prints the rest of the manual */
   }
   if (is_manual) return 0;
-  if (strcmp(name, "version") == 0)
+  if (strcmp(subcommand->name, "version") == 0) {
     printf("coracle %s (%sprotocol %d)\n", CORACLE_VERSION,
            CORACLE_COMMIT[0] != '\0' ? "commit " CORACLE_COMMIT ", " : "", PROTOCOL_VERSION);
-  else
-    print_usage(stdout);
+    return 0;
+  }
+  const struct subcommand *topic = argc > 2 ? find_subcommand(argv[2]) : subcommand;
+  if (topic == NULL) return 2;
+  if (topic->run != NULL) return topic->run(2, (char *[]){argv[2], (char[]){"--help"}, NULL});
+  print_usage(stdout);
   return 0;
 }

@@ -11,8 +11,6 @@
 #include <unistd.h>
 
 enum {
-  S_PER_HOUR = 3600,
-  S_PER_DAY = 24 * S_PER_HOUR,
   COLLECTIONS_MAX = 64, /* of one token */
   COLLECTIONS_SHOWN_BYTES = 200,
   TOKEN_BYTES = 40, /* of one that a node has made */
@@ -63,23 +61,21 @@ static const char *refuse_collections(const void *field) {
   }
 }
 
-/* Reads "90d", "12h", "3600" or "never", which is 0. */
+/* Reads a duration of whole seconds, or "never", which is 0. */
 static bool read_span(const char *text, uint64_t *seconds) {
-  const size_t n = strspn(text, "0123456789");
-  const uint64_t unit = strcmp(text + n, "d") == 0 ? S_PER_DAY : strcmp(text + n, "h") == 0 ? S_PER_HOUR : 1;
+  uint64_t ms;
   *seconds = 0;
   if (strcmp(text, "never") == 0) return true;
-  if ((unit == 1 && text[n] != '\0') || !slice_to_u64((struct slice){text, n}, seconds)) return false;
-  if (*seconds == 0 || *seconds > UINT32_MAX) return false;
-  *seconds *= unit;
-  return true;
+  if (!duration_parse(text, &ms) || ms % SECOND_MS != 0) return false;
+  *seconds = ms / SECOND_MS;
+  return *seconds > 0 && *seconds <= UINT32_MAX;
 }
+
+#define SPAN_VALUES "a duration of whole seconds, such as 90s, 30m, 24h or 7d; or never"
 
 static const char *refuse_span(const void *field) {
   uint64_t seconds;
-  return read_span(*(const char *const *)field, &seconds)
-             ? NULL
-             : "is not a duration such as 90d, 12h or 3600 (seconds), or 'never'";
+  return read_span(*(const char *const *)field, &seconds) ? NULL : "is not " SPAN_VALUES;
 }
 
 static bool check(const void *values, struct bytes *why) {
@@ -140,13 +136,13 @@ static const struct option OPTIONS[] = {
         .help = "Limits the token to these collections. The token cannot see any other collections.",
     },
     {
-        TEXT_OPTION("expires-in", "TIME", FIELD(expires_in)),
+        TEXT_OPTION("expires-in", "DURATION", FIELD(expires_in)),
         .initial_help = "a new token never expires; an existing token keeps its expiry time",
         .max = 20,
-        .allowed = "days, hours or seconds, such as 90d, 12h or 3600; or never",
+        .allowed = SPAN_VALUES,
         .refuse = refuse_span,
-        .help = "The time until the token expires. During a renewal it applies to both the old and the new "
-                "token.",
+        .help = "The time until the token expires. A number without a unit means seconds. During a renewal "
+                "the time applies to both the old and the new token.",
     },
     {
         PATH_OPTION("from", "FILE", FIELD(from)),

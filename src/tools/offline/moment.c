@@ -299,10 +299,12 @@ static bool parse_unix_time(const char *at, struct moment *moment) {
 
 static bool parse_time_ago(const char *at, struct moment *moment) {
   uint64_t seconds = 0;
+  /* A duration as other options take it, such as 30m, needs no "ago". */
+  const bool is_short = isdigit((unsigned char)*at) && strlen(at) == strspn(at, "0123456789") + 1;
   do {
     if (!take_duration(&at, &seconds)) return false;
     seconds = smaller_of(seconds, moment->now_ms / 1000);
-  } while (!take_word(&at, "ago"));
+  } while (!is_short && !take_word(&at, "ago"));
   moment->wall_ms = moment->now_ms - seconds * 1000;
   moment->is_relative = true;
   return *at == '\0';

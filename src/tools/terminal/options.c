@@ -69,6 +69,13 @@ static void append_allowed(struct bytes *out, const struct option *option) {
   case OPTION_NUMBER:
     bytes_printf(out, "a number from %" PRIu64 " to %" PRIu64, option->min, option->max);
     break;
+  case OPTION_DURATION:
+    bytes_append_string(out, "a duration from ");
+    duration_append(out, option->min);
+    bytes_append_string(out, " to ");
+    duration_append(out, option->max);
+    bytes_append_string(out, ", such as 90s, 30m or 24h; a number without a unit means seconds");
+    break;
   case OPTION_TEXT:
     if (option->allowed != NULL)
       bytes_append_string(out, option->allowed);
@@ -176,9 +183,12 @@ static bool store_value(const struct option *option, const char *text, void *fie
   case OPTION_FLAG:
     *(bool *)field = slice_is(value, "1");
     return slice_is(value, "1") || slice_is(value, "0");
-  case OPTION_NUMBER: {
+  case OPTION_NUMBER:
+  case OPTION_DURATION: {
     uint64_t number;
-    if (!slice_to_u64(value, &number) || number < option->min || number > option->max) return false;
+    const bool is_parsed =
+        option->kind == OPTION_NUMBER ? slice_to_u64(value, &number) : duration_parse(text, &number);
+    if (!is_parsed || number < option->min || number > option->max) return false;
     *(uint64_t *)field = number;
     return true;
   }
@@ -219,6 +229,10 @@ static bool store_value(const struct option *option, const char *text, void *fie
   }
   }
   return false;
+}
+
+const char *options_refuse_fraction(const void *field) {
+  return *(const uint64_t *)field % SECOND_MS == 0 ? NULL : "is not a whole number of seconds";
 }
 
 /* Stores a value that the user has given, on the command line or in `variable` (else NULL). False: `error`
@@ -316,7 +330,8 @@ static bool add_argument(const struct option_command *command, const char *argum
   }
   bytes_append_string(error, *argument == '\0' ? "empty argument " : "unexpected argument ");
   options_show(argument, error);
-  bytes_printf(error, "; usage: coracle %s %s", command->name, command->argument);
+  bytes_printf(error, "; usage: coracle %s", command->name);
+  options_words(command, error);
   return false;
 }
 
@@ -387,7 +402,7 @@ enum options_outcome options_parse(const struct option_command *command, int arg
     }
     if (argument[0] == '-' && argument[1] != '\0') {
       if (!read_option(command, argc, argv, &at, given, values, error)) return OPTIONS_BAD;
-    } else if (arguments != NULL) {
+    } else if (arguments != NULL && !awaits_action) {
       if (!add_argument(command, argv[at++], arguments, error)) return OPTIONS_BAD;
     } else {
       if (!(awaits_action ? take_action : take_argument)(command, argument, values, error))

@@ -9,11 +9,13 @@
 #define CORACLE_TERMINAL_OPTIONS_H
 
 #include "base/bytes.h"
+#include "terminal/duration.h"
 
 /* The kind of a value decides the type of its field. */
 enum option_kind {
   OPTION_FLAG,      /* bool; takes no value on the command line, 1 or 0 in the environment */
   OPTION_NUMBER,    /* uint64_t, min to max */
+  OPTION_DURATION,  /* uint64_t, min to max milliseconds */
   OPTION_TEXT,      /* const char *, min to max bytes; points into argv or the environment */
   OPTION_PATH,      /* the same, 1 to 4000 bytes */
   OPTION_NAME,      /* a text of letters, digits, '-', '_' and '.' only */
@@ -46,6 +48,7 @@ struct option {
 #define FLAG_OPTION(name, offset) OPTION_OF(OPTION_FLAG, name, NULL, offset)
 #define CHOICE_OPTION(name, offset) OPTION_OF(OPTION_CHOICE, name, NULL, offset)
 #define NUMBER_OPTION(name, value, offset) OPTION_OF(OPTION_NUMBER, name, value, offset)
+#define DURATION_OPTION(name, offset) OPTION_OF(OPTION_DURATION, name, "DURATION", offset)
 #define PATH_OPTION(name, value, offset) OPTION_OF(OPTION_PATH, name, value, offset)
 #define TEXT_OPTION(name, value, offset) OPTION_OF(OPTION_TEXT, name, value, offset), .min = 1
 #define NAME_OPTION(name, value, offset) OPTION_OF(OPTION_NAME, name, value, offset), .min = 1
@@ -53,6 +56,10 @@ struct option {
 #define HOST_OPTION(name, value, offset) OPTION_OF(OPTION_HOST, name, value, offset), .max = UINT16_MAX
 #define ADDRESSES_OPTION(name, value, offset)                                                                \
   OPTION_OF(OPTION_ADDRESSES, name, value, offset), .max = UINT16_MAX
+/* Nodes count a time to live in whole seconds. */
+#define SECONDS_OPTION(name, offset)                                                                         \
+  DURATION_OPTION(name, offset), .min = SECOND_MS, .refuse = options_refuse_fraction
+const char *options_refuse_fraction(const void *field);
 #define OPTION_OF(kind_, name_, value_, offset_)                                                             \
   .kind = (kind_), .name = (name_), .value = (value_), .offset = (offset_)
 

@@ -1,11 +1,11 @@
-/* `coracle get`, `put`, `delete`, `list` and `watch`. Their exit status is an enum outcome. */
-#include "client/retry.h"
+/* `coracle get`, `add`, `put`, `patch`, `delete`, `list`, `count` and `watch`. */
 #include "cmd/commands.h"
+#include "cmd/documents/command.h"
 #include "cmd/documents/output.h"
 #include "http/response.h"
 #include "terminal/clock.h"
+#include "terminal/terminal.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <sodium.h>
@@ -15,34 +15,9 @@
 enum {
   DOCUMENT_BYTES_MAX = 4000000, /* the most that a node's --max-document-bytes allows */
   PAGE_DOCUMENTS = 1000,
-  PARAMETER_BYTES_MAX = 4000,
   STREAM_SILENCE_MS = 20000, /* a quiet stream of changes has a position every 15 s */
 };
 
-/* The options of all five commands. A number is 0, and a text NULL, if its option was not given. */
-struct document_options {
-  struct client_options client;
-  struct option_arguments arguments; /* the first is the collection */
-  uint64_t timeout_seconds, if_revision, expires_in, limit;
-  bool if_missing, with_revision;
-  const char *sort, *fields, *search, *group, *sum, *min, *max, *avg, *since;
-};
-
-#define FIELD(name) offsetof(struct document_options, name)
-#define COMMON_OPTIONS                                                                                       \
-  CLIENT_CONNECTION_OPTIONS(struct document_options),                                                        \
-      RETRY_OPTION(struct document_options, timeout_seconds), {                                              \
-    CHOICE_OPTION("output", FIELD(client.output)),                                                           \
-        .choices = "text|json", .initial_help = "text at a terminal, otherwise json",                        \
-        .help = "The output format: text for people, or JSON for programs.",                                 \
-  }
-#define PARAMETER_OPTION(name, value, text)                                                                  \
-  {                                                                                                          \
-    TEXT_OPTION(#name, value, FIELD(name)), .max = PARAMETER_BYTES_MAX, .has_no_variable = true,             \
-                                            .help = (text)                                                   \
-  }
-#define FIELDS_OPTION PARAMETER_OPTION(fields, "FIELD,...", "Print only these fields of each document.")
-#define SEARCH_OPTION PARAMETER_OPTION(search, "WORDS", "Select only documents that contain all these words.")
 #define IF_REVISION_OPTION                                                                                   \
   {                                                                                                          \
     NUMBER_OPTION("if-revision", "N", FIELD(if_revision)),                                                   \
@@ -51,53 +26,17 @@ struct document_options {
             "Succeed only if the document has this revision, as shown by 'coracle get --with-revision'.",    \
   }
 #define WITH_REVISION_OPTION                                                                                 \
+  SWITCH_OPTION("with-revision", with_revision,                                                              \
+                "Print the revision too. JSON output then has the fields revision and document.")
+#define EXPIRES_IN_OPTION(otherwise)                                                                         \
   {                                                                                                          \
-    FLAG_OPTION("with-revision", FIELD(with_revision)),                                                      \
-        .has_no_variable = true,                                                                             \
-        .help = "Print the revision too. JSON output then has the fields revision and document.",            \
+    SECONDS_OPTION("expires-in", FIELD(expires_in_ms)),                                                      \
+        .initial_help = (otherwise), .max = UINT32_MAX * SECOND_MS, .has_no_variable = true,                 \
+        .help = "The document's time to live."                                                               \
   }
-#define EXIT_STATUSES                                                                                        \
-  " The exit status is 2 for a wrong argument, 3 for a missing document, 4 for a failed condition, 5 if "    \
-  "the "                                                                                                     \
-  "cluster is unavailable, 6 if access is denied, and 1 after another error."
+#define EXIT_STATUSES EXIT_STATUSES_WITH("3 for a missing document, 4 for a failed condition, ")
 
-/* ---- Shared steps ---- */
-
-static int run_command(struct option_command command, int argc, char **argv,
-                       enum outcome (*run)(struct client *, const struct document_options *)) {
-  struct document_options options = {.client.output = isatty(STDOUT_FILENO) ? CLIENT_TEXT : CLIENT_JSON};
-  struct client client;
-  command.argument_offset = FIELD(arguments);
-  const int status = options_read(&command, argc, argv, &options);
-  if (status != OPTIONS_GO_ON) return status;
-  output_open();
-  client_open(&client, command.name, &options.client);
-  enum outcome outcome = run(&client, &options);
-  if (!client_flush_stdout(&client)) outcome = OUTCOME_FAILED;
-  if (outcome != OUTCOME_DONE) client_print_error(&client);
-  client_close(&client);
-  return (int)outcome;
-}
-
-static bool reject_argument(const char *argument, const char *text, struct bytes *why) {
-  options_show(argument, why);
-  bytes_printf(why, " %s", text);
-  return false;
-}
-
-/* A proxy may resolve "." and ".." in a path, and a request for a document would then reach its collection.
- */
-static bool is_dots(const char *segment) {
-  return strcmp(segment, ".") == 0 || strcmp(segment, "..") == 0;
-}
-
-static bool check_collection(const char *name, struct bytes *why) {
-  const char *at = name;
-  while (isalnum((unsigned char)*at) || (*at != '\0' && strchr("-_.", *at) != NULL)) at++;
-  return (*at == '\0' && !is_dots(name)) ||
-         reject_argument(name, "is not a collection's name, which has letters, digits, '-', '_' and '.'",
-                         why);
-}
+/* ---- One document ---- */
 
 /* Checks the arguments COLLECTION ID. */
 static bool check_document(const void *values, struct bytes *why) {
@@ -111,52 +50,28 @@ static bool check_document(const void *values, struct bytes *why) {
          (!is_dots(arguments->at[1]) || reject_argument(arguments->at[1], "is not a valid id", why));
 }
 
-/* Checks the arguments after the collection. Each must have an operator, so none is another parameter. */
-static bool check_filters(const void *values, struct bytes *why) {
-  const struct option_arguments *arguments = &((const struct document_options *)values)->arguments;
-  for (size_t i = 1; i < arguments->n; i++) {
-    const char *filter = arguments->at[i], *equals = strchr(filter, '=');
-    if (equals == NULL || memchr(filter, ':', (size_t)(equals - filter)) == NULL)
-      return reject_argument(filter, "is not a filter: write FIELD:OPERATOR=VALUE, such as name:eq=Ada", why);
-  }
-  return true;
+/* Tells whether the stored documents or their schema have made a valid write fail. */
+static bool is_conflict(const struct http_client_reply *reply) {
+  static const char *const codes[] = {"document_exists", "schema_violated", "patch_test_failed",
+                                      "increment_out_of_range", "patch_not_applicable"};
+  for (size_t i = 0; reply->status / 100 == 4 && i < sizeof codes / sizeof *codes; i++)
+    if (reply_has_error_code(reply, codes[i])) return true;
+  return false;
 }
 
-static void add_parameter(struct bytes *path, struct slice name, const char *value) {
-  if (value == NULL) return;
-  bytes_append_string(path, strchr(bytes_text(path), '?') == NULL ? "?" : "&");
-  percent_encode(path, name);
-  bytes_append_string(path, "=");
-  percent_encode(path, slice_of(value));
-}
-
-/* Adds the parameters that lists and changes share. */
-static void add_selection(struct bytes *path, const struct document_options *options) {
-  for (size_t i = 1; i < options->arguments.n; i++) {
-    const char *filter = options->arguments.at[i];
-    const size_t name_n = strcspn(filter, "=");
-    add_parameter(path, (struct slice){filter, name_n}, filter + name_n + 1);
-  }
-  add_parameter(path, slice_of("q"), options->search);
-  add_parameter(path, slice_of("fields"), options->fields);
-}
-
-static enum outcome fail_on_response(struct client *client) {
-  client_fail(client, "the server at %s does not respond like a Coracle node; check --node", client->current);
-  return OUTCOME_FAILED;
-}
-
-/* ---- One document ---- */
-
-/* Sends a request for the document that the arguments name. A write gets the conditions and a key. */
+/* Sends a request for the document that the arguments name, or a POST to their collection. A write gets the
+ * conditions and a key. */
 static enum outcome request_document(struct client *client, const struct document_options *options,
                                      const char *method, const char *json) {
-  const char *collection = options->arguments.at[0], *id = options->arguments.at[1];
+  const bool has_id = strcmp(method, "POST") != 0;
+  const char *collection = options->arguments.at[0], *id = has_id ? options->arguments.at[1] : "";
   struct bytes path = {0}, headers = {0};
   char key[RETRY_KEY_BYTES];
-  bytes_printf(&path, "/v1/collections/%s/", collection);
+  bytes_printf(&path, "/v1/collections/%s%s", collection, has_id ? "/" : "");
   percent_encode(&path, slice_of(id));
-  if (options->expires_in != 0) bytes_printf(&path, "?expires_in=%" PRIu64, options->expires_in);
+  if (options->expires_in_ms != 0)
+    bytes_printf(&path, "?expires_in=%" PRIu64, options->expires_in_ms / SECOND_MS);
+  add_parameter(&path, slice_of("create"), options->create ? "true" : NULL);
   retry_make_key(key);
   if (strcmp(method, "GET") != 0)
     bytes_printf(&headers, "Idempotency-Key: %s\r\nPrefer: return=minimal\r\n", key);
@@ -168,13 +83,14 @@ static enum outcome request_document(struct client *client, const struct documen
                                         .json = json,
                                         .headers = bytes_text(&headers),
                                         .timeout_ms = RETRY_ATTEMPT_MS};
-  const enum outcome outcome = retry_request(client, call, options->timeout_seconds * 1000);
+  const enum outcome outcome = retry_request(client, call, options->timeout_ms);
   bytes_close(&path);
   bytes_close(&headers);
 
   /* The node's own words are about HTTP headers, which the user has not written. */
   const uint64_t revision = reply_etag_revision(&client->reply);
-  const bool has_failed_condition = client->reply.status == 412;
+  const bool has_failed_condition =
+      client->reply.status == 412 && (options->if_missing || options->if_revision != 0);
   if (outcome == OUTCOME_MISSING || (has_failed_condition && revision == 0 && !options->if_missing))
     client_fail(client, "%s has no document %s", collection, id);
   else if (has_failed_condition && options->if_missing)
@@ -182,7 +98,10 @@ static enum outcome request_document(struct client *client, const struct documen
   else if (has_failed_condition)
     client_fail(client, "the document %s has revision %" PRIu64 ", not %" PRIu64, id, revision,
                 options->if_revision);
-  return reply_has_error_code(&client->reply, "schema_violated") ? OUTCOME_CONFLICT : outcome;
+  else if (!has_id && reply_has_error_code(&client->reply, "document_exists"))
+    client_fail(client, "%s already has a document with this id; to replace it, use 'coracle put'",
+                collection);
+  return is_conflict(&client->reply) ? OUTCOME_CONFLICT : outcome;
 }
 
 static enum outcome get_document(struct client *client, const struct document_options *options) {
@@ -217,15 +136,16 @@ int get_command(int argc, char **argv) {
   return run_command(command, argc, argv, get_document);
 }
 
-/* Reads the document from the third argument or from standard input. */
-static enum outcome read_document(struct client *client, const struct option_arguments *arguments,
-                                  struct bytes *json) {
+/* Reads the JSON of the argument, or of standard input if that is NULL or "-". */
+static enum outcome read_json(struct client *client, const char *argument, bool is_patch,
+                              struct bytes *json) {
+  const char *noun = is_patch ? "patch" : "document";
   uint8_t seed[JSON_SEED_BYTES];
   struct json_error error;
-  if (arguments->n == 3 && strcmp(arguments->at[2], "-") != 0) {
-    bytes_append_string(json, arguments->at[2]);
+  if (argument != NULL && strcmp(argument, "-") != 0) {
+    bytes_append_string(json, argument);
   } else {
-    if (isatty(STDIN_FILENO)) fputs("Type the document, then press Ctrl-D.\n", stderr);
+    if (isatty(STDIN_FILENO)) fprintf(stderr, "Type the %s, then press Ctrl-D.\n", noun);
     uint8_t *to = bytes_reserve(json, DOCUMENT_BYTES_MAX + 1);
     json->n = fread(to, 1, DOCUMENT_BYTES_MAX + 1, stdin);
   }
@@ -233,31 +153,109 @@ static enum outcome read_document(struct client *client, const struct option_arg
     if (ferror(stdin))
       client_fail_on_file(client, "standard input", "cannot be read", errno);
     else
-      client_fail(client, "the document is larger than %s bytes; for many documents, use 'coracle import'",
+      client_fail(client, "the %s is larger than %s bytes; for many documents, use 'coracle import'", noun,
                   GROUPED(DOCUMENT_BYTES_MAX));
     return OUTCOME_FAILED;
   }
   /* The node checks it too, but the request would end at a NUL. */
   randombytes_buf(seed, sizeof seed);
-  if (json_check(slice_of_bytes(json), seed, &error)) return OUTCOME_DONE;
-  client_fail(client, "the document is not valid JSON at byte %zu: %s", error.offset, error.detail);
+  if (!json_check(slice_of_bytes(json), seed, &error)) {
+    client_fail(client, "the %s is not valid JSON at byte %zu: %s", noun, error.offset, error.detail);
+    return OUTCOME_INVALID;
+  }
+  const enum json_type type = json_type(json_trim(slice_of_bytes(json)));
+  if (type == JSON_OBJECT || (is_patch && type == JSON_ARRAY)) return OUTCOME_DONE;
+  client_fail(client, is_patch
+                          ? "the patch must be a JSON object, or an array of operations"
+                          : "the document must be one JSON object; for many documents, use 'coracle import'");
   return OUTCOME_INVALID;
 }
 
-static enum outcome put_document(struct client *client, const struct document_options *options) {
+/* Sends the JSON of the argument, or of standard input. After a success the response has a revision. */
+static enum outcome write_json(struct client *client, const struct document_options *options,
+                               const char *method, const char *argument) {
   struct bytes json = {0};
-  enum outcome outcome = read_document(client, &options->arguments, &json);
-  if (outcome == OUTCOME_DONE) outcome = request_document(client, options, "PUT", bytes_text(&json));
+  enum outcome outcome = read_json(client, argument, strcmp(method, "PATCH") == 0, &json);
+  if (outcome == OUTCOME_DONE) outcome = request_document(client, options, method, bytes_text(&json));
   bytes_close(&json);
+  if (outcome == OUTCOME_DONE && reply_etag_revision(&client->reply) == 0) return fail_on_response(client);
+  return outcome;
+}
+
+/* Appends the id at the end of a Location header. A replayed response has no document to take it from. */
+static void append_located_id(const char *location, struct bytes *id) {
+  const char *slash = strrchr(location, '/');
+  for (const char *at = slash != NULL ? slash + 1 : ""; *at != '\0'; at++) {
+    const bool is_escape = at[0] == '%' && hex_digit(at[1]) >= 0 && hex_digit(at[2]) >= 0;
+    const uint8_t byte = (uint8_t)(is_escape ? hex_digit(at[1]) * 16 + hex_digit(at[2]) : at[0]);
+    bytes_append(id, &byte, 1);
+    if (is_escape) at += 2;
+  }
+}
+
+static enum outcome add_document(struct client *client, const struct document_options *options) {
+  const enum outcome outcome = write_json(client, options, "POST", options->arguments.at[1]);
+  if (outcome != OUTCOME_DONE) return outcome;
+  const uint64_t revision = reply_etag_revision(&client->reply);
+  struct bytes id = {0}, text = {0};
+  append_located_id(client->reply.location, &id);
+  if (id.n == 0) return fail_on_response(client);
+  if (options->client.output == CLIENT_JSON) {
+    bytes_append_string(&text, "{\"id\":");
+    name_quote(slice_of_bytes(&id), &text);
+    bytes_printf(&text, ",\"revision\":%" PRIu64 "}", revision);
+    output_json(slice_of_bytes(&text), true);
+  } else {
+    terminal_show(slice_of_bytes(&id), SIZE_MAX, &text);
+    printf("created %s, revision %" PRIu64 "\n", bytes_text(&text), revision);
+  }
+  bytes_close(&id);
+  bytes_close(&text);
+  return OUTCOME_DONE;
+}
+
+static bool check_add(const void *values, struct bytes *why) {
+  const struct option_arguments *arguments = &((const struct document_options *)values)->arguments;
+  if (arguments->n == 0 || arguments->at[0][0] == '{')
+    return reject_argument("COLLECTION", "is missing", why);
+  if (arguments->n == 2 && strcmp(arguments->at[1], "-") != 0 && strchr(arguments->at[1], '{') == NULL)
+    return reject_argument(arguments->at[1],
+                           "is not a JSON object; to choose the id yourself, use 'coracle put'", why);
+  return check_collection(arguments->at[0], why);
+}
+
+int add_command(int argc, char **argv) {
+  static const struct option table[] = {EXPIRES_IN_OPTION("the document is permanent"), COMMON_OPTIONS};
+  static const struct option_command command = {
+      .name = "add",
+      .summary = "Adds a document, and prints its id and revision. The document is a JSON object, given as "
+                 "an argument or on standard input. The node chooses the id, unless the document has "
+                 "one." EXIT_STATUSES_WITH(
+                     "4 if the id is taken or a unique index or schema rejects the document, "),
+      OPTION_TABLE(table),
+      .argument = "COLLECTION [JSON]",
+      .arguments_max = 2,
+      .check = check_add,
+  };
+  return run_command(command, argc, argv, add_document);
+}
+
+/* Sends a PUT or a PATCH. `verb` tells what that does to an existing document. */
+static enum outcome change_document(struct client *client, const struct document_options *options,
+                                    const char *method, const char *verb) {
+  const enum outcome outcome = write_json(client, options, method, options->arguments.at[2]);
   if (outcome != OUTCOME_DONE) return outcome;
   const uint64_t revision = reply_etag_revision(&client->reply);
   const bool is_new = client->reply.status == 201;
-  if (revision == 0) return fail_on_response(client);
   if (options->client.output == CLIENT_JSON)
     printf("{\"revision\":%" PRIu64 ",\"created\":%s}\n", revision, is_new ? "true" : "false");
   else
-    printf("%s, revision %" PRIu64 "\n", is_new ? "created" : "replaced", revision);
+    printf("%s, revision %" PRIu64 "\n", is_new ? "created" : verb, revision);
   return OUTCOME_DONE;
+}
+
+static enum outcome put_document(struct client *client, const struct document_options *options) {
+  return change_document(client, options, "PUT", "replaced");
 }
 
 static bool check_put(const void *values, struct bytes *why) {
@@ -274,19 +272,8 @@ static bool check_put(const void *values, struct bytes *why) {
 int put_command(int argc, char **argv) {
   static const struct option table[] = {
       IF_REVISION_OPTION,
-      {
-          FLAG_OPTION("if-missing", FIELD(if_missing)),
-          .has_no_variable = true,
-          .help = "Succeed only if the document does not exist.",
-      },
-      {
-          NUMBER_OPTION("expires-in", "SECONDS", FIELD(expires_in)),
-          .initial_help = "the document is permanent",
-          .min = 1,
-          .max = UINT32_MAX,
-          .has_no_variable = true,
-          .help = "The document's time to live.",
-      },
+      SWITCH_OPTION("if-missing", if_missing, "Succeed only if the document does not exist."),
+      EXPIRES_IN_OPTION("the document is permanent"),
       COMMON_OPTIONS,
   };
   static const struct option_command command = {
@@ -299,6 +286,41 @@ int put_command(int argc, char **argv) {
       .check = check_put,
   };
   return run_command(command, argc, argv, put_document);
+}
+
+static enum outcome patch_document(struct client *client, const struct document_options *options) {
+  return change_document(client, options, "PATCH", "patched");
+}
+
+static bool check_patch(const void *values, struct bytes *why) {
+  const struct document_options *options = values;
+  if (!check_document(values, why)) return false;
+  if (options->arguments.n == 2 && strchr("{[", options->arguments.at[1][0]) != NULL)
+    return reject_argument("ID", "is missing before the patch", why);
+  return !options->create || options->if_revision == 0 ||
+         reject_argument("--create", "and --if-revision exclude each other", why);
+}
+
+int patch_command(int argc, char **argv) {
+  static const struct option table[] = {
+      IF_REVISION_OPTION,
+      SWITCH_OPTION("create", create, "If the document does not exist, apply the patch to an empty one."),
+      EXPIRES_IN_OPTION("the document keeps its time to live"),
+      COMMON_OPTIONS,
+  };
+  static const struct option_command command = {
+      .name = "patch",
+      .summary = "Changes a part of one document, and prints its revision. The patch is given as an argument "
+                 "or on standard input. An object sets fields, and null removes one: "
+                 "'{\"price\":9,\"note\":null}'. An array is a JSON patch: "
+                 "'[{\"op\":\"increment\",\"path\":\"/left\",\"value\":-1}]'." EXIT_STATUSES_WITH(
+                     "3 for a missing document, 4 for a failed condition or a patch that does not fit, "),
+      OPTION_TABLE(table),
+      .argument = "COLLECTION ID [JSON]",
+      .arguments_max = 3,
+      .check = check_patch,
+  };
+  return run_command(command, argc, argv, patch_document);
 }
 
 static enum outcome delete_document(struct client *client, const struct document_options *options) {
@@ -366,9 +388,7 @@ static enum outcome list_documents(struct client *client, const struct document_
   const enum output_rows kind = asks_for_groups(options) ? OUTPUT_GROUPS
                                 : options->with_revision ? OUTPUT_REVISIONS
                                                          : OUTPUT_DOCUMENTS;
-  const uint64_t total_ms = options->timeout_seconds * 1000;
-  /* A longer --timeout also gives a slow list more time. */
-  struct http_client_call call = {.method = "GET", .timeout_ms = RETRY_ATTEMPT_MS + (long)total_ms / 10};
+  struct http_client_call call = {.method = "GET", .timeout_ms = scan_attempt_ms(options)};
   uint64_t left = options->limit != 0 ? options->limit : UINT64_MAX;
   struct bytes path = {0};
   enum outcome outcome;
@@ -376,7 +396,7 @@ static enum outcome list_documents(struct client *client, const struct document_
   first_page_path(options, &path);
   do {
     call.url = bytes_text(&path);
-    outcome = retry_request(client, call, total_ms);
+    outcome = retry_request(client, call, options->timeout_ms);
     const struct slice page = json_trim(slice_of_bytes(&client->reply.body));
     if (outcome == OUTCOME_DONE && !output_is_json(page, JSON_ARRAY)) outcome = fail_on_response(client);
     if (outcome != OUTCOME_DONE) break;
@@ -393,8 +413,7 @@ static enum outcome list_documents(struct client *client, const struct document_
 
 static bool check_list(const void *values, struct bytes *why) {
   const struct document_options *options = values;
-  if (options->arguments.n > 0)
-    return check_collection(options->arguments.at[0], why) && check_filters(values, why);
+  if (options->arguments.n > 0) return check_selection(values, why);
   return !(asks_for_groups(options) || options->with_revision || options->sort != NULL ||
            options->fields != NULL || options->search != NULL) ||
          reject_argument("COLLECTION", "is missing: these options apply to documents", why);
@@ -405,14 +424,7 @@ int list_command(int argc, char **argv) {
       SEARCH_OPTION,
       PARAMETER_OPTION(sort, "FIELD,...",
                        "Order by these fields. A minus sign before a field reverses its order."),
-      {
-          NUMBER_OPTION("limit", "N", FIELD(limit)),
-          .initial_help = "all of them",
-          .min = 1,
-          .max = INT64_MAX,
-          .has_no_variable = true,
-          .help = "Print at most this many documents or groups.",
-      },
+      LIMIT_OPTION("Print at most this many documents or groups."),
       FIELDS_OPTION,
       WITH_REVISION_OPTION,
       PARAMETER_OPTION(group, "FIELD,...",
@@ -425,15 +437,77 @@ int list_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "list",
-      .summary = "Lists the documents that match all filters, or without arguments the collections. A filter "
-                 "is FIELD:OPERATOR=VALUE, such as price:lt=20 or status:in=open,paid. JSON output has one "
-                 "object on each line." EXIT_STATUSES,
+      .summary =
+          "Lists the documents that match all filters, or without arguments the collections. A filter "
+          "is FIELD:OPERATOR=VALUE, such as price:lt=20 or status:in=open,paid. One filter may be "
+          "JSON, such as '{\"price\":{\"lt\":20}}'. JSON output has one object on each line." EXIT_STATUSES,
       OPTION_TABLE(table),
       .argument = "[COLLECTION [FILTER]...]",
       .arguments_max = OPTION_ARGUMENTS_MAX,
       .check = check_list,
   };
   return run_command(command, argc, argv, list_documents);
+}
+
+/* ---- Counts ---- */
+
+/* Appends the body of a POST /v1/reads that only counts. */
+static void append_count_request(const struct document_options *options, struct bytes *body) {
+  struct bytes where = {0};
+  bytes_printf(body, "{\"reads\":[{\"path\":\"%s\",\"limit\":0", options->arguments.at[0]);
+  for (size_t i = 1; i < options->arguments.n; i++) {
+    const char *filter = options->arguments.at[i];
+    if (is_json_filter(filter)) {
+      bytes_printf(body, ",\"filter\":%s", filter);
+    } else {
+      if (where.n > 0) bytes_append_string(&where, ",");
+      name_quote(slice_of(filter), &where);
+    }
+  }
+  if (where.n > 0) bytes_printf(body, ",\"where\":[%s]", bytes_text(&where));
+  if (options->search != NULL) {
+    bytes_append_string(body, ",\"q\":");
+    name_quote(slice_of(options->search), body);
+  }
+  bytes_append_string(body, "}]}");
+  bytes_close(&where);
+}
+
+static enum outcome count_documents(struct client *client, const struct document_options *options) {
+  struct bytes body = {0};
+  append_count_request(options, &body);
+  const struct http_client_call call = {.method = "POST",
+                                        .url = "/v1/reads",
+                                        .json = bytes_text(&body),
+                                        .timeout_ms = scan_attempt_ms(options)};
+  const enum outcome outcome = retry_request(client, call, options->timeout_ms);
+  bytes_close(&body);
+  if (outcome != OUTCOME_DONE) return outcome;
+  const struct slice response = json_trim(slice_of_bytes(&client->reply.body));
+  struct slice results, result, count;
+  if (!output_is_json(response, JSON_OBJECT) || !json_member(response, "results", &results) ||
+      json_type(results) != JSON_ARRAY)
+    return fail_on_response(client);
+  struct json_cursor cursor = json_open(results);
+  if (!json_next_element(&cursor, &result) || json_type(result) != JSON_OBJECT ||
+      !json_member(result, "count", &count))
+    return fail_on_response(client);
+  output_json(count, true);
+  return OUTCOME_DONE;
+}
+
+int count_command(int argc, char **argv) {
+  static const struct option table[] = {SEARCH_OPTION, COMMON_OPTIONS};
+  static const struct option_command command = {
+      .name = "count",
+      .summary = "Prints the number of documents that match all filters, and nothing else. Filters are as "
+                 "for 'coracle list'." EXIT_STATUSES_WITH(""),
+      OPTION_TABLE(table),
+      .argument = "COLLECTION [FILTER]...",
+      .arguments_max = OPTION_ARGUMENTS_MAX,
+      .check = check_selection,
+  };
+  return run_command(command, argc, argv, count_documents);
 }
 
 /* ---- Changes ---- */
@@ -476,7 +550,7 @@ static enum outcome watch_changes(struct client *client, const struct document_o
   struct watcher watcher = {.output = options->client.output};
   const struct http_client_stream stream = {
       .context = &watcher, .accept = "application/x-ndjson", .write = take_events};
-  struct retry retry = {.until_ms = clock_now_ms() + options->timeout_seconds * 1000};
+  struct retry retry = {.until_ms = clock_now_ms() + options->timeout_ms};
   struct bytes path = {0};
   enum outcome outcome = OUTCOME_FAILED;
   if (options->since != NULL) bytes_append_string(&watcher.position, options->since);
@@ -497,8 +571,7 @@ static enum outcome watch_changes(struct client *client, const struct document_o
       client->reply.status = 0; /* the next node takes over, as after a lost connection */
     }
     if (watcher.is_invalid) outcome = fail_on_response(client);
-    if (watcher.has_events)
-      retry = (struct retry){.until_ms = clock_now_ms() + options->timeout_seconds * 1000};
+    if (watcher.has_events) retry = (struct retry){.until_ms = clock_now_ms() + options->timeout_ms};
   } while (!watcher.is_invalid && !ferror(stdout) && retry_after_failure(client, &retry, &outcome));
   bytes_close(&path);
   bytes_close(&watcher.line);

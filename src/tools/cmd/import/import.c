@@ -79,7 +79,7 @@ static const struct option OPTIONS[] = {
     },
     {
         FLAG_OPTION("new-ids", offsetof(struct import_options, new_ids)),
-        .help = "Generate ids for documents that have none.",
+        .help = "Generate ids for documents that have none. Importing the file again then stores them twice.",
     },
     {
         TEXT_OPTION("first-id", "ID", offsetof(struct import_options, first_id)),

@@ -1,8 +1,9 @@
 /* `coracle lock NAME -- COMMAND` runs a command while it holds a lock. The lock's document and its timing are
- * those of all clients: docs/locks.md, "What the clients store". */
+ * those of all clients: docs/internals/clients.md, "A lock". */
 #include "client/retry.h"
 #include "cmd/commands.h"
 #include "cmd/lock/guard.h"
+#include "cmd/timeout_option.h"
 #include "http/response.h"
 #include "terminal/clock.h"
 #include "terminal/signals.h"
@@ -27,7 +28,7 @@ enum {
 struct lock_options {
   struct client_options client;
   struct option_arguments arguments;
-  uint64_t seconds, wait_seconds, timeout_seconds; /* wait_seconds is UINT64_MAX without --wait */
+  uint64_t ttl_ms, wait_ms, timeout_ms; /* wait_ms is UINT64_MAX without --wait */
 };
 
 struct lock {
@@ -102,8 +103,8 @@ static enum outcome take(struct lock *lock) {
 }
 
 /* Takes the lock, and waits for it as long as --wait allows. */
-static enum outcome acquire(struct lock *lock, uint64_t wait_seconds) {
-  const uint64_t until_ms = wait_seconds == UINT64_MAX ? UINT64_MAX : guard_now_ms() + wait_seconds * 1000;
+static enum outcome acquire(struct lock *lock, uint64_t wait_ms) {
+  const uint64_t until_ms = wait_ms == UINT64_MAX ? UINT64_MAX : guard_now_ms() + wait_ms;
   const struct http_client_call look = {.method = "GET", .url = bytes_text(&lock->path)};
   bool is_taken = false, has_told = false;
   for (;;) {
@@ -204,25 +205,24 @@ static bool check(const void *values, struct bytes *why) {
 int lock_command(int argc, char **argv) {
   static const struct option table[] = {
       {
-          NUMBER_OPTION("seconds", "SECONDS", offsetof(struct lock_options, seconds)),
-          .initial = "30",
-          .min = 1,
-          .max = 86400,
+          SECONDS_OPTION("seconds", offsetof(struct lock_options, ttl_ms)),
+          .initial = "30s",
+          .max = DAY_MS,
           .has_no_variable = true,
           .help =
               "The lock's time to live, which is how long others wait if this host fails. The command may "
               "run longer, since the lock is renewed.",
       },
       {
-          NUMBER_OPTION("wait", "SECONDS", offsetof(struct lock_options, wait_seconds)),
+          DURATION_OPTION("wait", offsetof(struct lock_options, wait_ms)),
           .initial_help = "no limit",
-          .max = UINT32_MAX,
+          .max = UINT32_MAX * SECOND_MS,
           .has_no_variable = true,
           .help = "How long to wait if the lock is taken or the cluster is unavailable. 0 gives up after one "
                   "try.",
       },
       CLIENT_CONNECTION_OPTIONS(struct lock_options),
-      RETRY_OPTION(struct lock_options, timeout_seconds),
+      TIMEOUT_OPTION(offsetof(struct lock_options, timeout_ms)),
   };
   static const struct option_command command = {
       .name = "lock",
@@ -238,18 +238,18 @@ int lock_command(int argc, char **argv) {
       .runs_program = true,
       .check = check,
   };
-  struct lock_options options = {.wait_seconds = UINT64_MAX};
+  struct lock_options options = {.wait_ms = UINT64_MAX};
   int status = options_read(&command, argc, argv, &options);
   if (status != OPTIONS_GO_ON) return status;
 
-  struct lock lock = {.name = options.arguments.at[0],
-                      .ttl_ms = options.seconds * 1000,
-                      .timeout_ms = options.timeout_seconds * 1000};
+  struct lock lock = {
+      .name = options.arguments.at[0], .ttl_ms = options.ttl_ms, .timeout_ms = options.timeout_ms};
   client_open(&lock.client, command.name, &options.client);
   bytes_append_string(&lock.path, "/v1/collections/locks/");
   percent_encode(&lock.path, slice_of(lock.name));
-  bytes_printf(&lock.expiring_path, "%s?expires_in=%" PRIu64, bytes_text(&lock.path), options.seconds);
-  const enum outcome outcome = acquire(&lock, options.wait_seconds);
+  bytes_printf(&lock.expiring_path, "%s?expires_in=%" PRIu64, bytes_text(&lock.path),
+               options.ttl_ms / SECOND_MS);
+  const enum outcome outcome = acquire(&lock, options.wait_ms);
   if (outcome == OUTCOME_DONE) {
     status = run(&lock, options.arguments.program);
   } else {

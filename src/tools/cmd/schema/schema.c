@@ -5,6 +5,7 @@
 #include "cmd/documents/output.h"
 #include "cmd/local_node.h"
 #include "cmd/schema/proposal.h"
+#include "cmd/timeout_option.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"
 
@@ -23,7 +24,7 @@ enum {
 struct schema_options {
   struct client_options client;
   struct option_arguments arguments; /* the collection */
-  uint64_t timeout_seconds;
+  uint64_t timeout_ms;
   const char *file; /* the value of --set, or NULL */
   bool dry_run, keep_existing, remove, propose;
 };
@@ -91,7 +92,7 @@ static enum outcome fail_on_server(struct client *client) {
 static enum outcome request_schema(struct client *client, const struct schema_options *options,
                                    const char *method, const char *query, const char *json) {
   const char *collection = options->arguments.at[0];
-  struct retry retry = {.until_ms = clock_now_ms() + options->timeout_seconds * 1000};
+  struct retry retry = {.until_ms = clock_now_ms() + options->timeout_ms};
   struct bytes path = {0};
   enum outcome outcome = OUTCOME_DONE;
   bytes_printf(&path, "/v1/collections/%s/schema/current%s", collection, query);
@@ -255,7 +256,7 @@ static enum outcome propose_schema(struct client *client, const struct schema_op
                                  .progress.next_ms = clock_now_ms() + PROGRESS_AFTER_MS};
   const struct http_client_stream stream = {
       .context = &reader, .accept = "application/x-ndjson", .write = take_documents};
-  struct retry retry = {.until_ms = clock_now_ms() + options->timeout_seconds * 1000};
+  struct retry retry = {.until_ms = clock_now_ms() + options->timeout_ms};
   struct bytes path = {0}, schema = {0};
   enum outcome outcome = OUTCOME_DONE;
   bytes_printf(&path, "/v1/collections/%s", options->arguments.at[0]);
@@ -321,7 +322,7 @@ int schema_command(int argc, char **argv) {
                   "With --set: do not check the existing documents. Each must fit when it is next written."),
       ACTION_FLAG("remove", remove, "Remove the schema. The documents stay."),
       CLIENT_OPTIONS(struct schema_options),
-      RETRY_OPTION(struct schema_options, timeout_seconds),
+      TIMEOUT_OPTION(FIELD(timeout_ms)),
   };
   static const struct option_command command = {
       .name = "schema",

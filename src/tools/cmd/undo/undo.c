@@ -4,6 +4,7 @@
 #include "api/response.h"
 #include "cmd/commands.h"
 #include "cmd/local_node.h"
+#include "cmd/timeout_option.h"
 #include "cmd/undo/fields.h"
 #include "cmd/undo/range.h"
 #include "cmd/undo/writer.h"
@@ -26,7 +27,7 @@ struct undo_options {
   const char *to, *until, *where;
   struct undo_rules rules;
   bool keep_new, diff, dry_run, yes;
-  uint64_t timeout_s;
+  uint64_t timeout_ms;
 };
 
 #define UNDO_FLAG(name, field)                                                                               \
@@ -81,7 +82,7 @@ static const struct option OPTIONS[] = {
     },
     LOCAL_NODE_OPTIONS(struct undo_options),
     CLIENT_OPTIONS(struct undo_options),
-    RETRY_OPTION(struct undo_options, timeout_s),
+    TIMEOUT_OPTION(offsetof(struct undo_options, timeout_ms)),
 };
 
 /* The caller closes the query, also after an error. */
@@ -653,7 +654,7 @@ int undo_command(int argc, char **argv) {
   (void)local_node_read_subject(&options.arguments, &undo.subject, NULL); /* check_options() has checked it */
   undo.target = (struct undo_target){.collection = undo.subject.collection,
                                      .request_bytes_max = UINT64_MAX,
-                                     .timeout_ms = options.timeout_s * 1000};
+                                     .timeout_ms = options.timeout_ms};
   client_open(&undo.client, COMMAND.name, &options.client);
 
   struct query query = {0};

@@ -70,6 +70,14 @@ TEST(test_each_form_means_its_instant) {
   assert_true(!moment.is_time && moment.revision == 1430);
 }
 
+TEST(test_a_short_duration_lies_in_the_past) {
+  struct moment moment;
+  struct disk_fault fault;
+  assert_int_equal(moment_parse("30m", NOW_MS, &moment, &fault), 0);
+  assert_true(moment.is_time && moment.is_relative && NOW_MS - moment.wall_ms == HOUR_MS / 2);
+  assert_int_equal(moment_parse("14h30", NOW_MS, &moment, &fault), CORACLE_EMALFORMED);
+}
+
 TEST(test_unclear_times_are_refused) {
   static const char *const malformed[] = {"0",
                                           "-5",

@@ -1,0 +1,107 @@
+#include "cmd/documents/command.h"
+
+#include "cmd/documents/output.h"
+#include "http/response.h"
+
+#include <ctype.h>
+#include <unistd.h>
+
+int run_command(struct option_command command, int argc, char **argv,
+                enum outcome (*run)(struct client *, const struct document_options *)) {
+  struct document_options options = {.client.output = isatty(STDOUT_FILENO) ? CLIENT_TEXT : CLIENT_JSON};
+  struct client client;
+  command.argument_offset = FIELD(arguments);
+  command.action_offset = FIELD(action);
+  const int status = options_read(&command, argc, argv, &options);
+  if (status != OPTIONS_GO_ON) return status;
+  output_open();
+  client_open(&client, command.name, &options.client);
+  enum outcome outcome = run(&client, &options);
+  if (!client_flush_stdout(&client)) outcome = OUTCOME_FAILED;
+  if (outcome != OUTCOME_DONE) client_print_error(&client);
+  client_close(&client);
+  return (int)outcome;
+}
+
+bool reject_argument(const char *argument, const char *text, struct bytes *why) {
+  options_show(argument, why);
+  bytes_printf(why, " %s", text);
+  return false;
+}
+
+/* A proxy may resolve "." and ".." in a path, and a request for a document would then reach its collection.
+ */
+bool is_dots(const char *segment) {
+  return strcmp(segment, ".") == 0 || strcmp(segment, "..") == 0;
+}
+
+bool check_collection(const char *name, struct bytes *why) {
+  const char *at = name;
+  while (isalnum((unsigned char)*at) || (*at != '\0' && strchr("-_.", *at) != NULL)) at++;
+  return (*at == '\0' && !is_dots(name)) ||
+         reject_argument(name, "is not a collection's name, which has letters, digits, '-', '_' and '.'",
+                         why);
+}
+
+bool is_json_filter(const char *argument) {
+  return output_is_json(json_trim(slice_of(argument)), JSON_OBJECT);
+}
+
+bool check_filters(const void *values, struct bytes *why) {
+  const struct option_arguments *arguments = &((const struct document_options *)values)->arguments;
+  size_t json_n = 0;
+  for (size_t i = 1; i < arguments->n; i++) {
+    const char *filter = arguments->at[i], *equals = strchr(filter, '=');
+    if (is_json_filter(filter)) {
+      if (++json_n > 1)
+        return reject_argument(filter, "is a second filter as JSON: join the two with \"$and\"", why);
+    } else if (equals == NULL || memchr(filter, ':', (size_t)(equals - filter)) == NULL) {
+      /* Without an operator, the argument would be another parameter of the request. */
+      return reject_argument(
+          filter,
+          filter[0] == '{'
+              ? "is not valid JSON: write a filter such as '{\"name\":\"Ada\"}', with all its quotes"
+              : "is not a filter: write FIELD:OPERATOR=VALUE, such as name:eq=Ada",
+          why);
+    }
+  }
+  return true;
+}
+
+bool check_selection(const void *values, struct bytes *why) {
+  const struct option_arguments *arguments = &((const struct document_options *)values)->arguments;
+  if (arguments->n == 0)
+    return reject_argument("COLLECTION", "is missing; 'coracle list' shows the collections", why);
+  return check_collection(arguments->at[0], why) && check_filters(values, why);
+}
+
+void add_parameter(struct bytes *path, struct slice name, const char *value) {
+  if (value == NULL) return;
+  bytes_append_string(path, strchr(bytes_text(path), '?') == NULL ? "?" : "&");
+  percent_encode(path, name);
+  bytes_append_string(path, "=");
+  percent_encode(path, slice_of(value));
+}
+
+void add_selection(struct bytes *path, const struct document_options *options) {
+  for (size_t i = 1; i < options->arguments.n; i++) {
+    const char *filter = options->arguments.at[i];
+    const size_t name_n = strcspn(filter, "=");
+    if (is_json_filter(filter))
+      add_parameter(path, slice_of("filter"), filter);
+    else
+      add_parameter(path, (struct slice){filter, name_n}, filter + name_n + 1);
+  }
+  add_parameter(path, slice_of("q"), options->search);
+  add_parameter(path, slice_of("fields"), options->fields);
+}
+
+long scan_attempt_ms(const struct document_options *options) {
+  return RETRY_ATTEMPT_MS +
+         (long)options->timeout_ms / 10; /* a longer --timeout gives a slow scan more time */
+}
+
+enum outcome fail_on_response(struct client *client) {
+  client_fail(client, "the server at %s does not respond like a Coracle node; check --node", client->current);
+  return OUTCOME_FAILED;
+}

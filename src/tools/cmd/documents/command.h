@@ -1,0 +1,77 @@
+/* The options, checks and steps that the commands of this folder share. Their exit status is an enum outcome.
+ */
+#ifndef CORACLE_CMD_DOCUMENTS_COMMAND_H
+#define CORACLE_CMD_DOCUMENTS_COMMAND_H
+
+#include "client/retry.h"
+#include "cmd/timeout_option.h"
+
+enum { PARAMETER_BYTES_MAX = 4000 };
+
+enum export_format { FORMAT_AUTO, FORMAT_NDJSON, FORMAT_CSV };
+
+/* The options of all these commands. A number is 0, and a text NULL, if its option was not given. */
+struct document_options {
+  struct client_options client;
+  struct option_arguments arguments; /* the first is the collection */
+  size_t action;
+  uint64_t timeout_ms, if_revision, expires_in_ms, limit;
+  bool if_missing, with_revision, create, unique, caseless, words, overwrite;
+  enum export_format format;
+  const char *sort, *fields, *search, *group, *sum, *min, *max, *avg, *since, *file;
+};
+
+#define FIELD(name) offsetof(struct document_options, name)
+#define COMMON_OPTIONS                                                                                       \
+  CLIENT_CONNECTION_OPTIONS(struct document_options), TIMEOUT_OPTION(FIELD(timeout_ms)), {                   \
+    CHOICE_OPTION("output", FIELD(client.output)),                                                           \
+        .choices = "text|json", .initial_help = "text at a terminal, otherwise json",                        \
+        .help = "The output format: text for people, or JSON for programs.",                                 \
+  }
+#define PARAMETER_OPTION(name, value, text)                                                                  \
+  {                                                                                                          \
+    TEXT_OPTION(#name, value, FIELD(name)), .max = PARAMETER_BYTES_MAX, .has_no_variable = true,             \
+                                            .help = (text)                                                   \
+  }
+#define FIELDS_OPTION PARAMETER_OPTION(fields, "FIELD,...", "Print only these fields of each document.")
+#define SEARCH_OPTION PARAMETER_OPTION(search, "WORDS", "Select only documents that contain all these words.")
+#define LIMIT_OPTION(text)                                                                                   \
+  {                                                                                                          \
+    NUMBER_OPTION("limit", "N", FIELD(limit)), .initial_help = "all of them", .min = 1, .max = INT64_MAX,    \
+                                               .has_no_variable = true, .help = (text)                       \
+  }
+#define SWITCH_OPTION(name, field, text)                                                                     \
+  { FLAG_OPTION(name, FIELD(field)), .has_no_variable = true, .help = (text) }
+#define EXIT_STATUSES_WITH(own)                                                                              \
+  " The exit status is 2 for a wrong argument, " own                                                         \
+  "5 if the cluster is unavailable, 6 if access is denied, and 1 after another error."
+
+/* Parses the command line, calls `run` with an open client, and prints its error. Returns the exit status. */
+int run_command(struct option_command, int argc, char **argv,
+                enum outcome (*run)(struct client *, const struct document_options *));
+
+/* ---- Checks of arguments. Each returns false after it has appended the reason to `why`. ---- */
+
+/* Always returns false. The reason is the argument, followed by the text. */
+bool reject_argument(const char *argument, const char *text, struct bytes *why);
+bool check_collection(const char *name, struct bytes *why);
+/* Checks the arguments after the collection. `values` is a struct document_options. */
+bool check_filters(const void *values, struct bytes *why);
+/* Checks the arguments COLLECTION [FILTER]... */
+bool check_selection(const void *values, struct bytes *why);
+
+bool is_dots(const char *segment);
+bool is_json_filter(const char *argument);
+
+/* ---- Requests ---- */
+
+/* Adds a parameter to the path's query, unless the value is NULL. */
+void add_parameter(struct bytes *path, struct slice name, const char *value);
+/* Adds the filters, --search and --fields. */
+void add_selection(struct bytes *path, const struct document_options *);
+/* Returns the time for one attempt of a read that may scan a collection. */
+long scan_attempt_ms(const struct document_options *);
+/* Reports a response that no node would give. */
+enum outcome fail_on_response(struct client *);
+
+#endif

@@ -1,0 +1,222 @@
+/* `coracle export` streams a collection, as of one moment, to a file or to standard output.
+ *
+ * Another node would continue at a later moment, so an export that breaks off starts again. Standard output
+ * cannot be taken back. It then ends with a line that is neither JSON nor CSV, since a pipeline hides the
+ * exit status. */
+#include "cmd/commands.h"
+#include "cmd/documents/command.h"
+#include "cmd/whole_file.h"
+#include "disk/files.h"
+#include "terminal/clock.h"
+#include "terminal/terminal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
+
+enum {
+  RESTARTS_MAX = 3, /* of an export that had begun; each gets a new --timeout */
+  PROGRESS_AFTER_MS = 1000,
+};
+
+/* The bytes of one attempt, on their way from the node to the output. */
+struct sink {
+  int fd;
+  bool is_csv, is_terminal;
+  uint64_t bytes, lines; /* written so far; a line break within a cell of a table does not count */
+  bool is_in_line;       /* the last line lacks its end */
+  bool is_in_quotes;     /* the last cell of a table lacks its closing quote */
+  bool is_invalid;       /* the response is not an export */
+  int error;             /* the errno of a failed write, or 0 */
+  struct bytes line;     /* for a terminal: the part of the last line that has arrived */
+  struct progress progress;
+};
+
+static uint64_t count_documents(const struct sink *sink) {
+  return sink->lines - (sink->is_csv && sink->lines > 0);
+}
+
+/* Prints the lines that the piece completes, without the characters that could control a terminal. */
+static int show_piece(struct sink *sink, struct slice piece) {
+  struct bytes shown = {0};
+  for (size_t i = 0; i < piece.n; i++) {
+    if (piece.at[i] == '\n') {
+      terminal_show(slice_of_bytes(&sink->line), SIZE_MAX, &shown);
+      bytes_append_string(&shown, "\n");
+      sink->line.n = 0;
+    } else if (piece.at[i] != '\r') {
+      bytes_append(&sink->line, &piece.at[i], 1);
+    }
+  }
+  const int error = files_write_all(sink->fd, shown.data, shown.n);
+  bytes_close(&shown);
+  return error;
+}
+
+static bool write_piece(void *context, struct slice piece) {
+  struct sink *sink = context;
+  if (piece.n == 0) return true;
+  /* A table begins with a byte order mark. */
+  sink->is_invalid = sink->bytes == 0 && piece.at[0] != (sink->is_csv ? '\xEF' : '{');
+  if (sink->is_invalid) return false;
+  for (size_t i = 0; i < piece.n; i++) {
+    if (piece.at[i] == '"' && sink->is_csv) sink->is_in_quotes = !sink->is_in_quotes;
+    if (piece.at[i] == '\n' && !sink->is_in_quotes) sink->lines++;
+  }
+  sink->is_in_line = piece.at[piece.n - 1] != '\n' || sink->is_in_quotes;
+  sink->bytes += piece.n;
+  sink->error = sink->is_terminal ? show_piece(sink, piece) : files_write_all(sink->fd, piece.at, piece.n);
+  if (sink->fd != STDOUT_FILENO) progress_show(&sink->progress, count_documents(sink), 0);
+  return sink->error == 0;
+}
+
+/* Empties a file for the next attempt. */
+static bool restart(struct sink *sink) {
+  if (ftruncate(sink->fd, 0) != 0 || lseek(sink->fd, 0, SEEK_SET) != 0) return false;
+  *sink = (struct sink){.fd = sink->fd, .is_csv = sink->is_csv};
+  return true;
+}
+
+static enum outcome fetch(struct client *client, const struct document_options *options, const char *path,
+                          struct sink *sink) {
+  const struct http_client_stream stream = {
+      .context = sink, .accept = sink->is_csv ? "text/csv" : "application/x-ndjson", .write = write_piece};
+  const struct http_client_call call = {
+      .method = "GET",
+      .url = path,
+      .timeout_ms = (long)smaller_of((uint64_t)scan_attempt_ms(options), options->timeout_ms),
+      .stream = &stream};
+  struct retry retry = {.until_ms = clock_now_ms() + options->timeout_ms};
+  enum outcome outcome;
+  size_t restarts = 0;
+  do {
+    sink->progress.next_ms = clock_now_ms() + PROGRESS_AFTER_MS;
+    const bool has_ended = client_send(client, call);
+    progress_end(&sink->progress);
+    if (sink->error != 0) {
+      client_fail(client, "cannot write the export: %s", strerror(sink->error));
+      return OUTCOME_FAILED;
+    }
+    if (sink->is_invalid || (has_ended && sink->is_in_line)) return fail_on_response(client);
+    if (has_ended) return OUTCOME_DONE;
+    if (sink->bytes == 0) continue;
+    if (sink->fd == STDOUT_FILENO || restarts++ == RESTARTS_MAX || !restart(sink)) return OUTCOME_UNAVAILABLE;
+    retry = (struct retry){.until_ms = clock_now_ms() + options->timeout_ms};
+  } while (retry_after_failure(client, &retry, &outcome));
+  return outcome;
+}
+
+static bool has_ending(const char *name, const char *ending) {
+  const char *dot = name != NULL ? strrchr(name, '.') : NULL;
+  return dot != NULL && slice_is_caseless(slice_of(dot), ending);
+}
+
+static bool wants_csv(const struct document_options *options) {
+  return options->format == FORMAT_AUTO ? has_ending(options->file, ".csv") : options->format == FORMAT_CSV;
+}
+
+static enum outcome export_to_file(struct client *client, const struct document_options *options,
+                                   const char *path) {
+  struct whole_file file;
+  if (!whole_file_open(client, &file, options->file, options->overwrite)) return OUTCOME_FAILED;
+  struct sink sink = {.fd = file.fd, .is_csv = wants_csv(options)};
+  const enum outcome outcome = fetch(client, options, path, &sink);
+  if (outcome != OUTCOME_DONE) {
+    whole_file_drop(&file);
+    client_fail(client, "nothing was saved: %s", client->error);
+    return outcome;
+  }
+  if (!whole_file_keep(client, &file)) return OUTCOME_FAILED;
+  const uint64_t documents = count_documents(&sink);
+  if (options->client.output == CLIENT_JSON)
+    printf("{\"documents\":%" PRIu64 ",\"bytes\":%" PRIu64 "}\n", documents, sink.bytes);
+  else
+    printf("Exported %s document%s.%s\n", GROUPED(documents), documents == 1 ? "" : "s",
+           sink.is_csv && documents > 0 ? " 'coracle import --exported' reads this table." : "");
+  return OUTCOME_DONE;
+}
+
+static enum outcome export_to_stdout(struct client *client, const struct document_options *options,
+                                     const char *path) {
+  struct sink sink = {
+      .fd = STDOUT_FILENO, .is_csv = wants_csv(options), .is_terminal = isatty(STDOUT_FILENO)};
+  const enum outcome outcome = fetch(client, options, path, &sink);
+  bytes_close(&sink.line);
+  if (outcome == OUTCOME_DONE || sink.bytes == 0 || sink.error != 0) return outcome;
+  if (!sink.is_terminal)
+    printf("%s%s\"This export is incomplete\n", sink.is_in_quotes ? "\"" : "", sink.is_in_line ? "\n" : "");
+  client_fail(client, "the export is incomplete: %s. Run it again; with --file it does that by itself",
+              client->error);
+  return outcome;
+}
+
+static enum outcome export_documents(struct client *client, const struct document_options *options) {
+  const bool has_file = options->file != NULL && strcmp(options->file, "-") != 0;
+  struct bytes path = {0};
+  bytes_printf(&path, "/v1/collections/%s", options->arguments.at[0]);
+  if (options->limit != 0) bytes_printf(&path, "?limit=%" PRIu64, options->limit);
+  add_parameter(&path, slice_of("sort"), options->sort);
+  add_selection(&path, options);
+  const enum outcome outcome =
+      (has_file ? export_to_file : export_to_stdout)(client, options, bytes_text(&path));
+  bytes_close(&path);
+  return outcome;
+}
+
+static bool check_export(const void *values, struct bytes *why) {
+  static const char *const other_formats[] = {".tsv", ".tab", ".xls", ".xlsx", ".gz", ".zip"};
+  const struct document_options *options = values;
+  for (size_t i = 1; i < options->arguments.n; i++)
+    if (strpbrk(options->arguments.at[i], "={") == NULL)
+      return reject_argument(options->arguments.at[i],
+                             "is not a filter; to name a file, write --file before it", why);
+  for (size_t i = 0; options->format == FORMAT_AUTO && i < sizeof other_formats / sizeof *other_formats; i++)
+    if (has_ending(options->file, other_formats[i]))
+      return reject_argument(options->file,
+                             "names a format that is not exported: end it with .ndjson or .csv", why);
+  if (options->sort != NULL && !wants_csv(options))
+    return reject_argument("--sort", "works only for CSV; for sorted JSON, use 'coracle list'", why);
+  if (options->overwrite && options->file == NULL) return reject_argument("--overwrite", "needs --file", why);
+  return check_selection(values, why);
+}
+
+int export_command(int argc, char **argv) {
+  static const struct option table[] = {
+      {
+          PATH_OPTION("file", "FILE", FIELD(file)),
+          .initial_help = "standard output",
+          .has_no_variable = true,
+          .help = "Write to this file, which appears only when the export is complete. Only you may read it.",
+      },
+      SWITCH_OPTION("overwrite", overwrite, "Replace FILE if it exists, once the new export is complete."),
+      {
+          CHOICE_OPTION("format", FIELD(format)),
+          .choices = "auto|ndjson|csv",
+          .initial = "auto",
+          .has_no_variable = true,
+          .help =
+              "NDJSON is an exact copy, with one document on each line, and CSV is for spreadsheets. auto "
+              "means CSV if the name of FILE ends with .csv, and otherwise NDJSON.",
+      },
+      SEARCH_OPTION,
+      PARAMETER_OPTION(fields, "FIELD,...", "Export only these fields of each document."),
+      PARAMETER_OPTION(
+          sort, "FIELD,...",
+          "Order the rows of a CSV table by these fields. A minus sign before a field reverses its order."),
+      LIMIT_OPTION("Export at most this many documents."),
+      COMMON_OPTIONS,
+  };
+  static const struct option_command command = {
+      .name = "export",
+      .summary =
+          "Exports the documents that match all filters, as they were at one moment. Filters are as for "
+          "'coracle list'. 'coracle import' reads the result, a CSV table with --exported. For all "
+          "collections, with their indexes, schemas and times to live, use 'coracle "
+          "backup'." EXIT_STATUSES_WITH(""),
+      OPTION_TABLE(table),
+      .argument = "COLLECTION [FILTER]...",
+      .arguments_max = OPTION_ARGUMENTS_MAX,
+      .check = check_export,
+  };
+  return run_command(command, argc, argv, export_documents);
+}

@@ -1,0 +1,26 @@
+/* The file of a backup or an export. It gets its name only when all of it is on the disk. Until then it has a
+ * temporary name beside it, and is removed when the command fails or is ended by a signal. Only its owner may
+ * read it. A process writes one such file at a time.
+ *
+ * A function that returns false has left a message in client->error, and has dropped the file. */
+#ifndef CORACLE_CMD_WHOLE_FILE_H
+#define CORACLE_CMD_WHOLE_FILE_H
+
+#include "client/client.h"
+
+#define TEMPORARY_MARK ".tmp-"
+
+struct whole_file {
+  int fd; /* -1 if no file is open */
+  bool overwrites;
+  const char *name; /* not owned */
+  char *temporary;  /* owned */
+};
+
+bool whole_file_open(struct client *, struct whole_file *, const char *name, bool overwrites);
+/* Gives the complete file its name. */
+bool whole_file_keep(struct client *, struct whole_file *);
+/* Removes the temporary file, if there is one. */
+void whole_file_drop(struct whole_file *);
+
+#endif
