@@ -25,14 +25,6 @@ enum outcome {
   OUTCOME_DENIED = 6,      /* the token is missing or has expired, or lacks the right */
 };
 
-/* The option table row for the time that a command retries. The field is a uint64_t. */
-#define RETRY_OPTION(type, member)                                                                           \
-  {                                                                                                          \
-    NUMBER_OPTION("timeout", "SECONDS", offsetof(type, member)),                                             \
-        .initial = "30", .min = 1, .max = 86400,                                                             \
-        .help = "How long to retry a request while the cluster is unavailable.",                             \
-  }
-
 /* Sends the request until a node serves or rejects it, for up to `total_ms`. `call.url` is a path, and
  * `call.timeout_ms` limits each attempt. The last response is in client->reply. */
 enum outcome retry_request(struct client *, struct http_client_call call, uint64_t total_ms);

@@ -53,16 +53,11 @@ static const char *validate_cors_origins(const void *field) {
 
 /* Reads a duration such as "24h". Both "off" and "0" give 0. */
 static bool read_history_ms(const char *text, uint64_t *ms) {
-  static const char units[] = "smhd";
-  static const uint64_t units_s[] = {1, 60, 3600, 86400}, seconds_max = 3650ull * 86400;
-  const size_t n = strspn(text, "0123456789");
-  const char *unit = strlen(text) == n + 1 ? strchr(units, text[n]) : NULL;
-  uint64_t count;
   *ms = 0;
   if (strcmp(text, "off") == 0 || strcmp(text, "0") == 0) return true;
-  if (unit == NULL || !slice_to_u64((struct slice){text, n}, &count)) return false;
-  *ms = count * units_s[unit - units] * 1000;
-  return count <= seconds_max / units_s[unit - units];
+  /* As seconds, a bare "24" would delete nearly all of the history. */
+  const bool has_unit = text[strspn(text, "0123456789")] != '\0';
+  return has_unit && duration_parse(text, ms) && *ms <= 3650 * DAY_MS;
 }
 
 #define HISTORY_VALUES "a duration with a unit, such as 90s, 30m, 24h or 7d, up to 3650d; or off"
