@@ -94,7 +94,8 @@ static bool fits_body(const struct exchange *x, const struct parameter *paramete
 static const char *similar_name(const struct exchange *x, struct slice name) {
   char word[24];
   struct bytes names = {0}; /* an array of pointers */
-  if (name.n >= sizeof word || x->route->parameters == NULL) return NULL;
+  /* Any single letter is one edit away from q, but is more likely the name of a field. */
+  if (name.n < 2 || name.n >= sizeof word || x->route->parameters == NULL) return NULL;
   snprintf(word, sizeof word, "%.*s", (int)name.n, name.at);
   for (const struct parameter *const *table = x->route->parameters; *table != NULL; table++)
     for (const struct parameter *row = *table; row->name != NULL; row++)

@@ -346,6 +346,7 @@ static const struct {
     {"POST", ITEMS, LINES, "\xef\xbb\xbf{ \"coracle_backup\": 3, \"revision\":7, \"documents\":1 }\r\n", 400,
      "coracle restore"},
     /* Orders. */
+    {"GET", ITEMS "?n=7", NULL, NULL, 400, "n:eq="},
     {"GET", ITEMS "?sort=price:desc", NULL, NULL, 400, "did you mean sort=-price?"},
     {"GET", ITEMS "?sort=name,price:ASC", NULL, NULL, 400, "did you mean sort=price?"},
     {"GET", ITEMS "?sort=price%20desc", NULL, NULL, 400, "did you mean sort=-price?"},
