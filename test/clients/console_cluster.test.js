@@ -5,6 +5,7 @@ import assert from 'node:assert/strict';
 import http from 'node:http';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { mergeHealth } from '../../src/web/console/health.js';
 import { ask } from './lib/client.js';
 import { withCluster } from './lib/cluster.js';
 import { editor, LIMIT_MS, open, press, row, shows, whole } from './console/browser.js';
@@ -91,6 +92,27 @@ test('the findings of the nodes, and those that only a client can make', { timeo
   await cluster.tell('kill', others[0].name);
   await cluster.tell('start', others[0].name);
   await says(/^healthy/);
+});
+
+test('a lone node needs attention only if it reports a warning', () => {
+  const healthWith = (severity) => {
+    const health = { summary: 'size 3, 1 voter', findings: [{ severity, text: 'Start two more.' }] };
+    const body = { self: '1', leader: { id: '1', name: 'a' }, members: [{ id: '1', name: 'a', role: 'voter' }], health };
+    return mergeHealth(body, new Map([['1', { body }]]));
+  };
+  const calm = { verdict: 'healthy', summary: 'one node, a, takes reads and writes', notes: ['Start two more.'] };
+  assert.deepEqual(healthWith('info'), calm);
+  assert.equal(healthWith('warning').verdict, 'attention');
+});
+
+test('a follower alone cannot tell that the cluster is healthy', { timeout: LIMIT_MS }, async (t) => {
+  const [reached, hidden] = cluster.followers;
+  const page = await open(t, 'about:blank');
+  await page.route((url) => url.origin !== reached.url, (route) => route.abort());
+  await page.goto(reached.url);
+  await page.getByRole('heading', { name: new RegExp(`^partial view: .* reaches only ${reached.name},`) }).waitFor();
+  await page.getByText(`Open the console of ${cluster.leader.name}`).waitFor();
+  await page.getByRole('rowheader', { name: `${hidden.name} not reachable from this browser` }).waitFor();
 });
 
 const STANDS = /^No node answers\. This data is from \d\d:\d\d:\d\d\. The console keeps trying to reconnect\.$/;

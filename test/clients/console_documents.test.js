@@ -2,10 +2,11 @@
 // is open. The line for curl gives the same.
 
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { ask } from './lib/client.js';
 import { withCluster } from './lib/cluster.js';
-import { LIMIT_MS, open, press, row, runLine, shows, type } from './console/browser.js';
+import { label, LIMIT_MS, open, press, row, runLine, see, shows, type } from './console/browser.js';
 
 const cluster = withCluster();
 const NDJSON = { 'content-type': 'application/x-ndjson' };
@@ -47,7 +48,7 @@ test('conditions, a search, an order and pages', { timeout: LIMIT_MS }, async (t
   await type(page, 'Value', '5');
   await press(page, 'Add');
   await shows(page, ids(4, 0));
-  await type(page, 'Search all text fields', 'OAR');
+  await type(page, 'Search for an id or text', 'OAR');
   await shows(page, [id(3), id(1)]);
   await page.getByText('2 of 120 documents').waitFor();
   assert.deepEqual(
@@ -63,6 +64,64 @@ test('conditions, a search, an order and pages', { timeout: LIMIT_MS }, async (t
   );
   await page.goBack();
   await shows(page, [id(3), id(1)]);
+});
+
+test('finding one document, and its nested fields', { timeout: LIMIT_MS }, async (t) => {
+  await put('orders', [
+    { id: 7, shop: { name: 'Oar shop', at: { city: 'Kiel' } }, 'shop.name': 'dotted', tags: ['a', 'b, c'], lines: [{}] },
+    { id: '007', shop: { name: 'Sails', at: null }, tags: [], note: 'see 7' },
+    { id: 'a, "b"', shop: { name: 'Buoys', 'v1.0': 1 } },
+  ]);
+  const page = await open(t, `${cluster.followers[0].url}/#/c/orders`);
+  const search = (text) => type(page, 'Search for an id or text', text);
+  const headings = () => page.locator('.rows thead th').allTextContents();
+  await shows(page, ['7', '007', 'a, "b"']);
+  const usual = ['id', 'shop.name', 'shop.at.city', 'shop.v1.0', '/shop.name', 'tags', 'lines', 'note'];
+  assert.deepEqual(await headings(), usual);
+  const cells = await row(page, '7').getByRole('cell').allTextContents();
+  assert.deepEqual(cells, ['', 'Oar shop', 'Kiel', '', 'dotted', 'a, "b, c"', '1 item', '']);
+
+  for (const text of ['007', 'a, "b"', '7']) {
+    await search(text);
+    await shows(page, [text]);
+  }
+  assert.deepEqual(JSON.parse(await runLine(page)).map((order) => order.id), [7]);
+  await press(page, 'Delete all 1');
+  await page.getByRole('dialog').getByText('id is 7').waitFor(); // not the documents that have 7 in their text
+  await press(page, 'Close');
+  await press(page, 'Search the text instead');
+  await shows(page, ['007']);
+  await search('8');
+  await see(page, 'For a number in another field, add a condition.');
+  await page.goto(`${cluster.followers[0].url}/#/c/orders?q=7&shop.name:eq=Sails`);
+  await see(page, 'A document has this id, but does not meet the conditions.');
+
+  await page.getByRole('link', { name: 'orders 3' }).click();
+  await press(page, 'shop.name');
+  await shows(page, ['a, "b"', '7', '007']);
+  await press(page, 'Columns');
+  for (const name of ['shop.at.city', 'shop.v1.0', 'tags', 'lines', 'note']) await label(page, name).uncheck();
+  await press(page, 'Export');
+  const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download as CSV')]);
+  const lines = readFileSync(await download.path(), 'utf8').split('\r\n').slice(1);
+  assert.deepEqual(lines, ['"a, ""b""","Buoys",', '7,"Oar shop","dotted"', '"\'007","Sails",', '']);
+  await page.goto(`${cluster.followers[0].url}/#/c/orders`);
+  await page.waitForURL(/orders\?columns=id,shop.name,\/shop.name$/);
+  await shows(page, ['7', '007', 'a, "b"']);
+  await press(page, 'Reset');
+  await row(page, '7').getByText('Kiel').waitFor();
+  assert.equal(await page.evaluate(() => localStorage.length), 0);
+
+  // Selecting a word, or the row, opens nothing. Else the dialog would cover the row, and the next step would fail.
+  await row(page, '7').getByText('Kiel').dblclick();
+  assert.equal(await page.evaluate(() => `${getSelection()}`.trim()), 'Kiel');
+  await label(page, 'Choose 7').check();
+  await label(page, 'Choose 7').uncheck();
+  await page.keyboard.press('Enter');
+  await page.waitForURL(/orders\/7$/);
+  await press(page, 'Close');
+  await row(page, '007').getByText('Sails').click();
+  await page.waitForURL(/orders\/007$/);
 });
 
 test('what others change is seen where it stands', { timeout: LIMIT_MS }, async (t) => {
@@ -140,7 +199,9 @@ test('wide documents, and long ones', { timeout: LIMIT_MS }, async (t) => {
   await shows(page, ['long', 'wide']);
   await row(page, 'wide').getByText('+990').waitFor();
   const width = await page.evaluate(() => document.documentElement.scrollWidth);
-  assert.equal(width, 360); // the table scrolls, not the page
+  assert.equal(width, 360);
+  const last = await row(page, 'wide').getByText('+990').boundingBox();
+  assert.ok(last.x + last.width <= 360, 'on a phone, a row wraps');
 });
 
 test('a million documents', { timeout: 2 * LIMIT_MS }, async (t) => {
@@ -171,4 +232,14 @@ test('a million documents', { timeout: 2 * LIMIT_MS }, async (t) => {
     Array.from({ length: 50 }, (_, i) => String(2e6 - 1 - i)),
   );
   assert.ok(bytes < 50000, `${bytes} bytes for four pages`);
+
+  const examined = [];
+  page.on('response', (response) => {
+    const [, n] = /examined;desc=(\d+)/.exec(response.headers()['server-timing']) ?? [];
+    if (n) examined.push(Number(n));
+  });
+  await page.goto(`${cluster.leader.url}/#/c/many?n:gt=5&q=1913777`);
+  await shows(page, ['1913777']);
+  await see(page, '1 of 1,000,000 documents');
+  assert.ok(examined.length > 0 && Math.max(...examined) < 100, `the search has read ${examined} documents`);
 });

@@ -179,9 +179,19 @@ test('import, export and drop', { timeout: LIMIT_MS }, async (t) => {
   await page.getByText(/^Document 3: Expected a value/).waitFor();
   await page.getByText('Document 4: b0 exists already').waitFor();
   await choose('fleet.json', '[{"n": 1},\n {"id": "b0", "n": 7}]');
-  await page.getByLabel('Replace documents that exist already').check();
+  const existing = page.getByLabel('If an id exists already');
+  const line = () => page.getByLabel('The same request with curl').last().textContent();
+  await existing.selectOption('Replace the document');
+  assert.match(await line(), /fleet\?existing=replace'$/);
   await press(page.getByRole('dialog'), 'Import');
   await page.getByText('2 documents read: 1 new, 1 replaced.').waitFor();
+  await choose('fleet.csv', 'id,name\nb0,Puffin\n');
+  await page.getByRole('dialog').getByRole('cell', { name: 'Puffin' }).waitFor();
+  await existing.selectOption('Merge the new fields into it');
+  assert.match(await line(), /fleet\?existing=merge\b/);
+  await press(page.getByRole('dialog'), 'Import');
+  await page.getByText('1 document read: 0 new, 1 merged.').waitFor();
+  assert.deepEqual(JSON.parse(await stored('/v1/collections/fleet/b0')), { id: 'b0', n: 7, name: 'Puffin' });
   await press(page, 'Close');
 
   await page.goto(`${cluster.followers[1].url}/#/c/fleet?n:lt=3`);

@@ -72,7 +72,7 @@ export async function askNode(url, path) {
   }
 }
 
-/** @param {string} id @param {number | null} ms ago @param {boolean} isSure this page has heard it itself */
+/** @param {string} id @param {number | null} ms ago @param {boolean} isSure this page or the leader hears it now */
 function hear(id, ms, isSure) {
   if (ms !== null && (isSure || !heard.has(id))) heard.set(id, Date.now() - ms);
 }
@@ -83,21 +83,24 @@ const isRecent = (ms) => ms !== null && ms < PATIENCE_MS;
 /** @param {any} told what the best informed node says of it
  * @param {Answer | undefined} own what it says itself @returns {Member} */
 function memberOf(told, own) {
-  hear(told.id, own ? 0 : told.last_contact_ms, own !== undefined);
+  hear(told.id, own ? 0 : told.last_contact_ms, own !== undefined || told.up === true);
   const log = own?.body.applied || told.match || logs.get(told.id);
   if (log) logs.set(told.id, log);
   const self = own?.body.members.find((/** @type {any} */ { id }) => id === told.id);
   const up = own !== undefined || (told.up ?? isRecent(told.last_contact_ms));
+  const url = places().find(({ id }) => id === told.id)?.url ?? told.http;
+  // Followers do not talk to each other. A node is silent only for the leader, or for a page that has reached it before.
+  const isUnknown = !up && told.up !== false && strangers.get(url) !== 0;
   return {
     id: told.id,
     name: told.name,
-    url: places().find(({ id }) => id === told.id)?.url ?? told.http,
+    url,
     votes: told.role === 'voter',
     standby: told.standby === true,
     role: own?.role ?? '',
     up,
-    silent_since: up ? 0 : (heard.get(told.id) ?? 0),
-    log: log ?? null,
+    silent_since: up || isUnknown ? 0 : (heard.get(told.id) ?? 0),
+    log: isUnknown ? null : (log ?? null),
     storage: self?.storage ?? told.storage,
     waits_for: told.waits_for,
     own,
@@ -208,7 +211,7 @@ async function look() {
   if (answers.size > 0) {
     addLeader(answers);
     const now = summary(answers);
-    const isWell = now.health.verdict === 'healthy';
+    const isWell = ['healthy', 'partial view'].includes(now.health.verdict);
     // An election, or a node that is behind for a moment, is no trouble yet: trouble is what two looks find.
     if (!isWell && wasWell) now.health = latest.health;
     wasWell = isWell;

@@ -5,14 +5,14 @@ import { Advice } from './advice.js';
 import { ChangeDialog } from './change_dialog.js';
 import { clusterId } from './cluster.js';
 import { countOf, documents, onCounts } from './collections.js';
-import { ColumnChooser, listOf, TTL } from './columns.js';
+import { ColumnChooser, listOf, rememberedColumns, TTL } from './columns.js';
 import { conditionOf, fitted, pairOf } from './conditions.js';
 import { button, fill, make, say, set } from './dom.js';
 import { follow, publish } from './feed.js';
 import { Fields } from './fields.js';
 import { Filters, toggleFor } from './filters.js';
 import { openIndexes } from './indexes.js';
-import { count, load } from './list.js';
+import { count, load, withFound } from './list.js';
 import { couldShow, showPages } from './pages.js';
 import { Refresher } from './refresher.js';
 import { isRefusal, messageOf, needsNewerNode, pathOf, pause, Problem } from './request.js';
@@ -25,6 +25,7 @@ import { DocumentTable } from './table.js';
 import { written } from './written.js';
 
 const AGAIN_MS = 2000;
+const NO_NUMBER = 'No document matches. The search finds ids and text. For a number in another field, add a condition.';
 
 /** Returns the part of an address that decides which rows are shown. @param {Pairs} query */
 const rowsKey = (query) => queryText(query.filter(([name]) => !['columns', 'group', 'sum'].includes(name)));
@@ -59,7 +60,7 @@ export class CollectionView {
     const sort = (/** @type {string} */ order) => goTo(sorted(this.route.query, order, inAddress('collation')));
     const flipCase = () => goTo(sorted(this.route.query, inAddress('sort'), inAddress('collation') ? '' : 'caseless'));
     this.caseless = button('Sort in any case', flipCase, { class: 'toggle' });
-    this.table = new DocumentTable(this.selection, sort, (id) => hashOf({ ...this.route, id }));
+    this.table = new DocumentTable(this.fields, this.selection, sort, (id) => hashOf({ ...this.route, id }));
     this.buttons = {
       create: button('New', acts.create, { class: 'main' }),
       import: button('Import', acts.import),
@@ -93,8 +94,23 @@ export class CollectionView {
     this.summary.loading.abort();
   }
 
+  /** The filters of the list, as they are sent. */
   get conditions() {
-    return conditionsOf(this.route.query);
+    return withFound(conditionsOf(this.route.query), this.page?.found);
+  }
+
+  get fieldList() {
+    return listOf(this.table.columns.filter((column) => column !== TTL));
+  }
+
+  /** @returns {ExportedView} */
+  exported() {
+    const { query } = this.route;
+    // An export sorts only so many documents, so a large one is in the order of numeric ids only on request.
+    const { page } = this;
+    const sort = page?.order.isSmall && this.shown === rowsKey(query) ? page.query : query;
+    const order = sorted([], valueOf(sort, 'sort'), valueOf(sort, 'collation'));
+    return { filters: this.conditions, order, fields: this.fieldList, areChosen: Boolean(valueOf(query, 'columns')) };
   }
 
   /** Returns the request that lists the same documents and columns, from /v1 on. */
@@ -104,15 +120,21 @@ export class CollectionView {
     const list = this.page && this.shown === rowsKey(query) ? this.page.query : undefined;
     let pairs = list ?? sorted(this.conditions, valueOf(query, 'sort'), valueOf(query, 'collation'));
     pairs = withValue(pairs, 'offset', valueOf(query, 'offset'));
-    if (valueOf(query, 'columns')) pairs = withValue(pairs, 'fields', listOf(columns.filter((one) => one !== TTL)));
+    if (valueOf(query, 'columns')) pairs = withValue(pairs, 'fields', this.fieldList);
     return pathOf(this.name) + queryText(withValue(pairs, 'with', columns.includes(TTL) ? 'expires_in' : ''));
   }
 
   /** @param {Route} route */
   show(route) {
+    // Remembered columns go into the address, so that it shows the same to others.
+    const columns = valueOf(route.query, 'columns') ? '' : rememberedColumns(this.name);
+    if (columns) {
+      go({ ...route, query: withValue(route.query, 'columns', columns) }, true);
+      return;
+    }
     const before = this.route.query;
     this.route = route;
-    if (queryText(conditionsOf(before)) !== queryText(this.conditions)) {
+    if (queryText(conditionsOf(before)) !== queryText(conditionsOf(route.query))) {
       this.matches = undefined;
       this.selection.reset();
     }
@@ -137,7 +159,7 @@ export class CollectionView {
       if (page.total === undefined) this.counter.request(signal);
       this.fitFilters(signal);
       const since = `${await clusterId()}-${page.revision}`;
-      await follow([['collection', this.name], ...conditionsOf(query)], since, signal, (change) => this.take(change));
+      await follow([['collection', this.name], ...conditionsOf(page.query)], since, signal, (change) => this.take(change));
     } catch (error) {
       if (signal.aborted) return;
       // The old rows stay, and the foot of the page says how old they are. They go if the token has ended, or if the
@@ -167,6 +189,7 @@ export class CollectionView {
     set(this.scroll, { 'aria-busy': undefined });
     if (this.shown !== rowsKey(this.route.query)) {
       this.advice.say('');
+      this.filters.showFound();
       this.summary.element.hidden = true;
     }
     this.showTotal();
@@ -176,7 +199,7 @@ export class CollectionView {
   showPage(page) {
     const { query } = this.route;
     // Rows of the former list may have been chosen while this one was loading.
-    if (queryText(conditionsOf(this.page?.query ?? [])) !== queryText(this.conditions)) this.selection.reset();
+    if (queryText(conditionsOf(this.page?.query ?? [])) !== queryText(conditionsOf(page.query))) this.selection.reset();
     this.page = page;
     this.shown = rowsKey(query);
     this.matches = page.total;
@@ -184,10 +207,12 @@ export class CollectionView {
     this.news.hidden = true;
     this.fields.learn(page.rows);
     this.filters.show(query);
+    this.filters.showFound(page);
     this.showTable(page);
     this.advice.showOrder(page);
     if (page.rows.length > 0) this.say('');
     else if (page.offset > 0) this.say('This page of the list has no documents any more.');
+    else if (!page.found && /^[-\d.,\s]+$/.test(valueOf(query, 'q') ?? '')) this.say(NO_NUMBER);
     else if (this.conditions.length > 0) this.say('No document matches the filters.');
     else this.say(`This collection has no documents.${may('write', this.name) ? ' Add one with New or Import.' : ''}`);
   }
@@ -197,7 +222,7 @@ export class CollectionView {
     const { query } = this.route;
     this.table.show(page, query);
     this.chooser.show(this.table.columns, valueOf(query, 'columns') !== undefined);
-    this.summary.show(query);
+    this.summary.show(query, this.conditions);
     if (this.page) showPages(this.pages, this.page, this.route);
     this.showCurl();
   }

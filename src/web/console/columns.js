@@ -1,18 +1,42 @@
 // Documents have any shape. This file decides which of their fields are columns, and what a cell shows. The user can
-// choose other columns, which the address then names.
+// choose other columns, which the address then names, and the browser remembers.
 
 import { button, make, renew } from './dom.js';
-import { itemOf, itemsOf, labelOf, pathTo, stepsOf, unquoted, valueAt } from './fields.js';
+import { itemOf, itemsOf, pathTo, stepsOf, unquoted, valueAt } from './fields.js';
 import { counted, SECOND, spanOf } from './written.js';
 
 const COLUMNS_MAX = 11; // beside the id; all other fields are counted in the last column
+const LEVELS_MAX = 3; // of a nested field that is a column by default
 const TEXT_MAX = 160; // characters of a value; no screen shows more of it in a line
+const PARTS_MAX = 50; // of an array or object in a cell; they fill TEXT_MAX
 
 /** The column of the time to live. pathTo() writes no field like this. */
 export const TTL = '@ttl';
 
-/** @param {string} column */
-export const titleOf = (column) => (column === TTL ? 'time to live' : labelOf(column));
+/** @param {string} column @param {import('./fields.js').Fields} fields */
+export const titleOf = (column, fields) => (column === TTL ? 'time to live' : fields.nameOf(column));
+
+/** Returns the paths of the fields in a field, or none unless it holds only objects and null.
+ * @param {Row[]} rows @param {string} path */
+function pathsIn(rows, path) {
+  const values = rows.flatMap((row) => valueAt(row, path) ?? []).filter(({ source }) => source !== 'null');
+  if (!values.every(({ members }) => members && members.size <= COLUMNS_MAX && !members.has('*'))) return [];
+  const names = new Set(values.flatMap(({ members }) => [...(members?.keys() ?? [])]));
+  return Array.from(names, (name) => pathTo(...stepsOf(path), name));
+}
+
+/** Replaces objects by their fields, level by level, as far as they fit. @param {Row[]} rows @param {string[]} paths */
+function unfolded(rows, paths) {
+  const columns = [...paths];
+  for (let level = 1; level < LEVELS_MAX; level++) {
+    for (const path of columns.filter((column) => stepsOf(column).length === level)) {
+      const inner = pathsIn(rows, path);
+      const fits = inner.length > 0 && columns.length - 1 + inner.length <= COLUMNS_MAX;
+      if (fits) columns.splice(columns.indexOf(path), 1, ...inner);
+    }
+  }
+  return columns;
+}
 
 /** Returns the columns of the address. Without them, it returns the time to live if a document has one, and the
  * fields that most documents have.
@@ -26,8 +50,27 @@ export function columnsOf(rows, chosen) {
   times.delete('id');
   const often = [...times].sort(([, a], [, b]) => b - a).slice(0, COLUMNS_MAX);
   const kept = new Set(often.map(([name]) => name));
-  const paths = [...times.keys()].filter((name) => kept.has(name)).map((name) => pathTo(name));
+  const paths = unfolded(rows, [...times.keys()].filter((name) => kept.has(name)).map((name) => pathTo(name)));
   return rows.some(({ expires }) => expires) ? [TTL, ...paths] : paths;
+}
+
+/** Returns the columns that were last chosen for a collection in this browser, or ''. @param {string} collection */
+export function rememberedColumns(collection) {
+  try {
+    return localStorage.getItem(`columns ${collection}`) ?? '';
+  } catch {
+    return '';
+  }
+}
+
+/** @param {string} collection @param {string} list '' forgets them */
+function remember(collection, list) {
+  try {
+    localStorage.removeItem(`columns ${collection}`);
+    if (list) localStorage.setItem(`columns ${collection}`, list);
+  } catch {
+    // The browser keeps nothing for this page. The address still has the columns.
+  }
 }
 
 /** @param {Row[]} rows @param {string} path */
@@ -46,10 +89,26 @@ export function textOf({ text, source }) {
   return cut(line ?? source.slice(0, 2 * TEXT_MAX).replace(/\s+/g, ' '));
 }
 
+/** Returns a value inside an array or object. A string keeps its quotes if it could be misread. @param {Value} value */
+function partOf(value) {
+  if (value.items) return counted(value.items.length, 'item');
+  if (value.members) return counted(value.members.size, 'field');
+  return value.text?.includes(',') ? cut(value.source) : textOf(value);
+}
+
+/** Returns a value for a cell: "bug, vip", "city: Kiel, zip: 24103" or "3 items". @param {Value} value */
+function outlineOf(value) {
+  const { items, members } = value;
+  if (items?.some((item) => item.members || item.items)) return partOf(value);
+  const fields = [...(members ?? [])].slice(0, PARTS_MAX).map(([name, part]) => `${name}: ${partOf(part)}`);
+  const parts = items?.slice(0, PARTS_MAX).map(partOf) ?? fields;
+  return parts.length > 0 ? cut(parts.join(', ')) : textOf(value);
+}
+
 /** @param {Value | undefined} value */
 export function cell(value) {
   if (!value) return make('td', { class: 'missing' });
-  return make('td', { class: value.text === '' ? 'word' : value.kind }, make('span', {}, textOf(value)));
+  return make('td', { class: value.text === '' ? 'word' : value.kind }, make('span', {}, outlineOf(value)));
 }
 
 /** @param {Row} row */
@@ -60,9 +119,20 @@ export function ttlOf({ expires }) {
 }
 
 /** Counts the fields that have no column. @param {Row} row @param {string[]} columns */
-export function restOf({ members }, columns) {
-  const shown = columns.filter((path) => path !== TTL && members.has(stepsOf(path)[0])).length;
-  return members.size - shown - (members.has('id') ? 1 : 0);
+export function restOf(row, columns) {
+  const shown = columns.filter((path) => path !== TTL).map(stepsOf);
+  /** @type {(members: Map<string, Value>, paths: string[][]) => number} */
+  const rest = (members, paths) => {
+    let n = 0;
+    for (const [name, value] of members) {
+      const inner = paths.filter(([first]) => first === name).map((steps) => steps.slice(1));
+      if (inner.length === 0) n++;
+      else if (inner.some((steps) => steps.length === 0) || value.source === 'null') continue;
+      else n += value.members ? rest(value.members, inner) : 1;
+    }
+    return n;
+  };
+  return rest(row.members, [['id'], ...shown]);
 }
 
 /** A checkbox for each known field. */
@@ -74,17 +144,23 @@ export class ColumnChooser {
     this.element = make('div', { class: 'chooser', role: 'group', 'aria-label': 'Columns', hidden: true });
   }
 
+  /** @param {string} list */
+  choose(list) {
+    remember(this.fields.collection, list);
+    this.onChoice(list);
+  }
+
   /** @param {string[]} columns @param {boolean} areChosen */
   show(columns, areChosen) {
     const known = this.fields.plainPaths();
     const boxes = Array.from(new Set([...known, TTL, ...columns]), (path) => {
       const checked = columns.includes(path);
       const others = columns.filter((other) => other !== path);
-      const onchange = () => this.onChoice(listOf(checked ? others : [...others, path]));
+      const onchange = () => this.choose(listOf(checked ? others : [...others, path]));
       const box = make('input', { type: 'checkbox', checked, onchange, 'data-key': `column ${path}` });
-      return make('label', {}, box, make('span', {}, titleOf(path)));
+      return make('label', {}, box, make('span', {}, titleOf(path, this.fields)));
     });
     const reset = { class: 'link', 'data-key': 'reset', 'aria-disabled': !areChosen };
-    renew(this.element, ...boxes, button('Reset', () => this.onChoice(''), reset));
+    renew(this.element, ...boxes, button('Reset', () => this.choose(''), reset));
   }
 }

@@ -88,9 +88,9 @@ export function sentenceOf(pair, fields) {
   const isYesOrNo = operator === 'exists' || operator === 'isNull';
   const key = isYesOrNo ? `${operator}=${value}` : operator;
   const words = operatorsFor(fields.known.get(path)).get(key) ?? operatorsFor(undefined).get(key);
-  if (words && isYesOrNo) return `${labelOf(path)} ${words}`;
+  if (words && isYesOrNo) return `${fields.nameOf(path)} ${words}`;
   const operand = takesList(operator) ? itemsOf(value).join(', ') : value;
-  return `${labelOf(path)} ${words ?? (operator === 'prefix' ? 'begins with' : operator)} ${operand || '""'}`;
+  return `${fields.nameOf(path)} ${words ?? (operator === 'prefix' ? 'begins with' : operator)} ${operand || '""'}`;
 }
 
 /** Groups filters into those that must all match. The alternatives are one group. @param {Pairs} filters */

@@ -127,7 +127,7 @@ export class Fields {
   /** Returns the path that the user means: "a.b" may be the name of one field. @param {string} typed */
   pathFor(typed) {
     const named = [typed, pathTo(typed), pathTo(typed.trim())].find((path) => this.known.has(path));
-    return named ?? typed.trim();
+    return named ?? [...this.known.keys()].find((path) => labelOf(path) === typed.trim()) ?? typed.trim();
   }
 
   /** Returns a text for which pathFor() finds this path. @param {string} path */

@@ -40,8 +40,8 @@ export class Filters {
     this.query = [];
     this.search = make('input', {
       type: 'search',
-      'aria-label': 'Search all text fields',
-      placeholder: 'Search all text fields',
+      'aria-label': 'Search for an id or text',
+      placeholder: 'Search for an id or text',
       onchange: () => this.applySearch(), // before a button acts on the list
       oninput: () => {
         clearTimeout(this.typing);
@@ -67,7 +67,9 @@ export class Filters {
     more.addEventListener('click', () => this.field.focus());
     /** The buttons beside the search; the view adds its own. */
     this.toggles = make('div', { class: 'actions' }, more);
-    this.element = make('div', { class: 'filters', role: 'search' }, this.search, this.toggles, form, this.chips);
+    this.found = make('p', { class: 'found', role: 'status' });
+    const all = [this.search, this.toggles, form, this.chips, this.found];
+    this.element = make('div', { class: 'filters', role: 'search' }, ...all);
     this.offerOperators();
   }
 
@@ -75,6 +77,19 @@ export class Filters {
     clearTimeout(this.typing);
     const words = this.search.value.trim();
     if (words !== (valueOf(this.query, 'q') ?? '')) this.onQuery(changed(this.query, 'q', words), true);
+  }
+
+  /** Says that the search was taken as an id. Words in quotes are no id, so they find the text. @param {Page} [page] */
+  showFound(page) {
+    if (!page?.found) return fill(this.found);
+    const searchText = () => {
+      this.search.value = page.found?.search.replace(/[^\s"]+/g, '"$&"') ?? '';
+      this.search.focus();
+      this.applySearch();
+    };
+    const isLeftOut = page.rows.length === 0 && page.offset === 0;
+    const text = isLeftOut ? 'A document has this id, but does not meet the conditions. ' : 'Found by its id. ';
+    return fill(this.found, text, button('Search the text instead', searchText, { class: 'link' }));
   }
 
   get conditions() {

@@ -44,7 +44,7 @@ function whyWritesFail(view, answers) {
  * @param {Map<string, Answer>} answers @param {boolean} acceptsWrites @returns {Finding[]} */
 function reachability(view, answers, acceptsWrites) {
   // Behind a proxy or a tunnel the browser reaches only one node. An unreached node is therefore no problem if the
-  // leader hears it, or if the leader, which alone could tell, cannot be asked.
+  // leader hears it. If the leader cannot be asked either, mergeHealth() says that the view is partial.
   const isBehindProxy = acceptsWrites && answers.size === 1 && !answers.has(view.leader?.id);
   const findings = [];
   for (const { id, name, up, standby } of view.members) {
@@ -91,6 +91,17 @@ function differences({ members }, answers) {
   });
 }
 
+/** A follower does not know whether the other followers run, so its word is not enough for "healthy".
+ * @param {any} view @param {string[]} notes @returns {Health} */
+function partialView({ leader, members, self }, notes) {
+  const reached = members.find((/** @type {any} */ { id }) => id === self)?.name ?? 'this node';
+  const advice =
+    `Only the leader knows whether all nodes are running. Open the console of ${leader.name}, or run ` +
+    "'coracle status' on the host of a node.";
+  const summary = `writes are taken, ${leader.name} leads; the console reaches only ${reached}, and cannot check the others`;
+  return { verdict: 'partial view', summary, notes: [advice, ...notes] };
+}
+
 /**
  * @param {any} best the response body of the best informed node; undefined if no node answers
  * @param {Map<string, Answer>} answers the responses of all nodes that answered, by node id
@@ -108,9 +119,13 @@ export function mergeHealth(best, answers) {
   const notes = [...new Set(findings.map(({ text }) => text))];
   if (failure) return { verdict: 'no writes', summary: failure, notes };
   const { leader } = view;
+  const isWell = findings.every(({ severity }) => severity === 'info');
+  if (isWell && leader && !answers.has(leader.id)) return partialView(view, notes);
+  if (isWell && view.members.length === 1)
+    return { verdict: 'healthy', summary: `one node, ${view.members[0].name}, takes reads and writes`, notes };
   const leads = leader && `, ${leader.name} leads${answers.has(leader.id) ? '' : ' but cannot be reached from here'}`;
   return {
-    verdict: findings.every(({ severity }) => severity === 'info') ? 'healthy' : 'attention',
+    verdict: isWell ? 'healthy' : 'attention',
     summary: `writes are taken${leads ?? ''}; ${healthOf(view).summary}`,
     notes,
   };

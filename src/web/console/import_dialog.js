@@ -10,11 +10,14 @@ import { Importer } from './importer.js';
 import { here } from './nodes.js';
 import { tell } from './notices.js';
 import { pathOf } from './request.js';
+import { queryText, withValue } from './route.js';
 import { TableFile } from './table_file.js';
 import { save } from './transfer.js';
 import { written } from './written.js';
 
 const TYPING_MS = 400;
+/** @type {Record<Existing, string>} */
+const EXISTING = { fail: 'Reject the new document', replace: 'Replace the document', merge: 'Merge the new fields into it' };
 
 export class ImportDialog {
   /** @param {string} collection */
@@ -32,7 +35,8 @@ export class ImportDialog {
       placeholder: 'name;price\nOar;12,50',
       oninput: () => this.type(),
     });
-    this.replaces = make('input', { type: 'checkbox' });
+    const ways = Object.entries(EXISTING).map(([value, text]) => make('option', { value }, text));
+    this.existing = make('select', { onchange: () => this.showLine() }, ...ways);
     this.state = make('p', { class: 'about', role: 'status' });
     this.bar = make('progress', { 'aria-label': 'Progress', max: 1, hidden: true });
     this.faults = make('ul', { class: 'faults', tabindex: 0, 'aria-label': 'Rejected documents', hidden: true });
@@ -70,7 +74,7 @@ export class ImportDialog {
       this.file,
       make('label', {}, 'Or paste CSV or JSON here', this.text),
       this.reading.element,
-      make('label', { class: 'check' }, this.replaces, 'Replace documents that exist already'),
+      make('label', {}, 'If an id exists already', this.existing),
       this.bar,
       this.state,
       this.faults,
@@ -106,10 +110,12 @@ export class ImportDialog {
   /** The same for a terminal. */
   showLine() {
     const { source } = this.reading;
+    const existing = this.existing.value;
+    const query = withValue([], 'existing', existing === 'fail' ? '' : existing);
     const [path, type, options] =
       source instanceof TableFile
-        ? [source.path(), 'text/csv', ['--data-binary', quote(`@${this.name || 'table.csv'}`)]]
-        : [pathOf(this.collection), 'application/x-ndjson', ['-T', 'documents.ndjson']];
+        ? [source.path(Object.fromEntries(query)), 'text/csv', ['--data-binary', quote(`@${this.name || 'table.csv'}`)]]
+        : [pathOf(this.collection) + queryText(query), 'application/x-ndjson', ['-T', 'documents.ndjson']];
     this.line.show(curl(here().url + path, { method: 'POST', headers: { 'Content-Type': type }, options }));
   }
 
@@ -117,7 +123,8 @@ export class ImportDialog {
     const { source } = this.reading;
     if (!source) return;
     const running = new AbortController();
-    const importer = new Importer(this.collection, this.replaces.checked, (progress) => this.report(progress));
+    const existing = /** @type {Existing} */ (this.existing.value);
+    const importer = new Importer(this.collection, existing, (progress) => this.report(progress));
     this.running = running;
     this.importer = importer;
     this.setRunning(true);
@@ -138,7 +145,7 @@ export class ImportDialog {
 
   /** @param {boolean} isRunning */
   setRunning(isRunning) {
-    for (const field of [this.file, this.text, this.replaces]) field.disabled = isRunning;
+    for (const field of [this.file, this.text, this.existing]) field.disabled = isRunning;
     this.reading.element.inert = this.start.hidden = isRunning;
     this.cancel.hidden = this.bar.hidden = !isRunning;
     if (isRunning) this.cancel.focus();
@@ -149,7 +156,7 @@ export class ImportDialog {
   report({ share, read: count, created, replaced, failed, faults }, before = '') {
     const parts = [
       `${written(created)} new`,
-      replaced > 0 && `${written(replaced)} replaced`,
+      replaced > 0 && `${written(replaced)} ${this.importer?.existing === 'merge' ? 'merged' : 'replaced'}`,
       failed > 0 && `${written(failed)} rejected`,
     ];
     this.bar.value = share;

@@ -30,11 +30,12 @@ function withId(text) {
 }
 
 export class Importer {
-  /** @param {string} collection @param {boolean} replaces documents that exist
+  /** @param {string} collection @param {Existing} existing
    * @param {(progress: Progress) => void} onProgress */
-  constructor(collection, replaces, onProgress) {
+  constructor(collection, existing, onProgress) {
     this.collection = collection;
-    this.path = `${pathOf(collection)}?summary=true${replaces ? '&existing=replace' : ''}`;
+    this.existing = existing;
+    this.path = `${pathOf(collection)}?summary=true${existing === 'fail' ? '' : `&existing=${existing}`}`;
     this.onProgress = onProgress;
     /** @type {Progress} */
     this.progress = { share: 0, read: 0, created: 0, replaced: 0, failed: 0, faults: [] };

@@ -9,6 +9,7 @@ import { SECOND } from './written.js';
 export const ROWS = 50;
 const SAMPLE_ROWS = 10;
 const SMALL_MAX = 20000; // documents; sorting so many by id costs no noticeable time
+const ID_LENGTH_MAX = 512;
 const DIGITS = /^\d{1,30}$/;
 
 /** The `after` parameter of each page that was seen to follow another, by offset and list.
@@ -74,6 +75,16 @@ export async function count(collection, filters, request) {
   return { ...answer, total: answer.total ?? 0 };
 }
 
+/** Returns the filter for the document whose id is exactly this text, if there is one. The node finds it without a scan.
+ * @param {string} collection @param {string} text @param {AbortSignal} signal @returns {Promise<Pair | undefined>} */
+async function findId(collection, text, signal) {
+  if (!text || text.length > ID_LENGTH_MAX) return undefined;
+  const forms = /^-?(0|[1-9]\d*)$/.test(text) ? [text, `"${text}"`] : [JSON.stringify(text)];
+  const answer = await askList(collection, [['id:in', forms.join(',')], ['fields', 'id']], { signal });
+  const id = read(answer.text).items?.[0]?.members?.get('id');
+  return id && (id.text ?? id.source) === text ? ['id:eq', id.source] : undefined;
+}
+
 /** Finds out whether the ids are numbers or strings of digits, and whether sorting by them is cheap.
  * @param {string} collection @param {AbortSignal} signal @returns {Promise<IdOrder>} */
 async function idOrderOf(collection, signal) {
@@ -116,10 +127,24 @@ function sortFor(sort, { kind, isSmall, index }) {
   return isSmall && !/^-?id$|,/.test(sort) ? `${sort},id` : sort;
 }
 
-/** @param {string} collection @param {Pairs} address the query of the view @param {AbortSignal} signal
+/** Returns the query with the filter for an id in place of the search for it.
+ * @param {Pairs} query @param {Page['found']} found @returns {Pairs} */
+export const withFound = (query, found) =>
+  query.map((pair) => (found && pair[0] === 'q' && pair[1] === found.search ? found.filter : pair));
+
+/** Loads a page. A search for exactly an id lists that document, and any other search looks in the text.
+ * @param {string} collection @param {Pairs} address the query of the view @param {AbortSignal} signal
  * @returns {Promise<Page>} */
 export async function load(collection, address, signal) {
-  const order = await idOrderOf(collection, signal);
+  const search = valueOf(address, 'q') ?? '';
+  const [order, filter] = await Promise.all([idOrderOf(collection, signal), findId(collection, search.trim(), signal)]);
+  const found = filter && { search, filter };
+  return { ...(await loadInOrder(collection, withFound(address, found), order, signal)), found };
+}
+
+/** @param {string} collection @param {Pairs} address @param {IdOrder} order @param {AbortSignal} signal
+ * @returns {Promise<Page>} */
+async function loadInOrder(collection, address, order, signal) {
   const filters = conditionsOf(address);
   const sort = sortFor(valueOf(address, 'sort') ?? '', order);
   const query = sorted(filters, sort, valueOf(address, 'sort') && valueOf(address, 'collation'));

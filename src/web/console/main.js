@@ -70,7 +70,7 @@ function newList(name, { CollectionView, Editor, openDrop, openExport, openImpor
   return new CollectionView(name, {
     create: () => edit(new Editor(name, undefined)),
     import: () => openImport(name),
-    export: () => openExport(name, current.query),
+    export: () => list && openExport(name, list.exported()),
     drop: () => openDrop(name, countOf(name)),
     showCurl,
   });

@@ -30,6 +30,8 @@ interface Page {
   rows: Row[];
   /** The filters and the order that were sent. */
   query: Pairs;
+  /** The search, if it is the id of a document, and the filter that was sent in its place. */
+  found?: { search: string; filter: Pair };
   order: IdOrder;
   /** The offset of its first row. */
   offset: number;
@@ -39,6 +41,17 @@ interface Page {
   /** The revision that it shows. */
   revision: number;
   cost: Cost;
+}
+
+/** What an export takes from the list. */
+interface ExportedView {
+  filters: Pairs;
+  /** The parameters of its order. */
+  order: Pairs;
+  /** The table's columns, as the parameter `fields`. */
+  fields: string;
+  /** The user has chosen these columns. */
+  areChosen: boolean;
 }
 
 type FieldKind = 'string' | 'date' | 'number' | 'boolean' | 'array' | 'object';

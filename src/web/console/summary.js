@@ -29,6 +29,8 @@ export class Summary {
     this.onQuery = onQuery;
     /** As in the address. @type {Pairs} */
     this.query = [];
+    /** The filters of the list. @type {Pairs} */
+    this.filters = [];
     /** The query of the groups that are shown or loading, and the response that is shown. */
     this.asked = this.drawn = '';
     this.loading = new AbortController();
@@ -83,10 +85,11 @@ export class Summary {
     offer(this.sum, sums, grouping.sum ? itemOf(grouping.sum) : '');
   }
 
-  /** @param {Pairs} query as in the address */
-  show(query) {
+  /** @param {Pairs} query as in the address @param {Pairs} filters */
+  show(query, filters) {
     const grouping = groupingOf(query);
-    const asked = grouping ? queryText(groupsQuery(conditionsOf(query), grouping)) : '';
+    const asked = grouping ? queryText(groupsQuery(filters, grouping)) : '';
+    this.filters = filters;
     this.query = query;
     this.element.hidden = !grouping;
     set(this.toggle, { 'aria-expanded': String(Boolean(grouping)) });
@@ -123,7 +126,7 @@ export class Summary {
   /** @param {AbortSignal} signal */
   async load(signal) {
     const { collection } = this.fields;
-    const filters = conditionsOf(this.query);
+    const { filters } = this;
     const grouping = /** @type {Grouping} */ (groupingOf(this.query));
     this.showLine();
     this.outdated.hidden = true;
@@ -161,7 +164,7 @@ export class Summary {
     const { signal } = this.loading;
     set(this.charts, { 'aria-busy': true });
     try {
-      const filters = await filtersFor(this.fields, conditionsOf(this.query), grouping, group, groups, signal);
+      const filters = await filtersFor(this.fields, this.filters, grouping, group, groups, signal);
       const rest = this.query.filter((pair) => !conditionsOf([pair]).length && pair[0] !== 'offset');
       this.onQuery([...filters, ...rest], false);
     } catch (error) {

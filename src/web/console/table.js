@@ -10,16 +10,19 @@ import { valueOf } from './route.js';
 import { SECOND } from './written.js';
 
 const MARKED_MS = 2500;
+const DOUBLE_CLICK_MS = 300;
 const FILTER_LENGTH_MAX = 600; // characters; escaped, they still fit into a URL
 
 export class DocumentTable {
   /**
+   * @param {import('./fields.js').Fields} fields
    * @param {import('./selection.js').Selection} selection
    * @param {(sort: string) => void} onSort
    * @param {(id: string) => string} hrefOf where a document opens
    */
-  constructor(selection, onSort, hrefOf) {
-    this.element = make('table', { class: 'rows' });
+  constructor(fields, selection, onSort, hrefOf) {
+    this.element = make('table', { class: 'rows', onmousedown: () => clearTimeout(this.opening) });
+    this.fields = fields;
     this.selection = selection;
     this.onSort = onSort;
     this.hrefOf = hrefOf;
@@ -27,6 +30,8 @@ export class DocumentTable {
     this.shown = new Map();
     /** @type {string[]} */
     this.columns = [];
+    /** @type {string[]} */
+    this.titles = [];
     /** Rows whose time to live may be wrong, because a change event does not have it. @type {Set<Row>} */
     this.unsure = new Set();
     this.isAll = false;
@@ -45,6 +50,7 @@ export class DocumentTable {
     this.selection.offered.clear();
     this.columns = columnsOf(rows, chosen);
     this.hasRest = !chosen && rows.some((row) => restOf(row, this.columns) > 0);
+    this.titles = this.columns.map((path) => titleOf(path, this.fields));
     const sort = valueOf(query, 'sort');
     const heads = ['id', ...this.columns].map((path) => this.head(path, sort, path !== 'id' && isNumeric(rows, path)));
     if (this.hasRest) heads.push(make('th', { scope: 'col' }, 'more'));
@@ -57,35 +63,60 @@ export class DocumentTable {
 
   /** @param {string} path @param {string | undefined} sort @param {boolean} isNumber */
   head(path, sort, isNumber) {
-    if (path === TTL) return make('th', { scope: 'col' }, titleOf(path));
+    const title = titleOf(path, this.fields);
+    if (path === TTL) return make('th', { scope: 'col' }, title);
     const up = itemOf(path);
     const down = `-${up}`;
     const order = sort === up ? 'ascending' : sort === down ? 'descending' : undefined;
     const next = sort === up ? down : sort === down ? '' : up;
-    const press = button(titleOf(path), () => this.onSort(next), { title: titleOf(path), 'data-key': `sort ${up}` });
+    const press = button(title, () => this.onSort(next), { title, 'data-key': `sort ${up}` });
     return make('th', { scope: 'col', 'aria-sort': order, class: isNumber && 'number' }, press);
   }
 
   /** @param {Row} row */
   add(row) {
     const text = row.id.trim() ? row.id : JSON.stringify(row.id);
+    const link = make('a', { href: this.hrefOf(row.id), title: row.id }, text);
+    const onclick = (/** @type {PointerEvent} */ event) => this.handleClick(event, link);
+    // While rows are chosen, Enter on a checkbox changes them.
+    const onkeydown = (/** @type {KeyboardEvent} */ event) => {
+      if (event.key !== 'Enter' || event.target === link || event.defaultPrevented) return;
+      event.preventDefault();
+      link.click();
+    };
     const line = make(
       'tr',
-      {},
+      { onclick, onkeydown },
       make('td', { class: 'choose' }, make('label', {}, this.selection.offer(row))),
-      make('th', { scope: 'row' }, make('a', { href: this.hrefOf(row.id), title: row.id }, text)),
+      make('th', { scope: 'row' }, link),
     );
     this.shown.set(row.id, { row, line });
     this.write(line, row);
     return line;
   }
 
+  /** A click on a row opens its document, unless it selects text. @param {PointerEvent} event
+   * @param {HTMLAnchorElement} link */
+  handleClick({ target, detail, pointerType, ctrlKey, metaKey, shiftKey }, link) {
+    if (!(target instanceof Element) || target.closest('a, .choose') || detail > 1 || shiftKey) return;
+    const follow = () => {
+      if (!link.isConnected || getSelection()?.toString()) return;
+      link.focus({ preventScroll: true }); // the editor gives the focus back to this row
+      link.click();
+    };
+    if (ctrlKey || metaKey) open(link.href, '_blank', 'noopener');
+    // A click on text may be the first half of a double click, which selects a word.
+    else if (target.matches('span') && pointerType !== 'touch') this.opening = setTimeout(follow, DOUBLE_CLICK_MS);
+    else follow();
+  }
+
   /** The checkbox and the id stay, and with them the focus. @param {HTMLTableRowElement} line @param {Row} row */
   write(line, row) {
     const ttl = () => make('td', { class: row.expires ? 'ttl' : 'ttl word' }, ttlOf(row));
     const cells = this.columns.map((path) => (path === TTL ? ttl() : cell(valueAt(row, path))));
+    for (const [n, one] of cells.entries()) one.dataset.title = this.titles[n]; // a phone shows it before the value
     const rest = restOf(row, this.columns);
-    if (this.hasRest) cells.push(make('td', { class: 'word' }, rest > 0 && `+${rest}`));
+    if (this.hasRest) cells.push(make('td', { class: 'word', 'data-title': 'more' }, rest > 0 && `+${rest}`));
     while (line.cells.length > 2) line.cells[2].remove();
     line.append(...cells);
   }

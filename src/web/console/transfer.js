@@ -9,11 +9,12 @@ import { button, fill, make } from './dom.js';
 import { here } from './nodes.js';
 import { tell } from './notices.js';
 import { ask, messageOf, pathOf, write } from './request.js';
-import { conditionsOf, queryText, route } from './route.js';
+import { queryText, route, withValue } from './route.js';
 import { revisionBefore, tellUndo } from './undo_line.js';
 import { sizeOf } from './written.js';
 
 export const NDJSON = 'application/x-ndjson';
+const CSV = 'text/csv';
 const PROGRESS_MS = 500;
 
 /** The import is a file of its own, which comes before anybody needs it: the node that has it may die. */
@@ -29,15 +30,22 @@ export async function openImport(collection) {
   else tell(`Cannot load the import dialog: the node that served the console is down. Open ${here().url}/ instead.`);
 }
 
-/** @param {string} collection @param {Pairs} query */
-export function openExport(collection, query) {
+/** NDJSON has whole documents, so that it can be imported again. CSV is for reading, and follows the table.
+ * @param {string} collection @param {ExportedView} view */
+export function openExport(collection, { filters, order, fields, areChosen }) {
   const window = new Dialog(`Export ${collection}`, 'transfer');
-  const conditions = conditionsOf(query);
-  const path = pathOf(collection) + queryText(conditions);
   const state = make('p', { class: 'about', role: 'status' });
-  const line = new CurlLine();
-  line.show(curl(here().url + path, { headers: { Accept: NDJSON }, options: ['-o', 'documents.ndjson'] }));
-  const download = async (/** @type {string} */ type, /** @type {string} */ name) => {
+  // The default columns come from one page, so they may lack fields of other documents.
+  const asShown = make('input', { type: 'checkbox', checked: areChosen, onchange: () => showLines() });
+  const wholePath = pathOf(collection) + queryText(filters);
+  const tablePath = () =>
+    pathOf(collection) + queryText(withValue([...filters, ...order], 'fields', asShown.checked ? fields : ''));
+  const [wholeLine, tableLine] = [new CurlLine(), new CurlLine('The CSV export with curl')];
+  const showLines = () => {
+    wholeLine.show(curl(here().url + wholePath, { headers: { Accept: NDJSON }, options: ['-o', 'documents.ndjson'] }));
+    tableLine.show(curl(here().url + tablePath(), { headers: { Accept: CSV }, options: ['-o', 'documents.csv'] }));
+  };
+  const download = async (/** @type {string} */ path, /** @type {string} */ type, /** @type {string} */ name) => {
     for (const start of starts) start.disabled = true;
     try {
       save(await fetched(path, type, window.closing.signal, (text) => fill(state, text)), name);
@@ -49,15 +57,20 @@ export function openExport(collection, query) {
     }
   };
   const starts = [
-    button('Download', () => download(NDJSON, `${collection}.ndjson`), { class: 'main' }),
-    button('Download as CSV', () => download('text/csv', `${collection}.csv`)),
+    button('Download', () => download(wholePath, NDJSON, `${collection}.ndjson`), { class: 'main' }),
+    button('Download as CSV', () => download(tablePath(), CSV, `${collection}.csv`)),
   ];
-  const what = conditions.length > 0 ? 'All documents that match the filters' : 'All documents';
+  showLines();
   window.open(
-    make('p', {}, `${what} are exported as a snapshot, one per line (NDJSON). Use CSV for a spreadsheet.`),
+    make('p', {}, `The file has all documents${filters.length > 0 ? ' that match the filters' : ''}, as of one moment.`),
+    make('p', {}, make('b', {}, 'NDJSON'), ' has whole documents, one per line, in the order of their ids.'),
+    make('div', { class: 'actions' }, starts[0]),
+    wholeLine.element,
+    make('p', {}, make('b', {}, 'CSV'), ' is for spreadsheets, and is sorted like the table.'),
+    make('label', { class: 'check' }, asShown, 'Only the columns of the table'),
+    make('div', { class: 'actions' }, starts[1]),
+    tableLine.element,
     state,
-    make('footer', { class: 'actions' }, ...starts),
-    line.element,
   );
 }
 

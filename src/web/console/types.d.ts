@@ -45,7 +45,7 @@ interface Finding {
 
 /** As `coracle status` tells it. */
 interface Health {
-  /** healthy, attention or no writes; '' before the first answer */
+  /** healthy, partial view, attention, no writes or closed; '' before the first answer */
   verdict: string;
   summary: string;
   /** What is to be done, a sentence or two each. */
@@ -153,6 +153,9 @@ interface Index {
   unique?: true | 'caseless';
   check?: { documents_left: number };
 }
+
+/** What an import does with a document whose id exists. */
+type Existing = 'fail' | 'replace' | 'merge';
 
 /** A query, in its order. */
 type Pairs = [name: string, value: string][];

@@ -1,4 +1,4 @@
-// Screenshots of each view with a help desk's data, at three widths, light and dark: `make screenshots`.
+// Screenshots of each view with a shop's orders and help desk, at three widths, light and dark: `make screenshots`.
 //
 //     SCREENSHOTS=FOLDER [ONLY='tokens-360'] run.sh BUILD console/screenshots.js
 //
@@ -11,6 +11,7 @@ import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
 import { label, open, press, see, type } from './browser.js';
 import { fillHelpDesk } from './help_desk.js';
+import { fillOrders } from './orders.js';
 
 const SCREENS = [[360, 740], [768, 1024], [1440, 900]]; // prettier-ignore
 const folder = process.env.SCREENSHOTS;
@@ -21,6 +22,9 @@ const cluster = withCluster();
 const VIEWS = {
   home: ['/', (page) => see(page, 'up to date')],
   backup: ['/', (page) => press(page, 'Download a backup').then(() => see(page, 'as of one moment'))],
+  orders: ['/c/orders', (page) => see(page, 'Mast & More')],
+  found: ['/c/orders?q=13777', (page) => see(page, 'Found by its id.')],
+  export: ['/c/orders?sort=-total', (page) => press(page, 'Export').then(() => see(page, 'as of one moment'))],
   tickets: ['/c/tickets', (page) => see(page, 'Cannot sign in')],
   chosen: [
     '/c/tickets?status:eq=open&tags:contains:or=bug&team:eq:or=product',
@@ -84,6 +88,7 @@ const VIEWS = {
 test('the data', async () => {
   mkdirSync(folder, { recursive: true });
   await fillHelpDesk(cluster.leader);
+  await fillOrders(cluster.leader, 4000);
   const post = (path, body) => ask(cluster.leader, 'POST', `/v1/tokens${path}`, { body });
   await post('', { name: 'help-desk', may: 'write', collections: ['tickets', 'users', 'sessions', 'mail*'] });
   await post('', { name: 'dashboard', may: 'read', collections: ['tickets'], expires_in: 90 * 86400 });
@@ -108,11 +113,7 @@ for (const [width, height] of SCREENS)
     }
 
 test('readme', { skip: !only.test('readme') }, async (t) => {
-  const page = await open(t, cluster.followers[0].url, { viewport: { width: 1280, height: 1100 } });
-  await see(page, /^healthy/);
-  await page.getByRole('heading', { name: 'Elections' }).click();
-  await page.getByRole('heading', { name: 'How nodes find each other' }).click();
-  await cluster.tell('kill', cluster.leader.name);
-  await Promise.all([/^attention/, 'took over from', 'silent for'].map((text) => see(page, text)));
+  const page = await open(t, `${cluster.leader.url}/#/c/orders?sort=-id`, { viewport: { width: 1200, height: 652 } });
+  await Promise.all([/^healthy/, '1 may fail', '4,000 documents', 'Mast & More'].map((text) => see(page, text)));
   await page.screenshot({ path: join(folder, 'readme.png') });
 });
