@@ -80,17 +80,25 @@ function hear(id, ms, isSure) {
 /** A follower knows of others only what it hears from them. @param {number | null} ms */
 const isRecent = (ms) => ms !== null && ms < PATIENCE_MS;
 
+/** Followers do not talk to each other. So only the leader can call a node silent, or a page that has reached it.
+ * @param {any} told @param {string} url */
+const canBeMissed = (told, url) => told.up === false || strangers.get(url) === 0;
+
+/** Returns the last entry that a member is known to have. @param {any} told @param {Answer | undefined} own */
+function logOf(told, own) {
+  const log = own?.body.applied || told.match || logs.get(told.id);
+  if (log) logs.set(told.id, log);
+  return log ?? null;
+}
+
 /** @param {any} told what the best informed node says of it
  * @param {Answer | undefined} own what it says itself @returns {Member} */
 function memberOf(told, own) {
   hear(told.id, own ? 0 : told.last_contact_ms, own !== undefined || told.up === true);
-  const log = own?.body.applied || told.match || logs.get(told.id);
-  if (log) logs.set(told.id, log);
   const self = own?.body.members.find((/** @type {any} */ { id }) => id === told.id);
   const up = own !== undefined || (told.up ?? isRecent(told.last_contact_ms));
   const url = places().find(({ id }) => id === told.id)?.url ?? told.http;
-  // Followers do not talk to each other. A node is silent only for the leader, or for a page that has reached it before.
-  const isUnknown = !up && told.up !== false && strangers.get(url) !== 0;
+  const isKnown = up || canBeMissed(told, url);
   return {
     id: told.id,
     name: told.name,
@@ -99,8 +107,8 @@ function memberOf(told, own) {
     standby: told.standby === true,
     role: own?.role ?? '',
     up,
-    silent_since: up || isUnknown ? 0 : (heard.get(told.id) ?? 0),
-    log: isUnknown ? null : (log ?? null),
+    silent_since: up || !isKnown ? 0 : (heard.get(told.id) ?? 0),
+    log: isKnown ? logOf(told, own) : null,
     storage: self?.storage ?? told.storage,
     waits_for: told.waits_for,
     own,

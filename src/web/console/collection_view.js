@@ -159,7 +159,8 @@ export class CollectionView {
       if (page.total === undefined) this.counter.request(signal);
       this.fitFilters(signal);
       const since = `${await clusterId()}-${page.revision}`;
-      await follow([['collection', this.name], ...conditionsOf(page.query)], since, signal, (change) => this.take(change));
+      const filters = conditionsOf(page.query);
+      await follow([['collection', this.name], ...filters], since, signal, (change) => this.take(change));
     } catch (error) {
       if (signal.aborted) return;
       // The old rows stay, and the foot of the page says how old they are. They go if the token has ended, or if the

@@ -17,7 +17,11 @@ import { written } from './written.js';
 
 const TYPING_MS = 400;
 /** @type {Record<Existing, string>} */
-const EXISTING = { fail: 'Reject the new document', replace: 'Replace the document', merge: 'Merge the new fields into it' };
+const EXISTING = {
+  fail: 'Reject the new document',
+  replace: 'Replace the document',
+  merge: 'Merge the new fields into it',
+};
 
 export class ImportDialog {
   /** @param {string} collection */

@@ -75,7 +75,7 @@ export async function count(collection, filters, request) {
   return { ...answer, total: answer.total ?? 0 };
 }
 
-/** Returns the filter for the document whose id is exactly this text, if there is one. The node finds it without a scan.
+/** Returns the filter for the document with exactly this id, if there is one. The node finds it without a scan.
  * @param {string} collection @param {string} text @param {AbortSignal} signal @returns {Promise<Pair | undefined>} */
 async function findId(collection, text, signal) {
   if (!text || text.length > ID_LENGTH_MAX) return undefined;
