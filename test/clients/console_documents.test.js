@@ -113,7 +113,11 @@ test('finding one document, and its nested fields', { timeout: LIMIT_MS }, async
   assert.equal(await page.evaluate(() => localStorage.length), 0);
 
   // Selecting a word, or the row, opens nothing. Else the dialog would cover the row, and the next step would fail.
-  await row(page, '7').getByText('Kiel').dblclick();
+  const { x, y, width, height } = await row(page, '7').getByText('Kiel').boundingBox();
+  await page.mouse.move(x + 1, y + height / 2);
+  await page.mouse.down();
+  await page.mouse.move(x + width + 5, y + height / 2);
+  await page.mouse.up();
   assert.equal(await page.evaluate(() => `${getSelection()}`.trim()), 'Kiel');
   await label(page, 'Choose 7').check();
   await label(page, 'Choose 7').uncheck();

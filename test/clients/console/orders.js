@@ -1,4 +1,4 @@
-// A shop's orders with nested fields, for tests and screenshots of the console. They are the same in every run, and
+// A shop's orders with nested fields, for screenshots of the console. They are the same in every run, and
 // the customers are made up.
 
 import { fillWith } from './browser.js';
@@ -21,7 +21,7 @@ const HOUR_MS = 3600000;
 function order(n) {
   const pick = (list, salt) => list[((n * salt) % 1009) % list.length];
   const [name, city] = pick(CUSTOMERS, 389);
-  const items = [211, 613, 877].slice(0, pick([1, 2, 3], 457)).map((salt) => {
+  const lines = [211, 613, 877].slice(0, pick([1, 2, 3], 457)).map((salt) => {
     const [sku, price] = pick(GOODS, salt);
     return { sku, price, quantity: pick([1, 2, 4], salt + 90) };
   });
@@ -29,8 +29,8 @@ function order(n) {
     id: 10000 + n,
     customer: { name, city },
     status: pick(STATES, 733),
-    total: items.reduce((sum, { price, quantity }) => sum + price * quantity, 0),
-    items,
+    total: lines.reduce((sum, { price, quantity }) => sum + price * quantity, 0),
+    lines,
     tags: pick(TAGS, 151),
     placed: new Date(FIRST_MS + n * HOUR_MS).toISOString().slice(0, 10),
   };
