@@ -2,7 +2,7 @@
 # once; the image is that of the Containerfile: push it to a registry of yours, and name it below.
 # This file needs Kubernetes 1.30 or later.
 #
-#     kubectl create secret generic coracle --from-literal=secret="$(docker run --rm localhost/coracle coracle secret generate)"
+#     kubectl create secret generic coracle --from-literal=secret="$(docker run --rm localhost/coracle secret generate)"
 #     kubectl apply -f packaging/containers/kubernetes.yaml
 #
 # Clients use http://coracle-client:8001, or a certain node: http://coracle-0.coracle:8001. All pods may read and change

@@ -35,6 +35,7 @@ class Entry:
     content: bytes | None = None
     is_program: bool = False
     owner: int = 0
+    mode: int | None = None  # by default, all may read and only the owner may write
 
 
 def tar(entries: dict[str, Entry]) -> bytes:
@@ -44,7 +45,7 @@ def tar(entries: dict[str, Entry]) -> bytes:
         for name, entry in sorted((folders | entries).items()):
             header = tarfile.TarInfo(name)
             header.type = tarfile.DIRTYPE if entry.content is None else tarfile.REGTYPE
-            header.mode = 0o755 if entry.content is None or entry.is_program else 0o644
+            header.mode = entry.mode or (0o755 if entry.content is None or entry.is_program else 0o644)
             header.uid = header.gid = entry.owner
             header.mtime, header.size = EPOCH, len(entry.content or b"")
             archive.addfile(header, io.BytesIO(entry.content or b""))
@@ -92,6 +93,8 @@ def image(program: Entry, architecture: str) -> bytes:
     settings = {
         "User": said["USER"],
         "Env": shlex.split(said["ENV"]),
+        "WorkingDir": said["WORKDIR"],
+        "Entrypoint": json.loads(said["ENTRYPOINT"]),
         "Cmd": json.loads(said["CMD"]),
         "Volumes": {said["VOLUME"]: {}},
         "ExposedPorts": {port: {} for port in said["EXPOSE"].split()},
@@ -100,7 +103,8 @@ def image(program: Entry, architecture: str) -> bytes:
             for name, seconds in re.findall(r"--([\w-]+)=(\d+)s", health)
         },
     }
-    layer = tar({"usr/bin/coracle": program, said["VOLUME"][1:]: Entry(owner=int(said["USER"].partition(":")[0]))})
+    volume = Entry(owner=int(said["USER"].partition(":")[0]))
+    layer = tar({"usr/bin/coracle": program, said["VOLUME"][1:]: volume, "tmp": Entry(mode=0o1777)})
     entries: dict[str, Entry] = {}
 
     def encode(value: Any) -> bytes:

@@ -4,9 +4,9 @@
 set -eu
 
 apt-get -qq install --no-install-recommends docker-compose jq >/dev/null
-CORACLE_SECRET=unused docker-compose --file "$1" config --format json >"$1.json"
+docker-compose --file "$1" config --format json >"$1.json"
 jq --exit-status '
-  (.volumes // {} | keys) as $named
+  (.volumes // {} | map_values(select(.external | not)) | keys) as $named
   | [.services[].volumes[] | select(.type == "volume" and .target == "/var/lib/coracle") | .source] | sort
   | length == 3 and . == $named' "$1.json" >/dev/null || {
   cat "$1.json"

@@ -75,7 +75,7 @@ cp "$here/in_debian.sh" "$root/packages/"
 run_in "$root" bash /packages/in_debian.sh install
 run_alone_in "$root" bash /packages/in_debian.sh use
 check_service "$root"
-if [ "$release" != bookworm ]; then # its docker-compose is of version 1, which has no secrets from variables
+if [ "$release" != bookworm ]; then # its docker-compose is of version 1, which rejects a project's name in the file
   cp "$source/packaging/containers/compose.yaml" "$here/compose.sh" "$root/packages/"
   run_in "$root" sh /packages/compose.sh /packages/compose.yaml
 fi

@@ -72,10 +72,10 @@ KINDS = {
     }),
 }  # fmt: skip
 SERVICE = {
-    "image": TEXT, "restart": "no|always|on-failure|unless-stopped", "stop_grace_period": "[0-9]+s", "secrets": [NAME],
+    "image": TEXT, "restart": "no|always|on-failure|unless-stopped", "stop_grace_period": "[0-9]+s",
     "environment": {str: TEXT}, "ports": [r"[\d.]+:\d+:\d+"], "volumes": [f"[a-z]{NAME}:/.+"],
 }  # fmt: skip
-COMPOSE = {"services": {str: SERVICE}, "volumes": {str: None}, "secrets": {str: {"environment": r"\w+"}}}
+COMPOSE = {"name": NAME, "services": {str: SERVICE}, "volumes": {str: None, "coracle-secret": {"external": bool, "name": NAME}}}
 
 
 def check(value, shape, where):
@@ -100,7 +100,8 @@ def check(value, shape, where):
 
 
 class Container(Node):
-    """One node. It has the files {path: (text, mode)}, and its data at the path `volume`."""
+    """One node. It has the files {path: (text, mode)}, and its data at the path `volume`. The files are root's,
+    except those of mode 600."""
 
     def __init__(self, folder, place, name, host_name, words, environment, volume, files):
         super().__init__(folder, hosts.ELECTION_PORT, name, port=hosts.HTTP_PORT)
@@ -121,7 +122,7 @@ class Container(Node):
         lines += [f"mkdir -p {self.volume}; mount --bind {data} {self.volume}"]
         for path, (text, mode) in self.files.items():
             lines.append(f"mkdir -p {Path(path).parent}; printf %s {shlex.quote(text)} >{path}")
-            lines.append(f"chgrp {USER} {path}; chmod {mode:o} {path}")
+            lines.append(f"chown {USER if mode == 0o600 else 0}:{USER} {path}; chmod {mode:o} {path}")
         lines.append("mount -t tmpfs -o ro tmpfs /tmp; cd /; PATH=/usr/bin:/bin")  # the tests' own PATH is in /tmp
         lines.append(f'exec setpriv --reuid {USER} --regid {USER} --clear-groups env -i "$@"')
         variables = [f"{name}={value}" for name, value in self.variables.items()]
@@ -158,12 +159,13 @@ def run_all(network, make_cluster, tmp_path):
 
 
 def image():
-    """(command, environment, how it is asked for its health, where its data is) of the Containerfile."""
+    """(entry point, its arguments, environment, health check, where its data is) of the Containerfile."""
     text = (CONTAINERS / "Containerfile").read_text().replace("\\\n", " ").rpartition("\nFROM ")[2]
-    (command,), (health,) = (re.findall(f"^{word} ?(.*)$", text, re.M) for word in ("CMD", "HEALTHCHECK .* CMD"))
+    words = ("ENTRYPOINT", "CMD", "HEALTHCHECK .* CMD")
+    entry_point, arguments, health = (json.loads(re.search(f"^{word} (.*)$", text, re.M)[1]) for word in words)
     variables = dict(word.split("=", 1) for word in shlex.split(re.search("^ENV (.*)$", text, re.M)[1]))
     variables["PATH"] = "/run"  # where Container puts the program; the image has no other
-    return json.loads(command), variables, json.loads(health), re.search("^VOLUME (.*)$", text, re.M)[1]
+    return entry_point, arguments, variables, health, re.search("^VOLUME (.*)$", text, re.M)[1]
 
 
 def objects(name):
@@ -201,7 +203,22 @@ def new_secret():
 # ---- The examples
 
 
-def test_compose(run_all):
+@pytest.mark.parametrize("program", [[], ["coracle"], ["/usr/bin/coracle"]], ids=str)
+def test_the_entry_point(program):
+    """Goal: `docker run IMAGE secret generate` works, and so do command lines for 0.2.0, which name the program."""
+    _, *arguments = image()[0]
+    assert re.fullmatch(b"[0-9a-f]{64}\n", subprocess.check_output([BINARY, *arguments, *program, "secret", "generate"]))
+
+
+def test_the_manual_has_the_files_commands():
+    """Goal: docs/install.md and the comments in the files give the same commands to build and start."""
+    page = (CONTAINERS.parents[1] / "docs/install.md").read_text().splitlines()
+    for name in ("Containerfile", "compose.yaml"):
+        commands = re.findall(r"^# (    (?!.* token ).*)", (CONTAINERS / name).read_text(), re.M)
+        assert commands and [command for command in commands if command not in page] == []
+
+
+def test_compose(run_all, tmp_path):
     """Goal: `docker compose up` gives a cluster, whose containers are healthy."""
     # Compose replaces $NAME and ${NAME}; $$ is a dollar.
     text = string.Template((CONTAINERS / "compose.yaml").read_text())
@@ -209,14 +226,19 @@ def test_compose(run_all):
     check(compose, COMPOSE, "compose.yaml")
     services = compose["services"]
     assert len({port.rpartition(":")[0] for service in services.values() for port in service["ports"]}) == len(services)
-    command, variables, health, data = image()
-    secret = {f"/run/secrets/{name}": (new_secret(), 0o444) for name in compose["secrets"]}
+    assert compose["name"] == "coracle"
+    entry_point, arguments, variables, health, data = image()
+    secret_volume, words = re.search(rf"docker run -v (\S+):{data} .*/coracle (.*)", text.template).groups()
+    assert compose["volumes"][secret_volume] == {"external": True, "name": secret_volume}
+    subprocess.run([BINARY, *words.split()], cwd=tmp_path, check=True)
+    made = tmp_path / words.split()[-1]
     containers = []
     for name, service in services.items():
-        ((volume, path),) = (mount.split(":") for mount in service["volumes"])
-        assert volume in compose["volumes"] and path == data and set(service["secrets"]) == set(compose["secrets"])
+        (volume, path), (shared, folder, access) = (mount.split(":") for mount in service["volumes"])
+        assert volume in compose["volumes"] and path == data and (shared, access) == (secret_volume, "ro")
+        secret = {f"{folder}/{made.name}": (made.read_text(), made.stat().st_mode & 0o777)}
         assert service["ports"][0].endswith(f":{hosts.HTTP_PORT}")
-        containers.append((name, name, command, variables | service["environment"], path, secret))
+        containers.append((name, name, entry_point + arguments, variables | service["environment"], path, secret))
     nodes = run_all(containers)
     close_cluster("compose.yaml", nodes)
     for node in nodes:
@@ -240,7 +262,7 @@ def test_kubernetes(run_all):
     (claim,), (volume,) = spec["volumeClaimTemplates"], pod["volumes"]
     assert set(mounts) == {claim["metadata"]["name"], volume["name"]}
     secret = {f"{mounts[volume['name']]}/secret": (new_secret(), volume["secret"]["defaultMode"])}
-    _, variables, _, _ = image()
+    entry_point, _, variables, _, _ = image()
     # Of a service with an address of its own each pod that starts later has variables.
     variables |= {"CORACLE_CLIENT_SERVICE_HOST": "10.0.0.1", "CORACLE_CLIENT_PORT": "tcp://10.0.0.1:8001"}
     containers = []
@@ -249,7 +271,7 @@ def test_kubernetes(run_all):
         words = [re.sub(r"\$\((\w+)\)", lambda match, own=own: own[match[1]], word) for word in container["args"]]
         pod_name = f"{name}-{number}"
         path = mounts[claim["metadata"]["name"]]
-        containers.append((pod_name, f"{pod_name}.{domain}", words, variables | own, path, secret))
+        containers.append((pod_name, f"{pod_name}.{domain}", entry_point + words, variables | own, path, secret))
 
     ports = {port["name"]: port["containerPort"] for port in container["ports"]}
     nodes = run_all(containers)
@@ -271,12 +293,12 @@ def check_backup(nodes):
     volumes = {volume["name"]: volume for volume in pod["volumes"]}
     (data, claim), (path, secret) = ((m["mountPath"], volumes[m["name"]]) for m in container["volumeMounts"])
     assert ("PersistentVolumeClaim", claim["persistentVolumeClaim"]["claimName"]) in specs
-    _, variables, _, _ = image()
+    entry_point, _, variables, _, _ = image()
     variables |= {variable["name"]: variable["value"] for variable in container["env"]}
     files = {"/etc/hosts": nodes[0].files["/etc/hosts"], f"{path}/token": (token, secret["secret"]["defaultMode"])}
     folder = nodes[0].folder.parent / "backup"
     job = Container(folder, nodes[0].place, "backup", "backup", container["args"], variables, data, files)
-    job.run(job.words)
+    job.run(entry_point + job.words)
     (saved,) = (job.folder / "volume").iterdir()
     assert re.fullmatch(r"coracle-\d{8}T\d{6}Z\.ndjson", saved.name)
     assert '"id":"oar"' in saved.read_text() and '{"end":true,"documents":1,' in saved.read_text()

@@ -58,6 +58,7 @@ def test_package_and_image_have_that_program(product, unpack, architecture, tmp_
         output("umoci", "unpack", "--image", layout, bundle)
         (file,) = (path for path in (bundle / "rootfs").rglob("*") if not path.is_dir())
         assert file == bundle / "rootfs/usr/bin/coracle" and file.read_bytes() == program
+        assert (bundle / "rootfs/tmp").stat().st_mode & 0o7777 == 0o1777
 
 
 def request_encodings():

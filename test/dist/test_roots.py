@@ -144,7 +144,7 @@ def test_root_certificates(empty, start):
 
 
 def test_the_image(product, own, start, make_cluster, tmp_path):
-    """Goal: its own command gives a healthy node, as its own user, and it serves for a cluster too."""
+    """Goal: its own command gives a healthy node, as its own user, and it serves for a cluster and the demo too."""
     layout = f"{tmp_path}/layout:copy"
     image = f"oci-archive:{product(f'*-image-{own}.tar')}"
     subprocess.run(["skopeo", "--insecure-policy", "copy", image, f"oci:{layout}"], check=True)
@@ -152,7 +152,8 @@ def test_the_image(product, own, start, make_cluster, tmp_path):
     config = json.loads(subprocess.check_output(["skopeo", "inspect", "--config", "--raw", image]))["config"]
     assert config["User"] == f"{USER}:{USER}"
     (tmp_path / "bundle/rootfs/proc").mkdir()  # a container engine mounts it
-    program, *arguments = config["Cmd"]
+    assert config["WorkingDir"] == DATA
+    program, *arguments = config["Entrypoint"] + config["Cmd"]
     system = System(tmp_path / "bundle/rootfs", program, config["Env"])
 
     alone = make_cluster(1).nodes[0]
@@ -160,6 +161,8 @@ def test_the_image(product, own, start, make_cluster, tmp_path):
     assert alone.start().wait_ready().put("oar", "{}").status == 201
     assert system.run(*config["Healthcheck"]["Test"][2:]).returncode == 0
     assert alone.stop() == 0
+    demo = system.run("demo", "--once")
+    assert demo.returncode == 0, demo.stdout + demo.stderr
     tour(system, start(system))
 
 
