@@ -75,7 +75,8 @@ SERVICE = {
     "image": TEXT, "restart": "no|always|on-failure|unless-stopped", "stop_grace_period": "[0-9]+s",
     "environment": {str: TEXT}, "ports": [r"[\d.]+:\d+:\d+"], "volumes": [f"[a-z]{NAME}:/.+"],
 }  # fmt: skip
-COMPOSE = {"name": NAME, "services": {str: SERVICE}, "volumes": {str: None, "coracle-secret": {"external": bool, "name": NAME}}}
+VOLUMES = {str: None, "coracle-secret": {"external": bool, "name": NAME}}
+COMPOSE = {"name": NAME, "services": {str: SERVICE}, "volumes": VOLUMES}
 
 
 def check(value, shape, where):
@@ -207,7 +208,8 @@ def new_secret():
 def test_the_entry_point(program):
     """Goal: `docker run IMAGE secret generate` works, and so do command lines for 0.2.0, which name the program."""
     _, *arguments = image()[0]
-    assert re.fullmatch(b"[0-9a-f]{64}\n", subprocess.check_output([BINARY, *arguments, *program, "secret", "generate"]))
+    printed = subprocess.check_output([BINARY, *arguments, *program, "secret", "generate"])
+    assert re.fullmatch(b"[0-9a-f]{64}\n", printed)
 
 
 def test_the_manual_has_the_files_commands():

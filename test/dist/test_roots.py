@@ -161,8 +161,9 @@ def test_the_image(product, own, start, make_cluster, tmp_path):
     assert alone.start().wait_ready().put("oar", "{}").status == 201
     assert system.run(*config["Healthcheck"]["Test"][2:]).returncode == 0
     assert alone.stop() == 0
+    system.write("/dev/null", "")  # a container engine provides it, and the demo's nodes read it
     demo = system.run("demo", "--once")
-    assert demo.returncode == 0, demo.stdout + demo.stderr
+    assert demo.returncode == 0, demo
     tour(system, start(system))
 
 
