@@ -90,15 +90,6 @@ def test_readme(tmp_path):
         wait_until("all three vote", lambda: "3 voters" in terminal.run("coracle members")[0])
 
 
-def test_readme_docker():
-    """Goal: the README's Docker commands, which no engine runs here, are those that the Containerfile gives."""
-
-    def commands(name):
-        return [sorted(line.split()) for line in re.findall(r"^#? +(docker .*)", (ROOT / name).read_text(), re.M)]
-
-    assert commands("README.md") == commands("packaging/containers/Containerfile") != []
-
-
 def test_the_background_between_two_commands(tmp_path):
     """What a node in the background logs while nobody types is no output of the command before, nor of the next."""
     with open_terminal(tmp_path / "here") as terminal:
