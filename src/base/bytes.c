@@ -28,15 +28,20 @@ void bytes_grow(struct bytes *b, size_t more) {
 }
 
 void bytes_printf(struct bytes *b, const char *format, ...) {
+  char text[256]; /* most texts fit, and are formatted only once */
   va_list args;
   va_start(args, format);
-  int n = vsnprintf(NULL, 0, format, args);
+  int n = vsnprintf(text, sizeof text, format, args);
   va_end(args);
   assert(n >= 0);
   bytes_reserve(b, (size_t)n + 1);
-  va_start(args, format);
-  vsnprintf((char *)b->data + b->n, (size_t)n + 1, format, args);
-  va_end(args);
+  if ((size_t)n < sizeof text) {
+    memcpy(b->data + b->n, text, (size_t)n + 1);
+  } else {
+    va_start(args, format);
+    vsnprintf((char *)b->data + b->n, (size_t)n + 1, format, args);
+    va_end(args);
+  }
   b->n += (size_t)n;
 }
 

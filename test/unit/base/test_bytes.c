@@ -67,7 +67,7 @@ TEST(consumes_from_the_front) {
 TEST(prints) {
   struct bytes b = {0};
   char expected[400];
-  for (int width = 1; width < 140; width++) { /* over the first two capacities, with nothing to spare */
+  for (int width = 1; width < 300; width++) { /* past the first capacities, and the text on the stack */
     bytes_append_string(&b, "<");
     bytes_printf(&b, "%*d%s", width, width, ">");
     assert_int_equal(snprintf(expected, sizeof expected, "<%*d>", width, width), width + 2);
