@@ -24,6 +24,7 @@ from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from functools import cached_property, partial
+from operator import truediv
 from pathlib import Path
 
 from measure import DEADLINE_S, ClusterMaker, Failure, ask, in_turns, parser_of, run_benchmark, wait
@@ -304,8 +305,8 @@ class Run:
     def compound(self) -> None:
         self.compare_lists(COMPOUNDS, orders.compound_lists)
 
-    def processor_ms(self, calls: dict[str, tuple[Coracle, Callable[[], object]]]) -> dict[str, float]:
-        """Returns the leader's processor time for each call, which other work on the machine disturbs least."""
+    def processor_ms(self, calls: dict[str, tuple[Coracle, Callable[[], object]]]) -> dict[str, list[float]]:
+        """Returns the leader's processor time for each call and round. Other work on the machine disturbs it least."""
         rounds: dict[str, list[float]] = {name: [] for name in calls}
         self.settle()
         for name in in_turns(list(calls), self.options.rounds):
@@ -313,7 +314,7 @@ class Run:
             before = coracle.leader.processor_s()
             n = len(repeat_ms(call, self.options.seconds / 5))
             rounds[name].append((coracle.leader.processor_s() - before) * 1000 / n)
-        return {name: statistics.median(times) for name, times in rounds.items()}
+        return rounds
 
     def lookups(self) -> None:
         """Each request names other orders, so few are in the processor's caches. Only their ids are unique text."""
@@ -341,7 +342,8 @@ class Run:
         ] + [{"eqCaseless": partial(get, "id:eqCaseless=O", 1), "a plain page": partial(get, "after=o", orders.PAGE)}]
         rows: list[Row] = []
         for pair in pairs:
-            (first, a), (second, b) = self.processor_ms({name: (coracle, call) for name, call in pair.items()}).items()
+            rounds = self.processor_ms({name: (coracle, call) for name, call in pair.items()})
+            (first, a), (second, b) = ((name, statistics.median(times)) for name, times in rounds.items())
             rows.append([first, a, second, b, a / b])
         coracle.remove(["id"])
         print_table("Lookups, in ms of the leader's processor:", ["list", "ms", "beside", "ms", "ratio"], rows)
@@ -359,8 +361,11 @@ class Run:
                 list(pool.map(partial(Coracle.declare, names=names), self.unindexed.values()))
             for query in queries:
                 calls = self.checked(query, dict(self.unindexed))
-                ms = self.processor_ms({name: (self.unindexed[name], call) for name, call in calls.items()})
-                beside = [figure for name in others for figure in (ms[name], ms[name] / ms["Coracle"])]
+                rounds = self.processor_ms({name: (self.unindexed[name], call) for name, call in calls.items()})
+                ms = {name: statistics.median(times) for name, times in rounds.items()}
+                # The machine changes its speed between rounds, so ratios are taken within a round.
+                ratios = {name: statistics.median(map(truediv, rounds[name], rounds["Coracle"])) for name in others}
+                beside = [figure for name in others for figure in (ms[name], ratios[name])]
                 rows.append([query.name[:50] or "no filter", "yes" if names else "no", ms["Coracle"], *beside])
             for coracle in self.unindexed.values():
                 coracle.remove(names)
