@@ -60,7 +60,7 @@ def test_backups_between_the_versions(make_cluster, tmp_path):
     restore = BINARY, alone[OLD_BINARY], "restore", "--existing=replace"
     for done in (command(*restore, file), command(*restore, "-", input=file.read_text())):
         assert done.returncode == 1 and "was changed or damaged" in done.stderr, done
-    assert "1 documents are restored" in done.stdout
+    assert "1 document is restored" in done.stdout
     assert command(*restore, "--edited", file).returncode == 0
 
     cluster = of_old_nodes(make_cluster(3)).start()

@@ -86,7 +86,7 @@ def test_checking_and_editing(saved, tmp_path):
     with subprocess.Popen(["cat", edited], stdout=subprocess.PIPE) as cat:
         piped = coracle("restore", "--without-tokens", "-", stdin=cat.stdout, status=1)
     assert "1 documents are stored" in piped.stderr and "use --edited" in piped.stderr and "=" not in piped.stderr
-    assert coracle("restore", "--existing=replace", "--edited", edited, status=0).stdout.startswith("1 documents")
+    assert coracle("restore", "--existing=replace", "--edited", edited, status=0).stdout.startswith("1 document is")
 
 
 def test_the_command_advises_its_own_options(saved, tmp_path):
@@ -108,7 +108,7 @@ def test_rejected_lines_are_listed(make_cluster, tmp_path):
     lines = [{"coracle_backup": 3, "time": "2001-01-01T00:00:00.000Z"}, *lines, {"end": True, "documents": 24}]
     (tmp_path / "all").write_text("".join(json.dumps(line) + "\n" for line in lines))
     done = coracle("restore", "--existing=replace", tmp_path / "all", status=1, encoding="utf-8")
-    assert done.stdout == "1 documents are restored. 1 more have expired since the backup, and are left out.\n"
+    assert done.stdout == "1 document is restored. 1 more have expired since the backup, and are left out.\n"
     assert len(re.findall('line \\d+, items/\u00fc \\d+: The document "holder"', done.stderr)) == 20
     assert "and 2 more" in done.stderr
     answer = json.loads(coracle("restore", "--existing=replace", "--output=json", tmp_path / "all", status=1).stdout)
@@ -123,7 +123,7 @@ def test_schemas_are_restored(make_cluster, tmp_path):
     assert old.request("PUT", f"{ALL}/items/schema/current?existing=keep", schema).status == 201
     command_at(tmp_path, old)("backup", tmp_path / "all", status=0)
     coracle = command_at(tmp_path, new)
-    assert coracle("restore", tmp_path / "all", status=0).stdout == "1 documents are restored.\nSchemas added: items\n"
+    assert coracle("restore", tmp_path / "all", status=0).stdout == "1 document is restored.\nSchemas added: items\n"
     assert new.get(f"{ALL}/items/schema/current").body.decode() == schema
     assert "line 3, items/a: " in coracle("restore", "--existing=replace", tmp_path / "all", status=1).stderr
 

@@ -374,8 +374,9 @@ static bool save(struct client *client, const struct backup_options *options, st
     fprintf(out, "{\"documents\":%" PRIu64 ",\"revision\":%" PRIu64 ",\"bytes\":%" PRIu64 "%s}\n",
             text->documents, text->revision, text->bytes, text->is_partial ? ",\"partial\":true" : "");
   else if (!to_output || isatty(STDERR_FILENO))
-    fprintf(out, "%s documents as of revision %" PRIu64 " are saved: %s bytes.\n", GROUPED(text->documents),
-            text->revision, GROUPED(text->bytes));
+    fprintf(out, "%s document%s as of revision %" PRIu64 " %s saved: %s bytes.\n", GROUPED(text->documents),
+            text->documents == 1 ? "" : "s", text->revision, text->documents == 1 ? "is" : "are",
+            GROUPED(text->bytes));
   fflush(out); /* before the output of --then */
 
   const bool replaces_older = !may_be_partial && replaces_older_backups(text);

@@ -166,9 +166,9 @@ static bool check_only(struct client *client, struct backup_source *source,
            is_verified ? "true" : "false");
     return true;
   }
-  printf("The %sbackup has %s documents as of revision %" PRIu64 "%s%s, %s tokens. %s\n",
-         text->is_partial ? "partial " : "", GROUPED(text->counted), text->revision, has_time ? " at " : "",
-         text->time, text->has_tokens ? "and the" : "but no",
+  printf("The %sbackup has %s document%s as of revision %" PRIu64 "%s%s, %s tokens. %s\n",
+         text->is_partial ? "partial " : "", GROUPED(text->counted), text->counted == 1 ? "" : "s",
+         text->revision, has_time ? " at " : "", text->time, text->has_tokens ? "and the" : "but no",
          is_verified                      ? "Its checksum is right."
          : text->verdict == BACKUP_INTACT ? "It has no checksum, so only the number of documents was checked."
                                           : "It was edited.");
@@ -337,7 +337,8 @@ static void print_summary(const json_t *answer) {
   const json_int_t replaced = json_integer_value(json_object_get(answer, "replaced"));
   const json_int_t documents = json_integer_value(json_object_get(answer, "created")) + replaced;
   const json_int_t expired = json_integer_value(json_object_get(answer, "expired"));
-  bytes_printf(&line, "%s documents are restored", GROUPED((uint64_t)documents));
+  bytes_printf(&line, "%s %s restored", GROUPED((uint64_t)documents),
+               documents == 1 ? "document is" : "documents are");
   if (replaced > 0)
     bytes_printf(&line, "; %s of them replaced existing documents", GROUPED((uint64_t)replaced));
   bytes_append_string(&line, ".");
