@@ -281,7 +281,7 @@ class Run:
                 raise Failure(f"{contestant.name} lacks acknowledged writes: {' '.join(missing[:10])}")
 
     def with_peers(self, ability: str) -> list[Contestant]:
-        """Nodes on several hosts need --peers, and then take longer to elect a leader."""
+        """Nodes on several hosts need --peers, and then choose their next leader in another way."""
         contestants = self.contestants(ability)
         for coracle in (each for each in contestants if isinstance(each, Coracle)):
             coracle.has_peers = True

@@ -270,8 +270,10 @@ void bind_hear_card(struct join *, const struct join_situation *, const struct j
 /* Sorts options.peers, and begins with no name resolved. */
 void probes_init(struct join *);
 void probes_tick(struct join *, const struct join_situation *);
-/* Plans a campaign: the leader's stream has ended, or the node starts with a log. */
+/* Plans a campaign for a node that starts with a log. */
 void probes_plan_campaign(struct join *);
+/* Plans a campaign after the stream of the situation's leader has ended. */
+void probes_plan_succession(struct join *, const struct join_situation *);
 /* Returns the place of that address in options.peers, or options.peers.n if it has none. */
 size_t probes_find(const struct join *, const struct address *);
 /* Returns where the i-th peer is; NULL: it is this node, or its name has no address yet. */

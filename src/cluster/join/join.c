@@ -97,7 +97,7 @@ uint64_t join_wakeup_ms(const struct join *j) {
 void join_stream_ended(struct join *j, const struct join_situation *s, uint64_t now_ms) {
   j->now_ms = now_ms;
   if (j->across_hosts)
-    probes_plan_campaign(j);
+    probes_plan_succession(j, s);
   else
     j->bind_eager_until_ms = now_ms + j->options.heartbeat_ms;
   j->bind_next_ms = now_ms;

@@ -8,8 +8,9 @@
  * two lists that differ never found two clusters which share a node, because each node answers for its one
  * list.
  *
- * Campaigning: when the leader's stream has ended, every voter asks for votes after a random wait of up to a
- * heartbeat, so that two seldom ask at once.
+ * Campaigning: when the leader's stream has ended, the voters ask for votes in the order of their ids, a
+ * heartbeat apart. Two that ask at once can split the vote, which costs a whole election timeout. Nodes that
+ * start do not know which others run, so each waits a random part of a heartbeat.
  *
  * The list may have host names. Lists are compared as they are written. join_resolved() tells the address of
  * a name, which may change at any time. */
@@ -209,6 +210,15 @@ void probes_receive_answer(struct join *j, const struct join_situation *s,
 void probes_plan_campaign(struct join *j) {
   if (!j->across_hosts) return;
   j->campaign_at_ms = j->now_ms + random_below(&j->random, (uint64_t)j->options.heartbeat_ms + 1);
+}
+
+void probes_plan_succession(struct join *j, const struct join_situation *s) {
+  uint64_t ahead = 0;
+  for (size_t i = 0; s->member && i < s->configuration->members_n; i++) {
+    const struct coracle_raft_member *member = &s->configuration->members[i];
+    ahead += member->voter && member->id != s->raft.leader && member->id < join_id(j);
+  }
+  j->campaign_at_ms = j->now_ms + 1 + ahead * j->options.heartbeat_ms;
 }
 
 void probes_tick(struct join *j, const struct join_situation *s) {

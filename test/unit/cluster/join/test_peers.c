@@ -331,22 +331,28 @@ static void open_member(struct scene *s, char self, uint64_t seed) {
   scene_configure(s, "abc", "");
 }
 
-/* Each voter after a random part of a heartbeat, so that seldom two ask at once; a learner never. */
-TEST(after_the_streams_end_every_voter_asks_for_votes) {
-  uint64_t least = UINT64_MAX, most = 0;
-  for (uint64_t seed = 1; seed <= 100; seed++) {
+/* Neither the lost leader nor a learner has a turn. */
+TEST(after_the_streams_end_the_voters_ask_for_votes_in_turn) {
+  static const struct {
+    char self, leader;
+    const char *voters, *learners;
+    uint64_t ahead;
+  } cases[] = {{'a', 'c', "abc", "", 0}, {'b', 'c', "abc", "", 1},  {'b', 'a', "abc", "", 0},
+               {'c', 'a', "abc", "", 1}, {'b', 'c', "bcd", "a", 0}, {'c', 'e', "abcde", "", 2}};
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
     struct scene s;
-    open_member(&s, 'b', seed);
-    scene_follow(&s, 'c', 3);
+    open_member(&s, cases[i].self, i + 1);
+    scene_configure(&s, cases[i].voters, cases[i].learners);
+    scene_follow(&s, cases[i].leader, 3);
     scene_run(&s, 1000);
     assert_false(did(&s, "campaign"));
     scene_lose_leader(&s);
+    s.situation.raft.leader = scene_id(cases[i].leader); /* the core remembers whom it no longer hears */
     join_stream_ended(s.join, &s.situation, s.now_ms);
-    const uint64_t ended_ms = s.now_ms;
-    for (scene_mark(&s); !did(&s, "campaign"); scene_run(&s, 1))
-      assert_in_range(s.now_ms - ended_ms, 0, HEARTBEAT_MS + 1);
-    least = s.now_ms - ended_ms < least ? s.now_ms - ended_ms : least;
-    most = s.now_ms - ended_ms > most ? s.now_ms - ended_ms : most;
+    scene_run(&s, cases[i].ahead * HEARTBEAT_MS);
+    assert_false(did(&s, "campaign"));
+    scene_run(&s, 1);
+    assert_true(did(&s, "campaign"));
     scene_mark(&s);
     scene_lose_leader(&s); /* in vain: the core tries again, in its own time */
     scene_run(&s, 10 * ELECTION_TIMEOUT_MS);
@@ -354,7 +360,6 @@ TEST(after_the_streams_end_every_voter_asks_for_votes) {
     assert_false(did(&s, "bind"));
     scene_close(&s);
   }
-  assert_true(least < 5 && most > HEARTBEAT_MS - 5);
 }
 
 /* ... and who has no room for writes an election timeout later: others are to lead if they can. */
