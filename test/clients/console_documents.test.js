@@ -66,6 +66,27 @@ test('conditions, a search, an order and pages', { timeout: LIMIT_MS }, async (t
   await shows(page, [id(3), id(1)]);
 });
 
+test('a button waits until it is known whether the search is an id', { timeout: LIMIT_MS }, async (t) => {
+  await put('parts', [{ id: 'p1' }, { id: 'p2', fits: 'p1' }, { id: 'p3', fits: 'p1' }]);
+  const page = await open(t, `${cluster.leader.url}/#/c/parts`);
+  await shows(page, ['p1', 'p2', 'p3']);
+  let release;
+  const released = new Promise((resolve) => (release = resolve));
+  await page.route(/parts\?id(:|%3A)in=/, (route) => released.then(() => route.continue()));
+  await type(page, 'Search for an id or text', 'p1');
+  await press(page, 'Delete all matches');
+  release();
+  await page.getByRole('dialog').getByText('id is "p1"').waitFor();
+  await press(page, 'Delete 1 document');
+  await shows(page, ['p2', 'p3']); // without that id, the search finds the text
+
+  // A document that gets the id later is one more match of the text. The dialog deletes what the table counts.
+  await put('parts', [{ id: 'p1' }]);
+  await press(page, 'Delete all 3');
+  await press(page, 'Delete 3 documents');
+  await see(page, 'No document matches the filters.');
+});
+
 test('finding one document, and its nested fields', { timeout: LIMIT_MS }, async (t) => {
   await put('orders', [
     { id: 7, shop: { name: 'Oar shop', at: { city: 'Kiel' } }, 'shop.name': 'dotted', tags: ['a', 'b, c'], lines: [{}] },

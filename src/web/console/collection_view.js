@@ -17,7 +17,7 @@ import { couldShow, showPages } from './pages.js';
 import { Refresher } from './refresher.js';
 import { isRefusal, messageOf, needsNewerNode, pathOf, pause, Problem } from './request.js';
 import { may, onRights } from './rights.js';
-import { conditionsOf, go, hashOf, queryText, sorted, valueOf, withValue } from './route.js';
+import { conditionsOf, go, hashOf, queryText, rowsKey, sorted, valueOf, withValue } from './route.js';
 import { SchemaDialog } from './schema.js';
 import { Selection } from './selection.js';
 import { Summary } from './summary.js';
@@ -26,9 +26,6 @@ import { written } from './written.js';
 
 const AGAIN_MS = 2000;
 const NO_NUMBER = 'No document matches. The search finds ids and text. For a number in another field, add a condition.';
-
-/** Returns the part of an address that decides which rows are shown. @param {Pairs} query */
-const rowsKey = (query) => queryText(query.filter(([name]) => !['columns', 'group', 'sum'].includes(name)));
 
 export class CollectionView {
   /** @param {string} name @param {Record<'create' | 'import' | 'export' | 'drop' | 'showCurl', () => void>} acts */
@@ -53,7 +50,8 @@ export class CollectionView {
     this.filters = new Filters(this.fields, goTo);
     this.chooser = new ColumnChooser(this.fields, (list) => goTo(withValue(this.route.query, 'columns', list), true));
     this.selection = new Selection(() => this.showActions(), (action) => this.openChange(action, false));
-    this.bar = new ActionBar(this.selection, (action, isForAll) => this.openChange(action, isForAll));
+    this.bar = new ActionBar(this.selection, (action, isForAll) =>
+      isForAll ? this.afterSearch(() => this.openChange(action, true)) : this.openChange(action, false));
     this.advice = new Advice(name);
     this.summary = new Summary(this.fields, goTo);
     const inAddress = (/** @type {string} */ parameter) => valueOf(this.route.query, parameter);
@@ -64,7 +62,7 @@ export class CollectionView {
     this.buttons = {
       create: button('New', acts.create, { class: 'main' }),
       import: button('Import', acts.import),
-      export: button('Export', acts.export),
+      export: button('Export', () => this.afterSearch(acts.export)),
       indexes: button('Indexes', () => openIndexes(name)),
       schema: button('Schema', () => new SchemaDialog(name)),
       drop: button('Drop', acts.drop),
@@ -97,6 +95,13 @@ export class CollectionView {
   /** The filters of the list, as they are sent. */
   get conditions() {
     return withFound(conditionsOf(this.route.query), this.page?.found);
+  }
+
+  /** Only the loaded list tells whether a search is an id, so an action on its matches waits. A second click replaces
+   * the first, and another list cancels it. @param {() => void} act */
+  afterSearch(act) {
+    if (!valueOf(this.route.query, 'q') || this.shown === rowsKey(this.route.query)) act();
+    else this.waiting = { act, signal: this.loading.signal };
   }
 
   get fieldList() {
@@ -155,6 +160,7 @@ export class CollectionView {
     try {
       const page = await load(this.name, query, signal);
       this.showPage(page);
+      if (this.waiting?.signal === signal) this.waiting.act();
       this.advice.showCost(page.query, page.cost, signal);
       if (page.total === undefined) this.counter.request(signal);
       this.fitFilters(signal);

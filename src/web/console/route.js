@@ -68,3 +68,6 @@ export function go(to, isSmall = false) {
   else history.pushState(null, '', hashOf(to));
   dispatchEvent(new Event('hashchange'));
 }
+
+/** Returns the part of an address that decides which rows are shown. @param {Pairs} query */
+export const rowsKey = (query) => queryText(query.filter(([name]) => !['columns', 'group', 'sum'].includes(name)));
