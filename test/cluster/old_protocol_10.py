@@ -5,8 +5,8 @@ import json
 import pytest
 from client import wait_until
 from documents import wait_same
-from old_nodes import OLD_BINARY, compare_states, restart_as
-from process import BINARY
+from old_nodes import OLD_BINARY, compare_states, of_old_nodes, restart_as
+from process import BINARY, run
 from test_forget import erase_address, forget, grep, write_address
 from test_standby import add_standby, wait_copied
 
@@ -121,3 +121,11 @@ def test_a_standby_is_refused_until_all_are_upgraded(make_cluster):
     old.start()
     wait_copied(cluster.wait_leader(voters), standby)
     wait_until("the version is raised", lambda: b.view()["protocol_version"] == 11)
+
+
+def test_a_filter_as_json_is_too_new_for_an_old_node(make_cluster, tmp_path):
+    node = of_old_nodes(make_cluster(1)).start().wait_leader()
+    assert node.request("PUT", "/v1/collections/items/oar", '{"n":1}').status == 201
+    for command in ("list", "count", "export", "watch"):
+        done = run(tmp_path, command, "items", '{"n":2}', "--node", node.address, status=1)
+        assert done.stdout == "" and "runs a version that is too old" in done.stderr, done

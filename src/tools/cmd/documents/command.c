@@ -17,6 +17,12 @@ int run_command(struct option_command command, int argc, char **argv,
   output_open();
   client_open(&client, command.name, &options.client);
   enum outcome outcome = run(&client, &options);
+  /* A node of 0.2.0 takes the parameter for a mistyped filter, and its advice would select other documents.
+   */
+  if (outcome == OUTCOME_INVALID && strstr(client.error, "filter is not a parameter of") != NULL) {
+    client_fail_node_too_old(&client, "a filter as JSON; write FIELD:OPERATOR=VALUE, such as name:eq=Ada");
+    outcome = OUTCOME_FAILED;
+  }
   if (!client_flush_stdout(&client)) outcome = OUTCOME_FAILED;
   if (outcome != OUTCOME_DONE) client_print_error(&client);
   client_close(&client);
