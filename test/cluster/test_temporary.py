@@ -53,6 +53,8 @@ def test_the_first_request_is_served_and_nothing_is_written(tmp_path):
         assert (view["size"], view["health"]["findings"]) == (1, [])
         refused = run(tmp_path, "resize", 3, "--node", f"127.0.0.1:{port}", status=1)
         assert "No other node can join a temporary node" in refused.stderr
+        refused = run(tmp_path, "lead", "--node", f"127.0.0.1:{port}", status=1)
+        assert "A temporary node runs alone" in refused.stderr
     assert list(tmp_path.iterdir()) == []
 
 
@@ -70,7 +72,9 @@ def test_what_applications_use(tmp_path):
         assert run(tmp_path, "lock", *node, "night", "--", "echo", "held", status=0).stdout == "held\n"
         wait_until("the document expires", lambda: ask(port, "GET", f"{users}/bo")[0] == 404)
         token = run(tmp_path, "token", "add", "test", "--may", "manage", "--yes", *node, status=0).stdout.strip()
-        run(tmp_path, "token", "set", "anyone", "--may", "nothing", *node, status=0)
+        closed = run(tmp_path, "token", "set", "anyone", "--may", "nothing", *node, status=0)
+        assert "Commands need a token too" in closed.stderr
+        run(tmp_path, "count", "users", *node, status=6)
         assert ask(port, "GET", users)[0] == 401
         assert ask(port, "GET", users, Authorization=f"Bearer {token}")[0] == 200
 

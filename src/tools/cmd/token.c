@@ -388,8 +388,9 @@ static void explain(const struct token_options *options, const json_t *entry, co
   } else if (options->undo) {
     bytes_printf(&text, "The new token of %s is revoked; the old one stays valid.\n", name);
   } else if (options->action == SET && strcmp(name, ANYONE) == 0 && options->may == NOTHING) {
-    bytes_append_string(&text, "Requests without a token are rejected from now on. Commands on the cluster's "
-                               "hosts still work, because they can read the cluster secret.\n");
+    bytes_append_string(&text,
+                        "Requests without a token are rejected from now on. Commands need a token too, "
+                        "unless the cluster has a secret file that they can read.\n");
   } else {
     bytes_printf(&text, "%s may ", name);
     printable_append(&text, strcmp(may, rights[NOTHING]) == 0 ? "do nothing" : may);

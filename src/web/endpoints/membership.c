@@ -93,6 +93,10 @@ static const char *why_unfit_to_lead(const struct api_view *view, const struct a
 static bool find_transfer_target(const struct api_view *view, struct slice name, uint64_t *id,
                                  struct error *error) {
   *id = 0;
+  if (name.n == 0 && view->report.is_temporary)
+    return error_set(error, PROBLEM_CANNOT_LEAD,
+                     "A temporary node runs alone, so it always leads. For a cluster, start nodes without "
+                     "--temporary.");
   if (name.n == 0) {
     const struct api_member *lacking = NULL;
     for (size_t i = 0; i < view->members_n; i++) {
