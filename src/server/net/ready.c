@@ -5,9 +5,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-enum {
-  LEARNER_TIMEOUTS = 2
-}; /* election timeouts in which a learner gets its vote, or logs why it does not */
+/* Within so many election timeouts a learner gets its vote, or logs why it does not. */
+enum { LEARNER_TIMEOUTS = 2 };
 
 /* Docker and Podman each put a file into their containers. */
 static bool is_in_container(void) {
@@ -17,8 +16,7 @@ static bool is_in_container(void) {
 void ready_notice_init(struct ready_notice *notice, const struct serve_options *options,
                        const struct address *bound, const struct address *advertised) {
   char host[HOST_TEXT_MAX];
-  /* A node that only this host reaches also accepts plain HTTP, and its certificate hardly names 127.0.0.1.
-   */
+  /* A node on loopback also accepts plain HTTP, and its certificate seldom names 127.0.0.1. */
   const bool is_local = address_is_loopback(bound) && address_is_loopback(advertised);
   *notice = (struct ready_notice){.options = options};
   snprintf(notice->url, sizeof notice->url, "%s://%s",

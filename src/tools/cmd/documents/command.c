@@ -17,8 +17,7 @@ int run_command(struct option_command command, int argc, char **argv,
   output_open();
   client_open(&client, command.name, &options.client);
   enum outcome outcome = run(&client, &options);
-  /* A node of 0.2.0 takes the parameter for a mistyped filter, and its advice would select other documents.
-   */
+  /* A node of 0.2.0 takes the parameter for a mistyped filter, and gives misleading advice. */
   if (outcome == OUTCOME_INVALID && strstr(client.error, "filter is not a parameter of") != NULL) {
     client_fail_node_too_old(&client, "a filter as JSON; write FIELD:OPERATOR=VALUE, such as name:eq=Ada");
     outcome = OUTCOME_FAILED;

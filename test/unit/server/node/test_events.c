@@ -157,13 +157,14 @@ TEST(every_kind_is_produced) {
   wait_for_event(w, 0, EVENT_LEFT_CLUSTER);
   world_free(w);
 
-  /* Two followers campaign at once in some seed, and each denies its vote to the other. */
+  /* After a restart of all nodes, two campaign at once in some seed, and each denies its vote to the other.
+   */
   for (uint64_t seed = 1; seed <= 200 && json_object_get(names_seen, "refused_vote") == NULL; seed++) {
     w = world_new_formed(&(struct world_options){.seed = seed, .nodes = 5, .durable = true, .peers = true});
-    const int leader = world_leader(w);
-    world_kill(w, leader);
+    for (int i = 0; i < 5; i++) world_kill(w, i);
+    world_start_all(w);
     world_run(w, 1000);
-    for (int i = 1; i < 5; i++) json_decref(events_of(w, (leader + i) % 5, 0));
+    for (int i = 0; i < 5; i++) json_decref(events_of(w, i, 0));
     world_free(w);
   }
   assert_int_equal(sizeof released / sizeof *released, EVENT_KINDS_COUNT - 1);
