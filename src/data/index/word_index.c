@@ -115,6 +115,8 @@ static struct word_node *block_at(const struct word_class *class, uint32_t block
 }
 
 struct word_index word_index_share(const struct word_index *index) {
+  /* Every list shares and frees one of these for each declared index, and most of them are empty. */
+  if (index->bytes == 0) return *index;
   for (size_t i = 0; i < WORD_CLASSES; i++)
     if (index->classes[i].root != NULL) index->classes[i].root->references++;
   return *index;
@@ -136,6 +138,7 @@ static bool release_blocks_step(struct word_node *node, size_t *records) {
 }
 
 bool word_index_free_step(struct word_index *index, size_t records) {
+  if (index->bytes == 0) return true;
   if (records == 0) records = 1;
   for (size_t i = 0; i < WORD_CLASSES; i++) {
     if (index->classes[i].root != NULL && !release_blocks_step(index->classes[i].root, &records))

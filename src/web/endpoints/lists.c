@@ -1,6 +1,6 @@
 /* Paged lists of the collections, and of the documents in one collection. A plain page is sent at once. A
- * page with filters, a sort order or an offset is built over several steps, (read/page.h). So
- * are groups of documents, which are then streamed. */
+ * page with filters, a sort order or an offset is built over several steps (read/page.h). So are groups of
+ * documents, which are then streamed. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -60,23 +60,26 @@ enum api_action collection_get(struct exchange *x) {
   const uint64_t limit = list_max_documents(x);
   if (x->media == MEDIA_NDJSON) return collection_export(x, limit);
   const struct store *store = replica_store(x->replica);
-  const struct store_record *record = store_after(store, x->collection, parameter_text(x, "after"));
+  struct store_record *const *records = NULL;
   struct bytes body = {0};
-  struct slice last = {0};
+  struct slice last = parameter_text(x, "after");
   uint64_t n = 0;
+  bool has_more;
   bytes_append_string(&body, "[");
-  for (; record != NULL && n < limit && body.n < PAGE_BYTES_MAX; n++) {
+  for (size_t records_n = 0;; n++, records++, records_n--) {
+    if (records_n == 0) records_n = store_records_after(store, x->collection, last, &records);
+    has_more = records_n > 0 && slice_equal(store_record_collection(*records), x->collection);
+    if (!has_more || n == limit || body.n >= PAGE_BYTES_MAX) break;
     if (n > 0) bytes_append_string(&body, ",");
-    bytes_append_slice(&body, store_record_body(record));
-    last = store_record_id(record);
-    record = store_after(store, x->collection, last);
+    bytes_append_slice(&body, store_record_body(*records));
+    last = store_record_id(*records);
     x->call->units += ENTRY_UNITS;
   }
   bytes_append_string(&body, "]");
   response_begin(&x->response, 200, CACHE_NO_STORE);
   http_response_header_u64(x->response.out, "X-Total-Count", store_count(store, x->collection));
   explain_write_plain_timing(x->response.out, n);
-  if (record != NULL) write_plain_page_link(x, last);
+  if (has_more) write_plain_page_link(x, last);
   response_end_json(&x->response, &body);
   return API_RESPONDED;
 }

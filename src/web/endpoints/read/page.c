@@ -17,7 +17,8 @@ void page_open(struct page *p, struct reading *r, const struct exchange *x, stru
                const struct list_parameters *listing) {
   const struct selection *s = &listing->selection;
   /* Sorting keeps offset + limit documents in memory, or just one if the offset is past the end. */
-  const uint64_t kept = s->offset < store_view_count(r->view, collection) ? s->offset + s->limit : 1;
+  const bool is_past_end = s->offset > 0 && s->offset >= store_view_count(r->view, collection);
+  const uint64_t kept = is_past_end ? 1 : s->offset + s->limit;
   if (s->query.keys_n > 0 && kept > SELECTION_SORTED_MAX) {
     reading_fail(
         r,

@@ -417,6 +417,27 @@ TEST(pages_follow_on_each_other) {
   client_close(&c);
 }
 
+/* Collections share the leaves of one tree. As this one grows, its end passes each position in a leaf. */
+TEST(a_page_ends_with_its_collection) {
+  struct client c;
+  char target[256];
+  open_leader(&c);
+  put(&c, ITEMS "2/next", "{}");
+  for (int n = 1; n <= 150; n++) {
+    snprintf(target, sizeof target, ITEMS "/%03d", n);
+    put(&c, target, "{}");
+    for (int limit = n > 1 ? n - 1 : 1; limit <= n + 1; limit++) {
+      snprintf(target, sizeof target, ITEMS "?limit=%d", limit);
+      ask(&c, "GET", target, NULL, NULL);
+      json_t *page = body_json(&c);
+      assert_int_equal(json_array_size(page), limit < n ? limit : n);
+      assert_int_equal(header(&c, "Link") != NULL, limit < n);
+      json_decref(page);
+    }
+  }
+  client_close(&c);
+}
+
 /* A page ends early rather than grow beyond 2 MiB and a document. */
 TEST(pages_are_bounded_in_bytes) {
   struct client c;
