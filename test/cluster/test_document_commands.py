@@ -88,6 +88,7 @@ def test_wrong_arguments_send_nothing(tmp_path, fake_node):
         ["index", "remove", "a", ".."], ["index", "remove", "a", "n", "--unique"], ["index", "add", "a", "n,"],
         ["index", "add", "a", "n", "--caseless"], ["index", "add", "a", "n", "--words"], ["export"],
         ["export", "a", "a.csv"], ["export", "a", "--file", "a.xlsx"], ["export", "a", "--sort", "n"],
+        ["export", "a", "--file", "a.json"],
     ):  # fmt: skip
         done = run(tmp_path, *words, CORACLE_NODE=node.address, status=USAGE)
         assert done.stdout == "" and done.stderr.count("\n") == 1, done

@@ -164,7 +164,7 @@ static enum outcome export_documents(struct client *client, const struct documen
 }
 
 static bool check_export(const void *values, struct bytes *why) {
-  static const char *const other_formats[] = {".tsv", ".tab", ".xls", ".xlsx", ".gz", ".zip"};
+  static const char *const other_formats[] = {".json", ".tsv", ".tab", ".xls", ".xlsx", ".gz", ".zip"};
   const struct document_options *options = values;
   for (size_t i = 1; i < options->arguments.n; i++)
     if (strpbrk(options->arguments.at[i], "={") == NULL)
@@ -172,8 +172,9 @@ static bool check_export(const void *values, struct bytes *why) {
                              "is not a filter; to name a file, write --file before it", why);
   for (size_t i = 0; options->format == FORMAT_AUTO && i < sizeof other_formats / sizeof *other_formats; i++)
     if (has_ending(options->file, other_formats[i]))
-      return reject_argument(options->file,
-                             "names a format that is not exported: end it with .ndjson or .csv", why);
+      return reject_argument(
+          options->file, "names a format that is not exported: end it with .ndjson or .csv, or give --format",
+          why);
   if (options->sort != NULL && !wants_csv(options))
     return reject_argument("--sort", "works only for CSV; for sorted JSON, use 'coracle list'", why);
   if (options->overwrite && options->file == NULL) return reject_argument("--overwrite", "needs --file", why);
