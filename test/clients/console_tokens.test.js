@@ -114,7 +114,7 @@ test('what a token may do is done, and what it may not do is said', { timeout: L
   assert.match(readFileSync(await table.path(), 'utf8'), /^\uFEFF"id",.*\r\n"oar",.*\r\n"sail",.*80.*\r\n"tar",/);
 
   await page.goto(`${cluster.leader.url}/#/c/secrets`);
-  await page.getByText('The token shop may write in items; this needs to read here.').waitFor();
+  await page.getByText('The token shop may write in items; this needs the right to read each collection that it uses.').waitFor();
   assert.equal(await page.getByRole('button', { name: 'New', exact: true }).count(), 0);
   const line = page.getByLabel('The same request with curl');
   assert.match(await line.textContent(), /^curl -H "Authorization: Bearer \$CORACLE_TOKEN" '?http/);
@@ -152,7 +152,7 @@ test('the node that served the page stands still, and the token is removed', { t
   await editor(page).fill('{"id": "oar", "price": 14}');
   await manage('PATCH', '/v1/tokens/reader', { may: 'read' }, other);
   await press(page, 'Save');
-  await page.getByText('The token reader may read; this needs to write here.').waitFor();
+  await page.getByText('The token reader may read; this needs the right to write in each collection that it changes.').waitFor();
   await manage('DELETE', '/v1/tokens/reader', undefined, other);
   await page.getByText('The token is not known here: it was removed, has expired').first().waitFor();
   await signIn(page, tokens.shop);

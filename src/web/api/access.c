@@ -228,8 +228,8 @@ static const char *describe_need(enum required_right need) {
   static const char *const texts[] = {[NEED_NOTHING] = "",
                                       [NEED_STATUS] = "the right to watch",
                                       [NEED_WATCH] = "the right to watch, for all collections",
-                                      [NEED_READ] = "to read here",
-                                      [NEED_WRITE] = "to write here",
+                                      [NEED_READ] = "the right to read each collection that it uses",
+                                      [NEED_WRITE] = "the right to write in each collection that it changes",
                                       [NEED_MANAGE] = "the right to manage"};
   return texts[need];
 }

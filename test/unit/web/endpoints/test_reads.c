@@ -338,6 +338,7 @@ TEST(a_limited_token_learns_nothing_of_other_collections) {
   }
   ask(&c, "GET", C "orders?expand=user:secrets", BEARER(APP), NULL);
   assert_problem(&c, 403, "not_allowed");
+  assert_non_null(strstr(c.body, "needs the right to read each collection that it uses"));
   ask(&c, "GET", C "orders?expand=user:users", NULL, NULL);
   assert_problem(&c, 401, "token_needed");
   read_as(&c, JSON, "{'path':'orders','expand':'user:users'}");
