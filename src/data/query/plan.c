@@ -30,7 +30,10 @@ static double estimate_source_cost(const struct source *source, const struct que
                               : 1 + kept / PLAN_PASS_MAX;
   const double each_pass = cost_per_candidate(source) * (double)(source->candidates - source->ordered) +
                            RANGE_WEIGHT * (double)source->ranges_n;
-  return (double)passes * each_pass + cost_per_candidate(source) * share * (double)source->ordered;
+  /* However small the share, the scan reads the first document of each range. */
+  const double least = (double)smaller_of(source->ranges_n, source->ordered),
+               expected = share * (double)source->ordered;
+  return (double)passes * each_pass + cost_per_candidate(source) * (expected > least ? expected : least);
 }
 
 static struct source *append_source(struct plan *plan) {

@@ -123,10 +123,14 @@ size_t source_memory_bytes(const struct source *source) {
   return sizeof *source + 2 * source->ranges_n * sizeof *source->ranges;
 }
 
-/* Returns true if nothing is left to check once a tree has answered so many of the filter's conditions. */
+/* Returns true if nothing is left to check once a tree has answered so many of the filter's conditions.
+ * An alternative must be the first of its choice, since a later one omits the documents of those before it.
+ * And no other condition may stand beside that choice. */
 static bool covers_all_filters(const struct query *query, const struct filter *filter, size_t answered) {
-  return query->words_n == 0 &&
-         (filter == NULL || (filter == query->filter && answered == filter->conditions_n));
+  if (query->words_n > 0 || (filter != NULL && answered != filter->conditions_n)) return false;
+  for (; filter != NULL && filter->choice != NULL; filter = filter->choice->within)
+    if (filter != filter->choice->filters || filter->choice->within->conditions_n > 1) return false;
+  return true;
 }
 
 static const struct filter *alternative_of(const struct filter *filter) {
@@ -511,6 +515,7 @@ void index_search_free(struct index_search *s) {
 }
 
 bool range_repeats_document(const struct range *range, const struct judge *judge) {
+  if (range->is_sure) return false; /* the judge has not evaluated the filters */
   if (range->alternative != NULL && !judge_chose(judge, range->alternative)) return true;
   if (range->yields_to == NULL) return false;
   struct condition equals = *range->yields_to;

@@ -16,7 +16,7 @@ struct range {
   const struct field_tree *tree;            /* NULL for the tree of documents, and for `listed` */
   const struct store_record *const *listed; /* usually NULL; else the entries are those of a lookup */
   uint64_t at, end;
-  bool is_sure; /* every document in the range is known to match the query */
+  bool is_sure; /* every document in the range is known to match the query, and to belong to this range */
   /* Usually NULL. An array can be in several ranges of a `contains` filter: 7 matches both "7" and 7, and
    * containsAny has several operands. It belongs to the range of its least matching element. To check that,
    * a range points to the filter, and has the number of its own key for range_of_condition(). */

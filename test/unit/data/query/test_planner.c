@@ -204,6 +204,17 @@ static void assert_long_list(struct pair *p, struct bytes *target, const char *t
   bytes_close(target);
 }
 
+TEST(the_first_alternative_is_counted_without_reading_it) {
+  struct pair *p = open_orders(ORDERS_N);
+  declare(p, "status");
+  declare(p, "user");
+  assert_examines(p, "status:eq:or=open&user:eq:or=u77", PAGE + 2 * ORDERS_N / 200);
+  assert_header(&p->indexed, "X-Total-Count", "1030"); /* five of the user's 35 orders are open */
+  ask_both(p, ORDERS "?status:eq:or=open&user:eq:or=u77&archived:eq=true", NULL);
+  assert_header(&p->indexed, "X-Total-Count", "103");
+  close_orders(p);
+}
+
 TEST(many_values_are_looked_up_like_few) {
   struct pair *p = open_orders(ORDERS_N);
   struct bytes target = {0};
