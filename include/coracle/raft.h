@@ -553,6 +553,8 @@ struct coracle_raft_status {
  * now_ms, on the clock of the events. Changes nothing; cannot fail. For people and their tools: to be the
  * leader in it is no proof that there is no newer one (section 6.4), READ is. */
 void coracle_raft_status(const struct coracle_raft *, uint64_t now_ms, struct coracle_raft_status *);
+/* Returns the role alone, which is much cheaper than the whole status. */
+enum coracle_raft_role coracle_raft_current_role(const struct coracle_raft *);
 /* The newest snapshot, taken or installed (section 5.1); never NULL, its index is 0 when there is none.
  * Borrowed until the next step. */
 const struct coracle_raft_snapshot *coracle_raft_snapshot(const struct coracle_raft *);

@@ -74,9 +74,7 @@ void peers_situation(const struct peers *p, struct join_situation *situation) {
 }
 
 bool peers_node_leads(const struct peers *p) {
-  struct coracle_raft_status status;
-  peers_status(p, &status);
-  return p->is_member && status.role == CORACLE_RAFT_LEADER;
+  return p->is_member && coracle_raft_current_role(replica_raft(p->replica)) == CORACLE_RAFT_LEADER;
 }
 
 const char *peers_member_name(const struct peers *p, uint64_t id, struct join_member *info) {

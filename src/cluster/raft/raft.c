@@ -406,6 +406,10 @@ const struct coracle_raft_configuration *coracle_raft_latest_configuration(const
   return &raft->latest.value;
 }
 
+enum coracle_raft_role coracle_raft_current_role(const struct coracle_raft *raft) {
+  return raft->role;
+}
+
 void coracle_raft_status(const struct coracle_raft *raft, uint64_t now_ms,
                          struct coracle_raft_status *status) {
   const bool leads = raft->role == CORACLE_RAFT_LEADER;
