@@ -13,11 +13,12 @@ static byte_vector load_vector(const char *at) {
 }
 
 bool sieve_needs_no_decoding(struct slice text, bool is_ascii) {
-  byte_vector all = load_vector(text.at + text.n - sizeof all), escapes = (byte_vector)(all == '\\');
-  for (size_t i = 0; i + sizeof all < text.n; i += sizeof all) {
-    const byte_vector bytes = load_vector(text.at + i);
-    all |= bytes;
-    escapes |= (byte_vector)(bytes == '\\');
+  byte_vector all = {0}, escapes = {0};
+  /* Reading from both ends halves the steps. The two may overlap in the middle. */
+  for (size_t i = 0; 2 * i < text.n; i += sizeof all) {
+    const byte_vector front = load_vector(text.at + i), back = load_vector(text.at + text.n - sizeof all - i);
+    all |= front | back;
+    escapes |= (byte_vector)(front == '\\') | (byte_vector)(back == '\\');
   }
   if (is_ascii) escapes |= all;
   uint64_t halves[2];

@@ -38,7 +38,9 @@ static bool append_index_advice(const struct exchange *x, const struct scan *sca
 
 static void append_index_timing_entry(struct bytes *out, const char *metric, struct slice index) {
   if (index.n == 0) return;
-  bytes_printf(out, ", %s;desc=\"", metric);
+  bytes_append_string(out, ", ");
+  bytes_append_string(out, metric);
+  bytes_append_string(out, ";desc=\"");
   append_encoded_index_name(out, index);
   bytes_append_string(out, "\"");
 }

@@ -25,7 +25,8 @@ static void write_next_link_header(const struct response *a, struct bytes *next)
   struct bytes link = {0};
   bytes_append_string(&link, "<");
   bytes_append_slice(&link, a->prefix);
-  bytes_printf(&link, "%s>; rel=\"next\"", bytes_text(next));
+  bytes_append_slice(&link, slice_of_bytes(next));
+  bytes_append_string(&link, ">; rel=\"next\"");
   http_response_header(a->out, "Link", slice_of_bytes(&link));
   bytes_close(&link);
   bytes_close(next);
@@ -147,7 +148,9 @@ static void write_selection_page_link(const struct page *page, const struct list
   if (listing->has_json_server_page) {
     bytes_printf(&link, "_start=%" PRIu64 "&_end=%" PRIu64, next, next + s->limit);
   } else {
-    bytes_printf(&link, "limit=%" PRIu64 "&after=", s->limit);
+    bytes_append_string(&link, "limit=");
+    bytes_append_u64(&link, s->limit);
+    bytes_append_string(&link, "&after=");
     append_cursor(s, page_next_after(page), &link);
   }
   write_next_link_header(a, &link);
@@ -182,11 +185,13 @@ static void release(struct job *job) {
 }
 
 static enum api_action begin_selection_page(struct exchange *x, const struct list_parameters *listing) {
+  enum { SHORT_PAGE_BYTES = 4096 }; /* growing to this size would copy the text several times */
   static const struct job_type type = {.step = page_job_step, .release = release};
   struct error error;
   if (!expansions_check_access(listing->expansions, x, &error)) return respond_error(&x->response, &error);
   struct page_job *p = memory_zalloc(sizeof *p);
   reading_open(&p->reading, x);
+  bytes_reserve(&p->reading.text, SHORT_PAGE_BYTES);
   page_open(&p->page, &p->reading, x, x->collection, listing);
   struct response head = x->response;
   head.out = &p->head;
