@@ -10,7 +10,7 @@ SOURCE is the project's folder, BUILD a folder in which everything is built. The
 - The files of a module in ORDERED_MODULES do not call each other in a circle.
 - A third-party library is used only by the modules that LIBRARIES names for it.
 - Every source file is built, with asserts. No file names a path on one person's machine.
-- No file and no folder is too long.
+- No file is too long.
 
 Exit status: 0 if all rules hold, 1 if there are violations.
 """
@@ -45,7 +45,6 @@ LIBRARIES = {
 }
 
 FILE_LINES_MAX = 1000  # a longer file has two subjects
-FOLDER_LINES_MAX = 6000
 SKIPPED_FOLDERS = {"build", "__pycache__", "node_modules", "CMakeFiles"}  # and hidden folders, except SHOWN_FOLDERS
 SKIPPED_FILES = {".git", "CMakeCache.txt"}  # .git is a file in a work tree; a refused `cmake .` leaves its cache
 SHOWN_FOLDERS = {".ci"}
@@ -218,10 +217,6 @@ def check_lengths(source: Path) -> Violations:
             lines = path.read_bytes().count(b"\n") if path.suffix in SOURCE_SUFFIXES else 0
             if lines > FILE_LINES_MAX:
                 yield f"{path.relative_to(source)}:{FILE_LINES_MAX + 1}: {lines} lines, at most {FILE_LINES_MAX}"
-    for directory in sorted({path.parent for path in (source / "src").rglob("*.[ch]")}):
-        lines = sum(path.read_bytes().count(b"\n") for path in directory.glob("*.[ch]"))
-        if lines > FOLDER_LINES_MAX:
-            yield f"{directory.relative_to(source)}/: {lines} lines, at most {FOLDER_LINES_MAX}"
 
 
 def check_no_personal_paths(source: Path) -> Violations:

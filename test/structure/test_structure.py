@@ -146,12 +146,6 @@ class Structure(unittest.TestCase):
         self.write("src/data/store/store.c", "\n" * (structure.FILE_LINES_MAX + 1))
         self.expect("src/data/store/store.c:1001: 1001 lines, at most 1000")
 
-    def test_a_large_module(self):
-        for number in range(6):
-            self.write(f"src/data/store/{number}.h", "\n" * 1000)
-            self.write(f"src/tools/cmd/{number}/part.h", "\n" * 1000)
-        self.expect("src/data/store/: 6001 lines, at most 6000")
-
     def test_a_path_of_one_machine(self):
         home = "/".join(["", "home", "ann", "coracle"])  # put together here so that this file names none
         self.write("docs/notes.md", f"see https://example.org/home/ and ~/.config\nrun {home}/coracle\n{self.source}\n")

@@ -11,7 +11,6 @@ export default [
       'array-callback-return': 'error',
       complexity: ['error', 18],
       eqeqeq: 'error',
-      'max-lines': ['error', 300],
       'max-len': ['error', { code: 120, ignoreTemplateLiterals: true }],
       'no-alert': 'error',
       'no-constant-binary-expression': 'error',

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
-#include "endpoints/explain.h"
+#include "endpoints/read/explain.h"
 #include "endpoints/read/page.h"
 
 struct document_result {

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "base/protocol.h"
-#include "endpoints/claims.h"
+#include "endpoints/write/claims.h"
 #include "node/internal.h"
 #include "node_look.h"
 #include "unit.h"

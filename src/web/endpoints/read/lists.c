@@ -10,7 +10,7 @@
 #include "base/memory.h"
 #include "endpoints/bulk/bulk.h"
 #include "endpoints/endpoints.h"
-#include "endpoints/explain.h"
+#include "endpoints/read/explain.h"
 #include "endpoints/read/page.h"
 
 const struct concurrency_limit list_slots = {64, "filtered or sorted lists"};

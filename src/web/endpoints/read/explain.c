@@ -1,4 +1,4 @@
-#include "endpoints/explain.h"
+#include "endpoints/read/explain.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -23,10 +23,10 @@
 #include "api/proposals.h"
 #include "api/refusal.h"
 #include "base/memory.h"
-#include "endpoints/claims.h"
 #include "endpoints/endpoints.h"
 #include "endpoints/write/audit.h"
 #include "endpoints/write/change_request.h"
+#include "endpoints/write/claims.h"
 #include "endpoints/write/conformance.h"
 #include "endpoints/write/document.h"
 #include "endpoints/write/latches.h"
@@ -147,7 +147,7 @@ struct change {
   struct judge judge;
   struct patcher patcher;
   struct conformance conformance;
-  struct refusal refusal; /* the failure of a claim's patch, while it is being recorded */
+  struct refusal refusal;     /* the failure of a claim's patch, while it is being recorded */
   struct bytes patched, text; /* the latest patched document, and all those of the batch; owned */
 
   struct store_record **documents; /* references to the changed documents; owned; NULL if not wanted */

@@ -1,5 +1,5 @@
 /* The permits of claims, and the search for the document of a replayed claim. claims.h explains both. */
-#include "endpoints/claims.h"
+#include "endpoints/write/claims.h"
 
 /* ---- Permits ---- */
 
