@@ -13,7 +13,7 @@
 
 #include "base/bytes.h"
 
-/* Coracle 0.1.0 was released with protocol versions 1, 6 and 9. Coracle 0.2.0 has 10, and 0.3.0 has 11. */
+/* Coracle 0.1.0 was released with protocol versions 1, 6 and 9. 0.2.0 has 10, 0.3.0 has 11, 0.4.0 has 12. */
 enum {
   PROTOCOL_FIRST = 1, /* the first release, which announces no version */
 
@@ -56,7 +56,9 @@ enum {
   PROTOCOL_STANDBY = 11,            /* a Raft configuration marks the learners that are never promoted */
   PROTOCOL_SCHEMAS = 11,            /* commands and snapshots hold schemas */
 
-  PROTOCOL_VERSION = 11, /* the protocol version of this build */
+  PROTOCOL_ORIGINS = 12, /* a log entry names the token and the request that wrote it */
+
+  PROTOCOL_VERSION = 12, /* the protocol version of this build */
   /* A cluster that this build founds starts at this version, so nodes of 0.2.0 can join and lead it. */
   PROTOCOL_OF_NEW_CLUSTERS = 10,
 };

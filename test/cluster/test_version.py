@@ -9,7 +9,7 @@ from process import BINARY, run
 
 SOURCE = Path(__file__).resolve().parents[2]
 # The protocol version of each release. A line that is here never changes: a new protocol version needs a new number.
-PROTOCOLS = {"0.2.0": 10, "0.3.0": 11}
+PROTOCOLS = {"0.2.0": 10, "0.3.0": 11, "0.4.0": 12}
 
 
 def version():
