@@ -25,7 +25,8 @@ endfunction()
 # ---- Older releases, which are built from the repository's history ----
 
 foreach(commit 229a7cd16eea11ed7bfa739fa89012bf5a7d0bd5 69435ae02df2983bc9675d74591e11168df30c8a
-    e6aa1d3800cfe67668da38a831c79bd56bcda1b5 5e7177867a0fa613fda4c4633909c9f52ca4cedd)
+    e6aa1d3800cfe67668da38a831c79bd56bcda1b5 5e7177867a0fa613fda4c4633909c9f52ca4cedd
+    507965b31faf81428d21f9bb298a391c29ab7c55)
   string(SUBSTRING ${commit} 0 7 release)
   set(commit_${release} ${commit})
   coracle_suite(build_${release} COMMAND ./old_binary.sh ${PROJECT_BINARY_DIR} ${commit})
@@ -43,7 +44,10 @@ endforeach()
 coracle_suite(old_5e71778 OLD 5e71778
   COMMAND ${pytest} ../cluster/old_protocol_10.py ../cluster/old_claims.py ../cluster/old_schemas.py
     "${nodes}::test_upgraded_and_back[forward]")
-coracle_suite(old_clients OLD 5e71778 COMMAND ./old_clients.sh ${commit_5e71778})
+coracle_suite(old_507965b OLD 507965b COMMAND ${pytest} ../cluster/old_protocol_11.py)
+foreach(release 5e71778 507965b)
+  coracle_suite(old_clients_${release} OLD ${release} COMMAND ./old_clients.sh ${commit_${release}})
+endforeach()
 foreach(release bookworm trixie)
   coracle_suite(package_${release} OLD 229a7cd COMMAND ./debian_package.sh ${PROJECT_BINARY_DIR} ${release})
   set_tests_properties(clients_package_${release} PROPERTIES RESOURCE_LOCK debian)
@@ -79,4 +83,5 @@ set_tests_properties(clients_statuses PROPERTIES DEPENDS "${all_observers}")
 
 # The longest suites begin first, so that none of them runs alone at the end.
 set_tests_properties(clients_package_bookworm clients_package_trixie clients_py_metrics clients_py_sdk_jobs
-  clients_py_sdk_cases clients_old_clients clients_console_manage clients_console_rows PROPERTIES COST 100)
+  clients_py_sdk_cases clients_old_clients_5e71778 clients_old_clients_507965b clients_console_manage
+  clients_console_rows PROPERTIES COST 100)

@@ -3,7 +3,8 @@
 #
 #     old_binary.sh BUILD [COMMIT]
 #
-# COMMIT is the first release if it is not given; 69435ae is the second, e6aa1d38 the third, 5e717786 is 0.2.0.
+# COMMIT is the first release if it is not given; 69435ae is the second, e6aa1d38 the third, 5e717786 is 0.2.0, and
+# 507965b3 is 0.3.0.
 #
 # Everything is made in a folder of its own in BUILD. What is printed while it is built goes to stderr.
 set -eu

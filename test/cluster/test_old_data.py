@@ -8,7 +8,7 @@ import pytest
 from certificates import Authority
 from client import LOOPBACK, document_path, wait_until
 from documents import documents, wait_same
-from old_data.make import MANAGER, TOKEN, send
+from old_data.make import MANAGER, SCHEMA, TOKEN, add_standby, send
 from process import run
 from test_undo import undo
 
@@ -99,13 +99,38 @@ def test_a_directory_with_a_history(make_cluster):
     assert node.get(document_path("dropped-first", "a")).body == b'{"id":"a", "kept":\t1e400, "changed": 1 }'
 
 
-def test_a_backup_with_a_unique_index(make_cluster):
+def check_schemas(node):
+    for name in ("boats", "oars"):
+        assert node.get(f"/v1/collections/{name}/schema/current").json() == json.loads(SCHEMA)
+        assert [node.put("b", f'{{"price": {price}}}', name).status for price in ("0.09", "0.1")] == [422, 201]
+
+
+def test_a_voter_and_its_standby_with_schemas(make_cluster, tmp_path):
+    """Goal: the schemas of the snapshot and of the log hold, and the standby continues to copy, without a vote."""
+    cluster = make_cluster(1)
+    add_standby(cluster)
+    then, expected = unpack("standby", tmp_path / "old")
+    for node in cluster.nodes:
+        (tmp_path / "old" / node.name).rename(node.data_dir)
+        assert inspect(node)["snapshots"]
+    leader = cluster.start().wait_leader()
+    assert wait_same(cluster.nodes) == expected
+    check_keys(leader, then["keyed"])
+    check_schemas(leader)
+    assert wait_same(cluster.nodes).keys() - expected.keys() == {("boats", "b"), ("oars", "b")}
+    view = leader.view()
+    assert {m["name"]: m.get("standby", False) for m in view["members"]} == {"a": False, "s": True}
+    assert view["protocol_version"] == 11
+
+
+@pytest.mark.parametrize("name, check", [("history", check_unique_index), ("standby", check_schemas)])
+def test_a_backup(make_cluster, name, check):
     node, _ = make_cluster(1).start().wait_formed()
-    run(node.folder, "restore", "--node", node.address, FOLDER / "history.backup", status=0)
-    then = json.loads((FOLDER / "history.json").read_text(encoding="utf-8"))["documents"]
+    run(node.folder, "restore", "--node", node.address, FOLDER / f"{name}.backup", status=0)
+    then = json.loads((FOLDER / f"{name}.json").read_text(encoding="utf-8"))["documents"]
     restored = {name: body.decode() for name, (body, _) in documents(node).items()}
     assert restored == {(d["collection"], d["id"]): d["body"] for d in then}
-    check_unique_index(node)
+    check(node)
 
 
 def test_a_closed_cluster_with_certificates(make_cluster, tmp_path):

@@ -18,6 +18,10 @@ and of three nodes with certificates, each in a folder of its name:
 
     closed     of e6aa1d38: all of the above, and requests without a token may do nothing
 
+and of a voter and its standby:
+
+    standby    of 507965b3: one schema is in the snapshot, and one in the log. standby.backup is a backup of it
+
 A node of 69435ae that wrote snapshots under load left members_lost.tar.xz behind: see test_damaged_member_list.py.
 
 NAME.tar.xz is the directory; NAME.json has each document with its bytes and ETag, and each write with an idempotency
@@ -41,13 +45,14 @@ from process import run  # noqa: E402
 
 SMALL_LOG = ["--compact-bytes", "16384"]
 OPTIONS: dict[str, list[str]] = {"log": [], "snapshot": SMALL_LOG, "indexes": SMALL_LOG, "expiring": SMALL_LOG}
-OPTIONS["tokens"] = OPTIONS["closed"] = OPTIONS["history"] = SMALL_LOG
+OPTIONS["tokens"] = OPTIONS["closed"] = OPTIONS["history"] = OPTIONS["standby"] = SMALL_LOG
 TOKEN = "made-elsewhere-for-a-test-of-old-data"
 MANAGER = "made-elsewhere-to-manage-the-old-data"
 TEN_YEARS_S = 315_360_000
 FILLER = "x" * 400  # of documents that make the log long enough for a snapshot
 NDJSON = {"Content-Type": "application/x-ndjson"}
 PATCH = {"Content-Type": "application/json-patch+json"}
+SCHEMA = '{"required": ["price"], "properties": {"price": {"minimum": 0.10}}}'
 IDS: list[str | int] = [17, -4, 12345678901234567890, "0017", "a b/c%2F?#&+", "ä€😀", "..a", "x" * 512, '"\\']
 Write = tuple[str, str, str, dict[str, str]]  # method, path, body, headers
 
@@ -134,12 +139,27 @@ def send_twice(node: Node, writes: list[Write], part: str) -> list[dict[str, obj
     ]  # fmt: skip
 
 
-def write_until_snapshot(node: Node) -> None:
+def write_until_snapshot(leader: Node, node: Node, index: int) -> None:
+    """Writes until the node has a snapshot beyond that index."""
+
     def attempt() -> bool:
-        node.put("filler", json.dumps({"filler": FILLER}))
-        return any(file.name != "incoming" for file in (node.data_dir / "snapshot").iterdir())
+        leader.put("filler", json.dumps({"filler": FILLER}))
+        found = json.loads(run(node.folder, "inspect", "--json", node.data_dir).stdout or "{}")
+        return any(snapshot["index"] > index for snapshot in found.get("snapshots", []))
 
     wait_until("a snapshot", attempt)
+
+
+def add_standby(cluster: Cluster) -> Node:
+    """Adds the standby s to a cluster of one voter, and does not start it."""
+    standby = cluster.new_node("s", options=["--standby"])
+    cluster.nodes.append(standby)
+    return standby
+
+
+def declare_schema(node: Node, collection: str) -> None:
+    assert node.request("PUT", f"/v1/collections/{collection}/schema/current", SCHEMA).status == 201
+    assert node.put("a", '{"price": 1.50}', collection).status == 201
 
 
 def make(name: str, folder: Path) -> None:
@@ -162,17 +182,27 @@ def make(name: str, folder: Path) -> None:
         assert node.put("ada", '{"mail": "ada@example.org"}', "users").status == 201
         keyed += claim(node, "first")
         move_log_to_history(node)
+    if name == "standby":
+        add_standby(cluster).start()
+        declare_schema(node, "boats")
+        wait_same(cluster.nodes)
+        declared = node.view()["commit"]
+        for each in cluster.nodes:
+            write_until_snapshot(node, each, declared)
     if OPTIONS[name] == SMALL_LOG:
-        write_until_snapshot(node)
+        write_until_snapshot(node, node, 0)
         for each in cluster.nodes:
             each.stop()
             each.options = [o for o in each.options if o not in OPTIONS[name]]  # the log goes on from here
-        node, _ = cluster.start().wait_formed()
+        node = cluster.start().wait_leader()
         keyed += fill(node, "second")
     if name == "history":
         assert node.put("grace", '{"mail": "grace@example.org"}', "users").status == 201
         keyed += claim(node, "second")
-        run(folder, "backup", "--node", node.address, "--overwrite", HERE / "history.backup", status=0)
+    if name == "standby":
+        declare_schema(node, "oars")
+    if name in ("history", "standby"):
+        run(folder, "backup", "--node", node.address, "--overwrite", HERE / f"{name}.backup", status=0)
     wait_same(cluster.nodes)
     found: list[dict[str, object]] = [
         {"collection": collection, "id": document_id, "body": body.decode(), "etag": etag}
@@ -183,7 +213,7 @@ def make(name: str, folder: Path) -> None:
     assert cluster.shut_down() == []
     with tarfile.open(HERE / f"{name}.tar.xz", "w:xz", preset=9) as archive:
         for each in cluster.nodes:
-            archive.add(each.data_dir, each.name if is_closed else ".", filter=without_owner)
+            archive.add(each.data_dir, each.name if len(cluster.nodes) > 1 else ".", filter=without_owner)
     parts = [f' "{part}": [\n{rows(of)}\n ]' for part, of in (("documents", found), ("keyed", keyed))]
     (HERE / f"{name}.json").write_text("{\n" + ",\n".join(parts) + "\n}\n", encoding="utf-8")
 
