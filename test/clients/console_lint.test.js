@@ -20,3 +20,5 @@ function run(tool, ...options) {
 test('types', () => run('tsc', '--project', 'test/clients/console'));
 test('ESLint', () =>
   run('eslint', '--config', 'test/clients/console/eslint.config.js', 'src/web/console', 'test/clients/console'));
+test('ESLint, on the tests and examples', () =>
+  run('eslint', '--config', 'test/clients/eslint.config.js', 'test', 'docs/examples'));

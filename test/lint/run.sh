@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Lints the sources, tests too, that are newer than these linters: clang-tidy for C, shellcheck for shell, flake8 for
-# Python. The files that came before them are named in older_files.txt; one that is moved or split is renamed there.
+# Lints the sources, tests too, that are newer than these linters: clang-format and clang-tidy for C, shellcheck for
+# shell, flake8 for Python. The files that came before them are named in older_files.txt; one that is moved or split is
+# renamed there.
 #
 #     test/lint/run.sh BUILD [STATES]
 #
@@ -39,6 +40,12 @@ if [ ${#c[@]} -gt 0 ]; then
   done | xargs -d '\n' -n 2 -P "$(nproc)" clang-tidy --quiet -p "$build" --extra-arg=-w \
     --extra-arg={-Xclang,-analyzer-config,-Xclang,max-nodes="$states"} \
     --config-file="$here/clang_tidy.yaml" --header-filter="(${filter%|})\$" 2>/dev/null || status=1
+fi
+# Other versions of the formatter break some lines differently.
+if command -v clang-format-14 >/dev/null; then
+  clang-format-14 --dry-run --Werror "${c[@]}" "${headers[@]}" || status=1
+else
+  echo "lint: the formatting is not checked, since clang-format-14 is missing"
 fi
 if [ ${#shell[@]} -gt 0 ]; then shellcheck "${shell[@]}" || status=1; fi
 if [ ${#python[@]} -gt 0 ]; then flake8 --max-line-length=120 "${python[@]}" || status=1; fi
