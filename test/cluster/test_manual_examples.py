@@ -75,6 +75,7 @@ def test_readme(tmp_path):
     ready = "curl -fs http://127.0.0.1:%d/readyz"
     with open_terminal(tmp_path / "here") as terminal:
         terminal.run('mkdir -p build/release && ln -s "$(command -v coracle)" build/release/')
+        terminal.run("export CORACLE_ELECTION_TIMEOUT_MS=10000")  # the first node stays the leader on a busy machine
         for ports, part in (
             ([8001], [one for one in shown if one.number < three]),
             ([8002, 8003], [one for one in shown if one.number > three]),
@@ -88,6 +89,9 @@ def test_readme(tmp_path):
                 told = f"{one}\nprints\n{output}\nand the page has\n" + "\n".join(one.output)
                 assert status == 0 and prints(output, one.output), told
         wait_until("all three vote", lambda: "3 voters" in terminal.run("coracle members")[0])
+        logs = re.sub(r"\S+(?=-800\d)", "pc", terminal.run("cat 8001.log 8002.log")[0])
+        steps = [re.sub("[0-9a-f]{32}", "[0-9a-f]+", re.escape(line)) for line in lines if ": step " in line]
+        assert len(steps) == 8 and [step for step in steps if not re.search(step + "\n", logs)] == []
 
 
 def test_the_background_between_two_commands(tmp_path):
