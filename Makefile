@@ -26,7 +26,7 @@ FIXED_ADDRESSES = $$(setarch -R true 2>/dev/null && echo setarch -R)
 .DEFAULT_GOAL := help
 .PHONY: help setup setup-all setup-program setup-ci demo build install uninstall package everything check test test-all test-release \
   test-rest test-asan build-tsan test-tsan test-clients lint asan tsan jitter coverage mutants model fuzz torture bench pictures format clean \
-  screenshots dist test-dist $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
+  test-surroundings screenshots dist test-dist $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
 
 help:
 	@echo 'make demo          runs three nodes on this machine and shows them at work; ARGS=--once exits after the tour'
@@ -39,6 +39,7 @@ help:
 	@echo 'make test          runs every kind of test once, in a few minutes'
 	@echo 'make test-all      also runs the long tests and the models, and some tests under sanitizers'
 	@echo 'make test-clients  tests with third-party clients, test suites, proxies and Chromium'
+	@echo 'make test-surroundings  tests the clients in Next.js, Jest and FastAPI, and behind HAProxy and Varnish'
 	@echo 'make test-dist     runs the tests of `make dist` again'
 	@echo 'make lint          runs clang-tidy, shellcheck, flake8 and mypy, except on the files in test/lint/older_files.txt'
 	@echo 'make asan          runs all tests with the address and undefined-behaviour sanitizers'
@@ -169,14 +170,19 @@ test-tsan: build-tsan
 
 # Packages come with npm the first time, and when their list has changed. Nothing of them is run in installing.
 NODE_MODULES = test/clients/node_modules/.package-lock.json
-$(NODE_MODULES): test/clients/package.json test/clients/package-lock.json
+FRAMEWORKS = test/clients/surroundings/node_modules/.package-lock.json
+$(NODE_MODULES) $(FRAMEWORKS): %/node_modules/.package-lock.json: %/package.json %/package-lock.json
 	@sh cmake/setup.sh clients
-	cd test/clients && npm ci --ignore-scripts --no-audit --no-fund
+	cd $* && npm ci --ignore-scripts --no-audit --no-fund
 	@touch $@
 
 test-clients: everything $(NODE_MODULES)
 	@sh cmake/setup.sh debian
 	ctest --test-dir $(BUILD)/release -C clients -L clients -j$$((2 * $(JOBS))) --output-on-failure --no-tests=error $(WITHOUT) $(ARGS)
+
+test-surroundings: everything $(FRAMEWORKS)
+	@sh cmake/setup.sh servers
+	$(CLUSTER_TEST) test/cluster/surroundings.py $(ARGS)
 
 setup-ci: setup-all
 	@for list in clients old debian lint; do sh cmake/setup.sh $$list || exit; done

@@ -11,6 +11,7 @@
 #     setup.sh debian     what makes minimal systems, to try that package on
 #     setup.sh lint       the linters
 #     setup.sh clients    for `make test-clients`; content with any Node.js that is new enough
+#     setup.sh servers    the proxies and frameworks of `make test-surroundings`
 #     setup.sh old        for the older version that `make test-clients` builds
 #
 # With --list behind that word it only prints the packages, a line for each need.
@@ -101,6 +102,7 @@ lintian
 '
 lint='
 git
+clang-format
 clang-tidy
 shellcheck
 flake8
@@ -120,6 +122,12 @@ python3-pip
 python3-setuptools
 python3-wheel
 default-jdk-headless openjdk-17-jdk-headless openjdk-21-jdk-headless openjdk-25-jdk-headless
+'
+servers='
+haproxy
+varnish
+python3-fastapi
+python3-uvicorn
 '
 node='
 nodejs
@@ -146,9 +154,10 @@ clients)
     needs=$clients$node
   fi
   ;;
+servers) needs=$servers ;;
 old) needs=$old ;;
 *)
-  echo "usage: setup.sh program | tests | all | package | static | dist | images | debian | lint | clients | old" >&2
+  echo "usage: setup.sh program | tests | all | package | static | dist | images | debian | lint | clients | servers | old" >&2
   exit 2
   ;;
 esac
