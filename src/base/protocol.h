@@ -59,7 +59,7 @@ enum {
   PROTOCOL_ORIGINS = 12, /* a log entry names the token and the request that wrote it */
 
   PROTOCOL_VERSION = 12, /* the protocol version of this build */
-  /* A cluster that this build founds starts at this version, so nodes of 0.2.0 can join and lead it. */
+  /* A new cluster starts at PROTOCOL_VERSION, or at this version if one of its first voters is older. */
   PROTOCOL_OF_NEW_CLUSTERS = 10,
 };
 

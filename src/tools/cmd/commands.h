@@ -36,6 +36,7 @@
   X(remove, "remove a member from its cluster")                                                              \
   X(resize, "set the number of voting members")                                                              \
   X(lead, "transfer leadership to another node")                                                             \
+  X(upgrade, "show how far an upgrade has come, or finish it")                                               \
   X(token, "manage access tokens and their rights")                                                          \
   X(secret, "generate a cluster secret")                                                                     \
   GROUP("Backups and history")                                                                               \

@@ -71,6 +71,10 @@ bool forget_validate(struct exchange *);
 /* Appends the field `forget` of GET /v1/cluster to the JSON object that is open in `out`. */
 void forget_append_json_field(struct bytes *out, const struct exchange *);
 
+/* Finishing an upgrade: upgrade.c */
+endpoint upgrade_post;
+bool upgrade_validate(struct exchange *);
+
 /* Membership changes, metrics and the web console: membership.c, metrics.c and console.c */
 endpoint leader_transfer_post, member_delete, cluster_size_put, replication_upgrade_get;
 endpoint metrics_get;

@@ -96,6 +96,8 @@ static const struct route routes[] = {
      .body_types = TYPE_JSON},
     {"/v1/cluster/forget", HTTP_POST_, BY_WRITER, NEED_MANAGE, forget_post, TAKES(wait_parameters),
      .flags = ROUTE_ALWAYS_AUDITED, .check = forget_validate},
+    {"/v1/cluster/upgrade", HTTP_POST_, BY_WRITER, NEED_MANAGE, upgrade_post, TAKES(wait_parameters),
+     .flags = ROUTE_ALWAYS_AUDITED, .check = upgrade_validate},
 
     {PATH_TOKENS, HTTP_GET_, BY_READER, NEED_MANAGE, tokens_get, TAKES(READ_PARAMETERS),
      .produces = MEDIA_JSON},
