@@ -16,11 +16,15 @@ EITHER = pytest.mark.parametrize("founder, other", [(OLD_BINARY, BINARY), (BINAR
 
 
 def start_mixed(make_cluster, founder, other):
-    """The founder's version forms the cluster. Then the other version replaces c, and joins without any data."""
+    """The founder's version forms the cluster, with an old c that keeps the cluster's version low. Then the other
+    version replaces c, and joins without any data."""
     cluster = make_cluster(3, ["--follower-writes", "forward", "--compact-bytes", "20000"])
-    for node in cluster.nodes:
-        node.binary = founder
-    cluster.start().wait_formed()
+    for node, binary in zip(cluster.nodes, (founder, founder, OLD_BINARY)):
+        node.binary = binary
+    cluster.wait_leader([cluster.nodes[0].start()])
+    for node in cluster.nodes[1:]:
+        node.start()
+    cluster.wait_formed()
     assert cluster.wait_leader().request("PUT", "/v1/collections/users/indexes/mail?unique=true").status == 201
     joiner = cluster.nodes[2]
     assert joiner.stop() == 0

@@ -13,7 +13,7 @@ from client import NETWORK_ERRORS, observe, request_bytes, wait_until
 COLLECTION, DOCUMENT = "/v1/collections/statuses", "/v1/collections/statuses/d"
 TRANSACTIONS = "/v1/transactions"
 LEADER = "/v1/cluster/leader"
-FORGET, BACKUPS = "/v1/cluster/forget", "/v1/cluster/backups"
+FORGET, UPGRADE, BACKUPS = "/v1/cluster/forget", "/v1/cluster/upgrade", "/v1/cluster/backups"
 SIZE, MEMBERS = "/v1/cluster/size", "/v1/cluster/members/"
 INDEX, INDEXES = COLLECTION + "/indexes/n", "/v1/indexes"
 SCHEMA, SCHEMAS = COLLECTION + "/schema/current", "/v1/schemas"
@@ -291,15 +291,16 @@ def test_changes_of_members_are_refused(shared_trio):
     assert shared_trio.wait_formed()[0] is leader
 
 
-def test_a_forget_is_for_the_leader(shared_trio):
+def test_a_forget_and_an_upgrade_are_for_the_leader(shared_trio):
     leader, followers = shared_trio.wait_formed()
-    assert leader.request("OPTIONS", FORGET).status == 204
-    assert leader.request("OPTIONS", FORGET, headers={"Host": "example.org"}).status == 403
-    assert leader.request("POST", FORGET, headers={"Origin": "https://example.org"}).status == 403
-    assert leader.request("POST", FORGET + "?collection=users").code == "invalid_parameter"
-    assert leader.request("POST", FORGET, headers={"If-Match": '"1"'}).code == "invalid_precondition"
-    assert followers[0].request("POST", FORGET).header("location") == leader.url + FORGET
-    assert leader.request("POST", FORGET).status == 202
+    for path, status in ((FORGET, 202), (UPGRADE, 200)):
+        assert leader.request("OPTIONS", path).status == 204
+        assert leader.request("OPTIONS", path, headers={"Host": "example.org"}).status == 403
+        assert leader.request("POST", path, headers={"Origin": "https://example.org"}).status == 403
+        assert leader.request("POST", path + "?collection=users").code == "invalid_parameter"
+        assert leader.request("POST", path, headers={"If-Match": '"1"'}).code == "invalid_precondition"
+        assert followers[0].request("POST", path).header("location") == leader.url + path
+        assert leader.request("POST", path).status == status
 
 
 def test_a_follower_records_a_backup_but_not_for_a_foreign_page(shared_trio):
@@ -334,7 +335,7 @@ def test_members_and_tokens_without_others(make_cluster):
     cluster = make_cluster(3, ["--follower-writes", "forward"]).start()
     leader, (follower, other) = cluster.wait_formed()
     changes = [("PUT", SIZE, '{"size":3}'), ("DELETE", MEMBERS + other.name, None), ("POST", FORGET, None)]
-    changes += [change[:3] for change in CHANGES_OF_TOKENS] + [("DELETE", SCHEMA, None)]
+    changes += [change[:3] for change in CHANGES_OF_TOKENS] + [("DELETE", SCHEMA, None), ("POST", UPGRADE, None)]
     assert follower.put("first", "{}").status == 201  # else some would wait for a connection, and never be sent
     leader.pause()
     with contextlib.ExitStack() as stack:

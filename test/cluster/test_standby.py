@@ -42,11 +42,9 @@ def test_it_is_shown_with_its_lag_and_never_gets_a_vote(trio):
     standby = add_standby(trio).start()
     wait_copied(leader, standby)
     assert (shown(follower)["role"], shown(follower)["standby"], shown(follower)["lag_ms"]) == ("learner", True, None)
-    assert leader.view()["protocol_version"] == 11
     standby.wait_ready()
     page = command(trio, standby, "status").stdout
     assert page.startswith("healthy") and "\nStandby s: 0.0s behind\n" in page and "has no vote" not in page, page
-    assert "Protocol version 11: nodes can no longer go back" in page
     assert "s is a standby: only a voter can lead" in command(trio, leader, "lead", "s", status=1).stderr
     assert "never leads" in leader.request("POST", "/v1/cluster/leader", '{"name":"s"}').json()["detail"]
     assert b'coracle_standby_lag_seconds{peer="s"} ' in standby.get("/metrics").body

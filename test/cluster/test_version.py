@@ -33,7 +33,7 @@ def test_all_places_tell_the_same(trio, tmp_path):
     told = {"version": number, "commit": commit, "protocol_version": protocol}
     assert told.items() <= leader.about().items()
     assert [member["protocol_version"] for member in leader.view()["members"]] == [protocol] * 3
-    assert leader.view()["protocol_version"] == PROTOCOLS["0.2.0"], "nodes of 0.2.0 can join a new cluster"
+    assert leader.view()["protocol_version"] == protocol
     labels = f'version="{number}",commit="{commit or ""}",protocol_version="{protocol}"'
     assert f"\ncoracle_build_info{{{labels}}} 1\n" in leader.get("/metrics").body.decode()
 

@@ -23,7 +23,7 @@ void bind_found(struct join *j) {
   for (size_t i = 0; i < CLUSTER_ID_BYTES; i++) j->cluster[i] = (uint8_t)random_next(&j->random);
   if (j->options.wall_ms != 0)
     cluster_id_set_created_ms(j->cluster, j->options.wall_ms + (j->now_ms - j->started_ms));
-  cluster_id_set_protocol_version(j->cluster, PROTOCOL_OF_NEW_CLUSTERS);
+  cluster_id_set_protocol_version(j->cluster, PROTOCOL_VERSION);
   size_begin(j);
 
   struct join_member self = {.memory_storage = j->options.memory_storage,

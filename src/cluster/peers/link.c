@@ -175,7 +175,7 @@ static void receive_upgrade_answer(struct peers *p, struct link *link) {
   }
   const uint64_t level = level_in(head, end + 2);
   stream->peer_level = level < p->level ? level : p->level;
-  if (stream->peer_level < replica_protocol_version(p->replica)) { /* it would end at what it cannot read */
+  if (stream->peer_level < replica_version_to_join(p->replica)) { /* it would end at what it cannot read */
     join_stream_refused(p->join, link->peer, JOIN_STREAM_OLD);
     outbox_stream_close(p->outbox, stream);
     return;
@@ -562,7 +562,7 @@ void peers_close_followers(struct peers *p) {
 void peers_close_too_old(struct peers *p) {
   for (const struct link *link = NULL; (link = link_next(&p->links, link)) != NULL;)
     if (link->stream->kind == STREAM_FOLLOWER && link->state > LINK_UPGRADING &&
-        link->stream->peer_level < replica_protocol_version(p->replica))
+        link->stream->peer_level < replica_version_to_join(p->replica))
       outbox_stream_close(p->outbox, link->stream);
 }
 

@@ -31,11 +31,26 @@ uint64_t replica_protocol_version(const struct replica *r) {
   return version != 0 ? version : version_from_features(r);
 }
 
+uint64_t replica_version_to_join(const struct replica *r) {
+  if (r->protocol.assumed == 0) return replica_protocol_version(r);
+  return higher(version_from_log(r), PROTOCOL_OF_NEW_CLUSTERS);
+}
+
+bool replica_has_any_command(const struct replica *r) {
+  if (store_revision(r->store) > 0) return true;
+  for (uint64_t index = r->applied + 1; index <= replica_last_proposal(r); index++) {
+    const struct coracle_raft_entry *entry = replica_entry_or_proposal(r, index);
+    if (entry == NULL || entry->type == CORACLE_RAFT_COMMAND) return true;
+  }
+  return false;
+}
+
 void replica_assume_protocol_version(struct replica *r, uint64_t version) {
   r->protocol.assumed = version;
 }
 
 void replica_raise_protocol_version(struct replica *r, uint64_t version) {
+  version = higher(version, r->protocol.assumed);
   if (version < PROTOCOL_RAISE || version <= version_from_log(r)) return;
   const struct command raise = {.type = COMMAND_RAISE_PROTOCOL, .protocol = version};
   struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, command_size(&raise));

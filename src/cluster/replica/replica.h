@@ -170,14 +170,19 @@ void replica_expire_tokens(struct replica *, uint64_t now_ms);
 
 /* ---- The cluster's protocol version ---- */
 
-/* Returns the oldest protocol version that a member may have. Commands of this version can always be
- * proposed, even while members are out of contact. */
+/* Returns the cluster's protocol version. Commands of this version can always be proposed, even while members
+ * are out of contact. */
 uint64_t replica_protocol_version(const struct replica *);
+/* Returns the oldest version that a member may have. That may be lower than an assumed version. */
+uint64_t replica_version_to_join(const struct replica *);
+/* Returns true if a command was ever applied, or is in the log or the queue. */
+bool replica_has_any_command(const struct replica *);
 /* To be called by a leader before it proposes a command of that version. The cluster must have the version
  * already, or every member must be known to have it. Queues a raise if the log needs one. */
 void replica_raise_protocol_version(struct replica *, uint64_t version);
 bool replica_has_queued_version_raise(const struct replica *);
-/* Makes replica_protocol_version() return at least this version, without a log entry. 0 takes that back. */
+/* Makes replica_protocol_version() return at least this version. The log gets it only with the next command.
+ * 0 takes that back. */
 void replica_assume_protocol_version(struct replica *, uint64_t version);
 
 /* ---- Tokens ---- */

@@ -341,25 +341,38 @@ static uint64_t members_protocol(struct node *node, const struct join_situation 
   return lowest;
 }
 
+/* Returns true if this node leads, has a stream to every voter, and knows of no node below that version. */
+static bool all_voters_have(struct node *node, const struct join_situation *s, uint64_t version) {
+  for (uint32_t i = 0; i < s->configuration->members_n; i++) {
+    const struct coracle_raft_member *member = &s->configuration->members[i];
+    if (!member->voter || member->id == join_id(node->join)) continue;
+    if (peers_follower_level(node->peers, member->id) < version) return false;
+  }
+  return s->raft.role == CORACLE_RAFT_LEADER && s->level >= version;
+}
+
 /* A new cluster starts at the protocol version that its founder put into the cluster id, so that the features
- * of that version never wait for an absent member. A cluster that 0.1.0 has founded is raised only on demand,
- * so that it can be downgraded until then.
+ * of that version never wait for an absent member. That needs all first voters to have the version before the
+ * first command. Otherwise the cluster counts as an upgraded one, and rises by itself only to
+ * PROTOCOL_OF_NEW_CLUSTERS, once all members have that; meanwhile the first clock entry proves
+ * PROTOCOL_EXPIRY. A cluster that 0.1.0 or `coracle recover` has founded is raised only on demand.
  *
  * A sole voter only assumes the version, because a command in its log would keep it from joining another
- * cluster. The log gets the version with the second voter. Older nodes can still be among the first voters
- * that a founder waits for. The version is then raised once they are upgraded; meanwhile the first clock
- * entry proves PROTOCOL_EXPIRY. */
+ * cluster. The log gets the version with the first write or the second voter. */
 static void establish_founding_protocol(struct node *node, const struct join_situation *s) {
   uint64_t founder = cluster_id_protocol_version(join_cluster(node->join));
   if (node->options.founded_by_older && founder >= PROTOCOL_RAISE) founder = PROTOCOL_RAISE - 1;
-  const bool can_raise = protocol_version_is_raise_target(founder);
   const bool takes_writes = s->member && join_writes_stopped(node->join, s) == NULL;
+  const bool is_new =
+      takes_writes && all_voters_have(node, s, founder) && !replica_has_any_command(node->replica);
+  const uint64_t version = is_new ? founder : smaller_of(founder, PROTOCOL_OF_NEW_CLUSTERS);
+  const bool can_raise = protocol_version_is_raise_target(version);
   const uint32_t voters = coracle_raft_configuration_voters(s->configuration);
   const uint64_t members = takes_writes && s->raft.configuration_committed ? members_protocol(node, s) : 0;
-  if (can_raise && voters > 1 && s->raft.role == CORACLE_RAFT_LEADER &&
-      (members >= founder || replica_protocol_version(node->replica) >= founder))
-    replica_raise_protocol_version(node->replica, founder);
-  replica_assume_protocol_version(node->replica, can_raise && voters == 1 && takes_writes ? founder : 0);
+  const bool is_safe = is_new || members >= version || replica_protocol_version(node->replica) >= version;
+  replica_assume_protocol_version(node->replica, can_raise && voters == 1 && takes_writes ? version : 0);
+  if (can_raise && voters > 1 && s->raft.role == CORACLE_RAFT_LEADER && is_safe)
+    replica_raise_protocol_version(node->replica, version);
   replica_begin_clock(node->replica, founder >= PROTOCOL_FOUNDER_IN_ID && voters > 1 &&
                                          members >= PROTOCOL_EXPIRY &&
                                          replica_protocol_version(node->replica) < PROTOCOL_RAISE);

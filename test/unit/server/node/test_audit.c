@@ -106,6 +106,8 @@ TEST(a_flood_is_cut_short_and_hides_no_other_line) {
 TEST(a_new_cluster_logs_only_a_later_raise_and_not_again_after_a_restart) {
   struct world *w = world_new(&(struct world_options){.seed = 1, .nodes = 3, .durable = true});
   char line[128];
+  w->options.older = 1u << 2; /* so that the cluster starts at version 10 */
+  w->options.older_protocol = 11;
   world_start_all(w);
   WORLD_UNTIL(w, world_is_formed(w), 3000);
   world_run(w, 1000);

@@ -203,8 +203,9 @@ TEST(a_forget_raises_the_version_only_to_erase_ids) {
   const struct command_once once = {.key = {1}, .note = "ada@example.org"};
   const struct command claim = {
       .type = COMMAND_DELETE, .collection = slice_of("c"), .id = slice_of("a"), .once = &once};
-  int follower;
-  struct world *w = formed_with(1, true, &follower);
+  struct world *w = world_new_formed(
+      &(struct world_options){.seed = 1, .nodes = 3, .durable = true, .founded_by_older = true});
+  const int follower = (world_leader(w) + 1) % 3;
   forget(w, "\"keeps_claimed_ids\":false", PROTOCOL_FORGET);
   assert_true(world_propose(w, world_leader(w), &claim));
   world_kill(w, follower);

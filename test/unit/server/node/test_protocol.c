@@ -1,6 +1,6 @@
-/* Goal: the log holds only what every member can read. A new cluster starts at protocol version 10. An
- * older cluster is raised when a feature needs it and all members have the version. A node that is too old
- * gets no log, and is told why. */
+/* Goal: the log holds only what every member can read. A new cluster starts at the newest version. An
+ * older cluster is raised when a feature or an operator asks for it and all members have the version. A node
+ * that is too old gets no log, and is told why. */
 #include "node_impostor.h"
 
 #include "base/protocol.h"
@@ -11,6 +11,7 @@
 #include "unit.h"
 
 #define LOCK "/v1/collections/locks/a?expires_in=5"
+#define UPGRADE "/v1/cluster/upgrade"
 #define INDEX "/v1/collections/locks/indexes/holder"
 
 static uint64_t clock_of(struct world *w, int node) {
@@ -31,25 +32,52 @@ TEST(a_new_cluster_needs_a_majority_for_a_lock) {
     world_kill(w, (world_leader(w) + 1) % 3);
     assert_answer(w, world_leader(w), "PUT", LOCK, "{}", 201, NULL);
     assert_answer(w, world_leader(w), "PUT", INDEX, NULL, 201, NULL);
-    assert_int_equal(logged_protocol(w, world_leader(w)), PROTOCOL_OF_NEW_CLUSTERS);
+    assert_int_equal(logged_protocol(w, world_leader(w)), PROTOCOL_VERSION);
     world_free(w);
   }
 }
 
-TEST(a_new_cluster_can_go_back_to_version_10) {
-  struct world *w = world_new(&(struct world_options){.seed = 1, .nodes = 3, .durable = true});
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w) && logged_protocol(w, world_leader(w)) != 0, 3000);
-  w->options.older_protocol = 10;
-  for (int i = 0; i < 3; i++) {
-    world_kill(w, i);
-    w->options.older |= 1u << i;
-    world_start(w, i);
-    WORLD_UNTIL(w, world_is_formed(w), 5000);
+/* The write comes at some moment of the founding. It needs a lower version, which must not be logged. */
+TEST(a_new_cluster_rises_before_its_first_write) {
+  for (uint64_t seed = 1; seed <= 24; seed++) {
+    struct world *w = world_new(&(struct world_options){
+        .seed = seed, .nodes = seed < 3 ? 1 : 3, .durable = true, .peers = seed > 12});
+    world_start_all(w);
+    WORLD_UNTIL(w, world_leader(w) >= 0, 3000);
+    world_run(w, seed % 12);
+    if (w->options.peers) {
+      struct replica *replica = node_replica(world_node(w, world_leader(w)));
+      WORLD_UNTIL(w, replica_is_established(replica), 3000);
+    }
+    assert_answer(w, world_leader(w), "PUT", INDEX "?unique=true", NULL, 201, NULL);
+    assert_int_equal(logged_protocol(w, world_leader(w)), PROTOCOL_VERSION);
+    world_free(w);
   }
-  assert_answer(w, world_leader(w), "PUT", LOCK, "{}", 201, NULL);
-  assert_int_equal(logged_protocol(w, world_leader(w)), 10);
-  world_free(w);
+}
+
+TEST(an_older_first_voter_keeps_the_way_back_until_the_upgrade_is_finished) {
+  for (uint64_t seed = 1; seed <= 4; seed++) {
+    struct world *w = world_new(&(struct world_options){
+        .seed = seed, .nodes = 3, .durable = true, .peers = seed > 2, .older_protocol = 10 + seed % 2});
+    w->options.older = 1u << 2;
+    world_start(w, 0);
+    world_run(w, 500);
+    for (int i = 1; i < 3; i++) world_start(w, i);
+    WORLD_UNTIL(w, world_is_formed(w) && logged_protocol(w, 2) != 0, 3000);
+    assert_answer(w, 0, "POST", UPGRADE, NULL, 409, "c (older version)");
+    world_kill(w, 2);
+    world_run(w, 1000);
+    assert_answer(w, 0, "POST", UPGRADE, NULL, 409, "c (out of contact)");
+
+    w->options.older = 0;
+    world_start(w, 2);
+    WORLD_UNTIL(w, world_is_formed(w), 5000);
+    assert_answer(w, 0, "PUT", LOCK, "{}", 201, NULL);
+    assert_int_equal(logged_protocol(w, 0), PROTOCOL_OF_NEW_CLUSTERS);
+    for (int i = 0; i < 2; i++) assert_answer(w, 0, "POST", UPGRADE, NULL, 200, "{\"protocol_version\":12}");
+    WORLD_UNTIL(w, world_has_logged(w, 2, "protocol version was raised to 12"), 1000);
+    world_free(w);
+  }
 }
 
 /* Any command would make it a cluster of its own, and it may yet meet others. */
@@ -58,7 +86,7 @@ TEST(a_cluster_of_one_may_join_another) {
   world_start_all(w);
   world_run(w, 5000);
   assert_int_equal(world_leader(w), 0);
-  assert_answer(w, 0, "GET", "/v1/cluster", NULL, 200, "\"protocol_version\":10,\"members\"");
+  assert_answer(w, 0, "GET", "/v1/cluster", NULL, 200, "\"protocol_version\":12,\"members\"");
   assert_false(replica_is_established(node_replica(world_node(w, 0))));
   world_free(w);
 }

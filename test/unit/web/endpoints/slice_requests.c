@@ -43,6 +43,7 @@ static const struct slice_request node[] = {
     {200, "PUT", "/v1/cluster/size?wait_ms=5", JSON, "{$SPACE\"size\":5}"},
     {200, "DELETE", "/v1/cluster/members/b?wait_ms=5", NULL, NULL},
     {202, "POST", "/v1/cluster/forget?wait_ms=5", NULL, NULL},
+    {200, "POST", "/v1/cluster/upgrade?wait_ms=5", NULL, NULL},
     {0},
 };
 

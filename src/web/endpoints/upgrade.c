@@ -1,0 +1,62 @@
+/* POST /v1/cluster/upgrade raises the cluster's protocol version to that of this build. */
+#include <stdlib.h>
+
+#include "api/access.h"
+#include "api/idempotency.h"
+#include "api/job.h"
+#include "api/leader.h"
+#include "api/outcomes.h"
+#include "api/preconditions.h"
+#include "base/memory.h"
+#include "endpoints/endpoints.h"
+
+bool upgrade_validate(struct exchange *x) {
+  return require_leader_version(x, PROTOCOL_VERSION, "this node's protocol version");
+}
+
+/* A feature does not wait for an absent standby. This request can: an older standby would stop copying. */
+static bool require_standbys(const struct api_view *view, struct error *error) {
+  for (size_t i = 0; i < view->members_n; i++)
+    if (view->members[i].standby && view->members[i].level == 0)
+      return error_set(
+          error, PROBLEM_CLUSTER_TOO_OLD,
+          "The standby %s is out of contact, and may run an older version. Start or remove it first.",
+          view->members[i].name);
+  return true;
+}
+
+static enum api_action respond_with_version(struct exchange *x) {
+  struct bytes body = {0};
+  bytes_printf(&body, "{\"protocol_version\":%d}", PROTOCOL_VERSION);
+  return respond_json(&x->response, 200, &body);
+}
+
+static enum api_action propose(struct exchange *x, struct job *job, size_t *budget) {
+  const struct command raise = {.type = COMMAND_RAISE_PROTOCOL, .protocol = PROTOCOL_VERSION};
+  struct error error;
+  (void)budget;
+  if (store_protocol(replica_store(x->replica)) == PROTOCOL_VERSION) return respond_with_version(x);
+  if (!leader_can_write(x->view, &error) || !require_standbys(x->view, &error) ||
+      !job_try_propose(x, job, &raise, 0, &error))
+    return respond_error(&x->response, &error);
+  access_audit(x, "finishes the upgrade");
+  return API_WAITING;
+}
+
+static enum api_action on_result(struct exchange *x, struct job *job, struct replica_result *result) {
+  (void)job;
+  if (result->verdict != REPLICA_APPLIED) return respond_write_unconfirmed(&x->response, result->verdict);
+  return respond_with_version(x);
+}
+
+static void release(struct job *job) {
+  free(job);
+}
+
+enum api_action upgrade_post(struct exchange *x) {
+  static const struct job_type type = {.step = propose, .result = on_result, .release = release};
+  if (!preconditions_require_none(x, "An upgrade has no ETag; leave If-Match and If-None-Match out.") ||
+      !idempotency_require_no_key(x, "An upgrade is safe to repeat; leave Idempotency-Key out."))
+    return API_RESPONDED;
+  return job_begin(x, memory_zalloc(sizeof(struct job)), &type);
+}
