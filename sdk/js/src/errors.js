@@ -1,5 +1,7 @@
 // The errors that the client throws.
 
+import { shareClass } from './realms.js';
+
 /** @import * as api from '../coracle.js' */
 
 export class CoracleError extends Error {
@@ -27,6 +29,8 @@ export class Conflict extends CoracleError {
 export class Unavailable extends CoracleError {
   name = 'Unavailable';
 }
+
+for (const [name, type] of Object.entries({ CoracleError, Conflict, Unavailable })) shareClass(type, name);
 
 /** An attempt has got no response. Callers see this only as the cause of `Unavailable`. */
 export class NoResponse extends Error {

@@ -6,6 +6,7 @@
 import { copyAsJson } from './encode.js';
 import { ExactNumber, stringify } from './json.js';
 import { describeValue, isPlainObject } from './options.js';
+import { isDate, isSet } from './realms.js';
 
 /** `conditions` and `rest` together are the filter, and so is `whole` alone.
  *  @typedef {object} Selection
@@ -120,7 +121,7 @@ function conditionPart(field, operator, operand, place) {
   if ((operator === 'eq' || operator === 'ne') && isContainer(operand)) {
     return { entry: entryOf(field, operator, copyAsJson(operand, name)) };
   }
-  const isList = TAKES_LIST.includes(operator) && (Array.isArray(operand) || operand instanceof Set);
+  const isList = TAKES_LIST.includes(operator) && (Array.isArray(operand) || isSet(operand));
   const values = (isList ? [...operand] : [operand]).map((value) => checkedOperand(name, operator, value));
   const entry = widenedEntry(field, operator, values, isList);
   if (place === 'nested' || place === 'element' || ONLY_IN_JSON.includes(operator)) return { entry };
@@ -170,7 +171,7 @@ function conditionInUrl(field, operator, values, suffix) {
 function checkedOperand(field, operator, value) {
   const advice = adviceOnOperand(field, operator, value);
   if (advice) throw new TypeError(`The filter on "${field}" has ${describeValue(value)} for ${operator}. ${advice}`);
-  return value instanceof Date ? value.toJSON() : value;
+  return isDate(value) ? value.toJSON() : value;
 }
 
 /** Returns nothing if the operator takes the value.
@@ -184,7 +185,7 @@ function adviceOnOperand(field, operator, value) {
     const needsText = COMPARES.includes(operator) || TAKES_TEXT.includes(operator);
     return needsText ? 'Use a string, a number or a date, or leave the condition out.' : '';
   }
-  if (value instanceof Date && !Number.isNaN(+value)) {
+  if (isDate(value) && !Number.isNaN(+value)) {
     const sortsWrongly = COMPARES.includes(operator) && /^\+|T.*[+-]/.test(value.toJSON());
     return sortsWrongly ? 'Dates are compared as text, so use a plain Date, which is in UTC, up to the year 9999.' : '';
   }

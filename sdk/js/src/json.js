@@ -1,5 +1,6 @@
 // JSON that keeps all digits.
 
+import { shareClass } from './realms.js';
 import { newId } from './time.js';
 
 export class ExactNumber extends Number {
@@ -14,6 +15,7 @@ export class ExactNumber extends Number {
     return this.text;
   }
 }
+shareClass(ExactNumber, 'ExactNumber');
 
 // JSON.parse() and JSON.stringify() see an exact number as a string that begins with a random mark. It is drawn at
 // its first use, since Cloudflare's workers give no random numbers while they load.
@@ -138,8 +140,12 @@ export function stringify(whole) {
 
 /** An operation of a JSON patch that does not know its path yet. */
 export class Change {
+  /** A copy without the class must not be stored as data. structuredClone() and stringify() both refuse a symbol. */
+  doNotCopy = Symbol.for('increment(), include() or exclude()');
+
   /** @param {{op: string} & Record<string, unknown>} operation */
   constructor(operation) {
     this.operation = operation;
   }
 }
+shareClass(Change, 'Change');

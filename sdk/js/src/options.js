@@ -1,6 +1,8 @@
 // Checks arguments and options before anything is sent. The client checks types; names of fields and ranges are left
 // to the node. Numbers may come as text, as they do from a URL or the environment.
 
+import { isDate, isObjectPrototype } from './realms.js';
+
 /** The values that an argument takes. `takes` says so in an error.
  *  @typedef {{takes: string, test: (value: any) => boolean}} Kind */
 
@@ -18,7 +20,7 @@ const isField = (value) => typeof value === 'string' || isCount(value);
 export function isPlainObject(value) {
   if (typeof value !== 'object' || value === null) return false;
   const prototype = Object.getPrototypeOf(value);
-  return prototype === Object.prototype || prototype === null;
+  return prototype === null || isObjectPrototype(prototype);
 }
 
 /** @param {Kind} kind @returns {Kind} */
@@ -87,7 +89,7 @@ export function describeValue(value) {
   if (typeof value === 'function') return 'a function';
   if (typeof value !== 'object' || value === null) return String(value);
   if (typeof value.then === 'function') return 'a promise that was not awaited';
-  if (value instanceof Date) return Number.isNaN(+value) ? 'an invalid Date' : 'a Date';
+  if (isDate(value)) return Number.isNaN(+value) ? 'an invalid Date' : 'a Date';
   if (Array.isArray(value)) return 'an array';
   const name = Object.getPrototypeOf(value)?.constructor?.name;
   return name && name !== 'Object' ? `an instance of ${name}` : 'an object';
@@ -175,7 +177,7 @@ function canHoldOptions(value) {
   if (typeof value !== 'object' || value === null) return false;
   if (value.constructor === Object) return true;
   const isSignal = 'aborted' in value && !('signal' in value);
-  return !(value[Symbol.iterator] || value.then || value instanceof Date || isSignal);
+  return !(value[Symbol.iterator] || value.then || isDate(value) || isSignal);
 }
 
 /** @param {Signature} signature @param {any} options @param {string} name */
