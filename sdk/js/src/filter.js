@@ -67,6 +67,9 @@ function entriesOf(object) {
   return Object.entries(object);
 }
 
+/** @param {any} condition */
+const operatorsOf = (condition) => entriesOf(isPlainObject(condition) ? condition : { eq: condition });
+
 /** @param {any} filter @param {Place} place @returns {Part[]} */
 function partsOf(filter, place) {
   if (!isPlainObject(filter)) {
@@ -77,14 +80,14 @@ function partsOf(filter, place) {
     const testsElement = place === 'element' && OPERATORS.includes(key) && !isPlainObject(value);
     if (testsElement) return [conditionPart(undefined, key, value, place)];
     if (Array.isArray(value)) throw new TypeError(`The filter on "${key}" is an array. Write { in: … } or { eq: … }.`);
-    const operators = entriesOf(isPlainObject(value) ? value : { eq: value });
+    const operators = operatorsOf(value);
     if (operators.length === 0) throw new TypeError(`The filter on "${key}" has no operator.`);
     return operators.map(([operator, operand]) => conditionPart(key, operator, operand, place));
   });
 }
 
 /** @param {unknown} value */
-const isContainer = (value) => Array.isArray(value) || isPlainObject(value);
+export const isContainer = (value) => Array.isArray(value) || isPlainObject(value);
 
 /** Like a node, this takes $and and $not for fields if they have a condition of version 0.2.0.
  *  @param {string} key @param {any} value @param {Place} place */
@@ -193,9 +196,15 @@ function adviceOnOperand(field, operator, value) {
   return isScalar ? '' : 'Use a string, a number, a boolean, a date or null.';
 }
 
-/** Tells whether a valid filter selects by ne or notIn. An id is never missing, and never an array.
- *  @param {any} filter @returns {boolean} */
-export const hasNe = (filter) =>
-  Object.entries(filter).some(([field, value]) =>
-    Array.isArray(value) ? value.some(hasNe) : field !== 'id' && (value?.ne !== undefined || value?.notIn),
-  );
+/** Yields the conditions of a valid filter, but not those within an `any`.
+ *  @param {object} filter @param {Place} place
+ *  @returns {Generator<{field: string, operator: string, operand: unknown, isNegated: boolean}>} */
+export function* conditionsOf(filter, place = 'top', isNegated = false) {
+  for (const [field, value] of Object.entries(filter)) {
+    if (isJunction(field, value, place)) {
+      for (const inner of [value].flat()) yield* conditionsOf(inner, 'nested', isNegated !== (field === '$not'));
+      continue;
+    }
+    for (const [operator, operand] of operatorsOf(value)) yield { field, operator, operand, isNegated };
+  }
+}

@@ -5,7 +5,8 @@ import { hasDottedName, rejectPathsInMatches } from './dotted.js';
 import { sendNotingDoubt, unknownOutcome } from './doubt.js';
 import { encodePatch, writeParameters } from './encode.js';
 import { revisionOf } from './errors.js';
-import { encodeFilter, hasNe } from './filter.js';
+import { encodeFilter } from './filter.js';
+import { guardChange } from './guards.js';
 import { stringify } from './json.js';
 import { sendChange } from './matches.js';
 import {
@@ -35,37 +36,30 @@ const DELETE_ALL = optionsOf('deleteAll()', CHANGE_ALL, STRICT);
 const PATCH_ALL = optionsOf('patchAll()', { ...CHANGE_ALL, ...EXPIRY }, STRICT);
 const CLAIM = optionsOf('claim()', { ...SELECTION, ...EXPIRY }, STRICT);
 
-/** @param {Collection} collection @param {unknown} filter @param {api.ClaimOptions<any>} options @returns {Matches} */
-function matchesOf({ name }, filter, options) {
+/** @param {Parameters<typeof guardChange>[0]} call @param {Collection} collection @param {any} filter
+ *  @param {api.ClaimOptions<any>} options @returns {Matches} */
+function matchesOf(call, { name }, filter, options) {
   const { q, search, sort, collation } = options;
   if (q?.trim() === '' || (search && !('q' in options))) {
     throw new TypeError('The option q has no words, so it selects everything. Add words, or leave out q and search.');
   }
-  return { name, selection: encodeFilter(filter), parameters: { ...(q && { q: q.trim(), search }), sort, collation } };
+  const selection = encodeFilter(filter);
+  guardChange(call, name, filter);
+  return { name, selection, parameters: { ...(q && { q: q.trim(), search }), sort, collation } };
 }
-
-let hasWarnedOfNe = false;
 
 /** @param {Coracle} db @param {Collection} collection @param {unknown} filter
  *  @param {api.ChangeAllOptions<any>} [given] */
 export async function deleteMatches(db, collection, filter, given) {
   const options = checkOptions(DELETE_ALL, given);
-  const matches = matchesOf(collection, filter, options);
-  if (!hasWarnedOfNe && hasNe(filter)) {
-    hasWarnedOfNe = true;
-    console.warn(
-      `coracle: deleteAll() in "${collection.name}" uses ne or notIn. These also match a missing field, and any array. ` +
-        'In place of ne: null, use isNull: false. To test the elements of an array, use notContains.',
-    );
-  }
-  return changeMatches(db, matches, undefined, options);
+  return changeMatches(db, matchesOf('deleteAll', collection, filter, options), undefined, options);
 }
 
 /** @param {Coracle} db @param {Collection} collection @param {unknown} filter @param {unknown} changes
  *  @param {api.PatchAllOptions<any>} [given] */
 export async function patchMatches(db, collection, filter, changes, given) {
   const options = checkOptions(PATCH_ALL, given);
-  const [matches, patch] = [matchesOf(collection, filter, options), encodePatch(changes)];
+  const [matches, patch] = [matchesOf('patchAll', collection, filter, options), encodePatch(changes)];
   if (hasDottedName(changes, patch)) {
     const { timeoutSeconds = 300, signal } = options;
     await rejectPathsInMatches(db, matches, patch, { attemptSeconds: +timeoutSeconds, signal });
@@ -94,7 +88,7 @@ async function changeMatches(db, matches, patch, options) {
 export async function claimMatch(db, collection, filter, changes, given) {
   const options = checkOptions(CLAIM, given);
   const { signal } = options;
-  const [matches, patch] = [matchesOf(collection, filter, options), encodePatch(changes)];
+  const [matches, patch] = [matchesOf('claim', collection, filter, options), encodePatch(changes)];
   const body = stringify(patch);
   if (hasDottedName(changes, patch)) await rejectPathsInMatches(db, matches, patch, { signal });
   const parameters = { limit: 1, ...writeParameters(options) };
