@@ -1,7 +1,7 @@
 // Sends a request to the nodes, and retries it.
 
 import { segment } from './encode.js';
-import { Conflict, CoracleError, NoResponse, Unavailable, revisionOf } from './errors.js';
+import { Conflict, CoracleError, NoResponse, Unavailable, isPassingFailure, revisionOf } from './errors.js';
 import { fetchTransport, hasPlainNodeFetch } from './fetch.js';
 import { parse } from './json.js';
 import { Nodes } from './nodes.js';
@@ -18,6 +18,12 @@ import { backoffMs, environment, pause } from './time.js';
 
 export const MINIMAL = { Prefer: 'return=minimal' };
 const SLOW_CALLS_MAX = 16;
+
+// With these codes, a node says that it has not written. A proxy also says 503 or 408 when it has lost a response.
+const NOT_WRITTEN = [
+  'not_leader', 'no_leader', 'leader_unreachable', 'too_stale', 'not_ready', 'writes_stopped', 'busy',
+  'too_many_connections', 'request_timeout',
+];
 
 // All clients share the connections, as they do with fetch().
 const socketTransport = new SocketTransport();
@@ -37,6 +43,17 @@ function errorOfResponse(response) {
   return error;
 }
 
+/** A redirect that comes from no node. A proxy may also redirect to its error page after it has lost a response. */
+class Redirect extends CoracleError {
+  /** @param {number} status @param {string | null} location @param {boolean} isFollowed */
+  constructor(status, location, isFollowed) {
+    const target = location?.split('?')[0] ?? 'another page';
+    const detail = `The request was redirected to ${target}. If that is a node, give the client its address.`;
+    super({ status, code: 'unexpected_response', detail });
+    this.isFollowed = isFollowed;
+  }
+}
+
 /** The cluster remembers these refusals for a key. After any other error, an earlier attempt may still take effect.
  *  @param {CoracleError} error @param {Prepared} request */
 const isFinalRefusal = ({ status, code }, { headers }) =>
@@ -50,8 +67,9 @@ function classify(error) {
   if (error instanceof NoResponse) return { isUnknown: error.mayHaveArrived, retry: 'elsewhere' };
   if (!(error instanceof CoracleError)) return { isUnknown: true, retry: 'elsewhere' };
   const { code, status = 0 } = error;
-  if ([500, 502, 504].includes(status)) return { isUnknown: true, retry: 'elsewhere' };
-  if (status === 503 || status === 408 || code === 'not_leader') return { isUnknown: false, retry: 'elsewhere' };
+  if (error instanceof Redirect) return { isUnknown: !error.isFollowed, retry: 'elsewhere' };
+  if (NOT_WRITTEN.includes(code)) return { isUnknown: false, retry: 'elsewhere' };
+  if (isPassingFailure(status)) return { isUnknown: true, retry: 'elsewhere' };
   if (code === 'idempotency_key_in_flight') return { isUnknown: true, retry: 'here' };
   return { isUnknown: false, retry: code === 'write_conflict' ? 'here' : undefined };
 }
@@ -76,7 +94,7 @@ function checkedSeconds(name, value) {
 class Failures {
   count = 0;
   outcomeUnknown = false;
-  /** The nodes whose certificates were refused. @type {Set<string>} */
+  /** The nodes whose certificates were refused, or that redirect to an unknown place. @type {Set<string>} */
   untrusted = new Set();
 }
 
@@ -127,7 +145,7 @@ export class Cluster {
         limits.signal?.throwIfAborted();
         const node = this.#nodes.current;
         try {
-          return this.#replyOf(await this.#send(transport, node, request, limits), node, places, options.raw);
+          return this.#replyOf(await this.#send(transport, node, request, limits), node, request, options.raw);
         } catch (error) {
           failures ??= new Failures();
           await this.#beforeRetry(error, failures, node, request, limits, began);
@@ -170,15 +188,21 @@ export class Cluster {
     return this.#nodes.sendFirst(transport, node, request, attemptSeconds, signal);
   }
 
-  /** @param {Received} response @param {string} node @param {Places} [places] @param {boolean} [isRaw] */
-  #replyOf(response, node, places, isRaw) {
+  /** @param {Received} response @param {string} node @param {Prepared} request @param {boolean} [isRaw] */
+  #replyOf(response, node, { lane, path }, isRaw) {
     const { status, headers, text } = response;
+    const places = this.#places[lane];
     if (places && status < 500) places.outage = undefined;
     if (status >= 200 && status < 300) {
       return { status, headers, body: isRaw ? text : text === '' ? undefined : parse(text) };
     }
-    if (status === 307) this.#nodes.follow(node, headers.get('Location'));
-    throw errorOfResponse(response);
+    const [error, location] = [errorOfResponse(response), headers.get('Location')];
+    if (status === 307 && error.code === 'not_leader') {
+      this.#nodes.followNode(node, location);
+    } else if (status < 400 && status !== 304) {
+      throw new Redirect(status, location, status >= 307 && this.#nodes.followProxy(node, location, path));
+    }
+    throw error;
   }
 
   /** Returns when the next attempt is due, or throws the call's error.
@@ -191,17 +215,21 @@ export class Cluster {
     if (!retry) throw Object.assign(error, { outcomeUnknown: outcomeUnknown && !isFinalRefusal(error, request) });
     if (retry === 'elsewhere') this.#nodes.leave(node);
     const count = failures.count++;
-    if (count === 0 && error.status === 307) return;
-    if (error.isUntrusted) failures.untrusted.add(node);
-    if (performance.now() >= began + retrySeconds * 1000) {
+    if (count === 0 && error.status < 400 && !isUnknown) return; // a redirect was followed
+    if (error.isUntrusted || (error instanceof Redirect && !error.isFollowed)) failures.untrusted.add(node);
+    const leftMs = began + retrySeconds * 1000 - performance.now();
+    if (leftMs <= 0) {
       const places = this.#places[request.lane];
       if (places) places.outage = { error, since: places.outage?.since ?? began };
       throw unavailable(request, node, error, outcomeUnknown);
     }
     if ((outcomeUnknown && !isRepeatable) || this.#nodes.areAllIn(failures.untrusted)) {
+      if (error instanceof Redirect) throw Object.assign(error, { outcomeUnknown });
       throw unavailable(request, node, error, outcomeUnknown);
     }
-    if (count > 0) await pause(backoffMs(count), signal);
+    // Quick retries would add to the load of a busy cluster.
+    if (error.code === 'busy') await pause(Math.min(backoffMs(count, 50, 1000), leftMs), signal);
+    else if (count > 0) await pause(backoffMs(count), signal);
   }
 }
 

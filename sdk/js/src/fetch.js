@@ -49,7 +49,12 @@ export const fetchTransport = {
         ...(lane === 'urgent' && { priority: 'high' }),
         ...(seconds > DISPATCHER_TIMEOUT_SECONDS && { dispatcher: patientDispatcher }),
       });
-      return { status: response.status, headers: response.headers, text: await response.text() };
+      const text = await response.text();
+      // A browser has followed a redirect by itself. A status page's 200 must not count as a success.
+      if (response.redirected && !new URL(response.url).pathname.endsWith(path.split('?')[0])) {
+        return { status: 303, headers: new Headers({ Location: response.url }), text: '' };
+      }
+      return { status: response.status, headers: response.headers, text };
     } catch (error) {
       throw fetchFailure(error);
     } finally {

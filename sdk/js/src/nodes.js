@@ -25,6 +25,9 @@ function nodeUrl(given) {
   return url.href.replace(/\/+$/, '');
 }
 
+/** No redirect may lead from HTTPS to HTTP. @param {string} from @param {string} to */
+const keepsTls = (from, to) => to.startsWith('https:') || from.startsWith('http:');
+
 export class Nodes {
   #urls;
   #turn = 0;
@@ -53,10 +56,23 @@ export class Nodes {
     return this.#urls.every((url) => nodes.has(url));
   }
 
-  /** A redirect never leads from HTTPS to HTTP. @param {string} node @param {string | null} location */
-  follow(node, location) {
+  /** Follows a node's redirect to the leader. @param {string} node @param {string | null} location */
+  followNode(node, location) {
     const leader = /^https?:\/\/[^/]+/.exec(location ?? '')?.[0];
-    if (leader && (leader.startsWith('https:') || node.startsWith('http:'))) this.current = leader;
+    if (leader && keepsTls(node, leader)) this.current = leader;
+  }
+
+  /** Follows another redirect only to the same path at a given node, or at this host with TLS. Nobody else may get
+   *  the token. Returns whether it has followed.
+   *  @param {string} node @param {string | null} location @param {string} path */
+  followProxy(node, location, path) {
+    if (!location?.endsWith(path)) return false;
+    const target = location.slice(0, -path.length);
+    const withoutPort = (/** @type {string} */ url) => url.replace(/:\d+(?=\/|$)/, '');
+    const addsTls = node.startsWith('http:') && withoutPort(target) === withoutPort(node).replace('http', 'https');
+    if (target === node || !keepsTls(node, target) || !(addsTls || this.#urls.includes(target))) return false;
+    this.current = target;
+    return true;
   }
 
   /** Sends a request of a new client. A frozen node accepts connections, so every short-lived program would wait a

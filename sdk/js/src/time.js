@@ -71,4 +71,5 @@ export function pause(ms, signal) {
 }
 
 /** The pause is random, so that clients that have failed together do not retry together. @param {number} failures */
-export const backoffMs = (failures) => Math.min(5 * 2 ** failures, 250) * (0.5 + Math.random());
+export const backoffMs = (failures, firstMs = 5, longestMs = 250) =>
+  Math.min(firstMs * 2 ** failures, longestMs) * (0.5 + Math.random());
