@@ -8,7 +8,7 @@ import { Nodes } from './nodes.js';
 import { Places } from './places.js';
 import { authorize, isQuickLane, prepare } from './request.js';
 import { SocketTransport } from './sockets.js';
-import { backoffMs, environment, pause } from './time.js';
+import { backoffMs, environment, now, pause } from './time.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -138,7 +138,7 @@ export class Cluster {
     if (places && !places.take(isQuickLane(request.lane) ? transport.quickCallsMax : SLOW_CALLS_MAX)) {
       await this.#waitForPlace(places, request, limits);
     }
-    const began = performance.now();
+    const began = now();
     try {
       for (let failures; ; ) {
         authorize(request, typeof this.token === 'function' ? await this.token() : this.token);
@@ -173,11 +173,11 @@ export class Cluster {
   /** A call that has waited through a whole outage fails unsent. Otherwise a long line of calls would take hours to
    *  fail, one batch after another. @param {Places} places @param {Prepared} request @param {Limits} limits */
   async #waitForPlace(places, request, { signal, retrySeconds, attemptSeconds }) {
-    const arrived = performance.now();
+    const arrived = now();
     await places.wait(signal);
     const { outage } = places;
     if (!outage) return;
-    if (performance.now() < Math.max(arrived, outage.since) + Math.max(retrySeconds, attemptSeconds) * 1000) return;
+    if (now() < Math.max(arrived, outage.since) + Math.max(retrySeconds, attemptSeconds) * 1000) return;
     places.leave();
     throw unavailable(request, this.#nodes.current, outage.error, false);
   }
@@ -217,7 +217,7 @@ export class Cluster {
     const count = failures.count++;
     if (count === 0 && error.status < 400 && !isUnknown) return; // a redirect was followed
     if (error.isUntrusted || (error instanceof Redirect && !error.isFollowed)) failures.untrusted.add(node);
-    const leftMs = began + retrySeconds * 1000 - performance.now();
+    const leftMs = began + retrySeconds * 1000 - now();
     if (leftMs <= 0) {
       const places = this.#places[request.lane];
       if (places) places.outage = { error, since: places.outage?.since ?? began };

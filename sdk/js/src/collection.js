@@ -16,7 +16,7 @@ import {
 import { READ_CALLS, allPages, countQuery, groupsQuery, listQuery, pagesOf } from './queries.js';
 import { readTogether } from './reads.js';
 import { declareSchema, deleteSchema, readSchema } from './schema.js';
-import { backoffMs, pause } from './time.js';
+import { backoffMs, now, pause } from './time.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -124,7 +124,7 @@ export class Collection {
   async update(id, change, options) {
     const { expiresIn = 'keep', renew, signal } = checkOptions(CALLS.update, options);
     check('The second argument of update()', FUNCTION, change);
-    const deadline = performance.now() + this.#db.retrySeconds * 1000;
+    const deadline = now() + this.#db.retrySeconds * 1000;
     for (let failures = 0; ; failures++) {
       const reply = await this.#read(id, { signal });
       const document = await change(reply.body);
@@ -133,7 +133,7 @@ export class Collection {
       try {
         return await this.put(id, document, { ifRevision: revisionOf(reply), ...expiry, signal });
       } catch (error) {
-        if (!hasCode(error, 'precondition_failed') || performance.now() >= deadline) throw error;
+        if (!hasCode(error, 'precondition_failed') || now() >= deadline) throw error;
         await pause(backoffMs(failures), signal);
       }
     }

@@ -5,7 +5,7 @@
 
 import { NoResponse, timeoutError } from './errors.js';
 import { ResponseReader } from './response.js';
-import { environment, startTimer } from './time.js';
+import { afterInput, environment, now, startTimer, stopTimer } from './time.js';
 
 /** @import { Prepared, Received } from './request.js' */
 /** @import { Pool } from './sockets.js' */
@@ -17,7 +17,7 @@ const BATCH_CALLS = 32; // so many leave at once, and the node works on them whi
 export class Call {
   isSettled = false;
   isSent = false;
-  /** By performance.now(). It is set when the call is sent, or begins to wait for the handshake. */
+  /** By now(). It is set when the call is sent, or begins to wait for the handshake. */
   deadline = Infinity;
   /** @type {Connection | undefined} */
   connection;
@@ -119,7 +119,7 @@ export class Connection {
     if (this.#unsent.push(call) >= BATCH_CALLS) this.#flush();
     else if (!this.#isFlushDue) {
       this.#isFlushDue = true;
-      environment.process.nextTick(this.#flushAfterTick);
+      Promise.resolve().then(this.#flushAfterTick); // fake timers replace nextTick() and queueMicrotask()
     }
   }
 
@@ -137,9 +137,9 @@ export class Connection {
 
   #flush() {
     if (this.#unsent.length === 0) return;
-    const now = (this.#lastSentAt = performance.now());
+    const time = (this.#lastSentAt = now());
     for (const call of this.#unsent) {
-      call.deadline = Math.min(call.deadline, now + call.seconds * 1000);
+      call.deadline = Math.min(call.deadline, time + call.seconds * 1000);
       this.#wakeAt(call.deadline);
     }
     if (this.#state === 'connecting') return;
@@ -190,7 +190,7 @@ export class Connection {
       this.#socket.unref();
       this.#wakeAt(this.#lastSentAt + IDLE_MS);
     } else if (this.#sent.length < sentBefore) {
-      this.#lastResponseAt = performance.now();
+      this.#lastResponseAt = now();
     }
     return this.#pool.admit();
   }
@@ -217,20 +217,20 @@ export class Connection {
   /** @param {number} time */
   #wakeAt(time) {
     if (time >= this.#timerAt) return;
-    clearTimeout(this.#timer);
+    stopTimer(this.#timer);
     this.#timerAt = time;
     // A busy program runs its timers before it reads. A response that has already arrived is not late.
-    this.#timer = startTimer(() => environment.setImmediate(() => this.#checkTimes()), time - performance.now());
+    this.#timer = startTimer(() => afterInput(() => this.#checkTimes()), time - now());
     this.#timer.unref?.();
   }
 
   #checkTimes() {
-    const now = performance.now();
+    const time = now();
     this.#timerAt = Infinity;
     for (const call of [...this.#sent, ...this.#unsent]) {
       if (call.isSettled) continue;
       const deadline = Math.max(call.deadline, this.#lastResponseAt + call.seconds * 1000);
-      if (deadline > now) {
+      if (deadline > time) {
         this.#wakeAt(deadline);
         continue;
       }
@@ -239,7 +239,7 @@ export class Connection {
       this.abandon(call, error);
     }
     if (this.#unsettled > 0 || this.#state === 'closed') return;
-    if (now >= this.#lastSentAt + IDLE_MS) this.#close();
+    if (time >= this.#lastSentAt + IDLE_MS) this.#close();
     else this.#wakeAt(this.#lastSentAt + IDLE_MS);
   }
 
@@ -247,7 +247,7 @@ export class Connection {
   #close(error) {
     if (this.#state === 'closed') return;
     this.#state = 'closed';
-    clearTimeout(this.#timer);
+    stopTimer(this.#timer);
     this.#socket?.destroy();
     for (const call of [...this.#sent.splice(0), ...this.#unsent.splice(0)]) call.fail(error);
     this.#pool.remove(this, this.#unsettled > 0 ? error : undefined);

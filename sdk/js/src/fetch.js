@@ -1,7 +1,7 @@
 // The transport of browsers and workers, and of programs that have changed fetch().
 
 import { NoResponse, isRefusedHandshake, timeoutError } from './errors.js';
-import { environment, forwardAbort, startTimer } from './time.js';
+import { environment, forwardAbort, startTimer, stopTimer } from './time.js';
 
 /** @import { Transport } from './request.js' */
 
@@ -58,7 +58,7 @@ export const fetchTransport = {
     } catch (error) {
       throw fetchFailure(error);
     } finally {
-      clearTimeout(timer);
+      stopTimer(timer);
       unlink();
     }
   },

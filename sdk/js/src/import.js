@@ -8,7 +8,7 @@ import { newDocumentOf, query } from './encode.js';
 import { Conflict, CoracleError, Unavailable } from './errors.js';
 import { parse, stringify } from './json.js';
 import { COUNT, ID, check, checkOptions, describeValue, optionsOf } from './options.js';
-import { backoffMs, newId, pause } from './time.js';
+import { backoffMs, newId, now, pause } from './time.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -86,8 +86,8 @@ async function storeBatch(db, collection, path, batch, signal) {
     await Promise.all(existing.map((line) => recognizeOwn(collection, line, signal)));
     lines = lines.filter(needsRetry);
     if (lines.length === 0) return;
-    deadline ??= performance.now() + db.retrySeconds * 1000;
-    if (performance.now() >= deadline) {
+    deadline ??= now() + db.retrySeconds * 1000;
+    if (now() >= deadline) {
       const detail = `addAll() has stopped. ${lines[0].result?.detail ?? 'The response was incomplete.'}`;
       throw new Unavailable({ code: 'unavailable', detail });
     }

@@ -1,7 +1,7 @@
 // The clock of something that is held for a time, and renewed in the background: a lock, or a job without a worker.
 
 import { Conflict, hasCode, isMismatch } from './errors.js';
-import { pause, stopwatch } from './time.js';
+import { pause, startTimer, stopTimer, stopwatch } from './time.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Options } from './request.js' */
@@ -57,16 +57,16 @@ export class Lease {
 
   /** The timer never waits for a renewal. It runs at least once a second, to notice that the machine has slept. */
   keepRenewing() {
-    clearTimeout(this.#timer);
+    stopTimer(this.#timer);
     if (!this.held) return;
     const renewInMs = this.#ms * RENEW_AFTER - this.#age();
     const lostInMs = this.#ms * LOST_AFTER - this.#age();
-    this.#timer = setTimeout(() => this.keepRenewing(), Math.min(renewInMs > 0 ? renewInMs : lostInMs, 1000));
+    this.#timer = startTimer(() => this.keepRenewing(), Math.min(renewInMs > 0 ? renewInMs : lostInMs, 1000));
     if (renewInMs <= 0 && !this.#isRenewing) this.#tryRenewal();
   }
 
   stopRenewing() {
-    clearTimeout(this.#timer);
+    stopTimer(this.#timer);
     this.#timer = undefined;
   }
 

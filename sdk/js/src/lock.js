@@ -5,7 +5,7 @@ import { Conflict, Unavailable, hasCode, isMismatch, revisionOf } from './errors
 import { encodeFilter } from './filter.js';
 import { Lease } from './lease.js';
 import { FUNCTION, ID, NUMBER, POSITIVE, SECONDS, check, checkOptions, optionsOf } from './options.js';
-import { forwardAbort, newId } from './time.js';
+import { forwardAbort, newId, now } from './time.js';
 import { Watch } from './watch.js';
 
 /** @import * as api from '../coracle.js' */
@@ -41,14 +41,14 @@ export class Lock extends Lease {
   }
 
   /** Returns false if somebody else has the lock.
-   *  @param {AbortSignal} [signal] @param {number} [deadline] in the time of performance.now() */
+   *  @param {AbortSignal} [signal] @param {number} [deadline] in the time of now() */
   async take(signal, deadline = Infinity) {
     const headers = { 'If-None-Match': '*', 'Idempotency-Key': this.holder };
     const options = () => ({ ...limitsUntil(deadline, this.#db, this.urgently.attemptSeconds), signal });
     try {
       await this.#write('PUT', { holder: this.holder }, { ...options(), headers });
       this.token = this.#revision;
-      for (let isLate = false; this.isRenewalDue && !isLate; isLate = performance.now() >= deadline) {
+      for (let isLate = false; this.isRenewalDue && !isLate; isLate = now() >= deadline) {
         await this.renew(options());
       }
     } catch (/** @type {any} */ error) {
@@ -92,7 +92,7 @@ export class Lock extends Lease {
 /** Returns the options of a request that should end near the deadline, and still get past a node that hangs.
  *  @param {number} deadline @param {Coracle} db @param {number} attemptSeconds */
 function limitsUntil(deadline, db, attemptSeconds) {
-  const left = Math.max((deadline - performance.now()) / 1000, FAILOVER_SECONDS);
+  const left = Math.max((deadline - now()) / 1000, FAILOVER_SECONDS);
   return { retrySeconds: Math.min(left, db.retrySeconds), attemptSeconds: Math.min(left / 2, attemptSeconds) };
 }
 
@@ -117,7 +117,7 @@ export async function withLock(db, name, options, work) {
 /** @param {Coracle} db @param {string} name @param {number} seconds @param {number} waitSeconds
  *  @param {AbortSignal} [signal] */
 async function waitForLock(db, name, seconds, waitSeconds, signal) {
-  const deadline = performance.now() + waitSeconds * 1000;
+  const deadline = now() + waitSeconds * 1000;
   const path = `/v1/collections/locks/${segment(name)}`;
   /** @type {Watch | undefined} */
   let watch;
@@ -130,9 +130,9 @@ async function waitForLock(db, name, seconds, waitSeconds, signal) {
           if (await lock.take(signal, deadline)) return lock;
         }
       } catch (error) {
-        if (!(error instanceof Unavailable) || performance.now() >= deadline) throw error;
+        if (!(error instanceof Unavailable) || now() >= deadline) throw error;
       }
-      const leftMs = deadline - performance.now();
+      const leftMs = deadline - now();
       if (leftMs <= 0) throw new Conflict({ code: 'lock_held', detail: `Another client holds the lock "${name}".` });
       watch ??= new Watch(db, 'locks', encodeFilter({ id: String(name) }).conditions, String(name));
       await watch.next(Math.min(leftMs, 1000), signal);

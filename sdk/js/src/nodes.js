@@ -1,7 +1,7 @@
 // Knows the nodes, and which of them gets the requests.
 
 import { prepare } from './request.js';
-import { environment, forwardAbort } from './time.js';
+import { environment, forwardAbort, startTimer, stopTimer } from './time.js';
 
 /** @import { Prepared, Transport } from './request.js' */
 
@@ -82,7 +82,7 @@ export class Nodes {
   async sendFirst(transport, node, request, seconds, signal) {
     const controller = new AbortController();
     const unlink = forwardAbort(signal, controller);
-    const timer = setTimeout(async () => {
+    const timer = startTimer(async () => {
       if (!this.#probes.has(node)) this.#probes.set(node, this.#findBetter(transport, node));
       const better = await this.#probes.get(node);
       if (!better) return;
@@ -94,7 +94,7 @@ export class Nodes {
       this.isUntried = false;
       return response;
     } finally {
-      clearTimeout(timer);
+      stopTimer(timer);
       unlink();
     }
   }

@@ -2,6 +2,26 @@
 
 export const environment = /** @type {any} */ (globalThis);
 
+/** Bun, Deno and Cloudflare's workers also claim a version of Node.js. */
+export const isNodeJs =
+  Boolean(environment.process?.versions?.node) && !/^(Bun|Deno|Cloudflare)/.test(environment.navigator?.userAgent);
+
+/** Returns the real clock and timers of Node.js. A test's fake ones would stop all retries, timeouts and renewals.
+ *  Elsewhere, and if they are fakes already, the client uses whichever the program has at the time. */
+function findTimers() {
+  if (!isNodeJs) return environment;
+  const { process } = environment;
+  const { setTimeout, clearTimeout, setImmediate } = process.getBuiltinModule?.('node:timers') ?? environment;
+  const { performance } = process.getBuiltinModule?.('node:perf_hooks') ?? environment;
+  const isFake = setTimeout.name !== 'setTimeout' || 'clock' in setTimeout;
+  return isFake ? environment : { setTimeout, clearTimeout, setImmediate, performance };
+}
+
+const timers = findTimers();
+
+/** Returns the milliseconds of a monotonic clock. @returns {number} */
+export const now = () => timers.performance.now();
+
 let lastId = 0n;
 
 /** Returns a ULID that is greater than the one before. */
@@ -19,8 +39,8 @@ export function newId() {
 /** Returns a function that tells the milliseconds since now. It uses two clocks, since the monotonic one may stand
  *  still while the machine sleeps, and the other one may be set back. */
 export function stopwatch() {
-  const [monotonic, wall] = [performance.now(), Date.now()];
-  return () => Math.max(performance.now() - monotonic, Date.now() - wall);
+  const [monotonic, wall] = [now(), Date.now()];
+  return () => Math.max(now() - monotonic, Date.now() - wall);
 }
 
 /** @type {WeakMap<AbortSignal, Set<() => void>>} */
@@ -54,14 +74,21 @@ export function forwardAbort(signal, controller) {
   return signal ? onAbort(signal, abort) : () => {};
 }
 
-/** A longer timer would fire at once. @param {() => void} callback @param {number} ms */
-export const startTimer = (callback, ms) => setTimeout(callback, Math.min(ms, 2 ** 31 - 1));
+/** Node.js warns of a negative time, and fires a longer timer at once.
+ *  @param {() => void} callback @param {number} ms @returns {ReturnType<typeof setTimeout>} */
+export const startTimer = (callback, ms) => timers.setTimeout(callback, Math.min(Math.max(ms, 0), 2 ** 31 - 1));
+
+/** @param {ReturnType<typeof setTimeout> | undefined} timer */
+export const stopTimer = (timer) => timers.clearTimeout(timer);
+
+/** Calls back when Node.js has read its sockets. @param {() => void} callback */
+export const afterInput = (callback) => timers.setImmediate(callback);
 
 /** Ends early if the signal is aborted. @param {number} ms @param {AbortSignal} [signal] @returns {Promise<void>} */
 export function pause(ms, signal) {
   return new Promise((resolve) => {
     const end = () => {
-      clearTimeout(timer);
+      stopTimer(timer);
       unlink?.();
       resolve();
     };

@@ -5,7 +5,7 @@
 
 import { findCurrentNode } from './cluster.js';
 import { query } from './encode.js';
-import { onAbort, pause } from './time.js';
+import { onAbort, pause, startTimer, stopTimer } from './time.js';
 
 /** @import { Coracle } from './client.js' */
 
@@ -48,12 +48,12 @@ export class Watch {
     if (!this.#notice && !signal?.aborted) {
       await new Promise((resolve) => {
         const wake = () => {
-          clearTimeout(timer);
+          stopTimer(timer);
           unlink?.();
           this.wake = undefined;
           resolve(undefined);
         };
-        const timer = setTimeout(wake, ms);
+        const timer = startTimer(wake, ms);
         const unlink = signal && onAbort(signal, wake);
         this.wake = wake;
         this.#poll.run();

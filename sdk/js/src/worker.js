@@ -9,7 +9,7 @@ import { Lease, RENEW_AFTER } from './lease.js';
 import { Lock } from './lock.js';
 import { fetchPage } from './matches.js';
 import { allPages, pagesOf } from './queries.js';
-import { newId } from './time.js';
+import { newId, now } from './time.js';
 import { Watch } from './watch.js';
 
 /** @import * as api from '../coracle.js' */
@@ -113,9 +113,9 @@ export class QueueWorker {
         if (!doesNotFit(error)) throw error;
       }
     }
-    if (performance.now() < this.#nextLook) return;
+    if (now() < this.#nextLook) return;
     await this.#putBackAbandoned(stop);
-    this.#nextLook = performance.now() + seconds * 1000 * RENEW_AFTER;
+    this.#nextLook = now() + seconds * 1000 * RENEW_AFTER;
   }
 
   /** Returns whether there was a job. */
@@ -152,7 +152,7 @@ export class QueueWorker {
 
   /** A collection of the queue's name may have documents that are no jobs. */
   #claimable() {
-    const due = { lte: Date.now(), ...(performance.now() < this.#skipped.until && { gt: this.#skipped.due }) };
+    const due = { lte: Date.now(), ...(now() < this.#skipped.until && { gt: this.#skipped.due }) };
     return { state: 'ready', due, $or: [{ tries: { exists: true } }, { data: { exists: true } }] };
   }
 
@@ -194,7 +194,7 @@ export class QueueWorker {
 
   /** @param {{due: number}} job */
   #skip({ due }) {
-    this.#skipped = { due, until: performance.now() + SKIP_MS };
+    this.#skipped = { due, until: now() + SKIP_MS };
   }
 
   /** Gets a job that cannot be claimed out of the way. @param {string} id @param {CoracleError} error */
