@@ -1,7 +1,7 @@
 // Sends a request to the nodes, and retries it.
 
 import { segment } from './encode.js';
-import { Conflict, CoracleError, NoResponse, Unavailable, isPassingFailure, revisionOf } from './errors.js';
+import { Failures, Redirect, errorOfResponse, unavailable } from './failures.js';
 import { fetchTransport, hasPlainNodeFetch } from './fetch.js';
 import { parse } from './json.js';
 import { Nodes } from './nodes.js';
@@ -19,68 +19,8 @@ import { backoffMs, environment, now, pause } from './time.js';
 export const MINIMAL = { Prefer: 'return=minimal' };
 const SLOW_CALLS_MAX = 16;
 
-// With these codes, a node says that it has not written. A proxy also says 503 or 408 when it has lost a response.
-const NOT_WRITTEN = [
-  'not_leader', 'no_leader', 'leader_unreachable', 'too_stale', 'not_ready', 'writes_stopped', 'busy',
-  'too_many_connections', 'request_timeout',
-];
-
 // All clients share the connections, as they do with fetch().
 const socketTransport = new SocketTransport();
-
-/** @param {Received} response */
-function errorOfResponse(response) {
-  const { status } = response;
-  let problem = { status, code: 'unexpected_response', detail: `The response has the status ${status}.` };
-  try {
-    problem = { ...problem, ...parse(response.text), status };
-  } catch {
-    // A proxy's error page is no JSON.
-  }
-  const hasFailedTest = ['patch_test_failed', 'increment_out_of_range'].includes(problem.code);
-  const error = status === 409 || status === 412 || hasFailedTest ? new Conflict(problem) : new CoracleError(problem);
-  error.revision = revisionOf(response) || undefined;
-  return error;
-}
-
-/** A redirect that comes from no node. A proxy may also redirect to its error page after it has lost a response. */
-class Redirect extends CoracleError {
-  /** @param {number} status @param {string | null} location @param {boolean} isFollowed */
-  constructor(status, location, isFollowed) {
-    const target = location?.split('?')[0] ?? 'another page';
-    const detail = `The request was redirected to ${target}. If that is a node, give the client its address.`;
-    super({ status, code: 'unexpected_response', detail });
-    this.isFollowed = isFollowed;
-  }
-}
-
-/** The cluster remembers these refusals for a key. After any other error, an earlier attempt may still take effect.
- *  @param {CoracleError} error @param {Prepared} request */
-const isFinalRefusal = ({ status, code }, { headers }) =>
-  headers.has('Idempotency-Key') &&
-  (status === 412 || code === 'schema_violated' ||
-    (status === 409 && code !== 'cluster_too_old' && code !== 'write_conflict'));
-
-/** Says what a failed attempt means: whether it may have taken effect, and where to retry it.
- *  @param {any} error @returns {{isUnknown: boolean, retry?: 'here' | 'elsewhere'}} */
-function classify(error) {
-  if (error instanceof NoResponse) return { isUnknown: error.mayHaveArrived, retry: 'elsewhere' };
-  if (!(error instanceof CoracleError)) return { isUnknown: true, retry: 'elsewhere' };
-  const { code, status = 0 } = error;
-  if (error instanceof Redirect) return { isUnknown: !error.isFollowed, retry: 'elsewhere' };
-  if (NOT_WRITTEN.includes(code)) return { isUnknown: false, retry: 'elsewhere' };
-  if (isPassingFailure(status)) return { isUnknown: true, retry: 'elsewhere' };
-  if (code === 'idempotency_key_in_flight') return { isUnknown: true, retry: 'here' };
-  return { isUnknown: false, retry: code === 'write_conflict' ? 'here' : undefined };
-}
-
-/** @param {Prepared} request @param {string} node @param {any} cause @param {boolean} outcomeUnknown */
-function unavailable({ method, path }, node, cause, outcomeUnknown) {
-  const outcome = outcomeUnknown ? ', but may have taken effect' : '';
-  const detail = `${method} ${node}${path.split('?')[0]} failed${outcome}: ${cause.message}`;
-  const problem = { ...cause.problem, code: outcomeUnknown ? 'outcome_unknown' : 'unavailable', detail };
-  return Object.assign(new Unavailable(problem, { cause }), { outcomeUnknown });
-}
 
 /** Text of a number counts too, since settings often come from the environment.
  *  @param {string} name @param {unknown} value */
@@ -88,14 +28,6 @@ function checkedSeconds(name, value) {
   const seconds = typeof value === 'string' && value.trim() !== '' ? Number(value) : value;
   if (typeof seconds === 'number' && !Number.isNaN(seconds)) return seconds;
   throw new TypeError(`${name} must be a number of seconds.`);
-}
-
-/** What the failed attempts of one request add up to. */
-class Failures {
-  count = 0;
-  outcomeUnknown = false;
-  /** The nodes whose certificates were refused, or that redirect to an unknown place. @type {Set<string>} */
-  untrusted = new Set();
 }
 
 export class Cluster {
@@ -210,26 +142,19 @@ export class Cluster {
    *  @param {Limits} limits @param {number} began */
   async #beforeRetry(error, failures, node, request, { signal, retrySeconds, isRepeatable }, began) {
     signal?.throwIfAborted();
-    const { isUnknown, retry } = classify(error);
-    const outcomeUnknown = (failures.outcomeUnknown ||= request.isWrite && isUnknown);
-    if (!retry) throw Object.assign(error, { outcomeUnknown: outcomeUnknown && !isFinalRefusal(error, request) });
-    if (retry === 'elsewhere') this.#nodes.leave(node);
-    const count = failures.count++;
-    if (count === 0 && error.status < 400 && !isUnknown) return; // a redirect was followed
-    if (error.isUntrusted || (error instanceof Redirect && !error.isFollowed)) failures.untrusted.add(node);
+    if (failures.add(error, node, request) === 'elsewhere') this.#nodes.leave(node);
+    const { count, outcomeUnknown } = failures;
+    if (count === 1 && error.status < 400 && !error.isUntrusted) return; // a redirect was followed
     const leftMs = began + retrySeconds * 1000 - now();
-    if (leftMs <= 0) {
-      const places = this.#places[request.lane];
-      if (places) places.outage = { error, since: places.outage?.since ?? began };
-      throw unavailable(request, node, error, outcomeUnknown);
-    }
-    if ((outcomeUnknown && !isRepeatable) || this.#nodes.areAllIn(failures.untrusted)) {
+    const places = this.#places[request.lane];
+    if (leftMs <= 0 && places) places.outage = { error, since: places.outage?.since ?? began };
+    if (leftMs <= 0 || (outcomeUnknown && !isRepeatable) || this.#nodes.areAllIn(failures.untrusted)) {
       if (error instanceof Redirect) throw Object.assign(error, { outcomeUnknown });
       throw unavailable(request, node, error, outcomeUnknown);
     }
     // Quick retries would add to the load of a busy cluster.
-    if (error.code === 'busy') await pause(Math.min(backoffMs(count, 50, 1000), leftMs), signal);
-    else if (count > 0) await pause(backoffMs(count), signal);
+    if (error.code === 'busy') await pause(Math.min(backoffMs(count - 1, 50, 1000), leftMs), signal);
+    else if (count > 1) await pause(backoffMs(count - 1), signal);
   }
 }
 

@@ -48,9 +48,6 @@ export class NoResponse extends Error {
 export const isRefusedHandshake = ({ code }) =>
   /CERT|^UNABLE_TO_VERIFY|^INVALID_(CA|PURPOSE)$|^ERR_SSL_WRONG_VERSION/.test(code);
 
-/** Another attempt may succeed after such a status. Proxies also have their own, such as 520. @param {number} status */
-export const isPassingFailure = (status) => status === 408 || (status >= 500 && ![501, 505, 507].includes(status));
-
 /** @param {number} seconds */
 export const timeoutError = (seconds) => new Error(`No response within ${seconds} s.`);
 
