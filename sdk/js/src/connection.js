@@ -5,7 +5,7 @@
 
 import { NoResponse, timeoutError } from './errors.js';
 import { ResponseReader } from './response.js';
-import { afterInput, environment, now, startTimer, stopTimer } from './time.js';
+import { environment, nextTask, now, startTimer, stopTimer } from './time.js';
 
 /** @import { Prepared, Received } from './request.js' */
 /** @import { Pool } from './sockets.js' */
@@ -220,7 +220,7 @@ export class Connection {
     stopTimer(this.#timer);
     this.#timerAt = time;
     // A busy program runs its timers before it reads. A response that has already arrived is not late.
-    this.#timer = startTimer(() => afterInput(() => this.#checkTimes()), time - now());
+    this.#timer = startTimer(() => nextTask().then(() => this.#checkTimes()), time - now());
     this.#timer.unref?.();
   }
 

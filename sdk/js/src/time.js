@@ -81,8 +81,22 @@ export const startTimer = (callback, ms) => timers.setTimeout(callback, Math.min
 /** @param {ReturnType<typeof setTimeout> | undefined} timer */
 export const stopTimer = (timer) => timers.clearTimeout(timer);
 
-/** Calls back when Node.js has read its sockets. @param {() => void} callback */
-export const afterInput = (callback) => timers.setImmediate(callback);
+/** @type {Promise<void> | undefined} */
+let sharedTask;
+
+/** Resolves after all pending microtasks, without a timer's delay. In Node.js, callers of one turn continue together,
+ *  so their requests leave in one write. @returns {Promise<void>} */
+export function nextTask() {
+  if (timers !== environment && timers.setImmediate) {
+    return (sharedTask ??= new Promise((resolve) => timers.setImmediate(() => resolve((sharedTask = undefined)))));
+  }
+  if (!environment.MessageChannel) return pause(0);
+  return new Promise((resolve) => {
+    const { port1, port2 } = new MessageChannel();
+    port1.onmessage = () => resolve(port1.close());
+    port2.postMessage(0);
+  });
+}
 
 /** Ends early if the signal is aborted. @param {number} ms @param {AbortSignal} [signal] @returns {Promise<void>} */
 export function pause(ms, signal) {
