@@ -32,7 +32,7 @@ export function followChanges(db, collection, filter, options) {
 async function* pollChanges(db, collection, fetchChanges, start, signal) {
   for (let since = start, isFirst = true, isQuiet = true; ; isFirst = false) {
     // A node that is cut off reports no changes, and no error either.
-    if (isQuiet) await findCurrentNode(db, collection, { signal });
+    if (isQuiet) await findCurrentNode(db, collection, { signal, lane: 'poll' });
     const parameters = { since, wait_ms: isFirst ? 0 : CHANGES_WAIT_SECONDS * 1000 };
     // The first response may have all documents.
     const attemptSeconds = db.attemptSeconds + (isFirst && `${since}` === '0' ? 60 : CHANGES_WAIT_SECONDS);

@@ -158,7 +158,8 @@ export class Cluster {
   }
 }
 
-/** Only a node that is in contact with the leader can answer a read.
+/** Only a node that is in contact with the leader can answer a read. Behind a balancer each connection has its own
+ *  node, so callers name the `lane` of the request that relies on this.
  *  @param {Coracle} db @param {string} collection @param {Options} options */
 export function findCurrentNode(db, collection, options) {
   const path = `/v1/collections/${segment(collection)}?limit=1&count=false&fields=id`;

@@ -4,8 +4,9 @@
 // when only such calls are left.
 
 import { NoResponse, timeoutError } from './errors.js';
+import { needsNewConnection } from './failures.js';
 import { ResponseReader } from './response.js';
-import { environment, nextTask, now, startTimer, stopTimer } from './time.js';
+import { environment, nextTask, now, startTimer, stopTimer, stopwatch } from './time.js';
 
 /** @import { Prepared, Received } from './request.js' */
 /** @import { Pool } from './sockets.js' */
@@ -57,6 +58,8 @@ const loadBuiltin = (name) =>
 let readBuffer;
 
 export class Connection {
+  /** The IP address, once the host has answered. @type {string | undefined} */
+  address;
   #pool;
   /** @type {any} */
   #socket;
@@ -74,7 +77,8 @@ export class Connection {
   /** One timer serves all calls. It is moved only to an earlier time, which is rare. @type {any} */
   #timer;
   #timerAt = Infinity;
-  #lastSentAt = 0;
+  /** Tells the time since the last call has ended. */
+  #idleMs = stopwatch();
   /** A call's time begins again with each response before its own, since a slow link is no dead node. */
   #lastResponseAt = -Infinity;
 
@@ -88,6 +92,7 @@ export class Connection {
   async #connect({ protocol, hostname, port }) {
     const isSecure = protocol === 'https:';
     const { connect } = await loadBuiltin(isSecure ? 'node:tls' : 'node:net');
+    const dns = await loadBuiltin('node:dns');
     if (this.#state === 'closed') return;
     const host = hostname.replace(/^\[|\]$/g, '');
     readBuffer ??= environment.Buffer.allocUnsafe(64 * 1024);
@@ -96,10 +101,12 @@ export class Connection {
       port: Number(port) || (isSecure ? 443 : 80),
       servername: /^[\d.]+$|:/.test(host) ? undefined : host,
       autoSelectFamily: true,
+      lookup: this.#pool.addresses.lookupWith(dns.default ?? dns),
       onread: { buffer: readBuffer, callback: (/** @type {number} */ n) => this.#read(readBuffer.latin1Slice(0, n)) },
     });
     this.#socket.on('error', (/** @type {Error} */ error) => this.#close(error));
     this.#socket.on('end', () => this.#readEnd());
+    this.#socket.on('connect', () => (this.address = this.#socket.remoteAddress));
     this.#socket.on(isSecure ? 'secureConnect' : 'connect', () => {
       // Probes keep a firewall from forgetting the connection of a long call.
       this.#socket.setNoDelay(true).setKeepAlive(true, 60000);
@@ -110,6 +117,11 @@ export class Connection {
 
   get hasRoom() {
     return this.#sent.length + this.#unsent.length < (this.#depth || 1);
+  }
+
+  /** The timer alone is not enough: a process that was frozen may make a call before its timers run. */
+  get isExpired() {
+    return this.#unsettled === 0 && this.#idleMs() >= IDLE_MS;
   }
 
   /** @param {Call} call */
@@ -137,7 +149,7 @@ export class Connection {
 
   #flush() {
     if (this.#unsent.length === 0) return;
-    const time = (this.#lastSentAt = now());
+    const time = now();
     for (const call of this.#unsent) {
       call.deadline = Math.min(call.deadline, time + call.seconds * 1000);
       this.#wakeAt(call.deadline);
@@ -186,9 +198,10 @@ export class Connection {
       return this.#close(error);
     }
     if (this.#unsettled === 0) {
-      if (this.#sent.length > 0) return this.#close();
+      if (this.#sent.length > 0 || !this.#pool.has(this)) return this.#close();
       this.#socket.unref();
-      this.#wakeAt(this.#lastSentAt + IDLE_MS);
+      this.#idleMs = stopwatch();
+      this.#wakeAt(now() + IDLE_MS);
     } else if (this.#sent.length < sentBefore) {
       this.#lastResponseAt = now();
     }
@@ -208,6 +221,7 @@ export class Connection {
   /** @param {Received} response */
   #deliver(response) {
     this.#depth ||= this.#pool.learnDepth(response);
+    if (needsNewConnection(response)) this.#pool.replace(this);
     const call = /** @type {Call} */ (this.#sent.shift());
     if (call.isSettled) return;
     this.#unsettled--;
@@ -239,8 +253,8 @@ export class Connection {
       this.abandon(call, error);
     }
     if (this.#unsettled > 0 || this.#state === 'closed') return;
-    if (time >= this.#lastSentAt + IDLE_MS) this.#close();
-    else this.#wakeAt(this.#lastSentAt + IDLE_MS);
+    if (this.isExpired) this.#close();
+    else this.#wakeAt(time + IDLE_MS - this.#idleMs());
   }
 
   /** @param {unknown} [error] why the calls that are left fail */

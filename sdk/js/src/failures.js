@@ -14,6 +14,10 @@ const NOT_WRITTEN = [
 /** Another attempt may succeed after such a status. Proxies also have their own, such as 520. @param {number} status */
 const isTemporary = (status) => status === 408 || (status >= 500 && ![501, 505, 507].includes(status));
 
+/** Tells whether a new connection may do better. One address can lead to several nodes, of which only this one is cut
+ *  off. A busy node keeps its connections, since new ones would add to its load. @param {Received} response */
+export const needsNewConnection = ({ status, text }) => isTemporary(status) && !text.includes('"code":"busy"');
+
 /** @param {Received} response */
 export function errorOfResponse(response) {
   const { status } = response;

@@ -1,7 +1,8 @@
 // The transport of browsers and workers, and of programs that have changed fetch().
 
 import { NoResponse, isRefusedHandshake, timeoutError } from './errors.js';
-import { environment, forwardAbort, startTimer, stopTimer } from './time.js';
+import { needsNewConnection } from './failures.js';
+import { environment, forwardAbort, isNodeJs, now, startTimer, stopTimer } from './time.js';
 
 /** @import { Transport } from './request.js' */
 
@@ -9,6 +10,7 @@ import { environment, forwardAbort, startTimer, stopTimer } from './time.js';
 const DISPATCHER_1 = Symbol.for('undici.globalDispatcher.1');
 const DISPATCHER_2 = Symbol.for('undici.globalDispatcher.2');
 const DISPATCHER_TIMEOUT_SECONDS = 300;
+const CLOSE_FOR_MS = 1000; // longer than the pause before a retry
 
 // Node.js, Bun and Deno each have their own way to say that no connection was made.
 const UNSENT_CODES = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT', 'ConnectionRefused'];
@@ -30,6 +32,26 @@ function fetchFailure(error) {
   return new NoResponse(cause, !isUnsent);
 }
 
+/** @type {object | undefined} */
+let cacheOptions;
+
+/** Returns the options that keep a framework from caching a response. Browsers need none, since they obey the node's
+ *  Cache-Control. Some runtimes throw at `cache`, and React Native would add a parameter to the URL. */
+function findCacheOptions() {
+  // Next.js passes its internal requests on untouched. With `cache` alone, no page that reads could be static.
+  const forNext = { next: { internal: true } };
+  try {
+    const isSupported = new Request('http://node', { cache: 'no-store' }).cache === 'no-store';
+    return isSupported && !environment.location ? { ...forNext, cache: 'no-store' } : forNext;
+  } catch {
+    return forNext;
+  }
+}
+
+/** fetch() cannot drop a connection. So after a node has failed, each request to its address closes the connection
+ *  that it gets, until this time. @type {Map<string, number>} */
+const closesUntil = new Map();
+
 /** @type {Transport} */
 export const fetchTransport = {
   quickCallsMax: 64,
@@ -38,23 +60,26 @@ export const fetchTransport = {
     const controller = new AbortController();
     const unlink = forwardAbort(signal, controller);
     const timer = startTimer(() => controller.abort(timeoutError(seconds)), seconds * 1000);
+    const closes = now() < (closesUntil.get(node) ?? 0);
     try {
       const response = await fetch(node + path, {
         method,
-        headers: Object.fromEntries(headers),
+        headers: { ...Object.fromEntries(headers), ...(closes && { Connection: 'close' }) },
         body,
         // fetch() would drop the token in a redirect. Browsers do not show where a redirect leads.
         redirect: environment.location ? 'follow' : 'manual',
         signal: controller.signal,
+        ...(cacheOptions ??= findCacheOptions()),
         ...(lane === 'urgent' && { priority: 'high' }),
         ...(seconds > DISPATCHER_TIMEOUT_SECONDS && { dispatcher: patientDispatcher }),
       });
-      const text = await response.text();
+      const received = { status: response.status, headers: response.headers, text: await response.text() };
+      if (isNodeJs && needsNewConnection(received)) closesUntil.set(node, now() + CLOSE_FOR_MS);
       // A browser has followed a redirect by itself. A status page's 200 must not count as a success.
       if (response.redirected && !new URL(response.url).pathname.endsWith(path.split('?')[0])) {
         return { status: 303, headers: new Headers({ Location: response.url }), text: '' };
       }
-      return { status: response.status, headers: response.headers, text };
+      return received;
     } catch (error) {
       throw fetchFailure(error);
     } finally {
@@ -85,6 +110,7 @@ let lastSeen = {};
  *  same nodes in the same way. Programs change these at any time, so every call asks. */
 export function hasPlainNodeFetch() {
   const { fetch } = environment;
+  if (!fetch) return isNodeJs; // as in Jest's jsdom
   const dispatcher = environment[DISPATCHER_2] ?? environment[DISPATCHER_1];
   if (fetch !== lastSeen.fetch || dispatcher !== lastSeen.dispatcher) {
     const isOfNode = /lazyUndici\(|internal\/deps\/undici/.test(String(fetch));

@@ -33,7 +33,7 @@ export function live(db, collection, filter, show, options) {
   async function catchUp({ from, to }, signal) {
     if (to === since || isEarlier(to, since)) return false;
     // A node that is cut off reports no changes, and no error either.
-    if (!to) await findCurrentNode(db, collection, { retrySeconds, signal });
+    if (!to) await findCurrentNode(db, collection, { retrySeconds, signal, lane: 'slow' });
     if (from && isEarlier(since, from)) since = from;
     const attemptSeconds = db.attemptSeconds + (since === '0' ? 60 : 5);
     const body = await fetchChanges({ since, wait_ms: 0 }, { attemptSeconds, retrySeconds, signal, lane: 'slow' });
@@ -61,7 +61,7 @@ export function live(db, collection, filter, show, options) {
         if (isEarlier(since, notice?.to)) {
           // This node lags behind the one that has answered the poll.
           notice = { to: notice?.to };
-          await findCurrentNode(db, collection, { retrySeconds, signal });
+          await findCurrentNode(db, collection, { retrySeconds, signal, lane: 'slow' });
         } else {
           notice = await watch.next(5000, signal);
         }

@@ -2,13 +2,39 @@
 
 import { Call, Connection } from './connection.js';
 import { isQuickLane } from './request.js';
-import { onAbort } from './time.js';
+import { now, onAbort } from './time.js';
 
 /** @import { Lane, Prepared, Received } from './request.js' */
 
 // The connections of one pool. The cluster's places bound those of slow calls, and each long poll needs its own.
 const PIPELINES_MAX = 8;
 const PLAIN_CONNECTIONS_MAX = 64;
+// While all nodes fail, a connection for each retry would use up the host's ports.
+const REPLACE_EVERY_MS = 20;
+const FAILED_ADDRESSES_MAX = 64;
+
+/** Orders the IP addresses of one name. Node.js skips an address that takes no connection, but not one that hangs. */
+class Addresses {
+  /** The latest failure is the last. @type {string[]} */
+  #failed = [];
+
+  /** @param {string | undefined} address */
+  noteFailure(address) {
+    if (!address) return;
+    this.#failed = [...this.#failed.filter((other) => other !== address), address].slice(-FAILED_ADDRESSES_MAX);
+  }
+
+  /** Returns a socket's option `lookup`. @param {any} dns the module */
+  lookupWith(dns) {
+    /** @param {string} host @param {{all?: boolean}} options @param {(...results: unknown[]) => void} done */
+    return (host, options, done) =>
+      dns.lookup(host, { ...options, all: true }, (/** @type {unknown} */ error, /** @type {any[]} */ found) => {
+        if (error) return done(error);
+        const all = [...found].sort((a, b) => this.#failed.indexOf(a.address) - this.#failed.indexOf(b.address));
+        return options.all ? done(null, all) : done(null, all[0].address, all[0].family);
+      });
+  }
+}
 
 export class Pool {
   /** @type {Connection[]} */
@@ -17,9 +43,11 @@ export class Pool {
   #waiting = [];
   #isQuick;
   #connectionsMax;
+  #replacedAt = -Infinity;
 
-  /** @param {string} node @param {Lane} lane */
-  constructor(node, lane) {
+  /** @param {string} node @param {Lane} lane @param {Addresses} addresses */
+  constructor(node, lane, addresses) {
+    this.addresses = addresses;
     this.url = new URL(node);
     this.prefix = this.url.pathname.replace(/\/$/, '');
     this.afterPath = ` HTTP/1.1\r\nHost: ${this.url.host}\r\nUser-Agent: node\r\n`;
@@ -51,7 +79,8 @@ export class Pool {
   /** The first connection with room is taken, so calls leave together, and spare connections become idle. */
   #findRoom() {
     for (const connection of this.#connections) {
-      if (connection.hasRoom) return connection;
+      if (connection.isExpired) this.#drop(connection); // its timer closes it
+      else if (connection.hasRoom) return connection;
     }
     if (this.#connections.length >= this.#connectionsMax) return undefined;
     this.#connections.push(new Connection(this));
@@ -71,23 +100,44 @@ export class Pool {
   /** After an error the waiting calls fail too, so that they try another node.
    *  @param {Connection} connection @param {unknown} [error] */
   remove(connection, error) {
-    this.#connections = this.#connections.filter((other) => other !== connection);
-    if (error) for (const call of this.#waiting.splice(0)) call.fail(error);
+    this.#drop(connection);
+    if (error) {
+      this.addresses.noteFailure(connection.address);
+      for (const call of this.#waiting.splice(0)) call.fail(error);
+    }
     this.admit();
+  }
+
+  /** Lets a connection end its calls, and gives it no further ones. @param {Connection} connection */
+  replace(connection) {
+    this.addresses.noteFailure(connection.address);
+    if (!this.has(connection) || now() < this.#replacedAt + REPLACE_EVERY_MS) return;
+    this.#replacedAt = now();
+    this.#drop(connection);
+  }
+
+  /** @param {Connection} connection */
+  has(connection) {
+    return this.#connections.includes(connection);
+  }
+
+  /** @param {Connection} connection */
+  #drop(connection) {
+    this.#connections = this.#connections.filter((other) => other !== connection);
   }
 }
 
 export class SocketTransport {
   quickCallsMax = 512;
-  /** @type {Map<string, Partial<Record<Lane, Pool>>>} */
+  /** @type {Map<string, Partial<Record<Lane, Pool>> & {addresses: Addresses}>} */
   #pools = new Map();
 
   /** @param {string} node @param {Prepared} request @param {number} seconds @param {AbortSignal} [signal]
    *  @returns {Promise<Received>} */
   send(node, request, seconds, signal) {
     let pools = this.#pools.get(node);
-    if (!pools) this.#pools.set(node, (pools = {}));
-    const pool = (pools[request.lane] ??= new Pool(node, request.lane));
+    if (!pools) this.#pools.set(node, (pools = { addresses: new Addresses() }));
+    const pool = (pools[request.lane] ??= new Pool(node, request.lane, pools.addresses));
     return new Promise((resolve, reject) => {
       const call = new Call(request, seconds, resolve, reject);
       if (signal) call.unlink = onAbort(signal, () => pool.abandon(call, new Error('The call was aborted.')));

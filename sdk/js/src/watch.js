@@ -150,7 +150,7 @@ class Poll {
   async #ask(collections, filters, wasQuiet, signal) {
     const from = this.#position;
     // A node that is cut off reports no changes, and no error either.
-    if (wasQuiet) await findCurrentNode(this.#db, collections[0], { retrySeconds: 0, signal });
+    if (wasQuiet) await findCurrentNode(this.#db, collections[0], { retrySeconds: 0, signal, lane: 'poll' });
     const parameters = { collection: collections, since: from, fields: 'id', wait_ms: from ? POLL_SECONDS * 1000 : 0 };
     const options = { attemptSeconds: this.#db.attemptSeconds + POLL_SECONDS, retrySeconds: 0, signal };
     const { body } = await this.#db.request('GET', `/v1/changes${query(parameters, filters)}`, options);
