@@ -20,7 +20,7 @@ const CLIENT = optionsOf('new Coracle()', { ...TIMES, token: ANY, transport: ANY
 const IN_PATH = refused('Write the query into the path');
 const REQUEST = optionsOf('request()', {
   ...TIMES,
-  ...{ body: ANY, headers: ANY, retry: ANY, lane: ANY, encoded: ANY, raw: ANY },
+  ...{ body: ANY, headers: ANY, retry: ANY, lane: ANY, encoded: ANY, raw: ANY, shape: ANY },
   ...{ query: IN_PATH, params: IN_PATH, searchParams: IN_PATH },
 });
 // Python's queue() takes these options.

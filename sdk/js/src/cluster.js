@@ -6,7 +6,7 @@ import { fetchTransport, hasPlainNodeFetch } from './fetch.js';
 import { parse } from './json.js';
 import { Nodes } from './nodes.js';
 import { Places } from './places.js';
-import { authorize, isQuickLane, prepare } from './request.js';
+import { authorize, isQuickLane, prepare, shapeOf } from './request.js';
 import { SocketTransport } from './sockets.js';
 import { backoffMs, environment, now, pause } from './time.js';
 
@@ -17,7 +17,9 @@ import { backoffMs, environment, now, pause } from './time.js';
 /** @typedef {{signal?: AbortSignal, isRepeatable: boolean, retrySeconds: number, attemptSeconds: number}} Limits */
 
 export const MINIMAL = { Prefer: 'return=minimal' };
-const SLOW_CALLS_MAX = 16;
+// Slow calls of one shape leave room for others, so that a lookup does not wait for a burst of reports.
+const SLOW_CALLS_MAX = 48;
+const SHAPE_CALLS_MAX = 16;
 
 // All clients share the connections, as they do with fetch().
 const socketTransport = new SocketTransport();
@@ -35,6 +37,8 @@ export class Cluster {
   #transportName;
   /** @type {Partial<Record<Lane, Places>>} */
   #places = { read: new Places(), write: new Places(), slow: new Places() };
+  /** Only for the shapes of slow calls that are under way. @type {Map<string, Places>} */
+  #placesOfShapes = new Map();
 
   /** @param {string | readonly string[]} nodes @param {api.ClientOptions} [options] */
   constructor(nodes, options = {}) {
@@ -62,22 +66,44 @@ export class Cluster {
   }
 
   /** @param {string} method @param {string} path @param {Options} [options] @returns {Promise<api.Reply>} */
-  async request(method, path, options = {}) {
+  request(method, path, options = {}) {
     const request = prepare(method, path, options);
     const limits = this.#limitsOf(options);
+    if (request.lane !== 'slow') return this.#sendWithRetries(request, limits, options.raw);
+    return this.#sendInTurn(options.shape ?? shapeOf(request), request, limits, options.raw);
+  }
+
+  /** @param {string} shape @param {Prepared} request @param {Limits} limits @param {boolean} [isRaw] */
+  async #sendInTurn(shape, request, limits, isRaw) {
+    const places = this.#placesOfShapes.get(shape) ?? new Places();
+    this.#placesOfShapes.set(shape, places);
+    const arrived = now();
+    if (!places.take(SHAPE_CALLS_MAX)) await places.wait(limits.signal);
+    try {
+      limits.signal?.throwIfAborted();
+      return await this.#sendWithRetries(request, limits, isRaw, arrived);
+    } finally {
+      places.leave();
+      if (places.isUnused) this.#placesOfShapes.delete(shape);
+    }
+  }
+
+  /** @param {Prepared} request @param {Limits} limits @param {boolean} [isRaw] @returns {Promise<api.Reply>} */
+  async #sendWithRetries(request, limits, isRaw, arrived = now()) {
     const transport = this.#transport;
     const places = this.#places[request.lane];
     if (places && !places.take(isQuickLane(request.lane) ? transport.quickCallsMax : SLOW_CALLS_MAX)) {
-      await this.#waitForPlace(places, request, limits);
+      await places.wait(limits.signal);
     }
     const began = now();
     try {
+      if (places?.outage) this.#failAfterOutage(places.outage, arrived, request, limits);
       for (let failures; ; ) {
         authorize(request, typeof this.token === 'function' ? await this.token() : this.token);
         limits.signal?.throwIfAborted();
         const node = this.#nodes.current;
         try {
-          return this.#replyOf(await this.#send(transport, node, request, limits), node, request, options.raw);
+          return this.#replyOf(await this.#send(transport, node, request, limits), node, request, isRaw);
         } catch (error) {
           failures ??= new Failures();
           await this.#beforeRetry(error, failures, node, request, limits, began);
@@ -103,14 +129,11 @@ export class Cluster {
   }
 
   /** A call that has waited through a whole outage fails unsent. Otherwise a long line of calls would take hours to
-   *  fail, one batch after another. @param {Places} places @param {Prepared} request @param {Limits} limits */
-  async #waitForPlace(places, request, { signal, retrySeconds, attemptSeconds }) {
-    const arrived = now();
-    await places.wait(signal);
-    const { outage } = places;
-    if (!outage) return;
+   *  fail, one batch after another.
+   *  @param {{error: unknown, since: number}} outage @param {number} arrived @param {Prepared} request
+   *  @param {Limits} limits */
+  #failAfterOutage(outage, arrived, request, { retrySeconds, attemptSeconds }) {
     if (now() < Math.max(arrived, outage.since) + Math.max(retrySeconds, attemptSeconds) * 1000) return;
-    places.leave();
     throw unavailable(request, this.#nodes.current, outage.error, false);
   }
 

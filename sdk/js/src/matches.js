@@ -73,12 +73,17 @@ export function readOf({ name, selection: { conditions, rest, whole }, parameter
   };
 }
 
+/** @param {{path: string, where?: string[]}} read */
+const shapeOfRead = ({ path, where = [], ...others }) =>
+  [path.split('/')[0], where.map((condition) => condition.split('=')[0]), Object.keys(others)];
+
 /** Returns the results of reads, which are all of one moment.
  *  @param {Coracle} db @param {{path: string}[]} reads @param {Options} options @returns {Promise<any[]>} */
 export async function sendReads(db, reads, options) {
   const lane = reads.every(({ path }) => path.includes('/')) ? 'read' : 'slow';
+  const shape = lane === 'slow' ? reads.map(shapeOfRead).join() : undefined;
   try {
-    return (await db.request('POST', '/v1/reads', { ...options, body: { reads }, lane })).body.results;
+    return (await db.request('POST', '/v1/reads', { ...options, body: { reads }, lane, shape })).body.results;
   } catch (error) {
     throw hasCode(error, 'not_found') ? tooOld('This kind of read', error) : error;
   }

@@ -14,6 +14,10 @@ export class Places {
    *  @type {{error: unknown, since: number} | undefined} */
   outage;
 
+  get isUnused() {
+    return this.#taken === 0;
+  }
+
   /** Takes a place if one is free. @param {number} limit */
   take(limit) {
     if (this.#taken >= limit) return false;

@@ -13,9 +13,10 @@ import { environment, newId } from './time.js';
  *
  *  @typedef {'read' | 'write' | 'slow' | 'poll' | 'urgent'} Lane */
 
-/** The client's own calls have three more options. `lane` overrides the lane that method and path suggest. `encoded`
- *  is a body that is sent as it is. With `raw`, the body of a successful response stays text.
- *  @typedef {api.RequestOptions & {lane?: Lane, encoded?: string, raw?: boolean}} Options */
+/** The client's own calls have four more options. `lane` overrides the lane that method and path suggest. `encoded`
+ *  is a body that is sent as it is. With `raw`, the body of a successful response stays text. `shape` overrides
+ *  shapeOf().
+ *  @typedef {api.RequestOptions & {lane?: Lane, encoded?: string, raw?: boolean, shape?: string}} Options */
 
 /** The names of `headers` are spelled like Content-Type. No path or header holds anything that could end a line.
  *  @typedef {object} Prepared
@@ -133,6 +134,11 @@ function chooseLane(request, { lane = suggestedLane(request), retry }) {
   // A neighbour in a pipeline may end the connection, which only a call that is repeated survives.
   return isQuickLane(lane) && (isLarge || retry === 'never') ? 'slow' : lane;
 }
+
+/** Slow calls of one shape differ only in their values, so they tend to take the same time.
+ *  @param {Prepared} request */
+export const shapeOf = ({ method, path }) =>
+  path.startsWith('/v1/collections/') ? method + path.replace(/=[^&]*/g, '') : '';
 
 /** @param {Prepared} request @param {unknown} token */
 export function authorize({ headers }, token) {
