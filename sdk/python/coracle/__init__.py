@@ -16,14 +16,15 @@ from .jobs import AsyncJob, AsyncQueue, Job, Queue
 from .lists import Changes
 from .lock import AsyncLock, Lock
 from .messages import Reply
-from .patches import Patch as Patch, exclude, include, increment  # noqa: F401
+from .patches import Patch as Patch, exclude, include, increment, merge_patch  # noqa: F401
 from .queries import Collation as Collation, Expand as Expand, Page, Row as Row, T as T  # noqa: F401
 from .reads import Read as Read, View as View  # noqa: F401
 from .schemas import Schema as Schema, SchemaCheck as SchemaCheck  # noqa: F401
 from .transaction import AsyncTransaction, Transaction
 
 __version__ = "0.4.0"
-# The names of types, such as Document, are public too. They are left out here, since programs have such names as well.
+# merge_patch and the names of types, such as Document, are public too. They are left out here, since programs have such
+# names as well.
 __all__ = [
     "AsyncCollection", "AsyncCoracle", "AsyncJob", "AsyncLock", "AsyncQueue", "AsyncTransaction", "Changes",
     "Collection", "Conflict", "Coracle", "CoracleError", "Job", "Lock", "Page", "Queue", "Reply", "Transaction",

@@ -29,6 +29,6 @@ def _now_ms() -> int:
     return time.time_ns() // 1_000_000
 
 
-def _backoff_seconds(failures: int) -> float:
+def _backoff_seconds(failures: int, first: float = 0.005, longest: float = 0.25) -> float:
     """The pause is random, so that clients that have failed together do not retry together."""
-    return min(0.005 * (1 << min(failures, 10)), 0.25) * random.uniform(0.5, 1.5)
+    return min(first * (1 << min(failures, 10)), longest) * random.uniform(0.5, 1.5)

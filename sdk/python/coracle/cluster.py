@@ -15,12 +15,15 @@ from typing import Any, Literal, Protocol
 from .arguments import _function, _seconds, _timeout, _wrong
 from .calls import _call
 from .clock import _backoff_seconds
-from .errors import Conflict, CoracleError, _is_final, _NotSent, _unavailable
+from .errors import (
+    _NOT_RUN, Conflict, CoracleError, _is_final, _is_from_signal, _is_peer_failure, _NotSent, _unavailable,
+)
 from .messages import Reply, _header_lines, _Headers, _Lane, _Node, _Request, _Response
 from .runtime import _Runtime
 from .values import _Encoded, _json_parser, _stringify
 
 _MINIMAL = {"Prefer": "return=minimal"}
+_REDIRECTS = (301, 302, 303, 307, 308)
 _GREETING_SECONDS = 1  # A node that was never asked gets this long to show that it is alive.
 
 
@@ -104,7 +107,7 @@ class _Cluster:
 
     async def _try_nodes(self, request: _Request) -> Reply:
         deadline = time.monotonic() + request.retry_seconds
-        failures, outcome_unknown = 0, False
+        failures, foreign_redirects, outcome_unknown = 0, 0, False
         while True:
             if token := await self._runtime.resolve(self.token()) if callable(self.token) else self.token:
                 _authorize(request, token)
@@ -114,22 +117,37 @@ class _Cluster:
                     await self._greet(node, request)
                 return self._read(request, await self._transport.exchange(node, request))
             except OSError as error:
+                if _is_from_signal(error):
+                    raise
                 outcome_unknown |= request.is_write and not isinstance(error, _NotSent)
                 self._leave(node)
                 cause: Exception = error.args[0] if isinstance(error, _NotSent) else error
             except CoracleError as error:
-                is_unknown = error.status in (500, 502, 504) or error.code == "idempotency_key_in_flight"
-                outcome_unknown |= request.is_write and is_unknown
-                if error.status in (408, 500, 502, 503, 504) or error.code == "not_leader":
-                    self._leave(node, error.problem.get("location", ""))
-                elif error.code not in ("idempotency_key_in_flight", "write_conflict"):
+                if error.code in _NOT_RUN:
+                    self._leave(node, error.problem.get("location", ""), is_alive=error.code == "busy")
+                elif _is_peer_failure(error.status or 0):
+                    outcome_unknown |= request.is_write
+                    self._leave(node)
+                elif error.status in _REDIRECTS and error.code != "https_required":
+                    # A proxy may name its status page after it has lost the response. That page must get no token.
+                    error.outcome_unknown = outcome_unknown = request.is_write
+                    self._leave(node)
+                    foreign_redirects += 1
+                    if foreign_redirects >= len(self._nodes):
+                        raise
+                elif error.code == "idempotency_key_in_flight":
+                    outcome_unknown |= request.is_write
+                elif error.code != "write_conflict":
                     error.outcome_unknown = outcome_unknown and not _is_final(error)
                     raise
                 cause = error
-            is_first_redirect = failures == 0 and isinstance(cause, CoracleError) and cause.status == 307
+            problem = cause.problem if isinstance(cause, CoracleError) else {}
+            is_first_redirect = failures == 0 and problem.get("code") == "not_leader" and problem["status"] == 307
             if not is_first_redirect and (time.monotonic() >= deadline or (outcome_unknown and not request.may_repeat)):
                 raise _unavailable(request.describe(node), cause, outcome_unknown) from cause
-            if failures:
+            if problem.get("code") == "busy":  # Quick retries would add to the load.
+                await self._runtime.sleep(_backoff_seconds(failures, first=0.05, longest=1))
+            elif failures:
                 await self._runtime.sleep(_backoff_seconds(failures))
             failures += 1
 
@@ -140,9 +158,9 @@ class _Cluster:
             if len(self._nodes) > 1 and min(request.attempt_seconds, request.retry_seconds) > _GREETING_SECONDS:
                 greeting = _Request("GET", "/livez", {}, b"", _GREETING_SECONDS, request.lane)
                 await self._transport.exchange(node, greeting)
-        except _NotSent:
-            raise
         except OSError as error:
+            if isinstance(error, _NotSent) or _is_from_signal(error):
+                raise
             raise _NotSent(error) from error
         finally:
             node.is_new = False
@@ -165,11 +183,12 @@ class _Cluster:
             error.problem["location"] = _Headers(head).get("Location", "")
         raise error
 
-    def _leave(self, node: _Node, location: str = "") -> None:
+    def _leave(self, node: _Node, location: str = "", is_alive: bool = False) -> None:
         """Moves on to the leader at `location`, or to the next node. Of several calls that fail at one node, only the
         first moves on."""
         leader = re.match("https://[^/]+" if node.tls else "https?://[^/]+", location)
-        self._transport.close_idle(node)  # its other connections are likely to be dead too
+        if not is_alive:
+            self._transport.close_idle(node)  # its other connections are likely to be dead too
         with self._moving:
             with suppress(ValueError):  # The location is no address.
                 if leader:

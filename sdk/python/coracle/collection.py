@@ -18,7 +18,8 @@ from .calls import _Awaiting, _Blocking, _call, _loop
 from .clock import _backoff_seconds
 from .cluster import _MINIMAL, _Cluster
 from .errors import Conflict, CoracleError, Document, Unavailable, _ignoring, _is_final, _unavailable
-from .filters import Filter, _warn_of_negation
+from .filters import Filter
+from .guards import _check_delete
 from .imports import _Import
 from .lists import Changes, _find_current_node, _follow, _Pages
 from .live import _live
@@ -241,7 +242,7 @@ class _Collection(_Named[T]):
     ) -> int:
         """Like patch_all(). An empty filter is an error."""
         query = _matches_to_change(self.name, filter, q, search, sort, collation)
-        _warn_of_negation(query.selection)
+        _check_delete(query.selection.whole)
         return await self._change_all(query, None, limit, timeout_seconds)
 
     async def _change_all(self, query: _Query, patch: _EncodedPatch | None, limit: object, seconds: float) -> int:

@@ -61,9 +61,32 @@ CoracleError.__module__ = Conflict.__module__ = Unavailable.__module__ = __name_
 # These codes say that a document is not the one that a conditional write has expected.
 _MISMATCH = ("precondition_failed", "document_not_found", "patch_test_failed")
 
+# With these codes a node says that it has not run the request, and that another node may. A proxy's 503 says nothing.
+_NOT_RUN = (
+    "not_leader", "no_leader", "leader_unreachable", "too_stale", "not_ready", "writes_stopped", "busy",
+    "too_many_connections", "request_timeout",
+)
+
 
 class _NotSent(OSError):
     """An attempt has failed before any byte of the request has left. Its argument is the cause."""
+
+
+def _is_peer_failure(status: int) -> bool:
+    """Tells whether the status blames the node or a proxy, so that the same request may succeed elsewhere."""
+    return status == 408 or (status >= 500 and status not in (501, 505, 507))
+
+
+def _is_from_signal(error: BaseException) -> bool:
+    """Tells whether a signal handler has raised the error, as time limits do. Its class does not show that, since a
+    handler may raise TimeoutError like a socket. But only a handler gets the frame that it runs in as an argument."""
+    entry = error.__traceback__
+    while entry and entry.tb_next:
+        for value in entry.tb_next.tb_frame.f_locals.values():
+            if any(each is entry.tb_frame for each in (value if type(value) is tuple else [value])):
+                return True
+        entry = entry.tb_next
+    return False
 
 
 def _is_final(error: CoracleError) -> bool:

@@ -15,7 +15,7 @@ from typing import Any, Literal, NamedTuple
 from urllib.parse import quote
 
 from .arguments import _wrong
-from .errors import Document, _log
+from .errors import Document
 from .values import _encode_other, _is_uuid, _stringify
 
 Filter = Mapping[str, Any]
@@ -34,8 +34,6 @@ _JSON_OPERATORS = ("isNull", "eqCaseless", "inCaseless", "any")  # A URL cannot 
 _OPERATORS = {
     "eq", "ne", "any", *_LIST_OPERATORS, *_BOOLEAN_OPERATORS, *_TEXT_OPERATORS, *_ORDER_OPERATORS, *_SEARCH_OPERATORS
 }
-
-_has_warned_of_negation = False
 
 
 class _Selection(NamedTuple):
@@ -199,21 +197,3 @@ def _scalar(field: str, operator: str, operand: object) -> object:
     if takes:
         raise _wrong(f'The value of {operator} in the filter on "{field}"', value, takes)
     return value if value is None or isinstance(value, (str, int, float, Decimal)) else _encode_other(value)
-
-
-def _has_negation(encoded: Document) -> bool:
-    """An id is never missing, and never an array."""
-    return any(
-        any(map(_has_negation, value)) if isinstance(value, list) else key != "id" and {"ne", "notIn"} & value.keys()
-        for key, value in encoded.items()
-    )
-
-
-def _warn_of_negation(selection: _Selection) -> None:
-    global _has_warned_of_negation
-    if not _has_warned_of_negation and _has_negation(selection.whole):
-        _has_warned_of_negation = True
-        _log.warning(
-            "delete_all() with ne or notIn also deletes documents that lack the field, or have an array in it. "
-            'To select by None use {"isNull": False}, and for arrays use notContains.'
-        )

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple, Union
 
 from .arguments import Number, _wrong
 from .errors import Document
-from .values import _Change, _stringify
+from .values import _Change, _kind_of, _stringify
 
 Patch = Union[Mapping[str, Any], Sequence[Mapping[str, Any]]]
 
@@ -33,6 +33,14 @@ def include(value: object) -> _Change:
 def exclude(value: object) -> _Change:
     """Removes the value from an array."""
     return _Change({"op": "exclude", "value": value})
+
+
+def merge_patch(changes: object) -> Mapping[str, Any]:
+    """Returns the changes if they are a dict. Use it for a user's JSON: as a list that would be a JSON patch, which can
+    reach any field."""
+    if not isinstance(changes, Mapping):
+        raise _wrong("The merge patch", changes, "a dict")
+    return changes
 
 
 def _pointer(steps: Sequence[str]) -> str:
@@ -68,9 +76,9 @@ class _EncodedPatch:
         self.dotted: list[_DottedName] = []
         self.body: object = list(self._operations(changes, ())) if _has_change(changes) else changes
 
-    def _operations(self, value: object, steps: tuple[str, ...]) -> Iterator[Document]:
+    def _operations(self, value: Any, steps: tuple[str, ...]) -> Iterator[Document]:
         """Yields the JSON patch that has the effect of a merge patch."""
-        if isinstance(value, _Change):
+        if _kind_of(value) == "change":
             yield {**value.operation, "path": _pointer(steps)}
         elif isinstance(value, Mapping):
             for field, inner in value.items():
@@ -85,7 +93,7 @@ class _EncodedPatch:
 
 
 def _has_change(value: object) -> bool:
-    return isinstance(value, _Change) or (isinstance(value, Mapping) and any(map(_has_change, value.values())))
+    return _kind_of(value) == "change" or (isinstance(value, Mapping) and any(map(_has_change, value.values())))
 
 
 def _field_name(field: object) -> str:

@@ -11,12 +11,12 @@ A cancelled call keeps its position on its connection, so that later responses s
 
 from __future__ import annotations
 
+import copy
 import math
 import re
 import time
 from collections import deque
 from collections.abc import Awaitable, Callable
-from copy import copy
 from typing import TYPE_CHECKING, Any
 
 from .errors import CoracleError, Unavailable, _NotSent, _unavailable
@@ -172,7 +172,7 @@ class _Connection:
             self._transport.abort()
             if self._timer:
                 self._timer.cancel()
-            _fail_calls(self.calls, lambda: copy(cause) or ConnectionError("The connection was closed."))
+            _fail_calls(self.calls, lambda: copy.copy(cause) or ConnectionError("The connection was closed."))
             self._pool.flush_soon()
 
     def _set_alarm(self, at: float) -> None:

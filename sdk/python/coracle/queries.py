@@ -10,7 +10,8 @@ from .arguments import Id, _fields, _name, _optional_count, _query, _segment, _w
 from .calls import _R
 from .errors import Document
 from .filters import _encode_filter, _Selection
-from .values import _stringify
+from .guards import _check_change
+from .values import _kind_of, _stringify
 
 T = TypeVar("T", bound=Mapping[str, Any])
 
@@ -20,6 +21,7 @@ _WHERE_BYTES_MAX = 4096  # A read has 8 KiB for all but its `filter`.
 class _Named(Generic[T]):
     """A collection of either client."""
 
+    _coracle_kind = "collection"
     name: str
 
 
@@ -76,8 +78,8 @@ class _Query(NamedTuple):
         return {name: value for name, value in {**read, **self.parameters}.items() if value is not None}
 
 
-def _collection_name(collection: object) -> str:
-    return collection.name if isinstance(collection, _Named) else _name(collection, "The name of a collection")
+def _collection_name(collection: Any) -> str:
+    return _name(collection.name if _kind_of(collection) == "collection" else collection, "The name of a collection")
 
 
 def _document_path(collection: object, id: object) -> str:
@@ -124,7 +126,9 @@ def _matches_to_change(
         raise TypeError("q is blank, so it would select every document. Give it a word, or leave it out.")
     if q is None and search is not None:
         raise TypeError("search only names the fields in which q is looked for, but q is missing.")
-    return _Query(collection, _encode_filter(filter), {**_words(q, search), **_order(sort, collation)})
+    selection = _encode_filter(filter)
+    _check_change(collection, selection.whole)
+    return _Query(collection, selection, {**_words(q, search), **_order(sort, collation)})
 
 
 def _list_query(

@@ -16,11 +16,27 @@ from .clock import _new_id
 from .errors import Document
 
 
-@dataclass(frozen=True)
-class _Change:
-    """An operation of a JSON patch that does not know its path yet."""
+def _kind_of(value: object) -> str | None:
+    """A program may have two copies of this client, such as the package and the single file. So classes whose objects
+    are passed to calls have a mark. No JSON can imitate an attribute of a class."""
+    return getattr(type(value), "_coracle_kind", None)
 
-    operation: Document
+
+class _Change:
+    """An operation of a JSON patch that does not know its path yet. It is no dataclass and has no __dict__, since
+    pydantic and FastAPI would turn those into plain fields, which a patch would then store."""
+
+    __slots__ = ("operation",)
+    _coracle_kind = "change"
+
+    def __init__(self, operation: Document) -> None:
+        self.operation = operation
+
+    def __eq__(self, other: Any) -> bool:
+        return self.operation == other.operation if _kind_of(other) == "change" else NotImplemented
+
+    def __repr__(self) -> str:
+        return f"{self.operation['op']}({self.operation['value']!r})"
 
 
 @dataclass(frozen=True)
@@ -48,7 +64,7 @@ def _describe(value: object) -> str:
 _MARK = _new_id()  # json.dumps() sees a Decimal as a string that begins with this
 
 
-def _encode_other(value: object) -> object:
+def _encode_other(value: Any) -> object:
     if isinstance(value, Decimal) and value.is_finite():
         return f"{_MARK}{value}"
     if isinstance(value, datetime) and value.utcoffset() is not None:
@@ -62,7 +78,7 @@ def _encode_other(value: object) -> object:
         return value.value
     if _is_uuid(value):
         return str(value)
-    if isinstance(value, _Change):
+    if _kind_of(value) == "change":
         raise TypeError(f"{value.operation['op']}() works only in a patch, as the value of a field.")
     raise TypeError(f"JSON cannot hold a value that is {_describe(value)}. Convert it first.")
 
