@@ -10,27 +10,26 @@ const METHODS = ['get', 'head', 'post', 'put', 'patch', 'delete', 'options'];
 
 // Not to be had from outside, each for its reason.
 const UNSEEN = {
-  'GET /v1/replication 101' :
-      'takes the write token of a node, which only nodes tell each other (the unit tests have it)',
-  'PUT /v1/cluster/size 409' : 'takes a node of an older version (old_nodes.py has it)',
-  'DELETE /v1/collections/{collection}/schema/current 409' : 'takes an older leader (old_schemas.py has one)',
-  'POST /v1/cluster/forget 409' : 'takes a node of an older version (old_forget.py has it)',
-  'POST /v1/cluster/forget 507' : 'takes a full disk (test_forget.py has one)',
-  'POST /v1/cluster/upgrade 409' : 'takes a node of an older version (old_protocol_11.py has it)',
-  'POST /v1/cluster/upgrade 507' : 'takes a full disk',
-  'PUT /v1/tokens/{id} 409' : 'takes a node of an older version, as do the next four',
-  'PATCH /v1/tokens/{id} 409' : 'likewise',
-  'DELETE /v1/tokens/{id} 409' : 'likewise',
-  'DELETE /v1/tokens/{id}/former 409' : 'likewise',
-  'DELETE /v1/tokens/{id}/latter 409' : 'likewise',
-  'DELETE /v1/tokens/{id} 507' :
-      'tokens use the reserve of a full disk (test_node_rights has a disk that is gone)',
-  'POST /v1/tokens 507' : 'likewise',
-  'PUT /v1/tokens/{id} 507' : 'likewise',
-  'PATCH /v1/tokens/{id} 507' : 'likewise',
-  'POST /v1/tokens/{id} 507' : 'likewise',
-  'DELETE /v1/tokens/{id}/former 507' : 'likewise',
-  'DELETE /v1/tokens/{id}/latter 507' : 'likewise',
+  'GET /v1/replication 101':
+    'takes the write token of a node, which only nodes tell each other (the unit tests have it)',
+  'PUT /v1/cluster/size 409': 'takes a node of an older version (old_nodes.py has it)',
+  'DELETE /v1/collections/{collection}/schema/current 409': 'takes an older leader (old_schemas.py has one)',
+  'POST /v1/cluster/forget 409': 'takes a node of an older version (old_forget.py has it)',
+  'POST /v1/cluster/forget 507': 'takes a full disk (test_forget.py has one)',
+  'POST /v1/cluster/upgrade 409': 'takes a node of an older version (old_protocol_11.py has it)',
+  'POST /v1/cluster/upgrade 507': 'takes a full disk',
+  'PUT /v1/tokens/{id} 409': 'takes a node of an older version, as do the next four',
+  'PATCH /v1/tokens/{id} 409': 'likewise',
+  'DELETE /v1/tokens/{id} 409': 'likewise',
+  'DELETE /v1/tokens/{id}/former 409': 'likewise',
+  'DELETE /v1/tokens/{id}/latter 409': 'likewise',
+  'DELETE /v1/tokens/{id} 507': 'tokens use the reserve of a full disk (test_node_rights has a disk that is gone)',
+  'POST /v1/tokens 507': 'likewise',
+  'PUT /v1/tokens/{id} 507': 'likewise',
+  'PATCH /v1/tokens/{id} 507': 'likewise',
+  'POST /v1/tokens/{id} 507': 'likewise',
+  'DELETE /v1/tokens/{id}/former 507': 'likewise',
+  'DELETE /v1/tokens/{id}/latter 507': 'likewise',
 };
 
 // Of a node that does not know yet who may ask it: a test may meet one that has just joined, or may not.
