@@ -86,6 +86,21 @@ static void append_standby_lag(const struct standing *standing, struct bytes *ou
   bytes_printf(out, "Standby %s: %s behind\n", standing->member->name, lag);
 }
 
+/* Says nothing about a cluster that has the newest version, as every new one does. */
+static void append_protocol_version(const struct survey *survey, const struct cluster_view *view,
+                                    struct bytes *out) {
+  if (!view->protocol.known || view->protocol.n >= PROTOCOL_VERSION) return;
+  if (view->protocol.n > PROTOCOL_OF_NEW_CLUSTERS)
+    bytes_printf(out,
+                 "Protocol version %" PRIu64 ": nodes can no longer go back to a release with a lower one\n",
+                 view->protocol.n);
+  if (view->writes != CLUSTER_WRITES_TAKEN) return; /* a new cluster may still wait for its voters */
+  for (size_t i = 0; i < view->members_n; i++)
+    if (survey_protocol(survey, view->members[i].id).n < PROTOCOL_VERSION) return;
+  bytes_append_string(out, "All nodes are upgraded. When you will not go back, run "
+                           "'coracle upgrade --finish'\n");
+}
+
 void status_text(const struct survey *survey, const struct health *health, struct bytes *out) {
   static const char *const head[] = {"NAME", "ROLE",      "HERE",   "CONTACT", "LOG",    "BEHIND",
                                      "DISK", "DOCUMENTS", "UPTIME", "VERSION", "HISTORY"};
@@ -122,10 +137,7 @@ void status_text(const struct survey *survey, const struct health *health, struc
     append_standby_lag(&standing, out);
   }
   append_last_backup(view_of_last_backup(survey, view), out);
-  if (view != NULL && view->protocol.n > PROTOCOL_OF_NEW_CLUSTERS)
-    bytes_printf(out,
-                 "Protocol version %" PRIu64 ": nodes can no longer go back to a release with a lower one\n",
-                 view->protocol.n);
+  if (members_n > 0) append_protocol_version(survey, view, out);
   bytes_append(out, health->notes.data, health->notes.n);
 }
 
