@@ -5,7 +5,7 @@
  * the input's bytes, or is the JSON text up to the next NUL. */
 #include "fuzz.h"
 
-#include "query/overreach.h"
+#include "filter/overreach.h"
 
 #define PICK(from) (from)[fuzz_byte(in) % (sizeof(from) / sizeof *(from))]
 

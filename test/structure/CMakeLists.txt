@@ -16,6 +16,9 @@ coracle_test(NAME structure_links_finds_violations LABEL structure
   COMMAND ${CORACLE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_links.py)
 coracle_test(NAME structure_pictures LABEL structure
   COMMAND ${CORACLE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_pictures.py)
+# The clients, the console and the documentation list the node's filter operators.
+coracle_test(NAME structure_operators LABEL structure
+  COMMAND ${CORACLE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_operators.py)
 # A release build is hardened, and loads only the expected libraries.
 if(CORACLE_HARDENING AND CMAKE_BUILD_TYPE MATCHES "^Rel" AND NOT CORACLE_SANITIZE)
   coracle_test(NAME structure_program LABEL structure

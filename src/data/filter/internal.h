@@ -2,6 +2,7 @@
 #ifndef CORACLE_FILTER_INTERNAL_H
 #define CORACLE_FILTER_INTERNAL_H
 
+#include "base/protocol.h"
 #include "filter/query.h"
 #include "json/scan.h"
 
@@ -12,6 +13,8 @@ struct filter *query_filter(struct query *);
 /* Each of these appends an item that is otherwise all zero. */
 struct condition *filter_add_condition(struct query *, struct filter *, enum query_operator);
 struct filter *choice_add_alternative(struct query *, struct condition *choice);
+/* Also negates the condition if the operator is a negative one. */
+void condition_set_operator(struct query *, struct condition *, const struct operator_row *);
 /* The operand is a string with this meaning, until the caller changes its type. */
 struct operand *condition_add_operand(struct query *, struct condition *, struct slice text);
 /* `path` is the number of the field's path in `paths`, and `rest` was split off it. */
@@ -31,7 +34,7 @@ bool operand_set_has_text(const struct operand_set *, struct slice text);
 /* `value` is JSON, and no string. */
 bool operand_set_has_scalar(const struct operand_set *, struct slice value);
 
-/* ---- The names of operators and fields: query.c ---- */
+/* ---- The table of operators: operators.c ---- */
 
 enum operand_form {
   TAKES_VALUE,   /* any JSON value */
@@ -42,20 +45,43 @@ enum operand_form {
   TAKES_FILTER,
 };
 
-struct operator_name {
-  const char *name;
-  enum query_operator op;
-  enum operand_form form; /* of each value in a filter in JSON */
-  bool is_negated;
-  bool takes_list;
-  bool is_new;           /* version 0.2.0 lacks it */
-  const char *elsewhere; /* what other systems call it; only for the error message */
+enum operator_flag {
+  OP_NEGATES = 1, /* it holds where its `op` does not */
+  OP_LIST = 2,    /* it takes a list of values */
+  OP_PAUSES = 4,  /* testing one value may take several steps */
+  OP_TEXT = 8,    /* a value that meets its `op` has the text of a string operand, in some case */
 };
 
+enum blank_kind {
+  BLANK_NONE = 0,
+  BLANK_EMPTY = 1,
+  BLANK_INVISIBLE = 2, /* the string has only characters that a search ignores */
+  BLANK_SPACES = 4,    /* it has white space, and otherwise only such characters */
+  BLANK_ALL = BLANK_EMPTY | BLANK_INVISIBLE | BLANK_SPACES,
+};
+
+struct operator_row {
+  const char *name;
+  enum query_operator op;
+  enum operand_form form;     /* of each value in a filter in JSON */
+  unsigned flags;             /* bits of enum operator_flag */
+  unsigned protocol;          /* the first protocol version whose leader takes it in a change by filter */
+  unsigned refused;           /* the kinds of blank strings that a change by filter refuses even in quotes */
+  unsigned refused_under_not; /* the same, where $not negates the operator */
+  const char *elsewhere;      /* what other systems call it; only for the error message */
+};
+
+static inline bool operator_has(const struct operator_row *row, enum operator_flag flag) {
+  return (row->flags & flag) != 0;
+}
+
 /* Returns NULL if there is no such operator. */
-const struct operator_name *operator_find(struct slice name);
+const struct operator_row *operator_find(struct slice name);
 /* Appends the operator that `given` may mean, and the list of all operators, which ends with a comma. */
 void operator_suggest(struct slice given, bool is_in_json, struct bytes *fault);
+
+/* ---- Fields: query.c ---- */
+
 /* Adds a path, or explains what is wrong with it. `parameter` begins that sentence. */
 bool query_add_path(struct json_paths *, const char *parameter, struct slice field, struct bytes *fault);
 

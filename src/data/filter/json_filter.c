@@ -183,7 +183,7 @@ static bool has_form(struct slice value, enum operand_form form) {
   return type == JSON_OBJECT;
 }
 
-static bool require_form(struct filter_reader *r, struct named_field named, const struct operator_name *known,
+static bool require_form(struct filter_reader *r, struct named_field named, const struct operator_row *known,
                          struct slice value) {
   static const char *const forms[] = {[TAKES_VALUE] = "any value",
                                       [TAKES_SCALAR] = "a string, a number, true, false or null",
@@ -193,7 +193,8 @@ static bool require_form(struct filter_reader *r, struct named_field named, cons
                                       [TAKES_FILTER] = "a filter, as in {\"lines\":{\"any\":{\"n\":1}}}"};
   if (has_form(value, known->form)) return true;
   bytes_printf(r->fault, "In the filter on %.*s, %s %s must be %s.", SHOWN(named.name),
-               known->takes_list ? "each value of" : "the value of", known->name, forms[known->form]);
+               operator_has(known, OP_LIST) ? "each value of" : "the value of", known->name,
+               forms[known->form]);
   return false;
 }
 
@@ -232,14 +233,15 @@ static bool add_element_filter(struct filter_reader *r, struct condition *any, s
 }
 
 static bool add_condition(struct filter_reader *r, struct filter *into, struct named_field named,
-                          const struct operator_name *known, struct slice value, bool is_negated) {
-  const bool is_list = known->takes_list && json_type(value) == JSON_ARRAY;
+                          const struct operator_row *known, struct slice value, bool is_negated) {
+  const bool is_list = operator_has(known, OP_LIST) && json_type(value) == JSON_ARRAY;
   if (!count_condition(r) || (!is_list && !require_form(r, named, known, value))) return false;
   const bool is_container = known->form == TAKES_VALUE && !is_scalar(value);
   struct condition *c =
       filter_add_condition(r->query, into, is_container ? OPERATOR_EQ_CONTAINER : known->op);
   if (named.field != NULL) condition_set_field(c, r->scope->paths, *named.field);
-  c->is_negated = known->is_negated != is_negated;
+  condition_set_operator(r->query, c, known);
+  if (is_negated) c->is_negated = !c->is_negated;
   if (known->form == TAKES_BOOLEAN) {
     if (json_type(value) == JSON_FALSE) c->is_negated = !c->is_negated;
     return true;
@@ -269,7 +271,7 @@ static bool add_field(struct filter_reader *r, struct filter *into, struct slice
   size_t n = 0;
   for (; next_item(r, &key, &operand); n++) {
     if (!read_name(r, key, &text)) return false;
-    const struct operator_name *known = operator_find(text);
+    const struct operator_row *known = operator_find(text);
     if (known == NULL) {
       bytes_printf(r->fault, "The filter on %.*s has the unknown operator %.*s. ", SHOWN(name), SHOWN(key));
       operator_suggest(text, true, r->fault);
@@ -287,7 +289,7 @@ static bool add_field(struct filter_reader *r, struct filter *into, struct slice
 
 /* Inside `any`, {"gt":1} tests the element itself. An element may also have a field with an operator's name,
  * as in {"prefix":"+49"}, so either meaning may hold. */
-static bool add_bare_operator(struct filter_reader *r, struct filter *into, const struct operator_name *known,
+static bool add_bare_operator(struct filter_reader *r, struct filter *into, const struct operator_row *known,
                               struct slice name, struct slice value, bool is_negated) {
   const struct named_field element = {.name = name};
   if (!is_scalar(value)) return add_condition(r, into, element, known, value, is_negated);
@@ -309,10 +311,10 @@ static bool is_released_condition(struct filter_reader *r, struct slice value) {
   for (; next_item(&ahead, &name, &operand); n++) {
     r->text.n = 0;
     json_decode(name, &r->text);
-    const struct operator_name *known = operator_find(slice_of_bytes(&r->text));
-    if (known == NULL || known->is_new) return false;
+    const struct operator_row *known = operator_find(slice_of_bytes(&r->text));
+    if (known == NULL || known->protocol >= PROTOCOL_JSON_FILTERS) return false;
     if (is_scalar(operand)) continue;
-    if (!known->takes_list || json_type(operand) != JSON_ARRAY) return false;
+    if (!operator_has(known, OP_LIST) || json_type(operand) != JSON_ARRAY) return false;
     while (next_item(&ahead, NULL, &element))
       if (!is_scalar(element)) return false;
   }
@@ -339,7 +341,7 @@ static bool add_member(struct filter_reader *r, struct filter *into, struct slic
   struct slice text;
   if (!read_name(r, name, &text)) return false;
   const bool is_or = slice_is(text, "$or"), is_not = slice_is(text, "$not");
-  const struct operator_name *known = r->scope->is_element ? operator_find(text) : NULL;
+  const struct operator_row *known = r->scope->is_element ? operator_find(text) : NULL;
   if (known != NULL && json_type(value) != JSON_OBJECT)
     return add_bare_operator(r, into, known, name, value, is_negated);
   if (!is_or && !is_not && !slice_is(text, "$and")) return add_field(r, into, name, value, is_negated);
@@ -375,7 +377,7 @@ bool query_add_json(struct query *q, struct slice filter, struct bytes *fault) {
                  GROUPED(FILTER_BYTES_MAX));
     return false;
   }
-  q->is_new_syntax = true;
+  query_require_protocol(q, PROTOCOL_JSON_FILTERS);
   q->filter_units += filter.n / BYTES_PER_UNIT;
   filter = json_trim(filter);
   r.at = filter.at + 1;

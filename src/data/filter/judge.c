@@ -2,6 +2,7 @@
 #include "base/memory.h"
 #include "filter/internal.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <utf8proc.h>
 
@@ -324,33 +325,44 @@ static bool has_caseless_operand(const struct condition *c, struct slice value, 
 
 /* Returns true for the operators whose test of one value may have to pause. */
 static bool takes_steps(const struct condition *c) {
-  return c->op == OPERATOR_CONTAINS || c->op == OPERATOR_STARTS_WITH || c->op == OPERATOR_ENDS_WITH ||
-         c->op == OPERATOR_EQ_CONTAINER || c->op == OPERATOR_ANY;
+  return operator_has(c->row, OP_PAUSES) || c->op == OPERATOR_EQ_CONTAINER;
 }
 
 /* Returns true if a value meets an operator that takes no steps. */
 static bool meets(const struct condition *c, struct slice value, size_t *budget) {
   budget_spend(budget, comparison_units(c, value));
-  if (c->op == OPERATOR_EQ) return condition_has_operand(c, value);
-  if (c->op == OPERATOR_EXISTS) return true;
-  if (c->op == OPERATOR_NOT_NULL) return json_type(value) != JSON_NULL;
-  if (c->op == OPERATOR_EQ_CASELESS) return has_caseless_operand(c, value, budget);
-  if (c->op == OPERATOR_PREFIX) {
-    const struct slice prefix = slice_of_bytes(&c->operands[0].text);
-    return json_type(value) == JSON_STRING && compare_beginning(value, prefix.n, prefix) == 0;
-  }
+  const struct operand *o = c->operands;
   int difference;
-  if (!compare(&c->operands[0], value, &difference)) return false;
   switch (c->op) {
+  case OPERATOR_EQ:
+    return condition_has_operand(c, value);
+  case OPERATOR_EXISTS:
+    return true;
+  case OPERATOR_NOT_NULL:
+    return json_type(value) != JSON_NULL;
+  case OPERATOR_EQ_CASELESS:
+    return has_caseless_operand(c, value, budget);
+  case OPERATOR_PREFIX:
+    return json_type(value) == JSON_STRING &&
+           compare_beginning(value, o->text.n, slice_of_bytes(&o->text)) == 0;
   case OPERATOR_LT:
-    return difference < 0;
+    return compare(o, value, &difference) && difference < 0;
   case OPERATOR_LTE:
-    return difference <= 0;
+    return compare(o, value, &difference) && difference <= 0;
   case OPERATOR_GT:
-    return difference > 0;
-  default:
-    return difference >= 0;
+    return compare(o, value, &difference) && difference > 0;
+  case OPERATOR_GTE:
+    return compare(o, value, &difference) && difference >= 0;
+  case OPERATOR_CONTAINS:
+  case OPERATOR_STARTS_WITH:
+  case OPERATOR_ENDS_WITH:
+  case OPERATOR_EQ_CONTAINER:
+  case OPERATOR_ANY:
+  case OPERATOR_OR:
+    break;
   }
+  assert(false && "the operator takes steps");
+  return false;
 }
 
 /* ---- Sifting ----
@@ -412,9 +424,8 @@ static bool lacks_value(struct slice document, const struct json_path *path, con
 
 /* Returns true if every match has the text of the first operand. A number does not count: 10 equals 1e1. */
 static bool needs_text(const struct condition *c) {
-  if (c->op == OPERATOR_PREFIX || c->op == OPERATOR_STARTS_WITH || c->op == OPERATOR_ENDS_WITH) return true;
-  return (c->op == OPERATOR_EQ || c->op == OPERATOR_EQ_CASELESS || c->op == OPERATOR_CONTAINS) &&
-         c->operands_n == 1 && c->operands[0].type == JSON_STRING;
+  return operator_has(c->row, OP_TEXT) && c->operands_n == 1 &&
+         (c->row->form == TAKES_STRING || c->operands[0].type == JSON_STRING);
 }
 
 static inline bool field_fails_by_bytes(const struct condition *c, struct slice document, size_t *budget) {
@@ -464,11 +475,9 @@ static enum judgement judgement_of(bool holds) {
   return holds ? JUDGEMENT_HOLDS : JUDGEMENT_FAILS;
 }
 
-static enum judgement judge_string(struct judge *j, const struct condition *c, struct slice value,
-                                   size_t *budget) {
-  const enum search_place place = c->op == OPERATOR_STARTS_WITH ? SEARCH_BEGINNING
-                                  : c->op == OPERATOR_ENDS_WITH ? SEARCH_END
-                                                                : SEARCH_ANYWHERE;
+static enum judgement judge_string(struct judge *j, const struct condition *c, enum search_place place,
+                                   struct slice value, size_t *budget) {
+  if (json_type(value) != JSON_STRING) return JUDGEMENT_FAILS;
   if (!j->is_within) j->operand = 0;
   for (; j->operand < c->operands_n; j->operand++) {
     if (!c->operands[j->operand].is_text) {
@@ -554,15 +563,33 @@ static enum judgement judge_elements(struct judge *j, const struct condition *c,
 static enum judgement judge_value(struct judge *j, const struct condition *c, struct slice value,
                                   size_t *budget) {
   if (value.at == NULL) return JUDGEMENT_FAILS;
-  if (!takes_steps(c)) return judgement_of(meets(c, value, budget));
-  const enum json_type type = json_type(value);
-  if (c->op == OPERATOR_EQ_CONTAINER)
-    return type == c->operands[0].type ? judge_container(j, c, value, budget) : JUDGEMENT_FAILS;
-  if (c->op == OPERATOR_ANY)
-    return type == JSON_ARRAY ? judge_elements(j, c, value, budget) : JUDGEMENT_FAILS;
-  if (type == JSON_STRING) return judge_string(j, c, value, budget);
-  if (type == JSON_ARRAY && c->op == OPERATOR_CONTAINS) return judge_array(j, c, value, budget);
-  return JUDGEMENT_FAILS;
+  switch (c->op) {
+  case OPERATOR_EQ_CONTAINER:
+    if (json_type(value) != c->operands[0].type) return JUDGEMENT_FAILS;
+    return judge_container(j, c, value, budget);
+  case OPERATOR_ANY:
+    if (json_type(value) != JSON_ARRAY) return JUDGEMENT_FAILS;
+    return judge_elements(j, c, value, budget);
+  case OPERATOR_CONTAINS:
+    if (json_type(value) == JSON_ARRAY) return judge_array(j, c, value, budget);
+    return judge_string(j, c, SEARCH_ANYWHERE, value, budget);
+  case OPERATOR_STARTS_WITH:
+    return judge_string(j, c, SEARCH_BEGINNING, value, budget);
+  case OPERATOR_ENDS_WITH:
+    return judge_string(j, c, SEARCH_END, value, budget);
+  case OPERATOR_EQ:
+  case OPERATOR_LT:
+  case OPERATOR_LTE:
+  case OPERATOR_GT:
+  case OPERATOR_GTE:
+  case OPERATOR_PREFIX:
+  case OPERATOR_EXISTS:
+  case OPERATOR_NOT_NULL:
+  case OPERATOR_EQ_CASELESS:
+  case OPERATOR_OR:
+    break;
+  }
+  return judgement_of(meets(c, value, budget));
 }
 
 /* Tests the values of a field with * in its path, until one meets the positive form of the condition. */

@@ -340,9 +340,13 @@ size_t ranges_of_condition(const struct condition *c) {
   case OPERATOR_NOT_NULL:
   case OPERATOR_EQ_CONTAINER:
     return 1;
-  default:
-    return 0;
+  case OPERATOR_CONTAINS:
+  case OPERATOR_ENDS_WITH:
+  case OPERATOR_ANY:
+  case OPERATOR_OR:
+    break;
   }
+  return 0;
 }
 
 bool range_of_condition(const struct condition *c, size_t i, struct key_range *range) {
@@ -383,6 +387,7 @@ bool range_of_condition(const struct condition *c, size_t i, struct key_range *r
   }
   const struct operand *o = &c->operands[0];
   const bool is_least = c->op == OPERATOR_GT || c->op == OPERATOR_GTE;
+  assert(is_least || c->op == OPERATOR_LT || c->op == OPERATOR_LTE);
   if (!as_text && o->type != JSON_NUMBER) return false; /* words have no order */
   value_key_first(from, as_text ? KEY_STRING : KEY_NUMBER);
   *to = *from;

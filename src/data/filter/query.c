@@ -99,8 +99,8 @@ static bool add_operand(struct query *q, struct condition *c, struct slice name,
   return true;
 }
 
-static struct condition *new_condition(struct query *q, const struct operator_name *known,
-                                       struct slice member, bool is_alternative, struct bytes *fault) {
+static struct condition *new_condition(struct query *q, const struct operator_row *known, struct slice member,
+                                       bool is_alternative, struct bytes *fault) {
   if (!query_add_path(&q->paths, "Filter", member, fault)) return NULL;
   const size_t path = q->paths.n - 1;
   struct filter *filter = query_filter(q);
@@ -108,56 +108,8 @@ static struct condition *new_condition(struct query *q, const struct operator_na
   if (is_alternative) filter = choice_add_alternative(q, q->url_choice);
   struct condition *c = filter_add_condition(q, filter, known->op);
   condition_set_field(c, &q->paths, (struct query_field){path, json_path_split(&q->paths.paths[path])});
-  c->is_negated = known->is_negated;
-  if (known->is_new) q->is_new_syntax = true;
+  condition_set_operator(q, c, known);
   return c;
-}
-
-static const struct operator_name operator_names[] = {
-    {"eq", OPERATOR_EQ, TAKES_VALUE, .elsewhere = "equals,is"},
-    {"ne", OPERATOR_EQ, TAKES_VALUE, .is_negated = true, .elsewhere = "neq,not"},
-    {"lt", OPERATOR_LT, TAKES_ORDERED, .elsewhere = "before"},
-    {"lte", OPERATOR_LTE, TAKES_ORDERED, .elsewhere = "le"},
-    {"gt", OPERATOR_GT, TAKES_ORDERED, .elsewhere = "after"},
-    {"gte", OPERATOR_GTE, TAKES_ORDERED, .elsewhere = "ge"},
-    {"in", OPERATOR_EQ, TAKES_SCALAR, .takes_list = true, .elsewhere = "oneOf"},
-    {"notIn", OPERATOR_EQ, TAKES_SCALAR, .is_negated = true, .takes_list = true,
-     .elsewhere = "nin,not_in,not-in,not.in"},
-    {"contains", OPERATOR_CONTAINS, TAKES_SCALAR, .elsewhere = "like,ilike,has,includes,array-contains"},
-    {"containsAny", OPERATOR_CONTAINS, TAKES_SCALAR, .takes_list = true,
-     .elsewhere = "any,hasSome,overlaps,contains_any,array-contains-any"},
-    {"notContains", OPERATOR_CONTAINS, TAKES_SCALAR, .is_negated = true,
-     .elsewhere = "ncontains,not_contains,notLike,excludes"},
-    {"prefix", OPERATOR_PREFIX, TAKES_STRING, .elsewhere = "beginsWith,begins_with"},
-    {"startsWith", OPERATOR_STARTS_WITH, TAKES_STRING, .elsewhere = "starts_with"},
-    {"endsWith", OPERATOR_ENDS_WITH, TAKES_STRING, .elsewhere = "ends_with,suffix"},
-    {"exists", OPERATOR_EXISTS, TAKES_BOOLEAN, .elsewhere = "exist"},
-    {"isNull", OPERATOR_NOT_NULL, TAKES_BOOLEAN, .is_negated = true, .is_new = true,
-     .elsewhere = "null,is_null"},
-    {"eqCaseless", OPERATOR_EQ_CASELESS, TAKES_STRING, .is_new = true, .elsewhere = "ieq,eqi,iexact"},
-    {"inCaseless", OPERATOR_EQ_CASELESS, TAKES_STRING, .takes_list = true, .is_new = true,
-     .elsewhere = "iin"},
-    {"any", OPERATOR_ANY, TAKES_FILTER, .is_new = true, .elsewhere = "elemMatch,some"},
-};
-enum { OPERATOR_NAMES_N = sizeof operator_names / sizeof *operator_names };
-
-const struct operator_name *operator_find(struct slice name) {
-  for (size_t i = 0; i < OPERATOR_NAMES_N; i++)
-    if (slice_is(name, operator_names[i].name)) return &operator_names[i];
-  return NULL;
-}
-
-void operator_suggest(struct slice given, bool is_in_json, struct bytes *fault) {
-  const size_t n = OPERATOR_NAMES_N - (is_in_json ? 0 : 1); /* a URL cannot have the last, `any` */
-  if (given.n > 0 && given.at[0] == '$') given = (struct slice){given.at + 1, given.n - 1};
-  for (size_t i = 0; i < n; i++) {
-    bool is_meant = slice_is_caseless(given, operator_names[i].name);
-    for (struct slice list = slice_of(operator_names[i].elsewhere), item; query_next_item(&list, &item);)
-      if (slice_equal_caseless(given, item)) is_meant = true;
-    if (is_meant) bytes_printf(fault, "Did you mean %s? ", operator_names[i].name);
-  }
-  bytes_append_string(fault, "The operators are ");
-  for (size_t i = 0; i < n; i++) bytes_printf(fault, "%s, ", operator_names[i].name);
 }
 
 /* Takes the last colon and the text after it off the name, and returns that text. */
@@ -171,7 +123,7 @@ bool query_add_condition(struct query *q, struct slice name, struct slice value,
   struct slice member = name, suffix = take_suffix(&member);
   const bool is_alternative = slice_is(suffix, "or") && memchr(member.at, ':', member.n) != NULL;
   if (is_alternative) suffix = take_suffix(&member);
-  const struct operator_name *known = operator_find(suffix);
+  const struct operator_row *known = operator_find(suffix);
   if (known == NULL || known->form == TAKES_FILTER) {
     bytes_printf(fault, "The filter %.*s has an unknown operator after its last colon. ", (int)name.n,
                  name.at);
@@ -188,7 +140,7 @@ bool query_add_condition(struct query *q, struct slice name, struct slice value,
                  value.at);
     return false;
   }
-  if (!known->takes_list) return add_operand(q, c, name, value, false, fault);
+  if (!operator_has(known, OP_LIST)) return add_operand(q, c, name, value, false, fault);
   if (value.at == NULL) value = slice_of("");
   for (struct slice item; query_next_item(&value, &item);) {
     /* notIn=(a,b) would exclude nothing, also in a DELETE. Released versions accept such values for `in`. */
@@ -352,7 +304,8 @@ bool query_set_plain_order(struct query *q, struct slice members, struct slice d
 }
 
 bool query_set_collation(struct query *q, struct slice name, struct bytes *fault) {
-  q->is_caseless = q->is_new_syntax = true;
+  q->is_caseless = true;
+  query_require_protocol(q, PROTOCOL_JSON_FILTERS);
   if (slice_is(name, "caseless")) return true;
   bytes_append_string(fault, "The parameter collation can only be caseless. Without it, strings are ordered "
                              "by their bytes.");

@@ -37,7 +37,8 @@ struct operand {
   bool is_quoted;      /* the client wrote it as a JSON string */
 };
 
-/* ne, notIn, notContains, exists=false and isNull=true are negations of these. */
+/* ne, notIn, notContains, exists=false and isNull=true are negations of these. operators.c has the names.
+ * A switch over these has no default, so that the compiler reports a missing one. */
 enum query_operator {
   OPERATOR_EQ, /* also in */
   OPERATOR_LT,
@@ -58,6 +59,7 @@ enum query_operator {
 
 /* FIELD:OPERATOR=VALUE, or a choice. docs/lists.md says what each operator means for each type. */
 struct condition {
+  const struct operator_row *row; /* the operator that the client has named; NULL for a choice */
   enum query_operator op;
   bool is_negated;        /* it holds if no value of the field meets the operator, or the field is missing */
   bool is_plain;          /* it comes from MEMBER=VALUE, and the same parameter adds more operands */
@@ -97,11 +99,7 @@ static inline bool condition_is(const struct condition *c, enum query_operator o
 }
 
 /* Returns true for an empty list of values or of alternatives, which nothing meets unless it is negated. */
-static inline bool condition_is_empty(const struct condition *c) {
-  if (c->op == OPERATOR_OR) return c->filters == NULL;
-  return c->operands_n == 0 &&
-         (c->op == OPERATOR_EQ || c->op == OPERATOR_EQ_CASELESS || c->op == OPERATOR_CONTAINS);
-}
+bool condition_is_empty(const struct condition *);
 
 /* Returns true if the condition's field is named id. */
 static inline bool condition_is_on_id(const struct condition *c) {
@@ -157,7 +155,7 @@ struct query {
   size_t filter_bytes;          /* an upper bound on the memory of the filter, and of a judge for it */
   size_t filter_units;          /* the work of reading the filter, with that of query_finish() */
   bool has_empty_not;           /* the filter has "$not":{} */
-  bool is_new_syntax;           /* the filter or the order has something that version 0.2.0 lacks */
+  unsigned protocol;            /* the protocol version that its filter and order need, or 0 */
   bool is_caseless;             /* the keys order strings as search_fold() leaves them */
   struct query_key keys[QUERY_KEYS_MAX];
   size_t keys_n;
@@ -181,6 +179,8 @@ static inline bool query_selects(const struct query *query) {
   return query_conditions(query) != NULL || query->words_n > 0;
 }
 
+/* Raises query->protocol to at least this version. */
+void query_require_protocol(struct query *, unsigned version);
 /* Adds a filter in JSON, which json_check() has accepted. A query takes only one. */
 bool query_add_json(struct query *, struct slice filter, struct bytes *fault);
 /* Adds a condition; `name` is FIELD:OPERATOR, or FIELD:OPERATOR:or. */

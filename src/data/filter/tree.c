@@ -39,6 +39,16 @@ struct filter *choice_add_alternative(struct query *q, struct condition *choice)
   return *end;
 }
 
+void query_require_protocol(struct query *q, unsigned version) {
+  if (version > q->protocol) q->protocol = version;
+}
+
+void condition_set_operator(struct query *q, struct condition *c, const struct operator_row *row) {
+  c->row = row;
+  c->is_negated = operator_has(row, OP_NEGATES);
+  query_require_protocol(q, row->protocol);
+}
+
 void condition_set_field(struct condition *c, const struct json_paths *paths, struct query_field field) {
   const struct json_path *path = &paths->paths[field.path];
   c->field = (struct json_path){path->steps, path->n + field.rest.n};
@@ -129,6 +139,11 @@ void query_finish(struct query *q, const uint8_t seed[JSON_SEED_BYTES]) {
 }
 
 /* ---- What the planner asks ---- */
+
+bool condition_is_empty(const struct condition *c) {
+  if (c->op == OPERATOR_OR) return c->filters == NULL;
+  return c->operands_n == 0 && operator_has(c->row, OP_LIST);
+}
 
 const struct condition *condition_next_required(const struct condition *c) {
   if (c->next != NULL) return c->next;

@@ -183,7 +183,7 @@ static bool read_filter_option(struct exchange *x, struct slice name, struct sli
                : reject_parameter(x, "The parameter collation is for the order, as in sort=name&collation="
                                      "caseless. To filter in any case, use the operator eqCaseless.");
   if (list_has_filter_in_body(x)) {
-    query->is_new_syntax = true;
+    query_require_protocol(query, PROTOCOL_JSON_FILTERS);
     return true;
   }
   /* query_add_json() refuses a longer text without reading it. */

@@ -5,7 +5,7 @@
 #include "api/parameters.h"
 #include "endpoints/endpoints.h"
 #include "endpoints/write/patch.h"
-#include "query/overreach.h"
+#include "filter/overreach.h"
 
 static bool is_filter(struct slice name) {
   return memchr(name.at, ':', name.n) != NULL || slice_is(name, "id") || slice_is(name, "where") ||
@@ -95,8 +95,7 @@ bool filtered_write_validate(struct exchange *x) {
   x->call->forwards_alone = limit > 1;
   /* A claim may have to scan. If it does, the other claims on its collection probably do too. */
   if (limit == 1) x->call->forwarding_group = api_keyed_hash(x->api, x->collection.at, x->collection.n) | 1;
+  const unsigned protocol = list_parameters_of(x)->selection.query.protocol;
   return require_leader_version(x, PROTOCOL_FILTERED_WRITES, "changes by filter") &&
-         (!list_parameters_of(x)->selection.query.is_new_syntax ||
-          require_leader_version(x, PROTOCOL_JSON_FILTERS,
-                                 "filters in JSON, isNull, eqCaseless, inCaseless and collation"));
+         require_leader_version(x, protocol, "filters in JSON, isNull, eqCaseless, inCaseless and collation");
 }

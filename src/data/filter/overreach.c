@@ -1,4 +1,6 @@
-#include "query/overreach.h"
+#include "filter/overreach.h"
+
+#include "filter/internal.h"
 
 /* ---- Blank values ---- */
 
@@ -11,23 +13,31 @@ static bool is_blank(struct slice text, bool ignores_commas) {
   return true;
 }
 
-/* Quotes show that a blank string is meant. That is not enough where such a string matches nearly all. */
-static bool operand_is_blank(const struct condition *c, const struct operand *o) {
-  const enum query_operator op = c->op;
-  const bool is_least =
-      c->is_negated ? op == OPERATOR_LT || op == OPERATOR_LTE : op == OPERATOR_GT || op == OPERATOR_GTE;
-  if (!o->is_text) return false;
-  if (o->is_quoted && (op == OPERATOR_PREFIX || op == OPERATOR_STARTS_WITH || op == OPERATOR_ENDS_WITH))
-    return o->text.n == 0;
-  if (o->is_quoted && op != OPERATOR_CONTAINS && !is_least) return false;
+/* Without quotes, commas and a pair of other quotes count as white space. */
+static enum blank_kind blank_kind_of(const struct operand *o) {
+  if (!o->is_text) return BLANK_NONE;
+  if (o->text.n == 0) return BLANK_EMPTY;
   struct bytes folded = {0};
   bytes_append_slice(&folded, slice_of_bytes(&o->text));
   search_fold(&folded, 0);
   const struct slice text = slice_of_bytes(&folded);
-  const bool blank =
-      is_blank(text, !o->is_quoted) || (!o->is_quoted && (slice_is(text, "''") || slice_is(text, "\"\"")));
+  enum blank_kind kind = BLANK_NONE;
+  if (text.n == 0)
+    kind = BLANK_INVISIBLE;
+  else if (is_blank(text, !o->is_quoted) ||
+           (!o->is_quoted && (slice_is(text, "''") || slice_is(text, "\"\""))))
+    kind = BLANK_SPACES;
   bytes_close(&folded);
-  return blank;
+  return kind;
+}
+
+/* Quotes show that a blank string is meant. That is not enough where such a string matches nearly all. */
+static bool operand_is_blank(const struct condition *c, const struct operand *o) {
+  unsigned refused = c->row->refused;
+  if (c->is_negated != operator_has(c->row, OP_NEGATES)) refused = c->row->refused_under_not;
+  if (!o->is_quoted) refused = BLANK_ALL;
+  /* Folding a long list of ids would take time. */
+  return refused != BLANK_NONE && (refused & blank_kind_of(o)) != 0;
 }
 
 static void append_field(const struct condition *c, struct bytes *out) {

@@ -1,7 +1,7 @@
 /* Finds filters that select more documents than their author can have meant. A list may have them, but a
  * change by filter must not: most come from a variable that was not set, as in containsAny=$a,$b. */
-#ifndef CORACLE_QUERY_OVERREACH_H
-#define CORACLE_QUERY_OVERREACH_H
+#ifndef CORACLE_FILTER_OVERREACH_H
+#define CORACLE_FILTER_OVERREACH_H
 
 #include "filter/query.h"
 

@@ -1,0 +1,74 @@
+"""Goal: the clients, the console, openapi.json and the manual know the same filter operators as the node. Method: read
+the rows of filter/operators.c, and compare each other list with the rows that have its property."""
+
+import re
+import sys
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "sdk/python"))
+
+from coracle import filters  # noqa: E402
+
+ROWS = dict(re.findall(r'\{"(\w+)", (OPERATOR_.*?)\}', (ROOT / "src/data/filter/operators.c").read_text(), re.S))
+
+
+def having(pattern):
+    names = {name for name, row in ROWS.items() if re.search(rf"\b{pattern}\b", row)}
+    assert names, f"no row has {pattern}"
+    return names
+
+
+def part_of(path, begin, end):
+    return (ROOT / path).read_text().split(begin, 1)[1].split(end, 1)[0]
+
+
+def words(pattern, text):
+    return set(re.findall(pattern, text, re.M))
+
+
+def javascript_list(name):
+    items = part_of("sdk/js/src/filter.js", f"const {name} = [", "]")
+    return words(r"'(\w+)'", items).union(*map(javascript_list, words(r"\.\.\.(\w+)", items)))
+
+
+ALL = set(ROWS)
+IN_URL = ALL - having("TAKES_FILTER")
+
+
+class Operators(unittest.TestCase):
+    def test_clients(self):
+        for javascript, python, names in (
+            ("OPERATORS", filters._OPERATORS, ALL),
+            ("TAKES_LIST", filters._LIST_OPERATORS, having("OP_LIST")),
+            ("TAKES_BOOLEAN", filters._BOOLEAN_OPERATORS, having("TAKES_BOOLEAN")),
+            ("TAKES_TEXT", filters._TEXT_OPERATORS, having("TAKES_STRING")),
+            ("COMPARES", filters._ORDER_OPERATORS, having("TAKES_ORDERED")),
+            ("SEARCHES", filters._SEARCH_OPERATORS, having("OPERATOR_CONTAINS")),
+            ("ONLY_IN_JSON", filters._JSON_OPERATORS, ALL - having("10")),  # the protocol version of 0.2.0
+        ):
+            with self.subTest(javascript):
+                self.assertEqual(javascript_list(javascript), names)
+                self.assertEqual(set(python), names)
+
+    def test_typescript(self):
+        self.assertEqual(words(r"^  (\w+)\?:", part_of("sdk/js/coracle.d.ts", "interface Operators<", "\n}")), ALL)
+
+    def test_console(self):
+        path = "src/web/console/conditions.js"
+        self.assertEqual(words(r"\['(\w+)", part_of(path, "const OPERATORS", "];")), IN_URL)
+        self.assertEqual(words(r"'(\w+)'", part_of(path, "const takesList", ";")), having("OP_LIST"))
+
+    def test_openapi(self):
+        path = "src/web/endpoints/openapi.json"
+        self.assertEqual(words(r"(\w+)`", part_of(path, "The operators are `", ".")), IN_URL)
+        self.assertEqual(words(r"(\w+)`", part_of(path, "The operators are those of `where`", ".")), ALL - IN_URL)
+
+    def test_manual(self):
+        first_column = words(r"^\|(.*?)\|", part_of("docs/lists.md", "| operator | matches |", "\n\n"))
+        self.assertEqual(words(r" `(\w+)", "".join(first_column)), IN_URL)
+
+
+if __name__ == "__main__":
+    unittest.main()
