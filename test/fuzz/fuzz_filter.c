@@ -76,7 +76,7 @@ static bool take_json(struct fuzz_input *in, void (*build)(struct fuzz_input *, 
 /* Returns JUDGEMENT_MORE if the filter is refused. */
 static enum judgement evaluate(struct slice filter, struct slice document, size_t slice_units) {
   struct query query = {0};
-  struct judge judge = {.query = &query};
+  struct judge judge = {.query = &query, .checks_doubts = true};
   struct bytes fault = {0};
   enum judgement judgement = JUDGEMENT_MORE;
   const bool is_right = query_add_json(&query, filter, &fault);

@@ -543,6 +543,7 @@ static enum judgement judge_elements(struct judge *j, const struct condition *c,
   if (!j->is_within) {
     json_values_begin(&e->elements, (struct json_path){c->field.steps, 0}, array, true);
     e->has_element = false;
+    e->judge.strict = j->strict;
   }
   enum judgement judgement = JUDGEMENT_FAILS;
   while (judgement == JUDGEMENT_FAILS) {
@@ -559,10 +560,38 @@ static enum judgement judge_elements(struct judge *j, const struct condition *c,
   return judgement;
 }
 
+/* Returns true if the text is a number with a decimal fraction. Digits alone are often a date or a code. */
+static bool is_decimal(struct slice text) {
+  static const uint8_t no_seed[JSON_SEED_BYTES];
+  struct json_error error;
+  return text.n <= FILTER_NUMBER_BYTES_MAX && memchr(text.at, '.', text.n) != NULL &&
+         strchr("-0123456789", text.at[0]) != NULL && json_check(text, no_seed, &error);
+}
+
+/* Tests a string against a doubtful condition. Sets *doubt if the usual test has another result. */
+static bool meets_strictly(const struct condition *c, struct slice string, const struct condition **doubt,
+                           size_t *budget) {
+  if (c->op == OPERATOR_CONTAINS) {
+    *doubt = c;
+    return false;
+  }
+  const struct slice text = {string.at + 1, string.n - 2};
+  const bool meets_as_text = meets(c, string, budget);
+  budget_spend(budget, (size_t)smaller_of(text.n, FILTER_NUMBER_BYTES_MAX));
+  if (!is_decimal(text)) return meets_as_text;
+  struct operand number = {.type = JSON_NUMBER, .scalar = json_trim(slice_of_bytes(&c->operands[0].text))};
+  const struct condition numeric = {.op = c->op, .operands = &number, .operands_n = 1};
+  const bool meets_as_number = meets(&numeric, json_trim(text), budget);
+  if (meets_as_number != meets_as_text) *doubt = c;
+  return meets_as_number;
+}
+
 /* Tests one value against the positive form of a condition. */
 static enum judgement judge_value(struct judge *j, const struct condition *c, struct slice value,
                                   size_t *budget) {
   if (value.at == NULL) return JUDGEMENT_FAILS;
+  if (j->strict != NULL && c->is_doubtful && json_type(value) == JSON_STRING)
+    return judgement_of(meets_strictly(c, value, &j->strict->doubt, budget));
   switch (c->op) {
   case OPERATOR_EQ_CONTAINER:
     if (json_type(value) != c->operands[0].type) return JUDGEMENT_FAILS;
@@ -704,6 +733,7 @@ void judge_begin(struct judge *j, struct slice document) {
   j->is_likely = false;
   j->is_sifted = false;
   j->has_values = false;
+  j->strict = NULL;
 }
 
 void judge_begin_match(struct judge *j, struct slice document) {
@@ -714,8 +744,23 @@ void judge_begin_match(struct judge *j, struct slice document) {
   json_finder_begin(&j->finder, &j->query->paths, document);
 }
 
+/* Begins or continues the strict evaluation of a match. */
+static enum judgement look_for_doubt(struct judge *j, size_t *budget) {
+  if (j->strict == NULL) {
+    j->strict = j;
+    j->doubt = NULL;
+    begin_filter(j, j->query->filter);
+  }
+  const enum judgement strictly = judge_filter(j, budget);
+  if (strictly == JUDGEMENT_MORE) return JUDGEMENT_MORE;
+  assert(strictly == JUDGEMENT_HOLDS || j->doubt != NULL);
+  if (strictly == JUDGEMENT_HOLDS) j->doubt = NULL;
+  return JUDGEMENT_HOLDS;
+}
+
 enum judgement judge_step(struct judge *j, size_t *budget) {
   const struct query *q = j->query;
+  if (j->strict != NULL) return look_for_doubt(j, budget);
   if (!j->is_sifted) {
     if (!sift(j, budget)) return JUDGEMENT_FAILS;
     j->is_sifted = true;
@@ -731,6 +776,7 @@ enum judgement judge_step(struct judge *j, size_t *budget) {
     if (judgement != JUDGEMENT_HOLDS) return judgement;
     j->is_within = j->is_likely = false;
   }
+  if (j->checks_doubts && q->has_doubtful_condition) return look_for_doubt(j, budget);
   return JUDGEMENT_HOLDS;
 }
 

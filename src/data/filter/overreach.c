@@ -1,8 +1,14 @@
 #include "filter/overreach.h"
 
+#include <assert.h>
+
 #include "filter/internal.h"
 
-/* ---- Blank values ---- */
+/* ---- Mistaken values ---- */
+
+static const char EMPTY_CONTAINS[] =
+    "every string contains the empty string. Give contains a value. To find only "
+    "empty elements of arrays, write FIELD.*:eq=\"\".";
 
 /* Returns true if the text has nothing but white space and, with `ignores_commas`, commas. */
 static bool is_blank(struct slice text, bool ignores_commas) {
@@ -61,6 +67,57 @@ static bool has_blank_operand(const struct condition *c, struct bytes *message) 
     return true;
   }
   return false;
+}
+
+static bool excludes_no_id(const struct condition *c, struct bytes *message) {
+  if (c->op != OPERATOR_EQ_CONTAINER || !c->is_negated || !condition_is_on_id(c)) return false;
+  bytes_append_string(message,
+                      "the filter compares id with a whole array or object, which no id equals, so it would "
+                      "exclude nothing. For several ids, write {\"id\":{\"notIn\":[...]}}.");
+  return true;
+}
+
+/* An element's field named id may be anything, unlike a document's id. */
+static bool has_mistaken_value(const struct filter *filter, bool is_in_any, struct bytes *message) {
+  for (const struct condition *c = filter->conditions; c != NULL; c = c->next) {
+    if (has_blank_operand(c, message) || (!is_in_any && excludes_no_id(c, message))) return true;
+    for (const struct filter *inner = c->filters; inner != NULL; inner = inner->next)
+      if (has_mistaken_value(inner, is_in_any || c->op == OPERATOR_ANY, message)) return true;
+  }
+  return false;
+}
+
+static bool has_empty_contains(const struct filter *filter, struct bytes *message) {
+  for (const struct condition *c = filter->conditions; c != NULL; c = c->next) {
+    if (c->op == OPERATOR_CONTAINS && c->is_doubtful) {
+      bytes_append_string(message, EMPTY_CONTAINS);
+      return true;
+    }
+    for (const struct filter *inner = c->filters; inner != NULL; inner = inner->next)
+      if (has_empty_contains(inner, message)) return true;
+  }
+  return false;
+}
+
+bool query_has_mistaken_value(const struct query *q, struct bytes *message) {
+  return q->filter != NULL &&
+         (has_mistaken_value(q->filter, false, message) || has_empty_contains(q->filter, message));
+}
+
+void condition_explain_doubt(const struct condition *c, struct bytes *message) {
+  assert(c->is_doubtful);
+  append_field(c, message);
+  if (c->op == OPERATOR_CONTAINS) {
+    bytes_printf(message, " is a string, and %s", EMPTY_CONTAINS);
+    return;
+  }
+  const struct slice number = slice_of_bytes(&c->operands[0].text);
+  bytes_printf(
+      message,
+      " is a decimal number in a string, which the filter compares with %.*s as text. As a number it "
+      "would not match. Store it as a number, or put the filter's value in quotes if you mean the order of "
+      "text.",
+      (int)number.n, number.at);
 }
 
 static bool has_blank_word(const struct query *q) {
@@ -146,7 +203,6 @@ static bool explain_empty_part(struct bytes *message) {
  * alternative, or the filter of an `any`, match everything. */
 static bool filter_overreaches(const struct filter *filter, struct bytes *message) {
   for (const struct condition *c = filter->conditions; c != NULL; c = c->next) {
-    if (has_blank_operand(c, message)) return true;
     if (c->op == OPERATOR_OR && has_covering_alternatives(c, message)) return true;
     for (const struct filter *inner = c->filters; inner != NULL; inner = inner->next) {
       if (truth_of_filter(inner) == ALWAYS) return explain_empty_part(message);
@@ -160,7 +216,7 @@ bool query_overreaches(const struct query *q, struct bytes *message) {
   if (q->filter != NULL) {
     if (q->has_empty_not || (q->words_n == 0 && truth_of_filter(q->filter) == ALWAYS))
       return explain_empty_part(message);
-    if (filter_overreaches(q->filter, message)) return true;
+    if (has_mistaken_value(q->filter, false, message) || filter_overreaches(q->filter, message)) return true;
   }
   if (!has_blank_word(q)) return false;
   bytes_append_string(message,

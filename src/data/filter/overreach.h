@@ -8,5 +8,12 @@
 /* Returns true if the query has such a filter. It then appends the cause, which begins in lower case, and the
  * remedy to `message`. */
 bool query_overreaches(const struct query *, struct bytes *message);
+/* The same for only two of the causes: a blank value, and an array or object in place of an id. This is for
+ * callers that do not check doubts (struct judge), so contains="" counts as blank. */
+bool query_has_mistaken_value(const struct query *, struct bytes *message);
+
+/* Appends why a document has met judge->doubt by accident, and the remedy. It begins with the field's name.
+ */
+void condition_explain_doubt(const struct condition *doubt, struct bytes *message);
 
 #endif

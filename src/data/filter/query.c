@@ -157,6 +157,27 @@ bool query_add_condition(struct query *q, struct slice name, struct slice value,
   return true;
 }
 
+static bool is_name_of_filter(struct slice name) {
+  if (memchr(name.at, ':', name.n) == NULL) return false;
+  struct slice suffix = take_suffix(&name);
+  if (slice_is(suffix, "or") && memchr(name.at, ':', name.n) != NULL) suffix = take_suffix(&name);
+  return name.n > 0 && operator_find(suffix) != NULL;
+}
+
+bool query_value_has_filter(struct slice value) {
+  for (struct slice item; query_next_item(&value, &item);) {
+    if (item.n > 0 && item.at[0] == '"') continue;
+    const char *name = NULL;
+    for (const char *at = item.at; at < item.at + item.n; at++) {
+      if (*at == '&') name = at + 1;
+      if (*at != '=' || name == NULL) continue;
+      if (is_name_of_filter((struct slice){name, (size_t)(at - name)})) return true;
+      name = NULL;
+    }
+  }
+  return false;
+}
+
 /* Returns the condition of an earlier MEMBER=VALUE on a field of the document itself, or NULL. */
 static struct condition *find_plain(struct query *q, struct slice name) {
   for (struct condition *c = query_filter(q)->conditions; c != NULL; c = c->next)

@@ -63,6 +63,7 @@ struct condition {
   enum query_operator op;
   bool is_negated;        /* it holds if no value of the field meets the operator, or the field is missing */
   bool is_plain;          /* it comes from MEMBER=VALUE, and the same parameter adds more operands */
+  bool is_doubtful;       /* strings may meet it by accident: see struct judge. Set by query_finish() */
   struct json_path field; /* all steps; not owned. It has none for a choice, or for an element itself */
   size_t path;            /* number of the field's path in query->paths, or in the paths of its `any` */
   struct json_path rest;  /* the steps of the field from its first * on; `path` ends before them */
@@ -154,6 +155,7 @@ struct query {
   size_t alternatives_n;        /* the highest number of a filter */
   size_t filter_bytes;          /* an upper bound on the memory of the filter, and of a judge for it */
   size_t filter_units;          /* the work of reading the filter, with that of query_finish() */
+  bool has_doubtful_condition;  /* set by query_finish() */
   bool has_empty_not;           /* the filter has "$not":{} */
   unsigned protocol;            /* the protocol version that its filter and order need, or 0 */
   bool is_caseless;             /* the keys order strings as search_fold() leaves them */
@@ -185,6 +187,9 @@ void query_require_protocol(struct query *, unsigned version);
 bool query_add_json(struct query *, struct slice filter, struct bytes *fault);
 /* Adds a condition; `name` is FIELD:OPERATOR, or FIELD:OPERATOR:or. */
 bool query_add_condition(struct query *, struct slice name, struct slice value, struct bytes *fault);
+/* For a command's argument FIELD:OPERATOR=VALUE. Returns true if the value has &FIELD:OPERATOR= outside of
+ * quotes, so that its author has meant several filters, as in a URL. */
+bool query_value_has_filter(struct slice value);
 /* Adds MEMBER=VALUE: the member equals one of the values that are given for it. MEMBER may end with _gte,
  * _lte, _ne or _like. */
 bool query_add_plain(struct query *, struct slice name, struct slice value, struct bytes *fault);
@@ -256,7 +261,11 @@ void search_close(struct search *);
 
 enum judgement { JUDGEMENT_MORE, JUDGEMENT_HOLDS, JUDGEMENT_FAILS };
 
-/* All zero except for `query` before the first use. */
+/* All zero except for `query` and `checks_doubts` before the first use.
+ *
+ * Two kinds of conditions are doubtful: every string contains "", and a number that is also compared as text
+ * finds "19.90" less than 5. With `checks_doubts`, a match is evaluated once more, strictly: no string
+ * contains "", and such decimals compare as numbers. If it fails then, it still holds, but with a `doubt`. */
 struct judge {
   const struct query *query; /* not owned */
   struct slice document;     /* not owned */
@@ -278,6 +287,10 @@ struct judge {
   struct slice rest; /* ... and a string from here on may have it */
   bool is_sifted;    /* the document has passed the look at its bytes */
   uint32_t passed;   /* number of documents in a row that have passed it */
+
+  bool checks_doubts;
+  const struct condition *doubt; /* after JUDGEMENT_HOLDS: a condition that was met by accident, or NULL */
+  struct judge *strict; /* during the strict evaluation, the judge of the whole document; else NULL */
 };
 
 void judge_begin(struct judge *, struct slice document);

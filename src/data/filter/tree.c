@@ -133,9 +133,38 @@ static void finish_filter(struct query *q, struct filter *filter, bool is_in_any
   }
 }
 
+/* In a URL, one operand is both a number and a text. For the same meaning in JSON, the clients repeat the
+ * comparison with the number in quotes. `previous` is the comparison before c, or NULL. */
+static bool compares_number_as_text(const struct condition *c, const struct condition *previous) {
+  const struct operand *o = &c->operands[0];
+  if (o->type == JSON_NUMBER) return o->is_text;
+  return previous != NULL && previous->operands[0].type == JSON_NUMBER && !previous->operands[0].is_text &&
+         previous->op == c->op && previous->is_negated == c->is_negated &&
+         json_path_equal(&previous->field, &c->field) &&
+         slice_equal(previous->operands[0].scalar, slice_of_bytes(&o->text));
+}
+
+static void mark_doubtful_conditions(struct query *q, struct filter *filter,
+                                     const struct condition **previous) {
+  for (struct condition *c = filter->conditions; c != NULL; c = c->next) {
+    if (c->op == OPERATOR_CONTAINS) {
+      c->is_doubtful = c->operands_n == 1 && c->operands[0].text.n == 0;
+    } else if (c->op != OPERATOR_OR && c->row->form == TAKES_ORDERED) {
+      c->is_doubtful = compares_number_as_text(c, *previous);
+      *previous = c;
+    }
+    if (c->is_doubtful) q->has_doubtful_condition = true;
+    for (struct filter *inner = c->filters; inner != NULL; inner = inner->next)
+      mark_doubtful_conditions(q, inner, previous);
+  }
+}
+
 void query_finish(struct query *q, const uint8_t seed[JSON_SEED_BYTES]) {
   q->alternatives_n = 0;
-  if (q->filter != NULL) finish_filter(q, q->filter, false, seed);
+  if (q->filter == NULL) return;
+  const struct condition *previous = NULL;
+  finish_filter(q, q->filter, false, seed);
+  mark_doubtful_conditions(q, q->filter, &previous);
 }
 
 /* ---- What the planner asks ---- */

@@ -1,5 +1,7 @@
 #include "endpoints/write/change_request.h"
 
+#include <assert.h>
+
 #include "api/content.h"
 #include "api/leader.h"
 #include "api/parameters.h"
@@ -75,6 +77,17 @@ bool change_read_body(struct exchange *x, struct slice *patch, enum json_patch_k
   }
   *patch = patches ? json_trim(of_patch.body) : (struct slice){0};
   return !patches || patch_read_body(&of_patch, kind, is_plain);
+}
+
+bool change_check_match(const struct judge *judge, struct error *error) {
+  assert(judge->checks_doubts);
+  if (judge->doubt == NULL) return true;
+  struct bytes message = {0};
+  condition_explain_doubt(judge->doubt, &message);
+  error_set(error, PROBLEM_INVALID_PARAMETER, "The change stops before a document in which %s",
+            bytes_text(&message));
+  bytes_close(&message);
+  return false;
 }
 
 bool filtered_write_validate(struct exchange *x) {

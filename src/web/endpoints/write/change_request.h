@@ -4,6 +4,7 @@
 #define CORACLE_ENDPOINTS_WRITE_CHANGE_REQUEST_H
 
 #include "api/call.h"
+#include "filter/query.h"
 #include "json/patch.h"
 
 enum { CHANGE_LISTED_MAX = 1000 }; /* up to this limit, the response has the changed documents */
@@ -11,5 +12,9 @@ enum { CHANGE_LISTED_MAX = 1000 }; /* up to this limit, the response has the cha
 /* Reads the patch of a PATCH, and with ?filter=body the filter, or rejects the request. *patch points into
  * the body. `kind` and `is_plain` are as for patch_read_body(). */
 bool change_read_body(struct exchange *, struct slice *patch, enum json_patch_kind *kind, bool *is_plain);
+
+/* Call this after JUDGEMENT_HOLDS of a judge with `checks_doubts`. Returns false, with the error, if the
+ * document matches only by accident. The change must then stop before it. */
+bool change_check_match(const struct judge *, struct error *);
 
 #endif

@@ -186,7 +186,7 @@ TEST(a_change_is_refused_where_an_empty_part_selects_everything) {
     }
     send_filter(&c, *method, "{'$not':{'$and':[{'v':1},{'v':2}]}}", "limit=1");
     assert_refused(&c, "match nearly every document");
-    send_filter(&c, *method, "{'$or':[{'v':1},{'p':{'any':{'contains':' '}}}]}", "limit=1");
+    send_filter(&c, *method, "{'$or':[{'v':1},{'p':{'any':{'containsAny':' '}}}]}", "limit=1");
     assert_refused(&c, "empty or blank value");
   }
   send_filter(&c, "DELETE", "{'v':5}", ""); /* without a limit, it must not drop the collection */

@@ -53,7 +53,7 @@ TEST(blank_values_and_items_are_refused) {
   /* Also a zero-width space, a no-break space, a line separator, a lone accent, and curly quotes. */
   static const char *const blanks[] = {"",       "+",         ",",      "%09%0A", "%E2%80%8B",
                                        "%C2%A0", "%E2%80%A8", "%CC%81", "''",     "%E2%80%9C%E2%80%9D"};
-  static const char *const wide[] = {"contains", "containsAny", "notContains", "gt", "gte"};
+  static const char *const wide[] = {"containsAny", "gte"};
   static const char *const quoted_blanks[] = {"%22%22", "%22+%22", "%22%5Cu200b%22", "%22%5Ct%22"};
   static const char *const ends[] = {"prefix", "startsWith", "endsWith"};
   struct client c;
@@ -63,6 +63,11 @@ TEST(blank_values_and_items_are_refused) {
   EACH(op, wide) EACH(blank, quoted_blanks) assert_refused_in_each_form(&c, *op, "", *blank);
   EACH(blank, quoted_blanks) assert_refused_in_each_form(&c, "containsAny", "spam,", *blank);
   EACH(op, ends) assert_refused_in_each_form(&c, *op, "", "%22%22");
+  assert_refused_in_each_form(&c, "contains", "", "%22%5Cu200b%22");
+  assert_refused_in_each_form(&c, "notContains", "", "%22%5Cu200b%22");
+  assert_refused_in_each_form(&c, "notContains", "", "%22%22");
+  assert_refused_in_each_form(&c, "gt", "", "%22%5Cu200b%22");
+  assert_refused_in_each_form(&c, "gt", "", "%22+%22");
   assert_refused(&c, "t:containsAny=spam,,junk", "the filter on t has an empty or blank item");
   assert_refused(&c, "a.*.b:contains=", "the filter on a.*.b has an empty or blank value");
   assert_refused(&c, "id=a&id=", "the filter on id");
@@ -108,6 +113,9 @@ TEST(definite_filters_still_change) {
                                         {"t:in=spam,%22%22", "2"},
                                         {"t:notIn=%22%22,spam", "2"},
                                         {"t:lte=%22%22", "1"},
+                                        {"t:gt=%22%22", "3"},
+                                        {"t:contains=%22+%22", "2"},
+                                        {"t:notContains=%22+%22", "2"},
                                         {"t:prefix=%22+%22", "1"},
                                         {"t:contains=%22,%22", "1"},
                                         {"t:contains=,+a", "1"},
@@ -125,4 +133,30 @@ TEST(definite_filters_still_change) {
       fail_msg("%s: %s", rows[i][0], c.body);
     client_close(&c);
   }
+}
+
+/* Appends NAME=VALUE as a URL has it, with double quotes in place of single ones. */
+static const char *encoded(const char *filter, struct bytes *out) {
+  const int name_n = (int)strcspn(filter, "=") + 1;
+  bytes_printf(out, "%.*s", name_n, filter);
+  for (const char *at = filter + name_n; *at != '\0'; at++)
+    bytes_printf(out, "%%%02X", *at == '\'' ? '"' : *at);
+  return bytes_text(out);
+}
+
+TEST(an_array_or_object_in_place_of_an_id_is_refused) {
+  static const char *const filters[] = {"filter={'id':{'ne':['a','b']}}", "filter={'/id':{'ne':{'id':'a'}}}",
+                                        "filter={'n':1,'id':{'ne':[]}}",
+                                        "filter={'$not':{'id':{'eq':['a']}}}",
+                                        "filter={'$or':[{'n':1},{'$not':{'$not':{'id':{'ne':['a']}}}}]}"};
+  struct client c;
+  open_with_posts(&c);
+  EACH(filter, filters) {
+    struct bytes query = {0};
+    assert_refused(&c, encoded(*filter, &query), "no id equals");
+    send_filters(&c, "GET", bytes_text(&query));
+    assert_int_equal(c.status, 200);
+    bytes_close(&query);
+  }
+  client_close(&c);
 }
