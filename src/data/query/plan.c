@@ -196,6 +196,7 @@ static bool run_task(struct plan *plan, struct plan_task *task, size_t *budget) 
     if (!index_search_step(plan->search, budget)) return false;
     index_search_free(plan->search);
     plan->search = NULL;
+    plan->found.used_indexes = 1U << (task->use.index - plan->indexes);
     break;
   case TASK_SEARCH_IDS:
     source_open_collection(&plan->found, plan->view, plan->collection, plan->query, filter, budget);

@@ -41,6 +41,12 @@ struct scan {
   const struct source *abandoned; /* the source that was given up for plan.fallback, or NULL */
   const char *error;              /* if not NULL, why the scan has ended without a plan or results; static */
 
+  /* The part of the results that the caller has added to its statistics. The scan only clears this. */
+  struct {
+    bool has_plan, has_ended;
+    uint64_t examined;
+  } reported;
+
   /* The current pass over a source. */
   enum scan_stage stage;
   const struct source *source;

@@ -57,6 +57,7 @@ enum shortlist_result shortlist_next(struct shortlist *list, const struct store 
     bytes_append(&list->ids, "", 1);
   }
   list->is_complete = result == SCAN_END && list->scan->given < IDS_MAX;
+  if (list->on_scan_end != NULL) list->on_scan_end(list->argument, list->scan);
   *retired = end_scan(list);
   return list->is_useless                       ? SHORTLIST_USELESS
          : advance_to_id_after(list, after, id) ? SHORTLIST_NEXT

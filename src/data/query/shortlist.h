@@ -17,6 +17,9 @@ struct shortlist {
   bool is_complete;        /* the collection has no matches after those in `ids` */
   bool is_useless;         /* no index helps in this collection */
   struct scan *scan;       /* fills the list; owned, or NULL */
+  /* Optionally sees each scan just before shortlist_next() closes it. */
+  void (*on_scan_end)(void *argument, struct scan *);
+  void *argument;
 };
 
 enum shortlist_result {

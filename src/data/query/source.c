@@ -115,6 +115,7 @@ void source_close(struct source *source) {
 
 void source_join(struct source *joined, struct source *part) {
   if (joined->index.n == 0) joined->index = part->index;
+  joined->used_indexes |= part->used_indexes;
   for (size_t i = 0; i < part->ranges_n; i++) add_range(joined, part->ranges[i]);
   source_close(part);
 }

@@ -73,6 +73,7 @@ struct api {
   struct list woken;                        /* jobs that job_wake() has woken, oldest first */
   struct list slots;                        /* one entry per running job of a limited kind, oldest first */
   struct list displaced;                    /* entries evicted from `slots`; their jobs must be ended */
+  struct activity *activity;                /* the table of request shapes (api/activity.h); owned */
   struct state *states;                     /* the objects that api_endpoint_state() created; owned */
 };
 

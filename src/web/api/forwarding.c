@@ -52,6 +52,7 @@ static enum api_action handle_write_at_follower(struct exchange *x) {
   case API_FORWARD_WRITES:
     break;
   }
+  x->call->usage.is_left_to_leader = redirects || x->view->can_forward;
   if (redirects) {
     /* With 307, the client repeats the same method and body at the leader (RFC 9110, 15.4.8). */
     bytes_append_string(&location, scheme);

@@ -3,6 +3,7 @@
 #include <sodium.h>
 #include <stdlib.h>
 
+#include "api/activity.h"
 #include "api/origin.h"
 #include "base/memory.h"
 #include "watch/watchers.h"
@@ -28,6 +29,7 @@ struct api *api_new(const struct api_options *options) {
   /* The seed cannot serve as the secret, because clients can derive it from generated ids. */
   crypto_generichash(api->secret, sizeof api->secret, (const uint8_t *)"api", 3, options->token,
                      sizeof options->token);
+  api->activity = activity_new(api_keyed_hash(api, "shapes", 6), options->logs_requests);
   api->watchers = watchers_new(api->secret);
   for (size_t i = 0; i < IN_FLIGHT_BUCKETS; i++) list_init(&api->in_flight[i]);
   list_init(&api->woken);
@@ -79,6 +81,7 @@ void api_free(struct api *api) {
   sodium_memzero(&api->nonces, sizeof api->nonces);
   sodium_memzero(api->secret, sizeof api->secret);
   bytes_close(&api->origins.text);
+  activity_free(api->activity);
   watchers_free(api->watchers);
   free(api->name);
   free(api);

@@ -19,6 +19,7 @@
 #include "base/codec.h"
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/shapes.h"
 #include "query/shortlist.h"
 #include "watch/tail.h"
 #include "watch/watchers.h"
@@ -262,10 +263,16 @@ static void close_choice(struct replica *replica, struct feed *f) {
   f->choice = NULL;
 }
 
+static void count_scan(void *x, struct scan *scan) {
+  shape_count_scan(x, scan);
+}
+
 /* Moves the tail from f->record to just before the next match, where an index knows it. */
 static void skip_to_match(struct exchange *x, struct feed *f, size_t *budget) {
   struct store_view *retired;
   struct slice id;
+  f->choice->shortlist.on_scan_end = count_scan;
+  f->choice->shortlist.argument = x;
   const enum shortlist_result result =
       shortlist_next(&f->choice->shortlist, replica_store(x->replica), f->selection,
                      store_record_collection(f->record), store_record_id(f->record), budget, &id, &retired);
@@ -510,6 +517,7 @@ static bool read_followed(struct exchange *x, struct bytes *followed) {
     names[place] = name;
     n++;
   }
+  if (n > 0) activity_name_collection(x->call, names[0]);
   for (size_t i = 0; i < n; i++) {
     if (i > 0) bytes_append_string(followed, ",");
     bytes_append_slice(followed, names[i]);
@@ -541,6 +549,7 @@ enum api_action changes_get(struct exchange *x) {
   f->api = x->api;
   ++*streams_counter(f->api);
   f->selection = list_parameters_of(x) != NULL ? &list_parameters_of(x)->selection : NULL;
+  if (f->selection != NULL) shape_name_list(x, f->selection);
   f->since = since;
   f->media = x->media;
   f->is_stream = x->media != MEDIA_JSON;

@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "csv/csv.h"
 #include "endpoints/bulk/bulk.h"
+#include "endpoints/shapes.h"
 #include "query/scan.h"
 
 enum {
@@ -327,8 +328,10 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
     } else if (find_values(e, budget)) {
       e->has_row = e->stage == CSV_WRITES;
       e->record = NULL;
+      x->call->usage.returned += e->has_row;
     }
   }
+  for (size_t i = 0; i < 2; i++) shape_count_scan(x, &e->scans[i]);
   response_write_chunk(&x->response, &text);
   job->bytes = sizeof *e + e->names_bytes + scan_memory_bytes(&e->scans[0]) +
                scan_memory_bytes(&e->scans[1]) + e->sorted_n * sizeof(struct store_record *);

@@ -17,6 +17,7 @@
 #include "base/memory.h"
 #include "endpoints/bulk/backup.h"
 #include "endpoints/bulk/bulk.h"
+#include "endpoints/shapes.h"
 #include "endpoints/write/index.h"
 #include "query/scan.h"
 #include "store/unique.h"
@@ -217,6 +218,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   struct bytes *out = x->response.out, text = {0};
   if (e->is_before_head && e->grant->collections.n > 0 && !count_step(e, budget)) return API_WORKING;
   if (e->is_before_head) append_head(e, &text);
+  const uint64_t left_before = e->left;
   while (!is_exhausted(e) && *budget > 0 && out->n + text.n < API_STREAM_BYTES) {
     const size_t before = text.n;
     if (e->schema != NULL)
@@ -227,6 +229,8 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
       append_some(e, API_STREAM_BYTES - out->n - text.n, &text);
     budget_spend(budget, DOCUMENT_UNITS + e->grant->collections.n + text.n - before);
   }
+  x->call->usage.examined += left_before - e->left;
+  x->call->usage.returned += left_before - e->left;
   const bool is_over = is_exhausted(e);
   if (e->is_backup) {
     backup_checksum_add(&e->checksum, slice_of_bytes(&text));
@@ -395,7 +399,9 @@ static enum api_action selected_step(struct exchange *x, struct job *job, size_t
     if (e->line_sent < e->line.n) continue;
     e->line.n = e->line_sent = 0;
     e->is_written = false;
+    x->call->usage.returned++;
   }
+  shape_count_scan(x, &e->scan);
   response_write_chunk(&x->response, &text);
   job->bytes = e->line.capacity + scan_memory_bytes(&e->scan);
   if (!e->is_over) return API_WORKING;

@@ -316,8 +316,8 @@ TEST(explain_names_the_index_that_would_help) {
   while (ask_on(c)) continue;
   struct bytes cost = {0};
   bytes_append_slice(&cost, api_call_explain_cost(&c->call));
-  assert_string_equal(bytes_text(&cost), "it examined 1400 documents without an index; this index would "
-                                         "help: PUT /v1/collections/orders/indexes/status,created");
+  assert_string_equal(bytes_text(&cost), "it examined 1400 documents of orders without an index; this index "
+                                         "would help: PUT /v1/collections/orders/indexes/status,created");
   bytes_close(&cost);
   ask_end(c);
   assert_advice(c, "total:gt=5&status:in=open,paid&sort=created", "status,total");

@@ -1,0 +1,103 @@
+/* A node's table of request shapes, for GET /v1/activity, and the log lines that come from it.
+ *
+ * A shape is a token's name, a route, a collection, and the fields and operators of a list. It has no values
+ * and no ids. A name may still be personal data, so a forget empties the table.
+ *
+ * A request gathers its cost in call->usage. That is added to the table when the request ends, and now and
+ * then while a long request runs. Requests hold no pointer to a row, so any row can be evicted at any time.
+ *
+ * The table is a set-associative cache. A new shape evicts the row of its set that has had the least work
+ * lately, so a flood of shapes costs little and does not hide the costly ones. */
+#ifndef CORACLE_API_ACTIVITY_H
+#define CORACLE_API_ACTIVITY_H
+
+#include "api/exchange.h"
+
+enum {
+  ACTIVITY_ROWS_MAX = 512,
+  ACTIVITY_PERIOD_S = 5,
+  ACTIVITY_RECENT_S = 60, /* the periods of this time are kept apart */
+  ACTIVITY_PERIODS = ACTIVITY_RECENT_S / ACTIVITY_PERIOD_S + 1,
+  ACTIVITY_FLUSH_UNITS = 64 * 1024,
+};
+
+struct activity_counts {
+  uint64_t calls, errors, conflicts;
+  uint64_t units; /* of work, as for api_step_job() */
+  uint64_t took_us, waited_us, slowest_us;
+  uint64_t examined, returned;
+};
+
+struct activity_row {
+  const struct route *route; /* NULL if none matched */
+  char token[GRANT_NAME_BYTES_MAX + 1];
+  char collection[COLLECTION_BYTES_MAX + 1], query[SHAPE_QUERY_BYTES_MAX + 1]; /* each may be empty */
+  char index[MEMBER_BYTES_MAX + 1]; /* the last index that was advised, or empty */
+  uint64_t weight;                  /* the work, of which each period forgets a part */
+  uint32_t used_periods;            /* a bit for each of `periods` that is not all zero */
+  struct activity_counts older;     /* from before the periods */
+  struct activity_counts periods[ACTIVITY_PERIODS];
+};
+
+struct activity {
+  bool logs_requests;
+  struct bytes line; /* the latest line for the log; owned */
+  uint64_t seed;
+  uint64_t hashes[ACTIVITY_ROWS_MAX];           /* a shape is known only by its hash; 0: the row is NULL */
+  struct activity_row *rows[ACTIVITY_ROWS_MAX]; /* owned */
+  struct activity_row evicted;                  /* the sum of all evicted rows */
+  struct list running;                          /* of struct usage, oldest first */
+  uint64_t forget_revision;                     /* of the forget that last emptied the table */
+  uint64_t since_ms;                            /* when the table was last empty */
+
+  size_t period;           /* the current one, as an index into activity_row.periods */
+  uint64_t period_end_ms;  /* 0 before the first turn */
+  uint64_t turns_us;       /* the time that the event loop had worked before this period */
+  unsigned load_percent;   /* the part of the last period in which the event loop worked */
+  uint64_t quiet_until_ms; /* until then the log does not repeat that the node is busy */
+};
+
+struct activity *activity_new(uint64_t seed, bool logs_requests);
+void activity_free(struct activity *);
+/* Call this at the start of each turn. Returns NULL, or a line for the log that says that the node is busy.
+ */
+const char *activity_poll(struct api *, const struct api_view *, const struct store *);
+
+/* ---- The life of a request ---- */
+
+void activity_begin(const struct exchange *);
+/* Names the request's collection, unless it has one. The name must be valid, or empty. */
+static inline void activity_name_collection(struct api_call *call, struct slice name) {
+  struct usage *usage = &call->usage;
+  if (usage->collection_bytes > 0 || name.n == 0) return;
+  assert(name.n <= sizeof usage->collection);
+  usage->collection_bytes = (uint8_t)name.n;
+  memcpy(usage->collection, name.at, name.n);
+}
+/* Gives the request the shape of another list, which the caller fills in. An empty `collection` keeps the
+ * request's. If the previous list has a row already, the request counts as a call there too. */
+struct listed_shape *activity_change_list(struct api_call *, struct slice collection);
+/* Adds the request's cost so far to the table. */
+void activity_flush(struct api_call *);
+static inline void activity_spend(struct api_call *call, size_t units) {
+  call->usage.units += units;
+  if (call->usage.units >= ACTIVITY_FLUSH_UNITS) activity_flush(call);
+}
+/* Counts the request, unless that was done. A request that is restarted is closed without this call. `status`
+ * is 0 if the connection has ended first, and `arrived_us` is 0 if unknown. Returns true if call->notice has
+ * a line for the log. */
+bool activity_end(struct api *, struct api_call *, int status, uint64_t arrived_us, uint64_t now_us);
+void activity_close(struct api_call *);
+
+/* ---- Reading the table ---- */
+
+bool activity_is_busy(const struct activity *);
+/* Both cover the current period, and enough earlier ones for `seconds`. 0 seconds mean all time. */
+struct activity_counts activity_sum(const struct activity *, const struct activity_row *, uint64_t seconds);
+uint64_t activity_span_ms(const struct activity *, uint64_t seconds, uint64_t now_ms);
+/* Returns the index that would help the row's lists, or NULL if there is none or it is declared by now. */
+const char *activity_missing_index(const struct activity_row *, const struct store *);
+/* Returns the name under which the request's token is shown. */
+const char *activity_token_name(const struct api_call *);
+
+#endif

@@ -1,0 +1,40 @@
+/* The shape of one request, and its cost so far. api/activity.h adds both to the node's table. */
+#ifndef CORACLE_API_USAGE_H
+#define CORACLE_API_USAGE_H
+
+#include "base/list.h"
+#include "store/command.h"
+
+enum { SHAPE_QUERY_BYTES_MAX = 240 };
+
+/* The list that gives a request its shape (endpoints/shapes.h). */
+struct listed_shape {
+  const void *selection;                 /* identifies the list; never dereferenced */
+  uint64_t examined;                     /* number of documents that this list has examined */
+  bool has_all_names;                    /* `query` hides no name of a field, so `index` may show them */
+  char query[SHAPE_QUERY_BYTES_MAX + 1]; /* its fields and operators */
+  char index[MEMBER_BYTES_MAX + 1];      /* the index that would help it, or empty */
+};
+
+struct usage {
+  /* Anyone may add to these. They return to 0 whenever they are added to the table. */
+  uint64_t examined, returned; /* numbers of documents */
+  uint64_t waited_us;          /* time in a queue, after api_request() */
+
+  bool is_left_to_leader; /* the request was forwarded or redirected, so the leader counts it */
+
+  /* The rest belongs to api/activity.c. */
+  bool has_ended;
+  bool is_from_follower; /* set only with --log-requests */
+  bool has_row;          /* some of the work is already in the row of the current shape */
+  uint8_t collection_bytes;
+  uint64_t units;
+  uint64_t begun_us;
+  struct activity *activity; /* not owned; NULL if the request was malformed */
+  struct list_link running;  /* in activity->running */
+  struct listed_shape *list; /* owned, or NULL */
+  char *logged;              /* the method and path, with --log-requests; owned, or NULL */
+  char collection[COLLECTION_BYTES_MAX];
+};
+
+#endif

@@ -1,0 +1,114 @@
+#include "endpoints/shapes.h"
+
+#include <stdio.h>
+#include <xxhash.h>
+
+#include "query/advice.h"
+#include "query/shape.h"
+
+/* ---- The uses of indexes ---- */
+
+struct index_uses {
+  size_t n;
+  struct index_counter {
+    uint64_t hash; /* of the collection's and the index's name */
+    uint64_t uses;
+  } counters[2 * STORE_INDEXES_MAX]; /* dropped indexes stay until this is full */
+};
+
+static const struct endpoint_state_type index_uses_type = {.bytes = sizeof(struct index_uses)};
+
+static uint64_t hash_index(struct slice collection, struct slice name) {
+  return XXH3_64bits_withSeed(name.at, name.n, XXH3_64bits(collection.at, collection.n));
+}
+
+static struct index_counter *find_counter(struct index_uses *all, uint64_t hash) {
+  for (size_t i = 0; i < all->n; i++)
+    if (all->counters[i].hash == hash) return &all->counters[i];
+  return NULL;
+}
+
+uint64_t shape_index_uses(struct api *api, const struct store_index *index) {
+  const struct index_counter *counter =
+      find_counter(api_endpoint_state(api, &index_uses_type), hash_index(index->collection, index->member));
+  return counter != NULL ? counter->uses : 0;
+}
+
+static void count_use(const struct exchange *x, struct slice collection, struct slice name) {
+  struct index_uses *all = api_endpoint_state(x->api, &index_uses_type);
+  const uint64_t hash = hash_index(collection, name);
+  struct index_counter *counter = find_counter(all, hash);
+  if (counter != NULL) {
+    counter->uses++;
+    return;
+  }
+  if (all->n == sizeof all->counters / sizeof *all->counters) {
+    struct index_uses declared = {0};
+    struct store_index index;
+    for (size_t i = 0; store_index_at(replica_store(x->replica), i, &index); i++) {
+      counter = find_counter(all, hash_index(index.collection, index.member));
+      if (counter != NULL) declared.counters[declared.n++] = *counter;
+    }
+    *all = declared;
+  }
+  all->counters[all->n++] = (struct index_counter){hash, 1};
+}
+
+/* The plan's fallback counts too: it bounds the cost of the list, so the index must not be dropped. */
+static void count_indexes(const struct exchange *x, const struct scan *scan) {
+  const struct plan *plan = &scan->plan;
+  const struct source *const sources[] = {plan->page, plan->count, plan->fallback};
+  uint32_t used = 0;
+  bool uses_words = false;
+  for (size_t i = 0; i < sizeof sources / sizeof *sources; i++) {
+    if (sources[i] == NULL) continue;
+    used |= sources[i]->used_indexes;
+    uses_words |= sources[i]->type == SOURCE_WORDS;
+  }
+  for (size_t i = 0; i < plan->indexes_n; i++)
+    if (used >> i & 1) count_use(x, scan->collection, plan->indexes[i].name);
+  if (uses_words) count_use(x, scan->collection, slice_of("*"));
+}
+
+/* ---- Lists ---- */
+
+static void take_shape(struct api_call *call, struct slice collection, const struct selection *selection) {
+  struct listed_shape *list = activity_change_list(call, collection);
+  list->selection = selection;
+  list->has_all_names = selection_describe(selection, list->query, sizeof list->query);
+}
+
+void shape_name_list(const struct exchange *x, const struct selection *selection) {
+  take_shape(x->call, (struct slice){0}, selection);
+}
+
+void shape_count_scan(const struct exchange *x, struct scan *scan) {
+  enum { ADVISED_MIN = 100, OWN_ROW_MIN = 1000 }; /* numbers of examined documents */
+  struct usage *usage = &x->call->usage;
+  if (scan->selection == NULL) return; /* the list was refused */
+  if (scan->source != NULL && !scan->reported.has_plan) {
+    scan->reported.has_plan = true;
+    count_indexes(x, scan);
+  }
+  if (usage->list == NULL || (usage->list->selection != scan->selection &&
+                              scan->examined > smaller_of(usage->list->examined, OWN_ROW_MIN)))
+    take_shape(x->call, scan->collection, scan->selection);
+  const uint64_t before = scan->reported.examined;
+  scan->reported.examined = scan->examined;
+  usage->examined += scan->examined - before;
+
+  struct listed_shape *list = usage->list;
+  if (list->selection != scan->selection) return;
+  list->examined = scan->examined;
+  if (!list->has_all_names) return;
+  /* The advice is renewed now and then, since a scan whose client gives up never ends. */
+  const bool has_just_ended = scan->stage == SCAN_IS_OVER && !scan->reported.has_ended;
+  if (scan->examined < ADVISED_MIN ||
+      (!has_just_ended && scan->examined / OWN_ROW_MIN == before / OWN_ROW_MIN))
+    return;
+  scan->reported.has_ended = scan->stage == SCAN_IS_OVER;
+  struct bytes name = {0};
+  if (!advise_index(scan, replica_store(x->replica), &name)) name.n = 0;
+  snprintf(list->index, sizeof list->index, "%s", bytes_text(&name));
+  bytes_close(&name);
+}

@@ -1,0 +1,19 @@
+/* Reports a request's lists to the table of request shapes (api/activity.h), and counts the uses of indexes.
+ *
+ * A request with several lists has the shape of the one that examines the most documents. Any other list that
+ * examines many also gets a row. */
+#ifndef CORACLE_ENDPOINTS_SHAPES_H
+#define CORACLE_ENDPOINTS_SHAPES_H
+
+#include "api/activity.h"
+#include "query/scan.h"
+
+/* Gives the request its shape before it has a scan, since it may wait or be refused first. */
+void shape_name_list(const struct exchange *, const struct selection *);
+/* Reports what the scan has done since the last call. Call it after each step, since a job may be cancelled.
+ */
+void shape_count_scan(const struct exchange *, struct scan *);
+/* Returns how many scans have used the index since this node started. */
+uint64_t shape_index_uses(struct api *, const struct store_index *);
+
+#endif
