@@ -9,6 +9,7 @@
 #ifndef CORACLE_API_API_H
 #define CORACLE_API_API_H
 
+#include "api/usage.h"
 #include "api/view.h"
 #include "auth/grants.h"
 #include "http/request.h"
@@ -40,6 +41,7 @@ struct api_options {
   bool has_tls;                     /* the HTTP port accepts TLS as well as plain HTTP */
   uint64_t level;                   /* this node's protocol version (base/protocol.h) */
   const char *cors_origins;         /* comma-separated allowed origins, or "*"; may be NULL; copied */
+  bool logs_requests;               /* --log-requests */
 };
 
 /* The memory for all requests and unread responses (connections/accounts.c) is at most a part of the
@@ -146,6 +148,8 @@ struct api_call {
   bool is_pipelined;            /* the leader must finish the requests that were forwarded before this one */
   bool must_finish;             /* a watching request must end with the changes that it has */
   struct replica_result result; /* the caller may park a result here until it calls api_complete(); owned */
+
+  struct usage usage; /* the shape and cost of the request, for api/activity.h */
 };
 
 /* Facts about the connection on which a request arrived. */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "api/access.h"
+#include "api/activity.h"
 #include "api/call.h"
 #include "api/content.h"
 #include "api/idempotency.h"
@@ -164,6 +165,7 @@ static struct exchange exchange_start(struct api *api, const struct api_view *vi
   x.arrival = arrival;
   x.body = body_without_bom(request->body);
   x.consistency.wait_ms = WAIT_DEFAULT_MS;
+  activity_begin(&x);
   return x;
 }
 
@@ -220,6 +222,7 @@ static bool is_well_formed(struct exchange *x) {
   if (x->request->parameters_n > 0 && !parameters_check(x)) return false;
   if (x->collection.at != NULL && !collection_name_is_valid(x->collection))
     return reject_request(x, PROBLEM_INVALID_COLLECTION, "%s", invalid_collection_detail);
+  activity_name_collection(x->call, x->collection);
   if (x->id.at != NULL && !(route->flags & ROUTE_ANY_ID) && !document_id_is_valid(x->id))
     return reject_request(x, PROBLEM_INVALID_ID, "%s", invalid_id_detail);
   if (route->check != NULL && !route->check(x)) return false;
@@ -337,6 +340,7 @@ void api_call_close(struct api_call *call) {
   free(call->member_origin);
   call->member_origin = NULL;
   bytes_close(&call->prefix);
+  activity_close(call);
   grant_unref(call->grant);
   call->grant = NULL;
 }

@@ -14,6 +14,7 @@
  *
  * Requests that follow changes sleep most of the time, thousands of them. Each is woken only when api/ says
  * that something concerns it. */
+#include "api/activity.h"
 #include "base/memory.h"
 #include "connections/internal.h"
 
@@ -65,6 +66,7 @@ static void timing_end(struct connections *c, struct call *call) {
   const uint64_t took_us = call->read_us != 0 ? end_us - call->read_us : 0; /* 0: it was malformed */
   const char *method, *pattern;
   api_record_response_metrics(c->numbers.requests, &call->api, call->status, took_us);
+  if (activity_end(c->api, &call->api, call->status, call->read_us, timing_now_us(c))) call_tell(c, call);
   if (took_us < SLOW_MS * 1000 || took_us < slow_ms(c) * 1000) return;
   if (!api_call_should_be_fast(&call->api) || call->body_streams) return;
   log_slow_rest(c);
@@ -98,6 +100,7 @@ static void timing_end(struct connections *c, struct call *call) {
     else
       bytes_append_string(&why, "but this node's own disk has not stored the write yet");
   }
+  if (api_call_has_token(&call->api)) bytes_printf(&why, " (token %s)", activity_token_name(&call->api));
   api_call_get_route(&call->api, &method, &pattern);
   outbox_log(c->outbox, NODE_LOG_WARN, "%s %s took %" PRIu64 " ms, with status %d%.*s", method, pattern,
              took_us / 1000, call->status, (int)why.n, why.n > 0 ? (const char *)why.data : "");
@@ -161,7 +164,9 @@ void tokenless_note(struct connections *c, const struct client *client) {
 /* ---- The room in a turn ---- */
 
 void turn_spend(struct connections *c, struct call *call, size_t units, size_t answer_bytes) {
-  c->numbers.turn_units += units + call->api.units + answer_bytes / COPIED_PER_UNIT;
+  units += call->api.units + answer_bytes / COPIED_PER_UNIT;
+  c->numbers.turn_units += units;
+  activity_spend(&call->api, units);
   call->api.units = 0;
   accounts_count_call(c, call);
 }
@@ -303,6 +308,7 @@ bool call_stop(struct connections *c, struct call *call) {
 
 void calls_close(struct connections *c, struct client *client) {
   for (struct call *call; (call = client_first_call(client)) != NULL;) {
+    if (activity_end(c->api, &call->api, 0, call->read_us, c->outbox->now_ms * 1000)) call_tell(c, call);
     if (call->state == CALL_IS_DONE || call->state == CALL_IS_DUE || list_is_linked(&call->unsent) ||
         call->relay != NULL || api_cancel(c->replica, &call->api)) {
       call_free(c, call);
@@ -492,6 +498,11 @@ static void log_openness(struct connections *c) {
   bytes_close(&line);
 }
 
+static void poll_activity(struct connections *c) {
+  const char *line = activity_poll(c->api, c->view, replica_store(c->replica));
+  if (line != NULL) outbox_log(c->outbox, NODE_LOG_INFO, "%s", line);
+}
+
 /* Continues clients of that rank until so much of the turn is taken. */
 static void continue_put_off(struct connections *c, enum rank rank, size_t units_max) {
   struct list *put_off = &c->put_off[rank];
@@ -510,6 +521,7 @@ void connections_begin_turn(struct connections *c, const struct api_view *view) 
   log_tokenless(c);
   api_poll_leader(c->api, view);
   log_openness(c);
+  poll_activity(c);
   continue_put_off(c, RANK_FIRST, NODE_TURN_UNITS);
   continue_put_off(c, RANK_UNAUTHENTICATED, UNAUTHENTICATED_UNITS);
   accounts_resume(c);

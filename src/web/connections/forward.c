@@ -185,6 +185,7 @@ bool forward_submit(struct connections *c, struct call *call, const struct http_
 }
 
 void forward_fail(struct connections *c, struct call *call) {
+  call->api.usage.is_left_to_leader = false;
   api_respond_forward_failed(c->api, c->view, &call->api, call->in_doubt, &call->answer);
 }
 

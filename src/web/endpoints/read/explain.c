@@ -142,7 +142,8 @@ void explain_save_log_advice(const struct exchange *x, const struct scan *scan) 
   struct log_advice *advice = memory_zalloc(sizeof *advice);
   struct bytes *line = &advice->line;
   attachment_add(x->call, &advice->attachment, &type);
-  bytes_printf(line, "it examined %" PRIu64 " documents ", scan->examined);
+  bytes_printf(line, "it examined %" PRIu64 " documents of %.*s ", scan->examined, (int)scan->collection.n,
+               scan->collection.at);
   bytes_append_string(line, scan->source->index.n > 0 ? "with the index " : "without an index");
   append_encoded_index_name(line, scan->source->index);
   const size_t before = line->n;

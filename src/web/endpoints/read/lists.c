@@ -12,6 +12,7 @@
 #include "endpoints/endpoints.h"
 #include "endpoints/read/explain.h"
 #include "endpoints/read/page.h"
+#include "endpoints/shapes.h"
 
 const struct concurrency_limit list_slots = {64, "filtered or sorted lists"};
 
@@ -53,6 +54,7 @@ enum api_action collection_get(struct exchange *x) {
   const struct list_parameters *listing = list_parameters_of(x);
   if (listing != NULL) {
     const struct selection *s = &listing->selection;
+    shape_name_list(x, s);
     if (x->media == MEDIA_CSV && s->grouping == NULL) return csv_export(x, s);
     if (!concurrency_acquire_or_reject(x, &list_slots)) return API_RESPONDED;
     if (s->grouping != NULL) return begin_groups(x, s);
@@ -79,6 +81,7 @@ enum api_action collection_get(struct exchange *x) {
   bytes_append_string(&body, "]");
   response_begin(&x->response, 200, CACHE_NO_STORE);
   http_response_header_u64(x->response.out, "X-Total-Count", store_count(store, x->collection));
+  x->call->usage.examined = x->call->usage.returned = n;
   explain_write_plain_timing(x->response.out, n);
   if (has_more) write_plain_page_link(x, last);
   response_end_json(&x->response, &body);
@@ -164,6 +167,7 @@ static enum api_action page_job_step(struct exchange *x, struct job *job, size_t
   const struct list_parameters *listing = list_parameters_of(x);
   if (x->call->streams) return reading_send(r, x, budget);
   const bool is_done = page_find(page, r, budget) && (listing->explains || page_write(page, r, x, budget));
+  shape_count_scan(x, &page->scan);
   if (r->has_failed) return respond_error(&x->response, &r->error);
   job->bytes = page_memory_bytes(page) + r->text.capacity;
   if (!is_done) return job_require_list_fits(x) ? API_WORKING : API_RESPONDED;
@@ -256,6 +260,7 @@ static enum api_action stream_groups(struct exchange *x, struct groups_job *j, s
     const struct group *group = group_page_take(page, budget);
     const size_t before = text.n;
     if (group == NULL) continue;
+    x->call->usage.returned++;
     if (j->media == MEDIA_JSON && page->taken > page->first + 1) bytes_append_string(&text, ",");
     (j->media == MEDIA_CSV ? append_group_as_csv : group_append_json)(&page->groups, group, &text);
     if (j->media == MEDIA_NDJSON) bytes_append_string(&text, "\n");
@@ -270,6 +275,7 @@ static enum api_action groups_job_step(struct exchange *x, struct job *job, size
   struct groups_job *j = CONTAINER_OF(job, struct groups_job, job);
   if (x->call->streams) return stream_groups(x, j, budget);
   const bool is_computed = group_page_find(&j->page, &j->reading, budget);
+  shape_count_scan(x, &j->page.scan);
   job->bytes = sizeof *j + group_page_memory_bytes(&j->page);
   if (!job_require_list_fits(x)) return API_RESPONDED;
   if (j->reading.has_failed) return respond_error(&x->response, &j->reading.error);

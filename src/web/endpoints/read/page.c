@@ -78,6 +78,7 @@ bool page_write(struct page *p, struct reading *r, const struct exchange *x, siz
     if (*budget == 0 || !reading_require_space(r)) return false;
     if (!has_begun_row) bytes_append_string(&r->text, p->written_n == 0 ? "[" : ",");
     if (!write_row(p, p->rows[p->written_n].document, r, x, budget)) return false;
+    x->call->usage.returned++;
   }
   bytes_append_string(&r->text, p->written_n == 0 ? "[]" : "]");
   return true;

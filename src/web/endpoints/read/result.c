@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "endpoints/read/explain.h"
 #include "endpoints/read/page.h"
+#include "endpoints/shapes.h"
 
 struct document_result {
   const struct store_record *record; /* NULL if there is no such document; the view owns it */
@@ -40,6 +41,8 @@ static bool write_document(struct read_result *result, struct reading *r, const 
   if (!result->has_begun) {
     const uint64_t expires_in_s = seconds_until_expiry(d->record, x->response.clock_ms);
     result->has_begun = true;
+    x->call->usage.examined++;
+    x->call->usage.returned++;
     bytes_append_string(&r->text, "{\"status\":200");
     if (listing->expansions == NULL) field_etag(&r->text, d->record->revision);
     field_u64(&r->text, "revision", d->record->revision);
@@ -135,6 +138,7 @@ static bool write_groups(struct read_result *result, struct reading *r, const st
     if (*budget == 0) return false;
     const struct group *group = group_page_take(page, budget);
     if (group == NULL) continue;
+    x->call->usage.returned++;
     if (page->taken > page->first + 1) bytes_append_string(&r->text, ",");
     const size_t from = r->text.n;
     group_append_json(&page->groups, group, &r->text);
@@ -157,6 +161,7 @@ struct read_result *read_result_new(const struct named_read *read, struct readin
   struct read_result *result = memory_zalloc(sizeof *result);
   struct scan *scan = NULL;
   result->read = read;
+  activity_name_collection(x->call, read->collection);
   if (read->id.at != NULL) {
     result->kind = RESULT_DOCUMENT;
     result->document.record = store_view_get(r->view, replica_store(x->replica), read->collection, read->id);
@@ -182,6 +187,8 @@ bool read_result_step(struct read_result *result, struct reading *r, const struc
   const bool is_written = result->kind == RESULT_DOCUMENT ? write_document(result, r, x, budget)
                           : result->kind == RESULT_PAGE   ? write_page(result, r, x, budget)
                                                           : write_groups(result, r, x, budget);
+  if (result->kind == RESULT_PAGE) shape_count_scan(x, &result->page.scan);
+  if (result->kind == RESULT_GROUPS) shape_count_scan(x, &result->groups.scan);
   if (!is_written) return false;
   bytes_append_string(&r->text, "}");
   budget_spend(budget, RESULT_UNITS);

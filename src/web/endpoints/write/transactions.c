@@ -23,6 +23,7 @@
 #include <stdlib.h>
 
 #include "api/access.h"
+#include "api/activity.h"
 #include "api/content.h"
 #include "api/idempotency.h"
 #include "api/job.h"
@@ -225,6 +226,7 @@ static bool read_write(struct exchange *x, const struct slice fields[FIELDS_N], 
   struct command *command = &op->command;
   if (!read_operation_path(fields[FIELD_PATH], method != METHOD_POST, op, error)) return false;
   if (!access_check(x, NEED_WRITE, command->collection, error)) return false;
+  activity_name_collection(x->call, command->collection);
   command->type = method == METHOD_DELETE ? COMMAND_DELETE : COMMAND_PUT;
   command->condition = method == METHOD_POST ? COMMAND_CREATE : COMMAND_ALWAYS;
   if (!read_preconditions(fields, command, error)) return false;
