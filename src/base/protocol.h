@@ -56,7 +56,8 @@ enum {
   PROTOCOL_STANDBY = 11,            /* a Raft configuration marks the learners that are never promoted */
   PROTOCOL_SCHEMAS = 11,            /* commands and snapshots hold schemas */
 
-  PROTOCOL_ORIGINS = 12, /* a log entry names the token and the request that wrote it */
+  PROTOCOL_ORIGINS = 12,    /* a log entry names the token and the request that wrote it */
+  PROTOCOL_LONG_READS = 12, /* a read or a check takes a limit above 1,000 */
 
   PROTOCOL_VERSION = 12, /* the protocol version of this build */
   /* A new cluster starts at PROTOCOL_VERSION, or at this version if one of its first voters is older. */

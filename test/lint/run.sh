@@ -52,6 +52,10 @@ if [ ${#python[@]} -gt 0 ]; then flake8 --max-line-length=120 "${python[@]}" || 
 # The types of the Python client, and a program with mistakes that they must catch.
 MYPYPATH=sdk/python mypy --strict --no-error-summary --cache-dir="$build/mypy" \
   sdk/python/coracle test/clients/sdk/typed.py || status=1
+# The same for the single file, in which one source could hide a name of another.
+cmake -DINPUT=sdk/python/coracle/__init__.py -DOUTPUT="$build/joined/coracle.py" -P cmake/join_sources.cmake
+mypy --strict --no-error-summary --cache-dir="$build/joined/mypy" \
+  "$build/joined/coracle.py" test/clients/sdk/typed.py || status=1
 
 if [ $status = 0 ]; then
   echo "lint: nothing found (C sources: ${#c[@]}, headers: ${#headers[@]}, shell: ${#shell[@]}, Python: ${#python[@]})"
