@@ -172,3 +172,10 @@ TEST(a_schema_that_we_cannot_check_is_refused) {
   };
   for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) expect(cases[i][0], "null", cases[i][1]);
 }
+
+TEST(a_failure_is_remembered_only_for_its_value) {
+  static const char schema[] =
+      "{'$defs':{'named':{'required':['name']}},'contains':{'$ref':'#/$defs/named'}}";
+  expect(schema, "[{},{'name':1}]", VALID);
+  expect(schema, "[{},{}]", "contains");
+}
