@@ -50,6 +50,7 @@ export class ChangeDialog {
 
     this.window = new Dialog(`${this.verb} in ${this.collection}`, 'change');
     this.window.mayLeave = () => !this.isBusy;
+    this.window.hasUnsaved = () => this.isBusy;
     this.scope = make('p', { role: 'status' });
     this.state = make('p', { class: 'about', role: 'status' });
     // A double click, or a key that is held, must not confirm a new count that the user has not seen.
@@ -74,7 +75,6 @@ export class ChangeDialog {
     const { signal } = this.window.closing;
     // A browser can close a busy dialog by force. The work then stops, and act() reports it.
     signal.addEventListener('abort', () => (this.isBusy ? (this.shallStop = true) : this.end()));
-    addEventListener('beforeunload', (event) => this.isBusy && event.preventDefault(), { signal });
     this.preview();
     if (target.filters) this.recount().catch((error) => say(this.state, messageOf(error)));
   }

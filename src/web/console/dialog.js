@@ -15,6 +15,10 @@ export class Dialog {
     this.closing = new AbortController();
     /** Whether it may be closed by Escape or the cross; who has something to lose asks first. */
     this.mayLeave = () => true;
+    /** Whether leaving or reloading the page would lose something. The browser then asks first. */
+    this.hasUnsaved = () => false;
+    const { signal } = this.closing;
+    addEventListener('beforeunload', (event) => this.hasUnsaved() && event.preventDefault(), { signal });
     this.element.addEventListener('keydown', (event) => {
       if (event.key !== 'Escape') return;
       event.preventDefault();

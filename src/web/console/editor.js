@@ -19,13 +19,14 @@ import { tellUndo } from './undo_line.js';
 
 const NEW = '{\n  \n}';
 const WAITING_MS = 1500; // without a word
+/** The cluster remembers these refusals by their key, and would repeat them after their cause has gone. */
+const REMEMBERED = ['document_exists', 'precondition_failed', 'not_unique', 'too_many_values', 'schema_violated'];
 
 /** As it is edited. @param {string} text */
 const inField = (text) => (text.includes('\n') ? text : inLines(read(text)));
 
 /** Whether another write came first. @param {unknown} error */
-const isClash = (error) =>
-  error instanceof Problem && (error.status === 412 || error.code === 'document_exists');
+const isClash = (error) => error instanceof Problem && error.status === 412;
 
 export class Editor {
   /** @param {string} collection @param {string | undefined} id undefined: a new document */
@@ -38,6 +39,7 @@ export class Editor {
     this.sent = { json: '', etag: '', key: '' };
     this.window = new Dialog(id ?? 'New document', 'editor');
     this.window.mayLeave = () => this.mayLeave();
+    this.window.hasUnsaved = () => this.isLoaded && this.isDirty;
     this.field = new JsonField('The document as JSON', () => this.look());
     this.about = make('p', { class: 'about', role: 'status' });
     this.theirs = make('div', {
@@ -169,16 +171,18 @@ export class Editor {
       const name = decodeURIComponent((response.headers.get('Location') ?? '').split('/').pop() ?? '');
       this.done(isNew ? `Created ${name}.` : `Saved ${this.id}.`);
     } catch (error) {
-      if (error instanceof Problem && error.code === 'schema_violated') return this.showViolation(error, json);
-      if (!isClash(error)) throw error;
-      this.id ??= String(JSON.parse(json).id);
+      if (!(error instanceof Problem)) throw error;
+      if (REMEMBERED.includes(error.code)) this.sent.json = '';
+      if (error.code === 'schema_violated') return this.showViolation(error, json);
+      if (error.code === 'document_exists')
+        return this.say('Not created: another document has this id. Choose a different "id", or leave it out.');
+      if (this.id === undefined || !isClash(error)) throw error;
       this.compare(await stored(this.collection, this.id));
     }
   }
 
   /** @param {Problem} problem @param {string} json the text that the schema has rejected */
   showViolation({ body, message }, json) {
-    this.sent.json = ''; // The schema may change, but the old key would get the same refusal again.
     if (body.path === undefined || json !== this.json()) return this.say(message);
     this.say("Not saved: the document does not fit the collection's schema.");
     return this.field.showRefusal(body.path, message);

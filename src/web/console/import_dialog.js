@@ -28,6 +28,7 @@ export class ImportDialog {
   constructor(collection) {
     this.collection = collection;
     this.window = new Dialog(`Import into ${collection}`, 'transfer import');
+    this.window.hasUnsaved = () => this.running !== undefined;
     this.file = make('input', {
       type: 'file',
       accept: '.csv,.tsv,.tab,.txt,.json,.ndjson,.jsonl,text/csv,text/plain',

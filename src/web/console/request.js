@@ -7,7 +7,6 @@ import { onToken, signed, token } from './token.js';
 
 const PATIENCE_MS = 20000; // for a node that answers
 const PAUSE_MS = 400; // when no other node is known to answer
-const GATEWAY = [502, 503, 504]; // of a proxy that does not reach its node
 const AGAIN = [
   'outcome_unknown',
   'idempotency_key_in_flight',
@@ -38,6 +37,16 @@ async function problemOf(response) {
     return new Problem(response.status, text || `The request failed with HTTP status ${response.status}.`, {}, response.headers);
   }
 }
+
+/** Whether a proxy has failed in place of a node. It may have lost the response to a write that took effect.
+ * @param {Problem} problem */
+const isOfProxy = ({ status, code, body }) =>
+  (status >= 500 || status === 408) && !(code && body.type === 'about:blank');
+
+/** Whether a redirect has led to another page, such as a proxy's status page. Its 200 says nothing about the request.
+ * @param {Response} response @param {string} path */
+const isOtherPage = ({ redirected, url }, path) =>
+  redirected && !new URL(url).pathname.endsWith(new URL(path, url).pathname);
 
 /** @param {unknown} error @param {string} code */
 export const hasCode = (error, code) => error instanceof Problem && error.code === code;
@@ -103,9 +112,10 @@ export async function ask(path, request = {}) {
     try {
       const headers = signed(request.headers);
       const response = await fetch(node.url + path, { cache: 'no-store', ...request, headers, signal });
+      if (isOtherPage(response, path)) throw new Error('A proxy has redirected the request');
       if (response.ok) return response;
       problem = await problemOf(response);
-      if (!problem.code && GATEWAY.includes(problem.status)) throw new Error('A proxy could not reach the node');
+      if (isOfProxy(problem)) throw new Error('A proxy could not reach the node');
       if (problem.code === 'token_needed') {
         problem.message = reason(problem.message);
         if (request.isQuiet || (token() === used && !(await signIn(problem.message)))) throw problem;

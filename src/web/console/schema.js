@@ -28,6 +28,7 @@ export class SchemaDialog {
     this.query = '?dry_run=true';
     this.window = new Dialog(`Schema of ${collection}`, 'editor');
     this.window.mayLeave = () => this.mayLeave();
+    this.window.hasUnsaved = () => this.field.value !== this.opened;
     this.about = make('p', { class: 'about', role: 'status' });
     this.field = new JsonField('The schema as JSON', () => this.showCurl(), read);
     this.field.text.readOnly = true;

@@ -92,6 +92,7 @@ function showToken(grant, more = '') {
   const text = tokenText(grant);
   const done = make('footer', { class: 'actions' }, button('Done', () => window.close(), { class: 'main' }));
   const about = make('p', { role: 'status' }, ONCE);
+  window.hasUnsaved = () => true;
   window.mayLeave = () => {
     say(about, `${ONCE} Then press Done.`); // a slip on Escape must not lose the token
     return false;
