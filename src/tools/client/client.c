@@ -137,6 +137,27 @@ bool reply_has_error_code(const struct http_client_reply *reply, const char *cod
   return has_code;
 }
 
+static bool is_problem_of_node(const struct http_client_reply *reply) {
+  json_t *problem = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
+  const bool is_of_node =
+      strcmp(string_field(problem, "type"), "about:blank") == 0 && string_field(problem, "code")[0] != '\0';
+  json_decref(problem);
+  return is_of_node;
+}
+
+bool reply_leaves_doubt(const struct http_client_reply *reply) {
+  const int status = reply->status;
+  if (status == 0) return !reply->is_unsent;
+  if (status == 504) return true;
+  return (status / 100 == 3 || status == 408 || status >= 500) && !is_problem_of_node(reply);
+}
+
+bool reply_is_unavailable(const struct http_client_reply *reply) {
+  enum { FIRST_CDN_STATUS = 520 }; /* Cloudflare's statuses for a lost server begin here */
+  const int status = reply->status;
+  return status == 0 || status == 408 || (status >= 502 && status <= 504) || status >= FIRST_CDN_STATUS;
+}
+
 char *reply_error_message(const char *node, const struct http_client_reply *reply,
                           const struct credentials *credentials) {
   json_t *problem = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
@@ -209,8 +230,16 @@ static bool may_send_credentials(struct client *client, const struct http_url *n
   return is_member;
 }
 
+/* Returns true if a redirect names the requested path, perhaps behind a proxy's prefix. A status page does
+ * not, and its 200 would pass for a node's. */
+static bool keeps_path(const char *location, const char *path) {
+  const size_t location_n = strcspn(location, "?"), path_n = strcspn(path, "?");
+  return location_n >= path_n && memcmp(location + location_n - path_n, path, path_n) == 0;
+}
+
 bool client_send(struct client *client, struct http_client_call call) {
   struct http_client_reply *reply = &client->reply;
+  const char *path = call.url;
   bool is_final = false;
   struct bytes url = {0};
   http_node_url(client->current, call.url, &url);
@@ -231,14 +260,22 @@ bool client_send(struct client *client, struct http_client_call call) {
       client_fail(client, "%s redirected the request to a URL that is too long", client->current);
       break;
     }
-    if (reply->location[0] == '/') {
-      http_node_url(client->current, reply->location, &url);
-      continue;
-    }
-    if (http_url_parse(reply->location, &next) != 0) {
+    const bool is_relative = reply->location[0] == '/';
+    if (!is_relative && http_url_parse(reply->location, &next) != 0) {
       client_fail(client, "%s redirected the request to %s, which is not an http:// or https:// URL",
                   client->current, reply->location);
       break;
+    }
+    if (!is_problem_of_node(reply) && !keeps_path(reply->location, path)) {
+      client_fail(client,
+                  "%s redirected the request to %s, which is another page, so the redirect was not followed. "
+                  "Check the proxy at that address",
+                  client->current, reply->location);
+      break;
+    }
+    if (is_relative) {
+      http_node_url(client->current, reply->location, &url);
+      continue;
     }
     http_node_of(&next, node);
     if (!http_node_may_lead_to(client->current, node)) {

@@ -125,6 +125,11 @@ bool client_is_json(struct slice text);
 
 /* Tells whether the response is a problem (RFC 9457) with the given code, such as "not_found". */
 bool reply_has_error_code(const struct http_client_reply *, const char *code);
+/* Tells whether a failed write may have taken effect. A proxy may lose a node's response and send a 503 or a
+ * redirect instead, so such a status means "not written" only in a node's own problem. */
+bool reply_leaves_doubt(const struct http_client_reply *);
+/* Tells whether the node was down, cut off or busy, so that another attempt may succeed. */
+bool reply_is_unavailable(const struct http_client_reply *);
 /* Returns the text to show for an error response from `node`: its `detail` field, with or replaced by advice
  * on credentials if access was denied. The caller frees the text. */
 char *reply_error_message(const char *node, const struct http_client_reply *, const struct credentials *);

@@ -21,13 +21,8 @@ void retry_make_key(char key[RETRY_KEY_BYTES]) {
 }
 
 static enum outcome outcome_of(const struct http_client_reply *reply) {
+  if (reply_is_unavailable(reply)) return OUTCOME_UNAVAILABLE;
   switch (reply->status) {
-  case 0:
-  case 408:
-  case 502:
-  case 503:
-  case 504:
-    return OUTCOME_UNAVAILABLE;
   case 400:
     return OUTCOME_INVALID;
   case 401:
@@ -97,11 +92,12 @@ enum outcome retry_request(struct client *client, struct http_client_call call, 
       client->error[0] = '\0';
       return OUTCOME_DONE;
     }
-    is_in_doubt |= (reply->status == 0 && !reply->is_unsent) || reply->status == 502 || reply->status == 504;
+    is_in_doubt |= reply_leaves_doubt(reply);
   } while (retry_after_failure(client, &retry, &outcome));
 
   const bool has_key = call.headers != NULL && strstr(call.headers, "Idempotency-Key") != NULL;
-  if (is_in_doubt && has_key && (outcome == OUTCOME_UNAVAILABLE || outcome == OUTCOME_DENIED))
+  if (is_in_doubt && has_key &&
+      (outcome == OUTCOME_UNAVAILABLE || outcome == OUTCOME_DENIED || reply_leaves_doubt(reply)))
     client_fail(client, "the write may have taken effect: %s", client->error);
   return outcome;
 }

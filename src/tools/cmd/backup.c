@@ -266,11 +266,6 @@ static bool ask(struct client *client, struct sink *sink) {
                                                        .stream = &stream});
 }
 
-/* The node is down, behind or cut off, or has too much to do. Another one may answer. */
-static bool is_unavailable(const struct client *client) {
-  return client->reply.status == 0 || client->reply.status == 503 || client->reply.status == 504;
-}
-
 /* Discards the part of a backup that has arrived. Returns false if that is impossible. */
 static bool empty_sink(struct sink *sink) {
   if (sink->error != 0 || (sink->text.bytes > 0 && !sink->is_file)) return false;
@@ -286,13 +281,13 @@ static bool ask_any_node(struct client *client, struct sink *sink) {
   char first_error[sizeof client->error] = "";
   for (size_t i = 0; i < client->nodes_n; i++, client_next_node(client)) {
     if (ask(client, sink)) return true;
-    if (!is_unavailable(client) || !empty_sink(sink)) return false;
+    if (!reply_is_unavailable(&client->reply) || !empty_sink(sink)) return false;
     if (i == 0) memcpy(first_error, client->error, sizeof first_error);
     if (client->reply.status == 0 || !client_find_leader(client, NULL) ||
         strcmp(client->current, client->node) == 0)
       continue;
     if (ask(client, sink)) return true;
-    if (!is_unavailable(client) || !empty_sink(sink)) return false;
+    if (!reply_is_unavailable(&client->reply) || !empty_sink(sink)) return false;
   }
   return client_fail(client, "%s", first_error);
 }
@@ -321,7 +316,7 @@ static void confirm(struct client *client, uint64_t begun_ms) {
     snprintf(path, sizeof path, "/v1/cluster/backups?age_ms=%" PRIu64, clock_now_ms() - begun_ms);
     /* A node of 0.1.0 answers 404. */
     if (client_request(client, "POST", path, NULL) || client->reply.status == 404) return;
-    if (!is_unavailable(client)) break;
+    if (!reply_is_unavailable(&client->reply)) break;
   }
   fprintf(stderr, "coracle backup: the backup is saved, but the cluster has not recorded its time: %s\n",
           client->error);

@@ -240,9 +240,7 @@ static bool send_backup_with_retries(struct client *client, struct backup_source
   const bool may_repeat = source->is_file && options->existing == EXISTING_REPLACE;
   bool is_stored = send_backup(client, source, path);
   for (int i = 1; !is_stored && may_repeat && source->error == 0 && i < ATTEMPTS_MAX; i++) {
-    const int status = client->reply.status;
-    const bool is_interrupted = status == 0 || status == 503 || status == 504;
-    if (!is_interrupted) break;
+    if (!reply_is_unavailable(&client->reply)) break;
     fprintf(stderr, "coracle restore: %s\nSending the backup again.\n", client->error);
     clock_pause_ms(NEXT_LEADER_MS);
     if (client_find_leader(client, NULL)) is_stored = send_backup(client, source, path);
@@ -259,7 +257,7 @@ static bool send_backup_with_retries(struct client *client, struct backup_source
   if (reply_has_error_code(&client->reply, "invalid_backup") && source->text.verdict < BACKUP_TRUNCATED)
     return fail_on_source(client, options->file, fault_of(&source->text, options), 0);
   client_print_error(client);
-  if (client->reply.status == 0 && source->text.bytes > 0)
+  if ((client->reply.status == 0 || reply_leaves_doubt(&client->reply)) && source->text.bytes > 0)
     fputs("Some documents may be stored. Restore the backup again with --existing replace.\n", stderr);
   return false;
 }

@@ -469,7 +469,7 @@ static bool change(struct client *client, const struct token_options *options) {
   if (!keeps_limits(client, options, entry) || !is_wanted(client, options, &view, tokens)) goto done;
   if (!send_change(client, options, token, entry)) {
     client_print_error(client);
-    if (client->reply.status == 0 || client->reply.status == 504) tell_unseen(options);
+    if (reply_leaves_doubt(&client->reply)) tell_unseen(options);
     goto done;
   }
 

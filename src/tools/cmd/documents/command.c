@@ -1,10 +1,36 @@
 #include "cmd/documents/command.h"
 
 #include "cmd/documents/output.h"
+#include "filter/query.h"
 #include "http/response.h"
 
 #include <ctype.h>
 #include <unistd.h>
+
+/* A name may have spaces, so only the documents show whether 'id, name' or 'id name' is a mistake. It is one
+ * if none has that field, although the collection has documents or, for 'id name', the first word is a field.
+ */
+static enum outcome check_fields(struct client *client, const struct document_options *options) {
+  if (options->fields == NULL || options->arguments.n == 0 || strchr(options->arguments.at[0], ',') != NULL)
+    return OUTCOME_DONE;
+  for (struct slice list = slice_of(options->fields), field; query_next_item(&list, &field);) {
+    const char *space = memchr(field.at, ' ', field.n);
+    if (space == NULL || field.at[0] == '"' || field.at[0] == '/') continue;
+    struct slice evidence = {field.at, (size_t)(space - field.at)};
+    if (space == field.at || space[-1] == '.' || field.at[field.n - 1] == ' ') evidence = slice_of("id");
+    bool exists, is_mistake = false;
+    enum outcome outcome = look_for_field(client, options, field, &exists);
+    if (outcome == OUTCOME_DONE && !exists) outcome = look_for_field(client, options, evidence, &is_mistake);
+    if (outcome != OUTCOME_DONE) return outcome;
+    if (!is_mistake) continue;
+    client_fail(client,
+                "no document has the field \"%.*s\". Write --fields with commas and without spaces, as in "
+                "id,name. If the space is a part of the name, put the name in double quotes",
+                (int)field.n, field.at);
+    return OUTCOME_INVALID;
+  }
+  return OUTCOME_DONE;
+}
 
 int run_command(struct option_command command, int argc, char **argv,
                 enum outcome (*run)(struct client *, const struct document_options *)) {
@@ -16,7 +42,8 @@ int run_command(struct option_command command, int argc, char **argv,
   if (status != OPTIONS_GO_ON) return status;
   output_open();
   client_open(&client, command.name, &options.client);
-  enum outcome outcome = run(&client, &options);
+  enum outcome outcome = check_fields(&client, &options);
+  if (outcome == OUTCOME_DONE) outcome = run(&client, &options);
   /* A node of 0.2.0 takes the parameter for a mistyped filter, and gives misleading advice. */
   if (outcome == OUTCOME_INVALID && strstr(client.error, "filter is not a parameter of") != NULL) {
     client_fail_node_too_old(&client, "a filter as JSON; write FIELD:OPERATOR=VALUE, such as name:eq=Ada");
@@ -68,6 +95,11 @@ bool check_filters(const void *values, struct bytes *why) {
               ? "is not valid JSON: write a filter such as '{\"name\":\"Ada\"}', with all its quotes"
               : "is not a filter: write FIELD:OPERATOR=VALUE, such as name:eq=Ada",
           why);
+    } else if (query_value_has_filter(slice_of(equals + 1))) {
+      return reject_argument(filter,
+                             "joins filters with &: give each as an argument of its own. If the & is a part "
+                             "of the value, put the value in double quotes",
+                             why);
     }
   }
   return true;
@@ -104,6 +136,24 @@ void add_selection(struct bytes *path, const struct document_options *options) {
 long scan_attempt_ms(const struct document_options *options) {
   return RETRY_ATTEMPT_MS +
          (long)options->timeout_ms / 10; /* a longer --timeout gives a slow scan more time */
+}
+
+enum outcome look_for_field(struct client *client, const struct document_options *options, struct slice field,
+                            bool *exists) {
+  struct bytes path = {0};
+  bytes_append_string(&path, "/v1/collections/");
+  percent_encode(&path, slice_of(options->arguments.at[0]));
+  bytes_append_string(&path, "?limit=1&count=false&fields=id&");
+  percent_encode(&path, field);
+  bytes_append_string(&path, ":exists=true");
+  const struct http_client_call call = {
+      .method = "GET", .url = bytes_text(&path), .timeout_ms = scan_attempt_ms(options)};
+  const enum outcome outcome = retry_request(client, call, options->timeout_ms);
+  bytes_close(&path);
+  const struct slice page = json_trim(slice_of_bytes(&client->reply.body));
+  *exists = !slice_is(page, "[]");
+  if (outcome == OUTCOME_DONE && !output_is_json(page, JSON_ARRAY)) return fail_on_response(client);
+  return outcome;
 }
 
 enum outcome fail_on_response(struct client *client) {

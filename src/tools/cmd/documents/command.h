@@ -71,6 +71,9 @@ void add_parameter(struct bytes *path, struct slice name, const char *value);
 void add_selection(struct bytes *path, const struct document_options *);
 /* Returns the time for one attempt of a read that may scan a collection. */
 long scan_attempt_ms(const struct document_options *);
+/* Sets *exists to whether some document of the collection has the field. */
+enum outcome look_for_field(struct client *, const struct document_options *, struct slice field,
+                            bool *exists);
 /* Reports a response that no node would give. */
 enum outcome fail_on_response(struct client *);
 

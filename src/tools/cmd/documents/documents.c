@@ -2,6 +2,7 @@
 #include "cmd/commands.h"
 #include "cmd/documents/command.h"
 #include "cmd/documents/output.h"
+#include "cmd/documents/repeats.h"
 #include "http/response.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"
@@ -325,6 +326,7 @@ int patch_command(int argc, char **argv) {
 
 static enum outcome delete_document(struct client *client, const struct document_options *options) {
   const enum outcome outcome = request_document(client, options, "DELETE", NULL);
+  if (outcome == OUTCOME_DONE && client->reply.status != 204) return fail_on_response(client);
   if (outcome == OUTCOME_DONE && options->client.output == CLIENT_TEXT) puts("deleted");
   return outcome;
 }
@@ -393,13 +395,18 @@ static enum outcome list_documents(struct client *client, const struct document_
   struct bytes path = {0};
   enum outcome outcome;
   bool is_whole = true;
-  first_page_path(options, &path);
+  const bool may_repeat = options->sort != NULL && kind != OUTPUT_GROUPS;
+  struct repeats repeats = {.with_revision = options->with_revision};
+  struct document_options requested = *options;
+  if (may_repeat) requested.fields = repeats_fields(&repeats, options->fields);
+  first_page_path(&requested, &path);
   do {
     call.url = bytes_text(&path);
     outcome = retry_request(client, call, options->timeout_ms);
-    const struct slice page = json_trim(slice_of_bytes(&client->reply.body));
+    struct slice page = json_trim(slice_of_bytes(&client->reply.body));
     if (outcome == OUTCOME_DONE && !output_is_json(page, JSON_ARRAY)) outcome = fail_on_response(client);
     if (outcome != OUTCOME_DONE) break;
+    if (may_repeat) page = repeats_remove(&repeats, page);
     if (options->client.output == CLIENT_TEXT && !output_table(page, left, kind)) is_whole = false;
     struct slice row;
     for (struct json_cursor rows = json_open(page); left > 0 && json_next_element(&rows, &row); left--)
@@ -407,6 +414,7 @@ static enum outcome list_documents(struct client *client, const struct document_
   } while (fflush(stdout) == 0 && left > 0 && next_page_path(&client->reply, &path));
   if (!is_whole)
     fputs("Some fields are not shown. Choose them with --fields, or use --output json.\n", stderr);
+  repeats_close(&repeats);
   bytes_close(&path);
   return outcome;
 }

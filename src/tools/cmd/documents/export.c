@@ -12,6 +12,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum {
@@ -115,12 +116,29 @@ static bool wants_csv(const struct document_options *options) {
   return options->format == FORMAT_AUTO ? has_ending(options->file, ".csv") : options->format == FORMAT_CSV;
 }
 
+/* To a node, a misspelt collection is an empty one. Its export must not replace a file that has documents. */
+static enum outcome check_empty_export(struct client *client, const struct document_options *options,
+                                       const struct sink *sink) {
+  struct stat old;
+  bool has_documents;
+  if (stat(options->file, &old) != 0 || (uint64_t)old.st_size <= sink->bytes) return OUTCOME_DONE;
+  const enum outcome outcome = look_for_field(client, options, slice_of("id"), &has_documents);
+  if (outcome != OUTCOME_DONE || has_documents) return outcome;
+  client_fail(client,
+              "the collection %s has no documents, so the file stays as it is. Check the name with 'coracle "
+              "list'. To export an empty collection, remove the file first",
+              options->arguments.at[0]);
+  return OUTCOME_MISSING;
+}
+
 static enum outcome export_to_file(struct client *client, const struct document_options *options,
                                    const char *path) {
   struct whole_file file;
   if (!whole_file_open(client, &file, options->file, options->overwrite)) return OUTCOME_FAILED;
   struct sink sink = {.fd = file.fd, .is_csv = wants_csv(options)};
-  const enum outcome outcome = fetch(client, options, path, &sink);
+  enum outcome outcome = fetch(client, options, path, &sink);
+  if (outcome == OUTCOME_DONE && count_documents(&sink) == 0)
+    outcome = check_empty_export(client, options, &sink);
   if (outcome != OUTCOME_DONE) {
     whole_file_drop(&file);
     client_fail(client, "nothing was saved: %s", client->error);
@@ -213,7 +231,7 @@ int export_command(int argc, char **argv) {
           "Exports the documents that match all filters, as they were at one moment. Filters are as for "
           "'coracle list'. 'coracle import' reads the result, a CSV table with --exported. For all "
           "collections, with their indexes, schemas and times to live, use 'coracle "
-          "backup'." EXIT_STATUSES_WITH(""),
+          "backup'." EXIT_STATUSES_WITH("3 if a collection without documents would empty FILE, "),
       OPTION_TABLE(table),
       .argument = "COLLECTION [FILTER]...",
       .arguments_max = OPTION_ARGUMENTS_MAX,
