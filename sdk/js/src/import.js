@@ -17,6 +17,9 @@ import { backoffMs, newId, now, pause } from './time.js';
 /** `result` is the node's last word on the line. With `isInDoubt`, an attempt may have stored it unnoticed.
  *  @typedef {{id: api.Id, text: string, hasNewId: boolean, isInDoubt: boolean, result?: any}} Line */
 
+/** All requests of one call have the same `changeId`, so that one undo takes back all its batches.
+ *  @typedef {{path: string, changeId: string}} Import */
+
 // A batch must fit into the time of one attempt.
 const BATCH_LINES = 1000;
 const BATCH_CHARACTERS = 512 * 1024;
@@ -55,10 +58,10 @@ const needsRetry = (/** @type {Line} */ { result }) =>
   !result || result.status === 503 || result.status === 504 || ['not_leader', 'write_conflict'].includes(result.code);
 
 /** Sends the lines, and gives each its result.
- *  @param {Coracle} db @param {string} path @param {Line[]} lines @param {AbortSignal} [signal] */
-async function sendLines(db, path, lines, signal) {
+ *  @param {Coracle} db @param {Import} target @param {Line[]} lines @param {AbortSignal} [signal] */
+async function sendLines(db, { path, changeId }, lines, signal) {
   const encoded = lines.map(({ text }) => `${text}\n`).join('');
-  const headers = { 'Content-Type': 'application/x-ndjson' };
+  const headers = { 'Content-Type': 'application/x-ndjson', Prefer: `change=${changeId}` };
   const { reply, isRepeat } = await sendNotingDoubt(db, 'POST', path, { encoded, headers, raw: true, signal });
   for (const line of lines) line.result = undefined;
   // If a proxy has cut the response, its last line is incomplete.
@@ -76,12 +79,12 @@ async function recognizeOwn(collection, line, signal) {
   if (line.hasNewId || (await read()) === stringify(parse(line.text))) line.result = { status: 201 };
 }
 
-/** @param {Coracle} db @param {Collection} collection @param {string} path @param {Line[]} batch
+/** @param {Coracle} db @param {Collection} collection @param {Import} target @param {Line[]} batch
  *  @param {AbortSignal} [signal] */
-async function storeBatch(db, collection, path, batch, signal) {
+async function storeBatch(db, collection, target, batch, signal) {
   let deadline;
   for (let lines = batch, failures = 0; ; failures++) {
-    await sendLines(db, path, lines, signal);
+    await sendLines(db, target, lines, signal);
     const existing = lines.filter(({ isInDoubt, result }) => isInDoubt && result?.code === 'document_exists');
     await Promise.all(existing.map((line) => recognizeOwn(collection, line, signal)));
     lines = lines.filter(needsRetry);
@@ -115,9 +118,9 @@ export async function importDocuments(db, collection, documents, options) {
     throw new TypeError(`addAll() has got ${describeValue(documents)}, but takes an array of documents.`);
   }
   const lines = Array.from(documents, lineOf);
-  const path = collection.path + query({ expires_in: expiresIn, existing });
+  const target = { path: collection.path + query({ expires_in: expiresIn, existing }), changeId: newId() };
   try {
-    for (const batch of batchesOf(lines)) await storeBatch(db, collection, path, batch, signal);
+    for (const batch of batchesOf(lines)) await storeBatch(db, collection, target, batch, signal);
   } catch (error) {
     throw error instanceof CoracleError ? withProgress(error, lines) : error;
   }
