@@ -163,7 +163,7 @@ export interface Collection<T, Read = T> {
   /** Returns whether the document existed. */
   delete(id: Id, options?: Pick<Conditions, 'ifRevision'> & Abortable): Promise<boolean>;
 
-  /** All matching documents. Pages are fetched as they are needed. */
+  /** All matching documents, each once. Pages are fetched as they are needed. */
   list<E extends Expand>(filter: Filter<T>, options: ListOptions<T> & Expanding<T, E>): List<Row<Read, E>>;
   list(filter?: Filter<T>, options?: ListOptions<T>): List<Stored<Read>>;
   /** One page of the matches, 100 by default, and the number of all matches. */
@@ -262,6 +262,9 @@ export function increment(value?: Numeric, bounds?: Bounds): Change<'number'>;
 export function include<const V>(value: V): Change<V[]>;
 /** Removes the value from an array. */
 export function exclude<const V>(value: V): Change<V[]>;
+/** Returns `changes` if it is an object, and throws a TypeError otherwise. Pass a user's patch through it, since an
+ *  array would run as a JSON patch, which can set any field. */
+export function mergePatch<P extends object>(changes: P): P;
 
 /** New values of fields, where `null` removes a field and objects are merged; or the operations of a JSON patch. */
 export type Patch<T> = Merge<T> | readonly Operation[];

@@ -123,6 +123,12 @@ function appendOperations(operations, changes, parent) {
   return operations;
 }
 
+/** An array from a user would run as a JSON patch, which can set any field. @template P @param {P} changes */
+export function mergePatch(changes) {
+  if (isRecord(jsonOf(changes))) return changes;
+  throw new TypeError(`The patch is ${describeValue(changes)}, but must be an object such as { status: "open" }.`);
+}
+
 /** Returns the patch itself, or a JSON patch if it has increment(), include() or exclude(). @param {any} changes */
 export function encodePatch(changes) {
   if (Array.isArray(changes)) return changes;
