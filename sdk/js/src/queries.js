@@ -1,6 +1,6 @@
 // The arguments and pages of lists, counts and groups. Collections, db.read() and transactions share them.
 
-import { nameOf, searchParameters } from './encode.js';
+import { isGiven, nameOf, searchParameters } from './encode.js';
 import { encodeFilter } from './filter.js';
 import {
   COUNT, FIELDS, NO_EXPAND, SEARCH, SORTING, checkOptions, isPlainObject, optionsOf, orNull,
@@ -13,6 +13,8 @@ import {
  *  @typedef {Matches & {limit: number, isGrouped?: boolean, expanded?: string[]}} Query */
 
 const PAGE_MAX = 1000;
+const SET_SIZE_MAX = 2 ** 23; // V8 throws beyond twice that
+const HAS_ID = /(^|,)("?)\/?id\2(,|$)/;
 const RANGE = {
   ...SEARCH,
   ...SORTING,
@@ -74,11 +76,43 @@ export function groupsQuery(collection, filter, given) {
   return { name, selection, parameters, limit: Number(limit), isGrouped: true, signal };
 }
 
+/** A write between two pages can move a document from an earlier page to a later one. @param {Query} wanted */
+const canRepeat = ({ isGrouped, limit, parameters: { sort } }) =>
+  !isGrouped && limit > 1 && isGiven('sort', sort) && !/^-?id$/.test(sort);
+
+/** The ids that a sorted list has yielded. */
+class SeenIds {
+  /** @type {Set<string>[]} */
+  #sets = [new Set()];
+  #isExpanded;
+  /** Asks for the id if the caller's `fields` lack it. @type {{fields: string} | undefined} */
+  parameters;
+
+  /** @param {Query} wanted */
+  constructor({ parameters: { fields, expand } }) {
+    this.#isExpanded = Boolean(expand);
+    const names = String(fields ?? '');
+    if (names && !HAS_ID.test(names)) this.parameters = { fields: `${names},id` };
+  }
+
+  /** Also removes an id that the caller has not asked for. @param {any} row */
+  isNew(row) {
+    const document = this.#isExpanded ? row.document : row;
+    const id = String(document.id);
+    if (this.parameters) delete document.id;
+    if (this.#sets.some((set) => set.has(id))) return false;
+    if (this.#sets[0].add(id).size === SET_SIZE_MAX) this.#sets.unshift(new Set());
+    return true;
+  }
+}
+
 /** Yields pages until the limit is reached. A node ends a page early if it is large.
  *  @param {Query} wanted @param {(page: Matches) => Page | Promise<Page>} fetch @returns {AsyncGenerator<Page>} */
 export async function* pagesOf(wanted, fetch) {
+  const seen = canRepeat(wanted) ? new SeenIds(wanted) : undefined;
   for (let left = wanted.limit, position = {}; ; ) {
-    const page = finishPage(wanted, await fetch(pageRequest(wanted, left, position)), left);
+    const page = finishPage(wanted, await fetch(pageRequest(wanted, left, { ...position, ...seen?.parameters })), left);
+    if (seen) page.documents = page.documents.filter((row) => seen.isNew(row));
     yield page;
     left -= page.documents.length;
     if (left === 0 || page.next === null) return;
