@@ -112,18 +112,79 @@ test('odd names and values are data', async () => {
   assert.equal(await count('null'), 1);
 });
 
-test('a deletion whose outcome is unknown is repeated', async (t) => {
+test('changes by filter are repeated when the leader fails', async (t) => {
   const db = client();
-  const adapter = withItems('lost.', {}, { db });
-  const { id } = await adapter.create({ model: 'item', data: {} });
+  const [adapter, store] = [withItems('lost.', { n: { type: 'number' } }, { db }), new KeyvCoracle(db, { collection: 'lost' })];
   const request = db.request.bind(db);
-  const { mock } = t.mock.method(db, 'request', async (method, ...rest) => {
-    if (method !== 'DELETE') return request(method, ...rest);
-    mock.restore();
-    throw Object.assign(new Error('The node has failed.'), { outcomeUnknown: true });
+  let failures = [];
+  t.mock.method(db, 'request', async (method, ...rest) => {
+    if (method === 'GET' || failures.length === 0) return request(method, ...rest);
+    throw Object.assign(new Error('The node has failed.'), failures.pop());
   });
-  await adapter.delete({ model: 'item', where: where('id', id) });
-  assert.equal(await adapter.count({ model: 'item' }), 0);
+  const stopped = { code: 'change_incomplete', problem: { problem: { code: 'not_leader', status: 503 } } };
+  for (const call of ['delete', 'deleteMany', 'update', 'updateMany']) {
+    await adapter.create({ model: 'item', data: { n: 1 } });
+    failures = [stopped, { outcomeUnknown: true }];
+    await adapter[call]({ model: 'item', where: where('n', 1), update: { n: 2 } });
+    assert.equal(await adapter.count({ model: 'item', where: where('n', 1) }), 0, call);
+  }
+  await store.set('oar', 1);
+  failures = [{ outcomeUnknown: true }];
+  await store.clear();
+  assert.equal(await store.has('oar'), false);
+  failures = [{ outcomeUnknown: true }];
+  await assert.rejects(adapter.incrementOne({ model: 'item', where: where('n', 2), increment: { n: 1 } }), /has failed/);
+});
+
+test('a deletion follows the references of the schema, children first', async (t) => {
+  const to = (model, onDelete, more) => ({ type: 'string', references: { model, field: 'id', onDelete }, ...more });
+  const schema = {
+    club: { modelName: 'guild', fields: { name: { type: 'string' } } },
+    boat: { fields: { club: to('club', undefined, { fieldName: 'club.id' }), tows: to('boat') } },
+    oar: { fields: { boat: to('boat', 'cascade'), maker: to('unknown') } },
+    trip: { fields: { boat: to('boat', 'set null'), club: to('guild', 'set default', { defaultValue: 'b' }) } },
+    loan: { fields: { oar: to('oar', 'restrict') } },
+  };
+  const db = client();
+  const adapter = coracleAdapter(db, { prefix: 'refs.', usePlural: true })({ plugins: [{ id: 'boats', schema }] });
+  const rows = {
+    guilds: [{ id: 'a', name: 'A' }, { id: 'b', name: 'B' }],
+    boats: [{ id: 'a1', 'club.id': 'a', tows: 'a2' }, { id: 'a2', tows: 'a1' }, { id: 'b1', 'club.id': 'b' }],
+    oars: [...Array.from({ length: 1001 }, (_, i) => ({ id: `o${i}`, boat: 'a2' })), { id: 'kept', boat: 'b1' }],
+    trips: [{ id: 't', boat: 'a1', club: 'a' }],
+    loans: [{ id: 'l', oar: 'o999' }],
+  };
+  for (const [name, all] of Object.entries(rows)) await db.collection(`refs.${name}`).addAll(all);
+  const counts = () => Promise.all(['guilds', 'boats', 'oars'].map((name) => db.collection(`refs.${name}`).count()));
+  const remove = (...clause) => adapter.deleteMany({ model: 'club', where: where('name', ...clause) });
+
+  await assert.rejects(remove('A'), { code: 'row_is_referenced', message: /"l" of "refs.loans"/ });
+  await db.collection('refs.loans').drop();
+  for (const blank of [['', 'starts_with'], ['', 'contains'], [[], 'not_in']]) await assert.rejects(remove(...blank), { status: 400 });
+  assert.deepEqual(await counts(), [2, 3, 1002]);
+
+  const request = db.request.bind(db);
+  const { mock } = t.mock.method(db, 'request', (method, path, options) =>
+    method === 'DELETE' && path.includes('boats') ? Promise.reject(new Error('broken off')) : request(method, path, options));
+  await assert.rejects(remove('A'), /broken off/);
+  assert.deepEqual(await counts(), [2, 3, 1]);
+  mock.restore();
+  assert.equal(await remove('A', 'starts_with'), 1);
+  assert.deepEqual(await counts(), [1, 1, 1]);
+  assert.deepEqual(await db.collection('refs.trips').get('t'), { id: 't', boat: null, club: 'b' });
+  await adapter.consumeOne({ model: 'club', where: where('id', 'b') });
+  assert.deepEqual(await counts(), [0, 0, 0]);
+});
+
+test('better-auth recognises a duplicate', async () => {
+  const { isUniqueViolation } = await import('./node_modules/@better-auth/core/dist/db/errors.mjs');
+  const adapter = withItems('twice.', { name: { type: 'string', unique: true } });
+  const create = (data) => adapter.create({ model: 'item', data, forceAllowId: true });
+  for (const name of 'ab') await create({ id: name, name });
+  await assert.rejects(create({ id: 'a', name: 'c' }), isUniqueViolation);
+  await assert.rejects(create({ name: 'a' }), isUniqueViolation);
+  await assert.rejects(adapter.update({ model: 'item', where: where('id', 'b'), update: { name: 'a' } }), isUniqueViolation);
+  await assert.rejects(adapter.updateMany({ model: 'item', where: [], update: { name: 'c' } }), isUniqueViolation);
 });
 
 test('a unique index that cannot be declared is an error, and a plain one a warning', async (t) => {
@@ -189,6 +250,17 @@ test('Keyv: bulk calls beyond one batch', async () => {
   assert.equal(await cache.deleteMany(['key1', ...keys.slice(1)]), true);
   assert.equal(await cache.deleteMany(['key1']), false);
   assert.deepEqual(await entriesOf(cache), new Map([['key0', 0]]));
+});
+
+test('Keyv: each error is reported or thrown, once', async () => {
+  const cache = newKeyv('no such name', { throwOnErrors: false });
+  const statuses = [];
+  const note = ({ status }) => statuses.push(status);
+  cache.on('error', note);
+  for (const [call, key] of Object.entries({ get: 'a', getMany: ['a'], has: 'a', set: 'a', delete: 'a', clear: '' })) {
+    await cache[call](key).catch(note);
+    assert.deepEqual(statuses.splice(0), [400], call);
+  }
 });
 
 test('wrong arguments are refused', () => {

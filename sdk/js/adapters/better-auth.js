@@ -2,14 +2,16 @@
 
 import { createAdapterFactory } from 'better-auth/adapters';
 import { increment } from '../coracle.js';
+import { filtersFor, releaseDependents } from './references.js';
+import { repeatAfterFailover } from './repeat.js';
 
 /** @import { AdapterFactoryCustomizeAdapterCreator, CleanedWhere, CustomAdapter } from 'better-auth/adapters' */
 /** @import { Collection, Coracle, Operation } from '../coracle.js' */
+/** @import { Reference, Row } from './references.js' */
 
 /** @typedef {Parameters<AdapterFactoryCustomizeAdapterCreator>[0]} Context */
 /** @typedef {{model: string, modelKey?: string}} Model */
 /** @typedef {{fields: string[], unique: boolean}} Index */
-/** @typedef {Record<string, any>} Row */
 
 const INDEX_FIELDS_MAX = 4;
 /** Coracle's operator for each of better-auth's: with regard to case, and without. @type {Record<string, string[]>} */
@@ -93,6 +95,48 @@ async function declareIndexes(rows, indexes) {
   }
 }
 
+/** Returns the fields of all models that refer to this one.
+ *  @param {Coracle} db @param {string} prefix @param {Context} context @param {string} parentKey
+ *  @returns {Reference[]} */
+function findReferences(db, prefix, { schema, getFieldName, getModelName }, parentKey) {
+  // A reference names a model's key or its table. It may also name a table that better-auth does not know.
+  const isParent = (/** @type {string} */ name) => name === (schema[name] ? parentKey : schema[parentKey].modelName);
+  return Object.entries(schema).flatMap(([modelKey, { fields }]) =>
+    Object.entries(fields).flatMap(([name, { references, fieldName = name, defaultValue = null }]) => {
+      if (!references || !isParent(references.model)) return [];
+      const { onDelete = 'cascade' } = references;
+      let value = null;
+      if (onDelete === 'set default') value = typeof defaultValue === 'function' ? defaultValue() : defaultValue;
+      return {
+        modelKey,
+        // Without open(), so that models that nobody uses take no indexes.
+        rows: db.collection(prefix + getModelName(modelKey)),
+        field: fieldOf(fieldName),
+        parentField: getFieldName({ model: parentKey, field: references.field }),
+        onDelete,
+        patch: onDelete.startsWith('set ') ? assignmentsOf({ [fieldName]: value }) : undefined,
+      };
+    }),
+  );
+}
+
+/** A node refuses a filter whose blank values select everything, but only in a change. This change writes nothing.
+ *  @param {Collection<Row>} rows @param {Row} filter */
+async function checkAsChange(rows, filter) {
+  const failingPatch = [{ op: 'test', path: '/id', value: null }];
+  await repeatAfterFailover(() => rows.patchAll(filter, failingPatch, { limit: 1 })).catch((error) => {
+    if (error.code !== 'patch_test_failed') throw error;
+  });
+}
+
+/** better-auth knows a duplicate by the codes and words of other databases, also in an error's cause.
+ *  @param {any} error @returns {never} */
+function markDuplicate(error) {
+  const { code } = error.problem?.problem ?? error;
+  if (code === 'not_unique' || code === 'document_exists') error.cause = new Error('The row has a duplicate key.');
+  throw error;
+}
+
 /** Adds a row with the next number of a counter. Like a sequence in SQL, the counter never gives a number twice.
  *  @param {Coracle} db @param {Collection<Row>} counters @param {Collection<Row>} rows @param {Row} data */
 async function addWithSerialId(db, counters, rows, data) {
@@ -118,6 +162,7 @@ async function addWithSerialId(db, counters, rows, data) {
 function operationsOf(db, prefix, declared, context) {
   const isSerial = context.options.advanced?.database?.generateId === 'serial';
   const keyOf = (/** @type {Model} */ { model, modelKey }) => modelKey ?? context.getDefaultModelName(model);
+  const referencesTo = (/** @type {string} */ modelKey) => findReferences(db, prefix, context, modelKey);
 
   /** Returns a model's collection, once it has its indexes. @param {Model} request */
   async function open(request) {
@@ -153,11 +198,25 @@ function operationsOf(db, prefix, declared, context) {
   }
 
   /** @param {Model & {where: CleanedWhere[]}} request */
-  const deleteMany = async (request) => (await open(request)).deleteAll(filterOf(request.where));
+  async function deleteMany(request) {
+    const [rows, filter] = [await open(request), filterOf(request.where)];
+    if (referencesTo(keyOf(request)).length === 0) return repeatAfterFailover(() => rows.deleteAll(filter));
+    if (request.where.some(({ operator }) => operator !== 'eq')) await checkAsChange(rows, filter);
+    const parents = await rows.list(filter).toArray();
+    await releaseDependents(referencesTo, keyOf(request), parents);
+    let count = 0;
+    for (const some of filtersFor('id', parents.map(({ id }) => id))) {
+      count += await repeatAfterFailover(() => rows.deleteAll({ $and: [some, filter] }));
+    }
+    return count;
+  }
+
+  /** @type {CustomAdapter['findOne']} */
+  const findOne = async (request) => (await findMany({ ...request, limit: 1 }))[0] ?? null;
 
   /** @param {Model & {where: CleanedWhere[]}} request @param {Operation[]} patch @returns {Promise<any>} */
   const patchOne = async (request, patch) =>
-    (await (await open(request)).claim(filterOf(request.where), patch))?.document ?? null;
+    (await (await open(request)).claim(filterOf(request.where), patch).catch(markDuplicate))?.document ?? null;
 
   /** Runs `write` on the first match, in a transaction that runs again if that row changes meanwhile.
    *  @param {Model & {where: CleanedWhere[]}} request
@@ -168,33 +227,45 @@ function operationsOf(db, prefix, declared, context) {
     return db.transaction(async (tx) => {
       const [row] = await tx.list(rows, filterOf(request.where), { limit: 1 });
       return row ? write(tx, rows, row) : null;
-    });
+    }).catch(markDuplicate);
   }
 
   return {
     findMany,
     deleteMany,
-    findOne: async (request) => (await findMany({ ...request, limit: 1 }))[0] ?? null,
+    findOne,
     count: async (request) => (await open(request)).count(filterOf(request.where)),
-    update: (request) => patchOne(request, assignmentsOf(request.update)),
-    updateMany: async (request) =>
-      (await open(request)).patchAll(filterOf(request.where), assignmentsOf(request.update)),
+
+    async update(request) {
+      try {
+        return await repeatAfterFailover(() => patchOne(request, assignmentsOf(request.update)));
+      } catch (/** @type {any} */ error) {
+        // The update has taken effect, but its response was lost, and the row was written again since.
+        const current = error.code === 'document_changed' && (await findOne(request));
+        if (current) return current;
+        throw error;
+      }
+    },
+
+    async updateMany(request) {
+      const [rows, filter, patch] = [await open(request), filterOf(request.where), assignmentsOf(request.update)];
+      return repeatAfterFailover(() => rows.patchAll(filter, patch)).catch(markDuplicate);
+    },
 
     /** @returns {Promise<any>} */
     async create(request) {
       const [rows, data] = [await open(request), request.data];
-      if (!isSerial || data.id !== undefined) return rows.add(data);
-      return addWithSerialId(db, db.collection(`${prefix}serial_ids`), rows, data);
+      if (!isSerial || data.id !== undefined) return rows.add(data).catch(markDuplicate);
+      return addWithSerialId(db, db.collection(`${prefix}serial_ids`), rows, data).catch(markDuplicate);
     },
 
     async delete(request) {
-      if (request.where.length === 0) return;
-      // The client does not repeat a deletion by filter when a node fails, but a sign-out must not fail for that.
-      await deleteMany(request).catch((error) => (error.outcomeUnknown ? deleteMany(request) : Promise.reject(error)));
+      if (request.where.length > 0) await deleteMany(request);
     },
 
     consumeOne: (request) =>
-      writeOne(request, (tx, rows, row) => {
+      writeOne(request, async (tx, rows, row) => {
+        await releaseDependents(referencesTo, keyOf(request), [row]);
         tx.delete(rows, row.id);
         return row;
       }),

@@ -1,5 +1,7 @@
 // A store for Keyv. Each entry is a document whose id is the namespace, a colon and the key.
 
+import { repeatAfterFailover } from './repeat.js';
+
 /** @import { Coracle } from '../coracle.js' */
 
 /** `expires` is in milliseconds since 1970. The cluster deletes an entry a little later, since it counts whole seconds.
@@ -46,6 +48,8 @@ export class KeyvCoracle {
   /** Keyv 5 offers its iterator only if `url` has the name of a database that it knows. */
   opts = { dialect: 'coracle', url: 'iterable-like-etcd' };
   #entries;
+  /** @type {((error: unknown) => void)[]} */
+  #errorListeners = [];
 
   /** @param {Coracle} db @param {{collection?: string}} [options] */
   constructor(db, { collection = 'keyv', ...others } = {}) {
@@ -55,14 +59,19 @@ export class KeyvCoracle {
     this.#entries = /** @type {import('../coracle.js').Collection<Entry>} */ (db.collection(collection));
   }
 
-  /** Keyv listens for errors. This store has no events, since each call throws its own error. */
-  on() {
+  /** @param {string} event @param {(error: unknown) => void} listener */
+  on(event, listener) {
+    if (event === 'error') this.#errorListeners.push(listener);
     return this;
   }
 
   /** @param {string} key */
   async get(key) {
-    const entry = await this.#entries.get(await idOf(this.namespace, key));
+    const entry = await this.#entries.get(await idOf(this.namespace, key)).catch((error) => {
+      // Keyv 5 takes this error for a missing key. Those of all other calls it reports or throws itself.
+      for (const listener of this.#errorListeners) listener(error);
+      throw error;
+    });
     return isCurrent(entry) ? entry.value : undefined;
   }
 
@@ -121,7 +130,8 @@ export class KeyvCoracle {
   }
 
   async clear() {
-    await this.#entries.deleteAll({ id: { prefix: await prefixOf(this.namespace) } });
+    const prefix = await prefixOf(this.namespace);
+    await repeatAfterFailover(() => this.#entries.deleteAll({ id: { prefix } }));
   }
 
   /** @param {string} [namespace] */
