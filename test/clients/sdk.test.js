@@ -14,6 +14,7 @@ import { build } from 'vite';
 import { launch } from './lib/chromium.js';
 import { ask } from './lib/client.js';
 import { PYTHON, withCluster } from './lib/cluster.js';
+import { CLIENT_JS } from './lib/project.js';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const tools = join(root, 'test/clients/node_modules/.bin');
@@ -60,6 +61,14 @@ print(coracle.__file__, coracle.__version__, coracle.Coracle("${cluster.follower
 test('the types are right, and catch wrong fields', () => run(root, `${tools}/tsc`, '--project', 'test/clients/sdk'));
 test('ESLint', () => run(root, `${tools}/eslint`, '--config', 'test/clients/sdk/eslint.config.js', 'sdk/js'));
 
+test('the types are right in the joined file too, where all sources share their names', () => {
+  const folder = newFolder('joined');
+  writeFileSync(join(folder, 'client.mjs'), `/** @import * as api from '${root}sdk/js/coracle.js' */\n${CLIENT_JS}`);
+  const settings = { extends: join(root, 'test/clients/sdk/tsconfig.json'), files: ['client.mjs'] };
+  writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify(settings));
+  run(folder, `${tools}/tsc`, '--project', '.');
+});
+
 test('the npm package, from an archive and from a git URL', async () => {
   const archive = run(outside, 'npm', 'pack', '--silent', join(root, 'sdk/js'));
   const program = `import { Coracle } from 'coracle';
@@ -72,6 +81,8 @@ test('the npm package, from an archive and from a git URL', async () => {
     assert.equal(installed.version, await version());
     for (const file of ['run.js', 'check.ts']) writeFileSync(join(folder, file), program);
     assert.equal(run(folder, process.execPath, 'run.js'), '1');
+    assert.equal(run(folder, process.execPath, '--print', "require('coracle/keyv').default.name"), 'KeyvCoracle');
+    assert.equal(installed.peerDependencies, undefined, 'npm would fetch them, even optional ones');
     run(folder, `${tools}/tsc`, '--strict', '--noEmit', '--module', 'nodenext', 'check.ts');
   }
 });

@@ -1,3 +1,5 @@
-// The console's rules.
+// The console's rules. The loader for CommonJS evaluates the package's own sources.
 
-export { default } from '../console/eslint.config.js';
+import config from '../console/eslint.config.js';
+
+export default [...config, { files: ['**/*.cjs'], rules: { ...config[0].rules, 'no-eval': 'off' } }];

@@ -1,0 +1,1 @@
+module.exports = require('./load.cjs')('../adapters/better-auth.js');
