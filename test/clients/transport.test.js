@@ -2,6 +2,7 @@
 // what is on the wire, and holds responses back; real nodes answer the rest. calls_at_once.py adds faults of leaders.
 
 import assert from 'node:assert/strict';
+import dns from 'node:dns';
 import { getEventListeners, once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -27,7 +28,7 @@ async function until(isTrue) {
 }
 
 /** Answers each request with its path, unless `server.holds(request)`. Then the test calls `request.answer()`. */
-async function scriptedServer(t, sign = SIGN) {
+async function scriptedServer(t, sign = SIGN, port = 0, host = '127.0.0.1') {
   const server = { requests: [], sockets: [], holds: () => false };
   const listener = createServer((socket) => {
     server.sockets.push(socket.on('error', () => {}).setNoDelay());
@@ -40,9 +41,9 @@ async function scriptedServer(t, sign = SIGN) {
         if (input.length < end) return;
         input = input.slice(end);
         const request = { method: head[1], path: head[2], head: head[0], socket, ahead: unanswered.length };
-        request.answer = (status = 200, body = { path: request.path }) => {
+        request.answer = (status = 200, body = { path: request.path }, more = '') => {
           const text = JSON.stringify(body);
-          request.response ??= `HTTP/1.1 ${status} X\r\n${sign}Content-Length: ${text.length}\r\n\r\n${text}`;
+          request.response ??= `HTTP/1.1 ${status} X\r\n${sign}${more}Content-Length: ${text.length}\r\n\r\n${text}`;
           while (unanswered[0]?.response) socket.write(unanswered.shift().response);
         };
         unanswered.push(request);
@@ -51,8 +52,8 @@ async function scriptedServer(t, sign = SIGN) {
       }
     });
   });
-  await once(listener.listen(0, '127.0.0.1'), 'listening');
-  server.url = `http://127.0.0.1:${listener.address().port}`;
+  await once(listener.listen(port, host), 'listening');
+  server.url = `http://${host}:${listener.address().port}`;
   server.close = () => {
     listener.close();
     for (const socket of server.sockets) socket.destroy();
@@ -294,6 +295,114 @@ test('only a refusal that the cluster remembers ends the doubt about an earlier 
     const db = new Coracle(server.url, { retrySeconds: code === 'write_conflict' ? 0.2 : 600 });
     await assert.rejects(db.request('PUT', '/v1/collections/c/a', { body: {}, retry }), { outcomeUnknown }, code);
   }
+});
+
+// ---- Proxies and balancers
+
+for (const transport of TRANSPORTS) {
+  test(`${transport}: only a node's own problem means that nothing was written`, async (t) => {
+    const server = await scriptedServer(t);
+    const items = new Coracle(server.url, { ...PATIENT, transport }).collection('c');
+    const cases = [[503, 'no_leader', 2], [408, 'request_timeout', 2], [503], [503, 'upstream'], [408], [524], [302]];
+    for (const [status, code, expected = 1] of cases) {
+      let writes = 0;
+      server.holds = (request) => request.method !== 'GET' && ++writes === 1 && request.answer(status, { code });
+      const error = await items.patchAll({ n: 1 }, { n: 2 }).catch((thrown) => thrown);
+      assert.deepEqual([writes, Boolean(error?.outcomeUnknown)], [expected, expected === 1], `${status} ${code}`);
+      writes = 0;
+      if (status !== 302) await items.put('has a key', {});
+    }
+  });
+
+  test(`${transport}: a proxy's redirect leads only to a given node`, async (t) => {
+    const [proxy, node, page] = [await scriptedServer(t), await scriptedServer(t), await scriptedServer(t)];
+    const client = (...servers) => new Coracle(servers.map(({ url }) => url), { ...PATIENT, transport, token: 'sesame' });
+    const write = (db, retry) => db.request('POST', '/write', { retry });
+    const redirect = (to, code) => (proxy.holds = (request) => request.answer(307, { code }, `Location: ${to}\r\n`));
+    const db = client(proxy);
+    for (const path of ['/back-soon', '/write']) {
+      redirect(page.url + path);
+      await assert.rejects(write(db), { code: 'unexpected_response', status: 307, message: /redirected to http/ });
+      await write(client(proxy, node));
+    }
+    proxy.answerAll();
+    await write(db);
+    redirect(`${node.url}/write`);
+    await write(client(proxy, page, node), 'never');
+    redirect(`${node.url}/write`, 'not_leader');
+    await write(db, 'never');
+    assert.equal(node.requests.filter(({ path }) => path === '/write').length, 4);
+    assert.equal(page.requests.length, 0);
+  });
+
+  test(`${transport}: behind one address, calls leave a node that is cut off`, async (t) => {
+    const server = await scriptedServer(t);
+    const items = new Coracle(server.url, { ...PATIENT, transport }).collection('c');
+    await Promise.all(times(4, (i) => items.get(i)));
+    const cutOff = [...server.sockets];
+    server.holds = (request) => cutOff.includes(request.socket) && request.answer(503, { code: 'no_leader' });
+    await Promise.all(times(4, (i) => items.get(i)));
+    await until(() => cutOff.some(({ closed }) => closed));
+  });
+}
+
+test('behind one address, a long poll leaves a node that is cut off', async (t) => {
+  const server = await scriptedServer(t);
+  let cutOff;
+  server.holds = ({ path, socket, answer }) => {
+    const isPoll = path.includes('wait_ms=5000');
+    if (isPoll) cutOff ??= socket;
+    if (socket === cutOff && !isPoll) answer(503, { code: 'no_leader' });
+    else answer(200, { position: 'c-1', changes: isPoll && socket !== cutOff ? [{ id: 'a' }] : [] });
+  };
+  const batches = new Coracle(server.url, PATIENT).collection('c').changes({}, { signal: AbortSignal.timeout(60000) });
+  await batches.next();
+  assert.deepEqual((await batches.next()).value.changes, [{ id: 'a' }]);
+});
+
+test('a busy node keeps its connection, and gets few retries', async (t) => {
+  const server = await scriptedServer(t);
+  server.holds = (request) => request.answer(503, { code: 'busy' });
+  t.mock.method(Math, 'random', () => 0.99);
+  const items = new Coracle(server.url, { ...PATIENT, retrySeconds: 0.3 }).collection('c');
+  await assert.rejects(items.put('a', {}), { code: 'unavailable', outcomeUnknown: false });
+  assert.equal(server.sockets.length, 1);
+  assert.ok(server.requests.length <= 6, `${server.requests.length} attempts`);
+});
+
+for (const [fault, holds] of Object.entries({ hangs: () => true, fails: (request) => request.answer(503) })) {
+  test(`a name's second address is tried if the first ${fault}`, async (t) => {
+    const good = await scriptedServer(t);
+    const { port } = new URL(good.url);
+    const bad = Object.assign(await scriptedServer(t, SIGN, port, '127.0.0.2'), { holds });
+    t.mock.method(dns, 'lookup', (_host, _options, done) =>
+      setImmediate(done, null, ['127.0.0.2', '127.0.0.1'].map((address) => ({ address, family: 4 }))));
+    await new Coracle(`localhost:${port}`, { attemptSeconds: 0.2 }).collection('c').get('a');
+    assert.ok(bad.sockets.length > 0 && good.requests.length > 0);
+  });
+}
+
+test('a process that was frozen takes a new connection', async (t) => {
+  const server = await scriptedServer(t);
+  const items = new Coracle(server.url, PATIENT).collection('c');
+  await items.get('a');
+  const realNow = Date.now;
+  t.mock.method(Date, 'now', () => realNow() + 5000);
+  await items.get('a');
+  assert.equal(server.sockets.length, 2);
+});
+
+test('a lookup does not wait for reports', async (t) => {
+  const server = await scriptedServer(t);
+  const items = new Coracle(server.url, PATIENT).collection('c');
+  server.holds = ({ path, answer }) => path.includes('year') || answer(200, []);
+  const controller = new AbortController();
+  const reports = times(100, (year) => items.count({ year }, { signal: controller.signal }).catch(String));
+  await until(() => server.requests.length === 16);
+  await items.count({ slug: 'a' });
+  assert.equal(server.requests.length, 17);
+  controller.abort('aborted');
+  assert.deepEqual(await Promise.all(reports), times(100, () => 'aborted'));
 });
 
 // ---- Programs

@@ -13,6 +13,7 @@ import {
  *  @typedef {Matches & {limit: number, isGrouped?: boolean, expanded?: string[]}} Query */
 
 const PAGE_MAX = 1000;
+const FIELDS_MAX = 64;
 const SET_SIZE_MAX = 2 ** 23; // V8 throws beyond twice that
 const HAS_ID = /(^|,)("?)\/?id\2(,|$)/;
 const RANGE = {
@@ -92,12 +93,14 @@ class SeenIds {
   constructor({ parameters: { fields, expand } }) {
     this.#isExpanded = Boolean(expand);
     const names = String(fields ?? '');
-    if (names && !HAS_ID.test(names)) this.parameters = { fields: `${names},id` };
+    const hasRoom = names.split(',').length < FIELDS_MAX;
+    if (names && hasRoom && !HAS_ID.test(names)) this.parameters = { fields: `${names},id` };
   }
 
   /** Also removes an id that the caller has not asked for. @param {any} row */
   isNew(row) {
     const document = this.#isExpanded ? row.document : row;
+    if (document.id === undefined) return true;
     const id = String(document.id);
     if (this.parameters) delete document.id;
     if (this.#sets.some((set) => set.has(id))) return false;

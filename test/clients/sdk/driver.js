@@ -2,7 +2,10 @@
 // driver.py does the same for Python.
 
 import { createInterface } from 'node:readline';
-import { Coracle, CoracleError, ExactNumber, exclude, include, increment } from '../../../sdk/js/coracle.js';
+
+// conftest.py names the joined file, since the tests in JavaScript have the sources.
+const client = process.env.CORACLE_CLIENT_JS ?? '../../../sdk/js/coracle.js';
+const { Coracle, CoracleError, ExactNumber, exclude, include, increment } = await import(client);
 
 const VALUES = {
   $increment: ([value, bounds]) => increment(value, bounds),

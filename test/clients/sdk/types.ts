@@ -1,7 +1,7 @@
 // A program for tsc, which is never run. Each line after @ts-expect-error is a mistake that the types must catch.
 
 import { z } from 'zod';
-import { type Collection, Conflict, Coracle, type CoracleError, exclude, include, increment } from '../../../sdk/js/coracle.js';
+import { type Collection, Conflict, Coracle, type CoracleError, exclude, include, increment, mergePatch } from '../../../sdk/js/coracle.js';
 
 interface Ticket {
   subject: string;
@@ -187,3 +187,10 @@ await orders.removeSchema().catch((error) => texts.push((error as CoracleError).
 orders.schema();
 // @ts-expect-error
 orders.schema({}, { existing: 'merge' });
+
+export async function patchFromUser(users: Collection<{ name: string; role: 'guest' | 'admin' }>, body: any) {
+  await users.patch('ada', mergePatch(body));
+  await users.patch('ada', mergePatch({ role: 'guest' }));
+  // @ts-expect-error
+  await users.patch('ada', mergePatch({ name: 5 }));
+}
