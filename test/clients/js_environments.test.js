@@ -23,7 +23,8 @@ for (const [name, copy] of Object.entries({ joined, required })) {
     const price = new ExactNumber('0.12345678901234567890123');
     const lookalike = JSON.parse(JSON.stringify(increment(1)));
     await posts.put('a', { likes: 41, price });
-    const post = await posts.patch('a', { likes: increment(1), fans: include('bo'), lookalike });
+    await posts.patch('a', { lookalike });
+    const post = await posts.patch('a', { likes: increment(1), fans: include('bo') });
     assert.deepEqual([post.likes, post.fans, post.price.text, post.lookalike], [42, ['bo'], price.text, lookalike]);
     assert.equal(await posts.count({ price }), 1);
     await assert.rejects(posts.put('a', { likes: increment(1) }), /only in a patch/);
