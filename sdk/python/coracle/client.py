@@ -84,7 +84,9 @@ class Coracle(_Client[Lock, Queue], _Blocking):
 
     A node is HOST:PORT or a URL. `token` is CORACLE_TOKEN by default; a function is called before each attempt. A
     request waits `attempt_seconds` for one node, and begins no further attempt after `retry_seconds`. A number with a
-    fraction is read as a float, or as a Decimal if a float would round it; `parse_float` fixes one of the two."""
+    fraction is read as a float, or as a Decimal if a float would round it; `parse_float` fixes one of the two.
+    A datetime with a zone is written in UTC: as "12:00:00.000Z", or with time_format="isoformat" as "12:00:00+00:00".
+    """
 
     _lock_class, _queue_class, _transaction_class = Lock, Queue, Transaction
     read: _ReadTogether  # type: ignore[assignment]

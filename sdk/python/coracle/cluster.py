@@ -20,7 +20,7 @@ from .errors import (
 )
 from .messages import Reply, _header_lines, _Headers, _Lane, _Node, _Request, _Response
 from .runtime import _Runtime
-from .values import _Encoded, _json_parser, _stringify
+from .values import _Encoded, _json_parser, _stringify, _TimeFormat
 
 _MINIMAL = {"Prefer": "return=minimal"}
 _REDIRECTS = (301, 302, 303, 307, 308)
@@ -45,8 +45,10 @@ class _Cluster:
         self, nodes: str | Sequence[str], *,
         token: str | Callable[[], str | None | Awaitable[str | None]] | None = None,
         retry_seconds: float = 30, attempt_seconds: float = 8, tls: ssl.SSLContext | None = None,
-        parse_float: Callable[[str], Any] | None = None,
+        parse_float: Callable[[str], Any] | None = None, time_format: _TimeFormat = "javascript",
     ) -> None:
+        if time_format not in ("javascript", "isoformat"):
+            raise _wrong("time_format", time_format, '"javascript" or "isoformat"')
         if tls and not isinstance(tls, ssl.SSLContext):
             raise _wrong("tls", tls, "an ssl.SSLContext")
         if parse_float is not None:
@@ -59,6 +61,7 @@ class _Cluster:
         self._turn = 0
         self._moving = threading.Lock()
         self._parse_float, self._parse = parse_float, _json_parser(parse_float)
+        self._time_format = time_format
         self.token = os.environ.get("CORACLE_TOKEN") if token is None else token
         self.retry_seconds = _seconds("retry_seconds", retry_seconds)
         self.attempt_seconds = _timeout("attempt_seconds", math.inf if attempt_seconds is None else attempt_seconds)
@@ -93,7 +96,7 @@ class _Cluster:
         lines, data, is_ndjson = _header_lines(headers) if headers else {}, b"", False
         if body is not None:
             is_ndjson = isinstance(body, _Encoded) and body.is_ndjson
-            data = (body.text if isinstance(body, _Encoded) else _stringify(body)).encode()
+            data = (body.text if isinstance(body, _Encoded) else _stringify(body, self._time_format)).encode()
             lines.setdefault("content-type", f"Content-Type: application/{'x-ndjson' if is_ndjson else 'json'}\r\n")
         request = _Request(method, path, lines, data, attempt_seconds or self.attempt_seconds, lane)
         if request.is_write and retry == "key" and "idempotency-key" not in lines:

@@ -21,7 +21,7 @@ from .errors import Conflict, CoracleError, Document, Unavailable, _ignoring, _i
 from .filters import Filter
 from .guards import _check_delete
 from .imports import _Import
-from .lists import Changes, _find_current_node, _follow, _Pages
+from .lists import Changes, _DistinctPages, _find_current_node, _follow, _Pages
 from .live import _live
 from .matches import _changes_query, _collection_path, _send_change
 from .messages import Reply
@@ -159,8 +159,10 @@ class _Collection(_Named[T]):
         q: str | None = None, search: Fields = None,
     ) -> AsyncIterator[Any]:
         """Yields all matching documents, or with `expand` a Row for each. Pages are fetched as they are needed."""
-        query = _list_query(self, filter, sort, collation, limit, offset, fields, expand, q, search, counts=False)
-        return _Pages(self._db, query).each()
+        query = _list_query(
+            self._db, self, filter, sort, collation, limit, offset, fields, expand, q, search, counts=False
+        )
+        return _DistinctPages(self._db, query).each()
 
     @_call
     async def page(
@@ -170,13 +172,15 @@ class _Collection(_Named[T]):
     ) -> Page[Any]:
         """Returns up to `limit` matching documents or rows, and the number of all matches."""
         limit = _count("limit", limit)
-        query = _list_query(self, filter, sort, collation, limit, offset, fields, expand, q, search, counts=True)
-        return await _Pages(self._db, query).all()
+        query = _list_query(
+            self._db, self, filter, sort, collation, limit, offset, fields, expand, q, search, counts=True
+        )
+        return await _DistinctPages(self._db, query).all()
 
     @_call
     async def count(self, filter: Filter | None = None, *, q: str | None = None, search: Fields = None) -> int:
         """Returns the number of matching documents."""
-        return (await _Pages(self._db, _count_query(self, filter, q, search)).all()).total
+        return (await _Pages(self._db, _count_query(self._db, self, filter, q, search)).all()).total
 
     @_call
     async def groups(
@@ -186,7 +190,7 @@ class _Collection(_Named[T]):
     ) -> builtins.list[Document]:
         """Returns the count, and the sums, extremes and averages of the matching documents, for each value of `by`."""
         query = _groups_query(
-            self, filter, sort, collation, limit, offset, q, search, by=by, sum=sum, min=min, max=max, avg=avg
+            self._db, self, filter, sort, collation, limit, offset, q, search, by=by, sum=sum, min=min, max=max, avg=avg
         )
         return (await _Pages(self._db, query).all()).documents
 
@@ -199,7 +203,7 @@ class _Collection(_Named[T]):
         changes begin now."""
         if since is not None and not isinstance(since, str) and (type(since) is not int or since != 0):
             raise _wrong("since", since, "the position of an earlier batch, 0 or None")
-        query = _changes_query(_matches(self, filter, q, search, fields=_fields("fields", fields)))
+        query = _changes_query(_matches(self._db, self, filter, q, search, fields=_fields("fields", fields)))
         return _follow(self._db, query, "0" if since == 0 else since)
 
     @_loop
@@ -207,7 +211,8 @@ class _Collection(_Named[T]):
         self, filter: Filter | None = None, *, fields: Fields = None, q: str | None = None, search: Fields = None
     ) -> AsyncIterator[builtins.list[T]]:
         """Yields all matching documents in the order of their ids, now and after each change. Outages are logged."""
-        return _live(self._db, _changes_query(_matches(self, filter, q, search, fields=_fields("fields", fields))))
+        query = _matches(self._db, self, filter, q, search, fields=_fields("fields", fields))
+        return _live(self._db, _changes_query(query))
 
     # ---- Writing many
 
@@ -231,7 +236,7 @@ class _Collection(_Named[T]):
     ) -> int:
         """Returns the number of changed documents. This is no transaction. Unlike other writes, it is not repeated if
         a node fails meanwhile: it raises outcome_unknown."""
-        query = _matches_to_change(self.name, filter, q, search, sort, collation)
+        query = _matches_to_change(self._db, self.name, filter, q, search, sort, collation)
         query = query.with_parameters(**_write_options(expires_in, renew))
         return await self._change_all(query, _EncodedPatch(changes), limit, timeout_seconds)
 
@@ -241,7 +246,7 @@ class _Collection(_Named[T]):
         q: str | None = None, search: Fields = None, timeout_seconds: float = 300,
     ) -> int:
         """Like patch_all(). An empty filter is an error."""
-        query = _matches_to_change(self.name, filter, q, search, sort, collation)
+        query = _matches_to_change(self._db, self.name, filter, q, search, sort, collation)
         _check_delete(query.selection.whole)
         return await self._change_all(query, None, limit, timeout_seconds)
 
@@ -275,7 +280,7 @@ class _Collection(_Named[T]):
     ) -> tuple[T, int] | None:
         """Patches the first matching document that no other client is about to change. Returns it with its revision,
         or None if nothing matches."""
-        query = _matches_to_change(self.name, filter, q, search, sort, collation)
+        query = _matches_to_change(self._db, self.name, filter, q, search, sort, collation)
         query = query.with_parameters(limit=1, **_write_options(expires_in, renew))
         return await _send_change(query, await self._checked_body(query, _EncodedPatch(changes)), self._send_claim)
 

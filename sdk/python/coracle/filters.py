@@ -16,7 +16,7 @@ from urllib.parse import quote
 
 from .arguments import _wrong
 from .errors import Document
-from .values import _encode_other, _is_uuid, _stringify
+from .values import _encode_other, _is_uuid, _stringify, _TimeFormat
 
 Filter = Mapping[str, Any]
 
@@ -60,8 +60,8 @@ class _Part(NamedTuple):
     is_exact: bool = False  # The URL has the same meaning in all corner cases too.
 
 
-def _encode_filter(conditions: object) -> _Selection:
-    parts = _parts(conditions, "top")
+def _encode_filter(conditions: object, time_format: _TimeFormat = "javascript") -> _Selection:
+    parts = _parts(conditions, "top", time_format)
     inexact = [part for part in parts if not part.is_exact]
     return _Selection(
         [each for part in parts if part.is_exact for each in part.url], _join(inexact) or None, _join(parts),
@@ -74,7 +74,7 @@ def _join(parts: Sequence[_Part]) -> Document:
     return joined if len(joined) == len(parts) else {"$and": [{part.key: part.value} for part in parts]}
 
 
-def _parts(conditions: object, place: _Place) -> list[_Part]:
+def _parts(conditions: object, place: _Place, time_format: _TimeFormat) -> list[_Part]:
     if not isinstance(conditions, Mapping):
         raise _wrong("The filter", conditions, 'a dict, such as {"status": "open"}')
     parts = []
@@ -83,17 +83,17 @@ def _parts(conditions: object, place: _Place) -> list[_Part]:
             raise _wrong("A field of the filter", key, "a string")
         key = str.__str__(key)
         if key in ("$and", "$or", "$not") and _is_junction(key, value, place):
-            parts.append(_junction(key, value, place))
+            parts.append(_junction(key, value, place, time_format))
         elif isinstance(value, Mapping):
             if not value:
                 raise TypeError(f'The filter on "{key}" has no operator.')
-            parts += [_condition(key, operator, operand, place) for operator, operand in value.items()]
+            parts += [_condition(key, operator, operand, place, time_format) for operator, operand in value.items()]
         elif place == "element" and key in _OPERATORS:
-            parts.append(_condition(None, key, value, place))
+            parts.append(_condition(None, key, value, place, time_format))
         elif isinstance(value, _LISTS):
             raise TypeError(f'The filter on "{key}" is a {type(value).__name__}. Write {{"in": ...}} or {{"eq": ...}}.')
         else:
-            parts.append(_condition(key, "eq", value, place))
+            parts.append(_condition(key, "eq", value, place, time_format))
     return parts
 
 
@@ -110,13 +110,13 @@ def _is_junction(key: str, value: object, place: _Place) -> bool:
     )
 
 
-def _junction(key: str, value: object, place: _Place) -> _Part:
+def _junction(key: str, value: object, place: _Place, time_format: _TimeFormat) -> _Part:
     inner: _Place = place if place == "element" else "alternative" if (key, place) == ("$or", "top") else "nested"
     if key == "$not":
-        return _Part(key, _join(_parts(value, inner)))
+        return _Part(key, _join(_parts(value, inner, time_format)))
     if not isinstance(value, Iterable) or isinstance(value, (str, Mapping)):
         raise _wrong(f"The value of {key}", value, "a list of filters")
-    filters = [_parts(each, inner) for each in value]
+    filters = [_parts(each, inner, time_format) for each in value]
     joined = [_join(parts) for parts in filters]
     if inner != "alternative" or not all(len(parts) == 1 and parts[0].url for parts in filters):
         return _Part(key, joined)
@@ -124,19 +124,19 @@ def _junction(key: str, value: object, place: _Place) -> _Part:
     return _Part(key, joined, url, all(part.is_exact for [part] in filters))
 
 
-def _condition(field: str | None, operator: object, operand: Any, place: _Place) -> _Part:
+def _condition(field: str | None, operator: object, operand: Any, place: _Place, time_format: _TimeFormat) -> _Part:
     """Without a field, the operator tests an element itself."""
     name = "any" if field is None else field
     if not isinstance(operator, str) or not (operator.isascii() and operator.isalpha()):
         raise _wrong(f'An operator in the filter on "{name}"', operator, 'a name such as "eq" or "lt"')
     operator = str.__str__(operator)
     if operator == "any":
-        return _Part(*_entry(field, operator, _join(_parts(operand, "element"))))
+        return _Part(*_entry(field, operator, _join(_parts(operand, "element", time_format))))
     if operator in ("eq", "ne") and isinstance(operand, (list, tuple, Mapping)):
         # This is a copy, since the caller may change the value between two pages.
-        return _Part(*_entry(field, operator, json.loads(_stringify(operand), parse_float=Decimal)))
+        return _Part(*_entry(field, operator, json.loads(_stringify(operand, time_format), parse_float=Decimal)))
     is_list = operator in _LIST_OPERATORS and isinstance(operand, _LISTS)
-    values = [_scalar(name, operator, value) for value in (operand if is_list else [operand])]
+    values = [_scalar(name, operator, value, time_format) for value in (operand if is_list else [operand])]
     texts = [_stringify(value) for value in values]
     spellings = [text for value, text in zip(values, texts) if value is not None and not isinstance(value, str)]
     entry = _widened_entry(field, operator, values, spellings, is_list)
@@ -183,7 +183,7 @@ def _in_url(field: str, operator: str, texts: list[str], suffix: str) -> tuple[l
     return url, is_exact and "=" not in field  # A read's `where` ends a name at its first "=".
 
 
-def _scalar(field: str, operator: str, operand: object) -> object:
+def _scalar(field: str, operator: str, operand: object, time_format: _TimeFormat) -> object:
     """Returns a date or a UUID as text, and any other valid operand as it is."""
     value, takes = operand.value if isinstance(operand, Enum) else operand, ""
     if value is not None and not isinstance(value, (str, int, float, Decimal, date)) and not _is_uuid(value):
@@ -196,4 +196,6 @@ def _scalar(field: str, operator: str, operand: object) -> object:
         takes = "True or False"
     if takes:
         raise _wrong(f'The value of {operator} in the filter on "{field}"', value, takes)
-    return value if value is None or isinstance(value, (str, int, float, Decimal)) else _encode_other(value)
+    if value is None or isinstance(value, (str, int, float, Decimal)):
+        return value
+    return _encode_other(time_format, value)

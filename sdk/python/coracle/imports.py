@@ -26,11 +26,12 @@ class _Import:
     def __init__(self, db: _Cluster, path: str, query: str, documents: object) -> None:
         if not isinstance(documents, Iterable) or isinstance(documents, (str, bytes, Mapping, Awaitable)):
             raise _wrong("The argument of add_all()", documents, "a list or another iterable of documents")
-        self._db, self._path, self._query = db, path, query
-        self._lines = [_encode_line(number, _document(document)) for number, document in enumerate(documents)]
+        self._db, self._path, self._url = db, path, path + query
+        self._lines = [_encode_line(db, number, _document(each)) for number, each in enumerate(documents)]
         self._ids: list[str | int | None] = [None] * len(self._lines)  # The ids of the documents that are stored.
         self._failures: list[Document] = []
         self._in_doubt: set[int] = set()  # An attempt may have stored these lines.
+        self._headers = {"Prefer": f"change={_new_id()}"}  # With this id, an undo takes all batches back together.
 
     async def run(self) -> list[str | int]:
         try:
@@ -68,7 +69,7 @@ class _Import:
             body = _Encoded("".join(line.text for line in batch), is_ndjson=True)
             cause: Exception = ConnectionError("The response has ended early.")
             try:
-                reply = await self._db._request("POST", self._path + self._query, body, retry="never")
+                reply = await self._db._request("POST", self._url, body, headers=self._headers, retry="never")
                 results = {result.get("line"): result for result in reply.body}
             except Unavailable as error:
                 if not error.outcome_unknown:
@@ -109,10 +110,10 @@ class _Import:
         return line.has_new_id
 
 
-def _encode_line(number: int, document: Mapping[str, Any]) -> _Line:
+def _encode_line(db: _Cluster, number: int, document: Mapping[str, Any]) -> _Line:
     if has_new_id := document.get("id") is None:
         document = {**document, "id": _new_id()}
-    text = _stringify(document) + "\n"
+    text = _stringify(document, db._time_format) + "\n"
     text.encode()  # A lone surrogate must fail before the first batch is sent.
     id = document["id"]
     return _Line(number, id if type(id) is int else _name(id, "The id of a document"), text, has_new_id)

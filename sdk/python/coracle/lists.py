@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Any, NamedTuple
 
@@ -11,6 +12,7 @@ from .matches import _collection_path, _fetch_changes, _fetch_page
 from .queries import Page, Row, _Query
 
 _PAGE_MAX = 1000
+_has_id = re.compile(r'(^|,)(/?id|"id")(,|$)').search
 
 
 class Changes(NamedTuple):
@@ -19,7 +21,8 @@ class Changes(NamedTuple):
 
 
 async def _find_current_node(db: _Cluster, collection: str, **options: Any) -> None:
-    """Only a node that is in contact with the leader can answer a read."""
+    """Only a node that is in contact with the leader can answer a read. Behind a balancer, each lane may have
+    another node."""
     await db._request("GET", f"{_collection_path(collection)}?limit=1&count=false&fields=id", **options)
 
 
@@ -64,12 +67,35 @@ class _Pages:
                 yield document
 
 
+class _DistinctPages(_Pages):
+    """Gives each document once. In a sorted list, a write can move a document from one page into a later one."""
+
+    def __init__(self, db: _Cluster, query: _Query) -> None:
+        fields = query.parameters.get("fields")
+        self._may_repeat = query.parameters.get("sort") not in (None, "", "id", "-id")
+        self._hides_id = self._may_repeat and bool(fields) and not _has_id(str(fields))
+        self._given_ids: set[str] = set()
+        super().__init__(db, query.with_parameters(fields=f"id,{fields}") if self._hides_id else query)
+
+    def take(self, result: Document) -> Page[Any]:
+        if self._may_repeat:
+            result["documents"] = [row for row in result["documents"] if self._is_new(row)]
+        return super().take(result)
+
+    def _is_new(self, row: Document) -> bool:
+        document = row["document"] if self._query.expanded else row
+        id = str(document.pop("id") if self._hides_id else document["id"])
+        is_new = id not in self._given_ids
+        self._given_ids.add(id)
+        return is_new
+
+
 async def _follow(db: _Cluster, query: _Query, since: str | None) -> AsyncIterator[Changes]:
     """The first batch comes at once, even if it is empty, since its position tells where the changes begin."""
     is_first = is_quiet = True
     while True:
         if is_quiet:  # A node that is cut off reports no changes, and no error either.
-            await _find_current_node(db, query.collection)
+            await _find_current_node(db, query.collection, lane="poll")
         news = await _fetch_changes(db, query, since, 0 if is_first else None, attempt_seconds=db.attempt_seconds + 5)
         since, is_quiet = news["position"], not news["changes"]
         if is_first or not is_quiet:

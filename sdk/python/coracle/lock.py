@@ -13,7 +13,7 @@ from .arguments import _conditions, _query, _segment
 from .calls import _Blocking
 from .clock import _new_id
 from .cluster import _Cluster
-from .errors import _MISMATCH, Conflict, CoracleError, Unavailable, _ignoring
+from .errors import _MISMATCH, Conflict, CoracleError, Unavailable, _ignoring, _is_from_signal
 from .filters import _encode_filter
 from .lease import _RENEW_AFTER, _Lease
 from .matches import _collection_path
@@ -61,6 +61,10 @@ class _Lock(_Lease[_E]):
                 await self._renew(**_limits_until(deadline, self._db, self._attempt_seconds))
                 if time.monotonic() >= deadline:
                     break
+            if not self.held:
+                return False
+            self._keep_renewing(f"lock {self.name}")
+            return True
         except CoracleError as error:
             if error.code in _MISMATCH:
                 return False
@@ -68,13 +72,11 @@ class _Lock(_Lease[_E]):
                 self._db._runtime.spawn(self._delete(0), f"coracle lock {self.name}")
             raise
         except BaseException as error:
-            if not isinstance(error, Exception):  # The call was cancelled or interrupted.
-                await self._delete(0)
+            self._on_lost = None
+            self.lost.set()  # The renewals may have begun.
+            if self._revision or not isinstance(error, Exception) or _is_from_signal(error):
+                await self._db._runtime.clean_up(self._delete(0))
             raise
-        if not self.held:
-            return False
-        self._keep_renewing(f"lock {self.name}")
-        return True
 
     async def _release(self) -> None:
         if os.getpid() != self._pid:  # A forked child leaves the block too, but the lock is its parent's.
@@ -84,7 +86,7 @@ class _Lock(_Lease[_E]):
         if self.held:
             retry_seconds, self._on_lost = min(self._seconds / 2, self._db.retry_seconds), None
         self.lost.set()
-        await self._delete(retry_seconds)
+        await self._db._runtime.clean_up(self._delete(retry_seconds))
 
     async def _delete(self, retry_seconds: float) -> None:
         """A failure does no harm, since the lock expires."""

@@ -40,6 +40,7 @@ class _Node:
             raise ValueError(f'"{shown}" is no address of a node. Write HOST:PORT, or a URL.')
         self.tls = (tls or ssl.create_default_context()) if parts.scheme == "https" else None
         self.is_new = True  # No attempt at this node has ended yet.
+        self.failed_addresses: list[object] = []  # Socket addresses of `host`; the latest failure is last.
 
 
 class _Request:

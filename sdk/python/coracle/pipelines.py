@@ -7,6 +7,7 @@
     poll          long polls: likewise, but without a bound on the calls
 
 A gate bounds the calls of a lane that are under way. The others wait in front of it, and none of their timers runs.
+Slow calls of one shape pass a narrower gate first, so that a burst of reports holds back no lookup.
 A cancelled call keeps its position on its connection, so that later responses still reach their own calls."""
 
 from __future__ import annotations
@@ -14,23 +15,30 @@ from __future__ import annotations
 import copy
 import math
 import re
+import socket
+import ssl
 import time
 from collections import deque
 from collections.abc import Awaitable, Callable
+from contextlib import ExitStack
 from typing import TYPE_CHECKING, Any
 
+from .addresses import _addresses_to_try, _is_stale, _note_failure, _shows_failure
 from .errors import CoracleError, Unavailable, _NotSent, _unavailable
 from .messages import Reply, _Lane, _Node, _Parser, _Request, _Response
 
 if TYPE_CHECKING:
     import asyncio
 
-_CALLS_MAX = {"read": 1024, "write": 1024, "slow": 16, "poll": math.inf, "urgent": math.inf}
+_CALLS_MAX = {"read": 1024, "write": 1024, "slow": 48, "poll": math.inf, "urgent": math.inf}
+_CALLS_OF_SHAPE_MAX = 16
 _PIPELINES_MAX = 4  # connections of a quick lane to a node that takes pipelined requests
-_CONNECTIONS_MAX = 32  # the same for any other peer, and the idle connections that any lane keeps
+_CONNECTIONS_MAX = 32  # the same for any other peer
+_IDLE_MAX = _CALLS_MAX["slow"]  # the idle connections that any lane keeps
 _QUICK_BODY_BYTES_MAX = 65536
 
 _is_document = re.compile(r"/v1/collections/[^/?]+/[^/?]+(\?.*)?").fullmatch
+_is_collection = re.compile(r"/v1/collections/[^/?]+(\?.*)?").fullmatch
 _is_post = re.compile(r"/v1/transactions|/v1/collections/[^/?]+(\?.*)?").fullmatch
 
 
@@ -42,18 +50,23 @@ def _lane_of(request: _Request) -> _Lane:
     return "write" if is_quick and (_is_post if request.method == "POST" else _is_document)(request.path) else "slow"
 
 
+def _shape_of(request: _Request) -> str:
+    """Returns the method, the collection and the names of the parameters. All other routes are one shape."""
+    return request.method + re.sub("=[^&]*", "", request.path) if _is_collection(request.path) else ""
+
+
 class _Gate:
     """A semaphore that also knows how the calls behind it fare."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop, places: float) -> None:
         self._loop = loop
         self._waiting: deque[asyncio.Future[None]] = deque()
-        self._places = places  # While a place is free, no call waits.
+        self.places = places  # While a place is free, no call waits.
         self._outage: CoracleError | None = None  # A call has given up with this, and no node has answered since.
 
     async def run(self, send: Callable[[_Request], Awaitable[Reply]], request: _Request) -> Reply:
-        if self._places:
-            self._places -= 1
+        if self.places:
+            self.places -= 1
         else:
             await self._wait(request)
         try:
@@ -85,7 +98,7 @@ class _Gate:
         while self._waiting:
             if not (turn := self._waiting.popleft()).done():
                 return turn.set_result(None)
-        self._places += 1
+        self.places += 1
 
 
 _Call = tuple[_Request, "asyncio.Future[_Response]"]
@@ -101,8 +114,10 @@ def _fail_calls(calls: deque[_Call], new_error: Callable[[], OSError]) -> None:
 class _Connection:
     """A protocol in the sense of asyncio. A call's time counts from its sending, or from the last byte that came."""
 
-    def __init__(self, pool: _Pool) -> None:
-        self._pool, self._parser = pool, _Parser()
+    def __init__(self, pool: _Pool, address: object) -> None:
+        self._pool, self._address, self._parser = pool, address, _Parser()
+        self._has_failed = False  # It takes no further call, and is closed after its last response.
+        self._idle_since: float | None = None  # the time of day; None before the first response
         self.calls: deque[_Call] = deque()  # They were sent, and their responses come in this order.
         self._sent_at: deque[float] = deque()
         self._heard_at = 0.0
@@ -115,6 +130,12 @@ class _Connection:
 
     def take(self, waiting: deque[_Call]) -> None:
         """Sends as many of the calls as the peer takes."""
+        if self._has_failed:
+            return
+        # The event loop may have been blocked or stopped, and so have missed that the peer has closed the connection.
+        if not self.calls and self._idle_since:
+            if self._transport.is_closing() or _is_stale(self._transport.get_extra_info("socket"), self._idle_since):
+                return self.close()
         parts, seconds, now = [], math.inf, time.monotonic()
         depth = self._parser.depth if self._pool.is_quick else 1
         while waiting and len(self.calls) < depth:
@@ -132,7 +153,7 @@ class _Connection:
     def data_received(self, data: bytes) -> None:
         parser, calls = self._parser, self.calls
         parser.buffer += data
-        self._heard_at = time.monotonic()
+        self._heard_at, self._idle_since = time.monotonic(), time.time()
         try:
             while calls:
                 request, future = calls[0]
@@ -144,11 +165,14 @@ class _Connection:
                 self._pool.depth = parser.depth
                 if not future.done():
                     future.set_result(response)
+                if _shows_failure(response):
+                    self._has_failed = True
+                    _note_failure(self._pool.node, self._address)
                 if not parser.is_reusable:
                     raise ConnectionError("The connection was closed before the response came.")
         except ConnectionError as error:
             return self.close(error)
-        if not calls and (parser.buffer or len(self._pool.connections) > _CONNECTIONS_MAX):
+        if not calls and (self._has_failed or parser.buffer or len(self._pool.connections) > _IDLE_MAX):
             self.close()
         self._pool.flush_soon()
 
@@ -172,6 +196,8 @@ class _Connection:
             self._transport.abort()
             if self._timer:
                 self._timer.cancel()
+            if cause and self.calls:
+                _note_failure(self._pool.node, self._address)
             _fail_calls(self.calls, lambda: copy.copy(cause) or ConnectionError("The connection was closed."))
             self._pool.flush_soon()
 
@@ -220,7 +246,7 @@ class _Pool:
 
     def _flush(self) -> None:
         self._will_flush = False
-        for connection in self.connections:
+        for connection in list(self.connections):
             connection.take(self.waiting)
             if not self.waiting:
                 return
@@ -234,16 +260,43 @@ class _Pool:
     async def _open(self, seconds: float) -> None:
         import asyncio
 
-        new_connection: Any = lambda: _Connection(self)  # noqa: E731
-        opening = self.loop.create_connection(new_connection, self.node.host, self.node.port, ssl=self.node.tls)
         try:
-            await asyncio.wait_for(opening, seconds)
+            await self._connect_to_any(seconds)
         except Exception as error:
             cause = TimeoutError("timed out") if isinstance(error, asyncio.TimeoutError) else error
             _fail_calls(self.waiting, lambda: _NotSent(cause))
         finally:
             self._opening.discard(asyncio.current_task())  # type: ignore[arg-type]
         self.flush_soon()
+
+    async def _connect_to_any(self, seconds: float) -> None:
+        import asyncio
+
+        node = self.node
+        try:  # An IP address needs no thread of the loop, all of which the program may have occupied.
+            found = socket.getaddrinfo(node.host, node.port, type=socket.SOCK_STREAM, flags=socket.AI_NUMERICHOST)
+        except socket.gaierror:
+            lookup = self.loop.getaddrinfo(node.host, node.port, type=socket.SOCK_STREAM)
+            found = await asyncio.wait_for(lookup, seconds)
+        failure: Exception = OSError(f"{node.host} has no address.")
+        for kind, address, share in _addresses_to_try(node, found, seconds):
+            try:
+                return await asyncio.wait_for(self._connect(kind, address), share)
+            except (OSError, asyncio.TimeoutError) as error:
+                _note_failure(node, address)
+                if not isinstance(failure, ssl.SSLError):  # A bad certificate says more than another address's refusal.
+                    failure = error
+        raise failure
+
+    async def _connect(self, kind: Any, address: Any) -> None:
+        with ExitStack() as cleanup:
+            plain = cleanup.enter_context(socket.socket(*kind))
+            plain.setblocking(False)
+            await self.loop.sock_connect(plain, address)
+            cleanup.pop_all()
+        new_connection: Any = lambda: _Connection(self, address)  # noqa: E731
+        name = self.node.host if self.node.tls else None
+        await self.loop.create_connection(new_connection, sock=plain, ssl=self.node.tls, server_hostname=name)
 
     def _close_if_cancelled(self, future: asyncio.Future[_Response]) -> None:
         """A node stops its work on a request when the connection is closed."""
@@ -268,6 +321,16 @@ class _Lanes:
         self.loop = loop
         self.gates = {lane: _Gate(loop, places) for lane, places in _CALLS_MAX.items()}
         self.pools: dict[tuple[_Node, _Lane | None], _Pool] = {}
+        self._shapes: dict[str, _Gate] = {}  # Only shapes with a call under way have a gate.
+
+    async def run_slow(self, send: Callable[[_Request], Awaitable[Reply]], request: _Request) -> Reply:
+        shape = _shape_of(request)
+        gate = self._shapes.setdefault(shape, _Gate(self.loop, _CALLS_OF_SHAPE_MAX))
+        try:
+            return await gate.run(lambda _: self.gates["slow"].run(send, request), request)
+        finally:
+            if gate.places == _CALLS_OF_SHAPE_MAX and self._shapes.get(shape) is gate:
+                del self._shapes[shape]
 
 
 class _Pipelines:
@@ -288,9 +351,11 @@ class _Pipelines:
 
     def admit(self, send: Callable[[_Request], Awaitable[Reply]], request: _Request) -> Awaitable[Reply]:
         lane = request.lane = request.lane or _lane_of(request)
-        if lane != "slow":  # Calls that are under way together have no order. This also asks for a pipeline.
-            given = request.headers.get("prefer")
-            request.headers["prefer"] = f"{given[:-2]}, order=any\r\n" if given else "Prefer: order=any\r\n"
+        if lane == "slow":
+            return self._lanes().run_slow(send, request)
+        # Calls that are under way together have no order. This also asks for a pipeline.
+        given = request.headers.get("prefer")
+        request.headers["prefer"] = f"{given[:-2]}, order=any\r\n" if given else "Prefer: order=any\r\n"
         return self._lanes().gates[lane].run(send, request)
 
     def exchange(self, node: _Node, request: _Request) -> Awaitable[_Response]:

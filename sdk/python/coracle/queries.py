@@ -8,6 +8,7 @@ from urllib.parse import unquote
 
 from .arguments import Id, _fields, _name, _optional_count, _query, _segment, _wrong
 from .calls import _R
+from .cluster import _Cluster
 from .errors import Document
 from .filters import _encode_filter, _Selection
 from .guards import _check_change
@@ -113,49 +114,51 @@ def _words(q: object, search: object) -> Document:
     return {"q": q, "search": fields} if q and q.strip() else {}
 
 
-def _matches(collection: object, filter: object, q: object, search: object, **parameters: object) -> _Query:
-    selection = _encode_filter({} if filter is None else filter)
+def _matches(
+    db: _Cluster, collection: object, filter: object, q: object, search: object, **parameters: object
+) -> _Query:
+    selection = _encode_filter({} if filter is None else filter, db._time_format)
     return _Query(_collection_name(collection), selection, {**_words(q, search), **parameters})
 
 
 def _matches_to_change(
-    collection: str, filter: object, q: object, search: object, sort: object, collation: object
+    db: _Cluster, collection: str, filter: object, q: object, search: object, sort: object, collation: object
 ) -> _Query:
     """A change needs a filter, and an empty search box must not change everything."""
     if isinstance(q, str) and not (q := q.strip()):
         raise TypeError("q is blank, so it would select every document. Give it a word, or leave it out.")
     if q is None and search is not None:
         raise TypeError("search only names the fields in which q is looked for, but q is missing.")
-    selection = _encode_filter(filter)
+    selection = _encode_filter(filter, db._time_format)
     _check_change(collection, selection.whole)
     return _Query(collection, selection, {**_words(q, search), **_order(sort, collation)})
 
 
 def _list_query(
-    collection: object, filter: object, sort: object, collation: object, limit: object, offset: object, fields: object,
-    expand: object, q: object, search: object, *, counts: bool,
+    db: _Cluster, collection: object, filter: object, sort: object, collation: object, limit: object, offset: object,
+    fields: object, expand: object, q: object, search: object, *, counts: bool,
 ) -> _Query:
     encoded, expanded = _encode_expand(expand)
     query = _matches(
-        collection, filter, q, search, **_order(sort, collation), offset=_optional_count("offset", offset),
+        db, collection, filter, q, search, **_order(sort, collation), offset=_optional_count("offset", offset),
         fields=_fields("fields", fields), expand=encoded, count=None if counts else False,
     )
     return query._replace(limit=_optional_count("limit", limit), expanded=expanded)
 
 
-def _count_query(collection: object, filter: object, q: object, search: object) -> _Query:
-    return _matches(collection, filter, q, search, fields="id")._replace(limit=0)
+def _count_query(db: _Cluster, collection: object, filter: object, q: object, search: object) -> _Query:
+    return _matches(db, collection, filter, q, search, fields="id")._replace(limit=0)
 
 
 def _groups_query(
-    collection: object, filter: object, sort: object, collation: object, limit: object, offset: object, q: object,
-    search: object, *, by: object, **totals: object,
+    db: _Cluster, collection: object, filter: object, sort: object, collation: object, limit: object, offset: object,
+    q: object, search: object, *, by: object, **totals: object,
 ) -> _Query:
     if not (by or any(totals.values())):
         raise TypeError("groups() needs by, sum, min, max or avg.")
     totals = {name: _fields(name, fields) for name, fields in totals.items()}
     query = _matches(
-        collection, filter, q, search, group=_fields("by", by), **totals, **_order(sort, collation),
+        db, collection, filter, q, search, group=_fields("by", by), **totals, **_order(sort, collation),
         offset=_optional_count("offset", offset),
     )
     return query._replace(limit=None if limit == "all" else _optional_count("limit", limit), is_grouped=True)

@@ -80,13 +80,15 @@ class View:
         q: str | None = None, search: Fields = None,
     ) -> Read[Page[Any]]:
         limit = _count("limit", limit)
-        query = _list_query(collection, filter, sort, collation, limit, offset, fields, expand, q, search, counts=True)
+        query = _list_query(
+            self._db, collection, filter, sort, collation, limit, offset, fields, expand, q, search, counts=True
+        )
         return self._one_page(query, lambda page: page)
 
     def count(
         self, collection: _Source, filter: Filter | None = None, *, q: str | None = None, search: Fields = None
     ) -> Read[int]:
-        return self._one_page(_count_query(collection, filter, q, search), lambda page: page.total)
+        return self._one_page(_count_query(self._db, collection, filter, q, search), lambda page: page.total)
 
     def groups(
         self, collection: _Source, filter: Filter | None = None, *, by: Fields = None, sum: Fields = None,
@@ -94,7 +96,8 @@ class View:
         limit: int | None = None, offset: int | None = None, q: str | None = None, search: Fields = None,
     ) -> Read[list[Document]]:
         query = _groups_query(
-            collection, filter, sort, collation, limit, offset, q, search, by=by, sum=sum, min=min, max=max, avg=avg
+            self._db, collection, filter, sort, collation, limit, offset, q, search,
+            by=by, sum=sum, min=min, max=max, avg=avg,
         )
         return self._one_page(query, lambda page: page.documents)
 

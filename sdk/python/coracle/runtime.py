@@ -16,6 +16,8 @@ from .calls import _R, _run
 if TYPE_CHECKING:
     import asyncio
 
+_CLEANUP_SECONDS = 0.5
+
 _E = TypeVar("_E", bound=Union[threading.Event, "asyncio.Event"])
 
 
@@ -35,6 +37,9 @@ class _Runtime(Protocol[_E]):
 
     async def run_all(self, coroutines: Sequence[Coroutine[Any, Any, None]]) -> None:
         """Runs the coroutines side by side, and returns when all have ended."""
+
+    async def clean_up(self, coroutine: Coroutine[Any, Any, None]) -> None:
+        """Runs the coroutine to its end, even if the caller is cancelled."""
 
     async def resolve(self, result: _R | Awaitable[_R]) -> _R:
         """Takes what a function of the program has returned. Only AsyncCoracle accepts an `async def` there."""
@@ -76,6 +81,9 @@ class _Threads:
         for thread in threads:
             thread.join()
 
+    async def clean_up(self, coroutine: Coroutine[Any, Any, None]) -> None:
+        await coroutine
+
     async def resolve(self, result: _R | Awaitable[_R]) -> _R:
         if isinstance(result, Coroutine):
             result.close()
@@ -112,17 +120,35 @@ class _Tasks:
             waiter.cancel()
 
     def spawn(self, coroutine: Coroutine[Any, Any, None], name: str) -> Callable[[], object]:
+        return self._start(coroutine, name).cancel
+
+    def _start(self, coroutine: Coroutine[Any, Any, None], name: str) -> asyncio.Task[None]:
         import asyncio
 
         task = asyncio.create_task(coroutine, name=name)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
-        return task.cancel
+        return task
 
     async def run_all(self, coroutines: Sequence[Coroutine[Any, Any, None]]) -> None:
         import asyncio
 
         await asyncio.gather(*coroutines, return_exceptions=True)
+
+    async def clean_up(self, coroutine: Coroutine[Any, Any, None]) -> None:
+        """anyio cancels a task again at each await, so the work needs a task of its own. A cancelled caller still waits
+        a little, since the event loop may end with it."""
+        import asyncio
+
+        task = self._start(coroutine, "coracle cleanup")
+        try:
+            await asyncio.shield(task)
+        except asyncio.CancelledError:
+            deadline = time.monotonic() + _CLEANUP_SECONDS
+            while not task.done() and (left := deadline - time.monotonic()) > 0:
+                with suppress(asyncio.CancelledError):
+                    await asyncio.wait([task], timeout=left)
+            raise
 
     async def resolve(self, result: _R | Awaitable[_R]) -> _R:
         return await result if isinstance(result, Awaitable) else result

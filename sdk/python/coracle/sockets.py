@@ -4,17 +4,21 @@ from __future__ import annotations
 
 import os
 import socket
+import ssl
+import time
 from collections import defaultdict
 from collections.abc import Awaitable, Callable
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 
-from .errors import _NotSent
+from .addresses import _addresses_to_try, _is_stale, _note_failure, _shows_failure
+from .errors import _is_from_signal, _NotSent
 from .messages import Reply, _Node, _Parser, _Request, _Response
 
 
 class _Sockets:
     def __init__(self) -> None:
-        self._idle: dict[_Node, list[tuple[socket.socket, _Parser]]] = defaultdict(list)
+        # Each connection comes with its peer's address, and the time of its last use.
+        self._idle: dict[_Node, list[tuple[socket.socket, object, _Parser, float]]] = defaultdict(list)
         self._pid = os.getpid()
 
     def admit(self, send: Callable[[_Request], Awaitable[Reply]], request: _Request) -> Awaitable[Reply]:
@@ -24,11 +28,8 @@ class _Sockets:
         if self._pid != os.getpid():  # After a fork, the connections are the parent's.
             self.close_idle()
             self._pid = os.getpid()
-        idle, seconds = self._idle[node], request.attempt_seconds
-        try:
-            connection, parser = idle.pop()
-        except IndexError:
-            connection, parser = _connect(node, seconds), _Parser()
+        seconds = request.attempt_seconds
+        connection, address, parser = self._take(node, seconds)
         try:
             if connection.gettimeout() != seconds:
                 connection.settimeout(seconds)
@@ -42,14 +43,34 @@ class _Sockets:
                 parser.buffer += data
                 parser.has_ended = not data
                 response = next(parser.responses)
-        except BaseException:
+        except BaseException as error:
             connection.close()
+            if isinstance(error, OSError):
+                _note_failure(node, address)
             raise
-        if parser.is_reusable and not parser.buffer:
-            idle.append((connection, parser))
+        if has_failed := _shows_failure(response):
+            _note_failure(node, address)
+        if parser.is_reusable and not parser.buffer and not has_failed:
+            self._idle[node].append((connection, address, parser, time.time()))
         else:
             connection.close()
         return response
+
+    def _take(self, node: _Node, seconds: float) -> tuple[socket.socket, object, _Parser]:
+        while True:
+            try:
+                connection, address, parser, idle_since = self._idle[node].pop()
+            except IndexError:
+                break
+            if not _is_stale(connection, idle_since):
+                return connection, address, parser
+            connection.close()
+        try:
+            return *_connect(node, seconds), _Parser()
+        except OSError as error:
+            if _is_from_signal(error):
+                raise
+            raise _NotSent(error) from error
 
     def close_idle(self, node: _Node | None = None) -> None:
         for idle in [self._idle[node]] if node else list(self._idle.values()):
@@ -58,10 +79,22 @@ class _Sockets:
                     idle.pop()[0].close()
 
 
-def _connect(node: _Node, seconds: float) -> socket.socket:
-    try:
-        plain = socket.create_connection((node.host, node.port), seconds)
-        plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        return node.tls.wrap_socket(plain, server_hostname=node.host) if node.tls else plain
-    except OSError as error:
-        raise _NotSent(error) from error
+def _connect(node: _Node, seconds: float) -> tuple[socket.socket, object]:
+    failure = OSError(f"{node.host} has no address.")
+    found = socket.getaddrinfo(node.host, node.port, 0, socket.SOCK_STREAM)
+    for kind, address, share in _addresses_to_try(node, found, seconds):
+        try:
+            with ExitStack() as cleanup:
+                connection = cleanup.enter_context(socket.socket(*kind))
+                connection.settimeout(share)
+                connection.connect(address)
+                connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                cleanup.pop_all()
+            return node.tls.wrap_socket(connection, server_hostname=node.host) if node.tls else connection, address
+        except OSError as error:
+            if _is_from_signal(error):
+                raise
+            _note_failure(node, address)
+            if not isinstance(failure, ssl.SSLError):  # A bad certificate says more than another address's refusal.
+                failure = error
+    raise failure

@@ -68,14 +68,16 @@ class _Transaction:
         q: str | None = None, search: Fields = None,
     ) -> builtins.list[Any]:
         """Returns all matches at once. Like count() and groups(), it must come before writes to its collection."""
-        query = _list_query(collection, filter, sort, collation, limit, offset, fields, expand, q, search, counts=False)
+        query = _list_query(
+            self._db, collection, filter, sort, collation, limit, offset, fields, expand, q, search, counts=False
+        )
         return (await self._read(query)).documents
 
     @_call
     async def count(
         self, collection: _Source, filter: Filter | None = None, *, q: str | None = None, search: Fields = None
     ) -> int:
-        return (await self._read(_count_query(collection, filter, q, search))).total
+        return (await self._read(_count_query(self._db, collection, filter, q, search))).total
 
     @_call
     async def groups(
@@ -84,7 +86,8 @@ class _Transaction:
         limit: int | None = None, offset: int | None = None, q: str | None = None, search: Fields = None,
     ) -> builtins.list[Document]:
         query = _groups_query(
-            collection, filter, sort, collation, limit, offset, q, search, by=by, sum=sum, min=min, max=max, avg=avg
+            self._db, collection, filter, sort, collation, limit, offset, q, search,
+            by=by, sum=sum, min=min, max=max, avg=avg,
         )
         return (await self._read(query)).documents
 
@@ -142,7 +145,7 @@ class _Transaction:
         if self._snapshot.is_closed:
             raise RuntimeError("The transaction has ended. Use it only inside its function or its with block.")
         name = _collection_name(collection)
-        self._operations.append(_operation(method, name, id, *conditions, **fields))
+        self._operations.append(_stringify(_operation(method, name, id, *conditions, **fields), self._db._time_format))
         self._targets.append((name, id))
 
     # ---- The commit
@@ -156,7 +159,7 @@ class _Transaction:
             await AsyncCollection[Document](self._db, collection)._check_names(id, patch)
         for attempts_left in reversed(range(_WRITE_ATTEMPTS_MAX if self._operations else 0)):
             for index, claim in self._claims.items():
-                self._operations[index] = _operation("delete", claim.queue, claim.job["id"], claim.revision)
+                self._operations[index] = _stringify(_operation("delete", claim.queue, claim.job["id"], claim.revision))
             try:
                 await self._send()
                 break
@@ -225,8 +228,8 @@ async def _run_transaction(db: _Cluster, kind: type[_Transaction], function: Cal
 
 def _operation(
     method: str, collection: str, id: object, if_revision: object = None, if_missing: object = False, /, **fields: Any
-) -> str:
+) -> Document:
     for header, value in _conditions(if_revision, if_missing).items():
         fields[header.lower().replace("-", "_")] = value
     path = _segment(collection) if method == "post" else _document_path(collection, id)
-    return _stringify({"method": method, "path": path, **fields})
+    return {"method": method, "path": path, **fields}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import json
 import re
 import sys
@@ -10,7 +11,7 @@ from dataclasses import dataclass
 from datetime import date, datetime, timezone
 from decimal import Decimal
 from enum import Enum
-from typing import Any
+from typing import Any, Literal, get_args
 
 from .clock import _new_id
 from .errors import Document
@@ -33,7 +34,9 @@ class _Change:
         self.operation = operation
 
     def __eq__(self, other: Any) -> bool:
-        return self.operation == other.operation if _kind_of(other) == "change" else NotImplemented
+        if _kind_of(other) != "change":
+            return NotImplemented
+        return bool(self.operation == other.operation)
 
     def __repr__(self) -> str:
         return f"{self.operation['op']}({self.operation['value']!r})"
@@ -61,14 +64,18 @@ def _describe(value: object) -> str:
 
 # ---- Writing
 
+_TimeFormat = Literal["javascript", "isoformat"]
+
 _MARK = _new_id()  # json.dumps() sees a Decimal as a string that begins with this
 
 
-def _encode_other(value: Any) -> object:
+def _encode_other(time_format: _TimeFormat, value: Any) -> object:
     if isinstance(value, Decimal) and value.is_finite():
         return f"{_MARK}{value}"
     if isinstance(value, datetime) and value.utcoffset() is not None:
-        # Times are compared as text, so each moment must have one spelling. This is that of JavaScript.
+        # Times are compared as text, so each moment must have one spelling.
+        if time_format == "isoformat":
+            return value.astimezone(timezone.utc).isoformat()
         return value.astimezone(timezone.utc).isoformat(timespec="milliseconds").replace("+00:00", "Z")
     if isinstance(value, date):
         return value.isoformat()
@@ -83,11 +90,17 @@ def _encode_other(value: Any) -> object:
     raise TypeError(f"JSON cannot hold a value that is {_describe(value)}. Convert it first.")
 
 
-_encoder = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_encode_other)
+_ENCODERS = {
+    each: json.JSONEncoder(
+        ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=functools.partial(_encode_other, each)
+    )
+    for each in get_args(_TimeFormat)
+}
 
 
-def _stringify(value: object) -> str:
-    text = _encoder.encode(value)
+def _stringify(value: object, time_format: _TimeFormat = "javascript") -> str:
+    """A value that comes from the program needs its client's `time_format`."""
+    text = _ENCODERS[time_format].encode(value)
     return re.sub(f'"{_MARK}([^"]+)"', r"\1", text) if _MARK in text else text
 
 

@@ -13,6 +13,7 @@ from typing import NamedTuple
 from .arguments import _query
 from .calls import _Blocking
 from .cluster import _Cluster
+from .errors import _is_from_signal
 from .lists import _find_current_node
 from .runtime import _running_loop
 
@@ -114,11 +115,13 @@ class _Poll:
         query = _query(filters, collection=",".join(collections), since=start, fields="id", wait_ms=wait_ms)
         try:
             if self._was_quiet:  # A node that is cut off reports no changes, and no error either.
-                await _find_current_node(db, collections[0], retry_seconds=0)
+                await _find_current_node(db, collections[0], retry_seconds=0, lane="poll")
             # A short wait has a deadline behind it, so it is not patient with a node that hangs.
             patience = seconds + (db.attempt_seconds if seconds >= _POLL_SECONDS else 2)
             news = (await db._request("GET", f"/v1/changes{query}", retry_seconds=0, attempt_seconds=patience)).body
-        except Exception:  # Each reader now looks for itself, and so learns whether the error concerns it.
+        except Exception as error:  # Each reader now looks for itself, and so learns whether the error concerns it.
+            if isinstance(db, _Blocking) and _is_from_signal(error):
+                raise
             await db._runtime.sleep(0.25)
             self._position, self._was_quiet = None, False
             for watch in self._all():

@@ -1,12 +1,16 @@
 """One cluster for all tests of this folder, the clients as processes, and a proxy that loses what it is told to."""
 
+import atexit
+import functools
 import http.server
 import json
 import os
 import queue
 import re
+import shutil
 import subprocess
 import sys
+import tempfile
 import threading
 from pathlib import Path
 
@@ -42,11 +46,23 @@ def cluster(make_cluster):
     return cluster
 
 
+@functools.cache
+def python_path(root):
+    """Today's Python drivers get the single file, since the tests in this process have the package."""
+    if not (root / "cmake").exists():  # the tree of a release's clients
+        return root / "sdk/python"
+    folder = tempfile.mkdtemp()
+    atexit.register(shutil.rmtree, folder)
+    files = ["-DINPUT=sdk/python/coracle/__init__.py", f"-DOUTPUT={folder}/coracle.py"]
+    subprocess.run(["cmake", *files, "-P", "cmake/join_sources.cmake"], cwd=root, check=True)
+    return folder
+
+
 class Client:
     """A driver's process. Its attributes are the driver's commands."""
 
     def __init__(self, language):
-        environment = {**os.environ, "PYTHONPATH": str(ROOT / "sdk/python"), "CORACLE_TOKEN": ""}
+        environment = {**os.environ, "PYTHONPATH": str(python_path(ROOT)), "CORACLE_TOKEN": ""}
         self.process = subprocess.Popen(
             DRIVERS[language], stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment, text=True,
             preexec_fn=die_with_parent,

@@ -101,11 +101,26 @@ def test_both_clients_have_the_same_documented_calls():
     assert "async" not in shown
 
 
+def global_names(node, statement=None):
+    """Yields each name that a module binds, with what it imports, or else with its top-level statement."""
+    if isinstance(node, (ast.Import, ast.ImportFrom)):
+        for each in node.names:
+            name = each.name.partition(".")[0]
+            yield each.asname or name, (getattr(node, "module", None), name)
+    elif isinstance(node, (ast.ClassDef, ast.FunctionDef, ast.AsyncFunctionDef)):
+        yield node.name, statement
+    elif isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store):
+        yield node.id, statement
+    elif not isinstance(node, ast.comprehension):
+        for child in ast.iter_child_nodes(node):
+            yield from global_names(child, statement or child)
+
+
 def test_the_served_file_works_alone(cluster, tmp_path, name):
     text = cluster.leader.get("/client.py").body.decode()
-    names = [getattr(node, "name", None) for node in ast.parse(text).body]
-    names += re.findall(r"^(\w+)(?:: [^=\n]+)? = ", text, re.MULTILINE)
-    assert [each for each in names if each and names.count(each) > 1] == [], "one source hides a name of another"
+    meanings = {}
+    for each, meaning in global_names(ast.parse(text)):
+        assert meanings.setdefault(each, meaning) == meaning, f"one source hides the name {each} of another"
     (tmp_path / "coracle.py").write_text(text)
     program = f"""
 import sys, coracle
@@ -420,6 +435,7 @@ def test_calls_that_hang_hold_back_no_other_lane(cluster, name):
                 hanging = asyncio.gather(*calls)
                 while (await db["locks"].read(name))[1] == lock.token:  # until a renewal
                     await asyncio.sleep(0.05)
+            assert await db[name].count() == 0, "a list of another shape does not wait"
             hanging.cancel()
             await asyncio.gather(hanging, return_exceptions=True)
             assert sum(b"/hanging" in b"".join(pieces) for pieces in relay.sent) == 16 + 4
