@@ -559,8 +559,11 @@ static enum api_action update_candidate(struct exchange *x, struct change *c,
   }
   struct store_record *current = store_get(replica_store(x->replica), collection, id);
   if (current == NULL) return drop_candidate(c);
-  c->preparation = current == matched ? PREPARATION_PATCHING : PREPARATION_JUDGING;
-  if (current != matched) judge_begin(&c->judge, store_record_body(current));
+  c->preparation = PREPARATION_PATCHING;
+  if (current != matched || c->selection->query.has_doubtful_condition) {
+    c->preparation = PREPARATION_JUDGING;
+    judge_begin(&c->judge, store_record_body(current));
+  }
   store_record_unref(candidate->record);
   candidate->record = store_record_ref(current);
   return API_WORKING;
@@ -571,6 +574,9 @@ static enum api_action prepare_candidate(struct exchange *x, struct change *c, s
   if (c->preparation == PREPARATION_NEW) return update_candidate(x, c, c->batch[c->ready_n].record, budget);
   if (c->preparation == PREPARATION_JUDGING) {
     const enum judgement judgement = judge_step(&c->judge, budget);
+    struct error error;
+    if (judgement == JUDGEMENT_HOLDS && !change_check_match(&c->judge, &error))
+      return c->ready_n > 0 ? propose(x, c) : refuse_candidate(x, c, &error);
     if (judgement == JUDGEMENT_HOLDS) c->preparation = PREPARATION_PATCHING;
     return judgement == JUDGEMENT_FAILS ? drop_candidate(c) : API_WORKING;
   }
@@ -741,6 +747,7 @@ enum api_action filtered_write(struct exchange *x) {
   c->selection = &list_parameters_of(x)->selection;
   c->progress = progress_new(x->call);
   c->judge.query = &c->selection->query;
+  c->judge.checks_doubts = true;
   bytes_append_slice(&c->collection, x->collection);
   bytes_append_slice(&c->patch, patch);
   c->kind = kind;
