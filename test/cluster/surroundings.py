@@ -143,8 +143,10 @@ def like_during_faults(cluster, port, posts):
 def submission(page):
     """Returns the body and headers with which a browser sends the page's form."""
     fields = re.findall(r'<input type="hidden" name="([^"]+)"(?: value="([^"]*)")?', page)
-    parts = [f'--x\r\nContent-Disposition: form-data; name="{k}"\r\n\r\n{html.unescape(v)}\r\n' for k, v in fields]
-    return "".join(parts) + "--x--\r\n", {"Content-Type": "multipart/form-data; boundary=x"}
+    boundary = "----the-boundary-between-two-fields"
+    part = '--%s\r\nContent-Disposition: form-data; name="%s"\r\n\r\n%s\r\n'
+    body = "".join(part % (boundary, name, html.unescape(value)) for name, value in fields)
+    return f"{body}--{boundary}--\r\n", {"Content-Type": f"multipart/form-data; boundary={boundary}"}
 
 
 @needs_hosts
