@@ -39,6 +39,22 @@ def test_filters_joined_by_an_ampersand(coracle):
         assert coracle("count", "joined", argument) == "1\n"
 
 
+def test_undo_refuses_a_mistaken_filter(coracle, node):
+    before = json.loads(coracle("put", "notes", "a", '{"tenant": "t", "text": "old"}'))["revision"]
+    coracle("patch", "notes", "a", '{"text": "new"}')
+    undo = "undo", "notes", "--to", before, "--yes", "--data-dir", node.data_dir, "--where"
+    for where, reason in (
+        ("tenant:prefix=", "empty or blank"),
+        ('{"$or": [{"n": 1}, {"tenant": {"contains": ""}}]}', "every string contains"),
+        ('{"id": {"ne": ["a"]}}', "no id equals"),
+        ("tenant:ne=t&n:eq=1", "does not join filters"),
+    ):
+        assert reason in coracle(*undo, where, status=USAGE)
+    assert coracle("count", "notes", "tenant:prefix=", "text:eq=new") == "1\n"
+    coracle(*undo, 'tenant:ne=""')
+    assert coracle("count", "notes", "text:eq=old") == "1\n"
+
+
 def test_fields_with_spaces(coracle):
     coracle("put", "spaced", "a", '{"name": "Ada", " odd": 1, "last name": "Byron"}')
     for command in "list", "export", "watch":
