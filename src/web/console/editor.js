@@ -172,13 +172,18 @@ export class Editor {
       this.done(isNew ? `Created ${name}.` : `Saved ${this.id}.`);
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
-      if (REMEMBERED.includes(error.code)) this.sent.json = '';
-      if (error.code === 'schema_violated') return this.showViolation(error, json);
-      if (error.code === 'document_exists')
-        return this.say('Not created: another document has this id. Choose a different "id", or leave it out.');
-      if (this.id === undefined || !isClash(error)) throw error;
-      this.compare(await stored(this.collection, this.id));
+      await this.handleRefusal(error, json);
     }
+  }
+
+  /** @param {Problem} problem @param {string} json the text that was sent */
+  async handleRefusal(problem, json) {
+    if (REMEMBERED.includes(problem.code)) this.sent.json = '';
+    if (problem.code === 'schema_violated') return this.showViolation(problem, json);
+    if (problem.code === 'document_exists')
+      return this.say('Not created: another document has this id. Choose a different "id", or leave it out.');
+    if (this.id === undefined || !isClash(problem)) throw problem;
+    return this.compare(await stored(this.collection, this.id));
   }
 
   /** @param {Problem} problem @param {string} json the text that the schema has rejected */
