@@ -42,6 +42,11 @@ const struct operator_row *operator_find(struct slice name) {
   return NULL;
 }
 
+const char *condition_operator_name(const struct condition *c, bool *is_inverted) {
+  *is_inverted = c->is_negated != operator_has(c->row, OP_NEGATES);
+  return c->row->name;
+}
+
 void operator_suggest(struct slice given, bool is_in_json, struct bytes *fault) {
   struct bytes names = {0};
   if (given.n > 0 && given.at[0] == '$') given = (struct slice){given.at + 1, given.n - 1};

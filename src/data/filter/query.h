@@ -86,6 +86,10 @@ struct filter {
   size_t number; /* set by query_finish(): from 1 on for the alternatives outside of any `any`, else 0 */
 };
 
+/* Returns the operator's name, such as "notIn", and tells whether $not or the value false has inverted it.
+ * The condition is no choice. */
+const char *condition_operator_name(const struct condition *, bool *is_inverted);
+
 /* Returns true if one of the operands equals the JSON value. */
 bool condition_has_operand(const struct condition *, struct slice value);
 
