@@ -9,7 +9,7 @@ import { Dialog } from './dialog.js';
 import { button, fill, make, say, set } from './dom.js';
 import { count } from './list.js';
 import { PatchForm } from './patch_form.js';
-import { mayHaveHappened, messageOf, Problem } from './request.js';
+import { mayHaveHappened, messageOf, newKey, Problem } from './request.js';
 import { lastRevision, revisionBefore, tellUndo } from './undo_line.js';
 import { written } from './written.js';
 
@@ -44,6 +44,10 @@ export class ChangeDialog {
     this.before = undefined;
     /** That of the last write, if it is known. @type {number | undefined} */
     this.last = undefined;
+    /** All requests of this dialog pass it, so that one undo takes them back. */
+    this.changeId = newKey();
+    /** The revision before a write that is surely one of ours. @type {number | undefined} */
+    this.beforeOwn = undefined;
     /** @type {Transactions | undefined} */
     this.transactions = undefined;
     this.hasRecounted = this.hasBegun = this.isInterrupted = this.isBusy = this.shallStop = false;
@@ -171,8 +175,9 @@ export class ChangeDialog {
     this.begin();
     say(this.state, `Waiting until ${documents(limit)} are ${this.done}…`);
     try {
-      const { changed, headers } = await changeByFilter(this.collection, this.filters, limit, edit);
+      const { changed, headers } = await changeByFilter(this.collection, this.filters, limit, edit, this.changeId);
       this.before ??= revisionBefore(headers);
+      this.beforeOwn ??= revisionBefore(headers);
       this.last = lastRevision(headers);
       this.outcome = `${this.verb}d ${documents(changed)}${this.isInterrupted ? ' after the interruption' : ''}.`;
       this.window.close();
@@ -183,6 +188,7 @@ export class ChangeDialog {
       const reason = (id === undefined ? '' : `The document ${id}: `) + (cause?.detail ?? messageOf(problem));
       if (!isUnknown && changed === 0) throw new Error(id === undefined ? reason : `Nothing was changed. ${reason}`);
       this.before ??= revisionBefore(problem.headers) ?? revision;
+      this.beforeOwn ??= revisionBefore(problem.headers);
       this.changed += changed;
       this.isInterrupted = true;
       this.outcome = `The request was interrupted. Some documents may be ${this.done}.`;
@@ -205,7 +211,7 @@ export class ChangeDialog {
   /** @param {Edit} edit @param {number} limit */
   async runTransactions(edit, limit) {
     this.begin();
-    const job = (this.transactions ??= new Transactions(this.collection, this.target, limit, edit));
+    const job = (this.transactions ??= new Transactions(this.collection, this.target, limit, edit, this.changeId));
     const progress = () => `${this.verb}d ${written(job.changed)} of ${documents(job.limit)}.`;
     /** @type {unknown} */
     let error;
@@ -217,6 +223,7 @@ export class ChangeDialog {
     this.stop.hidden = true;
     this.submit.focus();
     this.before ??= job.before;
+    this.beforeOwn ??= job.before;
     this.last = job.isUnsure ? undefined : job.last;
     this.isInterrupted ||= job.changed > 0 || job.isUnsure;
     const sentences = [
@@ -233,13 +240,13 @@ export class ChangeDialog {
 
   end() {
     if (!this.hasBegun) return;
-    const { collection, outcome, before, target } = this;
+    const { collection, outcome, before, beforeOwn, target } = this;
     const job = target.rows && this.transactions;
     const expires = target.expires || this.form?.action.value === 'expire';
     const more = this.excess > 0 ? ` ${written(this.excess)} more had begun to match.` : '';
     const id = target.rows?.length === 1 ? target.rows[0].id : undefined;
     const isBulk = !this.transactions && !this.isInterrupted;
-    const change = { collection, id, before, last: this.last, isBulk, onlyMissing: !this.form, expires };
+    const change = { collection, id, before, beforeOwn, last: this.last, isBulk, onlyMissing: !this.form, expires };
     if (outcome) tellUndo(outcome + more, change);
     // Rows that may be changed already do not stay chosen, so that nobody changes them twice.
     if (job?.isUnsure) this.listener.end([], []);
