@@ -131,7 +131,7 @@ enum {
   FILTER_DEPTH_MAX = 16,       /* levels of $and, $or, $not and any */
   FILTER_CONDITIONS_MAX = 256, /* operators, $and, $or, $not and empty filters */
   FILTER_LIST_VALUES_MAX = 10000,
-  FILTER_VALUES_MAX = 22000, /* the clients send each number of a list also as text */
+  FILTER_VALUES_MAX = 22000,         /* the clients send each number of a list also as text */
   FILTER_VALUE_BYTES_MAX = 8 * 1024, /* comparing a value, a number or a name cannot pause */
   FILTER_NUMBER_BYTES_MAX = 256,
   FILTER_NAME_BYTES_MAX = 1024,
@@ -153,8 +153,8 @@ struct query_field {
 
 /* All zero: all documents, whole, in the order of their ids. */
 struct query {
-  struct json_paths paths; /* of the members in conditions and keys */
-  struct filter *filter;   /* owned; NULL if the request has none */
+  struct json_paths paths;      /* of the members in conditions and keys */
+  struct filter *filter;        /* owned; NULL if the request has none */
   struct condition *url_choice; /* the OR of the conditions that end in :or, or NULL */
   size_t alternatives_n;        /* the highest number of a filter */
   size_t filter_bytes;          /* an upper bound on the memory of the filter, and of a judge for it */
@@ -271,26 +271,26 @@ enum judgement { JUDGEMENT_MORE, JUDGEMENT_HOLDS, JUDGEMENT_FAILS };
  * finds "19.90" less than 5. With `checks_doubts`, a match is evaluated once more, strictly: no string
  * contains "", and such decimals compare as numbers. If it fails then, it still holds, but with a `doubt`. */
 struct judge {
-  const struct query *query; /* not owned */
-  struct slice document;     /* not owned */
-  struct json_finder finder; /* of the members */
+  const struct query *query;         /* not owned */
+  struct slice document;             /* not owned */
+  struct json_finder finder;         /* of the members */
   const struct filter *filter;       /* the current filter, or NULL if the query has none */
   const struct condition *condition; /* the current condition of that filter, or NULL after its last */
-  bool is_within;            /* the judge is in the middle of a string (search) or of an array (elements) */
+  bool is_within; /* the judge is in the middle of a string (search) or of an array (elements) */
   struct search search;
   struct json_cursor elements;
-  size_t operand;                      /* that is searched for */
-  struct json_values values;           /* of a field with *, or of a searched field */
-  bool has_values;                     /* `values` is under way for the current condition */
-  size_t searched;                     /* number of the next field in which to look for the word */
-  struct json_equality *equality;      /* compares arrays and objects; owned, or NULL */
-  struct element_judge *element;       /* evaluates the filter of an `any`; owned, or NULL */
+  size_t operand;                                 /* that is searched for */
+  struct json_values values;                      /* of a field with *, or of a searched field */
+  bool has_values;                                /* `values` is under way for the current condition */
+  size_t searched;                                /* number of the next field in which to look for the word */
+  struct json_equality *equality;                 /* compares arrays and objects; owned, or NULL */
+  struct element_judge *element;                  /* evaluates the filter of an `any`; owned, or NULL */
   uint64_t held[QUERY_ALTERNATIVES_MAX / 64 + 1]; /* a bit for each alternative that was found to hold */
-  size_t word;       /* the current word of the query */
-  bool is_likely;    /* the word is somewhere in the document, ... */
-  struct slice rest; /* ... and a string from here on may have it */
-  bool is_sifted;    /* the document has passed the look at its bytes */
-  uint32_t passed;   /* number of documents in a row that have passed it */
+  size_t word;                                    /* the current word of the query */
+  bool is_likely;                                 /* the word is somewhere in the document, ... */
+  struct slice rest;                              /* ... and a string from here on may have it */
+  bool is_sifted;                                 /* the document has passed the look at its bytes */
+  uint32_t passed;                                /* number of documents in a row that have passed it */
 
   bool checks_doubts;
   const struct condition *doubt; /* after JUDGEMENT_HOLDS: a condition that was met by accident, or NULL */

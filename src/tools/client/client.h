@@ -64,7 +64,7 @@ struct client_options {
 const char *client_validate_node_option(const void *field);
 
 struct client {
-  const char *command;             /* the subcommand's name, which prefixes error messages */
+  const char *command; /* the subcommand's name, which prefixes error messages */
   const struct client_options *options;
   char nodes[CLIENT_NODES_MAX + 1][HTTP_NODE_MAX]; /* the addresses of --node, or of client_use_members() */
   size_t nodes_n, node_at;

@@ -4,7 +4,7 @@
 #include "api_client.h"
 #include "unit.h"
 
-#define EACH(name, array) \
+#define EACH(name, array)                                                                                    \
   for (const char *const *(name) = (array); (name) < (array) + sizeof(array) / sizeof *(array); (name)++)
 
 static void open_with_posts(struct client *c) {
