@@ -1,28 +1,61 @@
 // The reads of one run of a transaction's function.
 //
-// Each request repeats the earlier reads, and fails if one of them has changed. So the function only ever sees a state
-// that has existed, and whatever it returns or throws rests on reads that were confirmed together.
+// Each request asks for the etags of the earlier reads too, and fails if one has changed. So the function only ever
+// sees a state that has existed, and whatever it returns or throws rests on reads that were confirmed together.
 
 import { copyAsJson } from './encode.js';
-import { Conflict } from './errors.js';
+import { Conflict, CoracleError } from './errors.js';
 import { stringify } from './json.js';
 import { readOf, sendReads } from './matches.js';
+import { nextTask, now } from './time.js';
 
 /** @import { Coracle } from './client.js' */
 /** @import { Matches, Page } from './matches.js' */
 
-/** @typedef {{path: string, fields?: string}} Read */
+/** @typedef {{path: string, limit?: string, count?: unknown}} Read */
 
 const READS_MAX = 100;
+const SHORT_PAGE_MAX = 1000;
+const LONG_PAGE_MAX = 50_000;
+const REFUSED_READS = [400, 413, 422]; // The node is too old for a read, or lacks the memory for so long a page.
+const OLD_READS_MS = 10_000;
+
+/** A client avoids the newer forms of reads until this time. @type {WeakMap<Coracle, number>} */
+const oldReadsUntil = new WeakMap();
+
+/** Groups have no field count here, and every node takes any limit for them. @param {Read} read */
+const isLongRead = (read) => 'count' in read && Number(read.limit) > SHORT_PAGE_MAX;
+
+/** A promise that notes whether the program waits for it. `await` calls then() only for a subclass.
+ *  @extends {Promise<any>} */
+class ReadPromise extends Promise {
+  isUsed = false;
+
+  static get [Symbol.species]() {
+    return Promise;
+  }
+
+  /** @type {Promise<any>['then']} */
+  then(onResult, onError) {
+    this.isUsed = true;
+    return super.then(onResult, onError);
+  }
+}
 
 export class Snapshot {
   /** Is set when something that was read has changed. @type {Conflict | undefined} */
   conflict;
+  /** The key of that read. */
+  changed = '';
+  /** The reads so far. The key of a document's read is its path, and that of a list its JSON. A missing document has
+   *  no etag. @type {Map<string, {read: Read, etag: string | null}>} */
+  seen = new Map();
   #db;
   #signal;
-  /** The reads so far, by their JSON. A missing document has no etag.
-   *  @type {Map<string, {read: Read, etag: string | null}>} */
-  #seen = new Map();
+  /** @type {Set<ReadPromise>} */
+  #pending = new Set();
+  /** The errors of used reads since the function has returned. @type {unknown[] | undefined} */
+  #lateErrors;
   /** @type {{read: Read, resolve: (result: any) => void, reject: (error: unknown) => void}[]} */
   #waiting = [];
   #isReading = false;
@@ -42,9 +75,47 @@ export class Snapshot {
     });
   }
 
-  /** @param {Matches} page @returns {Promise<Page>} */
-  readPage(page) {
-    return this.read(readOf(page));
+  /** Returns a function that reads the next page of a list. A page is as long as a node allows, since the list would
+   *  have to stay unchanged between two pages. @param {number} limit for all pages together
+   *  @returns {(page: Matches) => Promise<Page>} */
+  pageReader(limit) {
+    let left = limit;
+    return async (page) => {
+      const read = readOf(page);
+      const result = await this.read('count' in read ? { ...read, limit: `${Math.min(left, LONG_PAGE_MAX)}` } : read);
+      left -= result.documents.length;
+      return result;
+    };
+  }
+
+  /** Returns the promise that the program gets for a read.
+   *  @template V @param {Promise<V>} read @returns {Promise<V>} */
+  track(read) {
+    const tracked = new ReadPromise((resolve, reject) => read.then(resolve, reject));
+    const end = () => this.#pending.delete(tracked);
+    this.#pending.add(tracked);
+    // This also keeps the failure of an unused read from ending the process.
+    Promise.prototype.then.call(tracked, end, (error) => {
+      end();
+      if (tracked.isUsed) this.#lateErrors?.push(error);
+    });
+    return tracked;
+  }
+
+  /** Waits for the reads that the function has not awaited, as in forEach(async ...), and for the writes that follow
+   *  them. Those may never come if such a read fails, so its error ends the transaction. */
+  async settle() {
+    this.#lateErrors = [];
+    for (;;) {
+      await nextTask();
+      const used = [...this.#pending].filter((read) => read.isUsed);
+      if (used.length === 0) break;
+      await Promise.all(used);
+    }
+    this.close();
+    // The function may have caught the conflict.
+    if (this.conflict) throw this.conflict;
+    if (this.#lateErrors.length > 0) throw this.#lateErrors[0];
   }
 
   /** Reads that end later fail, and change nothing here. */
@@ -54,7 +125,7 @@ export class Snapshot {
 
   /** Returns the operations that make a commit fail if a read has changed. */
   checks() {
-    return Array.from(this.#seen.values(), ({ read, etag }) => ({
+    return Array.from(this.seen.values(), ({ read, etag }) => ({
       method: 'check',
       ...read,
       ...(etag === null ? { if_none_match: '*' } : { if_match: etag }),
@@ -63,7 +134,8 @@ export class Snapshot {
 
   /** Notes that a read has changed, and returns the conflict. @param {number} index @param {unknown} [cause] */
   outdate(index, cause) {
-    const path = [...this.#seen.values()][index]?.read.path;
+    this.changed = [...this.seen.keys()][index];
+    const path = this.seen.get(this.changed)?.read.path;
     const detail = `Another write has changed "${path}" since the transaction read it. The transaction had no effect.`;
     return (this.conflict = new Conflict({ code: 'transaction_conflict', status: 409, detail }, { cause }));
   }
@@ -87,27 +159,50 @@ export class Snapshot {
   /** @param {Read[]} reads */
   async #send(reads) {
     this.#requireOpen();
-    const earlier = [...this.#seen.values()];
-    const keys = reads.map((read) => stringify(read));
-    // A document's etag is its revision, so its fields need not be sent again.
-    const brief = (/** @type {Read} */ read) => (read.path.includes('/') ? { ...read, fields: 'id' } : read);
-    const all = new Map(Array.from(this.#seen, ([key, { read }]) => [key, brief(read)]));
-    keys.forEach((key, i) => all.set(key, reads[i]));
+    const earlier = [...this.seen.values()];
+    const keys = reads.map((read) => (read.path.includes('/') ? read.path : stringify(read)));
+    // A read that is repeated keeps the limit that its etag belongs to.
+    const all = new Map(Array.from(this.seen, ([key, { read }]) => [key, read]));
+    keys.forEach((key, i) => all.set(key, all.get(key) ?? reads[i]));
     if (all.size > READS_MAX) {
-      const advice = 'One list, such as of { id: { in: ids } }, reads up to 1,000 documents at a time.';
+      const advice = 'One list, such as of { id: { in: ids } }, reads many documents at a time.';
       throw new TypeError(`A transaction may make ${READS_MAX} different reads. ${advice}`);
     }
-    const results = await sendReads(this.#db, [...all.values()], { signal: this.#signal });
+    const results = await this.#fetch(all, keys);
     this.#requireOpen();
     const changed = earlier.findIndex(({ etag }, i) => etag !== results[i].etag);
     if (changed >= 0) throw this.outdate(changed);
     const order = [...all.keys()];
     return keys.map((key, i) => {
       const result = results[order.indexOf(key)];
-      this.#seen.set(key, { read: reads[i], etag: result.etag });
+      // This limit gives the same etag, and a check examines nothing behind the page.
+      const limit = isLongRead(reads[i]) && `${Math.max(result.documents.length, SHORT_PAGE_MAX)}`;
+      this.seen.set(key, { read: limit ? { ...reads[i], limit } : reads[i], etag: result.etag });
       // Two callers must not share one document, which either may change.
       return keys.indexOf(key) === i ? result : copyAsJson(result);
     });
+  }
+
+  /** Asks only for the etags of the reads that are not `wanted`. Nodes of 0.3.0 know neither long pages nor lists
+   *  without their documents. @param {Map<string, Read>} all @param {string[]} wanted */
+  async #fetch(all, wanted) {
+    const forms = Array.from(all, ([key, read]) => {
+      if (!this.seen.has(key) && isLongRead(read)) return { newer: read, older: { ...read, limit: `${SHORT_PAGE_MAX}` } };
+      if (wanted.includes(key)) return { older: read };
+      if (read.path.includes('/')) return { older: { ...read, fields: 'id' } };
+      return { newer: { ...read, documents: false }, older: read };
+    });
+    const send = (/** @type {'newer' | 'older'} */ age) =>
+      sendReads(this.#db, forms.map((form) => form[age] ?? form.older), { signal: this.#signal });
+    if (!forms.some(({ newer }) => newer) || now() < (oldReadsUntil.get(this.#db) ?? 0)) return send('older');
+    try {
+      return await send('newer');
+    } catch (error) {
+      if (!(error instanceof CoracleError && REFUSED_READS.includes(error.status ?? 0))) throw error;
+    }
+    const results = await send('older');
+    oldReadsUntil.set(this.#db, now() + OLD_READS_MS);
+    return results;
   }
 
   #requireOpen() {

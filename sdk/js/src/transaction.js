@@ -10,7 +10,8 @@ import { ID, NO_EXPAND, WRITE, check, checkOptions, isOn, optionsOf } from './op
 import { applyPatch } from './patch.js';
 import { allPages, countQuery, groupsQuery, listQuery, pagesOf } from './queries.js';
 import { Snapshot } from './snapshot.js';
-import { backoffMs, newId, pause } from './time.js';
+import { newId } from './time.js';
+import { Turn } from './turns.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -35,35 +36,31 @@ const NO_CHECKS = /"patch" or "delete"\.$|create and body\.$/;
 /** @param {Write} write */
 const documentPathOf = ({ method, path, body }) => (method === 'post' ? `${path}/${segment(body.id)}` : path);
 
-/** After a conflict all reads fail, but the function awaits only one of them. The others must not end the process.
- *  @template V @param {Promise<V>} read */
-function mayGoUnawaited(read) {
-  read.catch(() => {});
-  return read;
-}
-
 /** Runs `build` and commits, again and again while its reads are outdated.
  *  @template R @param {Coracle} db @param {(tx: Transaction) => R} build @param {AbortSignal} [signal]
  *  @param {(tx: Transaction) => Promise<unknown>} [commit] @returns {Promise<Awaited<R>>} */
 export async function runTransaction(db, build, signal, commit = (tx) => tx.commit()) {
-  const deadline = performance.now() + db.retrySeconds * 1000;
-  for (let failures = 0; ; failures++) {
-    const snapshot = new Snapshot(db, signal);
-    const tx = new Transaction(db, snapshot, signal);
-    try {
-      const result = await build(tx);
-      snapshot.close();
-      // The function may have caught the conflict.
-      if (snapshot.conflict) throw snapshot.conflict;
-      await commit(tx);
-      return result;
-    } catch (error) {
-      snapshot.close();
-      if (!snapshot.conflict) throw error;
-      if (performance.now() >= deadline) throw snapshot.conflict;
+  const turn = new Turn(db, signal);
+  try {
+    for (;;) {
+      const snapshot = new Snapshot(db, signal);
+      const tx = new Transaction(db, snapshot, signal);
+      try {
+        const result = await build(tx);
+        await snapshot.settle();
+        if (turn.isContended && (await turn.giveWay(tx.readsItMayChange()))) continue;
+        await commit(tx);
+        turn.succeed((key) => snapshot.seen.get(key)?.etag);
+        return result;
+      } catch (error) {
+        snapshot.close();
+        if (!snapshot.conflict) throw error;
+      }
+      const { changed, seen, conflict } = snapshot;
+      if (!(await turn.afterConflict(changed, [...seen.keys()], seen.get(changed)?.read.path))) throw conflict;
     }
-    await pause(backoffMs(failures), signal);
-    signal?.throwIfAborted();
+  } finally {
+    turn.leave();
   }
 }
 
@@ -89,7 +86,7 @@ export class Transaction {
   /** @param {unknown} collection @param {api.Id} id @param {object} [options] */
   get(collection, id, options) {
     checkOptions(TX_GET, options);
-    return mayGoUnawaited(this.#get(`${segment(nameOf(collection))}/${segment(id)}`, String(id)));
+    return this.#snapshot.track(this.#get(`${segment(nameOf(collection))}/${segment(id)}`, String(id)));
   }
 
   /** @param {string} path @param {string} id */
@@ -120,8 +117,10 @@ export class Transaction {
     const written = this.#operations.map(({ path }) => path.split('/')[0]);
     const name = [wanted.name, ...(wanted.expanded ?? [])].find((each) => written.includes(segment(each)));
     if (name) throw new TypeError(`This read would not show the transaction's writes to "${name}". Read before them.`);
-    const pages = pagesOf(wanted, (page) => this.#snapshot.readPage(page));
-    return mayGoUnawaited(allPages(pages).then((all) => all[part]));
+    // No write can change this result.
+    if (wanted.limit === 0 && wanted.parameters.count === false) return Promise.resolve([]);
+    const pages = pagesOf(wanted, this.#snapshot.pageReader(wanted.limit));
+    return this.#snapshot.track(allPages(pages).then((all) => all[part]));
   }
 
   /** @type {api.Transaction['add']} */
@@ -189,6 +188,11 @@ export class Transaction {
     };
     this.#operations.push(operation);
     return operation;
+  }
+
+  readsItMayChange() {
+    const paths = this.#operations.flatMap((write) => [write.path.split('/')[0], documentPathOf(write)]);
+    return [...this.#snapshot.seen].filter(([, { read }]) => paths.includes(read.path)).map(([key]) => key);
   }
 
   /** Without writes there is nothing to send, since the last read has confirmed all others. */

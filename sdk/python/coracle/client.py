@@ -56,6 +56,7 @@ class _Client(_Cluster, Generic[_L, _Q]):
         tx = self._transaction_class(self)
         try:
             yield tx
+            await tx._snapshot.settle()
             await tx._commit()
         finally:
             tx._snapshot.is_closed = True

@@ -11,6 +11,7 @@ import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Literal, Protocol
+from weakref import WeakValueDictionary
 
 from .arguments import _function, _seconds, _timeout, _wrong
 from .calls import _call
@@ -66,6 +67,8 @@ class _Cluster:
         self.retry_seconds = _seconds("retry_seconds", retry_seconds)
         self.attempt_seconds = _timeout("attempt_seconds", math.inf if attempt_seconds is None else attempt_seconds)
         self._polls: list[Any] = []  # The long polls that readers share; watch.py keeps them.
+        self._contention: WeakValueDictionary[object, Any] = WeakValueDictionary()  # turns.py keeps its lines here.
+        self._old_reads_until = 0.0  # snapshot.py avoids the newer forms of reads until this time.
         self._set_up()
 
     def _set_up(self) -> None:

@@ -27,12 +27,13 @@ from .matches import _changes_query, _collection_path, _send_change
 from .messages import Reply
 from .patches import Patch, _EncodedPatch, _pointer
 from .queries import (
-    Collation, Expand, Page, Row, T, _count_query, _groups_query, _list_query, _matches, _matches_to_change, _Named,
-    _Query,
+    Collation, Expand, Page, Row, T, _count_query, _document_path, _groups_query, _list_query, _matches,
+    _matches_to_change, _Named, _Query,
 )
 from .reads import _read_together
 from .schemas import Schema, SchemaCheck, _json_schema, _request_schema
 from .signatures import _Get, _Later, _List
+from .turns import _Turn
 
 
 class _Collection(_Named[T]):
@@ -128,19 +129,22 @@ class _Collection(_Named[T]):
         """Replaces the document by the result of `change`, which runs again if another write came in between."""
         options = _write_options(expires_in, renew)
         _function("The second argument of update()", change, self._db)
-        deadline, failures = time.monotonic() + self._db.retry_seconds, 0
-        while True:
-            reply = await self._db._request("GET", f"{self._path}/{_segment(id)}")
-            document: T | None = await self._db._runtime.resolve(change(reply.body))
-            if document is None:
-                raise TypeError("The function of update() must return the new document.")
-            try:
-                return await self._put(id, document, options, _conditions(reply.revision))
-            except Conflict as error:
-                if error.code != "precondition_failed" or time.monotonic() >= deadline:
-                    raise
-            await self._db._runtime.sleep(_backoff_seconds(failures))
-            failures += 1
+        key = _document_path(self, id)
+        with _Turn(self._db) as turn:
+            while True:
+                reply = await self._db._request("GET", f"{self._path}/{_segment(id)}")
+                document: T | None = await self._db._runtime.resolve(change(reply.body))
+                if document is None:
+                    raise TypeError("The function of update() must return the new document.")
+                if await turn.give_way([key]):
+                    continue
+                try:
+                    stored = await self._put(id, document, options, _conditions(reply.revision))
+                    turn.succeed({})
+                    return stored
+                except Conflict as error:
+                    if error.code != "precondition_failed" or not await turn.after_conflict(key, [], key):
+                        raise
 
     @_call
     async def delete(self, id: Id, *, if_revision: int | None = None) -> bool:

@@ -12,6 +12,7 @@ from .matches import _collection_path, _fetch_changes, _fetch_page
 from .queries import Page, Row, _Query
 
 _PAGE_MAX = 1000
+_FIELDS_MAX = 64
 _has_id = re.compile(r'(^|,)(/?id|"id")(,|$)').search
 
 
@@ -29,13 +30,13 @@ async def _find_current_node(db: _Cluster, collection: str, **options: Any) -> N
 class _Pages:
     """Follows the pages of documents or groups up to the query's limit. A node ends a page early if it is large."""
 
-    def __init__(self, db: _Cluster, query: _Query) -> None:
-        self._db, self._query, self._left = db, query, query.limit
+    def __init__(self, db: _Cluster, query: _Query, size: int = _PAGE_MAX) -> None:
+        self._db, self._query, self._left, self._size = db, query, query.limit, size
         self._position: Document = {}
         self.is_complete = False
 
     def next_query(self) -> _Query:
-        limit = self._left if self._query.is_grouped or self._left == 0 else min(self._left or _PAGE_MAX, _PAGE_MAX)
+        limit = self._left if self._query.is_grouped or self._left == 0 else min(self._left or self._size, self._size)
         return self._query.with_parameters(limit=limit, **self._position)
 
     def take(self, result: Document) -> Page[Any]:
@@ -71,14 +72,15 @@ class _DistinctPages(_Pages):
     """Gives each document once. In a sorted list, a write can move a document from one page into a later one."""
 
     def __init__(self, db: _Cluster, query: _Query) -> None:
-        fields = query.parameters.get("fields")
-        self._may_repeat = query.parameters.get("sort") not in (None, "", "id", "-id")
-        self._hides_id = self._may_repeat and bool(fields) and not _has_id(str(fields))
+        fields = query.parameters.get("fields") or "id"
+        can_have_id = bool(_has_id(fields)) or fields.count(",") + 1 < _FIELDS_MAX
+        self._skips_repeats = can_have_id and query.parameters.get("sort") not in (None, "", "id", "-id")
+        self._hides_id = self._skips_repeats and not _has_id(fields)
         self._given_ids: set[str] = set()
         super().__init__(db, query.with_parameters(fields=f"id,{fields}") if self._hides_id else query)
 
     def take(self, result: Document) -> Page[Any]:
-        if self._may_repeat:
+        if self._skips_repeats:
             result["documents"] = [row for row in result["documents"] if self._is_new(row)]
         return super().take(result)
 

@@ -41,6 +41,12 @@ class _Runtime(Protocol[_E]):
     async def clean_up(self, coroutine: Coroutine[Any, Any, None]) -> None:
         """Runs the coroutine to its end, even if the caller is cancelled."""
 
+    def caller(self) -> Any:
+        """Returns the current thread or task."""
+
+    async def join(self, callers: Sequence[Any], seconds: float) -> None:
+        """Returns when these threads or tasks have ended, or after that time."""
+
     async def resolve(self, result: _R | Awaitable[_R]) -> _R:
         """Takes what a function of the program has returned. Only AsyncCoracle accepts an `async def` there."""
 
@@ -83,6 +89,14 @@ class _Threads:
 
     async def clean_up(self, coroutine: Coroutine[Any, Any, None]) -> None:
         await coroutine
+
+    def caller(self) -> Any:
+        return threading.current_thread()
+
+    async def join(self, callers: Sequence[Any], seconds: float) -> None:
+        deadline = time.monotonic() + seconds
+        for thread in callers:
+            thread.join(deadline - time.monotonic())
 
     async def resolve(self, result: _R | Awaitable[_R]) -> _R:
         if isinstance(result, Coroutine):
@@ -149,6 +163,16 @@ class _Tasks:
                 with suppress(asyncio.CancelledError):
                     await asyncio.wait([task], timeout=left)
             raise
+
+    def caller(self) -> Any:
+        import asyncio
+
+        return asyncio.current_task()
+
+    async def join(self, callers: Sequence[Any], seconds: float) -> None:
+        import asyncio
+
+        await asyncio.wait(callers, timeout=seconds)
 
     async def resolve(self, result: _R | Awaitable[_R]) -> _R:
         return await result if isinstance(result, Awaitable) else result

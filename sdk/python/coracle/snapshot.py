@@ -1,26 +1,39 @@
 """The reads of one run of a transaction.
 
-Each request repeats the earlier reads, and fails if one of them has changed. So the program only ever sees a state that
-has existed, and whatever it returns or raises rests on reads that were confirmed together."""
+Each request asks for the etags of the earlier reads too, and fails if one has changed. So the program only ever sees a
+state that has existed, and whatever it returns or raises rests on reads that were confirmed together."""
 
 from __future__ import annotations
 
 import copy
+import time
 from dataclasses import dataclass
 
 from .calls import _Awaiting
 from .cluster import _Cluster
-from .errors import Conflict, Document
+from .errors import Conflict, CoracleError, Document, _is_from_signal
+from .lists import _PAGE_MAX
 from .matches import _send_reads
 from .queries import _Query
 from .values import _stringify
 
 _READS_MAX = 100
+_LONG_PAGE_MAX = 50_000
+_REFUSED = (400, 413, 422)  # The node is too old for a read, or lacks the memory for so long a page.
+_OLD_READS_SECONDS = 10
+_CONTINUATION_SECONDS = 1
+_LOOP_TURNS = 3  # A new task reaches its first read within so many turns of the event loop, also through gather().
+
+
+def _is_long(read: Document) -> bool:
+    """Groups have no field count here, and every node takes any limit for them."""
+    return "count" in read and read["limit"] > _PAGE_MAX
 
 
 @dataclass(eq=False)
 class _Reader:
     read: Document
+    caller: object  # its thread or task
     outcome: Document | Exception | None = None
 
 
@@ -29,13 +42,18 @@ class _Snapshot:
         self.conflict: Conflict | None = None  # It is set when something that was read has changed.
         self.is_closed = False  # Reads that end later fail, and change nothing here.
         self._db, self._mutex = db, db._runtime.new_mutex()
-        self._seen: dict[str, tuple[Document, str | None]] = {}  # Each read with its etag, by the read's JSON.
-        self._readers: list[_Reader] = []
+        self.reads: dict[str, Document] = {}  # The key of a document's read is its path, and that of a list its JSON.
+        self.etags: dict[str, str | None] = {}
+        self.changed = ""  # the key of the read that has caused the conflict
+        self._readers: list[_Reader] = []  # They wait for their results.
+        self._late: list[_Reader] | None = None  # They have had no result yet when the function returned.
 
     async def read(self, read: Document) -> Document:
         """Returns the result. One request is under way at a time, so that each confirms all before it. Reads that wait
         together share the next one."""
-        self._readers.append(reader := _Reader(read))
+        self._readers.append(reader := _Reader(read, self._db._runtime.caller()))
+        if self._late is not None:
+            self._late.append(reader)
         try:
             if isinstance(self._db, _Awaiting):
                 await self._db._runtime.sleep(0)  # The other tasks of a gather() add their reads now.
@@ -52,12 +70,35 @@ class _Snapshot:
     async def read_page(self, query: _Query) -> Document:
         return await self.read(query.as_read())
 
+    async def settle(self) -> None:
+        """Waits for reads that the function has left to other threads or tasks, and for the writes that follow them.
+        Those may never come if such a read fails, so its error ends the transaction."""
+        self._late, runtime = self._readers.copy(), self._db._runtime
+        while True:
+            for _ in range(_LOOP_TURNS if isinstance(self._db, _Awaiting) else 0):
+                await runtime.sleep(0)
+            late, self._late = self._late, []
+            if not late:
+                break
+            while any(reader in self._readers for reader in late):
+                await runtime.sleep(0.001)
+            for reader in late:
+                if isinstance(reader.outcome, Exception):
+                    raise reader.outcome
+            # The time is limited, since a thread of a pool never ends.
+            await runtime.join([reader.caller for reader in late], _CONTINUATION_SECONDS)
+        self.is_closed = True
+        if self.conflict:  # The program has caught it.
+            raise self.conflict
+
     async def _serve(self, readers: list[_Reader]) -> None:
         """If this is cancelled, the next of the readers sends the request again."""
         try:
-            keys = [_stringify(reader.read) for reader in readers]
+            keys = [each.read["path"] if "/" in each.read["path"] else _stringify(each.read) for each in readers]
             results = await self._confirm(dict(zip(keys, (reader.read for reader in readers))))
         except Exception as error:
+            if _is_from_signal(error):
+                raise
             for reader in readers:
                 reader.outcome = error
             return
@@ -66,20 +107,40 @@ class _Snapshot:
 
     async def _confirm(self, wanted: dict[str, Document]) -> dict[str, Document]:
         self.require_open()
-        # A document's etag is its revision, so its fields need not be sent again.
-        reads = {
-            key: {**read, "fields": "id"} if "/" in read["path"] else read for key, (read, _) in self._seen.items()
-        }
-        reads.update(wanted)
+        reads = {**wanted, **self.reads}  # A read that is repeated keeps the limit that its etag belongs to.
         if len(reads) > _READS_MAX:
-            advice = 'One list, such as of {"id": {"in": ids}}, reads up to 1,000 documents at a time.'
+            advice = 'One list, such as of {"id": {"in": ids}}, reads many documents at a time.'
             raise TypeError(f"A transaction may make {_READS_MAX} different reads. {advice}")
-        results = dict(zip(reads, await _send_reads(self._db, list(reads.values()))))
+        results = dict(zip(reads, await self._fetch(reads, wanted)))
         self.require_open()
-        for index, (key, (_, etag)) in enumerate(self._seen.items()):
+        for index, (key, etag) in enumerate(self.etags.items()):
             if results[key]["etag"] != etag:
                 raise self.outdate(index)
-        self._seen.update({key: (read, results[key]["etag"]) for key, read in wanted.items()})
+        for key, read in wanted.items():
+            if _is_long(read):  # This limit gives the same etag, and a check examines nothing behind the page.
+                read = {**read, "limit": max(len(results[key]["documents"]), _PAGE_MAX)}
+            self.reads[key], self.etags[key] = read, results[key]["etag"]
+        return results
+
+    async def _fetch(self, reads: dict[str, Document], wanted: dict[str, Document]) -> list[Document]:
+        """Asks only for the etags of the reads that are not `wanted`. Nodes of 0.3.0 know neither long pages nor lists
+        without their documents."""
+        newer, older = [], []
+        for key, read in reads.items():
+            is_list = "/" not in read["path"]
+            if key not in wanted and not is_list:
+                read = {**read, "fields": "id"}
+            newer.append({**read, "documents": False} if key not in wanted and is_list else read)
+            older.append({**read, "limit": _PAGE_MAX} if key not in self.reads and _is_long(read) else read)
+        if newer == older or time.monotonic() < self._db._old_reads_until:
+            return await _send_reads(self._db, older)
+        try:
+            return await _send_reads(self._db, newer)
+        except CoracleError as error:
+            if error.status not in _REFUSED:
+                raise
+        results = await _send_reads(self._db, older)
+        self._db._old_reads_until = time.monotonic() + _OLD_READS_SECONDS
         return results
 
     def require_open(self) -> None:
@@ -92,12 +153,13 @@ class _Snapshot:
         """Returns the operations that make a commit fail if a read has changed. A missing document has no etag."""
         return [
             {"method": "check", **read, **({"if_none_match": "*"} if etag is None else {"if_match": etag})}
-            for read, etag in self._seen.values()
+            for read, etag in zip(self.reads.values(), self.etags.values())
         ]
 
     def outdate(self, index: int) -> Conflict:
         """Notes that a read has changed, and returns the conflict."""
-        path = list(self._seen.values())[index][0]["path"]
+        self.changed = list(self.reads)[index]
+        path = self.reads[self.changed]["path"]
         detail = f'Another write has changed "{path}" since the transaction read it. The transaction had no effect.'
         self.conflict = Conflict({"code": "transaction_conflict", "status": 409, "detail": detail})
         return self.conflict

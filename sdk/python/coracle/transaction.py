@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 import builtins
-import time
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from .arguments import Expiry, Fields, Id, _conditions, _document, _function, _name, _segment, _write_options
 from .calls import _Awaiting, _Blocking, _call
 from .claim import _WRITE_ATTEMPTS_MAX, _Claim, _new_job
-from .clock import _backoff_seconds, _new_id
+from .clock import _new_id
 from .cluster import _MINIMAL, _Cluster
 from .collection import AsyncCollection
-from .errors import _MISMATCH, Conflict, CoracleError, Document
+from .errors import _MISMATCH, Conflict, CoracleError, Document, _is_from_signal
 from .filters import Filter
 from .lists import _Pages
 from .matches import _too_old
@@ -24,7 +23,8 @@ from .queries import (
     _Source,
 )
 from .signatures import _AsyncTransactionGet, _AsyncTransactionList, _TransactionGet, _TransactionList
-from .snapshot import _Snapshot
+from .snapshot import _LONG_PAGE_MAX, _Snapshot
+from .turns import _Turn
 from .values import _Encoded, _stringify
 
 if TYPE_CHECKING:
@@ -95,7 +95,10 @@ class _Transaction:
         for name, _ in self._targets:
             if name == query.collection or name in query.expanded:
                 raise TypeError(f'This read would not show the transaction\'s writes to "{name}". Read before them.')
-        return await _Pages(self._db, query).all(self._snapshot.read_page)
+        if query.limit == 0 and query.parameters.get("count") is False:  # No write can change this result.
+            self._snapshot.require_open()
+            return Page([], 0)
+        return await _Pages(self._db, query, _LONG_PAGE_MAX).all(self._snapshot.read_page)
 
     # ---- Writes
 
@@ -150,11 +153,12 @@ class _Transaction:
 
     # ---- The commit
 
+    def _reads_it_may_change(self) -> builtins.list[str]:
+        paths = {path for name, id in self._targets for path in (_segment(name), _document_path(name, id))}
+        return [key for key, read in self._snapshot.reads.items() if read["path"] in paths]
+
     async def _commit(self) -> None:
         """Without writes there is nothing to send, since the last read has confirmed all others."""
-        self._snapshot.is_closed = True
-        if self._snapshot.conflict:  # The program has caught it.
-            raise self._snapshot.conflict
         for collection, id, patch in self._unchecked:
             await AsyncCollection[Document](self._db, collection)._check_names(id, patch)
         for attempts_left in reversed(range(_WRITE_ATTEMPTS_MAX if self._operations else 0)):
@@ -208,22 +212,26 @@ class AsyncTransaction(_Transaction, _Awaiting):
 async def _run_transaction(db: _Cluster, kind: type[_Transaction], function: Callable[[Any], object]) -> Any:
     """Runs the function and commits, again and again while its reads are outdated."""
     _function("The argument of transaction()", function, db)
-    deadline, failures = time.monotonic() + db.retry_seconds, 0
-    while True:
-        tx = kind(db)
-        try:
-            result = await db._runtime.resolve(function(tx))
-            await tx._commit()
-            return result
-        except Exception:  # The function may have turned the conflict into an error of its own.
-            if not tx._snapshot.conflict:
-                raise
-        finally:
-            tx._snapshot.is_closed = True
-        if time.monotonic() >= deadline:
-            raise tx._snapshot.conflict
-        await db._runtime.sleep(_backoff_seconds(failures))
-        failures += 1
+    with _Turn(db) as turn:
+        while True:
+            tx = kind(db)
+            snapshot = tx._snapshot
+            try:
+                result = await db._runtime.resolve(function(tx))
+                await snapshot.settle()
+                if turn.is_contended and await turn.give_way(tx._reads_it_may_change()):
+                    continue
+                await tx._commit()
+                turn.succeed(snapshot.etags)
+                return result
+            except Exception as error:  # The function may have turned the conflict into an error of its own.
+                if not snapshot.conflict or _is_from_signal(error):
+                    raise
+            finally:
+                snapshot.is_closed = True
+            path = snapshot.reads[snapshot.changed]["path"]
+            if not await turn.after_conflict(snapshot.changed, snapshot.reads, path):
+                raise snapshot.conflict
 
 
 def _operation(

@@ -47,22 +47,24 @@ def cluster(make_cluster):
 
 
 @functools.cache
-def python_path(root):
-    """Today's Python drivers get the single file, since the tests in this process have the package."""
+def clients_of(root):
+    """Returns the variables by which drivers find their client. They get the single files, as nodes serve them, since
+    the other tests have the packages."""
     if not (root / "cmake").exists():  # the tree of a release's clients
-        return root / "sdk/python"
+        return {"PYTHONPATH": str(root / "sdk/python")}
     folder = tempfile.mkdtemp()
     atexit.register(shutil.rmtree, folder)
-    files = ["-DINPUT=sdk/python/coracle/__init__.py", f"-DOUTPUT={folder}/coracle.py"]
-    subprocess.run(["cmake", *files, "-P", "cmake/join_sources.cmake"], cwd=root, check=True)
-    return folder
+    for source, joined in (("python/coracle/__init__.py", "coracle.py"), ("js/coracle.js", "coracle.mjs")):
+        files = [f"-DINPUT=sdk/{source}", f"-DOUTPUT={folder}/{joined}"]
+        subprocess.run(["cmake", *files, "-P", "cmake/join_sources.cmake"], cwd=root, check=True)
+    return {"PYTHONPATH": folder, "CORACLE_CLIENT_JS": f"{folder}/coracle.mjs"}
 
 
 class Client:
     """A driver's process. Its attributes are the driver's commands."""
 
     def __init__(self, language):
-        environment = {**os.environ, "PYTHONPATH": str(python_path(ROOT)), "CORACLE_TOKEN": ""}
+        environment = {**os.environ, **clients_of(ROOT), "CORACLE_TOKEN": ""}
         self.process = subprocess.Popen(
             DRIVERS[language], stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment, text=True,
             preexec_fn=die_with_parent,

@@ -109,6 +109,7 @@ def test_a_sorted_list_gives_each_document_once(db, name):
         found = [getattr(row, "document", row) for row in (first, *rows)]
         assert [each["n"] for each in found] == list(range(1002))
         assert {"id" in each for each in found} == {options.get("fields") != "n"}
+    assert list(db[name].list(sort="n", limit=1, fields=["n", *(f"f{n}" for n in range(63))])) == [{"n": 0}]
 
 
 def test_the_batches_of_an_import_share_a_change_id(db, name):

@@ -1,8 +1,9 @@
 """Goal: the Python forms of filters, reads and transactions are right: tuples and other Python values, the with block,
-and reads from several threads or tasks. The clients run in this process."""
+reads from several threads or tasks, and turns. The clients run in this process."""
 
 import asyncio
 import enum
+import threading
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 from datetime import date
@@ -11,7 +12,8 @@ from decimal import Decimal
 import pytest
 from test_python import run
 
-from coracle import AsyncCoracle, Conflict, Coracle, Row
+from coracle import AsyncCoracle, Conflict, Coracle, CoracleError, Row
+from coracle.turns import _Turn
 
 
 @pytest.fixture
@@ -88,3 +90,81 @@ def test_gathered_reads_share_a_request(db, proxy, name):
 
     first, second, count = run(main())
     assert (first, second, count) == ({"id": "a"}, {"id": "a"}, 1) and first is not second
+
+
+def test_writes_of_a_task_that_was_not_awaited(db, cluster, name):
+    tasks = []
+
+    async def later(tx, id, sort):
+        found, _ = await asyncio.gather(tx.list(f"{name}-other", sort=sort), tx.get(name, "missing"))
+        tx.put(name, f"{id}-second", {"n": len(found) + await tx.count(f"{name}-other")})
+
+    def begin(tx, id, sort=None):
+        tx.put(name, id, {})
+        tasks.append(asyncio.create_task(later(tx, id, sort)))
+
+    async def main():
+        async with AsyncCoracle(cluster.leader.url) as client:
+            await client.transaction(lambda tx: begin(tx, "a"))
+            async with client.transaction() as tx:
+                begin(tx, "b")
+            with pytest.raises(CoracleError, match="sort"):
+                await client.transaction(lambda tx: begin(tx, "c", list("abcde")))
+            await asyncio.gather(*tasks, return_exceptions=True)
+
+    run(main())
+    assert [each["id"] for each in db[name].list()] == ["a", "a-second", "b", "b-second"]
+
+
+def test_a_burst_of_threads_takes_few_runs(db, name):
+    runs, all_have_read = [], threading.Barrier(40)
+
+    def add_one(document):
+        runs.append(document)
+        if document["n"] == 0:
+            all_have_read.wait()
+        return {"n": document["n"] + 1}
+
+    def call(n):
+        if n % 2:
+            return db[name].update("a", add_one)
+        db.transaction(lambda tx: tx.put(name, "a", add_one(tx.get(name, "a"))))
+
+    db[name].put("a", {"n": 0})
+    with ThreadPoolExecutor(40) as threads:
+        list(threads.map(call, range(40)))
+    assert db[name].get("a")["n"] == 40 and len(runs) < 3 * 40
+
+
+def test_a_nested_transaction_gets_past_the_outer_turn(db, name):
+    seen = []
+
+    def outer(tx):
+        seen.append(tx.get(name, "a")["n"])
+        tx.put(name, "a", {"n": seen[-1] + 1})
+        if len(seen) <= 2:
+            db.transaction(lambda inner: inner.put(name, "a", {"n": inner.get(name, "a")["n"] + 10}))
+
+    db[name].put("a", {"n": 0})
+    db.transaction(outer)
+    assert (seen, db[name].get("a")["n"]) == ([0, 10, 20], 21)
+
+
+def test_the_oldest_goes_first_and_an_unchanged_read_soon_holds_nobody_back():
+    async def main():
+        db, order = AsyncCoracle("unused:1"), []
+        cancelled, *turns = [_Turn(db) for _ in range(9)]
+        await turns[0].after_conflict("c/a", [], "c/a")
+        waiting = {7: asyncio.create_task(turns[7].give_way(["c/a"]))}
+        waiting |= {n: asyncio.create_task(turns[n].after_conflict("c/a", [], "c/a")) for n in (6, 2, 4, 1, 5, 3)}
+        with pytest.raises(asyncio.TimeoutError), cancelled:
+            await asyncio.wait_for(cancelled.give_way(["c/a"]), 0.001)
+        assert not await _Turn(db).give_way(["c/b"])
+        for turn, etag in zip(turns, "xyzzzzzz"):
+            with turn:
+                turn.succeed({"c/a": etag})
+            await asyncio.sleep(0)
+            order.append([n for n in sorted(waiting) if waiting[n].done() and waiting.pop(n)])
+        assert order == [[1], [2], [3], [4, 5], [6, 7], [], [], []] and not turns[0].is_contended
+
+    run(main())

@@ -49,6 +49,34 @@ def test_each_kind_of_read_is_checked(connect, cluster, name):
     assert len(stored(cluster, f"{name}-log")) == 6
 
 
+def test_a_list_with_the_limit_0_is_empty(connect, cluster, name):
+    fill(cluster.leader, name, ACCOUNTS)
+    client = begin(connect())
+    assert client.tx("list", name, {}, limit=0) == client.tx("groups", name, {}, by="n", limit=0) == []
+    assert client.tx("count", name, {}) == 2
+
+
+def test_a_long_list_is_one_read(connect, cluster, proxy, name):
+    fill(cluster.leader, name, [{"id": f"{n:04}"} for n in range(1100)])
+    client = begin(connect([proxy]))
+    assert len(client.tx("list", name, {}, fields="id")) == 1100 and proxy.seen == ["POST /v1/reads"]
+    for outcome in ({"run": 2}, {"result": None}):
+        client.tx("add", f"{name}-log", {"n": len(client.tx("list", name, {}, fields="id"))})
+        assert len(client.tx("list", name, {}, limit=1050)) == 1050
+        if "run" in outcome:
+            client.collection(name, "put", "last", {})
+        assert end(client) == outcome
+    assert [each["n"] for each in stored(cluster, f"{name}-log")] == [1101]
+
+
+def test_a_list_that_exceeds_a_page(connect, cluster, name):
+    fill(cluster.leader, name, [{"id": f"{n:04}", "text": "x" * 1900} for n in range(1200)])
+    client = begin(connect())
+    client.tx("add", f"{name}-log", {"n": len(client.tx("list", name, {}))})
+    assert client.tx("count", name, {}) == 1200
+    assert end(client) == {"result": None} and stored(cluster, f"{name}-log")[0]["n"] == 1200
+
+
 def test_the_function_sees_no_mixed_state(connect, cluster, proxy, name):
     """Neither a result nor an error comes out of a run whose reads do not fit together."""
     fill(cluster.leader, name, ACCOUNTS)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "api_client.h"
+#include "base/protocol.h"
 #include "unit.h"
 
 #define C "/v1/collections/"
@@ -204,6 +205,31 @@ static json_t *etag_of(struct client *c, const char *read) {
   assert_true(json_is_string(etag));
   json_decref(body);
   return etag;
+}
+
+TEST(a_long_page_needs_protocol_12_and_has_its_etag_without_documents) {
+  enum { DOCUMENTS = 2050 };
+  struct client c;
+  char text[TEXT_BYTES];
+  open_shop(&c, FOLLOWER);
+  for (int i = 0; i < DOCUMENTS; i++) {
+    snprintf(text, sizeof text, "%d", i);
+    store(&c, "many", text, "{}");
+  }
+  read_as(&c, JSON, "{'path':'many','limit':50000}");
+  assert_read_rejected(&c, 400, "invalid_parameter", 0);
+  replica_raise_protocol_version(c.replica, PROTOCOL_LONG_READS);
+  read_as(&c, JSON, "{'path':'many','limit':50000},{'path':'many','limit':2050,'documents':false}");
+  json_t *body = body_json(&c), *results = json_object_get(body, "results");
+  assert_int_equal(json_array_size(json_object_get(json_array_get(results, 0), "documents")), DOCUMENTS);
+  json_object_del(json_array_get(results, 0), "documents");
+  assert_true(json_equal(json_array_get(results, 0), json_array_get(results, 1)));
+  json_decref(body);
+  read_as(&c, JSON, "{'path':'many','limit':50001}");
+  assert_read_rejected(&c, 400, "invalid_parameter", 0);
+  read_as(&c, JSON, "{'path':'many','documents':0}");
+  assert_read_rejected(&c, 400, "invalid_read", 0);
+  client_close(&c);
 }
 
 TEST(an_etag_changes_with_the_result_and_with_nothing_else) {
