@@ -2,6 +2,7 @@
 
 #include "api/access.h"
 #include "api/parameters.h"
+#include "base/protocol.h"
 #include "endpoints/body_path.h"
 #include "endpoints/read/expansion.h"
 
@@ -10,6 +11,7 @@ enum {
   PARAMETERS_MAX = 128,         /* more than a valid read can have */
   READ_FIELDS_BYTES_MAX = 8192, /* of all values except the filter; lists rely on this limit of a URL */
   MEMORY_PER_BYTE = 32,         /* the most that a byte of these values takes once it is parsed */
+  READ_LIMIT_MAX = 50000,       /* above that of a GET, so that a transaction gets a list of one moment */
 };
 
 enum field_kind {
@@ -24,13 +26,13 @@ static const struct field {
   enum field_kind kind;
   bool is_for_documents; /* a read of a single document takes it too */
 } fields[] = {
-    {"filter", FIELD_OBJECT, false},    {"where", FIELD_REPEATED, false}, {"sort", FIELD_LIST, false},
-    {"collation", FIELD_SCALAR, false}, {"limit", FIELD_SCALAR, false},   {"offset", FIELD_SCALAR, false},
-    {"after", FIELD_SCALAR, false},     {"count", FIELD_SCALAR, false},   {"fields", FIELD_LIST, true},
-    {"expand", FIELD_LIST, true},       {"with", FIELD_LIST, false},      {"q", FIELD_SCALAR, false},
-    {"search", FIELD_LIST, false},      {"group", FIELD_LIST, false},     {"sum", FIELD_LIST, false},
-    {"min", FIELD_LIST, false},         {"max", FIELD_LIST, false},       {"avg", FIELD_LIST, false},
-    {"explain", FIELD_SCALAR, false},
+    {"filter", FIELD_OBJECT, false},    {"where", FIELD_REPEATED, false},   {"sort", FIELD_LIST, false},
+    {"collation", FIELD_SCALAR, false}, {"limit", FIELD_SCALAR, false},     {"offset", FIELD_SCALAR, false},
+    {"after", FIELD_SCALAR, false},     {"count", FIELD_SCALAR, false},     {"fields", FIELD_LIST, true},
+    {"expand", FIELD_LIST, true},       {"with", FIELD_LIST, false},        {"q", FIELD_SCALAR, false},
+    {"search", FIELD_LIST, false},      {"group", FIELD_LIST, false},       {"sum", FIELD_LIST, false},
+    {"min", FIELD_LIST, false},         {"max", FIELD_LIST, false},         {"avg", FIELD_LIST, false},
+    {"explain", FIELD_SCALAR, false},   {"documents", FIELD_SCALAR, false},
 };
 enum { FIELDS_N = sizeof fields / sizeof *fields };
 
@@ -125,12 +127,41 @@ static bool add_field(struct parameters *p, const struct field *field, struct sl
                    types[field->kind]);
 }
 
+/* Parses the parameters that a GET would refuse, and hides them from it. *limit stays 0 unless the read's own
+ * limit is to replace that of the GET. */
+static bool take_own_parameters(struct named_read *read, const struct exchange *x, struct parameters *p,
+                                uint64_t *limit, struct error *error) {
+  /* The read may come back as a check, which an older leader would refuse. */
+  const bool takes_long_pages = replica_protocol_version(x->replica) >= PROTOCOL_LONG_READS;
+  size_t kept_n = 0;
+  for (size_t i = 0; i < p->n; i++) {
+    struct http_field field = p->all[i];
+    uint64_t number;
+    if (slice_is(field.name, "documents")) {
+      read->omits_documents = slice_is(field.value, "false");
+      if (read->omits_documents || slice_is(field.value, "true")) continue;
+      return error_set(error, PROBLEM_INVALID_READ, "The field documents of a read must be true or false.");
+    }
+    if (slice_is(field.name, "limit") && slice_to_u64(field.value, &number) &&
+        (number == 0 || (takes_long_pages && number <= READ_LIMIT_MAX))) {
+      read->only_counts = number == 0;
+      *limit = number;
+      field.value = slice_of("1");
+    }
+    p->all[kept_n++] = field;
+  }
+  p->n = kept_n;
+  return true;
+}
+
 /* Validates and parses the parameters as if they were those of a GET of the collection. */
 static bool parse_as_get(struct named_read *read, const struct exchange *x, struct parameters *p,
                          size_t *budget, struct error *error) {
   static const struct parameter *const tables[] = {paging_parameters, order_parameters, filter_parameters,
                                                    NULL};
   static const struct route route = {.method = HTTP_GET_, .responder = BY_READER, .parameters = tables};
+  uint64_t limit = 0;
+  if (!take_own_parameters(read, x, p, &limit, error)) return false;
   const struct http_request request = {.method = HTTP_GET_, .parameters = p->all, .parameters_n = p->n};
   struct api_call call = {.route = &route};
   struct exchange get = {.api = x->api,
@@ -141,13 +172,9 @@ static bool parse_as_get(struct named_read *read, const struct exchange *x, stru
                          .collection = read->collection,
                          .media = MEDIA_JSON,
                          .rejection = error};
-  for (size_t i = 0; i < p->n; i++) {
-    if (!slice_is(p->all[i].name, "limit") || !slice_is(p->all[i].value, "0")) continue;
-    read->only_counts = true;
-    p->all[i].value = slice_of("1");
-  }
   read->listing = ensure_list_parameters(&get);
   const bool is_valid = parameters_check(&get) && list_parse_parameters(&get);
+  if (limit > 0) read->listing->selection.limit = limit;
   read->bytes = read->listing->attachment.bytes + p->text.n * MEMORY_PER_BYTE;
   budget_spend(budget, call.units + p->text.n * MEMORY_PER_BYTE);
   if (is_valid && read->only_counts && read->listing->selection.is_uncounted)

@@ -15,6 +15,7 @@ struct named_read {
   struct slice collection, id;     /* they point into `names`; id.at is NULL for a list */
   struct list_parameters *listing; /* owned; NULL for a document without parameters */
   bool only_counts;                /* "limit":0 asks for the count alone */
+  bool omits_documents;            /* "documents":false asks for the rest of the result, such as its etag */
   size_t bytes;                    /* the memory that the read holds */
 };
 

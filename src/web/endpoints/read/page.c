@@ -13,6 +13,13 @@ static void close_scan(struct scan *scan) {
 
 /* ---- Documents ---- */
 
+enum { ROWS_AT_ONCE = 1024 };
+
+/* The rows are allocated in steps, since a read may have a high limit and few matches. */
+static size_t rows_bytes(const struct selection *s, size_t rows_n) {
+  return (size_t)smaller_of(s->limit, (rows_n / ROWS_AT_ONCE + 1) * ROWS_AT_ONCE) * sizeof(struct ranked);
+}
+
 void page_open(struct page *p, struct reading *r, const struct exchange *x, struct slice collection,
                const struct list_parameters *listing) {
   const struct selection *s = &listing->selection;
@@ -28,7 +35,7 @@ void page_open(struct page *p, struct reading *r, const struct exchange *x, stru
     return;
   }
   p->listing = listing;
-  p->rows = memory_alloc((size_t)s->limit * sizeof *p->rows);
+  p->rows = memory_alloc(rows_bytes(s, 0));
   /* Ask for one match more than the page needs, to learn whether there is a next page. */
   const struct scan_goal goal = {.first = kept + 1, .counts = !s->is_uncounted};
   scan_open_view(&p->scan, r->view, replica_store(x->replica), collection, s, &goal);
@@ -41,8 +48,9 @@ bool page_find(struct page *p, struct reading *r, size_t *budget) {
     const enum scan_result matching = scan_next(&p->scan, budget);
     if (matching == SCAN_MORE) return false;
     p->has_rows = matching == SCAN_END;
-    if (matching == SCAN_MATCH && p->scan.given > s->offset && p->rows_n < s->limit)
-      p->rows[p->rows_n++] = (struct ranked){p->scan.place, p->scan.record};
+    if (matching != SCAN_MATCH || p->scan.given <= s->offset || p->rows_n == s->limit) continue;
+    p->rows[p->rows_n++] = (struct ranked){p->scan.place, p->scan.record};
+    if (p->rows_n % ROWS_AT_ONCE == 0) p->rows = memory_realloc(p->rows, rows_bytes(s, p->rows_n));
   }
   return p->scan.error == NULL || reading_fail(r, "%s", p->scan.error);
 }
@@ -90,7 +98,7 @@ const struct place *page_next_after(const struct page *p) {
 }
 
 size_t page_memory_bytes(const struct page *p) {
-  return scan_memory_bytes(&p->scan) + (size_t)p->scan.selection->limit * sizeof *p->rows;
+  return scan_memory_bytes(&p->scan) + rows_bytes(p->scan.selection, p->rows_n);
 }
 
 void page_close(struct page *p) {

@@ -76,6 +76,10 @@ static void begin_list(struct read_result *result, struct reading *r) {
 /* Writes the fields "count" and "etag", and the name of the field "next". */
 static void end_list(const struct read_result *result, struct reading *r, uint64_t count, bool has_more) {
   const bool is_counted = !result->read->listing->selection.is_uncounted;
+  if (result->read->omits_documents) { /* they were written, since their size decides where a page ends */
+    r->text.n = result->text_from;
+    bytes_append_string(&r->text, "{\"status\":200");
+  }
   if (is_counted)
     field_u64(&r->text, "count", count);
   else
