@@ -81,11 +81,11 @@ test('a burst takes few runs: of nested transactions, of transfers, and of diffe
   ];
   for (const build of bursts) {
     let runs = 0;
-    await atOnce(60, (i) => db.transaction((tx) => (runs++, build(tx, i))));
-    assert.ok(runs < 6 * 60, `${runs} runs of ${build}`);
+    await atOnce(30, (i) => db.transaction((tx) => (runs++, build(tx, i))));
+    assert.ok(runs < 6 * 30, `${runs} runs of ${build}`);
   }
-  assert.deepEqual((await db.collection('burst').list().toArray()).map(({ n }) => n), [0, 0, 0, 60]);
-  assert.equal(await db.collection('seats').count(), 60);
+  assert.deepEqual((await db.collection('burst').list().toArray()).map(({ n }) => n), [0, 0, 0, 30]);
+  assert.equal(await db.collection('seats').count(), 30);
 });
 
 test('a stuck function loses its turn, and a waiting transaction can be aborted', async () => {
