@@ -535,7 +535,11 @@ static struct coracle_raft_entry *draw_keyed_command(struct world *w, int node) 
   struct coracle_raft_entry *entry =
       world_entry(w, node, first + world_dice(w, status.last_index - first + 1));
   if (entry == NULL || entry->type != CORACLE_RAFT_COMMAND) return NULL;
-  return entry->data[0] == COMMAND_ONCE ? entry : NULL;
+  struct command command;
+  struct command_once once;
+  bool has_once;
+  WORLD_CHECK(w, command_decode(entry->data, entry->bytes, &command, &once, &has_once) == 0);
+  return has_once && command.shared_key == NULL ? entry : NULL;
 }
 
 static bool can_propose(const struct world *w, int leader) {

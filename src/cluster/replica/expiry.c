@@ -116,7 +116,10 @@ static void propose_deletion(struct replica *r, struct store_record *const *docu
                                      .revision = documents[i]->revision,
                                      .collection = store_record_collection(documents[i]),
                                      .id = store_record_id(documents[i])};
-  propose(r, &(struct command){.type = COMMAND_BATCH, .operations = operations, .operations_n = n});
+  struct command batch = {.type = COMMAND_BATCH, .operations = operations, .operations_n = n};
+  /* The store's version is committed, so this entry needs no raise before it. */
+  if (store_protocol(r->store) >= PROTOCOL_ORIGINS) batch.origin.kind = ORIGIN_EXPIRY;
+  propose(r, &batch);
   free(operations);
 }
 

@@ -262,6 +262,7 @@ static int apply_command(struct store *store, const struct command *command, str
   case COMMAND_ONCE:
   case COMMAND_SCOPED_ONCE:
   case COMMAND_LASTING:
+  case COMMAND_ORIGIN:
     break;
   }
   abort(); /* command_decode() has removed these prefixes */

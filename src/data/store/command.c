@@ -15,6 +15,9 @@ enum {
   ONCE_BYTES = 1 + 3 * COMMAND_DIGEST_BYTES,
   LASTING_BYTES = 1 + 8,
   CLOCK_BYTES = 1 + 8,
+  ORIGIN_FIXED_BYTES = 1 + 1 + 1,
+  CHANGE_BYTES = 8 + 8,
+  HAS_CHANGE = 0x80, /* a bit beside the kind of an origin */
 };
 _Static_assert(sizeof(struct command_once) == ONCE_BYTES - 1, "it is copied as a whole");
 
@@ -48,6 +51,18 @@ const char *command_name(const struct command *c) {
   return types[c->type].name;
 }
 
+const char *origin_kind_name(enum origin_kind kind) {
+#define X(kind, number, name) [number] = (name),
+  static const char *const names[] = {ORIGIN_KINDS(X)};
+#undef X
+  return kind < sizeof names / sizeof *names ? names[kind] : NULL;
+}
+
+bool command_takes_origin(const struct command *c) {
+  const enum layout layout = types[c->type].layout;
+  return layout == LAYOUT_DOCUMENT || layout == LAYOUT_OPERATIONS || layout == LAYOUT_COLLECTION;
+}
+
 static uint64_t at_least(uint64_t version, uint64_t minimum) {
   return version > minimum ? version : minimum;
 }
@@ -59,6 +74,7 @@ uint64_t command_protocol(const struct command *c) {
     version = at_least(version, PROTOCOL_KEPT_EXPIRY);
   if (collection_is_tokens(c->collection)) version = at_least(version, PROTOCOL_TOKENS);
   if (c->shared_key != NULL) version = at_least(version, PROTOCOL_SCOPED_KEYS);
+  if (c->origin.kind != ORIGIN_NONE) version = at_least(version, PROTOCOL_ORIGINS);
   for (size_t i = 0; i < c->operations_n; i++)
     version = at_least(version, command_protocol(&c->operations[i]));
   return version;
@@ -96,6 +112,11 @@ static bool count_is_valid(const struct command *c) {
   return c->operations_n >= 1 && c->operations_n <= max;
 }
 
+static bool origin_is_valid(const struct command *c) {
+  return command_takes_origin(c) && origin_kind_name(c->origin.kind) != NULL &&
+         c->origin.token.n <= ORIGIN_TOKEN_BYTES_MAX;
+}
+
 /* ---- Encoding ---- */
 
 static size_t document_command_size(const struct command *c) {
@@ -114,6 +135,8 @@ size_t command_size(const struct command *c) {
   size_t size = c->once != NULL ? ONCE_BYTES : 0;
   if (c->shared_key != NULL) size += COMMAND_DIGEST_BYTES;
   if (carries_clock(c)) size += CLOCK_BYTES;
+  if (c->origin.kind != ORIGIN_NONE) size += ORIGIN_FIXED_BYTES + c->origin.token.n;
+  if (c->origin.change != 0) size += CHANGE_BYTES;
   switch (types[c->type].layout) {
   case LAYOUT_DOCUMENT:
     return size + document_command_size(c);
@@ -158,8 +181,19 @@ static uint8_t *write_document_command(uint8_t *out, const struct command *c) {
   return write_slice(out, c->body);
 }
 
+static uint8_t *write_origin(uint8_t *out, const struct command *c) {
+  const struct command_origin *origin = &c->origin;
+  assert(origin_is_valid(c));
+  out = write_uint(out, COMMAND_ORIGIN, 1);
+  out = write_uint(out, origin->kind | (origin->change != 0 ? HAS_CHANGE : 0), 1);
+  out = write_slice(write_uint(out, origin->token.n, 1), origin->token);
+  if (origin->change == 0) return out;
+  return write_uint(write_uint(out, origin->change, 8), origin->since, 8);
+}
+
 void command_encode(const struct command *c, uint8_t *out) {
   const uint8_t *start = out;
+  if (c->origin.kind != ORIGIN_NONE) out = write_origin(out, c);
   if (c->once != NULL) {
     out = write_uint(out, c->shared_key != NULL ? COMMAND_SCOPED_ONCE : COMMAND_ONCE, 1);
     out = write_slice(out, (struct slice){(const char *)c->once, sizeof *c->once});
@@ -271,6 +305,20 @@ static bool read_operations(struct reader *r, struct command *c, bool *lasts) {
   return left.n == 0;
 }
 
+enum origin_kind command_origin_kind(const uint8_t *data, size_t bytes) {
+  return bytes > 1 && data[0] == COMMAND_ORIGIN ? data[1] & (HAS_CHANGE - 1) : ORIGIN_NONE;
+}
+
+static void read_origin(struct reader *r, struct command_origin *origin) {
+  const uint8_t kind = get_u8(r);
+  origin->kind = kind & (HAS_CHANGE - 1);
+  origin->token = get_string8(r);
+  if (!(kind & HAS_CHANGE)) return;
+  origin->change = get_u64(r);
+  origin->since = get_u64(r);
+  if (origin->change == 0) r->failed = true;
+}
+
 int command_decode(const void *data, size_t bytes, struct command *command, struct command_once *once,
                    bool *has_once) {
   struct reader r = reader_of(data, bytes);
@@ -279,6 +327,11 @@ int command_decode(const void *data, size_t bytes, struct command *command, stru
   bool is_valid = false;
 
   read_type(&r, &c);
+  const bool has_origin = c.type == COMMAND_ORIGIN;
+  if (has_origin) {
+    read_origin(&r, &c.origin);
+    read_type(&r, &c);
+  }
   const bool is_once = c.type == COMMAND_ONCE || c.type == COMMAND_SCOPED_ONCE;
   if (is_once) {
     digests = get_raw(&r, sizeof *once);
@@ -332,7 +385,7 @@ int command_decode(const void *data, size_t bytes, struct command *command, stru
   case LAYOUT_PREFIX:
     break;
   }
-  if (!reader_ok(&r) || !is_valid) return CORACLE_EMALFORMED;
+  if (!reader_ok(&r) || !is_valid || (has_origin && !origin_is_valid(&c))) return CORACLE_EMALFORMED;
 
   *command = c;
   *has_once = is_once;

@@ -83,7 +83,16 @@
  *
  *   0       49     as COMMAND_ONCE; the key's digest includes the token's name
  *   49      16     digest of the key without the name, under which a first try may have been written
- *   65      rest   the command */
+ *   65      rest   the command
+ *
+ * COMMAND_ORIGIN names the request behind a write of documents or a drop. It comes before all other prefixes:
+ *
+ *   0       1      enum command_type
+ *   1       1      enum origin_kind, plus 128 if the entry has a change id
+ *   2       1      n = length of the token's name, 0 to ORIGIN_TOKEN_BYTES_MAX
+ *   3       n      the token's name
+ *   3+n     16     only with a change id: that id, which is not 0, and the revision `since`
+ *           rest   the command */
 #ifndef CORACLE_STORE_COMMAND_H
 #define CORACLE_STORE_COMMAND_H
 
@@ -119,7 +128,8 @@ enum {
   X(CHECK_UNIQUE, 14, LAYOUT_UNIQUE, PROTOCOL_UNIQUE, "check-unique")                                        \
   X(FORGET, 15, LAYOUT_BARE, PROTOCOL_FORGET, "forget")                                                      \
   X(DECLARE_SCHEMA, 16, LAYOUT_SCHEMA, PROTOCOL_SCHEMAS, "declare-schema")                                   \
-  X(REMOVE_SCHEMA, 17, LAYOUT_SCHEMA, PROTOCOL_SCHEMAS, "remove-schema")
+  X(REMOVE_SCHEMA, 17, LAYOUT_SCHEMA, PROTOCOL_SCHEMAS, "remove-schema")                                     \
+  X(ORIGIN, 18, LAYOUT_PREFIX, PROTOCOL_ORIGINS, "origin")
 
 enum command_type {
 #define X(type, number, layout, protocol, name) COMMAND_##type = (number),
@@ -161,6 +171,51 @@ struct command_once {
   uint8_t note[COMMAND_DIGEST_BYTES];    /* of the proposer, kept with the outcome */
 };
 
+/* The kinds of requests: the name, the number in the log, and the name that users see. */
+#define ORIGIN_KINDS(X)                                                                                      \
+  X(WRITE, 1, "write") /* of one document */                                                                 \
+  X(TRANSACTION, 2, "transaction")                                                                           \
+  X(CLAIM, 3, "claim") /* a change by filter with limit=1 */                                                 \
+  X(PATCH_BY_FILTER, 4, "patch-by-filter")                                                                   \
+  X(DELETE_BY_FILTER, 5, "delete-by-filter")                                                                 \
+  X(IMPORT, 6, "import")                                                                                     \
+  X(RESTORE, 7, "restore")                                                                                   \
+  X(DROP, 8, "drop")                                                                                         \
+  X(EXPIRY, 9, "expiry")                                                                                     \
+  X(BATCH, 10, "batch") /* a transaction whose client says that its writes are independent */                \
+  X(UNDO, 11, "undo")   /* likewise, from `coracle undo` */                                                  \
+  X(UNDO_TRANSACTION, 12, "undo-transaction")
+
+enum origin_kind {
+  ORIGIN_NONE = 0,
+#define X(kind, number, name) ORIGIN_##kind = (number),
+  ORIGIN_KINDS(X)
+#undef X
+};
+
+enum {
+  ORIGIN_TOKEN_BYTES_MAX = 64,
+  BULK_DOCUMENTS_MIN = 25, /* the history and the leader's log treat a change of so many documents as large */
+};
+
+/* The origin says which request has written an entry. Applying the entry ignores it. */
+struct command_origin {
+  enum origin_kind kind; /* ORIGIN_NONE if the entry has no origin */
+  struct slice token;    /* the token's name, not owned; empty for expiry, and for the cluster's secret */
+  uint64_t change;       /* entries with the same token and change id are one change; 0: the entry is alone */
+  uint64_t since;        /* with a change id: the leader's revision when it first saw that id */
+};
+
+/* Returns a name such as "import", or NULL for ORIGIN_NONE and for a number that is no kind. */
+const char *origin_kind_name(enum origin_kind);
+
+/* Returns the kind of an encoded command's origin, without decoding or checking the rest. */
+enum origin_kind command_origin_kind(const uint8_t *data, size_t bytes);
+
+static inline bool origin_is_same_change(const struct command_origin *a, const struct command_origin *b) {
+  return a->change != 0 && a->change == b->change && slice_equal(a->token, b->token);
+}
+
 struct command {
   enum command_type type;           /* never a prefix, except for a CLOCK by itself */
   enum command_condition condition; /* PUT, DELETE */
@@ -187,7 +242,11 @@ struct command {
   uint16_t work;          /* likewise */
   /* PUT: the leader's note of the schemas that the body was checked against. It is not encoded. */
   uint64_t stamp;
+  struct command_origin origin; /* only if command_takes_origin(), and not in operations */
 };
+
+/* Returns true for a write of documents or a drop. Other commands are recognised by their first byte. */
+bool command_takes_origin(const struct command *);
 
 /* Returns the name of the command's type, such as "put". */
 const char *command_name(const struct command *);

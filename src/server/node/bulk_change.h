@@ -1,7 +1,7 @@
 /* Recognises the log entries of drops and bulk changes, so that the history can keep the moment before them.
  *
- * Only the leader knows the request behind an entry. Every node keeps a history, so the entry's shape
- * decides: a change by filter, an import and an undo all begin with a full batch or transaction. */
+ * The origin rules out single writes and expiry. Size counts too: applications make small changes by filter
+ * all day long, and the history would never keep its bound. A large change begins with a full entry. */
 #ifndef CORACLE_NODE_BULK_CHANGE_H
 #define CORACLE_NODE_BULK_CHANGE_H
 

@@ -115,6 +115,8 @@ struct api_call {
   const char *notice;  /* an audit line for the node's log, or NULL; valid until the next request */
   const char *warning; /* a warning for the node's log, or NULL; valid until the next request */
 
+  struct command_origin write_origin; /* set by proposals.c; the token is added for each proposal */
+
   /* Set by idempotency.c. */
   struct command_once once;                 /* the hashes of the Idempotency-Key and of the request */
   uint8_t shared_key[COMMAND_DIGEST_BYTES]; /* the hash of the Idempotency-Key without the token's name */

@@ -35,7 +35,7 @@ bool header_has_item(struct slice list, struct slice name) {
   return false;
 }
 
-static bool prefers(const struct http_request *request, const char *name, const char *wanted) {
+struct slice preference_value(const struct http_request *request, const char *name) {
   struct slice list, preference;
   for (size_t i = 0; http_request_next_header(request, HTTP_PREFER, &i, &list);) {
     while (header_next_item(&list, &preference)) {
@@ -45,18 +45,18 @@ static bool prefers(const struct http_request *request, const char *name, const 
       value = http_trim(value);
       if (value.n >= 2 && value.at[0] == '"' && value.at[value.n - 1] == '"')
         value = (struct slice){value.at + 1, value.n - 2};
-      return slice_is_caseless(value, wanted); /* only the first of a name counts (RFC 7240, 2) */
+      return value; /* only the first of a name counts (RFC 7240, 2) */
     }
   }
-  return false;
+  return slice_of("");
 }
 
 bool prefers_minimal(const struct http_request *request) {
-  return prefers(request, "return", "minimal");
+  return slice_is_caseless(preference_value(request, "return"), "minimal");
 }
 
 bool prefers_any_order(const struct http_request *request) {
-  return prefers(request, "order", "any");
+  return slice_is_caseless(preference_value(request, "order"), "any");
 }
 
 /* ---- Accept: the media type of the response ----

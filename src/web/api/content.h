@@ -13,6 +13,8 @@ struct slice header_split_off(struct slice *rest, char separator);
 bool header_next_item(struct slice *list, struct slice *item);
 /* Returns true if a comma-separated list without quoted strings has the item, ignoring case. */
 bool header_has_item(struct slice list, struct slice item);
+/* Returns the value of a preference in the header Prefer. It is empty if there is none. */
+struct slice preference_value(const struct http_request *, const char *name);
 bool prefers_minimal(const struct http_request *);
 bool prefers_any_order(const struct http_request *);
 

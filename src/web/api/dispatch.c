@@ -12,6 +12,7 @@
 #include "api/origin.h"
 #include "api/outcomes.h"
 #include "api/parameters.h"
+#include "api/proposals.h"
 #include "api/reads.h"
 #include "api/source_checks.h"
 #include "base/memory.h"
@@ -259,6 +260,7 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
     if (will_accept_writes_soon(view) && try_wait_for_leader(&x, &action)) return action;
     if (access == ACCESS_ASK_LEADER) break;
     if (!leader_accepts_write(&x)) return API_RESPONDED;
+    write_note_origin(&x);
     if ((request->body.n > 0 || !(route->flags & ROUTE_OPTIONAL_BODY)) && !content_check_type(&x))
       return API_RESPONDED;
     if (route->body_types != NULL && request->body.n > BODY_SMALL_BYTES) return large_body_begin(&x);

@@ -1,10 +1,14 @@
-/* Checks that a write fits, and proposes it. */
+/* Checks that a write fits, and proposes it with the origin that names its request. */
 #include "api/proposals.h"
 
 #include <inttypes.h>
+#include <sodium.h>
 
+#include "api/content.h"
 #include "api/idempotency.h"
 #include "api/leader.h"
+#include "api/parameters.h"
+#include "base/codec.h"
 
 /* ---- Free space ---- */
 
@@ -80,12 +84,89 @@ bool write_require_space(const struct exchange *x, uint64_t growth_bytes) {
   return false;
 }
 
+/* ---- Origins ---- */
+
+_Static_assert((int)GRANT_NAME_BYTES_MAX <= (int)ORIGIN_TOKEN_BYTES_MAX, "an origin holds any token's name");
+
+enum { RECENT_CHANGES = 256 };
+
+struct change_ids {
+  uint64_t made_n;
+  /* The ids that clients have passed. If one is overwritten, its next request only gets a later `since`. */
+  struct recent_change {
+    uint64_t id, since;
+  } recent[RECENT_CHANGES];
+};
+
+static enum origin_kind kind_of_request(const struct exchange *x) {
+  const enum http_method method = x->route->method;
+  if (x->id.at != NULL) return ORIGIN_WRITE;
+  if (x->collection.at == NULL) return x->request->streams ? ORIGIN_RESTORE : ORIGIN_TRANSACTION;
+  if (method == HTTP_POST_) return x->request->streams ? ORIGIN_IMPORT : ORIGIN_WRITE;
+  if (!parameter_is_given(x, "limit")) return ORIGIN_DROP;
+  if (parameter_number(x, "limit", 0) == 1) return ORIGIN_CLAIM;
+  return method == HTTP_PATCH_ ? ORIGIN_PATCH_BY_FILTER : ORIGIN_DELETE_BY_FILTER;
+}
+
+/* Only the client knows what a series of single writes and transactions is for. */
+static enum origin_kind kind_of_change(const struct http_request *request, enum origin_kind kind) {
+  static const enum origin_kind choices[] = {ORIGIN_BATCH, ORIGIN_UNDO, ORIGIN_UNDO_TRANSACTION};
+  if (kind != ORIGIN_WRITE && kind != ORIGIN_TRANSACTION) return kind;
+  const struct slice name = preference_value(request, "change-kind");
+  for (size_t i = 0; i < sizeof choices / sizeof *choices; i++)
+    if (slice_is_caseless(name, origin_kind_name(choices[i]))) return choices[i];
+  return kind;
+}
+
+/* A change may span several leaders, so all nodes and versions must compute the same id. It is never 0. */
+static uint64_t hash_change_id(struct slice text) {
+  uint8_t digest[crypto_generichash_BYTES_MIN];
+  crypto_generichash(digest, sizeof digest, (const uint8_t *)text.at, text.n, NULL, 0);
+  struct reader reader = reader_of(digest, sizeof digest);
+  return get_u64(&reader) | UINT64_C(1) << 63;
+}
+
+void write_note_origin(struct exchange *x) {
+  static const struct endpoint_state_type type = {.bytes = sizeof(struct change_ids)};
+  struct command_origin *origin = &x->call->write_origin;
+  if (x->route->need != NEED_WRITE) return; /* the request writes no documents */
+  const enum origin_kind kind = origin->kind = kind_of_request(x);
+  const struct slice given = preference_value(x->request, "change");
+  const bool has_several_entries = kind == ORIGIN_IMPORT || kind == ORIGIN_RESTORE ||
+                                   kind == ORIGIN_PATCH_BY_FILTER || kind == ORIGIN_DELETE_BY_FILTER;
+  if (given.n == 0 && !has_several_entries) return;
+
+  struct change_ids *ids = api_endpoint_state(x->api, &type);
+  origin->since = x->view->applied;
+  if (given.n == 0) {
+    const uint64_t unique[] = {x->view->term, ids->made_n++};
+    origin->change = hash_change_id((struct slice){(const char *)unique, sizeof unique});
+    return;
+  }
+  origin->kind = kind_of_change(x->request, kind);
+  origin->change = hash_change_id(given);
+  struct recent_change *recent = &ids->recent[origin->change % RECENT_CHANGES];
+  if (recent->id != origin->change) *recent = (struct recent_change){origin->change, origin->since};
+  origin->since = recent->since;
+}
+
+/* An origin never makes a write fail. So it is left out if it would raise the cluster's protocol version, or
+ * if a transaction fills its entry to the last bytes. */
+static void add_origin(const struct exchange *x, struct command *command) {
+  if (replica_protocol_version(x->replica) < PROTOCOL_ORIGINS || !command_takes_origin(command)) return;
+  command->origin = x->call->write_origin;
+  command->origin.token = slice_of(x->call->grant->name);
+  if (command->type == COMMAND_TRANSACTION && command_size(command) > CORACLE_RAFT_ENTRY_BYTES_MAX)
+    command->origin = (struct command_origin){0};
+}
+
 /* ---- Proposing ---- */
 
 bool writes_try_propose(struct exchange *x, const struct command *command, uint64_t growth_bytes,
                         struct error *error) {
   struct command whole = *command;
   idempotency_add_key_to_command(x, &whole);
+  add_origin(x, &whole);
   whole.clock_ms = replica_clock_ms(x->replica, x->view->now_ms);
   const uint64_t version = command_protocol(&whole);
   if (!require_protocol_version(x, version, error) || !x->api->routes->admit(x, command, error)) return false;

@@ -273,6 +273,7 @@ static bool take_results(void *context, struct slice piece) {
 
 /* Sends the documents that wait, and takes their results. False: client->error has the reason. */
 static bool send_documents(struct import_target *target) {
+  enum { STEP_TIMEOUT_MS = 30000 }; /* a node may wait for the next leader before it answers */
   static const char *const words[] = {
       [IMPORT_FAIL] = "fail", [IMPORT_REPLACE] = "replace", [IMPORT_MERGE] = "merge"};
   const struct http_client_stream stream = {.context = target,
@@ -294,7 +295,15 @@ static bool send_documents(struct import_target *target) {
   }
   if (target->sent_n == 0) return true;
   bytes_printf(&path, "/v1/collections/%s?existing=%s", target->collection, words[target->existing]);
-  const bool is_answered = client_request_streamed(target->client, "POST", bytes_text(&path), &stream);
+  if (target->change_id[0] == '\0') retry_make_key(target->change_id);
+  char prefer[sizeof "Prefer: change=\r\n" + RETRY_KEY_BYTES];
+  snprintf(prefer, sizeof prefer, "Prefer: change=%s\r\n", target->change_id);
+  const struct http_client_call call = {.method = "POST",
+                                        .url = bytes_text(&path),
+                                        .headers = prefer,
+                                        .timeout_ms = STEP_TIMEOUT_MS,
+                                        .stream = &stream};
+  const bool is_answered = client_send(target->client, call);
   for (size_t i = 0; i < target->sent_n; i++) {
     struct import_item *item = &batch->items[target->sent[i]];
     item->may_be_stored = item->may_be_stored || !item->is_answered;

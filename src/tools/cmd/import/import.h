@@ -13,7 +13,7 @@
 #define CORACLE_CMD_IMPORT_IMPORT_H
 
 #include "base/ulid.h"
-#include "client/client.h"
+#include "client/retry.h"
 #include "csv/csv.h"
 #include "json/text.h"
 
@@ -157,6 +157,7 @@ struct import_target {
   uint64_t done; /* documents that have an outcome */
   struct progress progress;
   char cluster_id[40];
+  char change_id[RETRY_KEY_BYTES]; /* it makes all batches one change for `coracle undo` */
 
   /* The batch under way. */
   struct import_batch *batch;    /* not owned */

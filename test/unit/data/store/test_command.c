@@ -423,3 +423,27 @@ TEST(a_body_of_4_gib_is_refused) {
   assert_int_equal(decode(map, n - 1, &command), 0);
   munmap(map, n);
 }
+
+TEST(an_origin_has_one_spelling_and_precedes_only_writes) {
+  static const char spelled[] = "\x12\x88\x02me\7\0\0\0\0\0\0\0\3\0\0\0\0\0\0\0\5c";
+  const struct command drop = {
+      .type = COMMAND_DROP, .collection = slice_of("c"), .origin = {ORIGIN_DROP, slice_of("me"), 7, 3}};
+  struct bytes out = encoded(&drop);
+  struct command back;
+  assert_int_equal(out.n, sizeof spelled - 1);
+  assert_memory_equal(out.data, spelled, out.n);
+  assert_int_equal(command_protocol(&drop), PROTOCOL_ORIGINS);
+  assert_int_equal(command_origin_kind(out.data, out.n), ORIGIN_DROP);
+  assert_int_equal(decode(out.data, out.n, &back), 0);
+  assert_true(origin_is_same_change(&back.origin, &drop.origin) && back.origin.since == 3);
+  for (size_t n = 1; n < out.n; n++) assert_int_equal(decode_exactly(out.data, n), CORACLE_EMALFORMED);
+  out.data[5] = 0; /* the change id */
+  assert_int_equal(decode_exactly(out.data, out.n), CORACLE_EMALFORMED);
+  bytes_close(&out);
+
+  assert_int_equal(decode_exactly("\x12\1\0\5c", 5), 0);
+  assert_int_equal(decode_exactly("\x12\0\0\5c", 5), CORACLE_EMALFORMED);
+  assert_int_equal(decode_exactly("\x12\x7f\0\5c", 5), CORACLE_EMALFORMED);
+  assert_int_equal(decode_exactly("\x12\1\0\x12\1\0\5c", 8), CORACLE_EMALFORMED);
+  assert_int_equal(decode_exactly("\x12\1\0\x11\1c", 6), CORACLE_EMALFORMED); /* the removal of a schema */
+}
