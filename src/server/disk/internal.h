@@ -420,6 +420,9 @@ struct history_keeper {
   int notes_file;           /* the last of `notes`; -1: the next note begins a file */
   uint64_t notes_number;    /* the highest that was used */
   struct history_note last; /* that this process has written; index 0: none */
+  bool has_unsynced_notes;
+  bool is_notes_name_synced;
+  uint64_t unsynced_ms; /* for how long there have been unsynced notes */
 
   uint64_t sampled_ms;         /* the monotonic clock at the last disk_maintain_history() */
   struct disk_fault warning;   /* for the log; "": none */
@@ -457,6 +460,8 @@ MUST_CHECK int history_forget(struct disk *, uint64_t index, struct disk_fault *
 
 void history_begin_notes(struct disk *);
 void history_end_notes(struct disk *);
+/* Makes the notes durable once the oldest new one has waited a few seconds. */
+void history_sync_notes_if_due(struct disk *, uint64_t passed_ms);
 /* Appends a file's notes to a queue of struct history_note, if it has that stamp. False: it is damaged. */
 bool notes_read(const struct files *, const char *name, const struct stamp *, struct queue *notes);
 

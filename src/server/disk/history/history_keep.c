@@ -4,8 +4,8 @@
  * snapshot is the newest base. The history shrinks by discarding its oldest base, together with the segments
  * and notes that only this base needed. Their files become garbage, which disk.c deletes in steps.
  *
- * The node never depends on the history. So nothing here is synced, a start reads only headers and notes, and
- * an error costs a file and a line in the log.
+ * The node never depends on the history. So only the notes are synced, a start reads only headers and notes,
+ * and an error costs a file and a line in the log.
  *
  * No wall clock can delete anything. A running node counts ages by the monotonic clock, and a start adds up
  * the times between notes without a gap. A node cannot tell a long stop from a clock that was set forward,
@@ -215,6 +215,7 @@ bool disk_maintain_history(struct disk *disk, const struct disk_sample *sample,
   *measures = (struct history_measures){0};
   if (h->bases.n > 0) {
     if (sample->lacks_notes) history_load(disk);
+    history_sync_notes_if_due(disk, passed_ms);
     for (size_t i = 0; i < h->bases.n; i++) base_at(h, i)->age_ms += passed_ms;
     if (disk->options.history_bytes == 0)
       h->bytes_max = smaller_of(sample->bytes > 0 ? sample->bytes / 10 : UINT64_MAX, DEFAULT_BYTES_MAX);

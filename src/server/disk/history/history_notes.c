@@ -14,6 +14,7 @@ enum {
   NOTE_BYTES = 32,
   NOTE_CHECKED_BYTES = 28,
   NOTES_FILE_BYTES_MAX = 128 * 1024, /* an hour of writes */
+  SYNC_AFTER_MS = 5000,              /* a sync delays the log's next batch, so most notes do without */
 };
 
 enum { NOTE_GAP = 1, NOTE_CLOCK_SET = 2, NOTE_BULK = 4 };
@@ -46,6 +47,27 @@ static void fail(struct disk *disk, int error) {
   disk->history.last = (struct history_note){0};
 }
 
+static void sync_notes(struct disk *disk) {
+  const struct files *files = disk->files;
+  struct history_keeper *h = &disk->history;
+  h->has_unsynced_notes = false;
+  h->unsynced_ms = 0;
+  if (h->notes_file < 0) return;
+  int error = files->sync(files->context, h->notes_file);
+  if (error == 0 && !h->is_notes_name_synced) {
+    error = files->sync_directory(files->context, HISTORY_FOLDER);
+    if (error == 0) error = files->sync_directory(files->context, ""); /* the folder may be new too */
+    h->is_notes_name_synced = true;
+  }
+  if (error != 0) fail(disk, error);
+}
+
+void history_sync_notes_if_due(struct disk *disk, uint64_t passed_ms) {
+  struct history_keeper *h = &disk->history;
+  if (h->has_unsynced_notes) h->unsynced_ms += passed_ms;
+  if (h->unsynced_ms >= SYNC_AFTER_MS) sync_notes(disk);
+}
+
 /* The last note gives its time to the bases that it is the first to include. */
 static void date_bases(struct history_keeper *h) {
   for (size_t i = 0; i < h->bases.n; i++) {
@@ -74,6 +96,7 @@ void history_begin_notes(struct disk *disk) {
     return;
   }
   h->notes_file = file;
+  h->is_notes_name_synced = false;
   position_put(&content, stamp_notes, &disk->meta.stamp, (struct coracle_raft_position){0});
   if (h->last.index > 0) put_note(&content, &h->last);
   const int error = files->write(files->context, file, 0, content.data, content.n);
@@ -101,6 +124,7 @@ void disk_note_time(struct disk *disk, const struct disk_note *given) {
   if (h->bases.n == 0 || !disk_has_identity(disk, &given->commit)) return;
   struct history_file *file = h->notes_file >= 0 ? queue_at(&h->notes, h->notes.n - 1) : NULL;
   if (file == NULL || file->bytes >= NOTES_FILE_BYTES_MAX) {
+    sync_notes(disk);
     history_begin_notes(disk);
     if (h->notes_file < 0) return;
     file = queue_at(&h->notes, h->notes.n - 1);
@@ -117,6 +141,7 @@ void disk_note_time(struct disk *disk, const struct disk_note *given) {
   file->bytes += NOTE_BYTES;
   file->last_index = note.index;
   h->bytes += NOTE_BYTES;
+  h->has_unsynced_notes = true;
   h->last = note;
   h->last.follows_bulk = false; /* the next file may repeat the note */
   if (note.follows_bulk) *bulk = bulk_range_after(*bulk, note.index);

@@ -295,6 +295,24 @@ TEST_WITH(notes_have_gaps_only_where_some_are_missing, begin, end) {
   free(notes);
 }
 
+TEST_WITH(notes_survive_a_power_cut_after_a_few_seconds, begin, end) {
+  enum { NOTES = 5000 }; /* more than a file holds */
+  struct history_note *notes;
+  size_t n;
+  wait_for(0);
+  append_uncommitted(1);
+  for (int i = 0; i < NOTES; i++, s.wall_ms++) assert_int_equal(commit(), 0);
+  wait_for(5000);
+  assert_int_equal(commit(), 0); /* this note is too young for a sync */
+  wait_for(1000);
+  disk_free(s.disk);
+  s.disk = NULL;
+  fake_files_cut_power(s.fake, FAKE_LOSE_ALL);
+  assert_int_equal(history_read_notes(&s.files, &notes, &n, &s.fault), 0);
+  assert_int_equal(n, NOTES + 1); /* the second file repeats one */
+  free(notes);
+}
+
 /* ---- Bounds ---- */
 
 TEST_WITH(a_base_stays_until_its_successor_is_old_enough, begin, end) {
