@@ -35,21 +35,18 @@ def test_many_changes_are_few_rows(make_cluster):
     output ends with the command that undoes the drop."""
     node = make_cluster(1).start().wait_leader()
     lines = "".join(f'{{"id":"d{number}","price":1}}\n' for number in range(1000))
-    begun = time.monotonic()
     assert node.request("POST", ITEMS, lines, {"Content-Type": NDJSON}).status == 200
     assert node.request("PATCH", f"{ITEMS}?price:eq=1&limit=all", '{"price":0}').json() == {"changed": 1000}
-    if time.monotonic() - begun > 1.5:
-        pytest.skip("this machine may have paused so long between two batches that they count as separate changes")
     drop = int(node.request("DELETE", ITEMS).header("coracle-revision"))
     last = [node.put(f"n{number}", "{}").revision for number in range(30)][-1]
     wait_noted(node, "items", last)
 
     text = history(node, "items", "--limit", 6, TZ="EAST-5:30").stdout
-    assert re.findall(r"\+05:30 +[\d-]+  (.*)", text) == [
+    assert re.findall(r"\+05:30 +[\d-]+ +\S+ +\S+ +(.*)", text) == [
         "had 0 documents", "IN BULK: 1,000 created", "IN BULK: 1,000 replaced", "DROPPED with 1,000 documents",
         "29 created", "created n29",
     ], text  # fmt: skip
-    assert text.endswith(f"  coracle undo items --to {drop - 1} --until {drop} --data-dir {node.data_dir}\n")
+    assert text.endswith(f"  coracle undo --change {drop} --data-dir {node.data_dir}\n")
     assert f"pass --until {drop - 1}." in history(node, "items", "--limit", 2).stdout
     rows = changes(node, "items", "--since", drop - 1, "--until", drop)
     assert [(row["kind"], row["documents"]) for row in rows] == [("state", 1000), ("drop", 1000)]
@@ -61,18 +58,15 @@ def test_all_collections_are_listed(make_cluster):
     cluster = make_cluster(1).start()
     node = cluster.wait_leader()
 
-    def load(numbers):
+    def load(numbers, change):
         lines = "".join(f'{{"id":"d{number}","price":1}}\n' for number in numbers)
-        assert node.request("POST", ITEMS, lines, {"Content-Type": NDJSON}).status == 200
+        assert node.request("POST", ITEMS, lines, {"Content-Type": NDJSON, "Prefer": f"change={change}"}).status == 200
 
-    load(range(3))
+    load(range(3), "good")
     assert node.request("PATCH", f"{ITEMS}?price:eq=1&limit=all", '{"price":2}').status == 200
-    begun = time.monotonic()
-    load(range(3, 6))
+    load(range(3, 6), "bad")
     assert node.request("PATCH", f"{ITEMS}/d0", '{"price":3}').status == 200
-    load([6])
-    if time.monotonic() - begun > 1.5:
-        pytest.skip("this machine may have paused so long between two batches that they count as separate changes")
+    load([6], "bad")
     assert node.request("PUT", "/v1/collections/users/indexes/mail?unique=true").status == 201
     assert node.request("DELETE", "/v1/collections/users/indexes/mail").status == 204
     secret = {"CORACLE_SECRET_FILE": str(cluster.folder / "secret")}
@@ -82,52 +76,30 @@ def test_all_collections_are_listed(make_cluster):
 
     text = history(node).stdout
     assert [" ".join(row.split()) for row in re.findall(r"(?m)^.*? [\d-]*\d  (\D.*)$", text)] == [
-        "- had 0 documents", "items IN BULK: 3 created", "items IN BULK: 3 replaced", "items IN BULK: 4 created",
-        "items replaced d0", "users asked for the unique index mail", "users removed the unique index mail",
-        "- added the token shop", "users created ada",
+        "- - - had 0 documents", "anyone import items IN BULK: 3 created",
+        "anyone patch-by-filter items IN BULK: 3 replaced", "anyone import items IN BULK: 4 created",
+        "anyone write items replaced d0", "- - users asked for the unique index mail",
+        "- - users removed the unique index mail", "- - - added the token shop", "anyone write users created ada",
     ], text  # fmt: skip
     assert changes(node)[-3].items() >= {"kind": "setting", "collection": "users", "name": "mail"}.items()
     run(node.folder, *text.splitlines()[-1].split()[1:], "--node", node.address, "--yes", status=0, **secret)
     assert [document["price"] for document in node.get(ITEMS).json()] == [3, 2, 2]
 
 
-def test_a_new_import_does_not_join_an_old_one(make_cluster):
-    """Goal: also while the node has not noted its time. Otherwise the printed command would take back both."""
-    node = make_cluster(1).start().wait_leader()
-    lines, headers = "{}\n{}\n", {"Content-Type": NDJSON}
-    assert node.request("POST", ITEMS, lines, headers).status == 200
-    last = wait_until("its time", lambda: (row := changes(node, "items")[-1]).get("created") and (
-        row.get("unix_ms") or row.get("by_unix_ms")))  # fmt: skip
-    wait_until("a pause", lambda: time.time() * 1000 > last + 2600)
-    wait_noted(node, "other", node.put("a", "{}", "other").revision)  # the next note comes a second after this one
-    assert node.request("POST", ITEMS, lines, headers).status == 200
-
-    def created():
-        counts = [row["created"] for row in changes(node, "items") if "created" in row]
-        return sum(counts) == 4 and counts
-
-    assert wait_until("both imports", created) == [2, 2]
-
-
-def test_large_transactions_do_not_hide_an_import(make_cluster):
-    """Method: two imports in quick succession stand for the batches of one."""
+def test_a_change_id_joins_requests_and_nothing_else_does(make_cluster):
     node = make_cluster(1).start().wait_leader()
     operations = [{"method": "put", "path": f"items/d{number}", "body": {}} for number in range(40)]
-    begun = time.monotonic()
-    assert node.request("POST", ITEMS, "{}\n{}\n", {"Content-Type": NDJSON}).status == 200
-    assert node.request("POST", "/v1/transactions", json.dumps({"operations": operations})).status == 200
-    assert node.request("POST", ITEMS, "{}\n{}\n", {"Content-Type": NDJSON}).status == 200
-    if time.monotonic() - begun > 1.5:
-        pytest.skip("this machine may have paused so long between two batches that they count as separate changes")
-    wait_noted(node, "items", node.put("last", "{}").revision)
-    (row,) = [row for row in changes(node, "items") if row.get("created") == 4]
-    text = history(node, "items").stdout
-    assert f"--to {row['revision'] - 1} --until {row['last_revision']} --only-bulk" in text, text
-    assert "It may also take back" in text
+    for prefer in ("", "", "change=a", "change=b", 'return=minimal, change="a"'):
+        assert node.request("POST", "/v1/transactions", json.dumps({"operations": operations})).status == 200
+        assert node.request("POST", ITEMS, "{}\n{}\n", {"Content-Type": NDJSON, "Prefer": prefer}).status == 200
+    node.put("last", "{}")
+    wait_until("the last write", lambda: changes(node)[-1].get("id") == "last")
+    imports = [row for row in changes(node) if row.get("request") == "import"]
+    assert [row["created"] for row in imports] == [2, 2, 4, 2]
+    assert f"coracle undo --change {imports[2]['revision']} " in history(node).stdout
 
 
 def test_large_transactions_are_one_row(make_cluster):
-    """Goal: an undo, which writes transactions, shows as a bulk change too."""
     node = make_cluster(1).start().wait_leader()
     operations = [{"method": "put", "path": f"items/d{number}", "body": {}} for number in range(40)]
     assert node.request("POST", "/v1/transactions", json.dumps({"operations": operations})).status == 200
@@ -152,7 +124,7 @@ def test_the_versions_of_a_document(make_cluster):
     assert '"n": 1.10}' in history(node, "--output", "json", "--", "items", name).stdout
     text = history(node, "--", "items", name).stdout + history(node, "items").stdout
     assert not re.search("[\u009b\u202e]", text)
-    word = re.search(r"coracle undo --to \d+ --until \d+ --data-dir \S+ -- items (.*)", text)[1]
+    word = re.search(r"coracle undo --change \d+ --data-dir \S+ -- items (.*)", text)[1]
     echoed = run(node.folder, wrapper=["bash", "-c", f"printf %s {word}"]).stdout
     assert echoed == name, text
 

@@ -103,14 +103,11 @@ void events_log_drop(struct node *node, const struct replica_result *result) {
   if (entry == NULL || command_decode(entry->data, entry->bytes, &command, &once, &has_once) != 0) return;
   char remark[LOG_LIMIT_REMARK_BYTES];
   if (!log_limit_admit(&node->events.drops, node->outbox.now_ms, remark)) return;
-  const int n = (int)command.collection.n;
-  const char *name = command.collection.at;
   outbox_log(&node->outbox, NODE_LOG_INFO,
              "collection %.*s was dropped at revision %" PRIu64
-             ": to get its documents back, run 'coracle undo --to %" PRIu64 " --until %" PRIu64
-             " %s%.*s' on the host of a node that keeps a history%s",
-             n, name, result->index, result->index - 1, result->index, name[0] == '-' ? "-- " : "", n, name,
-             remark);
+             ": to get its documents back, run 'coracle undo --change %" PRIu64
+             "' on the host of a node that keeps a history%s",
+             (int)command.collection.n, command.collection.at, result->index, result->index, remark);
   outbox_log_number(&node->outbox, "revision", result->index);
 }
 
@@ -135,6 +132,7 @@ static void describe_raise(const struct node *node, struct bytes *out) {
     index--;
   if (entry == NULL) return;
   bytes_printf(out, " at revision %" PRIu64, index);
+  if (store_protocol(replica_store(node->replica)) == PROTOCOL_ORIGINS) return; /* no command causes this one */
   if ((entry = coracle_raft_entry_at(raft, index + 1)) == NULL) return;
   const int type = entry->type == CORACLE_RAFT_COMMAND && entry->bytes > 0 ? entry->data[0] : 0;
   if (entry->type == CORACLE_RAFT_CONFIGURATION)
@@ -151,9 +149,11 @@ void events_log_protocol_version(struct node *node) {
   const uint64_t raised = store_protocol(replica_store(node->replica));
   const uint64_t version = raised != 0 ? raised : replica_protocol_version(node->replica);
   if (version <= node->events.protocol_version || (raised == 0 && version >= PROTOCOL_RAISE)) return;
+  /* A cluster that reaches its first version has no older release to go back to. */
+  const bool is_founding = node->events.protocol_version < PROTOCOL_RAISE &&
+                           version <= cluster_id_protocol_version(join_cluster(node->join));
   node->events.protocol_version = version;
-  /* A cluster that reaches the version of its founder has no older release to go back to. */
-  if (version == PROTOCOL_FIRST || version <= cluster_id_protocol_version(join_cluster(node->join))) return;
+  if (version == PROTOCOL_FIRST || is_founding) return;
   struct bytes cause = {0};
   if (raised != 0) describe_raise(node, &cause);
   outbox_log(&node->outbox, NODE_LOG_INFO,

@@ -16,7 +16,7 @@
 struct history_options {
   struct option_arguments arguments;
   struct local_node_options local;
-  const char *since, *until;
+  const char *since, *until, *token;
   uint64_t limit;
   enum client_output output;
 };
@@ -37,8 +37,12 @@ struct row {
   struct bytes collection;      /* empty if the row sums up several, or is about a token */
   struct bytes id;              /* of a single write, or the name of an index or token */
   const char *setting;          /* what a ROW_SETTING did to `id` */
-  enum past_form form;          /* of a bulk change */
-  uint64_t possible_end;        /* the last revision whose small entry may belong to that bulk change, or 0 */
+  struct bytes token;           /* as past_token_of() names it; empty if the row sums up several */
+  enum origin_kind request; /* ORIGIN_NONE if the log does not name it, or the row sums up several kinds */
+  uint64_t change_id;       /* of a bulk change with an origin */
+  enum past_form form;      /* of one without */
+  bool is_sum;              /* the row sums up several requests */
+  bool has_operations;      /* its first entry is a batch or a transaction */
   struct bytes body;            /* if it is a version of the one document that was asked for */
   bool expires;                 /* that version has a time to live */
 };
@@ -46,6 +50,7 @@ struct row {
 struct listing {
   const struct past *past;
   struct past_subject subject;
+  const char *token; /* NULL lists the writes of all tokens */
   size_t limit;
   struct row *rows; /* in the order of their first revisions; room for twice the limit */
   size_t n;
@@ -59,35 +64,57 @@ static void row_close(struct listing *listing, struct row *row) {
   listing->body_bytes -= row->body.n;
   bytes_close(&row->collection);
   bytes_close(&row->id);
+  bytes_close(&row->token);
   bytes_close(&row->body);
 }
 
 enum { BODY_BYTES_MAX = 16 * 1024 * 1024 }; /* of all versions that are shown */
 
-/* Makes the rows fit the limit. It first sums up the oldest ordinary writes of a collection, so that they do
- * not push drops and bulk changes out. Only then does it remove the oldest rows. */
-static void shorten(struct listing *listing) {
+static bool is_minor(const struct row *row, uint64_t bulk_min) {
+  return row->kind == ROW_WRITES || (row->kind == ROW_BULK && row->documents < bulk_min);
+}
+
+static void clear_unless_equal(struct bytes *text, struct slice other) {
+  if (!slice_equal(slice_of_bytes(text), other)) text->n = 0;
+}
+
+/* Sums up ordinary writes, and bulk changes of fewer than `bulk_min` documents, from the oldest on. */
+static void sum_up(struct listing *listing, uint64_t bulk_min) {
   struct row *rows = listing->rows;
-  size_t kept = 0, removed = 0;
+  size_t kept = 0;
   for (size_t i = 0; i < listing->n; i++) {
     const bool is_too_long = listing->n - (i - kept) > listing->limit;
-    if (!is_too_long || listing->subject.id.n > 0 || kept == 0 || rows[kept - 1].kind != ROW_WRITES ||
-        rows[i].kind != ROW_WRITES) {
+    if (!is_too_long || kept == 0 || !is_minor(&rows[kept - 1], bulk_min) || !is_minor(&rows[i], bulk_min)) {
       rows[kept++] = rows[i];
       continue;
     }
     struct row *sum = &rows[kept - 1];
-    sum->last = rows[i].last;
-    if (!slice_equal(slice_of_bytes(&sum->collection), slice_of_bytes(&rows[i].collection)))
-      sum->collection.n = 0;
+    sum->kind = ROW_WRITES;
+    sum->is_sum = true;
+    if (rows[i].last > sum->last) sum->last = rows[i].last;
+    if (rows[i].request != sum->request) sum->request = ORIGIN_NONE;
+    clear_unless_equal(&sum->collection, slice_of_bytes(&rows[i].collection));
+    clear_unless_equal(&sum->token, slice_of_bytes(&rows[i].token));
     sum->documents += rows[i].documents;
     for (size_t k = 0; k < WRITE_KINDS; k++) sum->counts[k] += rows[i].counts[k];
     row_close(listing, &rows[i]);
   }
-  while (kept - removed > listing->limit || listing->body_bytes > BODY_BYTES_MAX)
+  listing->n = kept;
+}
+
+/* Makes the rows fit the limit. It first sums up small changes, so that they do not push drops and large
+ * changes out. Only then does it remove the oldest rows. */
+static void shorten(struct listing *listing) {
+  if (listing->subject.id.n == 0) {
+    sum_up(listing, 0);
+    sum_up(listing, BULK_DOCUMENTS_MIN);
+  }
+  struct row *rows = listing->rows;
+  size_t removed = 0;
+  while (listing->n - removed > listing->limit || listing->body_bytes > BODY_BYTES_MAX)
     row_close(listing, &rows[removed++]);
   listing->omitted += removed;
-  listing->n = kept - removed;
+  listing->n -= removed;
   memmove(rows, rows + removed, listing->n * sizeof *rows);
 }
 
@@ -101,9 +128,20 @@ static uint64_t time_or_now(const struct listing *listing, uint64_t revision) {
   return wall_ms != 0 ? wall_ms : listing->now_ms;
 }
 
-/* Returns the bulk change that may still be running in the collection, or NULL. A bulk change is many entries
- * in quick succession, and other writes may pass in between. */
-static struct row *find_bulk_row(const struct listing *listing, const struct past_change *change) {
+static struct row *find_row_of_change(const struct listing *listing, const struct command_origin *origin) {
+  enum { ROWS_APART_MAX = 4096 }; /* bounds the search; beyond it, a change only gets a second row */
+  for (size_t i = 1; origin->change != 0 && i <= smaller_of(listing->n, ROWS_APART_MAX); i++) {
+    struct row *row = &listing->rows[listing->n - i];
+    if (row->change_id == origin->change && row->kind == ROW_BULK &&
+        slice_equal(slice_of_bytes(&row->token), past_token_of(origin)))
+      return row;
+  }
+  return NULL;
+}
+
+/* For an entry without an origin: returns the bulk change that may still be running in the collection, or
+ * NULL. A bulk change is many entries in quick succession, and other writes may pass in between. */
+static struct row *guess_bulk_row(const struct listing *listing, const struct past_change *change) {
   enum { BULK_PAUSE_MS_MAX = 2500 };
   for (size_t i = listing->n; i-- > 0;) {
     struct row *row = &listing->rows[i];
@@ -111,7 +149,7 @@ static struct row *find_bulk_row(const struct listing *listing, const struct pas
     if (row->form == PAST_TRANSACTIONS && change->form != PAST_TRANSACTIONS) continue; /* of other clients */
     const bool is_recent =
         time_or_now(listing, change->revision) <= time_or_now(listing, row->last) + BULK_PAUSE_MS_MAX;
-    return row->kind == ROW_BULK && is_recent ? row : NULL;
+    return row->kind == ROW_BULK && row->form == change->form && is_recent ? row : NULL;
   }
   return NULL;
 }
@@ -120,12 +158,11 @@ static struct row *find_bulk_row(const struct listing *listing, const struct pas
 static struct row *find_row(struct listing *listing, const struct past_change *change) {
   if (listing->subject.id.n > 0 || change->kind > PAST_EXPIRED || listing->n == 0) return NULL;
   struct row *row = &listing->rows[listing->current];
-  if (row->last == change->revision && is_of_collection(row, change)) return row;
-  row = change->form != PAST_ORDINARY ? find_bulk_row(listing, change) : NULL;
-  if (row == NULL || row->form != change->form) return NULL;
-  if (change->is_bulk || change->continues_bulk) return row;
-  if (change->end_score > 0) row->possible_end = change->revision;
-  return NULL;
+  const bool is_same_entry = row->last == change->revision && row->kind != ROW_SETTING;
+  if (change->origin.kind != ORIGIN_NONE)
+    return is_same_entry ? row : find_row_of_change(listing, &change->origin);
+  if (is_same_entry && is_of_collection(row, change)) return row;
+  return change->is_bulk || change->continues_bulk ? guess_bulk_row(listing, change) : NULL;
 }
 
 static enum row_kind kind_of_row(const struct listing *listing, const struct past_change *change) {
@@ -143,6 +180,9 @@ static void add_change(void *argument, const struct past_change *reported) {
                                                           "removed the token", "let expire the token"};
   struct listing *listing = argument;
   struct past_change change = *reported;
+  const struct slice token = past_token_of(&change.origin);
+  const bool is_boundary = change.kind == PAST_EXISTED || change.kind == PAST_UNKNOWN;
+  if (listing->token != NULL && !is_boundary && !slice_is(token, listing->token)) return;
   if (collection_is_tokens(change.collection))
     change = (struct past_change){.kind = PAST_SETTING,
                                   .revision = change.revision,
@@ -154,11 +194,16 @@ static void add_change(void *argument, const struct past_change *reported) {
     row = &listing->rows[listing->n++];
     *row = (struct row){.kind = kind_of_row(listing, &change),
                         .first = change.revision,
+                        .request = change.origin.kind,
+                        .change_id = change.origin.change,
                         .form = change.form,
+                        .has_operations = change.operations_n > 0,
                         .setting = change.setting};
     bytes_append_slice(&row->collection, change.collection);
     bytes_append_slice(&row->id, change.id);
+    bytes_append_slice(&row->token, token);
   }
+  clear_unless_equal(&row->collection, change.collection);
   if (change.record != NULL) {
     bytes_append_slice(&row->body, store_record_body(change.record));
     row->expires = change.record->expires;
@@ -170,25 +215,18 @@ static void add_change(void *argument, const struct past_change *reported) {
   if (change.kind <= PAST_EXPIRED) row->counts[change.kind]++;
 }
 
-/* Large transactions that begin during another bulk change are most likely the ordinary work of clients. */
-static bool is_beside_bulk_change(const struct listing *listing, const struct row *row) {
-  for (const struct row *other = listing->rows; row->form == PAST_TRANSACTIONS && other < row; other++)
-    if (other->kind == ROW_BULK && other->form != PAST_TRANSACTIONS && other->last > row->first) return true;
-  return false;
-}
-
-/* Returns the row that the user most likely wants to undo: the last drop or bulk change, or else the last
- * change. Returns NULL if there is none. */
-static const struct row *likely_mistake(const struct listing *listing) {
-  const struct row *last = NULL;
-  for (size_t i = listing->n; i-- > 0;) {
-    const struct row *row = &listing->rows[i];
-    if (row->kind > ROW_DROP || row->counts[PAST_EXPIRED] == row->documents) continue;
-    if (is_beside_bulk_change(listing, row)) continue;
-    if (listing->subject.id.n > 0 || row->kind != ROW_WRITES) return row;
-    if (last == NULL && row->first == row->last && row->collection.n > 0) last = row;
+/* Returns the row for which an undo is proposed: the drop or bulk change that has ended last, or else the
+ * last change. Returns NULL if there is none. */
+static const struct row *last_change(const struct listing *listing) {
+  const struct row *bulk = NULL, *ordinary = NULL;
+  for (const struct row *row = listing->rows; row < listing->rows + listing->n; row++) {
+    if (row->kind > ROW_DROP || row->is_sum || row->counts[PAST_EXPIRED] == row->documents) continue;
+    if (row->kind == ROW_WRITES || listing->subject.id.n > 0)
+      ordinary = row;
+    else if (bulk == NULL || row->last > bulk->last)
+      bulk = row;
   }
-  return last;
+  return bulk != NULL ? bulk : ordinary;
 }
 
 /* ---- Text ---- */
@@ -227,21 +265,23 @@ static void append_change(const struct listing *listing, const struct row *row, 
   terminal_show(slice_of_bytes(is_document ? &row->body : &row->id), TEXT_COLUMNS, out);
 }
 
-static uint64_t last_revision_of(const struct row *row) {
-  return row->possible_end > row->last ? row->possible_end : row->last;
+/* The undo for one document takes back only that document, unless this would split a transaction. */
+static bool is_undone_alone(const struct listing *listing, const struct row *row) {
+  return listing->subject.id.n > 0 && !past_is_atomic(row->request);
 }
 
 static void append_undo_command(const struct history_options *options, const struct listing *listing,
                                 const struct row *row, struct bytes *out) {
-  const struct slice id = listing->subject.id;
-  const bool looks_like_option = row->collection.data[0] == '-' || (id.n > 0 && id.at[0] == '-');
-  const uint64_t last = last_revision_of(row);
+  const struct past_subject *subject = &listing->subject;
+  bool looks_like_option = false;
   struct bytes words = {0};
-  append_shell_word(&words, slice_of_bytes(&row->collection));
-  if (id.n > 0) append_shell_word(&words, id);
-  bytes_printf(out, "coracle undo%s --to %" PRIu64 " --until %" PRIu64 "%s",
-               looks_like_option ? "" : bytes_text(&words), row->first - 1, last,
-               row->first < last ? " --only-bulk" : "");
+  if (is_undone_alone(listing, row)) {
+    looks_like_option = subject->collection.at[0] == '-' || subject->id.at[0] == '-';
+    append_shell_word(&words, subject->collection);
+    append_shell_word(&words, subject->id);
+  }
+  bytes_printf(out, "coracle undo%s --change %" PRIu64, looks_like_option ? "" : bytes_text(&words),
+               row->first);
   if (options->local.data_dir != NULL) {
     bytes_append_string(out, " --data-dir");
     append_shell_word(out, slice_of(options->local.data_dir));
@@ -250,15 +290,47 @@ static void append_undo_command(const struct history_options *options, const str
   bytes_close(&words);
 }
 
+static void append_proposal(const struct history_options *options, const struct listing *listing,
+                            struct bytes *out) {
+  const struct row *row = last_change(listing);
+  if (row == NULL) {
+    bytes_append_string(out, "\nThis part of the history has no single change to undo.\n");
+    return;
+  }
+  if (row->request == ORIGIN_NONE && row->has_operations) {
+    bytes_printf(
+        out,
+        "\nRevision %" PRIu64
+        " does not name its request, like all writes before 'coracle upgrade --finish'.\n"
+        "To take it back, give 'coracle undo' a collection, --to and --until, and check with --diff.\n",
+        row->first);
+    return;
+  }
+  bytes_printf(out, "\nTo take back the %s",
+               row->request != ORIGIN_NONE ? origin_kind_name(row->request) : "change");
+  if (row->token.n > 0) bytes_append_string(out, " by ");
+  terminal_show(slice_of_bytes(&row->token), SIZE_MAX, out);
+  bytes_printf(out, " at revision %" PRIu64 "%s, and keep all other writes:\n  ", row->first,
+               is_undone_alone(listing, row) ? " in this document" : "");
+  append_undo_command(options, listing, row, out);
+  bytes_append_string(out, "\n");
+}
+
+static void add_cell(struct table *table, struct slice text, bool may_be_several) {
+  if (text.n == 0) text = slice_of(may_be_several ? "(several)" : "-");
+  table_text(table, text, SIZE_MAX);
+}
+
 static void append_text(const struct history_options *options, const struct local_node *node,
                         const struct listing *listing, struct bytes *out) {
   const bool is_of_all = listing->subject.collection.n == 0;
-  struct table table = {.columns = 3 + is_of_all, .right = is_of_all ? "1100" : "110"};
+  struct table table = {.columns = 5 + is_of_all, .right = is_of_all ? "110000" : "11000"};
   struct bytes change = {0};
   bytes_append_string(out, "From the history in ");
   terminal_show(slice_of(node->path), SIZE_MAX, out);
   bytes_printf(out, "%s:\n\n", node->owner.in_use ? "" : ", whose node is not running");
   table_cell(&table, "TIME"), table_cell(&table, "REVISION");
+  table_cell(&table, "TOKEN"), table_cell(&table, "REQUEST");
   if (is_of_all) table_cell(&table, "COLLECTION");
   table_cell(&table, "CHANGE");
   for (const struct row *row = listing->rows; row < listing->rows + listing->n; row++) {
@@ -270,10 +342,10 @@ static void append_text(const struct history_options *options, const struct loca
       table_cell(&table, "%" PRIu64, row->first);
     else
       table_cell(&table, "%" PRIu64 "-%" PRIu64, row->first, row->last);
-    if (is_of_all && row->collection.n == 0)
-      table_cell(&table, "%s", row->kind == ROW_WRITES ? "(several)" : "-");
-    else if (is_of_all)
-      table_text(&table, slice_of_bytes(&row->collection), SIZE_MAX);
+    add_cell(&table, slice_of_bytes(&row->token), row->is_sum && row->request != ORIGIN_EXPIRY);
+    add_cell(&table, slice_of(row->request != ORIGIN_NONE ? origin_kind_name(row->request) : ""),
+             row->is_sum);
+    if (is_of_all) add_cell(&table, slice_of_bytes(&row->collection), row->kind <= ROW_BULK);
     change.n = 0;
     append_change(listing, row, &change);
     table_text(&table, slice_of_bytes(&change), SIZE_MAX);
@@ -284,19 +356,7 @@ static void append_text(const struct history_options *options, const struct loca
   if (listing->omitted > 0)
     bytes_printf(out, "\nOlder changes are left out. To see them, pass --until %" PRIu64 ".\n",
                  listing->rows[0].first - (listing->rows[0].kind != ROW_STATE));
-  const struct row *mistake = likely_mistake(listing);
-  if (mistake == NULL) {
-    bytes_append_string(out, "\nThis part of the history has no single change to undo.\n");
-    return;
-  }
-  bytes_printf(
-      out, "\nTo take back the change at revision %" PRIu64 "%s:\n  ", mistake->first,
-      mistake->first == last_revision_of(mistake)
-          ? ", and keep all other writes"
-          : ", run the command below. It may also take back\n"
-            "transactions, claims and bulk changes of the same moment; --diff shows each change first");
-  append_undo_command(options, listing, mistake, out);
-  bytes_append_string(out, "\n");
+  append_proposal(options, listing, out);
 }
 
 /* ---- JSON ---- */
@@ -309,6 +369,8 @@ static void append_json_row(const struct listing *listing, const struct row *row
   field_u64(out, "revision", row->first);
   field_u64(out, "last_revision", row->last);
   if (wall_ms != 0) field_u64(out, was_away ? "by_unix_ms" : "unix_ms", wall_ms);
+  if (row->token.n > 0) field_string(out, "token", slice_of_bytes(&row->token));
+  if (row->request != ORIGIN_NONE) field_text(out, "request", origin_kind_name(row->request));
   if (row->kind == ROW_DROP || row->kind == ROW_STATE) field_u64(out, "documents", row->documents);
   for (size_t k = 0; k < WRITE_KINDS; k++)
     if (row->counts[k] > 0) field_u64(out, WRITE_NAMES[k], row->counts[k]);
@@ -379,6 +441,7 @@ static int show_history(const struct history_options *options) {
   if (error == 0) {
     struct listing listing = {.past = node.past,
                               .now_ms = now_ms,
+                              .token = options->token,
                               .limit = options->limit,
                               .rows = memory_alloc(2 * options->limit * sizeof(struct row))};
     /* check_options() has accepted the arguments. */
@@ -424,6 +487,10 @@ int history_command(int argc, char **argv) {
           .has_no_variable = true,
       },
       {
+          TOKEN_NAME_OPTION(offsetof(struct history_options, token)),
+          .help = "Show only the writes of the token with this name.",
+      },
+      {
           NUMBER_OPTION("limit", "ROWS", offsetof(struct history_options, limit)),
           .initial = "20",
           .min = 1,
@@ -437,8 +504,8 @@ int history_command(int argc, char **argv) {
   static const struct option_command command = {
       .name = "history",
       .summary = "Shows the changes of all collections and tokens, those of one collection, or the versions "
-                 "of one document, with their times and "
-                 "revisions. It reads the files of a node on this host, and changes nothing. Writes that "
+                 "of one document, with their times, revisions, tokens and kinds of requests. "
+                 "It reads the files of a node on this host, and changes nothing. Writes that "
                  "were rejected are not shown.",
       OPTION_TABLE(table),
       .argument = "[COLLECTION [ID]]",

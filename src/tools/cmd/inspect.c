@@ -3,6 +3,7 @@
 
 #include "cmd/commands.h"
 #include "join/join.h"
+#include "offline/past.h"
 #include "terminal/options.h"
 
 #include <assert.h>
@@ -259,6 +260,13 @@ static void print_target(const struct command *command, FILE *out) {
             command->lasts_ms & COMMAND_LASTS_IF_NEW ? " if it is new" : "");
 }
 
+static void print_origin(const struct command_origin *origin, FILE *out) {
+  if (origin->kind == ORIGIN_NONE) return;
+  fprintf(out, ", %s%s", origin_kind_name(origin->kind), origin->kind != ORIGIN_EXPIRY ? " by " : "");
+  print(past_token_of(origin), out);
+  if (origin->change != 0) fprintf(out, ", change %016" PRIx64, origin->change);
+}
+
 static void print_command(const struct log_record *record, FILE *out) {
   struct command command;
   struct command_once once;
@@ -281,17 +289,16 @@ static void print_command(const struct log_record *record, FILE *out) {
   }
   if (command.type == COMMAND_DROP)
     fprintf(out,
-            ", the whole collection ('coracle undo --to %" PRIu64 " --until %" PRIu64
-            " %s%.*s' brings it back; "
+            ", the whole collection ('coracle undo --change %" PRIu64 "' brings it back; "
             "'coracle recover --until %" PRIu64 "' takes all collections back)",
-            record->index - 1, record->index, command.collection.at[0] == '-' ? "-- " : "",
-            (int)command.collection.n, command.collection.at, record->index - 1);
+            record->index, record->index - 1);
   if (command.unique == UNIQUE_CASELESS) fputs(", caseless", out);
   if (command.protocol != 0) fprintf(out, "to version %" PRIu64, command.protocol);
   if (command.type == COMMAND_CLOCK)
     fprintf(out, "%" PRIu64 " ms", command.clock_ms);
   else if (command.clock_ms != 0)
     fprintf(out, ", clock %" PRIu64 " ms", command.clock_ms);
+  print_origin(&command.origin, out);
   if (!has_once) return;
   fputs(", once, key ", out);
   for (size_t i = 0; i < sizeof once.key; i++) fprintf(out, "%02x", once.key[i]);
@@ -560,6 +567,15 @@ static void set_operation(json_t *object, const struct command *command) {
         number(command->lasts_ms & ~COMMAND_LASTS_IF_NEW));
 }
 
+static json_t *origin_to_json(const struct command_origin *origin) {
+  json_t *object = json_object();
+  set(object, "request", string(origin_kind_name(origin->kind)));
+  const struct slice token = past_token_of(origin);
+  if (token.n > 0) set(object, "token", text(token.at, token.n));
+  if (origin->change != 0) set(object, "change", json_sprintf("%016" PRIx64, origin->change));
+  return object;
+}
+
 static void set_command(json_t *object, const struct log_record *record) {
   struct command command;
   struct command_once once;
@@ -583,6 +599,7 @@ static void set_command(json_t *object, const struct log_record *record) {
   if (command.unique != UNIQUE_NONE) set(object, "caseless", json_boolean(command.unique == UNIQUE_CASELESS));
   if (command.protocol != 0) set(object, "protocol_version", number(command.protocol));
   if (command.clock_ms != 0) set(object, "clock_ms", number(command.clock_ms));
+  if (command.origin.kind != ORIGIN_NONE) set(object, "origin", origin_to_json(&command.origin));
   if (has_once) {
     json_t *about = json_object();
     set(about, "key", hex(once.key, sizeof once.key));

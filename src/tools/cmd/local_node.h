@@ -30,6 +30,13 @@ struct local_node_options {
   TEXT_OPTION(name, "WHEN", offset), .max = 300, .allowed = MOMENT_FORMS, .refuse = local_node_refuse_moment
 const char *local_node_refuse_moment(const void *field);
 
+/* Begins the row of --token. It has no variable, since CORACLE_TOKEN holds the user's own token. */
+#define TOKEN_NAME_OPTION(offset)                                                                            \
+  TEXT_OPTION("token", "NAME", offset),                                                                      \
+      .max = ORIGIN_TOKEN_BYTES_MAX, .has_no_variable = true,                                                \
+      .allowed =                                                                                             \
+          "a token's name, 'anyone' for clients without one, or '" PAST_HOST "' for the cluster's secret"
+
 struct local_node {
   char *path;                  /* of the data directory; owned */
   struct data_dir_owner owner; /* its node and cluster */

@@ -2,7 +2,9 @@
  *
  *   past.c     the revisions and times that a directory has
  *   replay.c   rebuilds documents from its history
- *   changes.c  tells what a log entry has changed */
+ *   changes.c  tells what a log entry has changed
+ *   origins.c  finds the entries of a request or a token
+ *   shapes.c   guesses the request behind an entry that has no origin */
 #ifndef CORACLE_OFFLINE_INTERNAL_H
 #define CORACLE_OFFLINE_INTERNAL_H
 
@@ -15,6 +17,8 @@
 
 /* Estimates the memory of a store whose indexes for lists are not built. */
 uint64_t state_memory_bytes(const struct store *);
+/* Returns true if the index is unique, or is being checked for that. */
+bool state_index_is_unique(const struct store *, struct slice collection, struct slice index);
 /* Like state_read_image(), with the caller's decoder. Fails with CORACLE_EFULL, and leaves the message to the
  * caller, once the store takes more than `memory_bytes`. */
 MUST_CHECK int state_decode_image(struct snapshot_reader *, const char *name, struct image_decoder *,
@@ -40,6 +44,8 @@ struct past {
 MUST_CHECK int past_read_files(struct past *, uint64_t from, struct disk_fault *);
 /* Does history_seek() in past->history, and tries again if the node has deleted a file meanwhile. */
 MUST_CHECK int past_seek(struct past *, uint64_t revision, struct snapshot_reader **, struct disk_fault *);
+/* Returns the first revision after `revision` at which a range begins, or UINT64_MAX. */
+uint64_t past_next_range(struct past *, uint64_t revision);
 /* Puts the reason and what the directory has instead into the fault, and returns CORACLE_ENOTFOUND. */
 __attribute__((format(printf, 3, 4))) int past_refuse(struct past *, struct disk_fault *, const char *format,
                                                       ...);
@@ -55,22 +61,46 @@ struct entry_writes {
 struct entry_writes entry_writes_of(const struct log_record *);
 bool entry_writes_next(struct entry_writes *, struct command *write);
 
-/* ---- changes.c ---- */
+static inline bool outcome_is_written(enum store_outcome outcome) {
+  return outcome == STORE_CREATED || outcome == STORE_REPLACED || outcome == STORE_DELETED;
+}
 
-/* The caller sets the first two fields. */
-struct change_reporter {
-  const struct past_subject *subject;
-  const struct past_visitor *visitor;
+/* ---- origins.c ---- */
+
+bool collections_have(const struct past_collections *, struct slice collection);
+/* Returns true for a client's transaction that writes both inside and outside the subject. */
+bool subject_splits_transaction(const struct past_subject *, struct entry_writes);
+
+/* ---- shapes.c ---- */
+
+/* How the last change by filter may continue. It is all zero at first. */
+struct shapes {
   struct bytes retries; /* the ids that a change by filter has yet to try again, each with a NUL */
   /* If the last entry of a change by filter was full, its form, and its collection and last id with a NUL
    * between them. */
   enum past_form open_form;
   struct bytes open_at;
 };
+/* Call these two before the entry is applied. The first sets the form and the guesses of *change. */
+void shapes_classify(const struct shapes *, const struct log_record *, const struct entry_writes *,
+                     struct past_change *change);
+bool shapes_is_expiry(const struct store *, const struct command *, const struct command *write);
+/* Call this after an entry was applied that writes the subject, and is no expiry. */
+void shapes_note_result(struct shapes *, const struct past_change *, const struct log_record *,
+                        const struct store_result *);
+void shapes_close(struct shapes *);
+
+/* ---- changes.c ---- */
+
+/* The caller sets the first two fields, and closes the third. */
+struct change_reporter {
+  const struct past_subject *subject;
+  const struct past_visitor *visitor;
+  struct shapes shapes;
+};
 /* Does state_apply(). If `reports`, it also tells the visitor what the entry did to the subject. */
 MUST_CHECK int changes_apply(struct change_reporter *, struct store *, const struct log_record *,
                              bool reports, struct disk_fault *);
-void change_reporter_close(struct change_reporter *);
 uint64_t subject_count_documents(const struct past_subject *, const struct store *);
 
 #endif

@@ -117,6 +117,15 @@ int past_seek(struct past *past, uint64_t revision, struct snapshot_reader **ima
   return error;
 }
 
+uint64_t past_next_range(struct past *past, uint64_t revision) {
+  struct disk_fault ignored; /* there is no range to continue with then */
+  if (past_read_files(past, revision, &ignored) != 0) return UINT64_MAX;
+  const struct history_contents *contents = history_contents(past->history);
+  for (size_t i = 0; i < contents->ranges_n; i++)
+    if (contents->ranges[i].first > revision) return contents->ranges[i].first;
+  return UINT64_MAX;
+}
+
 /* ---- Writes ---- */
 
 bool subject_is_target(const struct past_subject *subject, const struct command *write) {

@@ -82,30 +82,34 @@ enum past_change_kind {
   PAST_CREATED,
   PAST_REPLACED,
   PAST_DELETED,
-  PAST_EXPIRED, /* deleted in the way that the leader deletes, when the document was due or nearly so */
+  PAST_EXPIRED, /* deleted by the leader, because its time to live was over */
   PAST_DROPPED,
   PAST_EXISTED, /* no change, but the state at which a range of changes begins */
   PAST_UNKNOWN, /* the changes from `revision` up to the next PAST_EXISTED are missing or damaged */
   PAST_SETTING, /* an index or schema was declared or removed; only if the subject is all collections */
 };
 
-/* The log does not say which request an entry belongs to. Its form tells which bulk change it may be part of.
- */
+/* The form of an entry tells which bulk change it may be part of, even if it has no origin. */
 enum past_form {
   PAST_ORDINARY,
   PAST_IMPORT,
   PAST_PATCH_BY_FILTER,
   PAST_DELETE_BY_FILTER,
   PAST_TRANSACTIONS,
-  PAST_DROP
+  PAST_DROP,
+  PAST_NAMED_BY_ORIGIN
 };
 
 struct past_change {
   enum past_change_kind kind;
   uint64_t revision;
   uint64_t documents; /* the number of the subject's documents that it concerns */
+  struct command_origin origin;
+  size_t operations_n; /* of the whole entry; 0 if it is a single command */
+  bool is_partial;     /* the entry is a transaction that also writes outside the subject */
+  bool is_bulk;        /* it is part of a bulk change */
   enum past_form form;
-  bool is_bulk;        /* the entry is so large that it must be part of a bulk change */
+  /* The next two are guesses about an entry without an origin. */
   bool continues_bulk; /* it is small, but part of an import, or the retry of a change by filter */
   /* Not 0 if the entry is small, and fits behind the last full one of a change by filter. Of several such
    * entries, the one with the highest score is the most likely to be the end of that change. */
@@ -118,12 +122,19 @@ struct past_change {
   const struct store *store;     /* after the entry; NULL for PAST_UNKNOWN */
 };
 
+/* A set of collections, by the hashes of their names. It may hold more than were added. */
+struct past_collections {
+  bool has[4096];
+};
+
 struct past_visitor {
   void (*change)(void *argument, const struct past_change *); /* which is borrowed during the call */
   void *argument;
   /* Versions are reported for a whole collection too, and a drop first reports the deletion of each document.
    */
   bool wants_versions;
+  const struct past_collections
+      *bodies;         /* if not NULL, versions of other collections may lack their bodies */
   uint64_t held_bytes; /* the visitor's own memory, which counts towards the limit */
 };
 
@@ -132,5 +143,39 @@ struct past_visitor {
  * first damage, and is otherwise empty. */
 MUST_CHECK int past_visit_changes(struct past *, const struct past_subject *, uint64_t since, uint64_t until,
                                   const struct past_visitor *, struct disk_fault *);
+
+/* ---- Origins. These functions apply no entry, so they are fast, but count rejected writes too. ---- */
+
+/* Returns the name under which users see the origin's token: PAST_HOST for a command that has proved the
+ * cluster's secret. It is empty for expiry, and without an origin. */
+#define PAST_HOST "(host)"
+struct slice past_token_of(const struct command_origin *);
+
+/* Returns true if the client needs the writes of such an entry to happen together. */
+static inline bool past_is_atomic(enum origin_kind kind) {
+  return kind == ORIGIN_TRANSACTION || kind == ORIGIN_UNDO_TRANSACTION;
+}
+
+/* All entries of one request, or of the requests that share a change id. It must not be moved. */
+struct past_request {
+  struct command_origin origin;
+  char token[ORIGIN_TOKEN_BYTES_MAX]; /* the storage of origin.token */
+  uint64_t first, last;               /* revisions */
+  struct past_collections collections;
+  bool may_have_more; /* the history lacks entries or origins where the request may have written too */
+};
+
+/* Finds the request that wrote a revision. Fails with CORACLE_ENOTFOUND if that would be a guess. */
+MUST_CHECK int past_find_request(struct past *, uint64_t revision, struct past_request *,
+                                 struct disk_fault *);
+
+/* What the entries of a range say about a subject. The caller sets the first two fields. */
+struct past_survey {
+  const struct past_subject *subject;
+  const char *token;                   /* may be NULL */
+  struct past_collections collections; /* in which that token writes */
+  uint64_t partial_revision;           /* a transaction that also writes outside the subject, or 0 */
+};
+void past_survey(struct past *, uint64_t since, uint64_t until, struct past_survey *);
 
 #endif

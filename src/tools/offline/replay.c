@@ -3,7 +3,6 @@
 #include "offline/internal.h"
 
 #include "base/memory.h"
-#include "store/unique.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -26,7 +25,7 @@ struct replay {
 static void replay_close(struct replay *replay) {
   store_free(replay->store);
   bytes_close(&replay->unique_collections);
-  change_reporter_close(&replay->reporter);
+  shapes_close(&replay->reporter.shapes);
 }
 
 /* ---- The bodies that are kept ---- */
@@ -50,11 +49,9 @@ static bool note_unique_index(struct replay *replay, struct slice collection) {
 
 static void note_unique_indexes_of(struct replay *replay, const struct store *store) {
   struct store_index index;
-  for (size_t i = 0; store_index_at(store, i, &index); i++) {
-    const struct store_unique unique = store_find_unique(store, index.collection, index.member);
-    if (unique.enforced != UNIQUE_NONE || unique.checking != UNIQUE_NONE)
+  for (size_t i = 0; store_index_at(store, i, &index); i++)
+    if (state_index_is_unique(store, index.collection, index.member))
       note_unique_index(replay, index.collection);
-  }
 }
 
 static bool keeps_body(void *argument, struct slice collection, struct slice id, uint64_t revision) {
@@ -62,7 +59,10 @@ static bool keeps_body(void *argument, struct slice collection, struct slice id,
   if (replay->decoder != NULL) note_unique_indexes_of(replay, image_decoder_store(replay->decoder));
   replay->decoder = NULL;
   const struct command write = {.type = COMMAND_PUT, .collection = collection, .id = id};
-  return (revision > replay->bodies_after && subject_is_target(replay->subject, &write)) ||
+  const struct past_visitor *visitor = replay->reporter.visitor;
+  const bool is_wanted =
+      visitor == NULL || visitor->bodies == NULL || collections_have(visitor->bodies, collection);
+  return (is_wanted && revision > replay->bodies_after && subject_is_target(replay->subject, &write)) ||
          has_unique_index(replay, collection);
 }
 
@@ -248,16 +248,6 @@ int past_compare(struct past *past, const struct past_subject *subject, uint64_t
   return error;
 }
 
-/* Returns the first revision after `revision` at which a range begins, or UINT64_MAX. */
-static uint64_t find_next_range(struct past *past, uint64_t revision) {
-  struct disk_fault ignored; /* there is no range to continue with then */
-  if (past_read_files(past, revision, &ignored) != 0) return UINT64_MAX;
-  const struct history_contents *contents = history_contents(past->history);
-  for (size_t i = 0; i < contents->ranges_n; i++)
-    if (contents->ranges[i].first > revision) return contents->ranges[i].first;
-  return UINT64_MAX;
-}
-
 int past_visit_changes(struct past *past, const struct past_subject *subject, uint64_t since, uint64_t until,
                        const struct past_visitor *visitor, struct disk_fault *fault) {
   struct replay replay = {.past = past,
@@ -284,7 +274,7 @@ int past_visit_changes(struct past *past, const struct past_subject *subject, ui
     error = 0;
 
     /* Nothing is lost if a snapshot begins just where the entries end. */
-    since = find_next_range(past, replay.reported > since ? replay.reported - 1 : since);
+    since = past_next_range(past, replay.reported > since ? replay.reported - 1 : since);
     continues = since == replay.reported;
     if (continues || is_lost) continue;
     visitor->change(visitor->argument,

@@ -68,6 +68,11 @@ uint64_t state_count_corrupt(const struct store_view *view, const uint8_t key[ST
 
 /* ---- Entries ---- */
 
+bool state_index_is_unique(const struct store *store, struct slice collection, struct slice index) {
+  const struct store_unique unique = store_find_unique(store, collection, index);
+  return unique.enforced != UNIQUE_NONE || unique.checking != UNIQUE_NONE;
+}
+
 const char *state_entry_error(uint8_t entry_type, const void *data, size_t n) {
   struct coracle_raft_configuration configuration;
   struct command command;

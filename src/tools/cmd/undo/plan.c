@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "filter/query.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 _Static_assert((int)UNDO_SEED_BYTES == (int)JSON_SEED_BYTES, "the seed is for json_check()");
@@ -26,6 +27,15 @@ struct undo_version undo_version_of(const struct store_record *record) {
   return (struct undo_version){store_record_body(record), store_record_expires_ms(record)};
 }
 
+struct undo_name undo_name_of(const struct store_record *record) {
+  return (struct undo_name){store_record_collection(record), store_record_id(record)};
+}
+
+int undo_compare_names(const struct undo_name *a, const struct undo_name *b) {
+  const int order = slice_compare(a->collection, b->collection);
+  return order != 0 ? order : slice_compare(a->id, b->id);
+}
+
 bool undo_has_deadline(uint64_t wanted_ms, uint64_t now_ms) {
   /* A time to live is written in whole seconds, so an earlier undo has left a slightly later deadline. */
   enum { SLACK_MS = 2000 };
@@ -38,8 +48,8 @@ bool undo_is_unchanged(const struct undo_write *write) {
          slice_equal(write->wanted.body, now.body);
 }
 
-static enum undo_action choose_action(const struct undo_write *write, const struct undo_rules *rules,
-                                      uint64_t clock_ms) {
+enum undo_action undo_choose_action(const struct undo_write *write, const struct undo_rules *rules,
+                                    uint64_t clock_ms) {
   const bool has_version = write->wanted.body.at != NULL && !undo_is_expired(write->wanted, clock_ms);
   const bool was_permanent = has_version && write->wanted.expires_ms == 0;
   if (undo_is_unchanged(write)) return UNDO_UNCHANGED;
@@ -50,15 +60,18 @@ static enum undo_action choose_action(const struct undo_write *write, const stru
   return has_version ? UNDO_REVERT : UNDO_DELETE;
 }
 
-void undo_plan_count(struct undo_plan *plan, enum undo_action action, struct slice id) {
-  const uint64_t number = plan->counts[action]++;
-  if (number < UNDO_EXAMPLES_MAX) plan->examples[action][number] = id;
+void undo_plan_note(struct undo_plan *plan, enum undo_list list, struct undo_note note) {
+  struct undo_notes *notes = &plan->lists[list];
+  if (notes->n == notes->capacity) {
+    notes->capacity = 2 * notes->capacity + 1;
+    notes->all = memory_realloc(notes->all, notes->capacity * sizeof note);
+  }
+  notes->all[notes->n++] = note;
 }
 
-void undo_plan_add(struct undo_plan *plan, struct undo_write write, const struct undo_rules *rules,
-                   uint64_t clock_ms) {
-  const enum undo_action action = choose_action(&write, rules, clock_ms);
-  undo_plan_count(plan, action, write.id);
+void undo_plan_add(struct undo_plan *plan, struct undo_write write, enum undo_action action) {
+  const uint64_t number = plan->counts[action]++;
+  if (number < UNDO_EXAMPLES_MAX) plan->examples[action][number] = write.name;
   if (action > UNDO_DELETE) return;
   if (action == UNDO_DELETE) write.wanted = (struct undo_version){0};
   if (plan->writes_n == plan->writes_capacity) {
@@ -70,9 +83,15 @@ void undo_plan_add(struct undo_plan *plan, struct undo_write write, const struct
 
 /* Orders the writes so that unique indexes seldom reject one. Each change could only take a value that was
  * free, so the newest change is taken back first. A change by filter writes in the order of ids, also within
- * one revision. Missing documents free no value, so they come last. */
+ * one revision. Missing documents free no value, so they come last.
+ *
+ * Within a group they come first instead: a group that stops halfway must not have lost a moved document. */
 static int compare_writes(const void *one, const void *other) {
   const struct undo_write *a = *(struct undo_write *const *)one, *b = *(struct undo_write *const *)other;
+  if ((a->group == NULL) != (b->group == NULL)) return a->group != NULL ? -1 : 1;
+  if (a->group != b->group) return a->group->revision > b->group->revision ? -1 : 1;
+  const int by_action = (int)undo_write_action(a) - (int)undo_write_action(b);
+  if (a->group != NULL && by_action != 0) return by_action;
   const uint64_t a_revision = a->now != NULL ? a->now->revision : 0;
   const uint64_t b_revision = b->now != NULL ? b->now->revision : 0;
   const int by_id = (a > b) - (a < b);
@@ -84,6 +103,13 @@ void undo_plan_order(struct undo_plan *plan) {
   plan->order = memory_alloc(plan->writes_n * sizeof(struct undo_write *));
   for (size_t i = 0; i < plan->writes_n; i++) plan->order[i] = &plan->writes[i];
   qsort(plan->order, plan->writes_n, sizeof(struct undo_write *), compare_writes);
+  for (size_t i = 0; i < plan->writes_n && plan->order[i]->group != NULL; i++) {
+    struct undo_group *group = plan->order[i]->group;
+    if (group->n == 0) group->writes = &plan->order[i];
+    assert(group->writes + group->n == &plan->order[i]);
+    group->n++;
+    plan->grouped_n++;
+  }
 }
 
 void undo_plan_make(struct undo_plan *plan, const struct past_documents *then,
@@ -95,10 +121,10 @@ void undo_plan_make(struct undo_plan *plan, const struct past_documents *then,
         : j == now->n ? -1
                       : slice_compare(store_record_id(then->records[i]), store_record_id(now->records[j]));
     const struct store_record *first = order <= 0 ? then->records[i++] : now->records[j];
-    const struct undo_write write = {.id = store_record_id(first),
+    const struct undo_write write = {.name = undo_name_of(first),
                                      .wanted = undo_version_of(order <= 0 ? first : NULL),
                                      .now = order >= 0 ? now->records[j++] : NULL};
-    if (undo_selects(rules, first)) undo_plan_add(plan, write, rules, clock_ms);
+    if (undo_selects(rules, first)) undo_plan_add(plan, write, undo_choose_action(&write, rules, clock_ms));
   }
   undo_plan_order(plan);
 }
@@ -106,14 +132,14 @@ void undo_plan_make(struct undo_plan *plan, const struct past_documents *then,
 void undo_plan_close(struct undo_plan *plan) {
   free(plan->writes);
   free(plan->order);
-  free(plan->conflicts);
+  for (size_t i = 0; i < UNDO_LISTS_N; i++) free(plan->lists[i].all);
 }
 
-static int compare_id_with_write(const void *id, const void *write) {
-  return slice_compare(*(const struct slice *)id, ((const struct undo_write *)write)->id);
+static int compare_name_with_write(const void *name, const void *write) {
+  return undo_compare_names(name, &((const struct undo_write *)write)->name);
 }
 
-struct undo_write *undo_plan_find(const struct undo_plan *plan, struct slice id) {
+struct undo_write *undo_plan_find(const struct undo_plan *plan, struct undo_name name) {
   if (plan->writes_n == 0) return NULL;
-  return bsearch(&id, plan->writes, plan->writes_n, sizeof *plan->writes, compare_id_with_write);
+  return bsearch(&name, plan->writes, plan->writes_n, sizeof *plan->writes, compare_name_with_write);
 }

@@ -14,7 +14,8 @@ enum { UNDO_SEED_BYTES = 16 }; /* json/text.h cannot be included beside jansson 
 
 /* The user's choices. */
 struct undo_rules {
-  bool keep_changed, delete_new, include_expiring, only_bulk;
+  bool keep_changed, delete_new, include_expiring, only_bulk, split_transactions;
+  const char *token;             /* NULL selects the writes of all tokens */
   struct judge *where;           /* NULL selects all documents */
   uint8_t seed[UNDO_SEED_BYTES]; /* random, for json_check() */
 };
@@ -37,22 +38,38 @@ static inline bool undo_is_expired(struct undo_version version, uint64_t clock_m
 
 /* The first three are writes. */
 enum undo_action {
-  UNDO_RESTORE,       /* the document was deleted */
-  UNDO_REVERT,        /* it was changed */
-  UNDO_DELETE,        /* it was created */
-  UNDO_UNCHANGED,     /* it has the same bytes and deadline */
-  UNDO_KEEP_CHANGED,  /* the rules keep it */
-  UNDO_KEEP_NEW,      /* likewise */
-  UNDO_KEEP_EXPIRING, /* likewise */
-  UNDO_EXPIRED,       /* it is gone, and past its deadline */
-  UNDO_KEEP_LATER,    /* a later write has overtaken the mistake; other fields may still be reverted */
+  UNDO_RESTORE,          /* the document was deleted */
+  UNDO_REVERT,           /* it was changed */
+  UNDO_DELETE,           /* it was created */
+  UNDO_UNCHANGED,        /* it has the same bytes and deadline */
+  UNDO_KEEP_CHANGED,     /* the rules keep it */
+  UNDO_KEEP_NEW,         /* likewise */
+  UNDO_KEEP_EXPIRING,    /* likewise */
+  UNDO_EXPIRED,          /* it is gone, and past its deadline */
+  UNDO_KEEP_LATER,       /* a later write has overtaken the mistake; other fields may still be reverted */
+  UNDO_KEEP_TRANSACTION, /* another document of its transaction must stay */
   UNDO_ACTIONS_N
 };
 
 enum undo_state { UNDO_PENDING, UNDO_BLOCKED, UNDO_FINISHED };
 
+struct undo_name {
+  struct slice collection, id;
+};
+struct undo_name undo_name_of(const struct store_record *);
+int undo_compare_names(const struct undo_name *, const struct undo_name *);
+
+/* A group has the writes that take back one transaction, or several that share documents. */
+struct undo_group {
+  uint64_t revision;          /* of one of these transactions; no other group has it */
+  struct undo_write **writes; /* a part of the plan's order: restorations first, deletions last */
+  size_t n;
+  bool is_in_parts; /* it is too large for one request */
+};
+
 struct undo_write {
-  struct slice id;
+  struct undo_name name;
+  struct undo_group *group;       /* NULL if the write is independent; not owned */
   struct undo_version wanted;     /* the version to write */
   const struct store_record *now; /* the version that was counted; NULL if there is none */
   enum undo_state state;          /* for the writer */
@@ -65,22 +82,36 @@ static inline enum undo_action undo_write_action(const struct undo_write *write)
   return write->wanted.body.at == NULL ? UNDO_DELETE : write->now == NULL ? UNDO_RESTORE : UNDO_REVERT;
 }
 
-/* A document that keeps a later write where the mistake had changed it. */
-struct undo_conflict {
-  struct slice id;
+/* The lists of documents that the user should look at. */
+enum undo_list {
+  UNDO_LATER_WRITES,      /* those of UNDO_KEEP_LATER */
+  UNDO_KEPT_TRANSACTIONS, /* those of UNDO_KEEP_TRANSACTION */
+  UNDO_WRITTEN_AGAIN,     /* they are reverted, but a later write may have set the same value on purpose */
+  UNDO_LISTS_N
+};
+
+struct undo_note {
+  struct undo_name name;
   const char *reason; /* it may contain a user's text */
+};
+
+struct undo_notes {
+  struct undo_note *all; /* in the order of names; owned */
+  size_t n, capacity;
 };
 
 enum { UNDO_EXAMPLES_MAX = 3 };
 
 /* All zero is an empty plan. The documents must outlive it. */
 struct undo_plan {
-  struct undo_write *writes; /* in the order of ids; owned */
+  struct undo_write *writes; /* in the order of names; owned */
   struct undo_write **order; /* the same writes, in the order in which to make them; owned */
   size_t writes_n, writes_capacity;
-  struct undo_conflict *conflicts; /* counts[UNDO_KEEP_LATER] of them, in the order of ids; owned */
+  size_t grouped_n; /* the number of writes that have a group; they come first in `order` */
+  struct undo_notes lists[UNDO_LISTS_N];
+  uint64_t split_revision; /* a transaction of which the user's choices take back only a part, or 0 */
   uint64_t counts[UNDO_ACTIONS_N];
-  struct slice examples[UNDO_ACTIONS_N][UNDO_EXAMPLES_MAX]; /* the first ids of each action */
+  struct undo_name examples[UNDO_ACTIONS_N][UNDO_EXAMPLES_MAX]; /* the first documents of each action */
 };
 
 /* Plans to put all documents back as they were then. `clock_ms` is the cluster clock. */
@@ -88,12 +119,14 @@ void undo_plan_make(struct undo_plan *, const struct past_documents *then, const
                     const struct undo_rules *, uint64_t clock_ms);
 void undo_plan_close(struct undo_plan *);
 
-/* These are the steps of making a plan. Documents come in the order of their ids. */
-void undo_plan_add(struct undo_plan *, struct undo_write, const struct undo_rules *, uint64_t clock_ms);
-void undo_plan_count(struct undo_plan *, enum undo_action, struct slice id);
+enum undo_action undo_choose_action(const struct undo_write *, const struct undo_rules *, uint64_t clock_ms);
+
+/* These are the steps of making a plan. Documents come in the order of their names. */
+void undo_plan_add(struct undo_plan *, struct undo_write, enum undo_action);
+void undo_plan_note(struct undo_plan *, enum undo_list, struct undo_note);
 void undo_plan_order(struct undo_plan *);
 
 /* Returns the write of a document, or NULL if the plan leaves the document alone. */
-struct undo_write *undo_plan_find(const struct undo_plan *, struct slice id);
+struct undo_write *undo_plan_find(const struct undo_plan *, struct undo_name);
 
 #endif

@@ -1,4 +1,5 @@
-/* Finds out what each document would be without the writes of a range of revisions, the "mistake".
+/* Finds out what each document would be without the "mistake": the writes of a range of revisions, or those
+ * of one change or one token in that range.
  *
  *     undo_range_follow(&range, past, &subject, &fault);
  *     undo_range_plan(&range, &plan, clock_ms);
@@ -6,16 +7,21 @@
  * From the mistake's first write of a document on, this keeps a wanted version beside the real one. Each
  * other write is merged into the wanted version, and wins wherever both have changed something. Comparing
  * with today's version alone would miss a field that was changed and changed back. So an earlier undo is a
- * write like any other, after which nothing is left to take back. */
+ * write like any other, after which nothing is left to take back.
+ *
+ * A transaction is taken back whole or not at all. Each document has only one wanted version, so transactions
+ * that share a document form one group. */
 #ifndef CORACLE_CMD_UNDO_RANGE_H
 #define CORACLE_CMD_UNDO_RANGE_H
 
 #include "cmd/undo/plan.h"
 
-/* The caller sets the first three fields. */
+/* The caller sets the first five fields. */
 struct undo_range {
   uint64_t to, until; /* the revision before the mistake, and its last one */
   const struct undo_rules *rules;
+  const struct command_origin *change; /* if not NULL, only entries with its change id are the mistake */
+  const struct past_collections *collections; /* if not NULL, the mistake has written no others */
 
   uint64_t bulk_end; /* the small entry that ends the range's last bulk change, or 0 */
   bool keeps_transactions;   /* the range's first bulk change is of another form, so large ones are not it */
@@ -25,10 +31,12 @@ struct undo_range {
   struct past_visitor visitor;
   void *tree;             /* of the documents, for tsearch() */
   struct bytes documents; /* pointers to them; owned */
+  struct queue transactions; /* of the mistake, in order */
 
   bool has_subject;                  /* the collection or document has existed at some time since `to` */
   uint64_t missing_revision;         /* the history lacks it, and the undo needs it; or 0 */
   uint64_t bulk_n, others_n;         /* the range's writes that are part of a bulk change, and the others */
+  uint64_t mistakes_n, unnamed_n;    /* the mistake's writes, and the range's writes without an origin */
   uint64_t clock_revision, clock_ms; /* a revision, and the cluster clock as the log had it then */
 };
 

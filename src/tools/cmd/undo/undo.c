@@ -1,6 +1,6 @@
-/* `coracle undo` takes back a range of revisions (range.h), or puts a collection or a document back as it
- * was. It reads a node's data directory, counts the differences (plan.h), asks, and writes through the
- * running cluster (writer.h). */
+/* `coracle undo` takes back one request or a range of revisions (range.h), or puts a collection or a document
+ * back as it was. It reads a node's data directory, counts the differences (plan.h), asks, and writes through
+ * the running cluster (writer.h). */
 #include "api/response.h"
 #include "cmd/commands.h"
 #include "cmd/local_node.h"
@@ -8,7 +8,7 @@
 #include "cmd/undo/fields.h"
 #include "cmd/undo/range.h"
 #include "cmd/undo/writer.h"
-#include "filter/query.h"
+#include "filter/overreach.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"
 
@@ -27,7 +27,7 @@ struct undo_options {
   const char *to, *until, *where;
   struct undo_rules rules;
   bool keep_new, diff, dry_run, yes;
-  uint64_t timeout_ms;
+  uint64_t change, timeout_ms;
 };
 
 #define UNDO_FLAG(name, field)                                                                               \
@@ -35,9 +35,17 @@ struct undo_options {
 
 static const struct option OPTIONS[] = {
     {
+        NUMBER_OPTION("change", "REVISION", offsetof(struct undo_options, change)),
+        .min = 1,
+        .max = INT64_MAX,
+        .has_no_variable = true,
+        .help = "Take back the whole request that wrote this revision, in all its collections, and keep all "
+                "other writes. 'coracle history' shows the revisions.",
+    },
+    {
         MOMENT_OPTION("to", offsetof(struct undo_options, to)),
         .has_no_variable = true,
-        .help = "The moment to go back to. It is required; 'coracle history' helps to find it.",
+        .help = "Instead of --change: the moment to go back to.",
     },
     {
         MOMENT_OPTION("until", offsetof(struct undo_options, until)),
@@ -47,10 +55,19 @@ static const struct option OPTIONS[] = {
                 "documents.",
     },
     {
+        TOKEN_NAME_OPTION(offsetof(struct undo_options, rules.token)),
+        .help = "With --to: take back only the writes of the token with this name, in all collections unless "
+                "you name one.",
+    },
+    {
+        UNDO_FLAG("split-transactions", rules.split_transactions),
+        .help = "If a document of a transaction must stay, still take back the others.",
+    },
+    {
         UNDO_FLAG("only-bulk", rules.only_bulk),
         .help = "With --until: take back only imports, changes by filter and drops, and keep the writes that "
-                "came in between. A transaction or a claim can be mistaken for a part of them; check with "
-                "--diff.",
+                "came in between. For writes from before 'coracle upgrade --finish' this is a guess; check "
+                "with --diff.",
     },
     {
         TEXT_OPTION("where", "FILTER", offsetof(struct undo_options, where)),
@@ -66,9 +83,10 @@ static const struct option OPTIONS[] = {
     },
     {
         UNDO_FLAG("delete-new", rules.delete_new),
-        .help = "Delete the documents that were created since then. This is the default with --until.",
+        .help = "Delete the documents that were created since then. This is the default with --change, "
+                "--until and --token.",
     },
-    {UNDO_FLAG("keep-new", keep_new), .help = "Keep those documents. This is the default without --until."},
+    {UNDO_FLAG("keep-new", keep_new), .help = "Keep those documents. This is the default otherwise."},
     {
         UNDO_FLAG("include-expiring", rules.include_expiring),
         .help = "Also change or delete documents that exist and expire. Do not use this on locks: a lock "
@@ -96,20 +114,33 @@ static bool read_filter(const char *text, const struct undo_rules *rules, struct
     bytes_append_string(why, "write FIELD:OPERATOR=VALUE, such as plan:eq=pro, or a filter in valid JSON");
     return false;
   }
+  if (!is_json && query_value_has_filter(slice_of(text + name_n + 1))) {
+    bytes_append_string(why, "& does not join filters here. Write several in JSON, as in {\"a\":1,\"b\":2}. "
+                             "If the & is a part of the value, put the value in double quotes");
+    return false;
+  }
   if (is_json ? !query_add_json(query, filter, why)
               : !query_add_condition(query, (struct slice){text, name_n}, slice_of(text + name_n + 1), why))
     return false;
   query_finish(query, rules->seed);
-  return true;
+  return !query_has_mistaken_value(query, why);
 }
 
 static bool check_options(const void *values, struct bytes *why) {
   const struct undo_options *options = values;
   struct past_subject subject;
-  if (!local_node_read_subject(&options->arguments, &subject, why)) return false;
+  const bool has_range = options->to != NULL || options->until != NULL || options->rules.token != NULL;
+  const bool needs_subject = options->change == 0 && options->to != NULL && options->rules.token == NULL;
+  if ((options->arguments.n > 0 || needs_subject) &&
+      !local_node_read_subject(&options->arguments, &subject, why))
+    return false;
   const size_t empty_n = why->n;
-  if (options->to == NULL)
-    bytes_append_string(why, "--to is missing: give " MOMENT_FORMS);
+  if (options->change != 0 && (has_range || options->rules.only_bulk))
+    bytes_append_string(
+        why, "--change finds the writes by itself: leave out --to, --until, --token and --only-bulk");
+  else if (options->change == 0 && options->to == NULL)
+    bytes_append_string(why, "--change or --to is missing. 'coracle history' lists the changes, and proposes "
+                             "a command. For --to, give " MOMENT_FORMS);
   else if (options->rules.only_bulk && options->until == NULL)
     bytes_append_string(why, "--only-bulk needs --until: give the last revision of the bulk change");
   else if (options->keep_new && options->rules.delete_new)
@@ -119,12 +150,11 @@ static bool check_options(const void *values, struct bytes *why) {
 
 static const struct option_command COMMAND = {
     .name = "undo",
-    .summary =
-        "Takes back the changes of a collection, or of one document, between --to and --until. Run it on the "
-        "host of any node. It counts the documents and asks before it writes them. The exit status is 4 if "
-        "some are left as they are.",
+    .summary = "Takes back one request, or the changes of a collection, a document or a token between --to "
+               "and --until. Run it on the host of any node. It counts the documents and asks before it "
+               "writes them. The exit status is 4 if some are left as they are.",
     OPTION_TABLE(OPTIONS),
-    .argument = "COLLECTION [ID]",
+    .argument = "[COLLECTION [ID]]",
     .argument_offset = offsetof(struct undo_options, arguments),
     .arguments_max = 2,
     .check = check_options,
@@ -140,11 +170,19 @@ struct undo {
   uint64_t cluster_revision; /* it includes all writes that were acknowledged before the command began */
   struct undo_target target;
   uint64_t to, until, from;        /* revisions; `from` is the newest that was counted */
-  struct past_documents then, now; /* without --until */
-  struct undo_range range;         /* with it */
+  struct past_documents then, now; /* unless keeps_other_writes() */
+  struct undo_range range;         /* otherwise */
+  struct past_request request;     /* with --change */
+  struct past_survey survey;       /* without it */
+  size_t in_parts_n;               /* writes of transactions that are too large for one request */
   struct undo_plan plan;
   struct undo_report report;
 };
+
+/* Returns false if the user wants whole documents back as they were. */
+static bool keeps_other_writes(const struct undo_options *options) {
+  return options->change != 0 || options->until != NULL || options->rules.token != NULL;
+}
 
 /* ---- Counting ---- */
 
@@ -164,8 +202,10 @@ static enum outcome read_cluster(struct undo *undo) {
   const struct http_client_reply *reply = &undo->client.reply;
   struct cluster_view view = {0};
   struct bytes path = {0};
-  bytes_printf(&path, "/v1/collections/%.*s?limit=1", (int)undo->subject.collection.n,
-               undo->subject.collection.at);
+  const struct slice collection = undo->subject.collection;
+  bytes_append_string(&path, "/v1/collections");
+  if (collection.n > 0) bytes_printf(&path, "/%.*s", (int)collection.n, collection.at);
+  bytes_append_string(&path, "?limit=1");
   enum outcome outcome = get(undo, bytes_text(&path));
   bytes_close(&path);
   undo->cluster_revision = reply->revision;
@@ -237,13 +277,15 @@ static enum outcome compare_states(struct undo *undo, struct past *past) {
   if (undo->then.n + undo->now.n == 0 && !undo->rules.delete_new) return fail_for_subject(undo);
   correct_cluster_clock(undo, past, undo->to, undo->then.clock_ms);
   undo_plan_make(&undo->plan, &undo->then, &undo->now, &undo->rules, undo_target_clock_ms(&undo->target));
+  past_survey(past, undo->to, undo->until, &undo->survey);
+  if (undo->plan.writes_n > 0) undo->plan.split_revision = undo->survey.partial_revision;
   return OUTCOME_DONE;
 }
 
 static enum outcome follow_range(struct undo *undo, struct past *past) {
   struct undo_range *range = &undo->range;
   struct disk_fault fault;
-  if (undo->until <= undo->to) {
+  if (undo->options->until != NULL && undo->until <= undo->to) {
     client_fail(&undo->client,
                 "--until means revision %" PRIu64 ", which is not after the revision of --to, %" PRIu64
                 ". --to is the moment before the mistake; 'coracle history' shows the revisions",
@@ -251,35 +293,64 @@ static enum outcome follow_range(struct undo *undo, struct past *past) {
     return OUTCOME_INVALID;
   }
   *range = (struct undo_range){.to = undo->to, .until = undo->until, .rules = &undo->rules};
+  if (undo->options->change != 0) range->collections = &undo->request.collections;
+  if (undo->request.origin.change != 0) range->change = &undo->request.origin;
+  if (undo->rules.token != NULL) {
+    past_survey(past, undo->to, undo->until, &undo->survey);
+    range->collections = &undo->survey.collections;
+  }
   if (undo_range_follow(range, past, &undo->subject, &fault) != 0) return fail(undo, fault.text);
   if (range->missing_revision != 0) {
     client_fail(&undo->client,
                 "revision %" PRIu64
-                " is missing or damaged in this node's history, and --until needs it. Run "
+                " is missing or damaged in this node's history, and the undo needs it. Run "
                 "this on another node's host",
                 range->missing_revision);
     return OUTCOME_FAILED;
   }
-  if (!range->has_subject) return fail_for_subject(undo);
+  if (!range->has_subject && undo->subject.collection.n > 0) return fail_for_subject(undo);
+  if (range->mistakes_n == 0 && (undo->options->change != 0 || undo->rules.token != NULL)) {
+    /* The message does not repeat the name, since the user may have given the secret token instead. */
+    client_fail(&undo->client, "%s. 'coracle history' shows who has written what",
+                undo->rules.token != NULL ? "none of these writes names that token"
+                                          : "that request has changed none of these documents");
+    return OUTCOME_MISSING;
+  }
   correct_cluster_clock(undo, past, range->clock_revision, range->clock_ms);
   undo_range_plan(range, &undo->plan, undo_target_clock_ms(&undo->target));
+  undo->in_parts_n = undo_mark_large_groups(&undo->target, &undo->plan);
   return OUTCOME_DONE;
 }
 
+/* Sets undo->to and undo->until. */
+static int find_revisions(struct undo *undo, struct past *past, struct disk_fault *fault) {
+  if (undo->options->change != 0) {
+    const int error = past_find_request(past, undo->options->change, &undo->request, fault);
+    undo->to = undo->request.first - 1;
+    undo->until = undo->request.last;
+    return error;
+  }
+  const int error = local_node_find_revision(past, &undo->to_moment, &undo->subject, &undo->to, fault);
+  undo->until = past_newest(past);
+  if (error != 0 || undo->options->until == NULL) return error;
+  return local_node_find_revision(past, &undo->until_moment, &undo->subject, &undo->until, fault);
+}
+
 static enum outcome count_documents(struct undo *undo, uint64_t copy_revision) {
-  const bool has_until = undo->options->until != NULL;
   struct local_node node;
   struct disk_fault fault;
   enum outcome outcome = open_current_node(undo, &node, copy_revision);
   if (outcome != OUTCOME_DONE) return outcome;
   undo->client.error[0] = '\0';
-  int error = local_node_find_revision(node.past, &undo->to_moment, &undo->subject, &undo->to, &fault);
-  if (error == 0 && has_until)
-    error = local_node_find_revision(node.past, &undo->until_moment, &undo->subject, &undo->until, &fault);
+  const int error = find_revisions(undo, node.past, &fault);
   undo->from = past_newest(node.past);
-  if (!has_until) undo->until = undo->from;
-  outcome =
-      error != 0 ? fail(undo, fault.text) : (has_until ? follow_range : compare_states)(undo, node.past);
+  undo->survey = (struct past_survey){.subject = &undo->subject, .token = undo->rules.token};
+  if (error != 0)
+    outcome = fail(undo, fault.text);
+  else if (keeps_other_writes(undo->options))
+    outcome = follow_range(undo, node.past);
+  else
+    outcome = compare_states(undo, node.past);
   local_node_close(&node);
   return outcome;
 }
@@ -293,20 +364,21 @@ static void close_plan(struct undo *undo) {
 }
 
 static enum outcome make_plan(struct undo *undo) {
-  const char *until = undo->options->until;
+  const char *to = undo->options->to, *until = undo->options->until;
   const uint64_t now_ms = clock_wall_ms();
   struct disk_fault fault;
   /* These fail if the clock was set since the options were checked. */
-  const bool has_to = moment_parse(undo->options->to, now_ms, &undo->to_moment, &fault) == 0;
+  const bool has_to = to == NULL || moment_parse(to, now_ms, &undo->to_moment, &fault) == 0;
   if (!has_to || (until != NULL && moment_parse(until, now_ms, &undo->until_moment, &fault) != 0)) {
     client_fail(&undo->client, "%s %s", has_to ? "--until" : "--to", fault.text);
     return OUTCOME_INVALID;
   }
+  uint64_t copy_revision = undo->options->change;
+  if (to != NULL) copy_revision = until != NULL ? undo->until_moment.revision : undo->to_moment.revision + 1;
   enum outcome outcome = read_cluster(undo);
-  if (outcome == OUTCOME_DONE)
-    outcome =
-        count_documents(undo, until != NULL ? undo->until_moment.revision : undo->to_moment.revision + 1);
-  if (outcome == OUTCOME_DONE && until == NULL && is_from_copy(undo) && undo->plan.writes_n == 0) {
+  if (outcome == OUTCOME_DONE) outcome = count_documents(undo, copy_revision);
+  if (outcome == OUTCOME_DONE && !keeps_other_writes(undo->options) && is_from_copy(undo) &&
+      undo->plan.writes_n == 0) {
     close_plan(undo); /* the mistake may be newer than the copy */
     outcome = count_documents(undo, UINT64_MAX);
   }
@@ -334,6 +406,17 @@ static const struct {
                             "expiring; see --include-expiring"},
     [UNDO_EXPIRED] = {"expired", "skip", "expired since", "expired since"},
     [UNDO_KEEP_LATER] = {"keep_later", "keep", NULL, "later writes to the same fields"},
+    [UNDO_KEEP_TRANSACTION] = {"keep_transaction", "keep", NULL, "their transaction stays whole"},
+};
+
+static const struct {
+  const char *field, *heading;
+} LISTS[UNDO_LISTS_N] = {
+    [UNDO_LATER_WRITES] = {"later_writes", "These later writes stay"},
+    [UNDO_KEPT_TRANSACTIONS] = {"kept_transactions",
+                                "These stay with the rest of their transaction; see --split-transactions"},
+    [UNDO_WRITTEN_AGAIN] =
+        {"written_again", "These are reverted, though a later write may have set the same value on purpose"},
 };
 
 static const char *const RESULTS[UNDO_RESULTS_N] = {[UNDO_WRITTEN] = "written",
@@ -351,6 +434,12 @@ static void print_if_long(struct bytes *out) {
   if (out->n < PRINT_BYTES) return;
   client_print(out);
   out->n = 0;
+}
+
+/* The collection is left out if the user has named it. */
+static void append_name(const struct undo *undo, struct undo_name name, size_t columns, struct bytes *out) {
+  if (undo->subject.collection.n == 0) bytes_printf(out, "%.*s/", (int)name.collection.n, name.collection.at);
+  terminal_show(name.id, columns, out);
 }
 
 static void append_value(const struct undo *undo, struct slice value, struct bytes *out) {
@@ -391,7 +480,7 @@ static void print_differences(const struct undo *undo) {
     const struct undo_version now = undo_version_of(write->now), wanted = write->wanted;
     const enum undo_action action = undo_write_action(write);
     bytes_printf(&out, "%s ", ACTIONS[action].verb);
-    terminal_show(write->id, SIZE_MAX, &out);
+    append_name(undo, write->name, SIZE_MAX, &out);
     bytes_append_string(&out, "\n");
     if (action == UNDO_REVERT && undo_is_json(&undo->rules, now.body) &&
         undo_is_json(&undo->rules, wanted.body))
@@ -412,26 +501,52 @@ static void print_differences(const struct undo *undo) {
   bytes_close(&out);
 }
 
-static void append_reason(struct slice id, const char *reason, struct bytes *out) {
+static void append_reason(const struct undo *undo, struct undo_name name, const char *reason,
+                          struct bytes *out) {
   bytes_append_string(out, "  ");
-  terminal_show(id, SIZE_MAX, out);
+  append_name(undo, name, SIZE_MAX, out);
   bytes_append_string(out, ": ");
   terminal_show(slice_of(reason), SIZE_MAX, out);
   bytes_append_string(out, "\n");
 }
 
-static size_t count_shown_conflicts(const struct undo *undo) {
-  return smaller_of(undo->plan.counts[UNDO_KEEP_LATER], undo->options->diff ? SIZE_MAX : UNDO_FAILURES_MAX);
+static size_t count_shown(const struct undo *undo, const struct undo_notes *notes) {
+  return undo->options->diff ? notes->n : smaller_of(notes->n, UNDO_FAILURES_MAX);
+}
+
+static void append_lists(const struct undo *undo, struct bytes *out) {
+  for (size_t list = 0; list < UNDO_LISTS_N; list++) {
+    const struct undo_notes *notes = &undo->plan.lists[list];
+    const size_t shown_n = count_shown(undo, notes);
+    if (notes->n > 0) bytes_printf(out, "%s:\n", LISTS[list].heading);
+    for (size_t i = 0; i < shown_n; i++) append_reason(undo, notes->all[i].name, notes->all[i].reason, out);
+    if (notes->n > shown_n)
+      bytes_printf(out, "  and %s more; --diff names all\n", GROUPED(notes->n - shown_n));
+  }
+}
+
+/* Returns true if the history cannot tell all writes of the change or the token. */
+static bool may_miss_writes(const struct undo *undo) {
+  return undo->request.may_have_more || (undo->rules.token != NULL && undo->range.unnamed_n > 0);
 }
 
 /* Appends what the user should know beside the counts. */
 static void append_remarks(const struct undo *undo, struct bytes *out) {
-  const struct undo_plan *plan = &undo->plan;
-  const size_t conflicts_n = plan->counts[UNDO_KEEP_LATER], shown_n = count_shown_conflicts(undo);
-  if (conflicts_n > 0) bytes_append_string(out, "These later writes stay:\n");
-  for (size_t i = 0; i < shown_n; i++) append_reason(plan->conflicts[i].id, plan->conflicts[i].reason, out);
-  if (conflicts_n > shown_n)
-    bytes_printf(out, "  and %s more; --diff names all\n", GROUPED(conflicts_n - shown_n));
+  if (undo->plan.split_revision != 0)
+    bytes_printf(out,
+                 "This splits transactions, such as that of revision %" PRIu64
+                 ": their writes to other documents stay. --change or --token, without a collection or a "
+                 "filter, takes them back whole.\n",
+                 undo->plan.split_revision);
+  if (undo->in_parts_n > 0)
+    bytes_printf(
+        out,
+        "The transactions of %s documents are too large to take back in one request. They are checked whole, "
+        "and then written in parts, restorations first. Readers may see them half done.\n",
+        GROUPED(undo->in_parts_n));
+  if (may_miss_writes(undo))
+    bytes_append_string(out, "This may be only a part of the mistake: some revisions are missing in this "
+                             "node's history, or do not name their request. Another node may have more.\n");
   if (undo->range.others_n > 0 && undo->rules.only_bulk)
     bytes_printf(out, "Other writes in these revisions, which stay: %s.\n", GROUPED(undo->range.others_n));
   else if (undo->range.others_n > 0 && undo->range.bulk_n > 0)
@@ -446,38 +561,55 @@ static void append_remarks(const struct undo *undo, struct bytes *out) {
                  undo->from, undo->cluster_revision);
 }
 
-static void append_plan(const struct undo *undo, struct bytes *out) {
-  const bool has_until = undo->options->until != NULL;
-  struct table table = {.columns = 4, .right = "0100"};
-  struct bytes ids = {0};
+static void append_heading(const struct undo *undo, struct bytes *out) {
+  const struct command_origin *origin = &undo->request.origin;
+  const char *part = "";
+  if (undo->options->change != 0) part = "its writes in ";
+  if (undo->rules.token != NULL) part = "that token's writes in ";
   if (undo->to_moment.is_time)
     bytes_printf(out, "%s is revision %" PRIu64 ".\n", TIME_TEXT(undo->to_moment.wall_ms), undo->to);
   if (undo->until_moment.is_time)
     bytes_printf(out, "%s is revision %" PRIu64 ".\n", TIME_TEXT(undo->until_moment.wall_ms), undo->until);
+  if (origin->kind != ORIGIN_NONE) {
+    bytes_printf(out, "Revision %" PRIu64 " belongs to the %s by ", undo->options->change,
+                 origin_kind_name(origin->kind));
+    terminal_show(past_token_of(origin), SIZE_MAX, out);
+    bytes_append_string(out, ".\n");
+  }
+  if (undo->subject.collection.n == 0) bytes_append_string(out, "All collections");
   bytes_append_slice(out, undo->subject.collection);
   if (undo->subject.id.n > 0) bytes_append_string(out, "/");
   terminal_show(undo->subject.id, SIZE_MAX, out);
-  if (!has_until)
+  if (!keeps_other_writes(undo->options))
     bytes_printf(out, ", from revision %" PRIu64 " back to %" PRIu64 ":\n", undo->from, undo->to);
   else if (undo->until == undo->to + 1)
     bytes_printf(out, ", taking back revision %" PRIu64 ":\n", undo->until);
   else
-    bytes_printf(out, ", taking back revisions %" PRIu64 " to %" PRIu64 ":\n", undo->to + 1, undo->until);
+    bytes_printf(out, ", taking back %srevisions %" PRIu64 " to %" PRIu64 ":\n", part, undo->to + 1,
+                 undo->until);
+}
+
+static void append_plan(const struct undo *undo, struct bytes *out) {
+  const bool is_range = keeps_other_writes(undo->options);
+  struct table table = {.columns = 4, .right = "0100"};
+  struct bytes ids = {0};
+  append_heading(undo, out);
   for (size_t action = 0; action < UNDO_ACTIONS_N; action++) {
     const uint64_t n = undo->plan.counts[action];
     if (n == 0) continue;
     ids.n = 0;
     for (size_t i = 0; i < n && i < UNDO_EXAMPLES_MAX; i++) {
       if (i > 0) bytes_append_string(&ids, ", ");
-      terminal_show(undo->plan.examples[action][i], EXAMPLE_COLUMNS, &ids);
+      append_name(undo, undo->plan.examples[action][i], EXAMPLE_COLUMNS, &ids);
     }
     table_cell(&table, "  %s", ACTIONS[action].verb);
     table_cell(&table, "%s", GROUPED(n));
-    table_cell(&table, "%s", has_until ? ACTIONS[action].reason_in_range : ACTIONS[action].reason);
+    table_cell(&table, "%s", is_range ? ACTIONS[action].reason_in_range : ACTIONS[action].reason);
     table_cell(&table, "%s%s", bytes_text(&ids), n > UNDO_EXAMPLES_MAX ? ", ..." : "");
   }
   table_end(&table, out);
   bytes_close(&ids);
+  append_lists(undo, out);
   append_remarks(undo, out);
 }
 
@@ -489,7 +621,7 @@ static void append_report(const struct undo *undo, struct bytes *out) {
     bytes_printf(out, "Expired meanwhile: %s.\n", GROUPED(counts[UNDO_TOO_LATE]));
   if (failures_n > 0) bytes_printf(out, "Left as they are: %s.\n", GROUPED(failures_n));
   for (size_t i = 0; i < report->failures_n; i++)
-    append_reason(report->failures[i].id, report->failures[i].reason, out);
+    append_reason(undo, report->failures[i].name, report->failures[i].reason, out);
   if (failures_n > report->failures_n)
     bytes_printf(out, "  and %s more\n", GROUPED(failures_n - report->failures_n));
   if (counts[UNDO_NOT_UNIQUE] > 0)
@@ -500,12 +632,22 @@ static void append_report(const struct undo *undo, struct bytes *out) {
 /* The advice names the end of the count, so the second run takes back no write that has come since. */
 static void append_advice(const struct undo *undo, struct bytes *out) {
   const struct undo_rules *rules = &undo->rules;
-  bytes_printf(out,
-               "The undo is incomplete. To count again and continue, %srepeat it with --to %" PRIu64
-               " --until %" PRIu64 "%s%s%s%s",
-               is_from_copy(undo) ? "take a new copy and " : "", undo->to, undo->until,
-               rules->only_bulk ? " --only-bulk" : "", rules->keep_changed ? " --keep-changed" : "",
-               rules->delete_new ? "" : " --keep-new", rules->include_expiring ? " --include-expiring" : "");
+  bytes_printf(out, "The undo is incomplete. To count again and continue, %srepeat it with",
+               is_from_copy(undo) ? "take a new copy and " : "");
+  if (undo->options->change != 0)
+    bytes_printf(out, " --change %" PRIu64, undo->options->change);
+  else
+    bytes_printf(out, " --to %" PRIu64 " --until %" PRIu64, undo->to, undo->until);
+  if (rules->only_bulk) bytes_append_string(out, " --only-bulk");
+  if (rules->keep_changed) bytes_append_string(out, " --keep-changed");
+  if (!rules->delete_new) bytes_append_string(out, " --keep-new");
+  if (rules->include_expiring) bytes_append_string(out, " --include-expiring");
+  if (rules->split_transactions || !keeps_other_writes(undo->options))
+    bytes_append_string(out, " --split-transactions");
+  if (rules->token != NULL) {
+    bytes_append_string(out, " --token");
+    append_shell_word(out, slice_of(rules->token));
+  }
   if (rules->where != NULL) {
     bytes_append_string(out, " --where");
     append_shell_word(out, slice_of(undo->options->where));
@@ -513,9 +655,15 @@ static void append_advice(const struct undo *undo, struct bytes *out) {
   bytes_append_string(out, "\n");
 }
 
-static void append_json_reason(struct slice id, const char *reason, struct bytes *out) {
+static void append_json_name(const struct undo *undo, struct undo_name name, struct bytes *out) {
+  if (undo->subject.collection.n == 0) field_string(out, "collection", name.collection);
+  field_string(out, "id", name.id);
+}
+
+static void append_json_reason(const struct undo *undo, struct undo_name name, const char *reason,
+                               struct bytes *out) {
   array_begin_object(out);
-  field_string(out, "id", id);
+  append_json_name(undo, name, out);
   field_text(out, "reason", reason);
   bytes_append_string(out, "}");
 }
@@ -539,7 +687,7 @@ static void append_json_changes(const struct undo *undo, struct bytes *out) {
     const struct undo_write *write = &undo->plan.writes[i];
     change.n = 0;
     bytes_append_string(&change, "{");
-    field_string(&change, "id", write->id);
+    append_json_name(undo, write->name, &change);
     field_text(&change, "action", ACTIONS[undo_write_action(write)].field);
     append_json_version(undo, "from", undo_version_of(write->now), &change);
     append_json_version(undo, "to", write->wanted, &change);
@@ -566,12 +714,19 @@ static void print_json(const struct undo *undo) {
   bytes_append_string(&out, "}");
   field_open_nested(&out, "failures", "[");
   for (size_t i = 0; i < undo->report.failures_n; i++)
-    append_json_reason(undo->report.failures[i].id, undo->report.failures[i].reason, &out);
+    append_json_reason(undo, undo->report.failures[i].name, undo->report.failures[i].reason, &out);
   bytes_append_string(&out, "]");
-  field_open_nested(&out, "later_writes", "[");
-  for (size_t i = 0; i < count_shown_conflicts(undo); i++)
-    append_json_reason(undo->plan.conflicts[i].id, undo->plan.conflicts[i].reason, &out);
-  bytes_append_string(&out, "]}");
+  for (size_t list = 0; list < UNDO_LISTS_N; list++) {
+    const struct undo_notes *notes = &undo->plan.lists[list];
+    field_open_nested(&out, LISTS[list].field, "[");
+    for (size_t i = 0; i < count_shown(undo, notes); i++)
+      append_json_reason(undo, notes->all[i].name, notes->all[i].reason, &out);
+    bytes_append_string(&out, "]");
+  }
+  field_bool(&out, "splits_transactions", undo->plan.split_revision != 0);
+  field_bool(&out, "in_parts", undo->in_parts_n > 0);
+  field_bool(&out, "may_miss_writes", may_miss_writes(undo));
+  bytes_append_string(&out, "}");
 
   struct bytes shown = {0};
   terminal_show_json(slice_of_bytes(&out), &shown);
@@ -615,8 +770,11 @@ static enum outcome confirm_and_write(struct undo *undo) {
   }
   if (outcome == OUTCOME_DONE && count_failures(&undo->report) > 0) outcome = OUTCOME_CONFLICT;
   if (outcome != OUTCOME_DONE) append_advice(undo, &text);
-  const uint64_t left_n = undo->plan.counts[UNDO_KEEP_LATER] + undo->plan.counts[UNDO_KEEP_EXPIRING];
-  if (outcome == OUTCOME_DONE && undo->options->until != NULL && !undo->options->dry_run && left_n > 0)
+  const uint64_t *counts = undo->plan.counts;
+  const uint64_t left_n =
+      counts[UNDO_KEEP_LATER] + counts[UNDO_KEEP_TRANSACTION] + counts[UNDO_KEEP_EXPIRING];
+  if (outcome == OUTCOME_DONE && keeps_other_writes(undo->options) && !undo->options->dry_run &&
+      (left_n > 0 || may_miss_writes(undo)))
     outcome = OUTCOME_CONFLICT;
   if (is_text)
     client_print(&text);
@@ -631,7 +789,7 @@ static enum outcome read_rules(struct undo *undo, struct query *query, struct ju
   const struct undo_options *options = undo->options;
   struct bytes why = {0}, shown = {0};
   undo->rules = options->rules;
-  if (options->until != NULL) undo->rules.delete_new = !options->keep_new;
+  if (keeps_other_writes(options)) undo->rules.delete_new = !options->keep_new;
   if (sodium_init() < 0) return fail(undo, "cannot initialize libsodium");
   randombytes_buf(undo->rules.seed, sizeof undo->rules.seed);
   if (options->where == NULL) return OUTCOME_DONE;
@@ -651,10 +809,9 @@ int undo_command(int argc, char **argv) {
   const int status = options_read(&COMMAND, argc, argv, &options);
   if (status != OPTIONS_GO_ON) return status;
   setlocale(LC_CTYPE, "C.UTF-8");
-  (void)local_node_read_subject(&options.arguments, &undo.subject, NULL); /* check_options() has checked it */
-  undo.target = (struct undo_target){.collection = undo.subject.collection,
-                                     .request_bytes_max = UINT64_MAX,
-                                     .timeout_ms = options.timeout_ms};
+  /* check_options() has accepted the arguments. */
+  if (options.arguments.n > 0) (void)local_node_read_subject(&options.arguments, &undo.subject, NULL);
+  undo.target = (struct undo_target){.request_bytes_max = UINT64_MAX, .timeout_ms = options.timeout_ms};
   client_open(&undo.client, COMMAND.name, &options.client);
 
   struct query query = {0};

@@ -1,5 +1,6 @@
-/* Several threads send transactions side by side, until a unique index rejects a document whose value is
- * still held by another document of the plan. From then on the order matters, and one thread continues. */
+/* One thread writes the groups. Several threads then send the other writes side by side, until a unique index
+ * rejects a document whose value is still held by another document of the plan. From then on the order
+ * matters, and one thread continues. */
 #include "cmd/undo/writer.h"
 
 #include "api/response.h"
@@ -21,17 +22,20 @@ enum {
   OPERATION_BYTES = 160,          /* of an operation and its transaction, without names and document */
 };
 
+static const char CHANGED_REASON[] = "it was written or deleted after the count";
+
 static atomic_bool is_interrupted;
 
 struct writer {
   const struct undo_target *target;
   const struct undo_plan *plan;
   struct client *client;  /* the command's own, which gets the error */
-  bool is_ordered;        /* one thread is left */
+  bool is_ordered;        /* only one thread runs */
   atomic_size_t next;     /* the first write of plan->order that no thread has taken */
   atomic_size_t finished; /* number of writes that have their result */
   atomic_bool is_stopped; /* an error has occurred, or the threads must end because the order matters */
   struct progress progress;
+  char change_id[RETRY_KEY_BYTES];
 
   pthread_mutex_t mutex; /* guards the rest, and client->error */
   struct undo_report *report;
@@ -44,13 +48,19 @@ struct worker {
   bool is_main; /* it runs in the command's own thread */
   struct client client;
   struct bytes body;
-  size_t batch_max; /* operations of the next transaction; it shrinks while the cluster rejects some */
+  size_t batch_max; /* units of the next transaction; it shrinks while the cluster rejects some */
+};
+
+/* A unit is written whole or not at all. It is a group that fits into a request, or else a single write. */
+struct unit {
+  struct undo_write *const *writes;
+  size_t n;
 };
 
 /* The writes of one request. */
 struct batch {
   struct undo_write *writes[COMMAND_TRANSACTION_MAX];
-  size_t n, bytes;
+  size_t n, units_n, bytes;
 };
 
 /* Why the cluster has rejected a batch. */
@@ -84,39 +94,102 @@ static void finish(struct writer *writer, struct undo_write *write, enum undo_re
   report->counts[result]++;
   if (reason != NULL && report->failures_n < UNDO_FAILURES_MAX)
     report->failures[report->failures_n++] =
-        (struct undo_failure){write->id, memory_strndup(reason, strlen(reason))};
+        (struct undo_failure){write->name, memory_strndup(reason, strlen(reason))};
   pthread_mutex_unlock(&writer->mutex);
+}
+
+/* Leaves a document as it is, and all of its group that is not written yet. */
+static void give_up(struct writer *writer, struct undo_write *write, enum undo_result result,
+                    const char *reason) {
+  const struct undo_group *group = write->group;
+  finish(writer, write, result, reason);
+  for (size_t i = 0; group != NULL && i < group->n; i++)
+    if (group->writes[i]->state != UNDO_FINISHED)
+      finish(writer, group->writes[i], result,
+             "another document of its transaction was left; see --split-transactions");
+}
+
+static void stop_with_error(struct worker *worker, enum outcome outcome) {
+  struct writer *writer = worker->writer;
+  pthread_mutex_lock(&writer->mutex);
+  writer->outcome = outcome;
+  writer->is_stopped = true;
+  client_fail(writer->client, "%s", worker->client.error);
+  pthread_mutex_unlock(&writer->mutex);
+}
+
+/* ---- Units ---- */
+
+static struct unit unit_of(struct undo_write *const *write) {
+  const struct undo_group *group = (*write)->group;
+  if (group == NULL || group->is_in_parts) return (struct unit){write, 1};
+  return (struct unit){group->writes, group->n};
+}
+
+static bool is_same_unit(const struct undo_write *a, const struct undo_write *b) {
+  return a == b || (a->group != NULL && a->group == b->group && !a->group->is_in_parts);
+}
+
+static size_t request_bytes_of(struct unit unit) {
+  size_t bytes = 0;
+  for (size_t i = 0; i < unit.n; i++) {
+    const struct undo_write *write = unit.writes[i];
+    bytes += OPERATION_BYTES + write->name.collection.n + 3 * write->name.id.n + write->wanted.body.n;
+  }
+  return bytes;
+}
+
+size_t undo_mark_large_groups(const struct undo_target *target, const struct undo_plan *plan) {
+  enum { DEFAULT_BYTES_MAX = 1024 * 1024 }; /* of --max-document-bytes */
+  const uint64_t bytes_max =
+      target->request_bytes_max != UINT64_MAX ? target->request_bytes_max : DEFAULT_BYTES_MAX;
+  size_t writes_n = 0;
+  for (size_t i = 0; i < plan->grouped_n; i += plan->order[i]->group->n) {
+    struct undo_group *group = plan->order[i]->group;
+    group->is_in_parts =
+        group->n > COMMAND_TRANSACTION_MAX ||
+        (group->n > 1 && request_bytes_of((struct unit){group->writes, group->n}) > bytes_max);
+    if (group->is_in_parts) writes_n += group->n;
+  }
+  return writes_n;
 }
 
 /* ---- Requests ---- */
 
-/* Adds a write, unless it is finished or has expired. Returns false if the batch has no space for it. */
-static bool batch_add(struct writer *writer, struct batch *batch, struct undo_write *write,
+/* Adds the unit of a write, without what is finished or has expired. Returns false if the batch has no space
+ * for it. */
+static bool batch_add(struct writer *writer, struct batch *batch, struct undo_write *member,
                       uint64_t bytes_max) {
-  if (write->state == UNDO_FINISHED) return true;
-  if (write->wanted.expires_ms != 0 && undo_is_expired(write->wanted, undo_target_clock_ms(writer->target))) {
-    finish(writer, write, UNDO_TOO_LATE, NULL);
-    return true;
+  const struct unit unit = unit_of(&member);
+  const size_t bytes = request_bytes_of(unit), before_n = batch->n;
+  if (unit.n == 1 && member->state == UNDO_FINISHED) return true;
+  if (batch->n > 0 && is_same_unit(batch->writes[batch->n - 1], member)) return true;
+  if (batch->n + unit.n > COMMAND_TRANSACTION_MAX || (batch->n > 0 && batch->bytes + bytes > bytes_max))
+    return false;
+  for (size_t i = 0; i < unit.n; i++) {
+    struct undo_write *write = unit.writes[i];
+    if (write->state == UNDO_FINISHED) continue;
+    if (write->wanted.expires_ms != 0 && undo_is_expired(write->wanted, undo_target_clock_ms(writer->target)))
+      finish(writer, write, UNDO_TOO_LATE, NULL);
+    else
+      batch->writes[batch->n++] = write;
   }
-  const size_t bytes =
-      OPERATION_BYTES + writer->target->collection.n + 3 * write->id.n + write->wanted.body.n;
-  if (batch->n == COMMAND_TRANSACTION_MAX || (batch->n > 0 && batch->bytes + bytes > bytes_max)) return false;
-  batch->writes[batch->n++] = write;
+  if (batch->n == before_n) return true;
+  batch->units_n++;
   batch->bytes += bytes;
   return true;
 }
 
-static void append_path(struct bytes *out, const struct undo_target *target, const struct undo_write *write) {
-  bytes_append_slice(out, target->collection);
+static void append_path(struct bytes *out, const struct undo_write *write) {
+  bytes_append_slice(out, write->name.collection);
   bytes_append_string(out, "/");
-  percent_encode(out, write->id);
+  percent_encode(out, write->name.id);
 }
 
-static void append_operation(struct bytes *out, const struct undo_target *target,
-                             const struct undo_write *write, uint64_t clock_ms) {
+static void append_operation(struct bytes *out, const struct undo_write *write, uint64_t clock_ms) {
   bytes_append_string(out, write->wanted.body.at != NULL ? "{\"method\":\"put\"" : "{\"method\":\"delete\"");
   bytes_append_string(out, ",\"path\":\"");
-  append_path(out, target, write);
+  append_path(out, write);
   if (write->now != NULL)
     bytes_printf(out, "\",\"if_match\":\"%" PRIu64 "\"", write->now->revision);
   else
@@ -141,20 +214,22 @@ static enum outcome request_batch(struct worker *worker, const struct batch *bat
   struct bytes path = {0}, headers = {0}, *body = &worker->body;
   char key[RETRY_KEY_BYTES];
   retry_make_key(key);
-  bytes_printf(&headers, "Idempotency-Key: %s\r\nPrefer: return=minimal\r\n", key);
+  bytes_printf(&headers, "Idempotency-Key: %s\r\nPrefer: return=minimal, change=%s, change-kind=%s\r\n", key,
+               worker->writer->change_id,
+               origin_kind_name(first->group != NULL ? ORIGIN_UNDO_TRANSACTION : ORIGIN_UNDO));
   body->n = 0;
   if (batch->n > 1) {
     call.method = "POST";
     bytes_append_string(&path, "/v1/transactions");
     for (size_t i = 0; i < batch->n; i++) {
       bytes_append_string(body, i == 0 ? "{\"operations\":[" : ",");
-      append_operation(body, target, batch->writes[i], clock_ms);
+      append_operation(body, batch->writes[i], clock_ms);
     }
     bytes_append_string(body, "]}");
   } else {
     call.method = first->wanted.body.at != NULL ? "PUT" : "DELETE";
     bytes_append_string(&path, "/v1/collections/");
-    append_path(&path, target, first);
+    append_path(&path, first);
     if (first->wanted.expires_ms != 0)
       bytes_printf(&path, "?expires_in=%" PRIu64, seconds_until_deadline(first->wanted.expires_ms, clock_ms));
     if (first->wanted.body.at != NULL) bytes_append_slice(body, first->wanted.body);
@@ -202,13 +277,14 @@ static enum batch_outcome read_rejection(struct worker *worker, const struct bat
   enum batch_outcome outcome = BATCH_REJECTED;
   *rejection = (struct rejection){.result = UNDO_REJECTED};
   rejection->write = batch->writes[at < batch->n ? at : 0];
-  rejection->is_of_batch = batch->n > 1 && inner == NULL;
+  rejection->is_of_batch = batch->units_n > 1 && inner == NULL;
 
   if (strcmp(code, "precondition_failed") == 0 || strcmp(code, "document_not_found") == 0) {
     rejection->result = UNDO_CHANGED;
-    snprintf(rejection->reason, sizeof rejection->reason, "it was written or deleted after the count");
+    snprintf(rejection->reason, sizeof rejection->reason, "%s", CHANGED_REASON);
   } else if (strcmp(code, "not_unique") == 0) {
-    struct undo_write *other = undo_plan_find(worker->writer->plan, slice_of(other_id));
+    const struct undo_name name = {rejection->write->name.collection, slice_of(other_id)};
+    struct undo_write *other = undo_plan_find(worker->writer->plan, name);
     rejection->result = UNDO_NOT_UNIQUE;
     rejection->blocker = batch_has(batch, other) ? NULL : other;
     snprintf(rejection->reason, sizeof rejection->reason,
@@ -239,20 +315,14 @@ static bool send_batch(struct worker *worker, const struct batch *batch, struct 
   }
   for (size_t i = 0; result == BATCH_WRITTEN && i < batch->n; i++)
     finish(writer, batch->writes[i], UNDO_WRITTEN, NULL);
-  if (result == BATCH_FAILED) {
-    pthread_mutex_lock(&writer->mutex);
-    writer->outcome = outcome;
-    writer->is_stopped = true;
-    client_fail(writer->client, "%s", worker->client.error);
-    pthread_mutex_unlock(&writer->mutex);
-  }
+  if (result == BATCH_FAILED) stop_with_error(worker, outcome);
   if (worker->is_main) progress_show(&writer->progress, writer->finished, writer->plan->writes_n);
   return result != BATCH_REJECTED;
 }
 
 /* ---- Unique values ---- */
 
-/* A write that waits for the one above it on the stack. */
+/* A write whose unit waits for the one above it on the stack. */
 struct blocked_write {
   struct undo_write *write;
   bool joins_previous; /* it must be in one transaction with the write below it */
@@ -263,7 +333,9 @@ static struct blocked_write *blocked_at(const struct queue *stack, size_t i) {
 }
 
 static void push_blocked(struct queue *stack, struct undo_write *write) {
-  write->state = UNDO_BLOCKED;
+  const struct unit unit = unit_of(&write);
+  for (size_t i = 0; i < unit.n; i++)
+    if (unit.writes[i]->state == UNDO_PENDING) unit.writes[i]->state = UNDO_BLOCKED;
   *(struct blocked_write *)queue_push(stack) = (struct blocked_write){.write = write};
 }
 
@@ -284,7 +356,7 @@ static size_t batch_from_stack(struct writer *writer, const struct queue *stack,
 static bool join_circle(struct writer *writer, const struct queue *stack, const struct undo_write *blocker) {
   struct batch batch;
   size_t at = stack->n - 1;
-  while (blocked_at(stack, at)->write != blocker)
+  while (!is_same_unit(blocked_at(stack, at)->write, blocker))
     if (stack->n - at-- == COMMAND_TRANSACTION_MAX) return false;
   if (batch_from_stack(writer, stack, at, &batch) == SIZE_MAX) return false;
   while (++at < stack->n) blocked_at(stack, at)->joins_previous = true;
@@ -310,12 +382,36 @@ static void write_blocked(struct worker *worker, struct undo_write *write, struc
     if (state == UNDO_PENDING)
       push_blocked(&stack, rejection.blocker);
     else if (state == UNDO_FINISHED || !join_circle(writer, &stack, rejection.blocker))
-      finish(writer, rejection.write, rejection.result, rejection.reason);
+      give_up(writer, rejection.write, rejection.result, rejection.reason);
   }
   queue_close(&stack);
 }
 
 /* ---- The workers ---- */
+
+/* The conditions of a request protect only one part of a large group. So all its documents are read first,
+ * since the user may have taken long to confirm. */
+static void check_large_groups(struct worker *worker) {
+  struct writer *writer = worker->writer;
+  struct bytes path = {0};
+  for (size_t i = 0; i < writer->plan->grouped_n && !must_stop(writer); i++) {
+    struct undo_write *write = writer->plan->order[i];
+    if (!write->group->is_in_parts || write->state == UNDO_FINISHED) continue;
+    path.n = 0;
+    bytes_append_string(&path, "/v1/collections/");
+    append_path(&path, write);
+    const struct http_client_call call = {
+        .method = "GET", .url = bytes_text(&path), .timeout_ms = RETRY_ATTEMPT_MS};
+    const enum outcome outcome = retry_request(&worker->client, call, writer->target->timeout_ms);
+    const char *etag = worker->client.reply.etag;
+    const uint64_t revision = strtoull(etag + strspn(etag, "W/\""), NULL, 10); /* 0 for a missing document */
+    if (outcome != OUTCOME_DONE && outcome != OUTCOME_MISSING)
+      stop_with_error(worker, outcome);
+    else if (revision != (write->now != NULL ? write->now->revision : 0))
+      give_up(writer, write, UNDO_CHANGED, CHANGED_REASON);
+  }
+  bytes_close(&path);
+}
 
 /* Finishes the writes from plan->order[at] up to plan->order[end]. */
 static void write_range(struct worker *worker, size_t at, size_t end) {
@@ -325,19 +421,19 @@ static void write_range(struct worker *worker, size_t at, size_t end) {
   struct rejection rejection;
   while (at < end && !must_stop(writer)) {
     struct batch batch = {0};
-    for (size_t i = at; i < end && batch.n < worker->batch_max; i++)
+    for (size_t i = at; i < end && batch.units_n < worker->batch_max; i++)
       if (!batch_add(writer, &batch, order[i], bytes_max)) break;
     if (send_batch(worker, &batch, &rejection)) {
       worker->batch_max = smaller_of(2 * worker->batch_max, COMMAND_TRANSACTION_MAX);
     } else {
       /* A response names only one rejected write, so large batches would be sent many times. */
-      worker->batch_max = (batch.n + 1) / 2;
+      worker->batch_max = (batch.units_n + 1) / 2;
       if (rejection.blocker != NULL && !writer->is_ordered)
         writer->is_stopped = true;
       else if (rejection.blocker != NULL && rejection.blocker->state == UNDO_PENDING)
         write_blocked(worker, rejection.write, rejection.blocker);
       else if (!rejection.is_of_batch)
-        finish(writer, rejection.write, rejection.result, rejection.reason);
+        give_up(writer, rejection.write, rejection.result, rejection.reason);
     }
     while (at < end && order[at]->state == UNDO_FINISHED) at++;
   }
@@ -373,6 +469,13 @@ enum outcome undo_write_plan(struct client *client, const struct undo_target *ta
     workers[i].client.http = http_client_new(client->options->ca);
     workers[i].client.reply = (struct http_client_reply){0};
   }
+  retry_make_key(writer.change_id);
+  writer.is_ordered = true;
+  check_large_groups(&workers[0]);
+  write_range(&workers[0], 0, plan->grouped_n);
+
+  writer.is_ordered = false;
+  writer.next = plan->grouped_n;
   while (started_n < WORKERS_N &&
          pthread_create(&workers[started_n].thread, NULL, run_worker, &workers[started_n]) == 0)
     started_n++;
@@ -381,7 +484,7 @@ enum outcome undo_write_plan(struct client *client, const struct undo_target *ta
 
   writer.is_ordered = true;
   writer.is_stopped = writer.outcome != OUTCOME_DONE;
-  write_range(&workers[0], 0, plan->writes_n);
+  write_range(&workers[0], plan->grouped_n, plan->writes_n);
 
   progress_end(&writer.progress);
   for (size_t i = 0; i < WORKERS_N; i++) {

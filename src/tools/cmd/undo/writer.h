@@ -1,8 +1,8 @@
 /* Makes the writes of an undo through the HTTP API, each on condition of the version that was counted.
  *
  * The writes travel in transactions, which keep a document's bytes and which every released leader knows. A
- * document that the cluster rejects is left as it is, and the others continue. An error that concerns all
- * documents, such as a full disk, ends the undo. */
+ * document that the cluster rejects is left as it is, with the rest of its group, and the others continue. An
+ * error that concerns all documents, such as a full disk, ends the undo. */
 #ifndef CORACLE_CMD_UNDO_WRITER_H
 #define CORACLE_CMD_UNDO_WRITER_H
 
@@ -10,8 +10,7 @@
 #include "cmd/undo/plan.h"
 
 struct undo_target {
-  struct slice collection;
-  uint64_t request_bytes_max; /* the node's --max-document-bytes */
+  uint64_t request_bytes_max; /* the node's --max-document-bytes, or UINT64_MAX if it is not known */
   uint64_t timeout_ms;        /* for the retries of one request */
   uint64_t clock_ms;          /* the cluster clock at `clock_read_ms`; 0 if the node is too old to tell it */
   uint64_t clock_read_ms;     /* by clock_now_ms() */
@@ -34,12 +33,15 @@ enum { UNDO_FAILURES_MAX = 20 };
 struct undo_report {
   uint64_t counts[UNDO_RESULTS_N];
   struct undo_failure {
-    struct slice id;
+    struct undo_name name;
     char *reason;                /* owned; it may contain a user's text */
   } failures[UNDO_FAILURES_MAX]; /* the first documents that were left */
   size_t failures_n;
 };
 void undo_report_close(struct undo_report *);
+
+/* Sets is_in_parts in the groups that are too large for one request. Returns the number of their writes. */
+size_t undo_mark_large_groups(const struct undo_target *, const struct undo_plan *);
 
 /* Returns OUTCOME_DONE if each write has its result in the report. Otherwise client->error says why the undo
  * has stopped. A signal stops it once the requests under way are answered. */

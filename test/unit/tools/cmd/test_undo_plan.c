@@ -73,7 +73,8 @@ TEST(each_document_gets_its_action) {
     struct undo_plan plan;
     undo_plan_make(&plan, &then, &now, cases[i].rules, CLOCK_MS);
     if (plan.counts[action] != 1) fail_msg("case %zu has another action", i);
-    const struct undo_write *write = undo_plan_find(&plan, slice_of("a"));
+    const struct undo_write *write =
+        undo_plan_find(&plan, (struct undo_name){slice_of("items"), slice_of("a")});
     assert_int_equal(write != NULL, action <= UNDO_DELETE);
     const struct undo_version wanted = undo_version_of(action == UNDO_DELETE ? NULL : old);
     assert_true(write == NULL || (write->now == current && write->wanted.body.at == wanted.body.at &&
@@ -96,7 +97,7 @@ TEST(the_newest_change_is_taken_back_first) {
     if (revisions[i] != 0) current[now.n++] = record_of(ids[i], "{ }", revisions[i], 0);
   }
   undo_plan_make(&plan, &then, &now, &(struct undo_rules){0}, CLOCK_MS);
-  for (size_t i = 0; i < plan.writes_n; i++) order[i] = plan.order[i]->id.at[0];
+  for (size_t i = 0; i < plan.writes_n; i++) order[i] = plan.order[i]->name.id.at[0];
   assert_string_equal(order, "cfdbae");
   undo_plan_close(&plan);
   while (then.n > 0) store_record_unref(old[--then.n]);
@@ -171,7 +172,8 @@ TEST(a_range_keeps_later_writes_and_locks) {
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
     struct undo_range range = {.to = 1, .until = 2, .rules = &(struct undo_rules){.delete_new = true}};
     const struct past_visitor *visitor = undo_range_visitor(&range);
-    struct past_change change = {.revision = 1, .id = slice_of("a"), .is_bulk = cases[i].is_bulk};
+    struct past_change change = {
+        .revision = 1, .collection = slice_of("items"), .id = slice_of("a"), .is_bulk = cases[i].is_bulk};
     change.record = record_of("a", cases[i].bodies[0], 1, cases[i].lasts_ms[0]);
     for (size_t k = 1; k < cases[i].n; k++) {
       change.previous = change.record;
@@ -192,6 +194,46 @@ TEST(a_range_keeps_later_writes_and_locks) {
   }
 }
 
+TEST(a_transfer_is_taken_back_whole_or_not_at_all) {
+  static const char OLD[] = "{\"n\":5}";
+  static const struct {
+    const char *later; /* a version of the account a */
+    enum origin_kind kind;
+    size_t writes_n;
+  } cases[] = {
+      {"{\"n\":4,\"note\":1}", ORIGIN_WRITE, 2},
+      {"{\"n\":3}", ORIGIN_TRANSACTION, 0},
+      {OLD, ORIGIN_TRANSACTION, 0},      /* another transfer has brought the old balance back */
+      {OLD, ORIGIN_UNDO_TRANSACTION, 1}, /* an undo in parts was interrupted */
+  };
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    struct undo_range range = {.to = 1, .until = 2, .rules = &(struct undo_rules){0}};
+    const struct past_visitor *visitor = undo_range_visitor(&range);
+    struct store_record *versions[] = {record_of("a", OLD, 1, 0), record_of("b", OLD, 1, 0),
+                                       record_of("a", "{\"n\":4}", 2, 0), record_of("b", "{\"n\":6}", 2, 0),
+                                       record_of("a", cases[i].later, 3, 0)};
+    for (size_t k = 2; k < 5; k++) {
+      const struct past_change change = {PAST_REPLACED,
+                                         versions[k]->revision,
+                                         .origin.kind = k < 4 ? ORIGIN_TRANSACTION : cases[i].kind,
+                                         .operations_n = 2,
+                                         .collection = slice_of("items"),
+                                         .id = store_record_id(versions[k]),
+                                         .previous = versions[k - 2],
+                                         .record = versions[k]};
+      visitor->change(visitor->argument, &change);
+    }
+    struct undo_plan plan;
+    undo_range_plan(&range, &plan, CLOCK_MS);
+    assert_int_equal(plan.writes_n, cases[i].writes_n);
+    assert_int_equal(plan.grouped_n, cases[i].writes_n);
+    assert_int_equal(plan.lists[UNDO_KEPT_TRANSACTIONS].n, cases[i].writes_n == 0);
+    undo_plan_close(&plan);
+    undo_range_close(&range);
+    for (size_t k = 0; k < 5; k++) store_record_unref(versions[k]);
+  }
+}
+
 TEST(only_a_gap_after_the_range_is_bridged) {
   for (uint64_t until = 2; until <= 3; until++) {
     struct undo_range range = {.to = 1, .until = until, .rules = &(struct undo_rules){0}};
@@ -207,8 +249,8 @@ TEST(only_a_gap_after_the_range_is_bridged) {
     assert_int_equal(store_apply(store, 5, encoded, command_size(&later), &result), 0);
     store_result_close(&result);
     const struct past_change changes[] = {
-        {PAST_REPLACED, 2, .id = later.id, .previous = record_of("a", "{\"n\":1}", 1, 0),
-         .record = record_of("a", "{\"n\":2}", 2, 0)},
+        {PAST_REPLACED, 2, .collection = later.collection, .id = later.id,
+         .previous = record_of("a", "{\"n\":1}", 1, 0), .record = record_of("a", "{\"n\":2}", 2, 0)},
         {PAST_UNKNOWN, .revision = 3},
         {PAST_EXISTED, 9, .collection = later.collection, .store = store},
     };

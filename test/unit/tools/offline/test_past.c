@@ -342,6 +342,50 @@ TEST(test_the_retry_of_a_bulk_change_is_told_from_a_claim) {
   close_node(&node);
 }
 
+/* ---- Origins ---- */
+
+static void commit_import(struct node *node, struct command_origin origin) {
+  const struct command write = put_command("jobs", "a", "{}");
+  commit(node,
+         (struct command){.type = COMMAND_BATCH, .operations = &write, .operations_n = 1, .origin = origin});
+}
+
+static void assert_request(struct node *node, uint64_t revision, uint64_t first, uint64_t last,
+                           bool may_have_more) {
+  struct past *past = open_past(node, UINT64_MAX, true);
+  struct past_request request;
+  assert_int_equal(past_find_request(past, revision, &request, &node->fault), 0);
+  assert_int_equal(request.first, first);
+  assert_int_equal(request.last, last);
+  assert_int_equal(request.may_have_more, may_have_more);
+  past_free(past);
+}
+
+TEST(test_a_request_is_found_whole_or_with_a_warning) {
+  const struct command_origin ours = {ORIGIN_IMPORT, slice_of("we"), 7, 1},
+                              theirs = {ORIGIN_IMPORT, slice_of("they"), 7, 0};
+  struct past_request request;
+  struct node node;
+  open_node(&node);
+  commit_import(&node, (struct command_origin){0});
+  commit_import(&node, theirs);
+  commit_import(&node, ours);
+  write_randomly(&node, 3, REVISIONS_MAX - 1);
+  commit_import(&node, ours);
+  assert_request(&node, 3, 3, node.last, false);
+  assert_request(&node, node.last, 3, node.last, false);
+  assert_request(&node, 2, 2, 2, true); /* it began before the entry without an origin */
+  struct past *past = open_past(&node, UINT64_MAX, true);
+  assert_int_equal(past_find_request(past, 1, &request, &node.fault), CORACLE_ENOTFOUND);
+  past_free(past);
+
+  assert_int_equal(node.table->remove(node.table->context, HISTORY_FOLDER "/0000000000000004.log"), 0);
+  assert_request(&node, 3, 3, node.last, true);
+  assert_int_equal(node.table->remove(node.table->context, HISTORY_FOLDER "/0000000000000001.log"), 0);
+  assert_request(&node, node.last, node.last, node.last, true);
+  close_node(&node);
+}
+
 /* ---- Times ---- */
 
 static void note(struct node *node, uint64_t time_s, bool has_gap, bool clock_was_set) {

@@ -1,0 +1,136 @@
+/* Finds the entries of a request or a token by their origins, without a replay. */
+#include "offline/internal.h"
+
+#include <inttypes.h>
+
+struct slice past_token_of(const struct command_origin *origin) {
+  if (origin->token.n > 0) return origin->token;
+  return slice_of(origin->kind == ORIGIN_NONE || origin->kind == ORIGIN_EXPIRY ? "" : PAST_HOST);
+}
+
+static size_t position_in(const struct past_collections *set, struct slice collection) {
+  size_t hash = 0;
+  for (size_t i = 0; i < collection.n; i++) hash = 31 * hash + (uint8_t)collection.at[i];
+  return hash % sizeof set->has;
+}
+
+bool collections_have(const struct past_collections *set, struct slice collection) {
+  return set->has[position_in(set, collection)];
+}
+
+static void add_collections(struct past_collections *set, struct entry_writes writes) {
+  for (struct command write; entry_writes_next(&writes, &write);)
+    set->has[position_in(set, write.collection)] = true;
+}
+
+bool subject_splits_transaction(const struct past_subject *subject, struct entry_writes writes) {
+  const enum origin_kind kind = writes.command.origin.kind;
+  if (writes.command.type != COMMAND_TRANSACTION || (kind != ORIGIN_NONE && !past_is_atomic(kind)))
+    return false;
+  size_t inside_n = 0;
+  for (struct command write; entry_writes_next(&writes, &write);)
+    inside_n += subject_is_target(subject, &write);
+  return inside_n > 0 && inside_n < writes.command.operations_n;
+}
+
+typedef void entry_visitor(void *argument, uint64_t revision, struct entry_writes);
+
+/* Visits the entries after `since` and up to `until`. It skips those that are missing or damaged. */
+static void visit_entries(struct past *past, uint64_t since, uint64_t until, entry_visitor *visit,
+                          void *argument) {
+  struct disk_fault ignored;
+  while (since < until) {
+    struct snapshot_reader *image;
+    struct log_record entry;
+    uint64_t visited = since;
+    if (past_seek(past, since, &image, &ignored) == 0) {
+      snapshot_reader_free(image);
+      while (history_next(past->history, &entry, &ignored) == 0 && entry.index != 0) {
+        if (entry.index <= since) continue;
+        visited = entry.index;
+        visit(argument, visited, entry_writes_of(&entry));
+        if (visited == until) return;
+      }
+    }
+    since =
+        past_next_range(past, visited > since ? visited - 1 : since); /* it may begin where this one ends */
+  }
+}
+
+/* ---- One request ---- */
+
+struct request_search {
+  struct past_request *request;
+  const char *obstacle; /* why the given revision names no request, or NULL */
+  uint64_t visited;     /* the last revision that was read */
+  uint64_t unknown;     /* the last revision that is missing, or may be part of a request without saying so */
+};
+
+static void read_given_entry(void *argument, uint64_t revision, struct entry_writes writes) {
+  struct request_search *search = argument;
+  struct past_request *request = search->request;
+  const struct command *command = &writes.command;
+  const struct slice token = command->origin.token;
+  request->first = request->last = revision;
+  request->origin = command->origin;
+  request->origin.token.at = request->token;
+  if (token.n > 0) memcpy(request->token, token.at, token.n);
+  add_collections(&request->collections, writes);
+  if (!command_takes_origin(command) || collection_is_hidden(command->collection))
+    search->obstacle = "wrote no document. 'coracle history' shows the revision of each change";
+  else if (command->origin.kind == ORIGIN_EXPIRY)
+    search->obstacle = "deleted expired documents, and those do not come back";
+  else if (command->origin.kind == ORIGIN_NONE && command->operations_n > 0)
+    search->obstacle = "does not name its request, like all writes before 'coracle upgrade --finish'. Give a "
+                       "collection, --to and --until instead";
+}
+
+static void match_entry(void *argument, uint64_t revision, struct entry_writes writes) {
+  struct request_search *search = argument;
+  struct past_request *request = search->request;
+  const struct command_origin *origin = &writes.command.origin;
+  if (revision != search->visited + 1) {
+    search->unknown = revision - 1;
+    if (revision > request->first) request->may_have_more = true;
+  }
+  if (origin->kind == ORIGIN_NONE && writes.command.operations_n > 0) search->unknown = revision;
+  search->visited = revision;
+  if (!origin_is_same_change(origin, &request->origin)) return;
+  if (revision <= request->first) {
+    request->first = revision;
+    request->may_have_more = origin->since < search->unknown;
+  }
+  if (revision > request->last) request->last = revision;
+  add_collections(&request->collections, writes);
+}
+
+int past_find_request(struct past *past, uint64_t revision, struct past_request *request,
+                      struct disk_fault *fault) {
+  struct request_search search = {.request = request};
+  *request = (struct past_request){0};
+  if (revision <= past->newest) visit_entries(past, revision - 1, revision, read_given_entry, &search);
+  if (request->first == 0)
+    return past_refuse(past, fault, "revision %" PRIu64 " is not in this node's history", revision);
+  if (search.obstacle != NULL) {
+    disk_fault_set(fault, "revision %" PRIu64 " %s", revision, search.obstacle);
+    return CORACLE_ENOTFOUND;
+  }
+  if (request->origin.change == 0) return 0;
+  /* The change may have begun under an earlier leader, so `since` cannot shorten the search. */
+  visit_entries(past, 0, past->newest, match_entry, &search);
+  if (search.visited < past->newest) request->may_have_more = true;
+  return 0;
+}
+
+/* ---- A range ---- */
+
+static void survey_entry(void *argument, uint64_t revision, struct entry_writes writes) {
+  struct past_survey *survey = argument;
+  if (survey->token != NULL && slice_is(past_token_of(&writes.command.origin), survey->token))
+    add_collections(&survey->collections, writes);
+  if (subject_splits_transaction(survey->subject, writes)) survey->partial_revision = revision;
+}
+
+void past_survey(struct past *past, uint64_t since, uint64_t until, struct past_survey *survey) {
+  visit_entries(past, since, until, survey_entry, survey);
+}

@@ -1,0 +1,109 @@
+"""Goal: `coracle undo` keeps transactions whole, says when it cannot, and refuses what it would have to guess.
+Method: real requests and commands. test_undo_change_model.py has the sizes and the kinds of requests."""
+
+import json
+
+import pytest
+from client import wait_until
+from lines import export_lines
+from process import run
+from test_history_command import changes, history
+from test_undo import ITEMS, ask_at_terminal, fill, ok, set_numbers, undo, words
+
+
+@pytest.fixture
+def node(make_cluster):
+    return make_cluster(1, ["--max-document-bytes=4096"]).start().wait_leader()
+
+
+def move(node, names, **headers):
+    """Moves items to the archive in one transaction, and returns its revision."""
+    operations = [{"method": "delete", "path": f"items/{name}"} for name in names]
+    operations += [{"method": "put", "path": f"archive/{name}", "body": {}} for name in names]
+    return ok(node.request("POST", "/v1/transactions", json.dumps({"operations": operations}), headers)).revision
+
+
+def counts(node):
+    return tuple(len(export_lines(node, collection).splitlines()) for collection in ("items", "archive"))
+
+
+def test_a_transaction_comes_back_in_one_revision(node):
+    before = fill(node, {"a": 1, "b": 2})
+    moved = move(node, "ab")
+    for part in (["items", "--to", before], ["archive", "--to", before, "--until", moved], ["items", "--change", moved],
+                 ["--change", moved, "--where", "id:eq=a"], ["--change", moved, "--keep-new"]):  # fmt: skip
+        assert "This splits transactions" in run(node.folder, *words(node, *part, "--dry-run"), status=0).stdout
+    assert f"coracle undo --change {moved} " in history(node, "items", "a").stdout
+
+    assert undo(node, "--change", moved) == {"restore": 2, "delete": 2, "written": 4}
+    assert (counts(node), node.view()["applied"]) == ((2, 0), moved + 1)
+    assert undo(node, "--change", moved + 1)["written"] == 4
+    assert counts(node) == (0, 2)
+
+
+@pytest.mark.parametrize("size", [1, 3000])
+def test_a_write_after_the_count_leaves_the_whole_transaction(node, size):
+    fill(node, dict.fromkeys("abc", "x" * size))
+    moved = move(node, "abc")
+    terminal = ask_at_terminal(node, "--change", moved)
+    assert ("written in parts" in terminal.text) == (size > 1)
+    ok(node.put("c", '{"late":true}', "archive"))
+    assert terminal.end(b"y\n")[0] == 4 and f"repeat it with --change {moved}" in terminal.text
+    assert undo(node, "--change", moved, status=4) == {"keep_later": 1, "keep_transaction": 5}
+    assert counts(node) == (0, 3)
+    assert undo(node, "--change", moved, "--split-transactions", status=4)["written"] == 5
+
+
+@pytest.mark.parametrize("size, restored", [(1, 0), (3000, 2)])
+def test_a_rejected_restoration_deletes_nothing_and_is_resumed(node, size, restored):
+    fill(node, {"a": "x" * size, "b": "x" * size, "c": ["x" * size]})
+    moved = move(node, "abc")
+    ok(node.request("PUT", ITEMS + "/schema/current", '{"properties":{"n":{"type":"string"}}}'))
+    assert undo(node, "--change", moved, status=4)["rejected"] == 6 - restored
+    assert counts(node) == (restored, 3)
+    ok(node.request("DELETE", ITEMS + "/schema/current"))
+    assert undo(node, "--change", moved)["written"] == 6 - restored
+    assert counts(node) == (3, 0)
+
+
+def test_a_batch_is_no_transaction(node):
+    fill(node, {"a": 1, "b": 2})
+    moved = move(node, "ab", Prefer="change=x, change-kind=batch")
+    ok(node.put("a", '{"late":true}', "archive"))
+    assert undo(node, "--change", moved, status=4)["written"] == 3
+
+
+def test_transactions_that_hold_each_others_unique_values(node):
+    ok(node.request("PUT", ITEMS + "/indexes/n?unique=true"))
+    before = fill(node, {name: n for n, name in enumerate("abcde")})
+    original = export_lines(node, "items")
+    for numbers in ({"a": 10, "b": 11}, {"c": 0, "d": 13}, {"e": 1}, {"a": 2, "b": 4}):
+        set_numbers(node, numbers)
+    assert undo(node, "--token", "anyone", "--to", before) == {"revert": 5, "written": 5}
+    assert export_lines(node, "items") == original
+
+
+def test_a_deletion_just_before_the_deadline_is_no_expiry(node):
+    for name, seconds in (("a", 20), ("b", 1)):
+        ok(node.request("PUT", f"{ITEMS}/{name}?expires_in={seconds}", "{}"))
+    deleted_n = ok(node.request("DELETE", ITEMS + "?id:eq=a&limit=all")).json()["changed"]
+    rows = wait_until("both are gone", lambda: len(found := changes(node, "items")) == 5 and found)
+    assert sum(row.get("deleted", 0) for row in rows) == deleted_n
+    expiry = next(row for row in rows if row.get("request") == "expiry")
+    assert "expired" in run(node.folder, *words(node, "--change", expiry["revision"]), status=1).stderr
+
+
+def test_what_names_no_change_is_refused(node):
+    filled = fill(node, {"a": 1})
+    for status, text, arguments in [
+        (2, "coracle history", ["items"]),
+        (2, "name a collection", ["--to", 1]),
+        (2, "--to is missing", ["--token", "anyone"]),
+        (2, "--token", ["--token", "", "--to", 1]),
+        (2, "leave out", ["--change", filled, "--to", 1]),
+        (1, "wrote no document", ["--change", 1]),
+        (1, "not in this node's history", ["--change", filled + 1]),
+        (3, "that token", ["--token", "nobody", "--to", 1]),
+    ]:
+        assert text in run(node.folder, *words(node, "--yes", *arguments), status=status).stderr
+    assert counts(node) == (1, 0)
