@@ -17,7 +17,9 @@ const OPERATIONS_MAX = 128; // of a transaction
 const LISTED_MAX = 1000; // documents of a page
 const TRIES_MAX = 8; // for a document that others keep changing
 const PATCHES_LENGTH_MAX = 30000; // in one curl command, whose body must fit into an argument
-const MINIMAL = { Prefer: 'return=minimal' };
+
+/** The transactions here are only batches, so an undo need not keep them whole. @param {string} changeId */
+const preferences = (changeId) => ({Prefer : `return=minimal, change=${changeId}, change-kind=batch`});
 
 /** The limit is the count that the user has seen, so that no more documents are changed.
  * @param {string} collection @param {Pairs} filters @param {number} limit @param {Edit} edit */
@@ -35,11 +37,14 @@ export function curlByFilter(collection, filters, limit, edit) {
   return curl(here().url + path, { method, json: edit.json });
 }
 
-/** Sends the change once. @param {string} collection @param {Pairs} filters @param {number} limit @param {Edit} edit
- * @returns {Promise<{changed: number, headers: Headers}>} */
-export async function changeByFilter(collection, filters, limit, edit) {
+/**
+ * Sends the change once. @param {string} collection @param {Pairs} filters @param {number}
+ * limit @param {Edit} edit
+ * @param {string} changeId @returns {Promise<{changed: number, headers: Headers}>}
+ */
+export async function changeByFilter(collection, filters, limit, edit, changeId) {
   const { path, method } = requestByFilter(collection, filters, limit, edit);
-  const headers = edit.json ? { ...MINIMAL, 'Content-Type': 'application/json' } : MINIMAL;
+  const headers = {...preferences(changeId), ...(edit.json && {'Content-Type' : 'application/json'})};
   const response = await ask(path, { method, body: edit.json, headers, isOnce: true });
   return { changed: (await response.json()).changed, headers: response.headers };
 }
@@ -71,8 +76,12 @@ export function curlForRows(collection, chosen, edit) {
 
 /** Changes documents in transactions. After an error, step() continues where it has stopped. */
 export class Transactions {
-  /** @param {string} collection @param {Target} target @param {number} limit @param {Edit} edit */
-  constructor(collection, { rows = [], filters }, limit, edit) {
+  /**
+   * @param {string} collection @param {Target} target @param {number} limit @param {Edit} edit
+   * @param {string} changeId
+   */
+  constructor(collection, {rows = [], filters}, limit, edit, changeId) {
+    this.headers = preferences(changeId);
     this.collection = collection;
     this.filters = filters;
     this.limit = limit;
@@ -130,7 +139,7 @@ export class Transactions {
     // If the answer was lost, the same transaction is sent again with the same key.
     if (this.sent.json !== json) this.sent = { json, key: newKey() };
     try {
-      const { headers } = await write('POST', '/v1/transactions', { ...this.sent, headers: MINIMAL });
+      const {headers} = await write('POST', '/v1/transactions', {...this.sent, headers : this.headers});
       this.isUnsure = false;
       this.last = Number(headers.get('ETag')?.replace(/\D/g, ''));
       this.before ??= this.last - 1;

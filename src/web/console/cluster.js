@@ -160,6 +160,12 @@ function addLeader(answers) {
     answers.set(led.answer.body.self, led.answer);
 }
 
+const PROTOCOL_ORIGINS = 12;
+let protocolVersion = 0;
+
+/** Whether the cluster's log names the request behind each write. */
+export const logNamesRequests = () => protocolVersion >= PROTOCOL_ORIGINS;
+
 /** Undefined: the node did not refuse. @param {Answer | undefined} answer @returns {Refusal | undefined} */
 export const refusalOf = (answer) =>
   ['token_needed', 'not_allowed'].includes(answer?.body?.code) ? answer?.body : undefined;
@@ -177,6 +183,7 @@ async function survey(place) {
   note(place.url, isNode || (isHere && refusal !== undefined));
   if (strangers.get(place.url) !== 0) strangers.set(place.url, isNode ? 0 : Date.now());
   if (!answer || !isNode) return undefined;
+  if (isHere) protocolVersion = answer.body.protocol_version ?? 0;
   const ready = await askNode(place.url, '/readyz');
   if (ready?.body?.status !== 'ok') answer.unready = ready?.body?.detail ?? 'GET /readyz got no response';
   return answer;

@@ -3,7 +3,7 @@
 
 import { Mistake, readDocument } from './json.js';
 import { here } from './nodes.js';
-import { ask, isRefusal, pathOf, pause } from './request.js';
+import {ask, isRefusal, newKey, pathOf, pause} from './request.js';
 import { stored } from './stored.js';
 import { ulid } from './ulid.js';
 
@@ -37,6 +37,8 @@ export class Importer {
     this.existing = existing;
     this.path = `${pathOf(collection)}?summary=true${existing === 'fail' ? '' : `&existing=${existing}`}`;
     this.onProgress = onProgress;
+    /** It makes all batches one change for `coracle undo`. */
+    this.changeId = newKey();
     /** @type {Progress} */
     this.progress = { share: 0, read: 0, created: 0, replaced: 0, failed: 0, faults: [] };
     /** The refused ones, as a file that can be corrected and imported again. @type {BlobPart[]} */
@@ -118,7 +120,10 @@ export class Importer {
 
   /** @param {Item[]} items @param {AbortSignal} signal @returns {Promise<any[]>} */
   async post(items, signal) {
-    const headers = { 'Content-Type': 'application/x-ndjson', Prefer: 'return=minimal' };
+    const headers = {
+      'Content-Type' : 'application/x-ndjson',
+      Prefer : `return=minimal, change=${this.changeId}`
+    };
     const body = new Blob([items.map(({ text }) => text).join('\n')]); // which takes less time than a text
     const response = await ask(this.path, { method: 'POST', headers, body, signal });
     const answers = (await response.text())

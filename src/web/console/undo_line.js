@@ -1,5 +1,6 @@
 // The notice after a removal or a change, with the command that undoes it.
 
+import {logNamesRequests} from './cluster.js';
 import { quote } from './curl.js';
 import { CurlLine } from './curl_line.js';
 import { make } from './dom.js';
@@ -20,16 +21,22 @@ function undoCommand(names, options) {
 }
 
 /**
- * @param {string} text what has happened
- * @param {{collection: string, id?: string, before?: number, last?: number, isBulk?: boolean, onlyMissing?: boolean,
- *   expires?: boolean}} change
- *   `before` is the revision before the change; without it the notice has no command. `last` is its last revision,
- *   if that is known. `isBulk` says that it was one change by filter. `onlyMissing` leaves existing documents as they
- *   are. `expires` says that changed documents have a time to live.
- * @param {string} [action] @param {() => void} [act] as for tell()
+ * @typedef {object} Undoable
+ * @property {string} collection
+ * @property {string} [id]
+ * @property {number} [before] a revision before the change; without it the notice has no command
+ * @property {number} [beforeOwn] the revision right before one of its writes, if that is known
+ * @property {number} [last] its last revision, if that is known
+ * @property {boolean} [isBulk] it was one change by filter
+ * @property {boolean} [onlyMissing] existing documents are to stay as they are
+ * @property {boolean} [expires] changed documents have a time to live
  */
-export function tellUndo(text, { collection, id, before, last, isBulk, onlyMissing, expires }, action, act) {
-  if (!before) return tell(text, action, act);
+
+/**
+ * Returns the command that takes back a range of revisions, and what else it may take back.
+ * @param {number} before @param {Undoable} change
+ */
+function undoOfRange(before, {collection, id, last, isBulk, onlyMissing, expires}) {
   const names = [collection, ...(id === undefined ? [] : [id])];
   const options = ['--to', String(before)];
   const isExact = last !== undefined && (isBulk || last === before + 1);
@@ -37,13 +44,27 @@ export function tellUndo(text, { collection, id, before, last, isBulk, onlyMissi
   if (last && last > before + 1) options.push(isBulk ? '--only-bulk' : '--keep-new');
   if (onlyMissing && !isExact) options.push('--keep-changed');
   if (expires && !onlyMissing) options.push('--include-expiring');
-  const line = new CurlLine('The command that undoes it');
-  line.show(undoCommand(names, options));
-  const how = 'Put "sudo" first if it runs as a service, or "docker exec -it CONTAINER" if it runs in a container.';
   const others = `${last ? 'simultaneous' : 'later'} changes of ${id === undefined ? collection : 'the document'}`;
   const warning = !isExact && !onlyMissing && ` It also takes back ${others}, and asks first.`;
   const doubt = options.includes('--only-bulk')
     && ' It may also take back simultaneous transactions, claims and bulk changes; --diff shows each change first.';
-  const hint = make('p', {}, `To undo it, run this on the host of a node. ${how}`, warning, doubt);
+  return {command : undoCommand(names, options), warning : warning || doubt};
+}
+
+/**
+ * @param {string} text what has happened @param {Undoable} change
+ * @param {string} [action] @param {() => void} [act] as for tell()
+ */
+export function tellUndo(text, change, action, act) {
+  if (!change.before) return tell(text, action, act);
+  const {command, warning} =
+      change.beforeOwn && logNamesRequests()
+          ? {command : undoCommand([], [ '--change', String(change.beforeOwn + 1) ]), warning : ''}
+          : undoOfRange(change.before, change);
+  const line = new CurlLine('The command that undoes it');
+  line.show(command);
+  const how =
+      'Put "sudo" first if it runs as a service, or "docker exec -it CONTAINER" if it runs in a container.';
+  const hint = make('p', {}, `To undo it, run this on the host of a node. ${how}`, warning);
   return tell(text, action, act, make('div', { class: 'undo' }, hint, line.element));
 }
