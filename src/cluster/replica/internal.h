@@ -251,6 +251,8 @@ struct replica {
   struct coracle_raft_effects effects; /* of the last step */
   uint64_t applied, committed;         /* indexes */
   size_t operations_per_turn, deletions_max;
+  void (*on_applied)(void *argument, const struct coracle_raft_entry *, const struct store_result *);
+  void *on_applied_argument;
   struct index_budget index_budget; /* as it was last given */
   size_t work_left, bytes_left; /* that may be applied in this turn */
   size_t work_done;             /* operations of this turn; an entry may take more than were left */

@@ -32,6 +32,8 @@ struct replica *replica_new(const struct replica_options *options) {
     abort();
   }
   r->deletions_max = options->deletions_max;
+  r->on_applied = options->on_applied;
+  r->on_applied_argument = options->on_applied_argument;
   r->index_budget.bytes = UINT64_MAX;
   r->store = store_new(options->store_key);
   store_limit_deletions(r->store, r->deletions_max);
@@ -300,6 +302,7 @@ static void apply_committed(struct replica *r) {
       spend_work(r, more + store_take_index_work_count(r->store));
       if (result.store.clock_ms != 0) expiry_follow(r, entry->index, entry->term);
       note_tokens(r);
+      if (r->on_applied != NULL) r->on_applied(r->on_applied_argument, entry, &result.store);
       if (waiter != NULL)
         answer(r, &r->waiting, &result);
       else

@@ -35,6 +35,9 @@ struct replica_options {
   bool durable; /* an image goes to storage before the log is compacted: replica_store_image() */
   /* If durable: so much of the applied log stays in memory, and the rest is on the disk alone; 0: 2 MiB. */
   uint64_t resident_bytes;
+  /* Optionally sees each command that the store has applied. It must not call the replica. */
+  void (*on_applied)(void *argument, const struct coracle_raft_entry *, const struct store_result *);
+  void *on_applied_argument;
 };
 
 /* The caller owns the replica and releases it with replica_free(). The first event is CORACLE_RAFT_START. */

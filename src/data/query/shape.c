@@ -60,50 +60,16 @@ static void append_path(struct description *d, const struct json_path *path, boo
   }
 }
 
-/* A list of values has the name of a single one, so that its length makes no new shape. */
-static const char *operator_label(enum query_operator op) {
-  switch (op) {
-  case OPERATOR_EQ:
-  case OPERATOR_EQ_CONTAINER:
-    return "eq";
-  case OPERATOR_LT:
-    return "lt";
-  case OPERATOR_LTE:
-    return "lte";
-  case OPERATOR_GT:
-    return "gt";
-  case OPERATOR_GTE:
-    return "gte";
-  case OPERATOR_CONTAINS:
-    return "contains";
-  case OPERATOR_PREFIX:
-    return "prefix";
-  case OPERATOR_STARTS_WITH:
-    return "startsWith";
-  case OPERATOR_ENDS_WITH:
-    return "endsWith";
-  case OPERATOR_EXISTS:
-    return "exists";
-  case OPERATOR_NOT_NULL:
-    return "isNull";
-  case OPERATOR_EQ_CASELESS:
-    return "eqCaseless";
-  case OPERATOR_ANY:
-    return "any";
-  case OPERATOR_OR:
-    break;
-  }
-  return "";
-}
-
 static void append_filter(struct description *d, const struct filter *filter) {
   for (const struct condition *c = filter->conditions; c != NULL; c = c->next) {
     begin_word(d, "");
     if (c->op != OPERATOR_OR) {
-      if (c->is_negated != (c->op == OPERATOR_NOT_NULL)) append(d, "not ");
+      bool is_inverted;
+      const char *name = condition_operator_name(c, &is_inverted);
+      if (is_inverted) append(d, "not ");
       append_path(d, &c->field, false);
       append(d, ":");
-      append(d, operator_label(c->op));
+      append(d, name);
     }
     if (c->op != OPERATOR_OR && c->op != OPERATOR_ANY) continue;
     append(d, "(");

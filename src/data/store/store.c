@@ -265,6 +265,11 @@ void store_remove(struct store *store, uint64_t hash, struct store_record *old) 
   record_tree_remove(&store->index, old);
 }
 
+uint64_t store_collection_bytes(const struct store *store, struct slice collection) {
+  const struct store_record *entry = record_tree_find(&store->collections, collection, (struct slice){0});
+  return entry != NULL ? totals_of(entry).bytes : 0;
+}
+
 /* ---- Dropping a collection ---- */
 
 bool store_drop(struct store *store, struct slice collection) {

@@ -170,6 +170,8 @@ size_t store_records_after(const struct store *, struct slice collection, struct
 /* The number of documents in one collection; 0 when there is none of that name. It takes two searches and no
  * walk. */
 uint64_t store_count(const struct store *, struct slice collection);
+/* Returns the collection's part of store_bytes(). */
+uint64_t store_collection_bytes(const struct store *, struct slice collection);
 
 /* The first collection, in byte order of names, with a name greater than `after`; false at the end. *name is
  * borrowed until the next store_apply(). */

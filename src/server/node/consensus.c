@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/protocol.h"
 #include "node/internal.h"
+#include "node/write_log.h"
 #include "store/field_index.h"
 
 #include <assert.h>
@@ -42,6 +43,8 @@ void consensus_start(struct node *node) {
       .compact_bytes = options->settings.compact_bytes,
       .operations_per_turn = options->operations_per_turn,
       .deletions_max = options->deletions_max,
+      .on_applied = options->settings.logs_requests ? write_log_on_applied : NULL,
+      .on_applied_argument = node,
       .durable = options->durable,
       .resident_bytes = options->resident_bytes};
   memcpy(replica.store_key, options->store_key, sizeof replica.store_key);

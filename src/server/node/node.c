@@ -43,6 +43,7 @@ struct node *node_new(const struct node_options *options, uint64_t now_ms) {
                             .loopback = options->loopback,
                             .has_tls = settings->has_tls,
                             .level = node->options.level,
+                            .logs_requests = settings->logs_requests,
                             .cors_origins = settings->cors_origins};
   memcpy(api.token, options->token, sizeof api.token);
   node->api = api_new(&api);

@@ -47,6 +47,7 @@ struct node_settings {
   uint64_t connections_max;
   enum api_follower_writes follower_writes;
   const char *cors_origins; /* valid for api_origins_validate(); NULL: none; copied */
+  bool logs_requests;       /* and, as a follower, the writes that it applies */
   bool has_tls; /* it has a certificate: its HTTP port speaks TLS too, and its URLs begin with https:// */
 };
 

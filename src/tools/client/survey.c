@@ -27,6 +27,7 @@ enum {
 struct round {
   struct credentials credentials; /* each thread begins with a copy */
   const char *ca;
+  char path[SURVEY_PATH_BYTES]; /* may be empty */
   pthread_mutex_t lock;
   size_t holders; /* threads that have not ended, and the caller */
   size_t asked;   /* nodes that have not answered yet */
@@ -44,6 +45,7 @@ static void close_node(struct survey_node *node) {
   free(node->version);
   free(node->commit);
   free(node->unready);
+  free(node->path_text);
   cluster_view_close(&node->view);
 }
 
@@ -89,6 +91,18 @@ static bool ask(struct inquiry *inquiry, const char *path, long limit_ms) {
   return inquiry->reply.status != 0;
 }
 
+static void ask_for_path(struct inquiry *inquiry, const char *path) {
+  struct survey_node *node = inquiry->node;
+  struct http_client_reply *reply = &inquiry->reply;
+  if (!ask(inquiry, path, NODE_MS))
+    node->path_text = printable_copy(reply->error);
+  else if (reply->status != 200)
+    node->path_text = reply_error_message(node->address.text, reply, &inquiry->credentials);
+  else
+    node->path_text = memory_strndup(bytes_text(&reply->body), reply->body.n);
+  node->path_status = reply->status;
+}
+
 /* Asks one node, in a thread of its own. */
 static void *ask_node(void *argument) {
   struct task *task = argument;
@@ -110,6 +124,10 @@ static void *ask_node(void *argument) {
   if (node->fault != NULL) goto done;
 
   inquiry.deadline_ms = clock_now_ms() + NODE_MS; /* its name may have taken long */
+  if (task->round->path[0] != '\0') {
+    ask_for_path(&inquiry, task->round->path);
+    goto done;
+  }
   if (ask(&inquiry, "/", NODE_MS) && reply->status == 200) {
     json_t *about = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
     const char *version = json_string_value(json_object_get(about, "version"));
@@ -165,6 +183,7 @@ static bool ask_all(struct survey *survey, const struct survey_address *addresse
   struct round *round = memory_zalloc(sizeof *round);
   round->credentials = *survey->credentials;
   round->ca = survey->ca;
+  if (survey->path != NULL) snprintf(round->path, sizeof round->path, "%s", survey->path);
   pthread_mutex_init(&round->lock, NULL);
   round->holders = n + 1;
   round->n = round->asked = n;
@@ -303,7 +322,7 @@ static bool knows_more(const struct cluster_view *view, const struct cluster_vie
 }
 
 /* A node without a leader may have raised its term in vain, so the newest leader's view is preferred. */
-static const struct cluster_view *choose_view(const struct survey *survey) {
+const struct cluster_view *survey_best_view(const struct survey *survey) {
   const struct cluster_view *best = NULL, *leaders = NULL;
   for (size_t i = 0; i < survey->n; i++) {
     const struct cluster_view *view = &survey->nodes[i].view;
@@ -478,7 +497,7 @@ static void note_versions(const struct survey *survey, struct health *health) {
 }
 
 void health_merge(const struct survey *survey, struct health *health) {
-  *health = (struct health){.view = choose_view(survey)};
+  *health = (struct health){.view = survey_best_view(survey)};
   const struct cluster_view *view = health->view;
   if (view == NULL) {
     health->verdict = HEALTH_NO_WRITES;

@@ -18,6 +18,7 @@
 #include "client/credentials.h"
 
 enum { SURVEY_NODES_MAX = 32 }; /* more are not asked */
+enum { SURVEY_PATH_BYTES = 64 };
 
 struct survey_address {
   char text[HTTP_NODE_MAX]; /* as --node takes it */
@@ -36,11 +37,15 @@ struct survey_node {
   struct cluster_number protocol;  /* its protocol version; nodes of 0.1.0 do not say */
   char *unready;                   /* why it would not answer a read now; NULL: it would */
   struct cluster_number documents; /* in all of its collections */
+  long path_status;                /* of the response to survey->path; 0: there was none */
+  char *path_text;                 /* with status 200 the body as it came, otherwise an error message */
 };
 
 struct survey {
   const struct credentials *credentials; /* set by the caller */
   const char *ca;                        /* likewise: of the option; NULL: not given */
+  /* If the caller sets a path, nodes are asked for that instead of their version, readiness and documents. */
+  const char *path;
   char cluster_id[40];                   /* set by the caller, or found. Empty: none is known */
   struct survey_node nodes[SURVEY_NODES_MAX];
   size_t n;
@@ -51,6 +56,8 @@ struct survey {
 bool survey_take(struct survey *, const struct survey_address *, size_t n, int interrupt_fd);
 void survey_close(struct survey *);
 
+/* Returns the view of the node that knows most, the leader if possible; NULL: no node has answered. */
+const struct cluster_view *survey_best_view(const struct survey *);
 /* The answers of the member with that id; NULL: there are none. */
 const struct survey_node *survey_find(const struct survey *, const char *id);
 /* The answers from that address, perhaps of another node than expected; NULL: it was not asked. */

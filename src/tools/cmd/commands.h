@@ -31,6 +31,7 @@
   X(csv, "convert a CSV file to JSON documents")                                                             \
   GROUP("The cluster")                                                                                       \
   X(status, "show a cluster's health")                                                                       \
+  X(top, "show which requests cause the most work")                                                          \
   X(doctor, "check this host for problems that would stop a node")                                           \
   X(members, "list the members of a cluster")                                                                \
   X(remove, "remove a member from its cluster")                                                              \

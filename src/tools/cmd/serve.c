@@ -273,6 +273,11 @@ static const struct option serve_table[] = {
         .initial = "text",
         .help = "The format of log lines: text for people, KEY=VALUE pairs, or JSON objects.",
     },
+    {
+        FLAG_OPTION("log-requests", FIELD(settings.logs_requests)),
+        .help = "Log each request, and on a follower each replicated write. The lines have ids, but no "
+                "documents and no values of filters. It implies --log-level info.",
+    },
 };
 
 enum { SERVE_OPTIONS_N = sizeof serve_table / sizeof *serve_table };
@@ -436,6 +441,7 @@ int serve_command(int argc, char **argv) {
   if (status != OPTIONS_GO_ON) return status;
   read_history_ms(options.history, &options.history_ms);
   options.settings.peers = peers_with_standby(&options.settings);
+  if (options.settings.logs_requests && options.log_level < NODE_LOG_INFO) options.log_level = NODE_LOG_INFO;
   options_find_misspelled(&command, others, &warnings);
   options.warnings = bytes_text(&warnings);
   /* A service manager that listens belongs to the test runner. */

@@ -87,7 +87,8 @@ static struct activity_row *add_row(struct activity *a, size_t first, uint64_t h
 
 static struct activity_row *row_of(struct activity *a, const struct api_call *call) {
   const struct usage *usage = &call->usage;
-  uint64_t hash = a->seed + (uintptr_t)call->route;
+  uint64_t hash = a->seed;
+  if (call->route != NULL) hash += 1 + (uint64_t)(call->route - usage->api->routes->all);
   hash = XXH3_64bits_withSeed(call->grant->name, strlen(call->grant->name), hash);
   hash = XXH3_64bits_withSeed(usage->collection, usage->collection_bytes, hash);
   if (usage->list != NULL && usage->list->query[0] != '\0')
@@ -102,7 +103,7 @@ static struct activity_row *row_of(struct activity *a, const struct api_call *ca
 /* Moves the request's cost to its row, and returns the row's counts for the current period. */
 static struct activity_counts *charge(struct api_call *call) {
   struct usage *usage = &call->usage;
-  struct activity *a = usage->activity;
+  struct activity *a = usage->api->activity;
   struct activity_row *row = row_of(a, call);
   struct activity_counts *counts = &row->periods[a->period];
   row->used_periods |= 1U << a->period;
@@ -141,6 +142,11 @@ static void save_for_log(struct usage *usage, const struct http_request *request
   usage->logged = bytes_text(&text);
 }
 
+/* Followers and load balancers probe a node all the time, which would drown the other lines. */
+static bool is_probe(const struct route *route) {
+  return route != NULL && (strcmp(route->pattern, "/livez") == 0 || strcmp(route->pattern, "/readyz") == 0);
+}
+
 static void write_log_line(struct api *api, struct api_call *call, int status, uint64_t took_us) {
   const struct usage *usage = &call->usage;
   char address[ADDRESS_TEXT_MAX];
@@ -168,10 +174,10 @@ static void write_log_line(struct api *api, struct api_call *call, int status, u
 
 void activity_begin(const struct exchange *x) {
   struct usage *usage = &x->call->usage;
-  usage->activity = x->api->activity;
+  usage->api = x->api;
   usage->begun_us = measures_now_us(x->view->measures, x->view->now_ms);
-  list_append(&usage->activity->running, &usage->running);
-  if (!usage->activity->logs_requests) return;
+  list_append(&x->api->activity->running, &usage->running);
+  if (!x->api->activity->logs_requests) return;
   usage->is_from_follower = x->arrival->by_follower;
   save_for_log(usage, x->request);
 }
@@ -190,26 +196,28 @@ struct listed_shape *activity_change_list(struct api_call *call, struct slice co
 }
 
 void activity_flush(struct api_call *call) {
+  enum { PARSING_UNITS_MAX = 8 * 1024 * 1024 };
   struct usage *usage = &call->usage;
+  if (usage->api == NULL || usage->is_left_to_leader || call->needs_token_check) return;
   /* A large body names its collection only when it has been parsed, and that work belongs to the same row. */
-  const bool may_get_shape = usage->collection_bytes == 0 && call->route != NULL &&
-                             call->route->body_types != NULL && !call->streams;
-  if (usage->activity == NULL || usage->is_left_to_leader || may_get_shape) return;
+  const bool has_body = call->route != NULL && call->route->body_types != NULL;
+  if (has_body && usage->collection_bytes == 0 && usage->units < PARSING_UNITS_MAX) return;
   charge(call);
   usage->has_row = true;
 }
 
 bool activity_end(struct api *api, struct api_call *call, int status, uint64_t arrived_us, uint64_t now_us) {
   struct usage *usage = &call->usage;
-  if (usage->has_ended) return false;
+  if (usage->has_ended || status == 101) return false; /* only other nodes upgrade a connection */
   usage->has_ended = true;
   if (arrived_us == 0 || arrived_us > now_us) arrived_us = now_us;
   const uint64_t took_us = now_us - arrived_us;
-  if (status == 401) { /* a client without rights must not put names into the table */
+  /* A client without rights must not put names into the table. */
+  if (status == 401 || call->needs_token_check) {
     usage->collection_bytes = 0;
     if (usage->list != NULL) *usage->list = (struct listed_shape){0};
   }
-  if (usage->activity != NULL && !usage->is_left_to_leader) {
+  if (usage->api != NULL && !usage->is_left_to_leader) {
     struct activity_counts *counts = charge(call);
     counts->calls++;
     if (status == 409 || status == 412)
@@ -222,18 +230,17 @@ bool activity_end(struct api *api, struct api_call *call, int status, uint64_t a
       if (took_us > counts->slowest_us) counts->slowest_us = took_us;
     }
   }
-  /* Other nodes open their streams with a request, and that is no client's. */
-  if (!api->activity->logs_requests || status == 101) return false;
+  if (!api->activity->logs_requests || (status == 200 && is_probe(call->route))) return false;
   write_log_line(api, call, status, took_us);
   return true;
 }
 
 void activity_close(struct api_call *call) {
   struct usage *usage = &call->usage;
-  if (usage->activity == NULL) return;
+  if (usage->api == NULL) return;
   if (usage->units > 0 && usage->has_ended) activity_flush(call);
   list_remove(&usage->running);
-  usage->activity = NULL;
+  usage->api = NULL;
   if (usage->list == NULL && usage->logged == NULL) return;
   free(usage->list);
   free(usage->logged);

@@ -30,7 +30,7 @@ struct usage {
   uint8_t collection_bytes;
   uint64_t units;
   uint64_t begun_us;
-  struct activity *activity; /* not owned; NULL if the request was malformed */
+  struct api *api;           /* not owned; NULL if the request was malformed */
   struct list_link running;  /* in activity->running */
   struct listed_shape *list; /* owned, or NULL */
   char *logged;              /* the method and path, with --log-requests; owned, or NULL */

@@ -1,4 +1,4 @@
-// The two sections of the home view about the last backup, and about who has access.
+// The sections of the home view about the last backup and about who has access, and the link to the activity.
 
 import { button, make, refresh } from './dom.js';
 import { may, rights } from './rights.js';
@@ -35,6 +35,16 @@ function access({ anyone = 'manage' }) {
   );
 }
 
+const activityLink = () =>
+  make(
+    'section',
+    {},
+    make('h2', {}, 'Load'),
+    make('p', {}, 'See which requests cause the most work.'),
+    make('small', {}, 'With missing and unused indexes.'),
+    make('a', { href: '#/activity', class: 'button', 'data-key': 'activity' }, 'Activity'),
+  );
+
 /** @param {HTMLElement} place @param {Cluster} cluster @param {() => void} openBackup */
 export const showBackupAndAccess = (place, cluster, openBackup) =>
-  refresh(place, backup(cluster, openBackup), access(cluster));
+  refresh(place, backup(cluster, openBackup), access(cluster), may('manage') && activityLink());

@@ -1,5 +1,6 @@
-// Documents, indexes, tokens and backups. The first view does without them, and main.js gets them right after that.
+// Documents, indexes, tokens, activity and backups. The first view does without them, and main.js gets them after it.
 
+export { ActivityView } from './activity_view.js';
 export { openBackup } from './backup.js';
 export { CollectionView } from './collection_view.js';
 export { Editor } from './editor.js';

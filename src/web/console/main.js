@@ -19,6 +19,12 @@ import { onToken } from './token.js';
 const REST_MS = 300; // after the first view
 const PATIENCE_MS = 2500;
 const AGAIN_MS = 1000;
+/** @typedef {{hash: string, title: string, path: string, type: 'TokensView' | 'ActivityView'}} Panel */
+/** The views beside those of the cluster and of a collection. @type {Panel[]} */
+const PANELS = [
+  { hash: '#/tokens', title: 'Tokens', path: '/v1/tokens', type: 'TokensView' },
+  { hash: '#/activity', title: 'Activity', path: '/v1/activity', type: 'ActivityView' },
+];
 
 const main = byId('main');
 const line = new CurlLine();
@@ -27,14 +33,14 @@ const clusterView = new ClusterView(async () => (await documentsFor(route()))?.o
 let loading;
 /** @type {import('./collection_view.js').CollectionView | undefined} */
 let list;
-/** @type {import('./tokens_view.js').TokensView | undefined} */
-let tokens;
+/** @type {Panel & {view: {element: HTMLElement, close(): void}} | undefined} */
+let panel;
 /** The document over the list, and where it was opened.
  * @type {{editor: import('./editor.js').Editor, collection: string, id?: string} | undefined} */
 let opened;
 let current = route();
 
-const wantsTokens = () => location.hash === '#/tokens';
+const wantedPanel = () => PANELS.find(({ hash }) => hash === location.hash);
 
 /** Gets the rest of the page: before anybody needs it, since the node that has it may die. */
 function documents() {
@@ -61,7 +67,7 @@ async function documentsFor(view) {
 }
 
 function showCurl() {
-  const path = list?.path() ?? (tokens ? '/v1/tokens' : '/v1/cluster');
+  const path = list?.path() ?? panel?.path ?? '/v1/cluster';
   line.show(curl(here().url + path));
 }
 
@@ -91,21 +97,28 @@ function edit(editor) {
  * @param {Pick<Route, 'collection' | 'id'>} other */
 const isAt = (one, other) => one.collection === other.collection && one.id === other.id;
 
+/** @param {typeof import('./documents.js') | undefined} parts */
+function openPanel(parts) {
+  const wanted = wantedPanel();
+  panel?.view.close();
+  panel = parts && wanted && { ...wanted, view: new parts[wanted.type]() };
+}
+
 /** @param {string | undefined} collection @param {typeof import('./documents.js') | undefined} parts */
 function turnTo(collection, parts) {
   list?.close();
   list = parts && collection !== undefined ? newList(collection, parts) : undefined;
-  tokens?.close();
-  tokens = parts && wantsTokens() ? new parts.TokensView() : undefined;
-  const detail = list ?? tokens;
+  openPanel(parts);
+  const detail = list ?? panel?.view;
   fill(main, (detail ?? clusterView).element);
   document.body.dataset.view = detail ? 'detail' : 'cluster';
   headHealth(!detail);
-  document.title = detail ? `${collection ?? 'Tokens'} · Coracle` : 'Coracle';
+  document.title = detail ? `${collection ?? panel?.title} · Coracle` : 'Coracle';
 }
 
 /** @param {string | undefined} collection */
-const isShown = (collection) => main.hasChildNodes() && list?.name === collection && Boolean(tokens) === wantsTokens();
+const isShown = (collection) =>
+  main.hasChildNodes() && list?.name === collection && panel?.hash === wantedPanel()?.hash;
 
 async function show() {
   const next = route();
@@ -114,7 +127,7 @@ async function show() {
     go(current); // first the user says what becomes of the changes
     return opened.editor.window.leave();
   }
-  const parts = collection === undefined && !wantsTokens() ? undefined : await documentsFor(next);
+  const parts = collection === undefined && !wantedPanel() ? undefined : await documentsFor(next);
   if (id !== undefined) await afterSignIn(); // the editor would cover that dialog
   if (hashOf(route()) !== hashOf(next)) return undefined; // meanwhile the user has gone on
   current = next;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "api/access.h"
+#include "api/activity.h"
 #include "api/last_backup.h"
 #include "api/leader.h"
 #include "api/parameters.h"
@@ -187,6 +188,7 @@ enum api_action cluster_get(struct exchange *x) {
       .data_bytes_max = x->api->data_bytes_max,
       .token_expiry_s = next_token_expiry_s(x),
       .anyone = x->api->grants.anyone->may,
+      .is_busy = activity_is_busy(x->api->activity),
       .is_reachable = !x->api->loopback};
   bytes_append_string(&body, "{");
   field_text(&body, "cluster_id", view->has_cluster ? cluster_id_to_hex(view->cluster, cluster) : NULL);

@@ -71,6 +71,10 @@ bool forget_validate(struct exchange *);
 /* Appends the field `forget` of GET /v1/cluster to the JSON object that is open in `out`. */
 void forget_append_json_field(struct bytes *out, const struct exchange *);
 
+/* The requests that a node works on: activity.c */
+endpoint activity_get;
+extern const struct parameter activity_parameters[];
+
 /* Finishing an upgrade: upgrade.c */
 endpoint upgrade_post;
 bool upgrade_validate(struct exchange *);
@@ -122,6 +126,7 @@ struct health_report_inputs {
   uint64_t token_expiry_s;    /* seconds until the next token expires; 0 if no token does */
   enum right anyone;          /* the right of requests without a token */
   bool is_reachable;          /* other hosts can reach this node's HTTP port */
+  bool is_busy;               /* the event loop has had almost no rest lately */
 };
 
 /* Appends the field `health` to the JSON object that is open in `out`. */

@@ -88,6 +88,8 @@ static const struct route routes[] = {
      .flags = ROUTE_ALL_COLLECTIONS, .respond_to_member = respond_with_failure_tolerance},
     {"/v1/cluster/events", HTTP_GET_, BY_ANY, NEED_WATCH, events_get, TAKES(events_parameters),
      .produces = MEDIA_JSON},
+    {"/v1/activity", HTTP_GET_, BY_ANY, NEED_MANAGE, activity_get, TAKES(activity_parameters),
+     .produces = MEDIA_JSON},
     {"/v1/cluster/backups", HTTP_POST_, BY_ANY, NEED_READ, backup_confirm, TAKES(confirm_parameters)},
     {"/v1/cluster/members/{id}", HTTP_DELETE_, BY_LEADER, NEED_MANAGE, member_delete, TAKES(wait_parameters)},
     {"/v1/cluster/size", HTTP_PUT_, BY_LEADER, NEED_MANAGE, cluster_size_put, TAKES(wait_parameters),

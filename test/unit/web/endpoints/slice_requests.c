@@ -34,6 +34,7 @@ static const struct slice_request node[] = {
     GET(200, "/readyz?" STALE),
     GET(200, "/readyz?indexes=true"),
     GET(200, "/metrics"),
+    GET(200, "/v1/activity?seconds=60&after=a"),
     GET(200, "/v1/cluster"),
     GET(200, "/v1/cluster/events?after=0"),
     {101, "GET", "/v1/replication",
