@@ -9,7 +9,7 @@ NAME =
 MODULE = $(ROOM)
 
 TORTURES = processes once sale bookings unique schemas locks desk holders calls undo moments power sim
-PYTHON_BENCHES = abuse backup change contention export groups history_cost index_build lists reads restart rolling schemas sdk standby streams tls undo unique
+PYTHON_BENCHES = abuse backup change contention export groups history_cost index_build lists reads restart rolling schemas sdk standby streams tls undo unique year
 BENCHES = $(sort busy checks compare distance page static turns validator $(PYTHON_BENCHES))
 
 CORACLE = $(BUILD)/release/coracle
