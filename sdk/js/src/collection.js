@@ -16,7 +16,7 @@ import {
 import { READ_CALLS, allPages, countQuery, groupsQuery, listQuery, pagesOf } from './queries.js';
 import { readTogether } from './reads.js';
 import { declareSchema, deleteSchema, readSchema } from './schema.js';
-import { backoffMs, now, pause } from './time.js';
+import { Turn } from './turns.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -124,18 +124,24 @@ export class Collection {
   async update(id, change, options) {
     const { expiresIn = 'keep', renew, signal } = checkOptions(CALLS.update, options);
     check('The second argument of update()', FUNCTION, change);
-    const deadline = now() + this.#db.retrySeconds * 1000;
-    for (let failures = 0; ; failures++) {
-      const reply = await this.#read(id, { signal });
-      const document = await change(reply.body);
-      if (!document) throw new TypeError('The function of update() must return the new document.');
-      const expiry = expiresIn === 'keep' ? { expiresIn } : { expiresIn, renew };
-      try {
-        return await this.put(id, document, { ifRevision: revisionOf(reply), ...expiry, signal });
-      } catch (error) {
-        if (!hasCode(error, 'precondition_failed') || now() >= deadline) throw error;
-        await pause(backoffMs(failures), signal);
+    const expiry = expiresIn === 'keep' ? { expiresIn } : { expiresIn, renew };
+    const [key, turn] = [`${segment(this.name)}/${segment(id)}`, new Turn(this.#db, signal)];
+    try {
+      for (;;) {
+        const reply = await this.#read(id, { signal });
+        const document = await change(reply.body);
+        if (!document) throw new TypeError('The function of update() must return the new document.');
+        if (turn.isContended && (await turn.giveWay([key]))) continue;
+        try {
+          const stored = await this.put(id, document, { ifRevision: revisionOf(reply), ...expiry, signal });
+          turn.succeed();
+          return stored;
+        } catch (error) {
+          if (!hasCode(error, 'precondition_failed') || !(await turn.afterConflict(key))) throw error;
+        }
       }
+    } finally {
+      turn.leave();
     }
   }
 
