@@ -19,7 +19,7 @@ const TRIES_MAX = 8; // for a document that others keep changing
 const PATCHES_LENGTH_MAX = 30000; // in one curl command, whose body must fit into an argument
 
 /** The transactions here are only batches, so an undo need not keep them whole. @param {string} changeId */
-const preferences = (changeId) => ({Prefer : `return=minimal, change=${changeId}, change-kind=batch`});
+const preferences = (changeId) => ({ Prefer: `return=minimal, change=${changeId}, change-kind=batch` });
 
 /** The limit is the count that the user has seen, so that no more documents are changed.
  * @param {string} collection @param {Pairs} filters @param {number} limit @param {Edit} edit */
@@ -37,14 +37,11 @@ export function curlByFilter(collection, filters, limit, edit) {
   return curl(here().url + path, { method, json: edit.json });
 }
 
-/**
- * Sends the change once. @param {string} collection @param {Pairs} filters @param {number}
- * limit @param {Edit} edit
- * @param {string} changeId @returns {Promise<{changed: number, headers: Headers}>}
- */
+/** Sends the change once. @param {string} collection @param {Pairs} filters @param {number} limit @param {Edit} edit
+ * @param {string} changeId @returns {Promise<{changed: number, headers: Headers}>} */
 export async function changeByFilter(collection, filters, limit, edit, changeId) {
   const { path, method } = requestByFilter(collection, filters, limit, edit);
-  const headers = {...preferences(changeId), ...(edit.json && {'Content-Type' : 'application/json'})};
+  const headers = { ...preferences(changeId), ...(edit.json && { 'Content-Type': 'application/json' }) };
   const response = await ask(path, { method, body: edit.json, headers, isOnce: true });
   return { changed: (await response.json()).changed, headers: response.headers };
 }
@@ -76,11 +73,9 @@ export function curlForRows(collection, chosen, edit) {
 
 /** Changes documents in transactions. After an error, step() continues where it has stopped. */
 export class Transactions {
-  /**
-   * @param {string} collection @param {Target} target @param {number} limit @param {Edit} edit
-   * @param {string} changeId
-   */
-  constructor(collection, {rows = [], filters}, limit, edit, changeId) {
+  /** @param {string} collection @param {Target} target @param {number} limit @param {Edit} edit
+   * @param {string} changeId */
+  constructor(collection, { rows = [], filters }, limit, edit, changeId) {
     this.headers = preferences(changeId);
     this.collection = collection;
     this.filters = filters;
@@ -139,7 +134,7 @@ export class Transactions {
     // If the answer was lost, the same transaction is sent again with the same key.
     if (this.sent.json !== json) this.sent = { json, key: newKey() };
     try {
-      const {headers} = await write('POST', '/v1/transactions', {...this.sent, headers : this.headers});
+      const { headers } = await write('POST', '/v1/transactions', { ...this.sent, headers: this.headers });
       this.isUnsure = false;
       this.last = Number(headers.get('ETag')?.replace(/\D/g, ''));
       this.before ??= this.last - 1;

@@ -3,7 +3,7 @@
 
 import { Mistake, readDocument } from './json.js';
 import { here } from './nodes.js';
-import {ask, isRefusal, newKey, pathOf, pause} from './request.js';
+import { ask, isRefusal, newKey, pathOf, pause } from './request.js';
 import { stored } from './stored.js';
 import { ulid } from './ulid.js';
 
@@ -120,10 +120,7 @@ export class Importer {
 
   /** @param {Item[]} items @param {AbortSignal} signal @returns {Promise<any[]>} */
   async post(items, signal) {
-    const headers = {
-      'Content-Type' : 'application/x-ndjson',
-      Prefer : `return=minimal, change=${this.changeId}`
-    };
+    const headers = { 'Content-Type': 'application/x-ndjson', Prefer: `return=minimal, change=${this.changeId}` };
     const body = new Blob([items.map(({ text }) => text).join('\n')]); // which takes less time than a text
     const response = await ask(this.path, { method: 'POST', headers, body, signal });
     const answers = (await response.text())

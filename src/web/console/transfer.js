@@ -117,8 +117,7 @@ export function openDrop(collection, count) {
       const { headers } = await write('DELETE', pathOf(collection));
       dialog.close();
       const before = revisionBefore(headers);
-      const change =
-          {collection, before, beforeOwn : before, last : before && before + 1, onlyMissing : true};
+      const change = { collection, before, beforeOwn: before, last: before && before + 1, onlyMissing: true };
       tellUndo(`Dropped ${collection}.`, change);
       await load();
     },

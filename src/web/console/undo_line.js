@@ -1,6 +1,6 @@
 // The notice after a removal or a change, with the command that undoes it.
 
-import {logNamesRequests} from './cluster.js';
+import { logNamesRequests } from './cluster.js';
 import { quote } from './curl.js';
 import { CurlLine } from './curl_line.js';
 import { make } from './dom.js';
@@ -32,11 +32,9 @@ function undoCommand(names, options) {
  * @property {boolean} [expires] changed documents have a time to live
  */
 
-/**
- * Returns the command that takes back a range of revisions, and what else it may take back.
- * @param {number} before @param {Undoable} change
- */
-function undoOfRange(before, {collection, id, last, isBulk, onlyMissing, expires}) {
+/** Returns the command that takes back a range of revisions, and what else it may take back.
+ * @param {number} before @param {Undoable} change */
+function undoOfRange(before, { collection, id, last, isBulk, onlyMissing, expires }) {
   const names = [collection, ...(id === undefined ? [] : [id])];
   const options = ['--to', String(before)];
   const isExact = last !== undefined && (isBulk || last === before + 1);
@@ -48,23 +46,19 @@ function undoOfRange(before, {collection, id, last, isBulk, onlyMissing, expires
   const warning = !isExact && !onlyMissing && ` It also takes back ${others}, and asks first.`;
   const doubt = options.includes('--only-bulk')
     && ' It may also take back simultaneous transactions, claims and bulk changes; --diff shows each change first.';
-  return {command : undoCommand(names, options), warning : warning || doubt};
+  return { command: undoCommand(names, options), warning: warning || doubt };
 }
 
-/**
- * @param {string} text what has happened @param {Undoable} change
- * @param {string} [action] @param {() => void} [act] as for tell()
- */
+/** @param {string} text what has happened @param {Undoable} change
+ * @param {string} [action] @param {() => void} [act] as for tell() */
 export function tellUndo(text, change, action, act) {
   if (!change.before) return tell(text, action, act);
-  const {command, warning} =
-      change.beforeOwn && logNamesRequests()
-          ? {command : undoCommand([], [ '--change', String(change.beforeOwn + 1) ]), warning : ''}
-          : undoOfRange(change.before, change);
+  const { command, warning } = change.beforeOwn && logNamesRequests()
+    ? { command: undoCommand([], ['--change', String(change.beforeOwn + 1)]), warning: '' }
+    : undoOfRange(change.before, change);
   const line = new CurlLine('The command that undoes it');
   line.show(command);
-  const how =
-      'Put "sudo" first if it runs as a service, or "docker exec -it CONTAINER" if it runs in a container.';
+  const how = 'Put "sudo" first if it runs as a service, or "docker exec -it CONTAINER" if it runs in a container.';
   const hint = make('p', {}, `To undo it, run this on the host of a node. ${how}`, warning);
   return tell(text, action, act, make('div', { class: 'undo' }, hint, line.element));
 }
