@@ -5,7 +5,7 @@ import json
 
 import pytest
 from client import wait_until
-from lines import export_lines
+from lines import NDJSON, export_lines
 from process import run
 from test_history_command import changes, history
 from test_undo import ITEMS, ask_at_terminal, fill, ok, set_numbers, undo, words
@@ -25,6 +25,57 @@ def move(node, names, **headers):
 
 def counts(node):
     return tuple(len(export_lines(node, collection).splitlines()) for collection in ("items", "archive"))
+
+
+def add_token(node, name, may, **more):
+    return ok(node.request("POST", "/v1/tokens", json.dumps({"name": name, "may": may, **more}))).json()["token"]
+
+
+def test_each_route_names_its_request_and_token(make_cluster):
+    """Goal: also where a schema and a unique index turn writes into transactions, and with the longest name."""
+    node, name = make_cluster(1).start().wait_leader(), "n" * 64
+    headers = {"Authorization": f"Bearer {add_token(node, name, 'manage')}"}
+    ok(node.request("PUT", ITEMS + "/indexes/mail?unique=true"))
+    ok(node.request("PUT", ITEMS + "/schema/current", '{"required":["id"]}'))
+    backup = '{"coracle_backup":1}\n{"collection":"items","document":{"id":"r"}}\n{"end":true,"documents":1}\n'
+    requests = [
+        ("restore", "POST", "/v1/collections?existing=replace", backup, NDJSON),
+        ("write", "PUT", ITEMS + "/a", "{}"),
+        ("write", "PUT", ITEMS + "/b", json.dumps({"large": "x" * 300_000})),
+        ("write", "POST", ITEMS, '{"id":"c"}'),
+        ("write", "PATCH", ITEMS + "/a", '{"n":1}'),
+        ("write", "DELETE", ITEMS + "/b", None),
+        ("import", "POST", ITEMS, '{"id":"d"}\n', NDJSON),
+        ("import", "POST", ITEMS, "id,n\ne,1\nf,2\n", "text/csv"),
+        ("transaction", "POST", "/v1/transactions", '{"operations":[{"method":"delete","path":"items/c"}]}'),
+        ("claim", "PATCH", ITEMS + "?id:eq=a&limit=1", '{"n":2}'),
+        ("claim", "DELETE", ITEMS + "?id:eq=a&limit=1", None),
+        ("patch-by-filter", "PATCH", ITEMS + "?id:exists=true&limit=2", '{"n":3}'),
+        ("patch-by-filter", "PATCH", ITEMS + "?filter=body&limit=all", '{"filter":{"n":3},"patch":{"n":4}}'),
+        ("delete-by-filter", "DELETE", ITEMS + "?id:eq=d&limit=all", None),
+        ("delete-by-filter", "DELETE", ITEMS + "?filter=body&limit=all", '{"filter":{"id":"e"}}'),
+        ("drop", "DELETE", ITEMS + "?wait_ms=5000", None),
+    ]
+    for _, method, path, body, *media in requests:
+        ok(node.request(method, path, body, headers | {"Content-Type": media[0]} if media else headers))
+    # The kind follows from the path, the media type and `limit`, so these must not be further ways to write.
+    assert node.request("POST", ITEMS, "[{},{}]").status == 400
+    assert node.request("DELETE", ITEMS + "?id:eq=f&_limit=5").status == 400
+    wait_until("the drop", lambda: changes(node, "items")[-1]["kind"] == "drop")
+    assert [(row["token"], row["request"]) for row in changes(node, "items")[1:]] == [(name, r[0]) for r in requests]
+
+
+def test_a_closed_cluster(make_cluster):
+    """Goal: a token that may write only one collection takes back no half. The cluster's secret has a name too."""
+    cluster = make_cluster(1).start()
+    node, secret = cluster.wait_leader(), {"CORACLE_SECRET_FILE": str(cluster.folder / "secret")}
+    half, whole = (add_token(node, c[-1], "write", collections=c) for c in (["items"], ["items", "archive"]))
+    fill(node, {"a": 1})
+    moved = move(node, "a")
+    run(node.folder, "token", "set", "anyone", "--may", "nothing", "--yes", "--node", node.address, status=0, **secret)
+    assert "written" not in undo(node, "--change", moved, status=6, CORACLE_TOKEN=half)
+    assert undo(node, "--change", moved, **secret)["written"] == 2
+    assert undo(node, "--token", "(host)", "--to", moved, CORACLE_TOKEN=whole)["written"] == 2
 
 
 def test_a_transaction_comes_back_in_one_revision(node):

@@ -23,14 +23,14 @@ struct undo_range {
   const struct command_origin *change; /* if not NULL, only entries with its change id are the mistake */
   const struct past_collections *collections; /* if not NULL, the mistake has written no others */
 
-  uint64_t bulk_end; /* the small entry that ends the range's last bulk change, or 0 */
+  uint64_t bulk_end;         /* the small entry that ends the range's last bulk change, or 0 */
   bool keeps_transactions;   /* the range's first bulk change is of another form, so large ones are not it */
   bool patched_fields[4096]; /* by the hash of its path: a patch by filter in the range has changed that field
                               */
   bool has_patched_fields;
   struct past_visitor visitor;
-  void *tree;             /* of the documents, for tsearch() */
-  struct bytes documents; /* pointers to them; owned */
+  void *tree;                /* of the documents, for tsearch() */
+  struct bytes documents;    /* pointers to them; owned */
   struct queue transactions; /* of the mistake, in order */
 
   bool has_subject;                  /* the collection or document has existed at some time since `to` */

@@ -1,0 +1,346 @@
+/* Shows the plan and the result of an undo, as text or as JSON. */
+#include "cmd/undo/undo.h"
+
+#include "api/response.h"
+#include "cmd/undo/fields.h"
+#include "terminal/terminal.h"
+
+#include <inttypes.h>
+
+enum { EXAMPLE_COLUMNS = 28, PRINT_BYTES = 64 * 1024 };
+
+static const struct {
+  const char *field, *verb, *reason, *reason_in_range;
+} ACTIONS[UNDO_ACTIONS_N] = {
+    [UNDO_RESTORE] = {"restore", "restore", "deleted since", "deleted then"},
+    [UNDO_REVERT] = {"revert", "revert", "changed since", "changed then"},
+    [UNDO_DELETE] = {"delete", "delete", "created since", "created then"},
+    [UNDO_UNCHANGED] = {"unchanged", "keep", "unchanged", "nothing to take back"},
+    [UNDO_KEEP_CHANGED] = {"keep_changed", "keep", "changed since", "changed then"},
+    [UNDO_KEEP_NEW] = {"keep_new", "keep", "created since; see --delete-new", "created then"},
+    [UNDO_KEEP_EXPIRING] = {"keep_expiring", "keep", "expiring; see --include-expiring",
+                            "expiring; see --include-expiring"},
+    [UNDO_EXPIRED] = {"expired", "skip", "expired since", "expired since"},
+    [UNDO_KEEP_LATER] = {"keep_later", "keep", NULL, "later writes to the same fields"},
+    [UNDO_KEEP_TRANSACTION] = {"keep_transaction", "keep", NULL, "their transaction stays whole"},
+};
+
+static const struct {
+  const char *field, *heading;
+} LISTS[UNDO_LISTS_N] = {
+    [UNDO_LATER_WRITES] = {"later_writes", "These later writes stay"},
+    [UNDO_KEPT_TRANSACTIONS] = {"kept_transactions",
+                                "These stay with the rest of their transaction; see --split-transactions"},
+    [UNDO_WRITTEN_AGAIN] =
+        {"written_again", "These are reverted, though a later write may have set the same value on purpose"},
+};
+
+static const char *const RESULTS[UNDO_RESULTS_N] = {[UNDO_WRITTEN] = "written",
+                                                    [UNDO_TOO_LATE] = "expired",
+                                                    [UNDO_CHANGED] = "changed",
+                                                    [UNDO_NOT_UNIQUE] = "not_unique",
+                                                    [UNDO_REJECTED] = "rejected"};
+
+/* Prints what has gathered, so that a long list takes little memory. */
+static void print_if_long(struct bytes *out) {
+  if (out->n < PRINT_BYTES) return;
+  client_print(out);
+  out->n = 0;
+}
+
+/* The collection is left out if the user has named it. */
+static void append_name(const struct undo *undo, struct undo_name name, size_t columns, struct bytes *out) {
+  if (undo->subject.collection.n == 0) bytes_printf(out, "%.*s/", (int)name.collection.n, name.collection.at);
+  terminal_show(name.id, columns, out);
+}
+
+static void append_value(const struct undo *undo, struct slice value, struct bytes *out) {
+  if (value.at == NULL)
+    bytes_append_string(out, "(none)");
+  else if (undo_is_json(&undo->rules, value))
+    terminal_show_json(value, out);
+  else
+    bytes_append_string(out, "(not valid JSON)");
+}
+
+struct difference_text {
+  const struct undo *undo;
+  struct bytes *out;
+};
+
+static void append_difference(void *argument, struct slice path, struct slice from, struct slice to) {
+  const struct difference_text *text = argument;
+  bytes_append_string(text->out, "  ");
+  terminal_show(path, SIZE_MAX, text->out);
+  if (path.n > 0) bytes_append_string(text->out, ": ");
+  append_value(text->undo, from, text->out);
+  bytes_append_string(text->out, " -> ");
+  append_value(text->undo, to, text->out);
+  bytes_append_string(text->out, "\n");
+}
+
+static void append_time_to_live(const struct undo *undo, uint64_t expires_ms, struct bytes *out) {
+  const uint64_t seconds = seconds_until_deadline(expires_ms, undo_target_clock_ms(&undo->target));
+  bytes_printf(out, "%s%s", seconds > 0 ? GROUPED(seconds) : "(none)", seconds > 0 ? " s" : "");
+}
+
+void undo_print_differences(const struct undo *undo) {
+  struct bytes out = {0};
+  struct difference_text text = {undo, &out};
+  for (size_t i = 0; i < undo->plan.writes_n; i++) {
+    const struct undo_write *write = &undo->plan.writes[i];
+    const struct undo_version now = undo_version_of(write->now), wanted = write->wanted;
+    const enum undo_action action = undo_write_action(write);
+    bytes_printf(&out, "%s ", ACTIONS[action].verb);
+    append_name(undo, write->name, SIZE_MAX, &out);
+    bytes_append_string(&out, "\n");
+    if (action == UNDO_REVERT && undo_is_json(&undo->rules, now.body) &&
+        undo_is_json(&undo->rules, wanted.body))
+      fields_compare(now.body, wanted.body, &(struct field_visitor){append_difference, &text});
+    else
+      append_difference(&text, (struct slice){0}, now.body, wanted.body);
+    if (action != UNDO_DELETE && !undo_has_deadline(wanted.expires_ms, now.expires_ms)) {
+      bytes_append_string(&out, "  (time to live): ");
+      append_time_to_live(undo, now.expires_ms, &out);
+      bytes_append_string(&out, " -> ");
+      append_time_to_live(undo, wanted.expires_ms, &out);
+      bytes_append_string(&out, "\n");
+    }
+    print_if_long(&out);
+  }
+  if (undo->plan.writes_n > 0) bytes_append_string(&out, "\n");
+  client_print(&out);
+  bytes_close(&out);
+}
+
+static void append_reason(const struct undo *undo, struct undo_name name, const char *reason,
+                          struct bytes *out) {
+  bytes_append_string(out, "  ");
+  append_name(undo, name, SIZE_MAX, out);
+  bytes_append_string(out, ": ");
+  terminal_show(slice_of(reason), SIZE_MAX, out);
+  bytes_append_string(out, "\n");
+}
+
+static size_t count_shown(const struct undo *undo, const struct undo_notes *notes) {
+  return undo->options->diff ? notes->n : smaller_of(notes->n, UNDO_FAILURES_MAX);
+}
+
+static void append_lists(const struct undo *undo, struct bytes *out) {
+  for (size_t list = 0; list < UNDO_LISTS_N; list++) {
+    const struct undo_notes *notes = &undo->plan.lists[list];
+    const size_t shown_n = count_shown(undo, notes);
+    if (notes->n > 0) bytes_printf(out, "%s:\n", LISTS[list].heading);
+    for (size_t i = 0; i < shown_n; i++) append_reason(undo, notes->all[i].name, notes->all[i].reason, out);
+    if (notes->n > shown_n)
+      bytes_printf(out, "  and %s more; --diff names all\n", GROUPED(notes->n - shown_n));
+  }
+}
+
+/* Appends what the user should know beside the counts. */
+static void append_remarks(const struct undo *undo, struct bytes *out) {
+  if (undo->plan.split_revision != 0)
+    bytes_printf(out,
+                 "This splits transactions, such as that of revision %" PRIu64
+                 ": their writes to other documents stay. --change or --token, without a collection or a "
+                 "filter, takes them back whole.\n",
+                 undo->plan.split_revision);
+  if (undo->in_parts_n > 0)
+    bytes_printf(
+        out,
+        "The transactions of %s documents are too large to take back in one request. They are checked whole, "
+        "and then written in parts, restorations first. Readers may see them half done.\n",
+        GROUPED(undo->in_parts_n));
+  if (may_miss_writes(undo))
+    bytes_append_string(out, "This may be only a part of the mistake: some revisions are missing in this "
+                             "node's history, or do not name their request. Another node may have more.\n");
+  if (undo->range.others_n > 0 && undo->rules.only_bulk)
+    bytes_printf(out, "Other writes in these revisions, which stay: %s.\n", GROUPED(undo->range.others_n));
+  else if (undo->range.others_n > 0 && undo->range.bulk_n > 0)
+    bytes_printf(out,
+                 "Beside a bulk change, this takes back other writes in these revisions: %s. --only-bulk "
+                 "keeps them.\n",
+                 GROUPED(undo->range.others_n));
+  if (is_from_copy(undo))
+    bytes_printf(out,
+                 "The data directory ends at revision %" PRIu64 ", and the cluster is at %" PRIu64
+                 ". Documents that were written in between stay as they are.\n",
+                 undo->from, undo->cluster_revision);
+}
+
+static void append_heading(const struct undo *undo, struct bytes *out) {
+  const struct command_origin *origin = &undo->request.origin;
+  const char *part = "";
+  if (undo->options->change != 0) part = "its writes in ";
+  if (undo->rules.token != NULL) part = "that token's writes in ";
+  if (undo->to_moment.is_time)
+    bytes_printf(out, "%s is revision %" PRIu64 ".\n", TIME_TEXT(undo->to_moment.wall_ms), undo->to);
+  if (undo->until_moment.is_time)
+    bytes_printf(out, "%s is revision %" PRIu64 ".\n", TIME_TEXT(undo->until_moment.wall_ms), undo->until);
+  if (origin->kind != ORIGIN_NONE) {
+    bytes_printf(out, "Revision %" PRIu64 " belongs to the %s by ", undo->options->change,
+                 origin_kind_name(origin->kind));
+    terminal_show(past_token_of(origin), SIZE_MAX, out);
+    bytes_append_string(out, ".\n");
+  }
+  if (undo->subject.collection.n == 0) bytes_append_string(out, "All collections");
+  bytes_append_slice(out, undo->subject.collection);
+  if (undo->subject.id.n > 0) bytes_append_string(out, "/");
+  terminal_show(undo->subject.id, SIZE_MAX, out);
+  if (!keeps_other_writes(undo->options))
+    bytes_printf(out, ", from revision %" PRIu64 " back to %" PRIu64 ":\n", undo->from, undo->to);
+  else if (undo->until == undo->to + 1)
+    bytes_printf(out, ", taking back revision %" PRIu64 ":\n", undo->until);
+  else
+    bytes_printf(out, ", taking back %srevisions %" PRIu64 " to %" PRIu64 ":\n", part, undo->to + 1,
+                 undo->until);
+}
+
+void undo_append_plan(const struct undo *undo, struct bytes *out) {
+  const bool is_range = keeps_other_writes(undo->options);
+  struct table table = {.columns = 4, .right = "0100"};
+  struct bytes ids = {0};
+  append_heading(undo, out);
+  for (size_t action = 0; action < UNDO_ACTIONS_N; action++) {
+    const uint64_t n = undo->plan.counts[action];
+    if (n == 0) continue;
+    ids.n = 0;
+    for (size_t i = 0; i < n && i < UNDO_EXAMPLES_MAX; i++) {
+      if (i > 0) bytes_append_string(&ids, ", ");
+      append_name(undo, undo->plan.examples[action][i], EXAMPLE_COLUMNS, &ids);
+    }
+    table_cell(&table, "  %s", ACTIONS[action].verb);
+    table_cell(&table, "%s", GROUPED(n));
+    table_cell(&table, "%s", is_range ? ACTIONS[action].reason_in_range : ACTIONS[action].reason);
+    table_cell(&table, "%s%s", bytes_text(&ids), n > UNDO_EXAMPLES_MAX ? ", ..." : "");
+  }
+  table_end(&table, out);
+  bytes_close(&ids);
+  append_lists(undo, out);
+  append_remarks(undo, out);
+}
+
+void undo_append_report(const struct undo *undo, struct bytes *out) {
+  const struct undo_report *report = &undo->report;
+  const uint64_t *counts = report->counts, failures_n = count_failures(report);
+  bytes_printf(out, "Written: %s of %s.\n", GROUPED(counts[UNDO_WRITTEN]), GROUPED(undo->plan.writes_n));
+  if (counts[UNDO_TOO_LATE] > 0)
+    bytes_printf(out, "Expired meanwhile: %s.\n", GROUPED(counts[UNDO_TOO_LATE]));
+  if (failures_n > 0) bytes_printf(out, "Left as they are: %s.\n", GROUPED(failures_n));
+  for (size_t i = 0; i < report->failures_n; i++)
+    append_reason(undo, report->failures[i].name, report->failures[i].reason, out);
+  if (failures_n > report->failures_n)
+    bytes_printf(out, "  and %s more\n", GROUPED(failures_n - report->failures_n));
+  if (counts[UNDO_NOT_UNIQUE] > 0)
+    bytes_append_string(
+        out, "To free a unique value, change or delete the other document, or delete the index.\n");
+}
+
+/* The advice names the end of the count, so the second run takes back no write that has come since. */
+void undo_append_advice(const struct undo *undo, struct bytes *out) {
+  const struct undo_rules *rules = &undo->rules;
+  bytes_printf(out, "The undo is incomplete. To count again and continue, %srepeat it with",
+               is_from_copy(undo) ? "take a new copy and " : "");
+  if (undo->options->change != 0)
+    bytes_printf(out, " --change %" PRIu64, undo->options->change);
+  else
+    bytes_printf(out, " --to %" PRIu64 " --until %" PRIu64, undo->to, undo->until);
+  if (rules->only_bulk) bytes_append_string(out, " --only-bulk");
+  if (rules->keep_changed) bytes_append_string(out, " --keep-changed");
+  if (!rules->delete_new) bytes_append_string(out, " --keep-new");
+  if (rules->include_expiring) bytes_append_string(out, " --include-expiring");
+  if (rules->split_transactions || !keeps_other_writes(undo->options))
+    bytes_append_string(out, " --split-transactions");
+  if (rules->token != NULL) {
+    bytes_append_string(out, " --token");
+    append_shell_word(out, slice_of(rules->token));
+  }
+  if (rules->where != NULL) {
+    bytes_append_string(out, " --where");
+    append_shell_word(out, slice_of(undo->options->where));
+  }
+  bytes_append_string(out, "\n");
+}
+
+static void append_json_name(const struct undo *undo, struct undo_name name, struct bytes *out) {
+  if (undo->subject.collection.n == 0) field_string(out, "collection", name.collection);
+  field_string(out, "id", name.id);
+}
+
+static void append_json_reason(const struct undo *undo, struct undo_name name, const char *reason,
+                               struct bytes *out) {
+  array_begin_object(out);
+  append_json_name(undo, name, out);
+  field_text(out, "reason", reason);
+  bytes_append_string(out, "}");
+}
+
+static void append_json_version(const struct undo *undo, const char *name, struct undo_version version,
+                                struct bytes *out) {
+  if (version.body.at == NULL) return;
+  field_open_nested(out, name, "{");
+  field_name(out, "document");
+  bytes_append_slice(out, undo_is_json(&undo->rules, version.body) ? version.body : slice_of("null"));
+  if (version.expires_ms != 0)
+    field_u64(out, "expires_in",
+              seconds_until_deadline(version.expires_ms, undo_target_clock_ms(&undo->target)));
+  bytes_append_string(out, "}");
+}
+
+static void append_json_changes(const struct undo *undo, struct bytes *out) {
+  struct bytes change = {0};
+  bytes_append_string(out, ",\"changes\":[");
+  for (size_t i = 0; i < undo->plan.writes_n; i++) {
+    const struct undo_write *write = &undo->plan.writes[i];
+    change.n = 0;
+    bytes_append_string(&change, "{");
+    append_json_name(undo, write->name, &change);
+    field_text(&change, "action", ACTIONS[undo_write_action(write)].field);
+    append_json_version(undo, "from", undo_version_of(write->now), &change);
+    append_json_version(undo, "to", write->wanted, &change);
+    bytes_append_string(&change, "}");
+    if (i > 0) bytes_append_string(out, ",");
+    terminal_show_json(slice_of_bytes(&change), out);
+    print_if_long(out);
+  }
+  bytes_append_string(out, "]");
+  bytes_close(&change);
+}
+
+void undo_print_json(const struct undo *undo) {
+  struct bytes out = {0};
+  bytes_append_string(&out, "{");
+  field_u64(&out, "to", undo->to);
+  field_u64(&out, "until", undo->until);
+  field_u64(&out, "from", undo->from);
+  field_open_nested(&out, "plan", "{");
+  for (size_t i = 0; i < UNDO_ACTIONS_N; i++) field_u64(&out, ACTIONS[i].field, undo->plan.counts[i]);
+  bytes_append_string(&out, "}");
+  field_open_nested(&out, "result", "{");
+  for (size_t i = 0; i < UNDO_RESULTS_N; i++) field_u64(&out, RESULTS[i], undo->report.counts[i]);
+  bytes_append_string(&out, "}");
+  field_open_nested(&out, "failures", "[");
+  for (size_t i = 0; i < undo->report.failures_n; i++)
+    append_json_reason(undo, undo->report.failures[i].name, undo->report.failures[i].reason, &out);
+  bytes_append_string(&out, "]");
+  for (size_t list = 0; list < UNDO_LISTS_N; list++) {
+    const struct undo_notes *notes = &undo->plan.lists[list];
+    field_open_nested(&out, LISTS[list].field, "[");
+    for (size_t i = 0; i < count_shown(undo, notes); i++)
+      append_json_reason(undo, notes->all[i].name, notes->all[i].reason, &out);
+    bytes_append_string(&out, "]");
+  }
+  field_bool(&out, "splits_transactions", undo->plan.split_revision != 0);
+  field_bool(&out, "in_parts", undo->in_parts_n > 0);
+  field_bool(&out, "may_miss_writes", may_miss_writes(undo));
+  bytes_append_string(&out, "}");
+
+  struct bytes shown = {0};
+  terminal_show_json(slice_of_bytes(&out), &shown);
+  shown.n--; /* the closing brace */
+  if (undo->options->diff) append_json_changes(undo, &shown);
+  bytes_append_string(&shown, "}\n");
+  client_print(&shown);
+  bytes_close(&shown);
+  bytes_close(&out);
+}

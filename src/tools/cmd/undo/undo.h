@@ -1,0 +1,67 @@
+/* The state of one `coracle undo`. undo.c fills it in, and output.c shows it. */
+#ifndef CORACLE_CMD_UNDO_UNDO_H
+#define CORACLE_CMD_UNDO_UNDO_H
+
+#include "cmd/local_node.h"
+#include "cmd/undo/range.h"
+#include "cmd/undo/writer.h"
+
+struct undo_options {
+  struct client_options client;
+  struct local_node_options local;
+  struct option_arguments arguments;
+  const char *to, *until, *where;
+  struct undo_rules rules;
+  bool keep_new, diff, dry_run, yes;
+  uint64_t change, timeout_ms;
+};
+
+struct undo {
+  const struct undo_options *options;
+  struct client client;
+  struct past_subject subject;
+  struct undo_rules rules;
+  struct moment to_moment, until_moment;
+  uint8_t cluster[CLUSTER_ID_BYTES];
+  uint64_t cluster_revision; /* it includes all writes that were acknowledged before the command began */
+  struct undo_target target;
+  uint64_t to, until, from;        /* revisions; `from` is the newest that was counted */
+  struct past_documents then, now; /* unless keeps_other_writes() */
+  struct undo_range range;         /* otherwise */
+  struct past_request request;     /* with --change */
+  struct past_survey survey;       /* without it */
+  size_t in_parts_n;               /* writes of transactions that are too large for one request */
+  struct undo_plan plan;
+  struct undo_report report;
+};
+
+/* Returns false if the user wants whole documents back as they were. */
+static inline bool keeps_other_writes(const struct undo_options *options) {
+  return options->change != 0 || options->until != NULL || options->rules.token != NULL;
+}
+
+static inline bool is_from_copy(const struct undo *undo) {
+  return undo->from < undo->cluster_revision;
+}
+
+/* Returns true if the history cannot tell all writes of the change or the token. */
+static inline bool may_miss_writes(const struct undo *undo) {
+  return undo->request.may_have_more || (undo->rules.token != NULL && undo->range.unnamed_n > 0);
+}
+
+static inline uint64_t count_failures(const struct undo_report *report) {
+  return report->counts[UNDO_CHANGED] + report->counts[UNDO_NOT_UNIQUE] + report->counts[UNDO_REJECTED];
+}
+
+/* ---- output.c ---- */
+
+/* These two describe the plan, before the user confirms it. */
+void undo_print_differences(const struct undo *);
+void undo_append_plan(const struct undo *, struct bytes *out);
+/* These two tell what was written, and how to continue. */
+void undo_append_report(const struct undo *, struct bytes *out);
+void undo_append_advice(const struct undo *, struct bytes *out);
+/* Prints the plan and the result. */
+void undo_print_json(const struct undo *);
+
+#endif
