@@ -15,7 +15,7 @@ import { backoffMs, newId, now, pause } from './time.js';
 /** @import { Collection } from './collection.js' */
 
 /** `result` is the node's last word on the line. With `isInDoubt`, an attempt may have stored it unnoticed.
- *  @typedef {{id: api.Id, text: string, hasNewId: boolean, isInDoubt: boolean, result?: any}} Line */
+ *  @typedef {{id: api.Id, text: string, hasNewId: boolean, isInDoubt: boolean, result?: any}} ImportLine */
 
 /** All requests of one call have the same `changeId`, so that one undo takes back all its batches.
  *  @typedef {{path: string, changeId: string}} Import */
@@ -29,7 +29,7 @@ const ADD_ALL = optionsOf('addAll()', {
   existing: { takes: "'replace' or 'merge'", test: (value) => value === 'replace' || value === 'merge' },
 });
 
-/** @param {unknown} given @param {number} index @returns {Line} */
+/** @param {unknown} given @param {number} index @returns {ImportLine} */
 function lineOf(given, index) {
   try {
     const document = newDocumentOf(given);
@@ -42,7 +42,7 @@ function lineOf(given, index) {
   }
 }
 
-/** @param {Line[]} lines */
+/** @param {ImportLine[]} lines */
 function* batchesOf(lines) {
   for (let end = 0; end < lines.length; ) {
     const start = end;
@@ -53,12 +53,12 @@ function* batchesOf(lines) {
   }
 }
 
-const isStored = (/** @type {Line} */ { result }) => result?.status < 300;
-const needsRetry = (/** @type {Line} */ { result }) =>
+const isStored = (/** @type {ImportLine} */ { result }) => result?.status < 300;
+const needsRetry = (/** @type {ImportLine} */ { result }) =>
   !result || result.status === 503 || result.status === 504 || ['not_leader', 'write_conflict'].includes(result.code);
 
 /** Sends the lines, and gives each its result.
- *  @param {Coracle} db @param {Import} target @param {Line[]} lines @param {AbortSignal} [signal] */
+ *  @param {Coracle} db @param {Import} target @param {ImportLine[]} lines @param {AbortSignal} [signal] */
 async function sendLines(db, { path, changeId }, lines, signal) {
   const encoded = lines.map(({ text }) => `${text}\n`).join('');
   const headers = { 'Content-Type': 'application/x-ndjson', Prefer: `change=${changeId}` };
@@ -73,13 +73,13 @@ async function sendLines(db, { path, changeId }, lines, signal) {
 }
 
 /** Finds out whether a document that exists is the one that an earlier attempt has stored.
- *  @param {Collection} collection @param {Line} line @param {AbortSignal} [signal] */
+ *  @param {Collection} collection @param {ImportLine} line @param {AbortSignal} [signal] */
 async function recognizeOwn(collection, line, signal) {
   const read = async () => stringify((await collection.get(line.id, { signal })) ?? null);
   if (line.hasNewId || (await read()) === stringify(parse(line.text))) line.result = { status: 201 };
 }
 
-/** @param {Coracle} db @param {Collection} collection @param {Import} target @param {Line[]} batch
+/** @param {Coracle} db @param {Collection} collection @param {Import} target @param {ImportLine[]} batch
  *  @param {AbortSignal} [signal] */
 async function storeBatch(db, collection, target, batch, signal) {
   let deadline;
@@ -99,7 +99,7 @@ async function storeBatch(db, collection, target, batch, signal) {
 }
 
 /** Adds to an error which documents are stored, and which were refused.
- *  @param {CoracleError} cause @param {Line[]} lines */
+ *  @param {CoracleError} cause @param {ImportLine[]} lines */
 function withProgress(cause, lines) {
   const isUnknown = lines.some((line) => line.isInDoubt && !isStored(line));
   const error = isUnknown && cause.code === 'unavailable' ? unknownOutcome(cause.message, cause) : cause;
