@@ -49,6 +49,7 @@ struct grant {
   uint64_t revision;        /* revision of the record, or 0 if there is none */
   uint8_t tokens[GRANT_TOKENS_MAX][TOKEN_HASH_BYTES]; /* token hashes, oldest first */
   size_t tokens_n;
+  uint64_t name_hash; /* the table of request shapes caches its hash of `name` here; 0 until then */
 
   /* Rejected requests are logged at a limited rate per token name, so one client cannot flood the log. */
   uint64_t logged_until_ms; /* rate limit: each log line adds a minute; logging pauses if far in the future */

@@ -3,8 +3,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#define XXH_INLINE_ALL /* every request hashes a short name */
 #include <xxhash.h>
 
+#include "api/exchange.h"
 #include "base/memory.h"
 
 enum { SET_ROWS = 8, PERIOD_MS = 1000 * ACTIVITY_PERIOD_S };
@@ -87,9 +89,10 @@ static struct activity_row *add_row(struct activity *a, size_t first, uint64_t h
 
 static struct activity_row *row_of(struct activity *a, const struct api_call *call) {
   const struct usage *usage = &call->usage;
-  uint64_t hash = a->seed;
+  struct grant *grant = call->grant;
+  if (grant->name_hash == 0) grant->name_hash = XXH3_64bits(grant->name, strlen(grant->name));
+  uint64_t hash = a->seed ^ grant->name_hash;
   if (call->route != NULL) hash += 1 + (uint64_t)(call->route - usage->api->routes->all);
-  hash = XXH3_64bits_withSeed(call->grant->name, strlen(call->grant->name), hash);
   hash = XXH3_64bits_withSeed(usage->collection, usage->collection_bytes, hash);
   if (usage->list != NULL && usage->list->query[0] != '\0')
     hash = XXH3_64bits_withSeed(usage->list->query, strlen(usage->list->query), hash);

@@ -11,7 +11,7 @@
 #ifndef CORACLE_API_ACTIVITY_H
 #define CORACLE_API_ACTIVITY_H
 
-#include "api/exchange.h"
+#include "api/route.h"
 
 enum {
   ACTIVITY_ROWS_MAX = 512,

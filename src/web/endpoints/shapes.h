@@ -6,6 +6,7 @@
 #define CORACLE_ENDPOINTS_SHAPES_H
 
 #include "api/activity.h"
+#include "api/exchange.h"
 #include "query/scan.h"
 
 /* Gives the request its shape before it has a scan, since it may wait or be refused first. */
