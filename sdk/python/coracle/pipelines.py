@@ -134,7 +134,8 @@ class _Connection:
             return
         # The event loop may have been blocked or stopped, and so have missed that the peer has closed the connection.
         if not self.calls and self._idle_since:
-            if self._transport.is_closing() or _is_stale(self._transport.get_extra_info("socket"), self._idle_since):
+            plain = None if self._transport.is_closing() else self._transport.get_extra_info("socket")
+            if plain is None or _is_stale(plain, self._idle_since):
                 return self.close()
         parts, seconds, now = [], math.inf, time.monotonic()
         depth = self._parser.depth if self._pool.is_quick else 1
