@@ -7,7 +7,7 @@ import { copyAsJson } from './encode.js';
 import { Conflict, CoracleError } from './errors.js';
 import { stringify } from './json.js';
 import { readOf, sendReads } from './matches.js';
-import { nextTask, now } from './time.js';
+import { nextTask } from './time.js';
 
 /** @import { Coracle } from './client.js' */
 /** @import { Matches, Page } from './matches.js' */
@@ -17,11 +17,7 @@ import { nextTask, now } from './time.js';
 const READS_MAX = 100;
 const SHORT_PAGE_MAX = 1000;
 const LONG_PAGE_MAX = 50_000;
-const REFUSED_READS = [400, 413, 422]; // The node is too old for a read, or lacks the memory for so long a page.
-const OLD_READS_MS = 10_000;
-
-/** A client avoids the newer forms of reads until this time. @type {WeakMap<Coracle, number>} */
-const oldReadsUntil = new WeakMap();
+const REFUSED_READS = [400, 413, 422]; // The node is too old for a long page, or lacks the memory.
 
 /** Groups have no field count here, and every node takes any limit for them. @param {Read} read */
 const isLongRead = (read) => 'count' in read && Number(read.limit) > SHORT_PAGE_MAX;
@@ -60,6 +56,7 @@ export class Snapshot {
   #waiting = [];
   #isReading = false;
   #isClosed = false;
+  #hasOldNode = false;
 
   /** @param {Coracle} db @param {AbortSignal} [signal] */
   constructor(db, signal) {
@@ -75,8 +72,7 @@ export class Snapshot {
     });
   }
 
-  /** Returns a function that reads the next page of a list. A page is as long as a node allows, since the list would
-   *  have to stay unchanged between two pages. @param {number} limit for all pages together
+  /** Returns a function that reads the next page of a list. @param {number} limit for all pages together
    *  @returns {(page: Matches) => Promise<Page>} */
   pageReader(limit) {
     let left = limit;
@@ -147,7 +143,7 @@ export class Snapshot {
     while (this.#waiting.length > 0) {
       const batch = this.#waiting.splice(0);
       try {
-        const results = await this.#send(batch.map(({ read }) => read));
+        const results = await this.#confirm(batch.map(({ read }) => read));
         batch.forEach(({ resolve }, i) => resolve(results[i]));
       } catch (error) {
         for (const { reject } of batch) reject(error);
@@ -157,7 +153,7 @@ export class Snapshot {
   }
 
   /** @param {Read[]} reads */
-  async #send(reads) {
+  async #confirm(reads) {
     this.#requireOpen();
     const earlier = [...this.seen.values()];
     const keys = reads.map((read) => (read.path.includes('/') ? read.path : stringify(read)));
@@ -168,7 +164,7 @@ export class Snapshot {
       const advice = 'One list, such as of { id: { in: ids } }, reads many documents at a time.';
       throw new TypeError(`A transaction may make ${READS_MAX} different reads. ${advice}`);
     }
-    const results = await this.#fetch(all, keys);
+    const results = await this.#fetch([...all], keys);
     this.#requireOpen();
     const changed = earlier.findIndex(({ etag }, i) => etag !== results[i].etag);
     if (changed >= 0) throw this.outdate(changed);
@@ -183,26 +179,36 @@ export class Snapshot {
     });
   }
 
-  /** Asks only for the etags of the reads that are not `wanted`. Nodes of 0.3.0 know neither long pages nor lists
-   *  without their documents. @param {Map<string, Read>} all @param {string[]} wanted */
+  /** Most lists fit a short page, which every node gives. A longer list is read again as a whole, since it would have
+   *  to stay unchanged between two pages. @param {[string, Read][]} all @param {string[]} wanted */
   async #fetch(all, wanted) {
-    const forms = Array.from(all, ([key, read]) => {
-      if (!this.seen.has(key) && isLongRead(read)) return { newer: read, older: { ...read, limit: `${SHORT_PAGE_MAX}` } };
-      if (wanted.includes(key)) return { older: read };
-      if (read.path.includes('/')) return { older: { ...read, fields: 'id' } };
-      return { newer: { ...read, documents: false }, older: read };
-    });
-    const send = (/** @type {'newer' | 'older'} */ age) =>
-      sendReads(this.#db, forms.map((form) => form[age] ?? form.older), { signal: this.#signal });
-    if (!forms.some(({ newer }) => newer) || now() < (oldReadsUntil.get(this.#db) ?? 0)) return send('older');
+    const isLong = all.map(([key, read]) => !this.seen.has(key) && isLongRead(read));
+    const limit = `${SHORT_PAGE_MAX}`;
+    const results = await this.#send(all.map(([key, read], i) => [key, isLong[i] ? { ...read, limit } : read]), wanted);
+    const isCut = results.some((page, i) => isLong[i] && page.next && page.documents.length === SHORT_PAGE_MAX);
     try {
-      return await send('newer');
+      return isCut ? await this.#send(all, wanted) : results;
     } catch (error) {
-      if (!(error instanceof CoracleError && REFUSED_READS.includes(error.status ?? 0))) throw error;
+      if (error instanceof CoracleError && REFUSED_READS.includes(error.status ?? 0)) return results;
+      throw error;
     }
-    const results = await send('older');
-    oldReadsUntil.set(this.#db, now() + OLD_READS_MS);
-    return results;
+  }
+
+  /** Asks only for the etags of the reads that are not `wanted`. Nodes of 0.3.0 cannot do that for a list.
+   *  @param {[string, Read][]} all @param {string[]} wanted @returns {Promise<any[]>} */
+  async #send(all, wanted) {
+    const brief = all.map(([key, read]) => {
+      if (wanted.includes(key)) return read;
+      if (read.path.includes('/')) return { ...read, fields: 'id' };
+      return this.#hasOldNode ? read : { ...read, documents: false };
+    });
+    try {
+      return await sendReads(this.#db, brief, { signal: this.#signal });
+    } catch (error) {
+      if (this.#hasOldNode || !String(error).includes('unknown field "documents"')) throw error;
+      this.#hasOldNode = true;
+      return this.#send(all, wanted);
+    }
   }
 
   #requireOpen() {

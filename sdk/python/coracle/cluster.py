@@ -68,7 +68,6 @@ class _Cluster:
         self.attempt_seconds = _timeout("attempt_seconds", math.inf if attempt_seconds is None else attempt_seconds)
         self._polls: list[Any] = []  # The long polls that readers share; watch.py keeps them.
         self._contention: WeakValueDictionary[object, Any] = WeakValueDictionary()  # turns.py keeps its lines here.
-        self._old_reads_until = 0.0  # snapshot.py avoids the newer forms of reads until this time.
         self._set_up()
 
     def _set_up(self) -> None:

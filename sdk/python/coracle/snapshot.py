@@ -6,7 +6,6 @@ state that has existed, and whatever it returns or raises rests on reads that we
 from __future__ import annotations
 
 import copy
-import time
 from dataclasses import dataclass
 
 from .calls import _Awaiting
@@ -19,8 +18,7 @@ from .values import _stringify
 
 _READS_MAX = 100
 _LONG_PAGE_MAX = 50_000
-_REFUSED = (400, 413, 422)  # The node is too old for a read, or lacks the memory for so long a page.
-_OLD_READS_SECONDS = 10
+_REFUSED = (400, 413, 422)  # The node is too old for a long page, or lacks the memory.
 _CONTINUATION_SECONDS = 1
 _LOOP_TURNS = 3  # A new task reaches its first read within so many turns of the event loop, also through gather().
 
@@ -45,6 +43,7 @@ class _Snapshot:
         self.reads: dict[str, Document] = {}  # The key of a document's read is its path, and that of a list its JSON.
         self.etags: dict[str, str | None] = {}
         self.changed = ""  # the key of the read that has caused the conflict
+        self._has_old_node = False
         self._readers: list[_Reader] = []  # They wait for their results.
         self._late: list[_Reader] | None = None  # They have had no result yet when the function returned.
 
@@ -111,7 +110,7 @@ class _Snapshot:
         if len(reads) > _READS_MAX:
             advice = 'One list, such as of {"id": {"in": ids}}, reads many documents at a time.'
             raise TypeError(f"A transaction may make {_READS_MAX} different reads. {advice}")
-        results = dict(zip(reads, await self._fetch(reads, wanted)))
+        results = await self._fetch(reads, wanted)
         self.require_open()
         for index, (key, etag) in enumerate(self.etags.items()):
             if results[key]["etag"] != etag:
@@ -122,26 +121,33 @@ class _Snapshot:
             self.reads[key], self.etags[key] = read, results[key]["etag"]
         return results
 
-    async def _fetch(self, reads: dict[str, Document], wanted: dict[str, Document]) -> list[Document]:
-        """Asks only for the etags of the reads that are not `wanted`. Nodes of 0.3.0 know neither long pages nor lists
-        without their documents."""
-        newer, older = [], []
-        for key, read in reads.items():
-            is_list = "/" not in read["path"]
-            if key not in wanted and not is_list:
-                read = {**read, "fields": "id"}
-            newer.append({**read, "documents": False} if key not in wanted and is_list else read)
-            older.append({**read, "limit": _PAGE_MAX} if key not in self.reads and _is_long(read) else read)
-        if newer == older or time.monotonic() < self._db._old_reads_until:
-            return await _send_reads(self._db, older)
-        try:
-            return await _send_reads(self._db, newer)
-        except CoracleError as error:
-            if error.status not in _REFUSED:
-                raise
-        results = await _send_reads(self._db, older)
-        self._db._old_reads_until = time.monotonic() + _OLD_READS_SECONDS
+    async def _fetch(self, reads: dict[str, Document], wanted: dict[str, Document]) -> dict[str, Document]:
+        """Most lists fit a short page, which every node gives. A longer list is read again as a whole, since it would
+        have to stay unchanged between two pages."""
+        long = [key for key, read in wanted.items() if key not in self.reads and _is_long(read)]
+        results = await self._send({**reads, **{key: {**reads[key], "limit": _PAGE_MAX} for key in long}}, wanted)
+        if any(results[key]["next"] is not None and len(results[key]["documents"]) == _PAGE_MAX for key in long):
+            try:
+                return await self._send(reads, wanted)
+            except CoracleError as error:
+                if error.status not in _REFUSED:
+                    raise
         return results
+
+    async def _send(self, reads: dict[str, Document], wanted: dict[str, Document]) -> dict[str, Document]:
+        """Asks only for the etags of the reads that are not `wanted`. Nodes of 0.3.0 cannot do that for a list."""
+        of_list: Document = {} if self._has_old_node else {"documents": False}
+        brief = [
+            read if key in wanted else {**read, **({"fields": "id"} if "/" in read["path"] else of_list)}
+            for key, read in reads.items()
+        ]
+        try:
+            return dict(zip(reads, await _send_reads(self._db, brief)))
+        except CoracleError as error:
+            if self._has_old_node or 'unknown field "documents"' not in str(error):
+                raise
+        self._has_old_node = True
+        return await self._send(reads, wanted)
 
     def require_open(self) -> None:
         if self.is_closed:

@@ -57,16 +57,17 @@ def test_a_list_with_the_limit_0_is_empty(connect, cluster, name):
 
 
 def test_a_long_list_is_one_read(connect, cluster, proxy, name):
-    fill(cluster.leader, name, [{"id": f"{n:04}"} for n in range(1100)])
+    fill(cluster.leader, name, [{"id": f"{n:04}"} for n in range(2100)])
     client = begin(connect([proxy]))
-    assert len(client.tx("list", name, {}, fields="id")) == 1100 and proxy.seen == ["POST /v1/reads"]
+    assert len(client.tx("list", name, {}, fields="id")) == 2100
+    assert proxy.seen == 2 * ["POST /v1/reads"], "a short page, and then the whole list"
     for outcome in ({"run": 2}, {"result": None}):
         client.tx("add", f"{name}-log", {"n": len(client.tx("list", name, {}, fields="id"))})
         assert len(client.tx("list", name, {}, limit=1050)) == 1050
         if "run" in outcome:
             client.collection(name, "put", "last", {})
         assert end(client) == outcome
-    assert [each["n"] for each in stored(cluster, f"{name}-log")] == [1101]
+    assert [each["n"] for each in stored(cluster, f"{name}-log")] == [2101]
 
 
 def test_a_list_that_exceeds_a_page(connect, cluster, name):
