@@ -87,6 +87,7 @@ class Coracle(_Client[Lock, Queue], _Blocking):
     request waits `attempt_seconds` for one node, and begins no further attempt after `retry_seconds`. A number with a
     fraction is read as a float, or as a Decimal if a float would round it; `parse_float` fixes one of the two.
     A datetime with a zone is written in UTC: as "12:00:00.000Z", or with time_format="isoformat" as "12:00:00+00:00".
+    `ca` is the only certificate authority to trust, as a file or in PEM; the default is CORACLE_CA and the system's.
     """
 
     _lock_class, _queue_class, _transaction_class = Lock, Queue, Transaction

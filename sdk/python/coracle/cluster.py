@@ -19,7 +19,7 @@ from .clock import _backoff_seconds
 from .errors import (
     _NOT_RUN, Conflict, CoracleError, _is_final, _is_from_signal, _is_peer_failure, _NotSent, _unavailable,
 )
-from .messages import Reply, _header_lines, _Headers, _Lane, _Node, _Request, _Response
+from .messages import Reply, _header_lines, _Headers, _Lane, _Node, _Request, _Response, _tls_with_authority
 from .runtime import _Runtime
 from .values import _Encoded, _json_parser, _stringify, _TimeFormat
 
@@ -47,11 +47,16 @@ class _Cluster:
         token: str | Callable[[], str | None | Awaitable[str | None]] | None = None,
         retry_seconds: float = 30, attempt_seconds: float = 8, tls: ssl.SSLContext | None = None,
         parse_float: Callable[[str], Any] | None = None, time_format: _TimeFormat = "javascript",
+        ca: str | os.PathLike[str] | None = None,
     ) -> None:
         if time_format not in ("javascript", "isoformat"):
             raise _wrong("time_format", time_format, '"javascript" or "isoformat"')
         if tls and not isinstance(tls, ssl.SSLContext):
             raise _wrong("tls", tls, "an ssl.SSLContext")
+        if ca and tls:
+            raise ValueError("Give either `ca` or `tls`.")
+        if ca:
+            tls = _tls_with_authority(ca)
         if parse_float is not None:
             _function("parse_float", parse_float, self)
         self._nodes = [_Node(url.strip(), tls) for url in (nodes.split(",") if isinstance(nodes, str) else nodes)]

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import http.client
+import os
 import re
 import ssl
+import warnings
 from collections.abc import Generator, Iterator, Mapping
 from contextlib import suppress
 from typing import Any, Literal, NamedTuple
@@ -19,6 +21,27 @@ _is_path = re.compile(r"/[!-~]*").fullmatch
 _is_header_value = re.compile(r"[\t -~\x80-\xff]*").fullmatch
 _match_status = re.compile(r"HTTP/1\.([01]) ([1-5][0-9][0-9])").match
 _find_framing = re.compile(r"\r\n(content-length|transfer-encoding|connection|keep-alive):[ \t]*([^\r]*)").findall
+
+
+def _tls_with_authority(ca: str | os.PathLike[str]) -> ssl.SSLContext:
+    """Returns a context that trusts only `ca`, which is a file's name or a text in PEM."""
+    source = os.fsdecode(ca)
+    is_text = "-----BEGIN" in source
+    try:
+        return ssl.create_default_context(cadata=source) if is_text else ssl.create_default_context(cafile=source)
+    except OSError as error:
+        raise ValueError(f"The option ca cannot be used: {'its text' if is_text else source}: {error}") from None
+
+
+def _default_tls() -> ssl.SSLContext:
+    """CORACLE_CA may have been set for Coracle's commands and another cluster, so it only adds an authority."""
+    context = ssl.create_default_context()
+    if file := os.environ.get("CORACLE_CA"):
+        try:
+            context.load_verify_locations(file)
+        except OSError as error:
+            warnings.warn(f"CORACLE_CA cannot be used: {file}: {error}", stacklevel=2)
+    return context
 
 
 class _Node:
@@ -38,7 +61,7 @@ class _Node:
         if not is_valid or not _is_path(f"/{self.authority}{self.prefix}"):
             shown = re.sub(r":(?!//).+", ":...", url)  # A comma in a password ends the address before its @.
             raise ValueError(f'"{shown}" is no address of a node. Write HOST:PORT, or a URL.')
-        self.tls = (tls or ssl.create_default_context()) if parts.scheme == "https" else None
+        self.tls = (tls or _default_tls()) if parts.scheme == "https" else None
         self.is_new = True  # No attempt at this node has ended yet.
         self.failed_addresses: list[object] = []  # Socket addresses of `host`; the latest failure is last.
 
