@@ -7,7 +7,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-static bool has_mapping_limit; /* set by memory_detect_limits() */
+static uint64_t mapping_limit_bytes; /* set by memory_detect_limits() */
 
 void memory_exhausted(void) {
   fputs("coracle: out of memory: add memory, or raise the memory limit of this process\n", stderr);
@@ -44,17 +44,22 @@ void memory_detect_limits(void) {
   static const uint64_t LIMIT_BYTES_MAX = (uint64_t)4 << 30;
   struct rlimit data, address_space;
   if (getrlimit(RLIMIT_DATA, &data) != 0 || getrlimit(RLIMIT_AS, &address_space) != 0) return;
-  has_mapping_limit = data.rlim_cur <= LIMIT_BYTES_MAX || address_space.rlim_cur <= LIMIT_BYTES_MAX;
+  const uint64_t limit = data.rlim_cur < address_space.rlim_cur ? data.rlim_cur : address_space.rlim_cur;
+  if (limit <= LIMIT_BYTES_MAX) mapping_limit_bytes = limit;
 }
 
 bool memory_has_mapping_limit(void) {
-  return has_mapping_limit;
+  return mapping_limit_bytes > 0;
+}
+
+uint64_t memory_mapping_limit_bytes(void) {
+  return mapping_limit_bytes;
 }
 
 void memory_keep_released(void) {
 #ifdef __GLIBC__
   enum { SMALL_STEP_BYTES = 256 * 1024 };
-  if (has_mapping_limit) {
+  if (memory_has_mapping_limit()) {
     mallopt(M_MMAP_THRESHOLD, SMALL_STEP_BYTES);
     mallopt(M_TRIM_THRESHOLD, 4 * SMALL_STEP_BYTES);
     mallopt(M_TOP_PAD, SMALL_STEP_BYTES);

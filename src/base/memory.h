@@ -21,9 +21,11 @@ __attribute__((returns_nonnull)) void *memory_realloc(void *old, size_t bytes);
 __attribute__((malloc, returns_nonnull)) char *memory_strndup(const char *s, size_t n);
 
 /* Checks for a low RLIMIT_DATA or RLIMIT_AS. These limits count all mapped memory, even if it is unused.
- * Under such a limit the process maps memory in small steps and unmaps what it frees. */
+ * Under such a limit the process maps memory in small steps and unmaps what it frees. Call this before
+ * any document is allocated, since it decides how a large one is freed. */
 void memory_detect_limits(void);
 bool memory_has_mapping_limit(void);
+uint64_t memory_mapping_limit_bytes(void); /* 0 if there is no such limit */
 
 /* Lets malloc keep up to MEMORY_KEPT_BYTES of freed memory. Otherwise a process that keeps allocating and
  * freeing megabytes would spend more time on page faults than on its work. */

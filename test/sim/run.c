@@ -61,6 +61,7 @@ static void begin(struct sim *s, uint64_t seed, enum workload workload) {
                               .tls = s->plan.tls,
                               .one_cluster = true,
                               .values_once = true,
+                              .moves_records = true,
                               .deletes_by_filter = workload == WORKLOAD_JOBS || workload == WORKLOAD_BOOKINGS,
                               .slice_units = s->plan.slice_units,
                               .token = s->plan.tokens ? SIM_TOKEN : NULL,

@@ -52,6 +52,7 @@ struct world_options {
   size_t deletions_max;
   uint64_t resident_bytes;
   size_t slice_units; /* as in node_options */
+  bool moves_records; /* after each turn, as if all their slabs were draining */
   bool durable;     /* nodes have disks */
   bool disk_faults; /* ... on which processes end while they read, too, and which power cuts are tried on */
   bool keeps_history;     /* disks move old files to the history, and never let them age */

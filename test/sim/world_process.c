@@ -1,6 +1,8 @@
 /* Processes: their start and end, and their turns, which are as the shell in src/server/net/ makes them. */
 #include "base/commit.h"
 #include "base/memory.h"
+#include "node_look.h"
+#include "store/defragment.h"
 #include "world_core.h"
 
 #include <inttypes.h>
@@ -223,6 +225,13 @@ static void tell_bind(struct world *w, int node) {
   process_step(w, node, (struct node_event){.type = report == BIND_WON ? NODE_BOUND : NODE_TAKEN});
 }
 
+/* This exposes pointers to records that outlive a turn without a reference or a view. */
+static void move_records(const struct node *node) {
+  enum { OPERATIONS = 16 };
+  struct store *store = (struct store *)(uintptr_t)replica_store(node_replica(node));
+  store_defragment_step(store, &(struct slab_mover){.moves_all = true}, OPERATIONS, UINT32_MAX);
+}
+
 static void finish_turn(struct world *w, int node) {
   struct process *p = &w->processes[node];
   carry_out_all(w, node);
@@ -230,6 +239,7 @@ static void finish_turn(struct world *w, int node) {
     tell_bind(w, node);
     carry_out_all(w, node);
   }
+  if (w->options.moves_records) move_records(p->node);
   check_process(w, node);
   if (!p->exited) {
     if (directory_note_commit(w, node) == DIRECTORY_FAILED) process_disk_failed(w, node);

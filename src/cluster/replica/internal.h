@@ -5,6 +5,7 @@
  *   reads.c     reads that wait until the store may be read for them; how old the store is
  *   snapshot.c  images of the store: taking, sending and receiving them, and compacting the log
  *   evicted.c   applied entries leave the memory, and come back from the disk
+ *   defragment.c decides when the store moves its records out of sparse slabs
  *   expiry.c    the count of milliseconds by which documents expire, and their deletion
  *   protocol.c  the cluster's protocol version
  *   schemas.c   changes of schemas that are not applied yet */
@@ -13,6 +14,7 @@
 
 #include "base/bytes.h"
 #include "replica/replica.h"
+#include "store/defragment.h"
 #include "store/image.h"
 
 /* ---- Reads (reads.c) ---- */
@@ -106,6 +108,7 @@ struct snapshots {
   uint64_t discard_index;      /* the log is to be dropped up to this index; 0: it never was */
   uint64_t trailing_bytes; /* of the log that stay in it at a snapshot */
   bool wanted;           /* a peer has asked for an image that is gone, or storage has one without members */
+  uint64_t in_demand_until_ms; /* a peer has asked for a chunk lately, and may ask again until then */
   struct queue requests; /* of struct coracle_raft_chunk_request: not answered yet */
   struct bytes chunk;    /* the last answer, lent to the core until its next step */
   struct bytes stored;   /* the last chunk for storage */
@@ -133,7 +136,7 @@ void snapshots_heed_offer(struct replica *, const struct coracle_raft_message *o
 /* Makes a store of a whole image from storage. */
 struct store *snapshots_restore(struct replica *, const struct coracle_raft_snapshot *,
                                 const struct replica_image *);
-/* The store was just made from the core's newest snapshot, so it is an image that others may need. */
+/* The store equals the core's newest snapshot, so it is an image that others may need. */
 void snapshots_keep(struct replica *, const struct coracle_raft_snapshot *);
 /* Takes over a store that is no longer needed. */
 void snapshots_retire_store(struct replica *, struct store *);
@@ -173,6 +176,22 @@ const struct coracle_raft_entry *evicted_entry(const struct replica *, uint64_t 
 void evicted_take_requests(struct replica *);
 /* Makes the event that answers the oldest request of the core. False: there is none, or it has to wait. */
 bool evicted_answer(struct replica *, struct coracle_raft_event *);
+
+/* ---- Defragmenting the memory (defragment.c) ---- */
+
+/* All zero: no pass is running. */
+struct defragmenter {
+  bool is_running;
+  bool has_work; /* the pass can continue in the next turn */
+  struct slab_mover mover;
+  uint64_t kept_bytes;   /* of old records and nodes that unmarked views may hold */
+  uint64_t next_look_ms; /* no pass begins before */
+};
+
+/* Begins or continues a pass if one is needed, for about so many operations. Returns how many it took. */
+size_t defragment_step(struct replica *, size_t operations);
+/* Whether the store's views keep the memory of a pass from being released. */
+bool defragment_is_hindered_by_views(const struct replica *);
 
 /* ---- Documents that expire (expiry.c) ---- */
 
@@ -269,6 +288,7 @@ struct replica {
   struct reads reads;
   struct snapshots snapshots;
   struct evicted evicted;
+  struct defragmenter defragmenter;
   struct states states;
   struct fresh fresh;
   struct expiry expiry;

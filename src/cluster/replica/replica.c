@@ -502,6 +502,7 @@ void replica_begin_turn(struct replica *r) {
   r->snapshots.turn_received = r->evicted.turn_loaded = 0;
   if (may_have_snapshot(r)) evicted_begin_turn(r); /* it may have to replace entries that cannot be loaded */
   free_dropped(r);
+  spend_work(r, defragment_step(r, r->work_left / 2));
   apply_committed(r);
   snapshots_make_room(r);
   /* A start applies its own log first. An index that came early would get those documents one by one. */

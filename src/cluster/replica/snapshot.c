@@ -2,8 +2,8 @@
  *
  * Taking an image costs almost nothing: it is a view of the store, and its bytes are made when a peer needs
  * them. So the newest is mostly at hand, and an older one stays until no peer is receiving it. Documents that
- * have changed since are in memory twice, though. Where that becomes too much, the newest is dropped as well,
- * and another is taken when a peer asks for it.
+ * have changed since are in memory twice, though. Where that becomes too much, or keeps memory from being
+ * given back, the newest is dropped as well, and another is taken when a peer asks for it.
  *
  * With durable storage an image goes there before the core hears of it, so there is always one to start with.
  * It goes the way of an image that a leader sends, and makes room for such a one.
@@ -81,7 +81,7 @@ static bool has_retired(const struct snapshots *s) {
 }
 
 bool replica_is_releasing(const struct replica *r) {
-  return has_retired(&r->snapshots) || store_is_busy(r->store);
+  return has_retired(&r->snapshots) || store_is_busy(r->store) || r->defragmenter.has_work;
 }
 
 static void release(struct snapshots *s, size_t records) {
@@ -173,11 +173,17 @@ uint64_t replica_discarded_index(const struct replica *r) {
 /* Whether the newest image keeps too many outdated documents in memory. An image that a peer is receiving, or
  * that is not on the disk yet, is no burden. */
 static bool newest_is_a_burden(const struct replica *r) {
+  enum { SHRUNK_BYTES_MIN = 2 * 1024 * 1024 };
   const struct snapshots *s = &r->snapshots;
   if (s->images_n == 0 || s->own != OWN_NONE || is_sent(r, &s->images[s->images_n - 1], s->memory_bytes))
     return false;
-  const uint64_t kept = kept_bytes(r, &s->images[s->images_n - 1]);
-  return kept > s->memory_bytes || (kept > s->compact_bytes && kept > image_bytes(r->store) / 2);
+  const struct image *image = &s->images[s->images_n - 1];
+  const uint64_t kept = kept_bytes(r, image), bytes = store_bytes(r->store);
+  if (kept > s->memory_bytes || (kept > s->compact_bytes && kept > image_bytes(r->store) / 2)) return true;
+  /* Giving memory back can wait for a peer that may resume, and for a disk without room for another image. */
+  if (r->now_ms < s->in_demand_until_ms || s->refused_log_bytes > 0) return false;
+  const bool has_shrunk = store_view_numbers(image->view)->bytes > bytes + bytes / 8 + SHRUNK_BYTES_MIN;
+  return has_shrunk || defragment_is_hindered_by_views(r);
 }
 
 bool replica_snapshot_covers_forget(const struct replica *r) {
@@ -310,10 +316,16 @@ bool replica_forget_lacks_space(const struct replica *r) {
 
 /* Answers the oldest request for a chunk. No bytes at all say that the image is gone. */
 static void answer_request(struct replica *r, struct coracle_raft_event *event) {
+  enum { IN_DEMAND_MS = 10000 };
   struct snapshots *s = &r->snapshots;
   const struct coracle_raft_chunk_request request =
       *(const struct coracle_raft_chunk_request *)queue_at(&s->requests, 0);
   queue_pop(&s->requests);
+  s->in_demand_until_ms = r->now_ms + IN_DEMAND_MS;
+  /* No newer snapshot can be taken while nothing more is applied, but the store still equals this one. */
+  const struct coracle_raft_snapshot *newest = coracle_raft_snapshot(r->raft);
+  const bool is_dropped = s->images_n == 0 || s->images[s->images_n - 1].index < newest->index;
+  if (is_dropped && r->applied == newest->index && !r->is_emptied) snapshots_keep(r, newest);
   size_t i = 0;
   while (i < s->images_n &&
          (s->images[i].index != request.index || image_encoder_tag(s->images[i].encoder) != request.tag))

@@ -8,8 +8,6 @@
  * are split and merged as in store/record_tree.c. */
 #include "index/field_tree.h"
 
-#include "base/slab.h"
-
 #include <assert.h>
 
 enum {
@@ -891,17 +889,20 @@ uint64_t field_tree_unknown_key_count(const struct field_tree *tree) {
   return field_tree_prefix_end(tree, field_key_slice(&key));
 }
 
+/* Returns the branch with the entry of that rank, and makes the rank relative to the branch. */
+static struct branch *branch_at_rank(struct inner *inner, uint64_t *rank) {
+  struct branch *branch = inner->branches;
+  for (; *rank >= branch->entries; branch++) *rank -= branch->entries;
+  return branch;
+}
+
 /* Moves the cursor to the leaf that holds the entry of that rank, and returns its position in the leaf. */
 static size_t move_cursor_to_rank(struct field_cursor *cursor, uint64_t rank) {
   if (rank - cursor->first < cursor->n) return (size_t)(rank - cursor->first);
   assert(rank < cursor->tree->entries);
   struct field_node *node = cursor->tree->root;
   uint64_t place = rank;
-  while (node->height > 0) {
-    const struct branch *branch = as_inner(node)->branches;
-    for (; place >= branch->entries; branch++) place -= branch->entries;
-    node = branch->node;
-  }
+  while (node->height > 0) node = branch_at_rank(as_inner(node), &place)->node;
   cursor->leaf = as_leaf(node);
   cursor->first = rank - place;
   cursor->n = node->n;
@@ -920,4 +921,43 @@ void field_cursor_key(struct field_cursor *cursor, uint64_t rank, struct field_k
   key->is_exact = true;
   for (struct value_key part; field_key_take_part(&rest, &part);)
     key->is_exact = value_key_is_exact(value_key_slice(&part));
+}
+
+/* ---- Defragmenting ---- */
+
+static bool separator_should_move(const struct separator *s, const struct slab_mover *mover) {
+  return s != NULL && slab_should_move(mover, s, separator_bytes(s));
+}
+
+uint64_t field_tree_move_path(struct field_tree *tree, uint64_t rank, struct slab_mover *mover) {
+  assert(rank < tree->entries);
+  /* Look first, so that a path that views share is not copied in vain. */
+  struct field_node *node = tree->root;
+  uint64_t place = rank;
+  bool should_move = slab_should_move(mover, node, node_bytes(node));
+  while (node->height > 0) {
+    const struct branch *branch = branch_at_rank(as_inner(node), &place);
+    node = branch->node;
+    should_move = should_move || separator_should_move(branch->separator, mover) ||
+                  slab_should_move(mover, node, node_bytes(node));
+  }
+  const uint64_t next_rank = rank - place + node->n;
+  if (!should_move) return next_rank;
+
+  struct field_node **reference = &tree->root;
+  while ((*reference)->height > 0) {
+    *reference = slab_move(mover, make_inner_writable(tree, reference), sizeof(struct inner));
+    struct branch *branch = branch_at_rank(as_inner(*reference), &rank);
+    struct separator *old = branch->separator;
+    if (separator_should_move(old, mover)) {
+      branch->separator = slab_copy(mover, old, separator_bytes(old));
+      branch->separator->references = 1;
+      tree->bytes += separator_bytes(old);
+      drop_separator(tree, old);
+    }
+    reference = &branch->node;
+  }
+  struct field_leaf *leaf = make_leaf_writable(tree, reference, 0);
+  *reference = slab_move(mover, leaf, leaf->bytes);
+  return next_rank;
 }

@@ -9,6 +9,7 @@
 #define CORACLE_INDEX_FIELD_TREE_H
 
 #include "base/error.h"
+#include "base/slab.h"
 #include "index/field_key.h"
 #include "index/record.h"
 
@@ -62,6 +63,10 @@ struct field_tree field_tree_share(const struct field_tree *);
 /* Frees the tree in steps, like record_tree_free_step(). It reads no documents, so they may already be freed.
  */
 MUST_CHECK bool field_tree_free_step(struct field_tree *, size_t records);
+
+/* Moves the leaf with the entry of that rank, and the nodes above it, out of draining slabs. Returns the rank
+ * that follows the leaf. */
+uint64_t field_tree_move_path(struct field_tree *, uint64_t rank, struct slab_mover *);
 
 /* ---- Reading ---- */
 

@@ -173,6 +173,7 @@ static struct word_node *make_block_writable(struct change *c, uint32_t slot) {
       memset((*reference)->data, 0, (*reference)->bytes - sizeof **reference);
       c->index->bytes += (*reference)->bytes;
     }
+    if ((*reference)->references > 1) c->index->copied_bytes += (*reference)->bytes;
     struct word_node *node = make_node_writable(reference, &c->units);
     if (level == 0) return node;
     if (child_leading_to_block(block, level) == node->children_n) node->children_n++;
@@ -255,6 +256,11 @@ static inline void flip_bits(struct word_node *block, struct shape shape, size_t
   }
 }
 
+static bool is_copy_of(const struct store_record *record, const struct store_record *old) {
+  return old != NULL && record != NULL && record != old && record->revision == old->revision &&
+         slice_equal(store_record_body(record), store_record_body(old));
+}
+
 /* Puts a record into a slot, which may be empty. Only the signature bits that differ are written, because
  * each bit lies in a different cache line. */
 static void set_slot_record(struct change *c, uint32_t number, const struct store_record *record) {
@@ -264,7 +270,7 @@ static void set_slot_record(struct change *c, uint32_t number, const struct stor
   struct word_slot *slot = &slots_of(block, shape)[column];
   const struct store_record *old = slot->record;
   slot->record = record;
-  if (shape.rows == 0) return;
+  if (shape.rows == 0 || is_copy_of(record, old)) return;
 
   uint64_t before[ROWS_MAX / 64], after[ROWS_MAX / 64];
   memset(before, 0, words_n * sizeof before[0]);
@@ -340,7 +346,8 @@ size_t word_index_change(struct word_index *index, const struct store_record *ol
   const size_t from = old != NULL ? find_class(index, old) : WORD_CLASSES;
   size_t to = record != NULL ? size_class_of_record(record) : WORD_CLASSES, units = 0;
   if (leaves_pending && to < WORD_CLASS_LARGEST) to = WORD_CLASS_PENDING;
-  if (old != NULL && from == to && (to >= WORD_CLASS_LARGEST || old->body_bytes <= REPLACED_BYTES_MAX)) {
+  if (is_copy_of(record, old) ||
+      (old != NULL && from == to && (to >= WORD_CLASS_LARGEST || old->body_bytes <= REPLACED_BYTES_MAX))) {
     units = replace_document(begin_class_change(index, from), old, record);
   } else {
     if (old != NULL) units += remove_document(begin_class_change(index, from), old);

@@ -40,7 +40,8 @@ struct word_class {
 /* An all-zero struct is an empty index. */
 struct word_index {
   struct word_class classes[WORD_CLASSES];
-  uint64_t bytes; /* memory in use */
+  uint64_t bytes;        /* memory in use */
+  uint64_t copied_bytes; /* of all nodes that writes have copied because a view shared them */
 };
 
 /* Replaces `old` with `record`; either may be NULL. Returns the cost, counted in store operations. */

@@ -13,11 +13,13 @@
  *   unique_values.c the values of a document in a unique index
  *   expiring.c      the clock, and such a tree in the order of time
  *   view.c          the whole store as of one revision
+ *   defragment.c    moves records and nodes out of sparse slabs
  *   image.c         the whole store as bytes, and back */
 #ifndef CORACLE_STORE_INTERNAL_H
 #define CORACLE_STORE_INTERNAL_H
 
 #include "base/codec.h"
+#include "store/defragment.h"
 #include "store/field_index.h"
 #include "store/store.h"
 #include "store/unique.h"
@@ -36,6 +38,8 @@ enum {
 struct store_record *record_new(size_t collection_bytes, size_t id_bytes, size_t body_bytes, bool expires);
 /* The length of the data: collection + id + body, and the time if the document expires. */
 uint64_t record_bytes(const struct store_record *);
+/* Returns an equal record with one reference, or NULL if the record need not move. */
+struct store_record *record_copy_to_move(const struct store_record *, struct slab_mover *);
 /* Writes the bytes that precede the data of a record in an image, and seed its hash: revision, length of the
  * body, of the id (with RECORD_EXPIRES) and of the collection, little-endian. */
 void record_encode_head(const struct store_record *, uint8_t head[RECORD_HEAD_BYTES]);
@@ -102,9 +106,8 @@ void *table_search(const struct table *, uint64_t hash, bool (*matches)(const vo
                    const void *wanted);
 /* If the record's (collection, id) is in the table already, table_find() may give either. */
 void table_insert(struct table *, uint64_t hash, void *item);
-/* Puts a record in the place of one with the same (collection, id). */
-void table_replace(struct table *, uint64_t hash, const struct store_record *old,
-                   struct store_record *record);
+/* Puts an item in the place of one that is in the table under this hash. */
+void table_replace(struct table *, uint64_t hash, const void *old, void *item);
 /* The item must be in the table under this hash. */
 void table_remove(struct table *, uint64_t hash, const void *item);
 /* Takes out one item after the other, and then returns NULL. Only table_close() may follow. */
@@ -145,6 +148,9 @@ void record_tree_insert(struct record_tree *, struct store_record *);
 void record_tree_replace(struct record_tree *, struct store_record *old, struct store_record *record);
 /* Drops the reference to a record, which must be in the tree. */
 void record_tree_remove(struct record_tree *, struct store_record *);
+
+/* Moves the leaf with this record, and the nodes above it, out of draining slabs. */
+void record_tree_move_path(struct record_tree *, const struct store_record *, struct slab_mover *);
 
 /* Moves the records of a collection to a tree of their own, which the caller closes. Only the nodes on the
  * paths to the first and the last record are changed. */
@@ -283,6 +289,11 @@ void unique_indexes_prefetch(const struct store *, struct slice collection, uint
 MUST_CHECK size_t unique_indexes_apply(struct store *, const struct unique_change *, size_t n,
                                        struct store_operation *violation);
 
+/* Points the claims of `old` to `record`, which is the same record or a copy of it. Moves the claims
+ * themselves out of draining slabs. */
+void unique_indexes_move(struct store *, const struct store_record *old, const struct store_record *record,
+                         struct slab_mover *);
+
 /* STORE_CREATED if a check begins, or else STORE_EXISTS or STORE_FULL. */
 enum store_outcome store_declare_unique(struct store *, const struct command *, uint64_t revision);
 /* STORE_DONE, or STORE_NOT_FOUND if no such check is running. */
@@ -379,7 +390,23 @@ void deletions_forget(struct deletions *);
 /* The revision is at least that of the last deletion. An empty id: the collection was dropped. */
 void deletions_add(struct deletions *, uint64_t revision, struct slice collection, struct slice id);
 
+/* ---- Defragmenting (defragment.c) ---- */
+
+/* How far a pass has come. All zero: at its beginning. */
+struct defragment_cursor {
+  size_t tree;                 /* the trees of records come first, and then two for each index */
+  struct bytes collection, id; /* in a tree of records: the last one that was passed; owned */
+  uint64_t rank;               /* in a tree of an index: the next entry */
+};
+
 /* ---- The store and its views ---- */
+
+/* Counts the live views that were taken between two calls of store_mark_views(). */
+struct view_generation {
+  size_t references; /* one for each of these views, and one while the store has it */
+};
+struct view_generation *view_generation_new(void);
+void view_generation_unref(struct view_generation *);
 
 /* The cluster's protocol version, as raised by COMMAND_RAISE_PROTOCOL. All zero until the first raise. */
 struct raised_protocol {
@@ -412,10 +439,13 @@ struct store {
   struct state_hash tokens_hash; /* the part of the tokens in it */
   struct deletions deletions; /* this node's own */
   struct store_body_filter body_filter; /* all zero in a node, which keeps all bodies */
+  struct defragment_cursor defragmented;
+  struct view_generation *new_views, *marked_views; /* references */
 };
 
 struct store_view {
   struct record_tree index; /* shared with the store and with other views, as far as they still agree */
+  struct view_generation *generation; /* a reference */
   struct keys_view keys;
   struct declared_indexes indexes;
   struct bytes unique; /* the unique indexes, as they stand in an image; owned */

@@ -471,3 +471,22 @@ struct record_tree record_tree_cut(struct record_tree *index, struct slice colle
   }
   return taken;
 }
+
+/* ---- Defragmenting ---- */
+
+void record_tree_move_path(struct record_tree *index, const struct store_record *record,
+                           struct slab_mover *mover) {
+  const struct record_key key = key_of(record);
+  /* Look first, so that a path that views share is not copied in vain. */
+  struct record_node *node = index->root;
+  while (!slab_should_move(mover, node, node_bytes(node->height))) {
+    if (node->height == 0) return;
+    node = node->children[child_for(node, &key)].node;
+  }
+  for (struct record_node **reference = &index->root;;) {
+    node = own(reference);
+    node = *reference = slab_move(mover, node, node_bytes(node->height));
+    if (node->height == 0) return;
+    reference = &node->children[child_for(node, &key)].node;
+  }
+}

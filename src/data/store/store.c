@@ -17,6 +17,8 @@ struct store *store_new(const uint8_t key[STORE_HASH_KEY_BYTES]) {
   store->indexes.scans = QUEUE_OF(struct document_scan);
   store->dropped = QUEUE_OF(struct record_tree);
   store->unique.discarded = QUEUE_OF(struct table *);
+  store->new_views = view_generation_new();
+  store->marked_views = view_generation_new();
   return store;
 }
 
@@ -34,6 +36,10 @@ bool store_free_step(struct store *store, size_t records) {
   queue_close(&store->dropped);
   table_close(&store->table);
   deletions_close(&store->deletions);
+  bytes_close(&store->defragmented.collection);
+  bytes_close(&store->defragmented.id);
+  view_generation_unref(store->new_views);
+  view_generation_unref(store->marked_views);
   free(store);
   return true;
 }
@@ -75,6 +81,14 @@ struct store_record *record_new(size_t collection_bytes, size_t id_bytes, size_t
   r->is_new = false;
   r->id_bytes = (uint16_t)id_bytes;
   return r;
+}
+
+struct store_record *record_copy_to_move(const struct store_record *r, struct slab_mover *mover) {
+  const size_t bytes = allocated_bytes(record_bytes(r));
+  if (!slab_should_move(mover, r, bytes)) return NULL;
+  struct store_record *copy = slab_copy(mover, r, bytes);
+  copy->references = 1;
+  return copy;
 }
 
 struct store_record *store_record_ref(struct store_record *r) {

@@ -147,7 +147,10 @@ bool store_condition_holds(const struct command *, const struct store_record *cu
 bool store_is_busy(const struct store *);
 bool store_step(struct store *, size_t documents);
 
-/* ---- Reading ---- */
+/* ---- Reading ----
+ *
+ * Whatever is borrowed until the next store_apply() also ends with store_defragment_step(), which may run in
+ * any turn. That replaces records by equal copies, so compare revisions, not addresses, to detect a write. */
 
 /* The document, or NULL. It is borrowed until the next store_apply(), unless the caller takes a reference. */
 struct store_record *store_get(const struct store *, struct slice collection, struct slice id);

@@ -143,10 +143,9 @@ void table_insert(struct table *t, uint64_t hash, void *item) {
   put(part, (struct table_entry){(uint16_t)hash, item});
 }
 
-void table_replace(struct table *t, uint64_t hash, const struct store_record *old,
-                   struct store_record *record) {
+void table_replace(struct table *t, uint64_t hash, const void *old, void *item) {
   struct table_part *part = &t->parts[part_of(hash)];
-  part->entries[place_of(part, (uint16_t)hash, old)].item = record;
+  part->entries[place_of(part, (uint16_t)hash, old)].item = item;
 }
 
 void table_remove(struct table *t, uint64_t hash, const void *item) {

@@ -223,6 +223,26 @@ size_t unique_indexes_apply(struct store *store, const struct unique_change *cha
   return accepted;
 }
 
+void unique_indexes_move(struct store *store, const struct store_record *old,
+                         const struct store_record *record, struct slab_mover *mover) {
+  const struct slice collection = store_record_collection(old);
+  for (size_t i = 0; i < store->unique.n; i++) {
+    struct unique_index *u = &store->unique.all[i];
+    if (!is_on_collection(u, collection)) continue;
+    const uint64_t hash = table_hash(&store->table, collection, store_record_id(old));
+    struct claim *claim = table_search(u->table, hash, claim_is_of_document, old);
+    store->indexes.work++;
+    if (claim == NULL) continue;
+    claim->document = record;
+    if (!slab_should_move(mover, claim, claim_bytes(claim->capacity))) continue;
+    struct claim *copy = slab_copy(mover, claim, claim_bytes(claim->capacity));
+    table_replace(u->table, hash, claim, copy);
+    for (size_t k = 0; k < claim->n; k++) table_replace(u->table, claim->values[k].low, claim, copy);
+    store->indexes.work += claim->n;
+    claim_free(claim);
+  }
+}
+
 /* ---- The list of unique indexes, and their part of the state hash ---- */
 
 static void write_index(const struct unique_index *u, struct bytes *out) {

@@ -6,9 +6,36 @@
 #include <assert.h>
 #include <stdlib.h>
 
+/* ---- Generations ---- */
+
+struct view_generation *view_generation_new(void) {
+  struct view_generation *generation = memory_alloc(sizeof *generation);
+  generation->references = 1;
+  return generation;
+}
+
+void view_generation_unref(struct view_generation *generation) {
+  assert(generation->references > 0);
+  if (--generation->references == 0) free(generation);
+}
+
+bool store_has_marked_views(const struct store *store) {
+  return store->marked_views->references > 1;
+}
+
+void store_mark_views(struct store *store) {
+  struct view_generation *unused = store->marked_views;
+  assert(!store_has_marked_views(store));
+  store->marked_views = store->new_views;
+  store->new_views = unused;
+}
+
+/* ---- Taking and freeing ---- */
+
 static struct store_view *take(const struct store *store, bool with_index_contents) {
   struct store_view *view = memory_alloc(sizeof *view);
   *view = (struct store_view){.index = record_tree_share(&store->index),
+                              .generation = store->new_views,
                               .indexes = declared_indexes_share(&store->indexes, with_index_contents),
                               .numbers = {.revision = store->revision,
                                           .documents = store->documents,
@@ -18,6 +45,7 @@ static struct store_view *take(const struct store *store, bool with_index_conten
                               .clock_ms = store->expiring.clock_ms,
                               .protocol = store->protocol,
                               .forget_revision = store->forget_revision};
+  view->generation->references++;
   return view;
 }
 
@@ -37,6 +65,7 @@ bool store_view_free_step(struct store_view *view, size_t records) {
   if (!declared_indexes_free_step(&view->indexes, records)) return false;
   if (!record_tree_free_step(&view->index, records)) return false;
   bytes_close(&view->unique);
+  view_generation_unref(view->generation);
   free(view);
   return true;
 }

@@ -31,6 +31,11 @@ void store_view_free(struct store_view *);
  * no longer exists then. After the first call the view must not be used for anything else. */
 MUST_CHECK bool store_view_free_step(struct store_view *, size_t records);
 
+/* Marks the store's current views, so that the caller can wait until they are freed. No view that was marked
+ * earlier may be left. */
+void store_mark_views(struct store *);
+bool store_has_marked_views(const struct store *);
+
 /* The values of store_revision(), store_documents(), store_idempotency_key_count(), store_bytes() and
  * store_state_hash() when the view was taken. */
 struct store_numbers {

@@ -111,6 +111,7 @@ struct memory_watch {
   uint64_t resident_bytes, virtual_bytes; /* of the process at checked_ms, with memory shared with files */
   uint64_t heap_free;                     /* bytes that malloc has and nobody uses */
   uint64_t heap_next_ms;                  /* not counted again before this time, since it may take long */
+  uint64_t routine_trim_ms;               /* when they next go back to the system, though memory is not low */
   uint64_t max_bytes;                     /* the process may use so much */
   uint64_t left_bytes;                    /* so much of max_bytes is left */
 };

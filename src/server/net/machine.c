@@ -171,17 +171,21 @@ enum {
   GROWTH_SHARE = 256,                    /* ... unless the process has grown by this part of its maximum */
   /* Counting malloc's free pieces may take a nanosecond, or 20 ms. */
   HEAP_SHARE = 50,                   /* one part of the time in so many may go to that */
+  ROUTINE_TRIM_MS = 15000,           /* between two trims while memory is not low */
   CODE_BYTES = 2 * 1024 * 1024,      /* of the process, beside heap and documents */
   TRIM_BYTES_MIN = 4 * 1024 * 1024,  /* worth giving back to the system ... */
   TRIM_BYTES_MAX = 64 * 1024 * 1024, /* ... and more would take too long at a time */
 };
 
 /* Counts the bytes that malloc has and nobody uses, if little else is left. If very little is left, they go
- * back to the system, which may take long: documents and log lie elsewhere, and cannot use them otherwise. */
+ * back to the system, which may take long: documents and log lie elsewhere, and cannot use them otherwise.
+ * Now and then they also go back without need, since one used block keeps malloc's heap from shrinking. */
 static void look_at_heap(struct memory_watch *w, uint64_t left, uint64_t now_ms) {
   const uint64_t max = w->own_bytes + left, begun_ns = uv_hrtime();
+  const bool is_routine = now_ms >= w->routine_trim_ms;
   if (left > max / 2) w->heap_free = 0;
-  if (left > max / 2 || now_ms < w->heap_next_ms) return;
+  if ((left > max / 2 && !is_routine) || now_ms < w->heap_next_ms) return;
+  if (is_routine) w->routine_trim_ms = now_ms + ROUTINE_TRIM_MS;
 #ifdef __GLIBC__
   /* Pages that were given back are free to malloc as well. So this counts the resident bytes that nobody
    * uses. */
@@ -192,7 +196,8 @@ static void look_at_heap(struct memory_watch *w, uint64_t left, uint64_t now_ms)
   uint64_t trim_from = max / 32;
   if (trim_from < TRIM_BYTES_MIN) trim_from = TRIM_BYTES_MIN;
   if (trim_from > TRIM_BYTES_MAX) trim_from = TRIM_BYTES_MAX;
-  if (left < max / 8 && w->heap_free > trim_from) {
+  const bool is_worth_trimming = w->heap_free > TRIM_BYTES_MIN + w->own_bytes / 16;
+  if ((left < max / 8 && w->heap_free > trim_from) || (is_routine && is_worth_trimming)) {
     malloc_trim(0);
     w->looked_ms = 0; /* look at the result in the next turn */
   }

@@ -379,6 +379,7 @@ int serve(const struct serve_options *given) {
   int status = STATUS_FAILED;
   start.hangup_is_ignored = set_signals_for_start();
   memory_detect_limits();
+  slab_allow_draining();
   /* No snapshot frees the trailing part of the log, which counts as memory. So it must fit a small limit. */
   options.settings.compact_bytes = smaller_of(options.settings.compact_bytes, memory_limit_bytes() / 4);
   memory_keep_released();

@@ -152,6 +152,8 @@ static void disturb(struct twins *t) {
     store_set_index_memory_budget(t->built, (struct index_budget){.bytes = UINT64_MAX});
   else if (what < 2500)
     write_at_random(t, random_below(r, 3) == 0);
+  else if (what < 4000)
+    store_defragment_step(t->built, &(struct slab_mover){.moves_all = true}, 20, UINT32_MAX);
   store_step(t->built, 5);
   store_step(t->kept, 5);
 }

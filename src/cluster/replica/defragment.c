@@ -1,0 +1,54 @@
+/* Decides when the store moves its records out of sparse slabs (store/defragment.h).
+ *
+ * Views keep the old copies of moved records. When these have used up a reserve, and at its end, a pass waits
+ * until the views of that moment are freed. It ignores later views, so steady lists only slow it down. */
+#include "replica/internal.h"
+
+#include "store/field_index.h"
+
+enum {
+  LOOK_MS = 100,
+  FUTILE_PASS_PAUSE_MS = 5000, /* slow clients may hold the last records of the draining slabs */
+  RESERVE_BYTES_MIN = 1024 * 1024,
+  RESERVE_BYTES_MAX = 16 * 1024 * 1024,
+  RESERVE_SHARE = 8, /* of the memory that is free before writes are rejected */
+};
+
+/* Whether memory is about to be freed anyway, or lies where a pass cannot free it: in a second store, or in
+ * the copy that an index is built from. A start builds no index before it has applied its log. */
+static bool must_wait(const struct replica *r) {
+  const bool is_starting = r->applied < r->restored_index && replica_is_behind(r);
+  return store_has_marked_views(r->store) || store_is_busy(r->store) || r->snapshots.incoming != NULL ||
+         r->snapshots.retired_stores.n > 0 || (!is_starting && store_count_index_builds(r->store) > 0);
+}
+
+size_t defragment_step(struct replica *r, size_t operations) {
+  struct defragmenter *d = &r->defragmenter;
+  const uint64_t reserve_bytes =
+      smaller_of(RESERVE_BYTES_MIN + r->index_budget.bytes / RESERVE_SHARE, RESERVE_BYTES_MAX);
+  if (!d->is_running && r->now_ms >= d->next_look_ms) {
+    *d = (struct defragmenter){.next_look_ms = r->now_ms + LOOK_MS};
+    slab_drain_sparse(SLAB_LOG, reserve_bytes); /* entries do not move, but newer ones soon replace them */
+    d->is_running = !must_wait(r) && slab_drain_sparse(SLAB_DOCUMENTS, reserve_bytes);
+  }
+  d->has_work = d->is_running && !must_wait(r);
+  if (!d->has_work) return 0;
+
+  const uint64_t left_bytes = reserve_bytes - smaller_of(reserve_bytes, d->kept_bytes);
+  const struct defragment_result step = store_defragment_step(r->store, &d->mover, operations, left_bytes);
+  d->has_work = step.work > 0;
+  d->kept_bytes += step.kept_bytes;
+  if (step.ends_pass || d->kept_bytes >= reserve_bytes) {
+    store_mark_views(r->store);
+    d->kept_bytes = 0;
+  }
+  if (step.ends_pass) {
+    d->is_running = false;
+    d->next_look_ms = r->now_ms + (d->mover.moved > 0 ? LOOK_MS : FUTILE_PASS_PAUSE_MS);
+  }
+  return step.work;
+}
+
+bool defragment_is_hindered_by_views(const struct replica *r) {
+  return r->defragmenter.is_running || store_has_marked_views(r->store);
+}

@@ -1,0 +1,109 @@
+/* One pass over the trees of a store. defragment.h has the rules. */
+#include "store/internal.h"
+
+struct step {
+  struct store *store;
+  struct slab_mover *mover;
+  size_t work_max;    /* the step ends when the store's count of work gets here ... */
+  uint64_t bytes_max; /* ... or when memory_in_use() does */
+};
+
+/* Only differences of the result have a meaning. The blocks of word indexes are not in slabs. */
+static uint64_t memory_in_use(const struct store *store) {
+  uint64_t bytes = slab_used_bytes();
+  for (size_t i = 0; i < store->indexes.n; i++) bytes += store->indexes.all[i].contents.words.copied_bytes;
+  return bytes;
+}
+
+static bool is_over(const struct step *step) {
+  return step->store->indexes.work >= step->work_max || memory_in_use(step->store) >= step->bytes_max;
+}
+
+/* Moves a record if it should move, and returns its address. */
+static struct store_record *move_record(const struct step *step, struct record_tree *tree,
+                                        struct store_record *old) {
+  enum { COPIED_BYTES_PER_OPERATION = 2048 };
+  struct store *store = step->store;
+  const struct slice collection = store_record_collection(old), id = store_record_id(old);
+  const bool is_document = tree == &store->index;
+  /* A dropped document and a new one may have equal entries of expiry. Only the last can be replaced. */
+  if (!is_document && store_is_busy(store) && record_tree_find(tree, collection, id) != old) return old;
+
+  struct store_record *copy = record_copy_to_move(old, step->mover);
+  if (is_document) unique_indexes_move(store, old, copy != NULL ? copy : old, step->mover);
+  if (copy == NULL) return old;
+  if (is_document) {
+    declared_indexes_apply_write(&store->indexes, old, copy);
+    table_replace(&store->table, table_hash(&store->table, collection, id), old, copy);
+  }
+  record_tree_replace(tree, old, copy);
+  store->indexes.work += 1 + copy->body_bytes / COPIED_BYTES_PER_OPERATION;
+  return copy;
+}
+
+/* Continues with one leaf of a tree of records. Returns false at the end of the tree. The cursor is a key,
+ * since a rank would skip records when earlier ones are deleted. */
+static bool move_next_records(const struct step *step, struct record_tree *tree) {
+  enum { RECORDS_MAX = 64, VISITS_PER_OPERATION = 16 };
+  struct defragment_cursor *cursor = &step->store->defragmented;
+  const struct record_key key = {.collection = slice_of_bytes(&cursor->collection),
+                                 .id = slice_of_bytes(&cursor->id)};
+  struct store_record *const *leaf;
+  const size_t n = (size_t)smaller_of(record_tree_run_after(tree, &key, &leaf), RECORDS_MAX);
+  cursor->collection.n = cursor->id.n = 0;
+  if (n == 0) return false;
+
+  struct store_record *records[RECORDS_MAX]; /* a copy, since the leaf may move */
+  for (size_t i = 0; i < n; i++) {
+    records[i] = leaf[i];
+    __builtin_prefetch(records[i]);
+  }
+  record_tree_move_path(tree, records[0], step->mover);
+  const struct store_record *last;
+  size_t visited = 0;
+  do last = move_record(step, tree, records[visited++]);
+  while (visited < n && !is_over(step));
+  bytes_append_slice(&cursor->collection, store_record_collection(last));
+  bytes_append_slice(&cursor->id, store_record_id(last));
+  step->store->indexes.work += 1 + visited / VISITS_PER_OPERATION;
+  return true;
+}
+
+/* Continues with one leaf of the index tree with that number. Returns false at the end of the tree. Writes
+ * shift the ranks, and declarations the numbers; a leaf that is skipped so waits for the next pass. */
+static bool move_next_index_leaf(const struct step *step, size_t number) {
+  struct defragment_cursor *cursor = &step->store->defragmented;
+  struct declared_index *index = &step->store->indexes.all[number / 2];
+  struct field_entries *entries = &index->contents.entries;
+  struct field_tree *tree = number % 2 == 0 ? &entries->values : &entries->elements;
+  if (!index->is_ready || cursor->rank >= field_tree_entry_count(tree)) return false;
+  cursor->rank = field_tree_move_path(tree, cursor->rank, step->mover);
+  step->store->indexes.work++;
+  return true;
+}
+
+struct defragment_result store_defragment_step(struct store *store, struct slab_mover *mover,
+                                               size_t operations, uint64_t kept_bytes_max) {
+  enum { RECORD_TREES = 3 };
+  struct record_tree *trees[RECORD_TREES] = {&store->index, &store->collections, &store->expiring.entries};
+  struct defragment_cursor *cursor = &store->defragmented;
+  const size_t trees_n = RECORD_TREES + 2 * store->indexes.n;
+  const uint64_t bytes_before = memory_in_use(store);
+  const struct step step = {store, mover, store->indexes.work + operations, bytes_before + kept_bytes_max};
+  /* The next entry finds the documents that were scanned for it by their addresses. */
+  if (store->indexes.scans.n > 0) return (struct defragment_result){0};
+
+  while (cursor->tree < trees_n && !is_over(&step)) {
+    if (cursor->tree < RECORD_TREES ? move_next_records(&step, trees[cursor->tree])
+                                    : move_next_index_leaf(&step, cursor->tree - RECORD_TREES))
+      continue;
+    cursor->tree++;
+    cursor->rank = 0;
+  }
+  const uint64_t bytes = memory_in_use(store);
+  const bool ends_pass = cursor->tree >= trees_n;
+  if (ends_pass) cursor->tree = 0;
+  return (struct defragment_result){.work = store_take_index_work_count(store),
+                                    .kept_bytes = bytes - smaller_of(bytes, bytes_before),
+                                    .ends_pass = ends_pass};
+}
