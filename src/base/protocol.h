@@ -58,6 +58,7 @@ enum {
 
   PROTOCOL_ORIGINS = 12,    /* a log entry names the token and the request that wrote it */
   PROTOCOL_LONG_READS = 12, /* a read or a check takes a limit above 1,000 */
+  PROTOCOL_OVERTAKING = 12, /* a leader's responses to forwarded writes may overtake each other */
 
   PROTOCOL_VERSION = 12, /* the protocol version of this build */
   /* A new cluster starts at PROTOCOL_VERSION, or at this version if one of its first voters is older. */

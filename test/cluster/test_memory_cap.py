@@ -99,5 +99,5 @@ def test_a_merging_import_is_refused_like_a_patch_when_memory_is_short(make_clus
     names = itertools.islice(itertools.product(string.ascii_letters, repeat=3), 99_000)
     line = '{"id":"a",%s}' % ",".join('"%s":{}' % "".join(name) for name in names)
     result, = import_lines(node, "items", line.encode(), "existing=merge")
-    assert (result["status"], result["code"]) == (503, "busy")
+    assert (result["status"], result["code"]) == (413, "document_too_large")
     assert node.get(document_path("items", "a")).json() == {"id": "a", "n": 1}

@@ -87,6 +87,16 @@ enum api_action {
   API_LEADERLESS, /* no leader is available; close the call, and restart the request when the view changes */
 };
 
+/* A node runs a limited number of jobs of each kind, and the others wait (connections/admission.c). */
+enum job_kind {
+  JOB_UNLIMITED,
+  JOB_SCAN,   /* a list, or a transaction's checks; it is limited only from its second slice on */
+  JOB_CHANGE, /* a change by filter, or the declaration of a schema */
+  JOB_EXPORT, /* an export or a backup */
+  JOB_IMPORT, /* an import or a restore */
+  JOB_KINDS_N,
+};
+
 /* The state of a request until its response is complete. The caller owns the struct, must not move it, and
  * releases it with api_call_close(). */
 struct api_call {
@@ -127,24 +137,26 @@ struct api_call {
   struct saved_read *saved; /* the request data of a read that waits; owned */
   struct replica_read read; /* the pending read at the replica */
   struct job *job;          /* the job of a long request; owned, or NULL */
-  struct slot *slot;        /* the concurrency slot that the job holds; owned, or NULL */
   uint64_t give_up_ms; /* the time at which the request stops waiting for a leader; 0 if it does not wait */
 
   /* Set by an endpoint or a route's check, to tell the caller how to treat the request. What only the
    * endpoint reads belongs in its job, or in an attachment. */
   struct attachment *attachments; /* the endpoint's own state (api/call.h); owned */
+  enum job_kind job_kind;         /* the limit that the next step of the job counts against */
   bool forwards_alone;            /* a follower forwards this long write on a new connection */
   /* A write that may be slow, but is too frequent for a new connection, has a group. A follower forwards it
    * only together with writes of the same group. Group 0 has all quick writes. */
   uint64_t forwarding_group;
   bool streams;        /* the response may be sent in parts, before it is complete */
-  bool has_no_effect;  /* the write has stored nothing so far, so it may still be rejected with 503 */
   bool is_watching;    /* the request waits for changes, and may never end by itself */
   int blocks_others;   /* counts what the job holds and others wait for; the caller must not hold it back */
+  size_t reserved_bytes; /* the working memory that the job has reserved (job_reserve()) */
+  size_t wanted_bytes;   /* a reservation that was not granted; the next step needs it */
   size_t units;        /* the caller charges this work, done outside api_step_job(), to the turn */
   size_t body_bytes_max; /* the caller fills `body` up to this size; 0 means the rest is not needed */
 
   /* Set by the caller. */
+  size_t reservable_bytes;      /* the largest reservation that the next step is granted */
   struct bytes body;            /* a streamed request body, which the job consumes from the front; owned */
   bool body_ended;              /* the whole body has arrived */
   bool is_pipelined;            /* the leader must finish the requests that were forwarded before this one */
@@ -223,11 +235,14 @@ struct api_sender {
   bool manages;     /* the sender authenticated, and has the right to manage */
 };
 struct api_sender api_sender_of(const struct api_call *);
-/* Decides whether `holder`, which has `holder_n` slots, must give one to `asker` when none is free. The right
- * to manage has priority; otherwise senders share the slots evenly. */
-bool api_must_yield(struct api_sender holder, size_t holder_n, struct api_sender asker, size_t asker_n);
-/* Returns the waiter of the next request that lost its slot to another token, or NULL. The caller ends it. */
-void *api_next_displaced(struct api *);
+/* Returns true if the request is a job that has changed nothing so far. */
+bool api_job_has_no_effect(const struct api_call *);
+/* Ends such a job with 503. Nothing of its response may have left. */
+void api_shed_job(struct api *, const struct api_view *, struct replica *, struct api_call *,
+                  struct bytes *out);
+/* Frees the view of a job that has to wait. A read starts again at its next step, so `out` is emptied. */
+void api_postpone_job(struct api *, const struct api_view *, struct replica *, struct api_call *,
+                      void *waiter, struct bytes *out);
 /* Estimates the memory that a request holds, apart from the call struct and the response. */
 size_t api_call_bytes(const struct api_call *);
 /* Responds with 503 to a request that is ended to free memory for others, and closes the connection. */

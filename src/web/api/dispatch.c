@@ -157,6 +157,7 @@ static struct exchange exchange_start(struct api *api, const struct api_view *vi
                         .head_only = request->method == HTTP_HEAD_,
                         .http_1_0 = request->http_1_0,
                         .client = arrival->client,
+                        .reservable_bytes = SIZE_MAX,
                         .by_https = arrival->is_encrypted || (api->has_tls && request_is_forwarded(request))};
   call->origin = cors_allowed_origin(api, view, request, &call->member_origin);
   proxy_prefix_append(request, &call->prefix);
@@ -215,6 +216,12 @@ enum api_action api_request_head(struct api *api, const struct api_view *view, s
     return API_RESPONDED;
   if (check_head(&x) != ACCESS_ASK_LEADER || !lacks_body || view->leader == NULL) return API_RESPONDED;
   return read_wait_until_current(&x, respond_nothing, reject_nothing);
+}
+
+struct api_sender api_sender_of(const struct api_call *call) {
+  const struct grant *grant = call->grant;
+  return (struct api_sender){.name = grant->name,
+                             .manages = grant->may == RIGHT_MANAGE && strcmp(grant->name, GRANT_ANYONE) != 0};
 }
 
 /* Validates the query parameters, the path, and whatever else the route checks on every node. */
@@ -307,6 +314,39 @@ bool api_cancel(struct replica *replica, struct api_call *call) {
   if (call->saved == NULL) return false;
   replica_cancel_read(replica, &call->read);
   return true;
+}
+
+void api_shed_job(struct api *api, const struct api_view *view, struct replica *replica,
+                  struct api_call *call, struct bytes *out) {
+  const struct response r = response_new(api, view, call, out);
+  assert(api_job_has_no_effect(call));
+  api_cancel(replica, call);
+  call->streams = false;
+  respond_problem(&r, PROBLEM_BUSY,
+                  "This node is overloaded: too many long requests are waiting. This one had no effect; try "
+                  "again. `coracle top` shows what keeps the node busy.");
+}
+
+static void postponed_read_release(struct job *job) {
+  free(job);
+}
+
+static enum api_action postponed_read_step(struct exchange *x, struct job *job, size_t *budget) {
+  (void)job, (void)budget;
+  job_close(x->replica, x->call);
+  return read_run_again(x);
+}
+
+void api_postpone_job(struct api *api, const struct api_view *view, struct replica *replica,
+                      struct api_call *call, void *waiter, struct bytes *out) {
+  static const struct job_type type = {postponed_read_step, NULL, postponed_read_release};
+  struct exchange x = exchange_new(api, view, replica, call, waiter, out);
+  if (call->job->postpone != NULL) call->job->postpone(&x, call->job);
+  if (call->route->responder != BY_READER) return;
+  job_close(replica, call);
+  bytes_close(out);
+  call->streams = false;
+  job_begin(&x, memory_zalloc(sizeof(struct job)), &type);
 }
 
 void api_abandoned(struct api *api, const struct api_view *view, const struct api_call *call,

@@ -71,8 +71,6 @@ struct api {
   struct watchers *watchers;                /* the requests that wait for documents to change; owned */
   struct list in_flight[IN_FLIGHT_BUCKETS]; /* running requests, hashed by their idempotency key */
   struct list woken;                        /* jobs that job_wake() has woken, oldest first */
-  struct list slots;                        /* one entry per running job of a limited kind, oldest first */
-  struct list displaced;                    /* entries evicted from `slots`; their jobs must be ended */
   struct activity *activity;                /* the table of request shapes (api/activity.h); owned */
   struct state *states;                     /* the objects that api_endpoint_state() created; owned */
 };

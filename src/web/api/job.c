@@ -13,7 +13,7 @@
 enum api_action job_begin(struct exchange *x, struct job *job, const struct job_type *type) {
   job->type = type;
   job->waiter = x->waiter;
-  job->is_reading = job->abandoned = job->is_denied = false;
+  job->is_reading = job->has_proposed = job->abandoned = job->is_denied = false;
   job->proposals_n = 0;
   x->call->job = job;
   return API_WORKING;
@@ -52,6 +52,7 @@ enum api_action job_propose(struct exchange *x, struct job *job, const struct co
                             uint64_t growth_bytes) {
   if (!writes_propose(x, command, growth_bytes)) return API_RESPONDED;
   job->proposals_n++;
+  job->has_proposed = true;
   return API_WAITING;
 }
 
@@ -59,6 +60,7 @@ bool job_try_propose(struct exchange *x, struct job *job, const struct command *
                      uint64_t growth_bytes, struct error *error) {
   if (!writes_try_propose(x, command, growth_bytes, error)) return false;
   job->proposals_n++;
+  job->has_proposed = true;
   return true;
 }
 
@@ -80,7 +82,7 @@ void job_close(struct replica *replica, struct api_call *call) {
     call->job->type->release(call->job);
   }
   call->job = NULL;
-  concurrency_release(call);
+  assert(call->reserved_bytes == 0);
 }
 
 static enum api_action close_job_if_responded(struct exchange *x, enum api_action action) {
@@ -101,19 +103,49 @@ static enum api_action end_unauthorized_job(struct exchange *x, struct job *job)
   return API_RESPONDED;
 }
 
-bool job_require_list_fits(const struct exchange *x) {
-  enum { BUFFER_BYTES = 8 * API_STREAM_BYTES }; /* of the connection and a streamed response */
+bool job_reserve(const struct exchange *x, struct reservation *r, size_t bytes, size_t *budget) {
+  assert(r->call == NULL);
+  if (x->call->job != NULL && bytes > x->call->reservable_bytes) { /* only a job can wait */
+    x->call->wanted_bytes = bytes;
+    *budget = 0;
+    return false;
+  }
+  *r = (struct reservation){x->call, bytes};
+  x->call->reserved_bytes += bytes;
+  return true;
+}
+
+void job_unreserve(struct reservation *r) {
+  if (r->call != NULL) r->call->reserved_bytes -= r->bytes;
+  *r = (struct reservation){0};
+}
+
+/* Changes of the members and of the leader take effect without a proposal. */
+bool api_job_has_no_effect(const struct api_call *call) {
+  return call->job != NULL && !call->job->has_proposed && call->route->responder != BY_LEADER;
+}
+
+/* Rejects a job that alone needs more memory than the node ever gives to clients. A 503 would invite useless
+ * retries. */
+static bool require_job_fits(struct exchange *x) {
   const struct measures *measures = x->view->measures;
   if (measures == NULL || measures->memory_max_bytes == 0) return true;
   const uint64_t part = measures->memory_max_bytes / API_CLIENTS_MEMORY_PART,
                  least = api_clients_bytes_min(x->api->document_bytes_max),
                  most = part > least ? part : least;
-  return api_call_bytes(x->call) + BUFFER_BYTES <= most ||
-         reject_request(
-             x, PROBLEM_INVALID_PARAMETER,
-             "This list needs more than the %" PRIu64 " MiB that this node has for requests. Add "
-             "filters, ask for fewer groups, totals or sorted documents, or give the node more memory.",
-             most / 1024 / 1024);
+  if (api_call_bytes(x->call) <= most || x->response.out->n > 0 || x->call->streams) return true;
+  if (!api_job_has_no_effect(x->call)) return true;
+  enum problem problem = PROBLEM_INVALID_PARAMETER;
+  const char *remedy = "Use filters with fewer values or matches, ask for fewer groups, totals or documents";
+  if (x->call->job_kind == JOB_IMPORT) {
+    problem = PROBLEM_TABLE_TOO_LARGE;
+    remedy = "Send it in parts, as `coracle import` does";
+    x->response.keep_alive = x->call->keep_alive = false;
+  }
+  return reject_request(x, problem,
+                        "This request needs more than the %" PRIu64
+                        " MiB that this node has for requests. %s, or give the node more memory.",
+                        most / 1024 / 1024, remedy);
 }
 
 enum api_action api_step_job(struct api *api, const struct api_view *view, struct replica *replica,
@@ -122,7 +154,9 @@ enum api_action api_step_job(struct api *api, const struct api_view *view, struc
   struct job *job = call->job;
   if (job->is_denied || !access_is_still_valid(&x))
     return close_job_if_responded(&x, end_unauthorized_job(&x, job));
-  return close_job_if_responded(&x, job->type->step(&x, job, budget));
+  enum api_action action = job->type->step(&x, job, budget);
+  if ((action == API_WORKING || action == API_NEEDS_BODY) && !require_job_fits(&x)) action = API_RESPONDED;
+  return close_job_if_responded(&x, action);
 }
 
 enum api_action job_deliver_replica_result(struct exchange *x, struct replica_result *result) {

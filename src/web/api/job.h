@@ -18,7 +18,10 @@
  * - API_RESPONDED: the response is complete, and release() is called.
  *
  * A job may have several proposals pending while it continues. It must not respond before all have results.
- */
+ *
+ * connections/admission.c delays a step until the node has room for it. For that, an endpoint sets
+ * call->job_kind, and keeps job->bytes true. A read with such a kind may be released before anything of its
+ * response has left, and its endpoint then runs again. */
 #ifndef CORACLE_API_JOB_H
 #define CORACLE_API_JOB_H
 
@@ -35,11 +38,13 @@ struct job_type {
 struct job {
   size_t bytes; /* the job sets this to its buffer size, which counts against the client memory limit */
   const struct job_type *type;
+  void (*postpone)(struct exchange *, struct job *); /* frees a write's view before it waits; optional */
   struct replica *replica; /* valid only in release(); NULL if the node is shutting down */
   void *waiter;            /* as in struct exchange */
   struct list_link woken;  /* in api->woken, from job_wake() until api_next_woken_job() returns the job */
   bool is_reading;         /* a replica read is pending; no proposal is pending at the same time */
   unsigned proposals_n;    /* number of proposals that have no result yet */
+  bool has_proposed;       /* the job has made a proposal */
   bool abandoned;          /* the client has disconnected */
   bool is_denied;          /* the client lost its access rights; the job ends once no proposal is pending */
 };
@@ -64,33 +69,23 @@ enum api_action job_propose(struct exchange *, struct job *, const struct comman
 /* Like job_propose(), but returns false and writes no response if memory runs out. */
 bool job_try_propose(struct exchange *, struct job *, const struct command *, uint64_t growth_bytes,
                      struct error *);
-/* Call this after setting job->bytes, before the response has begun. It rejects a list with 400 if that alone
- * needs more memory than the node ever gives to clients. The 503 that would follow invites useless retries.
- */
-bool job_require_list_fits(const struct exchange *);
 /* Frees a store snapshot in steps, so as not to block the event loop, or at once if the replica is NULL. */
 void job_free_store_view(struct replica *, struct store_view *);
+
+/* Working memory that a job needs only while it computes, such as for one patch. It is no part of job->bytes.
+ * An all-zero struct reserves nothing. */
+struct reservation {
+  struct api_call *call;
+  size_t bytes;
+};
+/* Returns false, and uses up the budget, if the memory is not free. The job then returns API_WORKING, and
+ * its next step comes when it is. A job must not wait for anything else while it has a reservation. */
+bool job_reserve(const struct exchange *, struct reservation *, size_t bytes, size_t *budget);
+void job_unreserve(struct reservation *);
 
 /* job_deliver_replica_result() delivers a result from the replica to the request's job. job_close() frees the
  * job. */
 enum api_action job_deliver_replica_result(struct exchange *, struct replica_result *);
 void job_close(struct replica *, struct api_call *);
-
-/* ---- Concurrency slots, which limit how many jobs of one kind run at once: slots.c ---- */
-
-/* Limits how many requests of one kind, such as exports, run at once. Its address identifies the kind. */
-struct concurrency_limit {
-  size_t max;       /* the maximum number of such requests on one node */
-  const char *name; /* the plural noun for them in error messages, such as "exports" */
-};
-
-/* Counts the request against the concurrency limit until it ends. Rejects it with 503 if there is no room. */
-bool concurrency_acquire_or_reject(struct exchange *, const struct concurrency_limit *);
-/* Counts the request against the concurrency limit, even if that exceeds the limit. */
-void concurrency_force_acquire(const struct exchange *, const struct concurrency_limit *);
-/* Returns how many requests of this kind run with the access token `name`, or in total if `name` is NULL. */
-size_t concurrency_running_count(const struct api *, const struct concurrency_limit *, const char *name);
-/* Stops counting the request against its concurrency limit, if it was counted. */
-void concurrency_release(struct api_call *);
 
 #endif

@@ -96,19 +96,6 @@ static enum api_action run_read(struct exchange *x, endpoint *run) {
                          "max_stale_ms.");
 }
 
-enum api_action read_run_or_wait(struct exchange *x, endpoint *run) {
-  struct read_consistency *wanted = &x->consistency;
-  const bool asks_leader = !wanted->stale || x->call->needs_token_check;
-  if (!asks_leader && wanted->min_revision <= replica_applied(x->replica)) return run_read(x, run);
-  if (asks_leader && x->view->leader == NULL) {
-    const uint64_t until_ms = leader_wait_deadline_ms(x);
-    if (x->route->responder != BY_READER || x->view->now_ms >= until_ms)
-      return respond_not_leader(&x->response);
-    wanted->wait_ms = until_ms - x->view->now_ms; /* the replica retries until then */
-  }
-  return read_wait_until_current(x, run, respond_read_failed);
-}
-
 /* The data of a waiting request, in one allocation. The text that the slices point to follows the fields. */
 struct saved_read {
   endpoint *endpoint;
@@ -138,7 +125,7 @@ static struct http_field save_field(char **at, struct http_field field) {
   return (struct http_field){name, save_text(at, field.value)};
 }
 
-enum api_action read_wait_until_current(struct exchange *x, endpoint *run, read_failure_handler *on_failure) {
+static void save_request(struct exchange *x, endpoint *run, read_failure_handler *on_failure) {
   const struct http_request *request = x->request;
   const struct read_consistency *wanted = &x->consistency;
   size_t headers_n = 0, text_bytes = request->path.n + x->collection.n + x->id.n;
@@ -166,17 +153,46 @@ enum api_action read_wait_until_current(struct exchange *x, endpoint *run, read_
   saved->parameters_n = request->parameters_n;
   for (size_t i = 0; i < request->parameters_n; i++)
     saved->fields[headers_n + i] = save_field(&text, request->parameters[i]);
-  /* A token check always gets the default timeout, because ?wait_ms= may mean something else on this
-   * route. */
-  const uint64_t wait_ms =
-      x->call->needs_token_check && x->view->leader != NULL ? WAIT_DEFAULT_MS : wanted->wait_ms;
   x->call->saved = saved;
+}
+
+static enum api_action await_store(struct exchange *x, uint64_t wait_ms) {
+  const struct read_consistency *wanted = &x->call->saved->consistency;
   x->call->read = (struct replica_read){.waiter = x->waiter,
                                         .linearizable = !wanted->stale || x->call->needs_token_check,
                                         .min_revision = wanted->min_revision,
                                         .deadline_ms = x->view->now_ms + wait_ms};
   replica_read(x->replica, &x->call->read);
   return API_WAITING;
+}
+
+enum api_action read_wait_until_current(struct exchange *x, endpoint *run, read_failure_handler *on_failure) {
+  /* A token check always gets the default timeout, because ?wait_ms= may mean something else on this
+   * route. */
+  const bool checks_token = x->call->needs_token_check && x->view->leader != NULL;
+  save_request(x, run, on_failure);
+  return await_store(x, checks_token ? WAIT_DEFAULT_MS : x->consistency.wait_ms);
+}
+
+enum api_action read_run_again(struct exchange *x) {
+  return await_store(x, WAIT_DEFAULT_MS);
+}
+
+enum api_action read_run_or_wait(struct exchange *x, endpoint *run) {
+  struct read_consistency *wanted = &x->consistency;
+  const bool asks_leader = !wanted->stale || x->call->needs_token_check;
+  if (!asks_leader && wanted->min_revision <= replica_applied(x->replica)) {
+    const enum api_action action = run_read(x, run);
+    if (action == API_WORKING) save_request(x, run, respond_read_failed); /* for read_run_again() */
+    return action;
+  }
+  if (asks_leader && x->view->leader == NULL) {
+    const uint64_t until_ms = leader_wait_deadline_ms(x);
+    if (x->route->responder != BY_READER || x->view->now_ms >= until_ms)
+      return respond_not_leader(&x->response);
+    wanted->wait_ms = until_ms - x->view->now_ms; /* the replica retries until then */
+  }
+  return read_wait_until_current(x, run, respond_read_failed);
 }
 
 enum api_action read_resume_after_wait(struct exchange *x, enum replica_verdict verdict) {

@@ -12,6 +12,8 @@ typedef enum api_action read_failure_handler(const struct exchange *, enum repli
 enum api_action read_wait_until_current(struct exchange *, endpoint *, read_failure_handler *);
 /* Continues a read after its wait: runs the endpoint, or the failure handler if the wait failed. */
 enum api_action read_resume_after_wait(struct exchange *, enum replica_verdict);
+/* Runs the endpoint of a read again, after its job was closed. The read first waits as a new one does. */
+enum api_action read_run_again(struct exchange *);
 
 uint64_t known_commit_index(const struct api_view *);
 enum api_action respond_read_failed(const struct exchange *, enum replica_verdict);

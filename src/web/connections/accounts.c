@@ -8,10 +8,11 @@
  *   the bound is used, and with any other request or answer at three quarters. So uploads never hold up
  *   reads, and one token never holds up another.
  * - While clients wait, the stalled clients of such accounts are closed.
- * - When the bound is exceeded all the same, clients of the largest account are closed at once.
+ * - When the bound is exceeded all the same, the largest account loses waiting jobs, and then clients. The
+ *   largest job does not count for that, as far as the node has memory: others wait for its end.
  *
- * The connection over which a follower forwards the writes of all its clients neither waits nor is closed.
- * The follower has applied the same rules, and PIPELINE_BYTES_MAX bounds the rest. */
+ * Jobs wait in admission.c. The connection over which a follower forwards the writes of all its clients is
+ * never closed, and waits only with a large body. */
 #include "base/memory.h"
 #include "connections/internal.h"
 
@@ -20,7 +21,6 @@
 
 enum {
   UNCOUNTED_BYTES = 4 * 1024,       /* of a connection's buffers, and of its only call */
-  SMALL_ACCOUNT_PART = 16,          /* of the bound */
   END_BYTES_MAX = 64 * 1024 * 1024, /* of the node's memory, which clients leave alone */
   IN_DOUBT_FACTOR = 16,             /* see find_largest() */
   UNREAD_BYTES_PER_MS = 1024,       /* a client that reads slower has stalled */
@@ -45,6 +45,7 @@ static struct account *account_of(struct connections *c, const char *name) {
   list_init(&account->clients);
   list_init(&account->waiting[0]);
   list_init(&account->waiting[1]);
+  for (size_t i = 0; i < QUEUES_N; i++) list_init(&account->queues[i]);
   list_append(&c->accounts, &account->link);
   return account;
 }
@@ -57,10 +58,15 @@ static void account_unref(struct account *account) {
 
 /* Changes *counted, which is a part of the account, to `bytes`. */
 static void set_bytes(struct connections *c, struct account *account, size_t *counted, size_t bytes) {
-  if (bytes < *counted && c->waiting_n > 0) c->may_resume = true;
+  if (bytes < *counted && c->waiting_n + c->numbers.queued > 0) c->may_resume = true;
   account->bytes += bytes - *counted;
   c->numbers.bytes += bytes - *counted;
   *counted = bytes;
+}
+
+static void set_output_bytes(struct client *client, size_t bytes) {
+  client->account->output_bytes += bytes - client->output_bytes;
+  client->output_bytes = bytes;
 }
 
 static void stop_waiting(struct connections *c, struct client *client) {
@@ -90,6 +96,7 @@ void accounts_leave(struct connections *c, struct client *client) {
   if (account == NULL) return;
   stop_waiting(c, client);
   set_bytes(c, account, &client->bytes, 0);
+  set_output_bytes(client, 0);
   list_remove(&client->of_account);
   account->clients_n--;
   account_unref(account);
@@ -118,6 +125,7 @@ void accounts_begin_call(struct connections *c, struct call *call) {
 void accounts_end_call(struct connections *c, struct call *call) {
   if (call->account == NULL) return;
   set_bytes(c, call->account, &call->bytes, 0);
+  c->reserved_bytes -= call->reserved_bytes;
   call->account->stream_bytes -= call->stream_bytes;
   call->account->pipelined_n -= call->is_pipelined;
   c->pipelined_n -= call->is_pipelined;
@@ -134,6 +142,8 @@ bool accounts_may_pipeline(const struct connections *c, const struct client *cli
 void accounts_count_call(struct connections *c, struct call *call) {
   const size_t kept_bytes = sizeof *call + call->request_bytes + api_call_bytes(&call->api);
   size_t bytes = kept_bytes + call->answer.capacity;
+  c->reserved_bytes += call->api.reserved_bytes - call->reserved_bytes;
+  call->reserved_bytes = call->api.reserved_bytes;
   if (bytes <= UNCOUNTED_BYTES && !call->is_pipelined && call->client != NULL) bytes = 0;
   if (bytes == call->bytes || call->account == NULL) return;
   if (call->client != NULL) call->client->calls_bytes += bytes - call->bytes;
@@ -173,6 +183,7 @@ void accounts_count(struct connections *c, struct client *client) {
   }
   client->awaits_drain = bytes > (trims ? 0 : CLIENT_BYTES_SPARED);
   set_bytes(c, client->account, &client->bytes, bytes);
+  set_output_bytes(client, smaller_of(bytes, client->stream->out.n + client->stream->undrained_bytes));
   count_waiting(client);
 }
 
@@ -183,15 +194,19 @@ void connections_limit_memory(struct connections *c, uint64_t max_bytes, uint64_
   const uint64_t end_bytes = max_bytes / 16 < END_BYTES_MAX ? max_bytes / 16 : END_BYTES_MAX;
   const uint64_t spare_bytes = left_bytes > end_bytes ? (left_bytes - end_bytes) / 2 : 0;
   const uint64_t least = api_clients_bytes_min(c->document_bytes_max);
-  uint64_t bound = c->numbers.bytes + spare_bytes;
+  uint64_t bound = c->ceiling_bytes = c->numbers.bytes + spare_bytes;
   if (bound > max_bytes / API_CLIENTS_MEMORY_PART) bound = max_bytes / API_CLIENTS_MEMORY_PART;
   c->numbers.bytes_max = bound > least ? bound : least;
-  c->may_resume = c->waiting_n > 0;
+  c->may_resume = c->waiting_n + c->numbers.queued > 0;
   slots_limit_memory(c, spare_bytes);
 }
 
 bool accounts_are_tight(const struct connections *c) {
   return c->numbers.bytes > c->numbers.bytes_max / 2;
+}
+
+bool accounts_are_nearly_full(const struct connections *c) {
+  return c->numbers.bytes > c->numbers.bytes_max / 4 * 3;
 }
 
 /* Only memory that will be freed counts here: not that of streams, nor of clients that wait, which would wait
@@ -209,12 +224,19 @@ static bool has_room(const struct connections *c, const struct client *client, b
 bool accounts_must_wait(struct connections *c, struct client *client, bool for_body) {
   struct account *account = client->account;
   if (account == NULL) return false;
+  if (client->is_shared && for_body) /* the answers to its earlier requests continue it */
+    return accounts_are_tight(c) && client->calls_bytes > c->numbers.bytes_max / SMALL_ACCOUNT_PART;
   if (client->is_shared || c->abandoning || has_room(c, client, for_body)) {
     stop_waiting(c, client);
     return false;
   }
   if (list_is_linked(&client->waiting_link)) return true;
-  list_append(&account->waiting[for_body], &client->waiting_link);
+  /* Requests that have begun go first: their end frees memory, and new ones would take more. */
+  struct list *waiting = &account->waiting[for_body];
+  if (client->calls_n > 0 && !list_is_empty(waiting))
+    list_insert_before(list_first(waiting), &client->waiting_link);
+  else
+    list_append(waiting, &client->waiting_link);
   c->waiting_n++;
   client->waiting_bytes = 0;
   client->waiting_since_ms = c->outbox->now_ms;
@@ -269,8 +291,9 @@ bool accounts_evict_stalled(struct connections *c, struct client *client) {
   const bool has_given_up = list_is_linked(&client->waiting_link) &&
                             (now_ms - client->waiting_since_ms >= BODY_DEADLINE_MS ||
                              (client->body == BODY_WAITS && now_ms >= stream->deadline_ms));
+  const bool others_wait = c->waiting_n > 0 || (c->numbers.queued > 0 && accounts_are_tight(c));
   const bool is_in_the_way =
-      c->waiting_n > 0 && client->bytes + client->calls_bytes > 0 && !is_small(c, client->account, 0);
+      others_wait && client->bytes + client->calls_bytes > 0 && !is_small(c, client->account, 0);
   const bool reads_slowly =
       stream->undrained_bytes > 0 &&
       now_ms - stream->undrained_since_ms >= GUEST_MS + stream->undrained_bytes / UNREAD_BYTES_PER_MS;
@@ -285,14 +308,17 @@ bool accounts_evict_stalled(struct connections *c, struct client *client) {
   return true;
 }
 
-/* Returns the client that is closed first: one of the largest account. NULL: that has none to close. */
-static struct client *find_largest(const struct connections *c) {
+static const struct account *largest_account(const struct connections *c) {
   const struct account *largest = NULL;
   for (struct list_link *at = list_first(&c->accounts); at != NULL; at = list_next(&c->accounts, at)) {
     const struct account *account = CONTAINER_OF(at, struct account, link);
     if (largest == NULL || account->bytes > largest->bytes) largest = account;
   }
-  if (largest == NULL) return NULL;
+  return largest;
+}
+
+/* Returns the account's client that is closed first, or NULL. */
+static struct client *find_largest(const struct account *largest) {
   /* Where the queue takes much, it is shortened, so that requests under way come to their end. */
   const bool of_waiting = largest->waiting_bytes > largest->bytes / 4;
   struct client *found = NULL;
@@ -311,12 +337,19 @@ static struct client *find_largest(const struct connections *c) {
   return found;
 }
 
+static bool exceeds_bound(const struct connections *c) {
+  const size_t bytes = c->numbers.bytes, bound = c->numbers.bytes_max;
+  if (bytes <= bound) return false;
+  return bytes > c->ceiling_bytes || bytes > 2 * bound || bytes - admission_largest_job_bytes(c) > bound;
+}
+
 void accounts_enforce(struct connections *c) {
-  for (struct call *call; (call = api_next_displaced(c->api)) != NULL;)
-    if (call->client != NULL)
-      client_evict(c, call->client,
-                   "This request was cancelled to let another token's request run: your token was using most "
-                   "of this node's capacity for long-running requests. Try again.");
-  for (struct client *client; c->numbers.bytes > c->numbers.bytes_max && (client = find_largest(c)) != NULL;)
+  while (exceeds_bound(c)) {
+    const struct account *account = largest_account(c);
+    assert(account != NULL);
+    if (admission_shed_newest(c, account)) continue;
+    struct client *client = find_largest(account);
+    if (client == NULL) return;
     evict(c, client);
+  }
 }

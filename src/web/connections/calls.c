@@ -16,6 +16,7 @@
  * that something concerns it. */
 #include "api/activity.h"
 #include "base/memory.h"
+#include "base/protocol.h"
 #include "connections/internal.h"
 
 #include <assert.h>
@@ -59,7 +60,7 @@ static void log_slow_rest(struct connections *c) {
 static void timing_end(struct connections *c, struct call *call) {
   if (call->is_counted) return;
   call->is_counted = true;
-  if (!call->was_long) c->yielding_units = YIELDING_UNITS;
+  if (!call->was_long && call->status != 503) c->yielding_units = YIELDING_UNITS;
   const struct slice cost = api_call_explain_cost(&call->api);
   const bool has_scanned = cost.n > 0; /* a long list does its work after the read's result */
   const uint64_t end_us = call->due_us != 0 && !has_scanned ? call->due_us : timing_now_us(c);
@@ -83,6 +84,8 @@ static void timing_end(struct connections *c, struct call *call) {
   if (waited_us > took_us / 2) {
     bytes_printf(&why, ": it waited %" PRIu64 " ms for %s", waited_us / 1000,
                  call->was_leaderless ? "a leader" : "earlier requests");
+  } else if (call->queued_us > took_us / 2) {
+    bytes_printf(&why, ": it waited %" PRIu64 " ms for other long requests", call->queued_us / 1000);
   } else if (call->is_forwarded) {
     bytes_append_string(&why, ": the request waited for the leader's response");
   } else if (has_scanned && (call->due_us == 0 || end_us - call->due_us > took_us / 2)) {
@@ -189,9 +192,10 @@ struct call *call_new(struct client *client) {
 }
 
 /* Takes the call off its connection. */
-static void detach(struct call *call) {
+static void detach(struct connections *c, struct call *call) {
   struct client *client = call->client;
   unlink_if_linked(&call->runnable);
+  admission_release(c, call);
   if (client == NULL) return;
   if (client->receiving == call) client->receiving = NULL;
   list_remove(&call->link);
@@ -204,7 +208,7 @@ static void detach(struct call *call) {
 void call_free(struct connections *c, struct call *call) {
   resend_forget(c, call);
   relay_end(c, call);
-  detach(call);
+  detach(c, call);
   accounts_end_call(c, call);
   api_call_close(&call->api);
   bytes_close(&call->answer);
@@ -218,18 +222,25 @@ static bool has_room(const struct call *call) {
   return call->client->stream->undrained_bytes + call->client->stream->out.n < undrained_bytes_max;
 }
 
+/* Returns true for a follower that takes the answers for its different clients in any order. */
+static bool takes_any_order(const struct client *client) {
+  return client->is_follower && client->stream->peer_level >= PROTOCOL_OVERTAKING;
+}
+
 /* Unread answers count too, or the jobs of a client that reads nothing would never stop. */
 static bool has_room_for_jobs(const struct client *client) {
-  return client->calls_bytes + client->stream->undrained_bytes + client->stream->out.n < PIPELINE_BYTES_MAX;
+  const size_t kept_bytes = takes_any_order(client) ? 0 : client->calls_bytes;
+  return kept_bytes + client->stream->undrained_bytes + client->stream->out.n < PIPELINE_BYTES_MAX;
 }
 
 static bool is_runnable(const struct call *call) {
   struct client *client = call->client;
   if (call->state != CALL_WORKS && call->state != CALL_STARVES) return false;
-  if (call->api.blocks_others) return true; /* it has counted the memory of its answer already */
+  if (call_is_queued(call)) return false;
+  if (call->api.blocks_others || call->api.reserved_bytes > 0) return true; /* others may wait for it */
   if (client->stream->closing || client->stream->close_when_flushed) return false;
   if (call->is_independent && list_first(&client->calls) != &call->link) {
-    if (has_room_for_jobs(client)) return true;
+    if (has_room_for_jobs(client) || call->slot != JOB_UNLIMITED) return true;
     client->has_held_jobs = true;
   }
   if (list_first(&client->calls) != &call->link || !has_room(call)) return false;
@@ -240,16 +251,11 @@ void call_wake(struct connections *c, struct call *call) {
   if (is_runnable(call) && !list_is_linked(&call->runnable)) list_append(&c->runnable, &call->runnable);
 }
 
-/* A work that holds much memory continues in any case, since that is the way to free it. */
-static bool lacks_memory(struct connections *c, const struct call *call) {
-  return call->request_bytes + api_call_bytes(&call->api) <= HTTP_SMALL_BODY_BYTES && !call->body_streams &&
-         !call->api.blocks_others && accounts_must_wait(c, call->client, false);
-}
-
 void call_done(struct call *call) {
   struct client *client = call->client;
   call->state = CALL_IS_DONE;
   if (client == NULL) return;
+  if (client_first_call(client) != call) client->has_early_answers = true;
   if (!call->api.keep_alive || client->receiving == call) client->last_request = true;
   if (client->receiving == call) client->receiving = NULL; /* the rest of the body is not read */
 }
@@ -292,6 +298,7 @@ void call_hurry(struct connections *c, struct client *client) {
 
 bool call_stop(struct connections *c, struct call *call) {
   struct client *client = call->client;
+  admission_release(c, call);
   if (call->relay != NULL) {
     relay_end(c, call);
   } else if (!api_cancel(c->replica, &call->api)) { /* its result is still to come */
@@ -313,7 +320,7 @@ void calls_close(struct connections *c, struct client *client) {
         call->relay != NULL || api_cancel(c->replica, &call->api)) {
       call_free(c, call);
     } else {
-      detach(call); /* its result is still to come, and releases it */
+      detach(c, call); /* its result is still to come, and releases it */
       accounts_count_call(c, call);
     }
   }
@@ -329,7 +336,9 @@ void call_tell(struct connections *c, struct call *call) {
 
 static void complete(struct connections *c, struct call *call, struct replica_result *result) {
   const size_t before = call->answer.n;
+  admission_dequeue(c, call);
   call_went_on(call, api_complete(c->api, c->view, c->replica, &call->api, call, result, &call->answer));
+  if (call->state == CALL_IS_DONE) admission_release(c, call);
   call_tell(c, call);
   turn_spend(c, call, CALL_UNITS, call->answer.n - before);
   if (call->client != NULL) call_wake(c, call);
@@ -376,6 +385,7 @@ void connections_result(struct connections *c, const struct api_view *view, stru
     if (client != NULL && call->is_head) client_head_answered(c, call);
   } else { /* calls_release() makes the answer */
     call->state = CALL_IS_DUE;
+    client->has_early_answers = true;
     if (!call->is_write) call->due_us = timing_now_us(c);
     call->api.result = *result;
   }
@@ -404,20 +414,36 @@ int call_status(const struct call *call) {
   return (digits[0] - '0') * 100 + (digits[1] - '0') * 10 + (digits[2] - '0');
 }
 
-/* Tells the client, in the first response of its connection, how many requests it may pipeline. Connection
- * names the header, so that it ends at the next hop (RFC 9110, 7.6.1). */
-static void offer_pipeline(struct call *call) {
-  struct bytes *answer = &call->answer;
-  call->client->owes_pipeline_offer = false;
-  if (!call->api.keep_alive || call->client->last_request || call->status < 200) return;
-  char lines[64];
-  const size_t n = (size_t)snprintf(lines, sizeof lines,
-                                    "Connection: keep-alive\r\nKeep-Alive: pipeline=%d\r\n", PIPELINE_MAX);
+/* Inserts header lines behind the answer's status line. */
+static void insert_headers(struct bytes *answer, const char *lines) {
+  const size_t n = strlen(lines);
   const uint8_t *end = bytes_reserve(answer, n);
   uint8_t *headers = (uint8_t *)memchr(answer->data, '\n', answer->n) + 1;
   memmove(headers + n, headers, (size_t)(end - headers));
   memcpy(headers, lines, n);
   answer->n += n;
+}
+
+/* Tells the client, in the first response of its connection, how many requests it may pipeline. Connection
+ * names the header, so that it ends at the next hop (RFC 9110, 7.6.1). */
+static void offer_pipeline(struct call *call) {
+  call->client->owes_pipeline_offer = false;
+  if (!call->api.keep_alive || call->client->last_request || call->status < 200) return;
+  char lines[64];
+  snprintf(lines, sizeof lines, "Connection: keep-alive\r\nKeep-Alive: pipeline=%d\r\n", PIPELINE_MAX);
+  insert_headers(&call->answer, lines);
+}
+
+/* A client that has gone looks like one that has only closed its sending side, until something is written to
+ * it: then the next write fails. Every answer starts with the same bytes, so these are sent ahead, one each
+ * time. */
+void client_probe(struct connections *c, struct client *client) {
+  static const char start[] = "HTTP/1.1 ";
+  const struct call *call = client_first_call(client);
+  if (!client->ended || client->stream->closing || client->probed_bytes == strlen(start)) return;
+  if (call == NULL || call->is_write || call->begun || call->api.job_kind == JOB_UNLIMITED) return;
+  bytes_append(&client->stream->out, &start[client->probed_bytes++], 1);
+  outbox_stream_touch(c->outbox, client->stream);
 }
 
 /* "Connection: close" tells a client that its later requests were not begun (RFC 9112, 9.6). Where they
@@ -444,6 +470,8 @@ static void put_out(struct connections *c, struct call *call) {
     const bool has_successor = call->client->calls_n > 1 || call->client->deferred;
     if (call->client->last_request && has_successor && !call->api.streams && !call->client->is_shared)
       postpone_close(&call->answer);
+    if (call->client->probed_bytes > 0) bytes_consume(&call->answer, call->client->probed_bytes);
+    call->client->probed_bytes = 0;
   }
   if (out->n == 0 && call->answer.n > ANSWER_KEPT_BYTES) { /* too much to copy */
     bytes_close(out);
@@ -456,13 +484,39 @@ static void put_out(struct connections *c, struct call *call) {
   if (call->answer.capacity > ANSWER_KEPT_BYTES) bytes_close(&call->answer);
 }
 
+/* Sends a follower the answers that are ready behind a slower one. */
+static void release_early_answers(struct connections *c, struct client *client) {
+  size_t overtaken_n = 0;
+  for (struct list_link *at = list_first(&client->calls), *next; at != NULL; at = next) {
+    struct call *call = CONTAINER_OF(at, struct call, link);
+    next = list_next(&client->calls, at);
+    if (call->begun || client->last_request) return;
+    if (call->state == CALL_IS_DUE) {
+      if (overtaken_n == 0 || !has_room(call) || turn_is_spent(c, client)) return;
+      complete_due(c, call);
+    }
+    if (call->state != CALL_IS_DONE || !call->is_independent) {
+      overtaken_n++;
+      continue;
+    }
+    char line[64];
+    snprintf(line, sizeof line, OVERTAKES_HEADER "%zu\r\n", overtaken_n);
+    insert_headers(&call->answer, line);
+    put_out(c, call);
+    timing_end(c, call);
+    call_free(c, call);
+  }
+  client->has_early_answers = false;
+}
+
 void calls_release(struct connections *c, struct client *client) {
   bool any = false;
   for (struct call *call; (call = client_first_call(client)) != NULL;) {
     /* A read is answered only when it is first. So many reads, on a connection that takes its time, cost the
-     * memory of one answer; the state only becomes newer meanwhile. */
+     * memory of one answer; the state only becomes newer meanwhile. A read with a job slot does not wait for
+     * memory here, since those that wait for its slot may hold it all. */
     if (call->state == CALL_IS_DUE && has_room(call) && !turn_is_spent(c, client) &&
-        !accounts_must_wait(c, client, false))
+        (call->slot != JOB_UNLIMITED || !accounts_must_wait(c, client, false)))
       complete_due(c, call);
     const bool is_done = call->state == CALL_IS_DONE;
     /* The answer of a second leader need not hold for the first attempt. */
@@ -471,7 +525,7 @@ void calls_release(struct connections *c, struct client *client) {
       call->answer.n = 0;
       forward_fail(c, call);
     }
-    if (is_done || (call->api.streams && !call_is_held(call))) put_out(c, call);
+    if (is_done || (call->api.streams && !call_is_held(call) && !call_lacks_slot(call))) put_out(c, call);
     if (is_done || (call->api.is_watching && call->begun)) timing_end(c, call);
     if (!is_done) {
       accounts_count_call(c, call);
@@ -481,7 +535,8 @@ void calls_release(struct connections *c, struct client *client) {
     call_free(c, call);
     any = true;
   }
-  if (client->has_held_jobs && has_room_for_jobs(client) && !list_is_linked(&client->waiting_link)) {
+  if (client->has_early_answers && takes_any_order(client)) release_early_answers(c, client);
+  if (client->has_held_jobs && has_room_for_jobs(client)) {
     client->has_held_jobs = false;
     for (struct list_link *at = list_first(&client->calls); at != NULL; at = list_next(&client->calls, at))
       call_wake(c, CONTAINER_OF(at, struct call, link));
@@ -525,6 +580,7 @@ void connections_begin_turn(struct connections *c, const struct api_view *view) 
   continue_put_off(c, RANK_FIRST, NODE_TURN_UNITS);
   continue_put_off(c, RANK_UNAUTHENTICATED, UNAUTHENTICATED_UNITS);
   accounts_resume(c);
+  admission_resume(c);
   continue_put_off(c, RANK_USUAL, NODE_TURN_UNITS);
   waiting_try(c);
   accounts_enforce(c);
@@ -536,7 +592,7 @@ static bool gives_way(const struct connections *c, const struct call *call) {
 
 /* Returns the call to work at next in this turn, or NULL. Calls that are passed over keep their place. */
 static struct call *next_runnable(const struct connections *c) {
-  enum { PASSED_MAX = 128 }; /* more than the lists, exports and imports that may be under way */
+  enum { PASSED_MAX = JOB_KINDS_N * JOBS_OF_A_KIND_MAX }; /* more than one token's jobs with a slot */
   if ((c->numbers.turn_units >= NODE_TURN_UNITS || c->slice_units > 0) && c->turn_worked) return NULL;
   struct list_link *at = list_first(&c->runnable);
   for (size_t i = 0; at != NULL && i < PASSED_MAX; i++, at = list_next(&c->runnable, at)) {
@@ -579,20 +635,22 @@ bool connections_work(struct connections *c, const struct api_view *view) {
   if (api_watchers_are_due(c->api, c->replica, c->outbox->now_ms))
     api_poll_watchers(c->api, view, c->replica);
   wake_sleepers(c);
-  for (struct call *call; (call = next_runnable(c)) != NULL;) {
+  admission_resume(c);
+  for (struct call *call; (call = next_runnable(c)) != NULL; admission_resume(c)) {
     struct client *client = call->client;
     const size_t units = slice_units(c, call), before = call->answer.n;
     size_t left = units;
     list_remove(&call->runnable);
     if (!is_runnable(call)) continue;
-    if (lacks_memory(c, call)) {
-      client->has_held_jobs = client->has_held_jobs || call->is_independent;
+    if (!admission_begin_step(c, call)) {
+      any = true;
       continue;
     }
     call_went_on(call, api_step_job(c->api, view, c->replica, &call->api, call, &left, &call->answer));
     call_tell(c, call);
     turn_spend(c, call, CALL_UNITS + units - left, call->answer.n - before);
     count_slice(c, call, CALL_UNITS + units - left);
+    admission_end_step(c, call, CALL_UNITS + units - left);
     if (call->state == CALL_SLEEPS && !call->api.blocks_others) {
       if (call->due_us == 0) call->due_us = timing_now_us(c);
       if (client->ended || c->draining) call_hurry(c, client);

@@ -25,7 +25,7 @@
  *   connections end with the answer too.
  *
  * For any other request of a guest a stream without a token is closed, or a client of the token that has most
- * slots (api_must_yield()). If nobody has to give way, the request is refused. A guest whose request is not
+ * slots (must_yield()). If nobody has to give way, the request is refused. A guest whose request is not
  * here after a second is closed, however much of it has come. When there are many guests, the first of these
  * go earlier, so that there is always room for the newcomers of the next turn. */
 #include "connections/internal.h"
@@ -111,17 +111,20 @@ static struct client *find_dispensable(const struct account *account, bool only_
   return stream != NULL || only_streams ? stream : other;
 }
 
+/* The right to manage has priority; otherwise tokens share the slots evenly. The asker's guest counts. */
+static bool must_yield(const struct account *holder, const struct account *asker) {
+  return holder->manages == asker->manages ? holder->clients_n > asker->clients_n : asker->manages;
+}
+
 /* Closes a busy client of another token, or a stream without a token. False: nobody has to give way. */
 static bool displace(struct connections *c, const struct account *own, bool is_stream) {
-  const struct api_sender asker = {own->name, own->manages};
   const struct account *most = NULL, *anyone = NULL;
   for (struct list_link *at = list_first(&c->accounts); at != NULL; at = list_next(&c->accounts, at)) {
     const struct account *account = CONTAINER_OF(at, struct account, link);
-    const struct api_sender holder = {account->name, account->manages};
     if (strcmp(account->name, GRANT_ANYONE) == 0) anyone = account;
     if (strcmp(account->name, ACCOUNT_OF_NEWCOMERS) == 0) continue; /* their tokens are not known yet */
     if (most != NULL && account->clients_n <= most->clients_n) continue;
-    if (api_must_yield(holder, account->clients_n, asker, own->clients_n - 1)) most = account;
+    if (must_yield(account, own)) most = account;
   }
   struct client *client = NULL;
   if (anyone != NULL && !(own == anyone && is_stream)) client = find_dispensable(anyone, true);

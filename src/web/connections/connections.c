@@ -25,6 +25,7 @@ struct connections *connections_new(const struct connections_options *options) {
                                 &c->relays,   &c->offered,  &c->idle,       &c->silent,
                                 &c->slow,     &c->guests,   &c->newcomers,  &c->accounts};
   for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) list_init(lists[i]);
+  list_init(&c->admitted);
   for (size_t i = 0; i < RANKS_N; i++) list_init(&c->put_off[i]);
   c->outbox = options->outbox;
   c->api = options->api;
@@ -279,9 +280,10 @@ static void take_request(struct connections *c, struct client *client) {
   /* The leader opens another connection when its last spare one is used, so the request can wait for it. */
   const bool awaits_connection = action == API_FORWARD && c->view->leader != NULL &&
                                  c->view->leader_token == NULL && c->outbox->now_ms < call->api.give_up_ms &&
-                                 (needs_relay ? c->relays_n < RELAYS_MAX : !forward_has_connection(c, call));
+                                 (needs_relay || !forward_has_connection(c, call));
   if (action == API_LEADERLESS || awaits_connection) {
     client->deferred = client->was_leaderless = true;
+    client->needs_relay = needs_relay;
     client->is_proven = call->api.is_proven; /* only for the same request again */
     client->give_up_ms = call->api.give_up_ms;
     if (client->give_up_ms < c->give_up_ms) c->give_up_ms = client->give_up_ms;
@@ -335,7 +337,7 @@ static void answer_malformed(struct connections *c, struct client *client, const
 bool client_has_write_in_doubt(struct client *client) {
   const struct call *first = client_first_call(client);
   if (first == NULL || !first->is_write || first->is_head) return false;
-  return !first->api.has_no_effect || client->calls_n > 1;
+  return first->in_doubt || !api_job_has_no_effect(&first->api) || client->calls_n > 1;
 }
 
 void client_evict(struct connections *c, struct client *client, const char *detail) {
@@ -357,6 +359,7 @@ void client_evict(struct connections *c, struct client *client, const char *deta
   if (is_told) {
     http_parser_headers(client->parser, client->request);
     if (!is_in_doubt) api_reject_busy(c->api, c->view, client->request, detail, &stream->out);
+    bytes_consume(&stream->out, client->probed_bytes);
     outbox_stream_close_after_flush(c->outbox, stream);
   } else {
     slots_cut_off(c, client);
@@ -404,6 +407,7 @@ static bool may_take_more(const struct connections *c, const struct client *clie
   if (client->body == BODY_ASKS || client->body == BODY_WAITS) return false;
   if (receiving != NULL) {
     const size_t n = receiving->api.body.n;
+    if (n > 0 && (call_is_queued(receiving) || call_lacks_slot(receiving))) return false;
     const bool is_ahead = n >= STREAMED_PIECE_BYTES && receiving->state != CALL_STARVES;
     return n < receiving->api.body_bytes_max && !(is_ahead && accounts_are_tight(c));
   }
@@ -411,8 +415,6 @@ static bool may_take_more(const struct connections *c, const struct client *clie
     /* Nothing is read behind a long request: the next may have a large body too, and one is enough. */
     const struct call *last = client_last_call(client);
     if (last->api.job != NULL && !last->allows_any_order && !marks_pipelined_requests(client)) return false;
-    /* Another request could take the client out of the queue for memory, and nothing would wake its jobs. */
-    if (client->jobs_n > 0 && list_is_linked(&client->waiting_link)) return false;
     if (last->relay != NULL || client->calls_n >= PIPELINE_MAX) return false;
     if (client->calls_bytes >= PIPELINE_BYTES_MAX) return false;
   }
@@ -515,11 +517,11 @@ static void settle_buffers(struct connections *c, struct client *client) {
   settle_end(c, client);
 
   /* A silent client that waits for a leader or for changes is read, to see when it goes. So is one that waits
-   * for a patch or a transaction: to stop and start reading would take two system calls for each. */
+   * for a job: besides, to stop and start reading would take two system calls for each. */
   const struct call *first = client_first_call(client);
-  const bool awaits_write = first != NULL && first->is_write && first->is_job && !first->body_streams;
+  const bool awaits_job = first != NULL && (first->is_job || first->api.job != NULL) && !first->body_streams;
   const bool is_heard =
-      (list_is_linked(&client->leaderless) || awaits_write || (first != NULL && first->api.is_watching)) &&
+      (list_is_linked(&client->leaderless) || awaits_job || (first != NULL && first->api.is_watching)) &&
       stream->in.n == 0;
   const bool pauses = !may_take_more(c, client) && !client->last_request && !is_heard;
   if (!stream->closing && pauses != stream->paused) {
@@ -654,6 +656,7 @@ void connections_ended(struct connections *c, const struct api_view *view, struc
   client_of(stream)->ended = true;
   call_hurry(c, client_of(stream));
   settle_end(c, client_of(stream));
+  client_probe(c, client_of(stream));
 }
 
 void connections_check_deadline(struct connections *c, const struct api_view *view,
@@ -664,8 +667,9 @@ void connections_check_deadline(struct connections *c, const struct api_view *vi
   static const struct http_error too_slow = {
       408, "request_timeout", "Less than 64 KiB of the body arrived within 30 s; send it faster."};
   const uint64_t now_ms = c->outbox->now_ms;
-  const bool is_late = now_ms >= stream->deadline_ms;
   c->view = view;
+  if (stream->kind == STREAM_CLIENT) admission_check_deadline(c, client_of(stream));
+  const bool is_late = now_ms >= stream->deadline_ms;
   if (stream->kind == STREAM_FORWARD) {
     if (is_late) forward_end(c, stream);
     return;
@@ -678,6 +682,7 @@ void connections_check_deadline(struct connections *c, const struct api_view *vi
       !client->is_follower && c->lacked_slot_ms != 0 && now_ms - c->lacked_slot_ms < GUEST_MS;
   accounts_count(c, client);
   if (accounts_evict_stalled(c, client)) return;
+  client_probe(c, client);
   if (lacks_slots && now_ms - stream->undrained_since_ms >= GUEST_MS) {
     slots_cut_off(c, client);
   } else if (now_ms - stream->undrained_since_ms >= DRAIN_DEADLINE_MS) {

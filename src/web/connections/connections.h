@@ -21,7 +21,7 @@ enum {
   PIPELINE_MAX = 256,       /* unanswered requests of one connection */
   ALL_PIPELINES_MAX = 4096, /* of all connections, behind their first ones: then long pipelines wait */
   UNDRAINED_BYTES_MAX = 256 * 1024, /* written to one client and not yet gone: no more requests are read */
-  IMPORT_UNDRAINED_BYTES_MAX = 8 * 1024 * 1024, /* the same during an import; there are 16 of them at most */
+  IMPORT_UNDRAINED_BYTES_MAX = 8 * 1024 * 1024, /* the same during an import */
   PIPELINE_BYTES_MAX = 8 * 1024 * 1024,         /* of a connection's unanswered requests: no more are read */
   CLIENTS_BYTES_DEFAULT = 64 * 1024 * 1024,     /* the same until connections_limit_memory() is called */
   CLIENT_BYTES_SPARED = 64 * 1024,          /* of buffers that an idle connection keeps while there is room */
@@ -44,6 +44,10 @@ enum {
   RELAYED_BYTES_MAX = 256 * 1024, /* of one import, each way: beyond it the faster side is not read */
   RESEND_MS = 20,                 /* between two attempts, while nothing is new about the leader */
   CONNECT_DEADLINE_MS = 5000,     /* for a connection to the leader */
+  IMPORTS_MAX = 16,               /* imports and restores that run at a time */
+  JOBS_OF_A_KIND_MAX = 64,        /* the same for each other enum job_kind */
+  QUEUE_TOO_LONG_MS = 1000,       /* a queue for job slots takes no more while its first has waited so long */
+  QUEUE_DEADLINE_MS = 20000,      /* for a job's wait; a follower waits BODY_DEADLINE_MS for the answer */
   HEAD_DEADLINE_MS = 10000,
   BODY_DEADLINE_MS = 30000,
   STREAMED_DEADLINE_MS = 30000,        /* for each STREAMED_PROGRESS_BYTES of a streamed body, or its end */
@@ -60,7 +64,7 @@ struct connections_options {
   struct api *api;
   size_t connections_max;
   size_t document_bytes_max;
-  size_t slice_units; /* for tests: a turn has only one slice, of this size; 0: the usual slices */
+  size_t slice_units; /* for tests: a turn has one slice, of this size, and few jobs run; 0: as usual */
 };
 
 struct connections;
@@ -76,6 +80,8 @@ struct connections_numbers {
   size_t connections;            /* open ones, of clients */
   size_t followers;              /* open ones of followers, which pass writes on */
   size_t bytes, bytes_max;       /* of memory that clients hold, and its bound */
+  size_t queued;                 /* jobs that wait for a slot or for memory */
+  uint64_t shed;                 /* jobs that have got 503 instead of their turn */
   size_t turn_units;             /* taken by requests in this turn, or in the last one when it is over */
   struct api_request_counters *requests; /* for GET /metrics */
 };

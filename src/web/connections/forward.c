@@ -1,14 +1,15 @@
 /* Requests that need the leader, on a node that follows it: they are passed on, sent again where that does no
  * harm, or wait until there is a leader.
  *
- * Quick writes go over one connection to the leader, and their answers come back in the same order. When the
+ * Quick writes go over one connection to the leader, and their answers come back over it. When the
  * connection ends, nobody knows whether the leader has acted on the unanswered ones. A request with an
  * Idempotency-Key is then sent again, since it takes effect once however often it is sent. So is a request
  * that never reached a leader, or that a leader has refused: it leads no more, or was restarted and has a new
  * token. A repeated request goes where a new one would go: to the next leader, which may be this node.
  *
- * A slow answer holds back all behind it. So each group of writes that may be slow, such as the claims on one
- * collection, shares another connection, as far as there are enough (api_call.forwarding_group).
+ * An answer may overtake those for other clients (OVERTAKES_HEADER). But an older leader answers in order,
+ * and any leader reads only so many requests ahead. So each group of writes that may be slow, such as the
+ * claims on one collection, shares another connection, as far as there are enough (api_call.forwarding_group).
  *
  * An import has a connection of its own. Its body goes to the leader as it comes, and the leader's answer
  * comes back likewise. Nothing is gathered: a side that is ahead by RELAYED_BYTES_MAX is not read until the
@@ -70,7 +71,9 @@ static struct forward *forward_open(struct connections *c) {
   if (leader == NULL || !c->view->can_forward) return NULL;
   if (c->view->leader_token == NULL) {
     struct forward *f = find_offered(c, leader->id);
-    if (f != NULL) list_remove(&f->offered);
+    if (f == NULL) return NULL;
+    list_remove(&f->offered);
+    f->stream->deadline_ms = UINT64_MAX;
     return f;
   }
   /* An older leader, which opens none. */
@@ -189,6 +192,24 @@ void forward_fail(struct connections *c, struct call *call) {
   api_respond_forward_failed(c->api, c->view, &call->api, call->in_doubt, &call->answer);
 }
 
+/* Removes the call that a response is for from f->calls, and OVERTAKES_HEADER from the response's head.
+ * Returns NULL if there is no such call. */
+static struct call *take_answered_call(struct forward *f, struct bytes *head) {
+  const size_t name_bytes = strlen(OVERTAKES_HEADER);
+  uint64_t position = 0;
+  if (head->n > name_bytes && memcmp(head->data, OVERTAKES_HEADER, name_bytes) == 0) {
+    const char *digits = bytes_text(head) + name_bytes;
+    const size_t n = strcspn(digits, "\r");
+    if (!slice_to_u64((struct slice){digits, n}, &position)) return NULL;
+    bytes_consume(head, name_bytes + n + strlen("\r\n"));
+  }
+  if (position >= f->calls.n) return NULL;
+  struct call **calls = queue_at(&f->calls, 0), *call = calls[position];
+  for (; position > 0; position--) calls[position] = calls[position - 1];
+  queue_pop(&f->calls);
+  return call;
+}
+
 void forward_receive(struct connections *c, struct node_stream *stream, const uint8_t *data, size_t n) {
   struct forward *f = stream->owner;
   size_t used = 0;
@@ -205,14 +226,12 @@ void forward_receive(struct connections *c, struct node_stream *stream, const ui
                                                  &consumed, &response);
     used += consumed;
     if (got == 0) break;
-    struct call **first = got > 0 ? queue_at(&f->calls, 0) : NULL;
-    if (first == NULL) { /* no response, or one without a request */
+    struct call *call = got > 0 ? take_answered_call(f, &response.head) : NULL;
+    if (call == NULL) { /* no response, or one without a request */
       if (got > 0) http_response_close(&response);
       forward_end(c, stream);
       return;
     }
-    struct call *call = *first;
-    queue_pop(&f->calls);
     stream->deadline_ms = f->calls.n > 0  ? c->outbox->now_ms + BODY_DEADLINE_MS
                           : f->group != 0 ? c->outbox->now_ms + SLOW_FORWARD_IDLE_MS
                                           : UINT64_MAX;
@@ -339,6 +358,20 @@ static bool relay_has_room(const struct call *call) {
   return call_is_held(call) || stream->undrained_bytes + stream->out.n + call->answer.n < RELAYED_BYTES_MAX;
 }
 
+/* Makes the connection of a finished request a spare one, if other requests wait for one. The leader opens
+ * new ones only one after the other, which is too slow for a burst. */
+static void relay_reuse(struct connections *c, struct forward *f) {
+  if (list_is_empty(&c->leaderless) || c->view->leader_token != NULL) return;
+  if (f->import->body_streams || f->stream->is_outdated || f->stream->paused) return;
+  f->import->relay = NULL;
+  f->import = NULL;
+  list_remove(&f->relay);
+  c->relays_n--;
+  f->stream->deadline_ms = c->outbox->now_ms + SLOW_FORWARD_IDLE_MS;
+  list_append(&c->offered, &f->offered);
+  c->offers++;
+}
+
 void relay_take(struct connections *c, struct forward *f) {
   struct node_stream *stream = f->stream;
   struct call *call = f->import;
@@ -367,10 +400,12 @@ void relay_take(struct connections *c, struct forward *f) {
       if (!response.keep_alive || !call->api.body_ended) call->api.keep_alive = false;
       api_relay_leader_response(c->api, &call->api, response.status, slice_of_bytes(&response.head),
                                 slice_of_bytes(&response.body), &call->answer);
+      bytes_consume(&stream->in, used + consumed);
+      if (response.keep_alive) relay_reuse(c, f);
       http_response_close(&response);
       relay_end(c, call);
       call_complete(c, call);
-      break;
+      return;
     case HTTP_RESPONSE_END:
       http_response_last_chunk(&call->answer, call->api.http_1_0);
       relay_end(c, call);
@@ -526,16 +561,19 @@ bool waiting_try(struct connections *c) {
                            now.committed_own_term != old.committed_own_term || now.hands_on != old.hands_on ||
                            now.writes_stopped != old.writes_stopped || now.writes_begin != old.writes_begin ||
                            now.disk_full != old.disk_full || now.takes != old.takes ||
-                           now.has_told != old.has_told || now.offers != old.offers;
+                           now.has_told != old.has_told;
+  const bool has_offer = now.offers != old.offers;
 
-  bool any = resend_try(c, has_changed); /* requests that were sent before also came before */
+  bool any = resend_try(c, has_changed || has_offer); /* requests that were sent before also came before */
   struct list_link *last = list_last(&c->leaderless), *next;
-  if (last == NULL || (!has_changed && c->outbox->now_ms < c->give_up_ms)) return any;
+  if (last == NULL || (!has_changed && !has_offer && c->outbox->now_ms < c->give_up_ms)) return any;
   c->give_up_ms = UINT64_MAX;
   for (struct list_link *at = list_first(&c->leaderless); at != NULL; at = next) {
     struct client *client = CONTAINER_OF(at, struct client, leaderless);
     next = at != last ? list_next(&c->leaderless, at) : NULL; /* clients that wait on come behind the last */
-    if (has_changed || c->outbox->now_ms >= client->give_up_ms) {
+    /* Thousands may wait for a connection of their own, and only one of them gets it. */
+    const bool may_connect = has_offer && (!client->needs_relay || find_offered(c, now.leader) != NULL);
+    if (has_changed || may_connect || c->outbox->now_ms >= client->give_up_ms) {
       list_remove(at);
       client_continue(c, client);
       any = true;

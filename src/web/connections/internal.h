@@ -3,6 +3,7 @@
  *   connections.c       reads requests, and keeps deadlines
  *   connection_slots.c  decides which connections have a slot
  *   accounts.c          counts each token's connections and memory, and bounds the memory
+ *   admission.c         lets jobs wait for a slot and for memory
  *   unauthenticated.c   counts what comes from an address without a good token
  *   calls.c             runs requests: results, long requests in slices, answers in order, timing
  *   forward.c           passes writes on to the leader, repeats them, and holds requests without a leader */
@@ -54,6 +55,14 @@ struct call {
   bool was_leaderless;          /* the request has waited for a leader */
   bool is_forwarded;            /* the request was sent to the leader */
   struct forward *relay;        /* passes the streamed body on to the leader; NULL: nothing does */
+  /* Of a job (admission.c): */
+  struct list_link queued;   /* in account->queues, while it waits */
+  struct list_link admitted; /* in connections->admitted */
+  enum job_kind slot;        /* the kind of slot that it has; JOB_UNLIMITED: none */
+  bool has_scanned;          /* it has had a slice as a JOB_SCAN */
+  size_t reserved_bytes;     /* api.reserved_bytes, as it is counted in connections->reserved_bytes */
+  uint64_t queued_ms;        /* when it began to wait for its next step; 0: it has not */
+  uint64_t queued_us;        /* the length of its earlier waits */
   /* Of a request that was sent to the leader: */
   struct http_request *request; /* a copy, to send it again; owned; NULL: there is none */
   uint64_t came_ms, give_up_ms; /* when it came, and until when it may be sent again */
@@ -80,6 +89,11 @@ enum body_state {
   BODY_SKIPPED,  /* the request is refused, and its small body is read only to get to the next one */
 };
 
+/* A token has a queue for the slots of each enum job_kind, and these for memory. */
+enum { QUEUE_OF_BLOCKING_JOBS = JOB_KINDS_N, QUEUE_OF_LARGE_JOBS, QUEUE_OF_SMALL_JOBS, QUEUES_N };
+
+enum { SMALL_ACCOUNT_PART = 16 }; /* a token that holds less of the memory for clients does not wait */
+
 /* The connections and the memory of one token, or of clients without one. */
 struct account {
   struct list_link link;               /* in clients->accounts */
@@ -93,6 +107,11 @@ struct account {
   size_t waiting_bytes;   /* the part of `bytes` that clients hold while they wait for more */
   size_t stream_bytes;    /* another part: the sum of call->stream_bytes */
   struct list waiting[2]; /* of struct client: with a request or an answer, and with a body */
+  size_t output_bytes;    /* another part: the sum of client->output_bytes */
+
+  struct list queues[QUEUES_N];    /* of struct call */
+  size_t job_slots_n[JOB_KINDS_N]; /* the slots that its jobs have */
+  size_t wasted_units;             /* of first slices whose scans had to wait afterwards */
 };
 #define ACCOUNT_OF_NEWCOMERS "new connections" /* no token has this name */
 
@@ -112,6 +131,7 @@ struct client {
   bool is_proven;      /* `request` was begun before, and its client has proved that it knows the secret */
   struct list_link leaderless; /* in clients->leaderless, while `request` waits for a leader */
   uint64_t give_up_ms;         /* until when it does */
+  bool needs_relay;            /* it waits for a connection of its own to the leader */
   enum rank rank;              /* of the request that was begun last, or waits to be */
   struct list_link put_off;    /* in clients->put_off[rank] or clients->upgraded */
   bool has_decided_offer;      /* its first request has arrived */
@@ -123,6 +143,8 @@ struct client {
   size_t calls_n;
   size_t jobs_n;                /* calls that a later write could overtake */
   bool has_held_jobs;           /* independent jobs wait for memory */
+  bool has_early_answers;       /* a call behind the first may have its result */
+  size_t probed_bytes;          /* of the next answer, which client_probe() has sent ahead */
   size_t unsent_n;              /* calls that wait to be sent again: no other request begins before them */
   struct call *receiving;       /* the last call, while its body is streamed; NULL: none */
   size_t progress_bytes;        /* of a request, that have come since `progress_ms` */
@@ -145,6 +167,7 @@ struct client {
   struct list_link of_account;   /* in account->clients */
   struct list_link waiting_link; /* in account->waiting */
   size_t bytes;                  /* of its buffers, as they are counted in the account */
+  size_t output_bytes;           /* the part of them that is output */
   size_t calls_bytes;            /* the sum of call->bytes */
   size_t waiting_bytes;          /* as counted in account->waiting_bytes */
   uint64_t waiting_since_ms;     /* while it is in account->waiting */
@@ -221,6 +244,13 @@ struct connections {
   bool may_resume;          /* some was freed since they were last looked at */
   uint64_t cut_off_told_ms; /* when the log last said that it was too much; 0: never */
 
+  /* Jobs. */
+  size_t job_slots_n[JOB_KINDS_N]; /* in use */
+  struct list admitted;            /* of struct call: the jobs that have had a step */
+  struct call *large_job;          /* the only large one that runs while memory is tight; may be NULL */
+  size_t reserved_bytes;           /* of all jobs; not a part of numbers.bytes */
+  size_t ceiling_bytes;            /* the most that numbers.bytes may be, with the largest job */
+
   /* The turn. */
   size_t slice_units;           /* as in connections_options */
   bool turn_worked;             /* some of the turn's units were taken by api_step_job() */
@@ -278,6 +308,18 @@ static inline bool client_has_output(const struct client *client) {
   return client->stream->out.n > 0 || client->stream->undrained_bytes > 0;
 }
 
+static inline bool call_is_queued(const struct call *call) {
+  return list_is_linked(&call->queued);
+}
+
+/* Such a call may yet get 503, so nothing of its answer may leave. */
+static inline bool call_lacks_slot(const struct call *call) {
+  return call->api.job_kind != JOB_UNLIMITED && call->slot != call->api.job_kind;
+}
+
+/* A leader's response to a follower starts with this header if it overtakes others. The value is their number. */
+#define OVERTAKES_HEADER "Coracle-Overtakes: "
+
 static inline void unlink_if_linked(struct list_link *link) {
   if (list_is_linked(link)) list_remove(link);
 }
@@ -317,17 +359,33 @@ void accounts_count(struct connections *, struct client *);
 /* False: the client's next request waits for its earlier ones. The queues of reads and of forwarded writes
  * are bounded, and must have room for the first request of each connection. */
 bool accounts_may_pipeline(const struct connections *, const struct client *);
-/* Some accounts may have to wait. */
+/* More than half, and more than three quarters, of the memory for clients is in use. */
 bool accounts_are_tight(const struct connections *);
+bool accounts_are_nearly_full(const struct connections *);
 /* True: there is no memory for the client's body, or for its next request or answer. accounts_resume() calls
  * client_continue() when there is. */
 bool accounts_must_wait(struct connections *, struct client *, bool for_body);
 void accounts_resume(struct connections *);
 /* Evicts the client if it has stalled and others wait for its memory, or has itself waited too long. */
 bool accounts_evict_stalled(struct connections *, struct client *);
-/* Evicts clients until the memory is within its bound, and those that have lost their slots. To be called at
- * the end of each event that may take memory. */
+/* Ends requests until the memory is within its bound. Call it after each event that may take memory. */
 void accounts_enforce(struct connections *);
+
+/* admission.c */
+/* Returns true if the job may take a step now. Otherwise it waits, or has got 503 and may be freed. */
+bool admission_begin_step(struct connections *, struct call *);
+void admission_end_step(struct connections *, struct call *, size_t units);
+/* Takes the call out of its queue, if it waits. */
+void admission_dequeue(struct connections *, struct call *);
+/* The same, and frees its slot. */
+void admission_release(struct connections *, struct call *);
+/* Wakes the jobs whose turn has come. Call it before each step. */
+void admission_resume(struct connections *);
+/* Answers the client's jobs that have waited too long with 503. */
+void admission_check_deadline(struct connections *, struct client *);
+/* Answers one waiting job of the account with 503. Returns false if there is none. */
+bool admission_shed_newest(struct connections *, const struct account *);
+size_t admission_largest_job_bytes(const struct connections *);
 
 /* connection_slots.c */
 /* Connections may take so much more memory. Idle ones are closed if there are too many for that. */
@@ -391,6 +449,8 @@ void call_complete(struct connections *, struct call *);
 void call_hurry(struct connections *, struct client *);
 /* Moves the answers that are ready, in order, to the connection's output. */
 void calls_release(struct connections *, struct client *);
+/* Finds out whether a client that has ended its input still waits for its read. */
+void client_probe(struct connections *, struct client *);
 /* The connection has gone. */
 void calls_close(struct connections *, struct client *);
 /* Logs the lines that the call has for the node's log. */

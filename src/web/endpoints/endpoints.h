@@ -34,7 +34,6 @@ bool restore_check_leader(struct exchange *);
 
 /* Lists of collections and of documents: lists.c */
 endpoint collections_get, collection_get;
-extern const struct concurrency_limit list_slots;
 
 /* Several reads from one view: read/batch.c */
 endpoint reads_post;

@@ -11,6 +11,7 @@
 #include "api/proposals.h"
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/write/tally.h"
 
 bool forget_validate(struct exchange *x) {
   return require_leader_version(x, PROTOCOL_FORGET, "forget");
@@ -23,7 +24,6 @@ static bool is_forgetting(const struct exchange *x) {
 /* Each forget begins a log segment, and frees the older ones only with its snapshot. So the leader takes one
  * at a time, or a client in a loop would fill the disks. */
 static enum api_action propose(struct exchange *x, struct job *job, size_t *budget) {
-  static const struct concurrency_limit proposals = {1, "forgets"};
   struct error error;
   (void)budget;
   if (!leader_can_write(x->view, &error)) return respond_error(&x->response, &error);
@@ -34,10 +34,10 @@ static enum api_action propose(struct exchange *x, struct job *job, size_t *budg
                            "space on that node, and try again.",
                            x->view->name);
   if ((is_forgetting(x) && !x->view->forget_keeps_history && !x->view->forget_finds_hidden) ||
-      concurrency_running_count(x->api, &proposals, NULL) > 0)
+      tally_count(x->api, TALLY_OF_FORGETS, NULL) > 0)
     return respond_problem(&x->response, PROBLEM_BUSY,
                            "The leader has not finished the last forget yet; try again.");
-  concurrency_force_acquire(x, &proposals);
+  tally_add(x, TALLY_OF_FORGETS);
   /* Older nodes cannot erase the ids that their claims have left. A higher protocol version ends the way back
    * to them, so it is raised only if there are such ids. */
   const bool erases_ids = store_oldest_claimed_id_revision(replica_store(x->replica)) != 0 &&

@@ -31,8 +31,6 @@ enum {
   OTHER_TRIAL_WAIT_MS = 20000, /* a declaration waits so long for another one of its collection */
 };
 
-static const struct concurrency_limit declaration_slots = {16, "declarations of schemas"};
-
 const struct parameter schema_parameters[] = {
     {"existing", PARAMETER_CHOICE, .choices = "check,keep", .allowed = "check (the default) or keep"},
     {"dry_run", .kind = PARAMETER_BOOLEAN},
@@ -289,7 +287,6 @@ static enum api_action propose(struct exchange *x, struct schema_change *c) {
   if (schema_is_declared(x, c->collection, c->text)) return respond_report(x, c, 200);
   if (!schema_declaration_propose(x, &c->job, c->collection, c->text, &error))
     return respond_error(&x->response, &error);
-  x->call->has_no_effect = false;
   c->stage = STAGE_PROPOSED;
   return API_WAITING;
 }
@@ -433,11 +430,11 @@ static enum api_action declaration_result(struct exchange *x, struct job *job, s
 
 enum api_action schema_put(struct exchange *x) {
   static const struct job_type type = {declaration_step, declaration_result, release};
-  if (!body_require_json(x) || !concurrency_acquire_or_reject(x, &declaration_slots)) return API_RESPONDED;
+  if (!body_require_json(x)) return API_RESPONDED;
   struct schema_change *c = change_new(x, json_trim(x->body));
   c->keeps_existing = parameter_equals(x, "existing", "keep");
   c->is_dry_run = parameter_equals(x, "dry_run", "true");
   c->schema = schema_new(c->text);
-  x->call->has_no_effect = true;
+  x->call->job_kind = JOB_CHANGE;
   return job_begin(x, &c->job, &type);
 }

@@ -15,7 +15,6 @@ enum api_action csv_export(struct exchange *, const struct selection *);
 void csv_append_cell(struct slice value, struct bytes *out);
 #define CSV_BYTE_ORDER_MARK "\xEF\xBB\xBF" /* without it, Excel does not read UTF-8 */
 #define CSV_MEDIA_TYPE "text/csv; charset=utf-8"
-extern const struct concurrency_limit export_slots;
 
 /* Imports NDJSON or CSV into x->collection. */
 endpoint collection_import;

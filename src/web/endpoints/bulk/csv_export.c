@@ -340,7 +340,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
     respond_problem(&x->response, PROBLEM_INVALID_PARAMETER, "%s", e->error);
   else if (e->stage == CSV_IS_OVER)
     response_end_stream(&x->response);
-  else if (x->call->streams || job_require_list_fits(x))
+  else
     return API_WORKING;
   return API_RESPONDED;
 }
@@ -374,7 +374,6 @@ enum api_action csv_export(struct exchange *x, const struct selection *s) {
     write_head(x, s, x->response.out);
     return API_RESPONDED;
   }
-  if (!concurrency_acquire_or_reject(x, &export_slots)) return API_RESPONDED;
   struct csv_export *e = memory_zalloc(sizeof *e);
   write_head(x, s, &e->head);
   e->selection = s;

@@ -27,8 +27,6 @@ enum {
   COLLECTION_UNITS = 3 * DOCUMENT_UNITS, /* cost of finding the next collection, and counting it */
 };
 
-const struct concurrency_limit export_slots = {32, "exports"};
-
 /* ---- Whole collections ---- */
 
 struct export {
@@ -256,7 +254,7 @@ static const struct job_type export_type = {.step = step, .release = release};
 /* Writes the answer up to its body, and takes the view. NULL: the request is answered. */
 static struct export *begin(struct exchange *x, bool is_backup) {
   const struct response *a = &x->response;
-  if (!a->head_only && !concurrency_acquire_or_reject(x, &export_slots)) return NULL;
+  x->call->job_kind = JOB_EXPORT;
   response_begin(a, 200, CACHE_NO_STORE);
   if (!is_backup)
     http_response_header_u64(a->out, "X-Total-Count", store_count(replica_store(x->replica), x->collection));

@@ -34,8 +34,6 @@
 
 enum { BODY_AHEAD_BYTES = 64 * 1024 }; /* that may wait behind a line of the greatest length */
 
-static const struct concurrency_limit import_slots = {16, "imports"};
-
 /* ---- For imports and restores ---- */
 
 bool import_admit_request(struct exchange *x, size_t line_bytes_max) {
@@ -46,7 +44,7 @@ bool import_admit_request(struct exchange *x, size_t line_bytes_max) {
           x, "An import does not support Idempotency-Key, because it consists of many writes. "
              "Give the documents ids, so that repeating the import creates no duplicates."))
     return false;
-  if (!concurrency_acquire_or_reject(x, &import_slots)) return false;
+  x->call->job_kind = JOB_IMPORT;
   /* The body is read to its end, so the next request can come behind it. */
   x->call->keep_alive = x->request->keep_alive;
   x->call->body_bytes_max = line_bytes_max + BODY_AHEAD_BYTES;
@@ -664,6 +662,5 @@ enum api_action collection_import(struct exchange *x) {
   i->lasts_ms = parameter_ttl_ms(x);
   bytes_append_slice(&i->collection, x->collection);
   x->call->streams = !is_table;
-  x->call->has_no_effect = is_table;
   return job_begin(x, &i->job, &type);
 }

@@ -301,7 +301,6 @@ bool import_table_check_body(struct exchange *x, struct import_table *t, size_t 
     reject_questions(&x->response, &t->csv);
   } else {
     t->state = TABLE_STORING;
-    call->has_no_effect = false;
     call->streams = true;
   }
   return t->state == TABLE_STORING;

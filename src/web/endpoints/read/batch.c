@@ -55,7 +55,6 @@ struct batch {
   bool is_stale;              /* the request has ?consistency=stale */
   uint64_t min_revision;      /* the store's revision when the request had waited for it */
   size_t reads_bytes;         /* the memory that the parsed reads hold */
-  bool has_list;
   size_t reads_n, done_n;
   struct named_read reads[READS_MAX];
   struct read_result *results[READS_MAX]; /* those that are begun and not yet written; owned */
@@ -134,8 +133,7 @@ static bool take_view(struct exchange *x, struct batch *b, size_t *budget) {
 static bool parse_next_read(struct exchange *x, struct batch *b, size_t *budget) {
   struct slice object;
   struct error error;
-  if (!json_next_element(&b->unparsed, &object))
-    return (!b->has_list || concurrency_acquire_or_reject(x, &list_slots)) && take_view(x, b, budget);
+  if (!json_next_element(&b->unparsed, &object)) return take_view(x, b, budget);
   if (b->reads_n == READS_MAX)
     return reject_request(
         x, PROBLEM_INVALID_READ,
@@ -145,7 +143,7 @@ static bool parse_next_read(struct exchange *x, struct batch *b, size_t *budget)
   struct named_read *read = &b->reads[b->reads_n++];
   if (!named_read_parse(read, x, object, budget, &error)) return reject_read(x, b->reads_n - 1, &error);
   b->reads_bytes += read->bytes;
-  b->has_list |= read->id.at == NULL;
+  if (read->id.at == NULL) x->call->job_kind = JOB_SCAN;
   return true;
 }
 
@@ -175,7 +173,6 @@ static enum api_action batch_step(struct exchange *x, struct job *job, size_t *b
   job->bytes = sizeof *b + b->reads_bytes + r->text.capacity;
   for (size_t i = b->done_n; i < b->reads_n; i++)
     if (b->results[i] != NULL) job->bytes += read_result_memory_bytes(b->results[i]);
-  if (!job_require_list_fits(x)) return API_RESPONDED;
   if (b->stage != BATCH_SENDS) return API_WORKING;
   reading_free_view(r, x->replica);
   bytes_append_slice(x->response.out, slice_of_bytes(&b->head));

@@ -14,8 +14,6 @@
 #include "endpoints/read/page.h"
 #include "endpoints/shapes.h"
 
-const struct concurrency_limit list_slots = {64, "filtered or sorted lists"};
-
 static enum api_action begin_selection_page(struct exchange *, const struct list_parameters *);
 static enum api_action begin_groups(struct exchange *, const struct selection *);
 
@@ -55,9 +53,9 @@ enum api_action collection_get(struct exchange *x) {
   if (listing != NULL) {
     const struct selection *s = &listing->selection;
     shape_name_list(x, s);
-    if (x->media == MEDIA_CSV && s->grouping == NULL) return csv_export(x, s);
-    if (!concurrency_acquire_or_reject(x, &list_slots)) return API_RESPONDED;
+    x->call->job_kind = x->media & MEDIA_EXPORTS ? JOB_EXPORT : JOB_SCAN;
     if (s->grouping != NULL) return begin_groups(x, s);
+    if (x->media == MEDIA_CSV) return csv_export(x, s);
     return x->media == MEDIA_NDJSON ? export_selection_as_ndjson(x, s) : begin_selection_page(x, listing);
   }
   const uint64_t limit = list_max_documents(x);
@@ -169,8 +167,8 @@ static enum api_action page_job_step(struct exchange *x, struct job *job, size_t
   const bool is_done = page_find(page, r, budget) && (listing->explains || page_write(page, r, x, budget));
   shape_count_scan(x, &page->scan);
   if (r->has_failed) return respond_error(&x->response, &r->error);
-  job->bytes = page_memory_bytes(page) + r->text.capacity;
-  if (!is_done) return job_require_list_fits(x) ? API_WORKING : API_RESPONDED;
+  job->bytes = sizeof *p + page_memory_bytes(page) + r->text.capacity;
+  if (!is_done) return API_WORKING;
   bytes_append_slice(out, slice_of_bytes(&p->head));
   if (!listing->selection.is_uncounted) http_response_header_u64(out, "X-Total-Count", page->scan.total);
   explain_write_scan_timing(out, &page->scan);
@@ -197,6 +195,7 @@ static enum api_action begin_selection_page(struct exchange *x, const struct lis
   reading_open(&p->reading, x);
   bytes_reserve(&p->reading.text, SHORT_PAGE_BYTES);
   page_open(&p->page, &p->reading, x, x->collection, listing);
+  if (!p->reading.has_failed) p->job.bytes = sizeof *p + page_memory_bytes(&p->page) + SHORT_PAGE_BYTES;
   struct response head = x->response;
   head.out = &p->head;
   response_begin(&head, 200, CACHE_NO_STORE);
@@ -277,7 +276,6 @@ static enum api_action groups_job_step(struct exchange *x, struct job *job, size
   const bool is_computed = group_page_find(&j->page, &j->reading, budget);
   shape_count_scan(x, &j->page.scan);
   job->bytes = sizeof *j + group_page_memory_bytes(&j->page);
-  if (!job_require_list_fits(x)) return API_RESPONDED;
   if (j->reading.has_failed) return respond_error(&x->response, &j->reading.error);
   if (!is_computed) return API_WORKING;
   write_groups_head(x, j);

@@ -29,6 +29,7 @@ struct checks {
   /* The attempt. */
   struct reading reading; /* its view is NULL between attempts */
   uint64_t revision;      /* of the view */
+  bool lacks_index;       /* checks_lack_index() when the view was taken */
   struct footprint footprint;
   size_t passed_n;            /* number of checks that are true in the view */
   struct read_result *result; /* of the next check, if it is under way; owned */
@@ -153,6 +154,7 @@ bool checks_add(struct checks **checks, const struct exchange *x, struct slice o
 }
 
 void checks_append_result(const struct checks *k, size_t number, struct bytes *out) {
+  assert(number < k->n);
   const struct named_read *read = &k->all[number].read;
   array_begin_object(out);
   field_u64(out, "status", 200);
@@ -182,6 +184,7 @@ bool checks_have_attempt(const struct checks *k) {
 }
 
 void checks_keep_log(const struct checks *k, struct replica *replica) {
+  assert(checks_have_attempt(k));
   replica_keep_entries_after(replica, k->footprint.index);
 }
 
@@ -213,10 +216,22 @@ static void add_to_footprint(struct footprint *f, struct check *check) {
   }
 }
 
+bool checks_lack_index(const struct checks *k, const struct store *store) {
+  struct store_index index;
+  if (store_index_work_is_done(store)) return false;
+  for (size_t i = 0; store_index_at(store, i, &index); i++) {
+    if (index.is_ready || index.lacks_memory) continue;
+    for (const struct check *check = k->all; check < k->all + k->n; check++)
+      if (is_list(check) && slice_equal(check->read.collection, index.collection)) return true;
+  }
+  return false;
+}
+
 static void begin_attempt(struct checks *k, const struct exchange *x, size_t *budget) {
   k->reading = (struct reading){.on_lookup = add_expanded_document};
   reading_open(&k->reading, x);
   k->revision = replica_applied(x->replica);
+  k->lacks_index = checks_lack_index(k, replica_store(x->replica));
   k->passed_n = 0;
   k->examined = 0;
   footprint_open(&k->footprint, x, k->reading.view);
@@ -255,7 +270,7 @@ static enum checks_verdict evaluate_read(struct checks *k, const struct check *c
   }
   const struct scan *scan = read_result_scan(k->result);
   if (scan != NULL && k->examined + scan->examined > CHECKS_EXAMINED_MAX)
-    return reject_as_too_costly(x, scan, error);
+    return k->lacks_index ? CHECKS_LACK_INDEX : reject_as_too_costly(x, scan, error);
   if (!is_done) return CHECKS_EVALUATING;
 
   bool holds = strcmp(r->etag, check->digest) == 0;

@@ -32,6 +32,7 @@ enum checks_verdict {
   CHECKS_HOLD,       /* they hold for a proposal in this very step; a later step must ask again */
   CHECKS_BLOCKED,    /* they hold in the view, but the entry `index` may change that */
   CHECKS_FAILED,     /* the check at `position` is false in the view */
+  CHECKS_LACK_INDEX, /* they would examine too many documents, but an index was still being built */
   CHECKS_REJECTED,   /* the check at `position` exceeds a limit */
 };
 
@@ -41,12 +42,14 @@ struct checks_outcome {
   uint64_t index;     /* for CHECKS_BLOCKED; for CHECKS_HOLD it is the revision of the view */
 };
 
+/* Returns true if an index is being built for a collection that a check lists. */
+bool checks_lack_index(const struct checks *, const struct store *);
 bool checks_have_attempt(const struct checks *); /* accepts NULL */
 /* Keeps the entries in memory that the attempt has yet to follow. Call it after a step that leaves one open.
  */
 void checks_keep_log(const struct checks *, struct replica *);
 /* Continues the attempt, or begins one. Without `has_writes` only the view counts, and not the log after it.
- * After the last three verdicts, the attempt must be ended. */
+ * After the last four verdicts, the attempt must be ended. */
 enum checks_verdict checks_step(struct checks *, const struct exchange *, bool has_writes, size_t *budget,
                                 struct checks_outcome *);
 

@@ -220,13 +220,24 @@ bool schema_fault_to_error(struct schema_fault fault, enum problem problem, stru
 
 void conformance_close(struct conformance *c) {
   if (c->schema == NULL) return;
+  job_unreserve(&c->memory);
   schema_validator_free(c->validator);
   schema_release(c->schema);
   *c = (struct conformance){0};
 }
 
 size_t conformance_memory_bytes(const struct conformance *c) {
-  return c->validator != NULL ? schema_validator_memory(c->validator) : 0;
+  if (c->validator == NULL) return 0;
+  const size_t bytes = schema_validator_memory(c->validator);
+  return bytes - smaller_of(bytes, c->memory.bytes);
+}
+
+/* Only a document of many small values takes that much. So a node with little memory reserves less, and
+ * rejects the request only if the validator does outgrow the memory for requests. */
+static size_t validator_bytes(const struct measures *measures, struct slice document) {
+  enum { DOCUMENT_TIMES = 11 };
+  if (measures == NULL || measures->memory_max_bytes == 0) return DOCUMENT_TIMES * document.n;
+  return smaller_of(DOCUMENT_TIMES * document.n, measures->memory_left_bytes / 4);
 }
 
 /* Like conformance_close(), but keeps the validator for the next document. */
@@ -262,6 +273,8 @@ static enum schema_result continue_check(struct conformance *c, struct known_sch
           "it. Upgrade all nodes, or declare another schema.");
     if (compiled != SCHEMA_VALID) return compiled;
     if (*budget < before) trim(s);
+    if (!job_reserve(x, &c->memory, validator_bytes(x->view->measures, c->document), budget))
+      return SCHEMA_MORE;
     c->validator = s->spare != NULL ? s->spare : schema_validator_new(x->api->secret);
     s->spare = NULL;
     schema_validator_begin(c->validator, c->schema, c->document);

@@ -11,7 +11,7 @@
 #ifndef CORACLE_ENDPOINTS_WRITE_CONFORMANCE_H
 #define CORACLE_ENDPOINTS_WRITE_CONFORMANCE_H
 
-#include "api/exchange.h"
+#include "api/job.h"
 #include "schema/schema.h"
 
 /* The check of one document at a time. An all-zero struct has none under way. */
@@ -21,6 +21,7 @@ struct conformance {
   bool is_in_trial;                   /* the document has passed the declared schema */
   struct schema *schema;              /* a reference, or NULL */
   struct schema_validator *validator; /* owned; NULL until the schema is compiled */
+  struct reservation memory;          /* for the validator */
 };
 
 /* Continues to check a command's document, and sets command->stamp if it passes. A command that has the stamp
@@ -30,7 +31,7 @@ enum schema_result conformance_step(struct conformance *, const struct exchange 
                                     size_t *budget, struct error *);
 /* Abandons the check that is under way. The struct can be used again. */
 void conformance_close(struct conformance *);
-size_t conformance_memory_bytes(const struct conformance *);
+size_t conformance_memory_bytes(const struct conformance *); /* beyond the reservation */
 /* Returns false if the collection's schemas have changed since a document got this stamp. */
 bool conformance_is_current(const struct exchange *, struct slice collection, uint64_t stamp);
 /* The function `admit` of struct api_routes. */

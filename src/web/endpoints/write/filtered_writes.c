@@ -44,8 +44,6 @@ enum {
   CLAIM_SMALL_BYTES = 16 * 1024, /* a claim keeps its permit only for a document up to this size */
 };
 
-static const struct concurrency_limit change_slots = {64, "changes by filter"};
-
 /* ---- What the change has done so far ---- */
 
 /* This is an attachment, because an interrupted change gets its response after the job has been released. */
@@ -395,7 +393,6 @@ static enum api_action propose(struct exchange *x, struct change *c) {
     return fail(x, c, NULL, &error);
   }
   c->awaited = AWAITED_OUTCOME;
-  x->call->has_no_effect = false;
   if (job_try_propose(x, &c->job, is_claim(c) ? &writes[0] : &batch, growth_bytes, &error))
     return API_WAITING;
   return fail(x, c, NULL, &error);
@@ -739,8 +736,8 @@ enum api_action filtered_write(struct exchange *x) {
                           "change safe to repeat, use a filter that changed documents no longer match."))
     return API_RESPONDED;
   if (!change_read_body(x, &patch, &kind, &is_plain)) return API_RESPONDED;
-  if (limit == 1 ? !read_idempotency_key(x) : !concurrency_acquire_or_reject(x, &change_slots))
-    return API_RESPONDED;
+  if (limit == 1 && !read_idempotency_key(x)) return API_RESPONDED;
+  if (limit > 1) x->call->job_kind = JOB_CHANGE;
 
   const size_t batch_max = batch_max_for(x, limit);
   struct change *c = memory_zalloc(sizeof *c + batch_max * sizeof c->batch[0]);
@@ -758,7 +755,6 @@ enum api_action filtered_write(struct exchange *x) {
   if (limit == 1 || (limit <= CHANGE_LISTED_MAX && !x->call->minimal))
     c->documents = memory_alloc((size_t)limit * sizeof(struct store_record *));
   job_begin(x, &c->job, &type);
-  x->call->has_no_effect = true;
   if (limit > 1) return await(x, c, AWAITED_READ);
   return begin_claim_attempt(x, c);
 }

@@ -51,6 +51,7 @@ void latches_request(struct latches *owner, struct exchange *x, struct slice col
   struct latch_waiter *waiter = memory_alloc(sizeof *waiter);
   *waiter = (struct latch_waiter){
       .latch = latch, .owner = owner, .next = owner->waiters, .collection = collection, .id = id};
+  assert(x->call->job != NULL);
   if (!latches_are_requested(owner)) x->call->blocks_others++;
   owner->api = x->api;
   owner->call = x->call;
@@ -71,6 +72,7 @@ void latches_release(struct latches *owner) {
       free(latch);
     } else if (was_holder) {
       struct latches *next = holder(latch)->owner;
+      assert(next != owner && next->behind_n > 0);
       if (--next->behind_n == 0) job_wake(owner->api, next->call->job);
     }
   }

@@ -1,5 +1,4 @@
-/* Reads the patch in a request, limits the number of concurrent patches, and turns a failed patch into an
- * error for the client. */
+/* Reads the patch in a request, applies it, and turns a failed patch into an error for the client. */
 #include "endpoints/write/patch.h"
 
 #include <stdio.h>
@@ -72,59 +71,38 @@ bool patch_read_body(struct exchange *x, enum json_patch_kind *kind, bool *is_pl
 
 /* ---- Applying a patch ---- */
 
-enum {
-  PATCHERS_MAX = 16,             /* number of patches that a node applies at a time */
-  PATCH_SMALL_BYTES = 32 * 1024, /* only one running patch may be larger, counting its document too */
-};
-
-struct running_patches {
-  size_t open_n;  /* number of patches that are being applied */
-  bool has_large; /* one of those patches, with its document, exceeds PATCH_SMALL_BYTES */
-};
-static const struct endpoint_state_type patch_load_type = {.bytes = sizeof(struct running_patches)};
-
-/* The two multipliers come from measurements. */
-static bool fits_in_memory(const struct exchange *x, struct slice document, struct slice patch) {
-  enum { DOCUMENT_TIMES = 8, PATCH_TIMES = 32 };
-  const struct measures *measures = x->view->measures;
-  if (measures == NULL || measures->memory_max_bytes == 0) return true;
-  /* Count only half of the free memory, to allow for fragmentation. */
-  return DOCUMENT_TIMES * (uint64_t)document.n + PATCH_TIMES * (uint64_t)patch.n <=
-         measures->memory_left_bytes / 2;
-}
-
 bool patcher_is_open(const struct patcher *p) {
   return p->patch != NULL;
 }
 
-/* Returns false if the node is already applying as many patches as it may. */
-static bool patcher_open(struct patcher *p, const struct exchange *x, const struct patch_input *input,
-                         size_t *budget) {
-  struct api *api = x->api;
-  struct running_patches *load = api_endpoint_state(api, &patch_load_type);
-  const size_t text_bytes = input->document.n + input->patch.n;
-  const bool is_large = text_bytes > PATCH_SMALL_BYTES;
-  if (load->open_n == PATCHERS_MAX || (is_large && load->has_large)) {
-    *budget = 0; /* leave the rest of this event loop turn to the running patches */
-    return false;
-  }
-  load->open_n++;
-  if (is_large) load->has_large = true;
-  p->text_bytes = text_bytes;
+/* Counts only half of the memory, to allow for fragmentation. */
+static bool fits_in_memory(const struct measures *measures, size_t bytes, struct error *error) {
+  if (measures == NULL || measures->memory_max_bytes == 0) return true;
+  if (bytes <= measures->memory_left_bytes / 2) return true;
+  if (bytes > measures->memory_max_bytes / 2)
+    return error_set(error, PROBLEM_DOCUMENT_TOO_LARGE,
+                     "This node has too little memory for so large a patch. Send smaller patches, PUT the "
+                     "document, or give the node more memory.");
+  return error_set(error, PROBLEM_BUSY,
+                   "There is not enough memory for so large a patch now; try again, or PUT the document.");
+}
+
+/* The two multipliers come from measurements. */
+static size_t working_bytes(const struct patch_input *input) {
+  enum { DOCUMENT_TIMES = 8, PATCH_TIMES = 32 };
+  return DOCUMENT_TIMES * input->document.n + PATCH_TIMES * input->patch.n;
+}
+
+static void patcher_open(struct patcher *p, struct api *api, const struct patch_input *input) {
+  p->text_bytes = input->document.n + input->patch.n;
   p->api = api;
-  p->call = x->call;
-  p->call->blocks_others++;
   p->patch = json_patch_new(input->kind, input->document, input->patch, api->document_bytes_max, api->secret);
   if (input->is_plain) json_patch_reject_mistakes(p->patch);
-  return true;
 }
 
 void patcher_close(struct patcher *p) {
   if (!patcher_is_open(p)) return;
-  struct running_patches *load = api_endpoint_state(p->api, &patch_load_type);
-  load->open_n--;
-  p->call->blocks_others--;
-  if (p->text_bytes > PATCH_SMALL_BYTES) load->has_large = false;
+  job_unreserve(&p->memory);
   json_patch_free(p->patch);
   *p = (struct patcher){0};
 }
@@ -184,12 +162,15 @@ static bool copy_result(const struct patcher *p, const struct patch_input *input
 enum json_patch_progress patcher_step(struct patcher *p, const struct exchange *x,
                                       const struct patch_input *input, struct bytes *result, size_t *budget,
                                       struct error *error) {
-  if (!patcher_is_open(p) && !fits_in_memory(x, input->document, input->patch)) {
-    error_set(error, PROBLEM_BUSY,
-              "There is not enough memory for so large a patch now; try again, or PUT the document.");
-    return JSON_PATCH_FAILED;
+  if (!patcher_is_open(p)) {
+    if (!job_reserve(x, &p->memory, working_bytes(input), budget)) return JSON_PATCH_MORE;
+    if (!fits_in_memory(x->view->measures, p->memory.bytes, error)) {
+      job_unreserve(&p->memory);
+      return JSON_PATCH_FAILED;
+    }
+    patcher_open(p, x->api, input);
   }
-  if (!patcher_is_open(p) && !patcher_open(p, x, input, budget)) return JSON_PATCH_MORE;
+  assert(p->text_bytes == input->document.n + input->patch.n);
   enum json_patch_progress progress = json_patch_step(p->patch, budget);
   if (progress == JSON_PATCH_MORE) return progress;
   if (progress == JSON_PATCH_FAILED)

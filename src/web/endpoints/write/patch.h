@@ -4,11 +4,11 @@
  *     while (patcher_step(&p, x, &input, &result, budget, &error) == JSON_PATCH_MORE) ...   // next turn
  *     patcher_close(&p);                                                                    // if given up
  *
- * Applying a patch can take many times the memory of its text, so a node applies only a few at a time. */
+ * Applying a patch can take many times the memory of its text, so the patcher reserves that first. */
 #ifndef CORACLE_ENDPOINTS_WRITE_PATCH_H
 #define CORACLE_ENDPOINTS_WRITE_PATCH_H
 
-#include "api/exchange.h"
+#include "api/job.h"
 #include "json/patch.h"
 
 enum {
@@ -35,13 +35,13 @@ struct patch_input {
 /* The state of applying one patch to one document. An all-zero struct is a closed patcher. */
 struct patcher {
   struct api *api;          /* not owned */
-  struct api_call *call;    /* blocks others while the patcher is open; not owned */
+  struct reservation memory;
   struct json_patch *patch; /* the patch in progress; NULL while closed; owned */
   size_t text_bytes;        /* size of the document and the patch together */
 };
 
 /* Begins or continues to apply the patch. The input must not change while the patcher is open. With
- * JSON_PATCH_MORE it may still be closed, because the node is applying as many patches as it may.
+ * JSON_PATCH_MORE it may still be closed, because it waits for memory (job_reserve()).
  *
  * Any other return value closes it. With JSON_PATCH_DONE, *result is the new document, with its id even if
  * the patch removed that. With JSON_PATCH_FAILED the error is filled in. It is PROBLEM_BUSY if memory is too

@@ -45,6 +45,7 @@
 enum {
   OPERATION_UNITS = 1024,            /* cost of parsing one operation, as bytes of JSON parsed */
   CHAIN_BYTES_MAX = 2 * 1024 * 1024, /* a patch waits while its document's pending patches are this large */
+  INDEX_POLL_MS = 50,                /* between two looks at an index that the checks wait for */
   CHECK_ATTEMPTS_MAX = 64,           /* how often writes under way may make the checks start again */
 };
 
@@ -92,6 +93,7 @@ struct transaction {
   struct refusal refusal;  /* set if the proposal is the record of a refusal */
   struct checks *checks;   /* owned; NULL if there are none */
   unsigned check_attempts; /* how often writes under way have made the checks start again */
+  bool awaits_index;       /* the checks start again when their indexes are built */
   uint64_t blocking_index; /* the job starts again when this entry is applied */
   uint64_t blocking_order; /* replica_proposal_order() when it found that entry */
   uint64_t behind_until_ms; /* while the checks lag behind the log, the time to give up; otherwise 0 */
@@ -507,8 +509,8 @@ static bool must_wait_for_pending_base(struct exchange *x, const struct transact
   return false;
 }
 
-/* Requests the latches of the patched documents. From then on the job is never held back for lack of
- * memory, so it counts the size of its results now. */
+/* Requests the latches of the patched documents. From then on the job waits only for working memory, so it
+ * counts the size of its results now. */
 static void request_latches(struct exchange *x, struct transaction *c) {
   size_t bytes = 0;
   for (size_t i = 0; i < c->operations_n; i++) {
@@ -611,6 +613,9 @@ static enum api_action propose(struct exchange *x, struct transaction *c) {
   if (!write_require_space(x, growth_bytes)) return API_RESPONDED;
   if (c->stage == STAGE_CONFIRMING) return start_again(x, c); /* the stored documents accept the patches */
 
+  assert(c->stage == STAGE_BUILDING && c->job.proposals_n == 0);
+  assert(latches_are_requested(&c->latches) == c->has_patches && latches_are_granted(&c->latches));
+  assert(c->checks == NULL || checks_have_attempt(c->checks));
   c->stage = STAGE_PROPOSED;
   const enum api_action action =
       job_propose(x, &c->job, c->is_transaction ? &transaction : &operations[0], growth_bytes);
@@ -678,17 +683,18 @@ static enum api_action respond_checks_starved(struct exchange *x) {
                          "taken effect. Try again, or check a narrower read.");
 }
 
-/* Keeps a long attempt within the node's limits for lists, and ends one that cannot keep up with the log. */
-static enum api_action continue_checks(struct exchange *x, struct transaction *c, enum checks_verdict verdict,
-                                       bool is_first_slice) {
-  const uint64_t now_ms = x->view->now_ms;
-  if (verdict == CHECKS_FOLLOWING) {
-    if (c->behind_until_ms == 0) c->behind_until_ms = now_ms + WAIT_DEFAULT_MS;
-    return now_ms < c->behind_until_ms ? API_WORKING : respond_checks_starved(x);
-  }
-  if (!is_first_slice && x->call->slot == NULL && !concurrency_acquire_or_reject(x, &list_slots))
-    return API_RESPONDED;
-  return job_require_list_fits(x) ? API_WORKING : API_RESPONDED;
+/* Ends an attempt that cannot keep up with the log. */
+static enum api_action continue_following(struct exchange *x, struct transaction *c) {
+  if (c->behind_until_ms == 0) c->behind_until_ms = x->view->now_ms + WAIT_DEFAULT_MS;
+  return x->view->now_ms < c->behind_until_ms ? API_WORKING : respond_checks_starved(x);
+}
+
+static enum api_action await_index(struct exchange *x, struct transaction *c) {
+  c->awaits_index = true;
+  if (x->view->now_ms < c->began_ms + WAIT_DEFAULT_MS) return job_await_next_entry(x, &c->job, INDEX_POLL_MS);
+  return respond_problem(&x->response, PROBLEM_BUSY,
+                         "An index of a checked collection is still being built, so nothing has taken "
+                         "effect; try again.");
 }
 
 /* Ends an attempt whose checks do not hold. A refusal needs a linearizable read, so a job that must wait
@@ -698,6 +704,7 @@ static enum api_action stop_at_checks(struct exchange *x, struct transaction *c,
   checks_end_attempt(c->checks, x->replica);
   end_attempt(c);
   latches_release(&c->latches);
+  if (verdict == CHECKS_LACK_INDEX) return await_index(x, c);
   if (verdict == CHECKS_REJECTED) return reject_invalid_operation(x, c, outcome->position, &outcome->error);
   if (verdict == CHECKS_BLOCKED) {
     if (++c->check_attempts == CHECK_ATTEMPTS_MAX || x->view->now_ms >= c->began_ms + WAIT_DEFAULT_MS)
@@ -719,16 +726,18 @@ static enum api_action check_and_write(struct exchange *x, struct transaction *c
       replica_proposal_order(x->replica) == c->blocking_order)
     return job_await_next_entry(x, &c->job, PATCH_WAIT_MS);
   c->blocking_index = 0;
+  if (c->awaits_index && checks_lack_index(c->checks, replica_store(x->replica))) return await_index(x, c);
+  c->awaits_index = false;
 
   if (c->checks != NULL) {
     const bool has_writes = c->operations_n > 0;
     struct checks_outcome outcome;
     if (!has_writes && !c->has_read) return job_await_linearizable_read(x, &c->job);
     const enum checks_verdict verdict = checks_step(c->checks, x, has_writes, budget, &outcome);
-    if (verdict != CHECKS_FOLLOWING) c->behind_until_ms = 0;
-    if (verdict == CHECKS_EVALUATING || verdict == CHECKS_FOLLOWING)
-      return continue_checks(x, c, verdict, begins);
-    concurrency_release(x->call);
+    if (verdict == CHECKS_FOLLOWING) return continue_following(x, c);
+    c->behind_until_ms = 0;
+    x->call->job_kind = verdict == CHECKS_EVALUATING ? JOB_SCAN : JOB_UNLIMITED;
+    if (verdict == CHECKS_EVALUATING) return API_WORKING;
     if (verdict != CHECKS_HOLD) return stop_at_checks(x, c, verdict, &outcome);
     if (!has_writes) return respond_success(x, c, &(struct store_result){.revision = outcome.index});
   }
@@ -771,6 +780,14 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   return action;
 }
 
+/* Checks are evaluated before latches are requested, so nobody waits behind a job that waits for a slot. */
+static void postpone(struct exchange *x, struct job *job) {
+  struct transaction *c = CONTAINER_OF(job, struct transaction, job);
+  assert(!latches_are_requested(&c->latches) && !c->has_bases);
+  checks_end_attempt(c->checks, x->replica);
+  count_memory(c);
+}
+
 /* Continues after a linearizable read, or after a wait for the next log entry. */
 static enum api_action resume(struct exchange *x, struct transaction *c, enum replica_verdict verdict) {
   const bool was_linearizable = x->call->read.linearizable;
@@ -779,7 +796,7 @@ static enum api_action resume(struct exchange *x, struct transaction *c, enum re
     return API_WORKING;
   }
   if (was_linearizable || verdict != REPLICA_TOO_LATE) return job_respond_read_failed(x, verdict);
-  if (x->view->now_ms < c->began_ms + WAIT_DEFAULT_MS) return API_WORKING;
+  if (c->awaits_index || x->view->now_ms < c->began_ms + WAIT_DEFAULT_MS) return API_WORKING;
   if (c->blocking_index != 0 && c->checks != NULL) return respond_checks_starved(x);
   if (c->blocking_index != 0)
     return respond_problem(
@@ -897,6 +914,7 @@ enum api_action transaction_post(struct exchange *x) {
   const size_t operations_max = x->body.n / strlen("{'method':'put','path':'c/d'}") + 1;
   struct transaction *c =
       transaction_new(x, json_trim(x->body), smaller_of(operations_max, COMMAND_TRANSACTION_MAX));
+  c->job.postpone = postpone;
   c->is_transaction = true;
   if (!find_operations(x, slice_of_bytes(&c->text), &operations) || !idempotency_claim_key(x, NULL)) {
     release(&c->job);

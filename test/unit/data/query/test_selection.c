@@ -317,8 +317,8 @@ TEST(what_is_wrong_is_said) {
   client_close(&c);
 }
 
-/* Clients that go at any moment leave nothing behind, and make room. */
-TEST(so_many_are_under_way_at_a_time) {
+/* Clients that go at any moment leave nothing behind. */
+TEST(lists_can_be_cancelled) {
   enum { SELECTIONS_MAX = 64 };
   static struct api_call calls[SELECTIONS_MAX];
   struct client c;
@@ -339,8 +339,6 @@ TEST(so_many_are_under_way_at_a_time) {
       assert_int_equal(api_step_job(c.api, &c.view, c.replica, &calls[i], &calls[i], &budget, &out),
                        API_WORKING);
   }
-  get(&c, "sort=name");
-  assert_problem(&c, 503, "busy");
   get(&c, "limit=1");
   assert_int_equal(c.status, 200);
   for (int i = 0; i < SELECTIONS_MAX; i++) {

@@ -64,6 +64,26 @@ TEST(pipelined_requests_keep_their_order) {
   }
 }
 
+/* The disks hang, so a write is slow, and a malformed one is not. All share one connection. */
+TEST(a_slow_forwarded_write_delays_no_other_client) {
+  struct world *w = formed_with_older(0);
+  struct client clients[4];
+  for (int node = 0; node < 3; node++) world_hang_disk(w, node, 300);
+  for (int i = 0; i < 4; i++) {
+    client_open(&clients[i], w, (world_leader(w) + 1) % 3);
+    client_ask(&clients[i], "PATCH", COUNTER, i % 2 == 0 ? INCREMENT : "{");
+    world_run(w, 20);
+  }
+  for (int i = 0; i < 4; i++) assert_int_equal(client_answers(&clients[i]), i % 2);
+  for (int i = 0; i < 4; i++) {
+    WORLD_UNTIL(w, client_answers(&clients[i]) == 1, 2000);
+    assert_true(wire_has(clients[i].wire, ((const char *[]){"\"n\":1", "invalid_json", "\"n\":2", "invalid_json"})[i]));
+    assert_false(wire_has(clients[i].wire, "Overtakes"));
+    client_close(&clients[i]);
+  }
+  world_free(w);
+}
+
 /* ---- Prefer: order=any ---- */
 
 #define ANY_ORDER "Prefer: order=any\r\n"
@@ -151,6 +171,22 @@ TEST(one_request_in_order_does_not_slow_down_the_rest) {
     client_ask_if(&client, "PATCH", COUNTER, INCREMENT, i == 0 ? "" : ANY_ORDER);
   WORLD_UNTIL(w, client_answers(&client) == 2 * PIPELINE_MAX, 4 * ten_ms);
   client_close(&client);
+  world_free(w);
+}
+
+/* Each needs a connection of its own to the leader, and there are only a few dozen. */
+TEST(a_burst_of_changes_by_filter_passes_a_follower) {
+  enum { CHANGES = 200 };
+  static struct client clients[CHANGES];
+  struct world *w = world_new_formed(&(struct world_options){
+      .seed = 1, .nodes = 3, .follower_writes = API_FORWARD_WRITES, .connections_max = 2 * CHANGES});
+  for (int i = 0; i < CHANGES; i++) client_open(&clients[i], w, (world_leader(w) + 1) % 3);
+  for (int i = 0; i < CHANGES; i++) client_ask(&clients[i], "PATCH", CLAIM "0", TAKE);
+  for (int i = 0; i < CHANGES; i++) {
+    expect_answers(&clients[i], 1);
+    assert_int_equal(client_answer(&clients[i], 0)->status, 200);
+    client_close(&clients[i]);
+  }
   world_free(w);
 }
 

@@ -194,7 +194,7 @@ TEST(patches_of_any_order_continue_when_memory_is_free) {
   node_free(node);
 }
 
-/* A node applies one large patch at a time, so the claim that does so must not be held back. */
+/* The claims wait for the working memory of their patches, and for the first answer of their connection. */
 TEST(large_claims_of_any_order_all_finish) {
   enum { JOBS = 12 };
   struct bytes requests = {0};
@@ -420,34 +420,136 @@ TEST(streams_without_a_token_give_way) {
 
 /* ---- Long requests ---- */
 
+static void leave(struct connection *c) {
+  tell(NODE_CLOSED, c->stream, NULL);
+  c->stream = NULL;
+}
+
+/* Stalled clients of the blog have all slots. Its next requests wait, and those of other tokens do not. */
 TEST(tokens_share_the_long_requests) {
   static const struct {
     int max;
-    const char *held, *of_shop, *of_manager;
+    const char *held, *of_blog, *of_shop;
   } kinds[] = {
-      {32, HEAD("GET /v1/collections/blog", LINES WITH(BLOG)),
-       HEAD("GET /v1/collections/shop", LINES WITH(SHOP)), HEAD("GET /v1/collections", LINES WITH(TOKEN))},
-      {64, HEAD("GET /v1/collections/blog?text:exists=true", LINES WITH(BLOG)),
-       HEAD("GET /v1/collections/shop?n:eq=1", WITH(SHOP)),
-       HEAD("GET /v1/collections/c?n:eq=1", WITH(TOKEN))},
-      {16, IMPORT("blog", BLOG), IMPORT("shop", SHOP) "0\r\n\r\n", IMPORT("c", TOKEN) "0\r\n\r\n"},
+      {JOBS_OF_A_KIND_MAX, HEAD("GET /v1/collections/blog", LINES WITH(BLOG)),
+       HEAD("GET /v1/collections/blogs", LINES WITH(BLOG)), HEAD("GET /v1/collections", LINES WITH(SHOP))},
+      {JOBS_OF_A_KIND_MAX, HEAD("GET /v1/collections/blog?text:exists=true", LINES WITH(BLOG)),
+       HEAD("GET /v1/collections/blogs?consistency=stale", "Accept: text/csv\r\n" WITH(BLOG)),
+       HEAD("GET /v1/collections/shop?n:eq=1", LINES WITH(SHOP))},
+      {IMPORTS_MAX, IMPORT("blog", BLOG), IMPORT("blog", BLOG) "0\r\n\r\n", IMPORT("shop", SHOP) "0\r\n\r\n"},
   };
   for (size_t k = 0; k < sizeof kinds / sizeof *kinds; k++) {
     start_shared(CONNECTIONS_MAX);
     tell_memory(UINT32_MAX, UINT32_MAX);
-    const struct connection *held = &connections[connections_n];
+    struct connection *held = &connections[connections_n];
     for (int i = 0; i < kinds[k].max; i++) hold(kinds[k].held);
-    assert_int_equal(ask_anew(kinds[k].held)->status, 503);
-    const struct connection *shop = ask_anew(kinds[k].of_shop);
-    settle();
-    assert_int_equal(shop->status, 200);
-    assert_int_equal(count_open_from(held, kinds[k].max), kinds[k].max - 1);
-    hold(kinds[k].held);
-    const struct connection *manager = ask_anew(kinds[k].of_manager);
-    settle();
-    assert_int_equal(manager->status, 200);
+    const struct connection *overdue = ask_anew(kinds[k].of_blog);
+    expect_answers(ask_anew(kinds[k].of_shop), 1);
+    tick(QUEUE_DEADLINE_MS / 1000 - 1);
+    assert_int_equal(ask_anew(kinds[k].of_blog)->status, 503);
+    assert_int_equal(overdue->status, 0);
+    tick(2);
+    assert_true(overdue->status == 503 && overdue->answers_n == 1);
+
+    const struct connection *waiting = ask_anew(kinds[k].of_blog);
+    assert_int_equal(waiting->status, 0);
+    assert_int_equal(count_open_from(held, kinds[k].max), kinds[k].max);
+    leave(held);
+    expect_answers(waiting, 1);
     node_free(node);
   }
+}
+
+/* Sends a request on each of n new connections, all in one turn. */
+static struct connection *ask_at_once(int n, const char *request) {
+  struct connection *first = &connections[connections_n];
+  for (int i = 0; i < n; i++) come();
+  end_turn();
+  for (int i = 0; i < n; i++) tell(NODE_RECEIVED, first[i].stream, request);
+  end_turn();
+  return first;
+}
+
+#define SLOW_LIST(query) HEAD("GET /v1/collections/blog?q=word" query, WITH(BLOG))
+#define QUICK_LIST HEAD("GET /v1/collections/blogs?n:eq=1&sort=-created&limit=20", WITH(BLOG))
+
+TEST(no_request_of_a_burst_is_refused) {
+  static const struct {
+    int n;
+    const char *request;
+  } bursts[] = {
+      {CONNECTIONS_MAX - 10, QUICK_LIST},
+      {CONNECTIONS_MAX - 10, SMALL_PATCH("blogs?n:eq=1&limit=all", WITH(BLOG))},
+      {CONNECTIONS_MAX - 10, HEAD("GET /v1/collections/blog?sort=n&fields=n", WITH(BLOG))},
+      {JOBS_OF_A_KIND_MAX + 10, SLOW_LIST("&group=n&consistency=stale")},
+  };
+  for (size_t b = 0; b < sizeof bursts / sizeof *bursts; b++) {
+    start_shared(CONNECTIONS_MAX);
+    struct bytes put = {0}; /* a scan of this document takes a few slices */
+    bytes_printf(&put, HEAD("PUT /v1/collections/blog/large", JSON "Content-Length: 60009\r\n" WITH(BLOG)) "{\"a\":[0");
+    for (int i = 0; i < 30000; i++) bytes_append_string(&put, ",0");
+    bytes_append_string(&put, "]}");
+    expect_answers(ask_anew(bytes_text(&put)), 1);
+    bytes_close(&put);
+    tell_memory(MEMORY / 2, MEMORY / 2);
+    const struct connection *c = ask_at_once(bursts[b].n, bursts[b].request);
+    for (int i = 0; i < bursts[b].n; i++) expect_answers(&c[i], 1);
+    node_free(node);
+  }
+}
+
+TEST(a_quick_list_needs_no_slot) {
+  enum { SLOW = JOBS_OF_A_KIND_MAX + 10 };
+  start_shared(CONNECTIONS_MAX);
+  const struct connection *slow = ask_at_once(SLOW, SLOW_LIST(""));
+  settle();
+  expect_answers(ask_anew(QUICK_LIST), 1);
+  for (int i = 0; i < SLOW; i++) assert_int_equal(slow[i].answers_n, 0);
+  node_free(node);
+}
+
+/* The second write fails if the client has gone, and the shell then closes the connection. */
+TEST(a_list_writes_to_a_client_that_has_ended_its_input) {
+  start_shared(CONNECTIONS_MAX);
+  struct connection *c = ask_at_once(8, SLOW_LIST("&consistency=stale"));
+  assert_false(c->stream->paused);
+  tell(NODE_ENDED, c->stream, NULL);
+  tick(1);
+  assert_string_equal(c->start, "HTT");
+  for (int i = 0; i < 1000 && is_open(c); i++) settle();
+  assert_string_equal(c->start, "HTTP/1.1 200 OK");
+  node_free(node);
+}
+
+/* Each validator takes about ten times the document's megabyte. */
+TEST(validators_wait_for_memory) {
+  enum { DOCUMENTS = 6 };
+  struct connection *patchers[DOCUMENTS];
+  char request[300];
+  start_shared(CONNECTIONS_MAX);
+  for (int i = (int)strlen("{'text':"); i < BODY_BYTES - 2; i++) document[i] = i % 2 == 0 ? ',' : '0';
+  document[strlen("{'text':")] = '[';
+  document[BODY_BYTES - 2] = ']';
+  for (int i = 0; i < DOCUMENTS; i++) {
+    snprintf(request, sizeof request, UPLOAD("shop/%d", WITH(SHOP)), i);
+    upload(request);
+  }
+  ask_anew(HEAD("PUT /v1/collections/shop/schema/current?existing=keep",
+                JSON "Content-Length: 47\r\n" WITH(SHOP)) "{\"properties\":{\"text\":{\"items\":{\"minimum\":1}}}}");
+  tick(1);
+  const size_t before = used_bytes();
+  for (int i = 0; i < DOCUMENTS; i++) {
+    snprintf(request, sizeof request, SMALL_PATCH("shop/%d", WITH(SHOP)), i);
+    ask(patchers[i] = come(), request);
+  }
+  for (int i = 0; i < DOCUMENTS; i++) {
+    for (int turns = 0; turns < 1000 && patchers[i]->answers_n == 0; turns++) {
+      settle();
+      assert_true(used_bytes() < before + BOUND);
+    }
+    assert_int_equal(patchers[i]->status, 422);
+  }
+  node_free(node);
 }
 
 /* Asks for 64 indexes in one turn, and returns how many were declared. */

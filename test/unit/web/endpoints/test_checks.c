@@ -222,7 +222,7 @@ TEST(checks_alone_are_a_linearizable_read) {
   client_close(&c);
 }
 
-TEST(a_costly_check_names_its_index) {
+TEST(a_costly_check_names_its_index_and_waits_for_it) {
   struct command puts[COMMAND_BATCH_MAX];
   char ids[COMMAND_BATCH_MAX][16];
   struct client c;
@@ -242,8 +242,23 @@ TEST(a_costly_check_names_its_index) {
   send(&c, JSON, WRITE "," ROOM_9_IS_FREE);
   assert_problem(&c, 422, "check_too_costly");
   assert_non_null(strstr(c.body, "\"limit\":100000,\"operation\":1,\"index\":\"room\""));
-  ask(&c, "PUT", "/v1/collections/stays/indexes/room", NULL, NULL);
-  send(&c, JSON, WRITE "," ROOM_9_IS_FREE);
+
+  /* The fake replica builds an index at once, unless it lacks the memory. */
+  struct store *documents = (struct store *)(uintptr_t)replica_store(c.replica);
+  store_set_index_memory_budget(documents, (struct index_budget){0});
+  fake_replica_write(c.replica, &(struct command){.type = COMMAND_DECLARE_INDEX,
+                                                  .collection = slice_of("stays"),
+                                                  .id = slice_of("room")});
+  store_set_index_memory_budget(documents, (struct index_budget){.bytes = UINT32_MAX});
+  begin(&c, "'path':'stays','filter':{'room':9}", NONE);
+  assert_false(proposes(&c));
+  c.view.now_ms += 5000;
+  finish(&c);
+  assert_problem(&c, 503, "busy");
+  begin(&c, "'path':'stays','filter':{'room':9}", NONE);
+  assert_false(proposes(&c));
+  while (!store_index_work_is_done(documents)) store_build_indexes_step(documents, 1000);
+  finish(&c);
   assert_int_equal(c.status, 200);
   client_close(&c);
 }

@@ -203,27 +203,3 @@ TEST(a_client_that_goes_ends_it) {
   bytes_close(&nobody);
   client_close(&c);
 }
-
-TEST(only_so_many_at_a_time) {
-  enum { IMPORTS_MAX = 16 };
-  struct client c;
-  struct api_call calls[IMPORTS_MAX];
-  client_open(&c, LEADER, API_REDIRECT);
-  for (int i = 0; i < IMPORTS_MAX; i++) {
-    ask_begin(&c, "POST", ITEMS, NDJSON, slice_of("{}\n"));
-    assert_int_equal(c.next, API_WORKING);
-    calls[i] = c.call;
-    c.call = (struct api_call){0};
-    ask_end(&c);
-  }
-  import(&c, "", "", "{}\n");
-  assert_problem(&c, 503, "busy");
-  assert_header(&c, "Connection", "close");
-  for (int i = 0; i < IMPORTS_MAX; i++) {
-    assert_true(api_cancel(c.replica, &calls[i]));
-    api_call_close(&calls[i]);
-    import(&c, "", "", "{}\n");
-    assert_int_equal(c.status, 200);
-  }
-  client_close(&c);
-}

@@ -279,7 +279,7 @@ TEST(an_etag_changes_with_the_result_and_with_nothing_else) {
   "{'path':'orders','where':'id:in=1,2'},{'path':'orders','sum':'total'}"
 
 static void change_everything(struct client *c) {
-  if (c->call.slot == NULL) return; /* the view is taken together with the slot for lists */
+  if (c->call.usage.examined == 0) return; /* the view may not be taken yet */
   store(c, "users", "ada", c->slices % 2 == 0 ? "{'new':1}" : NULL);
   store(c, "users", "bob", "{}");
   store(c, "orders", "2", "{'total':100}");

@@ -1,0 +1,279 @@
+/* Decides, before each step of a job, whether the job runs or waits. The rules are the same for a client's
+ * own request and for one that a follower has forwarded.
+ *
+ * Job slots. A node runs a limited number of jobs of each kind. A scan gets its first slice without a slot,
+ * so a cheap list never waits for costly ones. A read that waits for a slot holds no view.
+ *
+ * Memory. All jobs run while half of the memory for clients (accounts.c) is free. Beyond that, large jobs run
+ * one at a time. Beyond three quarters, a job waits if its token's other requests are about to free memory.
+ * An import does so from half on, like any upload.
+ *
+ * No wait can deadlock. A job waits only for memory of jobs that do not wait here. One that has asked for a
+ * latch was admitted before, and waits only for the large job, which loses that role when it stops running.
+ *
+ * Each token has its own queues. A request gets 503 if its queue is too long, or it has waited too long. */
+#include "connections/internal.h"
+
+enum {
+  SMALL_JOB_BYTES = 128 * 1024,
+  TEST_SLOTS = 2,                      /* of each kind, with connections_options.slice_units */
+  WASTED_UNITS_MAX = 64 * SLICE_UNITS, /* see needs_slot() */
+  WASTED_PART = 16,
+};
+
+/* ---- Job slots ---- */
+
+/* A token that has few slots gets one beyond the limit, since other tokens' exports may last for hours. */
+static bool has_free_slot(const struct connections *c, const struct account *account, enum job_kind kind) {
+  size_t limit = kind == JOB_IMPORT ? IMPORTS_MAX : JOBS_OF_A_KIND_MAX;
+  if (c->slice_units > 0) limit = TEST_SLOTS;
+  if (c->job_slots_n[kind] < limit) return true;
+  return 4 * account->job_slots_n[kind] < limit && (c->job_slots_n[kind] < 2 * limit || account->manages);
+}
+
+static void set_slot(struct connections *c, struct call *call, enum job_kind kind) {
+  if (call->slot != JOB_UNLIMITED) {
+    c->job_slots_n[call->slot]--;
+    call->account->job_slots_n[call->slot]--;
+  }
+  call->slot = kind;
+  if (kind == JOB_UNLIMITED) return;
+  c->job_slots_n[kind]++;
+  call->account->job_slots_n[kind]++;
+}
+
+/* The first slice of a scan is wasted if the scan must wait afterwards. Under overload that could take most
+ * of the node's time, so a token may waste only a part of the work that its admitted jobs do. */
+static bool needs_slot(const struct call *call) {
+  if (!call_lacks_slot(call)) return false;
+  return call->api.job_kind != JOB_SCAN || call->has_scanned || call->account->wasted_units > WASTED_UNITS_MAX;
+}
+
+/* ---- Memory ---- */
+
+static size_t free_bytes(const struct connections *c) {
+  const size_t half = c->numbers.bytes_max / 2;
+  return half - smaller_of(half, c->numbers.bytes + c->reserved_bytes);
+}
+
+/* A job that streams has stopped growing, and may run for hours. So only its reservations count. */
+static bool is_large(const struct call *call) {
+  size_t bytes = call->api.reserved_bytes + call->api.wanted_bytes;
+  if (!call->api.streams) bytes += api_call_bytes(&call->api);
+  return bytes > SMALL_JOB_BYTES;
+}
+
+/* Returns true if the call will go on while `waiter` waits. Only imports wait for the client of an import. */
+static bool is_under_way(const struct call *call, const struct call *waiter) {
+  if (call_is_queued(call)) return false;
+  if (call->state == CALL_STARVES && waiter->body_streams) return true;
+  return list_is_linked(&call->runnable) || call->state == CALL_WAITS || call->api.blocks_others;
+}
+
+/* Returns true if jobs under way and unread responses of the call's token hold much memory. Above the bound,
+ * the jobs of all tokens count. */
+static bool others_will_free_memory(const struct connections *c, const struct call *call) {
+  const size_t little = c->numbers.bytes_max / SMALL_ACCOUNT_PART;
+  size_t bytes = call->account->output_bytes;
+  if (call->client->account == call->account) bytes -= call->client->output_bytes;
+  for (struct list_link *at = list_first(&c->admitted); at != NULL && bytes <= little;
+       at = list_next(&c->admitted, at)) {
+    const struct call *other = CONTAINER_OF(at, struct call, admitted);
+    const bool counts = other->account == call->account || c->numbers.bytes > c->numbers.bytes_max;
+    if (other != call && counts && is_under_way(other, call)) bytes += other->bytes;
+  }
+  return bytes > little;
+}
+
+/* Returns true if the call has the memory for its next step. It may become the large job for that. */
+static bool take_memory(struct connections *c, struct call *call) {
+  if (call->api.wanted_bytes < free_bytes(c) || c->large_job == call) return true;
+  if (call->api.reserved_bytes > 0 && call->api.wanted_bytes == 0) return true;
+  if (is_large(call) && c->large_job != NULL) return false;
+  const bool is_short = call->body_streams ? accounts_are_tight(c) : accounts_are_nearly_full(c);
+  if (is_short && !call->api.blocks_others && others_will_free_memory(c, call)) return false;
+  if (is_large(call)) c->large_job = call;
+  return true;
+}
+
+size_t admission_largest_job_bytes(const struct connections *c) {
+  size_t bytes = 0;
+  for (struct list_link *at = list_first(&c->admitted); at != NULL; at = list_next(&c->admitted, at)) {
+    const struct call *call = CONTAINER_OF(at, struct call, admitted);
+    if (call->bytes > bytes) bytes = call->bytes;
+  }
+  return bytes;
+}
+
+/* ---- The queues ---- */
+
+static struct call *first_in(const struct list *queue) {
+  return list_is_empty(queue) ? NULL : CONTAINER_OF(list_first(queue), struct call, queued);
+}
+
+/* A call that was woken in vain is first again. */
+static void enqueue(struct connections *c, struct call *call, struct list *queue) {
+  if (call->queued_ms != 0 && !list_is_empty(queue))
+    list_insert_before(list_first(queue), &call->queued);
+  else
+    list_append(queue, &call->queued);
+  if (call->queued_ms == 0) call->queued_ms = c->outbox->now_ms;
+  c->numbers.queued++;
+}
+
+void admission_dequeue(struct connections *c, struct call *call) {
+  if (!call_is_queued(call)) return;
+  list_remove(&call->queued);
+  c->numbers.queued--;
+}
+
+static void end_wait(const struct connections *c, struct call *call) {
+  if (call->queued_ms == 0) return;
+  const uint64_t waited_us = (c->outbox->now_ms - call->queued_ms) * 1000;
+  call->queued_us += waited_us;
+  call->api.usage.waited_us += waited_us;
+  call->queued_ms = 0;
+}
+
+static bool can_be_shed(const struct call *call) {
+  return !call->begun && api_job_has_no_effect(&call->api);
+}
+
+/* Answers with 503. This may free the call, and others of its connection. */
+static void shed(struct connections *c, struct call *call) {
+  assert(can_be_shed(call));
+  c->numbers.shed++;
+  end_wait(c, call);
+  call->answer.n = 0;
+  if (call->client->receiving == call) call->api.keep_alive = false;
+  api_shed_job(c->api, c->view, c->replica, &call->api, &call->answer);
+  admission_release(c, call);
+  call_complete(c, call);
+}
+
+static void wait_for_slot(struct connections *c, struct call *call) {
+  struct list *queue = &call->account->queues[call->api.job_kind];
+  const struct call *oldest = first_in(queue);
+  assert(!call->api.blocks_others && !call->begun);
+  if (call->has_scanned) call->account->wasted_units += SLICE_UNITS;
+  if (oldest != NULL && c->outbox->now_ms - oldest->queued_ms >= QUEUE_TOO_LONG_MS && can_be_shed(call)) {
+    shed(c, call);
+    return;
+  }
+  api_postpone_job(c->api, c->view, c->replica, &call->api, call, &call->answer);
+  accounts_count_call(c, call);
+  admission_release(c, call);
+  end_wait(c, call);
+  enqueue(c, call, queue);
+}
+
+static void wait_for_memory(struct connections *c, struct call *call) {
+  size_t queue = is_large(call) ? QUEUE_OF_LARGE_JOBS : QUEUE_OF_SMALL_JOBS;
+  if (call->api.blocks_others) queue = QUEUE_OF_BLOCKING_JOBS;
+  enqueue(c, call, &call->account->queues[queue]);
+}
+
+bool admission_begin_step(struct connections *c, struct call *call) {
+  const enum job_kind kind = call->api.job_kind;
+  assert(!call_is_queued(call));
+  if (needs_slot(call)) {
+    if (!list_is_empty(&call->account->queues[kind]) || !has_free_slot(c, call->account, kind)) {
+      wait_for_slot(c, call);
+      return false;
+    }
+    set_slot(c, call, kind);
+  }
+  if (!take_memory(c, call)) {
+    wait_for_memory(c, call);
+    return false;
+  }
+  end_wait(c, call);
+  if (!list_is_linked(&call->admitted)) list_append(&c->admitted, &call->admitted);
+  call->api.wanted_bytes = 0;
+  call->api.reservable_bytes = c->large_job == call ? SIZE_MAX : free_bytes(c) + SMALL_JOB_BYTES;
+  return true;
+}
+
+void admission_end_step(struct connections *c, struct call *call, size_t units) {
+  if (call->slot == JOB_SCAN) budget_spend(&call->account->wasted_units, units / WASTED_PART);
+  call->has_scanned = call->api.job_kind == JOB_SCAN;
+  if (call->slot != call->api.job_kind) set_slot(c, call, JOB_UNLIMITED);
+  /* Thousands of requests may sleep until a change, and must not lengthen the list of admitted jobs. */
+  if (call->state == CALL_IS_DONE || call->api.is_watching) admission_release(c, call);
+}
+
+void admission_release(struct connections *c, struct call *call) {
+  admission_dequeue(c, call);
+  unlink_if_linked(&call->admitted);
+  set_slot(c, call, JOB_UNLIMITED);
+  if (c->large_job == call) c->large_job = NULL;
+  if (c->numbers.queued > 0) c->may_resume = true;
+}
+
+/* ---- Ending the waits ---- */
+
+/* Returns the next call to get a slot: the first one of the token that has the fewest. */
+static struct call *next_for_slot(const struct connections *c, enum job_kind kind) {
+  struct call *next = NULL;
+  for (struct list_link *at = list_first(&c->accounts); at != NULL; at = list_next(&c->accounts, at)) {
+    const struct account *account = CONTAINER_OF(at, struct account, link);
+    if (list_is_empty(&account->queues[kind]) || !has_free_slot(c, account, kind)) continue;
+    if (next == NULL || account->job_slots_n[kind] < next->account->job_slots_n[kind])
+      next = first_in(&account->queues[kind]);
+  }
+  return next;
+}
+
+/* Wakes only one call, because its step changes the free memory. Tokens take turns. */
+static void resume_for_memory(struct connections *c) {
+  for (struct list_link *at = list_first(&c->accounts); at != NULL; at = list_next(&c->accounts, at)) {
+    const struct account *account = CONTAINER_OF(at, struct account, link);
+    for (size_t queue = QUEUE_OF_BLOCKING_JOBS; queue < QUEUES_N; queue++) {
+      struct call *call = first_in(&account->queues[queue]);
+      if (call == NULL || !take_memory(c, call)) continue;
+      admission_dequeue(c, call);
+      call_wake(c, call);
+      list_remove(at);
+      list_append(&c->accounts, at);
+      c->may_resume = true;
+      return;
+    }
+  }
+}
+
+void admission_resume(struct connections *c) {
+  const struct call *large = c->large_job;
+  if (large != NULL && (!list_is_linked(&large->runnable) || !is_large(large))) c->large_job = NULL;
+  if (c->numbers.queued == 0) return;
+  for (enum job_kind kind = JOB_SCAN; kind < JOB_KINDS_N; kind++) {
+    for (struct call *call; (call = next_for_slot(c, kind)) != NULL;) {
+      admission_dequeue(c, call);
+      set_slot(c, call, kind);
+      call_wake(c, call);
+    }
+  }
+  resume_for_memory(c);
+}
+
+static struct call *find_overdue(const struct connections *c, const struct client *client) {
+  for (struct list_link *at = list_first(&client->calls); at != NULL; at = list_next(&client->calls, at)) {
+    struct call *call = CONTAINER_OF(at, struct call, link);
+    if (call_is_queued(call) && c->outbox->now_ms - call->queued_ms >= QUEUE_DEADLINE_MS && can_be_shed(call))
+      return call;
+  }
+  return NULL;
+}
+
+void admission_check_deadline(struct connections *c, struct client *client) {
+  for (struct call *call; c->numbers.queued > 0 && (call = find_overdue(c, client)) != NULL;) shed(c, call);
+}
+
+bool admission_shed_newest(struct connections *c, const struct account *account) {
+  for (size_t queue = QUEUES_N; queue-- > 0;) {
+    struct list_link *last = list_last(&account->queues[queue]);
+    if (last == NULL || !can_be_shed(CONTAINER_OF(last, struct call, queued))) continue;
+    shed(c, CONTAINER_OF(last, struct call, queued));
+    return true;
+  }
+  return false;
+}
