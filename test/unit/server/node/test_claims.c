@@ -167,11 +167,12 @@ TEST(waiting_claims_are_evicted_before_proposed_ones) {
   size_t busy_n = 0;
   struct world *w = formed_with(1, true, &follower);
   import(w, EARLY + LATE, 2000);
-  connections_limit_memory(world_node(w, world_leader(w))->connections, 0, 1024 * 1024 * 1024);
   for (int node = 0; node < 3; node++) world_hang_disk(w, node, 300);
   struct client *early = claim_at_once(w, EARLY, "{\"taken\":true}");
   world_run(w, 50);
   struct client *late = claim_at_once(w, LATE, "{\"taken\":true}");
+  world_run(w, 50);
+  connections_limit_memory(world_node(w, world_leader(w))->connections, 0, 1024 * 1024 * 1024);
   for (size_t i = 0; i < EARLY + LATE; i++) {
     struct client *client = i < EARLY ? &early[i] : &late[i - EARLY];
     WORLD_UNTIL(w, client_answers(client) == 1, 20000);
