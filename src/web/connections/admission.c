@@ -16,17 +16,22 @@
 
 enum {
   SMALL_JOB_BYTES = 128 * 1024,
-  TEST_SLOTS = 2,                      /* of each kind, with connections_options.slice_units */
+  TEST_SLOTS = 2,                      /* of each kind */
   WASTED_UNITS_MAX = 64 * SLICE_UNITS, /* see needs_slot() */
   WASTED_PART = 16,
 };
+
+/* The simulator's few small requests must wait too. So it has few slots, and any reservation is large. */
+static bool is_tested(const struct connections *c) {
+  return c->slice_units > 0;
+}
 
 /* ---- Job slots ---- */
 
 /* A token that has few slots gets one beyond the limit, since other tokens' exports may last for hours. */
 static bool has_free_slot(const struct connections *c, const struct account *account, enum job_kind kind) {
   size_t limit = kind == JOB_IMPORT ? IMPORTS_MAX : JOBS_OF_A_KIND_MAX;
-  if (c->slice_units > 0) limit = TEST_SLOTS;
+  if (is_tested(c)) limit = TEST_SLOTS;
   if (c->job_slots_n[kind] < limit) return true;
   return 4 * account->job_slots_n[kind] < limit && (c->job_slots_n[kind] < 2 * limit || account->manages);
 }
@@ -52,13 +57,15 @@ static bool needs_slot(const struct call *call) {
 /* ---- Memory ---- */
 
 static size_t free_bytes(const struct connections *c) {
+  if (is_tested(c)) return 0;
   const size_t half = c->numbers.bytes_max / 2;
   return half - smaller_of(half, c->numbers.bytes + c->reserved_bytes);
 }
 
 /* A job that streams has stopped growing, and may run for hours. So only its reservations count. */
-static bool is_large(const struct call *call) {
+static bool is_large(const struct connections *c, const struct call *call) {
   size_t bytes = call->api.reserved_bytes + call->api.wanted_bytes;
+  if (is_tested(c)) return bytes > 0;
   if (!call->api.streams) bytes += api_call_bytes(&call->api);
   return bytes > SMALL_JOB_BYTES;
 }
@@ -67,6 +74,7 @@ static bool is_large(const struct call *call) {
 static bool is_under_way(const struct call *call, const struct call *waiter) {
   if (call_is_queued(call)) return false;
   if (call->state == CALL_STARVES && waiter->body_streams) return true;
+  if (call->state == CALL_WORKS && client_first_call(call->client) == call) return true; /* when it is read */
   return list_is_linked(&call->runnable) || call->state == CALL_WAITS || call->api.blocks_others;
 }
 
@@ -89,10 +97,10 @@ static bool others_will_free_memory(const struct connections *c, const struct ca
 static bool take_memory(struct connections *c, struct call *call) {
   if (call->api.wanted_bytes < free_bytes(c) || c->large_job == call) return true;
   if (call->api.reserved_bytes > 0 && call->api.wanted_bytes == 0) return true;
-  if (is_large(call) && c->large_job != NULL) return false;
+  if (is_large(c, call) && c->large_job != NULL) return false;
   const bool is_short = call->body_streams ? accounts_are_tight(c) : accounts_are_nearly_full(c);
   if (is_short && !call->api.blocks_others && others_will_free_memory(c, call)) return false;
-  if (is_large(call)) c->large_job = call;
+  if (is_large(c, call)) c->large_job = call;
   return true;
 }
 
@@ -168,7 +176,7 @@ static void wait_for_slot(struct connections *c, struct call *call) {
 }
 
 static void wait_for_memory(struct connections *c, struct call *call) {
-  size_t queue = is_large(call) ? QUEUE_OF_LARGE_JOBS : QUEUE_OF_SMALL_JOBS;
+  size_t queue = is_large(c, call) ? QUEUE_OF_LARGE_JOBS : QUEUE_OF_SMALL_JOBS;
   if (call->api.blocks_others) queue = QUEUE_OF_BLOCKING_JOBS;
   enqueue(c, call, &call->account->queues[queue]);
 }
@@ -190,7 +198,8 @@ bool admission_begin_step(struct connections *c, struct call *call) {
   end_wait(c, call);
   if (!list_is_linked(&call->admitted)) list_append(&c->admitted, &call->admitted);
   call->api.wanted_bytes = 0;
-  call->api.reservable_bytes = c->large_job == call ? SIZE_MAX : free_bytes(c) + SMALL_JOB_BYTES;
+  call->api.reservable_bytes = is_tested(c) ? 0 : free_bytes(c) + SMALL_JOB_BYTES;
+  if (c->large_job == call) call->api.reservable_bytes = SIZE_MAX;
   return true;
 }
 
@@ -243,7 +252,7 @@ static void resume_for_memory(struct connections *c) {
 
 void admission_resume(struct connections *c) {
   const struct call *large = c->large_job;
-  if (large != NULL && (!list_is_linked(&large->runnable) || !is_large(large))) c->large_job = NULL;
+  if (large != NULL && (!list_is_linked(&large->runnable) || !is_large(c, large))) c->large_job = NULL;
   if (c->numbers.queued == 0) return;
   for (enum job_kind kind = JOB_SCAN; kind < JOB_KINDS_N; kind++) {
     for (struct call *call; (call = next_for_slot(c, kind)) != NULL;) {

@@ -426,18 +426,14 @@ TEST(a_patch_waits_while_leadership_is_handed_over) {
   close_crowd();
 }
 
-TEST(only_16_patches_are_computed_at_a_time) {
-  enum { PLACES = 16 };
-  char target[64];
-  open_crowd(NULL);
-  for (int i = 0; i <= PLACES; i++) {
-    snprintf(target, sizeof target, ITEMS "/%d?create=true", i);
-    join_slowly("PATCH", target, INCREMENT);
-  }
-  for (int i = 0; i < 100; i++) assert_true(ask_on(&crowd[PLACES]) && crowd[PLACES].next == API_WORKING);
-  assert_true(api_cancel(first.replica, &crowd[0].call));
-  while (ask_on(&crowd[PLACES])) continue;
-  read_answer(&crowd[PLACES]);
-  assert_int_equal(crowd[PLACES].status, 201);
+TEST(a_patch_is_computed_only_with_its_memory) {
+  open_crowd("{}");
+  struct client *c = arrive("PATCH", A, PATCH, INCREMENT);
+  c->call.reservable_bytes = 0;
+  for (int i = 0; i < 100; i++) assert_true(ask_on(c) && c->next == API_WORKING);
+  c->call.reservable_bytes = c->call.wanted_bytes;
+  while (ask_on(c)) continue;
+  read_answer(c);
+  assert_int_equal(c->status, 200);
   close_crowd();
 }
