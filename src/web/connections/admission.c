@@ -51,7 +51,8 @@ static void set_slot(struct connections *c, struct call *call, enum job_kind kin
  * of the node's time, so a token may waste only a part of the work that its admitted jobs do. */
 static bool needs_slot(const struct call *call) {
   if (!call_lacks_slot(call)) return false;
-  return call->api.job_kind != JOB_SCAN || call->has_scanned || call->account->wasted_units > WASTED_UNITS_MAX;
+  return call->api.job_kind != JOB_SCAN || call->has_scanned ||
+         call->account->wasted_units > WASTED_UNITS_MAX;
 }
 
 /* ---- Memory ---- */

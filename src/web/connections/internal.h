@@ -32,29 +32,29 @@ struct call {
   enum call_state state;
   struct list_link runnable; /* in clients->runnable, while it can be worked at */
   size_t worked_units; /* of api_step_job() since it last had to wait, up to SLICE_UNITS: then it is long */
-  bool was_long;             /* at any time */
-  struct account *account;   /* a reference; NULL: the request was not begun */
-  size_t bytes;              /* that are counted there */
-  size_t stream_bytes;       /* the part of them that it keeps as long as it follows changes */
-  size_t request_bytes;      /* of the copies of its request: in a work, in the log, or at the leader */
-  bool is_pipelined;         /* it began behind another one */
-  bool is_job;               /* it is a job, or was forwarded apart, and counts in client->jobs_n */
-  bool allows_any_order;     /* the client sent Prefer: order=any with it, and with all calls before it */
-  bool is_independent;       /* it need not wait for any earlier call of its connection */
-  bool is_head;              /* it only checks the rights of a request: api_request_head() */
+  bool was_long;       /* at any time */
+  struct account *account; /* a reference; NULL: the request was not begun */
+  size_t bytes;            /* that are counted there */
+  size_t stream_bytes;     /* the part of them that it keeps as long as it follows changes */
+  size_t request_bytes;    /* of the copies of its request: in a work, in the log, or at the leader */
+  bool is_pipelined;       /* it began behind another one */
+  bool is_job;             /* it is a job, or was forwarded apart, and counts in client->jobs_n */
+  bool allows_any_order;   /* the client sent Prefer: order=any with it, and with all calls before it */
+  bool is_independent;     /* it need not wait for any earlier call of its connection */
+  bool is_head;            /* it only checks the rights of a request: api_request_head() */
   bool is_write;
-  bool body_streams;            /* the request's body comes piece by piece */
-  bool waits_for_body;          /* the answer waits for the end of the body: call_is_held() */
-  bool begun;                   /* some of the answer is in stream->out, or has left */
-  size_t starved_bytes;         /* CALL_STARVES: of api.body, when the request last ran out of input */
-  struct bytes answer;          /* the part that is not in stream->out yet */
-  int status;                   /* of the answer, once it has begun */
-  uint64_t read_us, begun_us;   /* when the request had come, and when it was begun */
-  uint64_t due_us;              /* when a read got its result, or the request first slept; 0: neither */
-  bool is_counted;              /* in the numbers for GET /metrics */
-  bool was_leaderless;          /* the request has waited for a leader */
-  bool is_forwarded;            /* the request was sent to the leader */
-  struct forward *relay;        /* passes the streamed body on to the leader; NULL: nothing does */
+  bool body_streams;          /* the request's body comes piece by piece */
+  bool waits_for_body;        /* the answer waits for the end of the body: call_is_held() */
+  bool begun;                 /* some of the answer is in stream->out, or has left */
+  size_t starved_bytes;       /* CALL_STARVES: of api.body, when the request last ran out of input */
+  struct bytes answer;        /* the part that is not in stream->out yet */
+  int status;                 /* of the answer, once it has begun */
+  uint64_t read_us, begun_us; /* when the request had come, and when it was begun */
+  uint64_t due_us;            /* when a read got its result, or the request first slept; 0: neither */
+  bool is_counted;            /* in the numbers for GET /metrics */
+  bool was_leaderless;        /* the request has waited for a leader */
+  bool is_forwarded;          /* the request was sent to the leader */
+  struct forward *relay;      /* passes the streamed body on to the leader; NULL: nothing does */
   /* Of a job (admission.c): */
   struct list_link queued;   /* in account->queues, while it waits */
   struct list_link admitted; /* in connections->admitted */
@@ -141,23 +141,23 @@ struct client {
   bool upgraded;               /* it is a replication stream from here on */
   struct list calls;           /* of struct call */
   size_t calls_n;
-  size_t jobs_n;                /* calls that a later write could overtake */
-  bool has_held_jobs;           /* independent jobs wait for memory */
-  bool has_early_answers;       /* a call behind the first may have its result */
-  size_t probed_bytes;          /* of the next answer, which client_probe() has sent ahead */
-  size_t unsent_n;              /* calls that wait to be sent again: no other request begins before them */
-  struct call *receiving;       /* the last call, while its body is streamed; NULL: none */
-  size_t progress_bytes;        /* of a request, that have come since `progress_ms` */
-  uint64_t paused_ms;           /* when reading last stopped */
-  struct list_link idle;        /* in clients->idle, silent, slow, guests or newcomers */
-  uint64_t idle_since_ms;       /* when it came into one of these */
-  struct source *source;        /* its address, if it has never shown a good token; NULL: it does not count */
-  struct list_link of_source;   /* in unauthenticated->clients */
-  bool has_token;               /* it has shown a good one */
-  bool is_follower;             /* it passes writes on, needs no slot, and stays while this node leads */
-  bool is_guest;                /* it has no slot yet */
-  bool is_reserved;             /* it is one of the RESERVED_GUESTS_MAX */
-  bool has_left;                /* it has no slot any more, and is being closed */
+  size_t jobs_n;              /* calls that a later write could overtake */
+  bool has_held_jobs;         /* independent jobs wait for memory */
+  bool has_early_answers;     /* a call behind the first may have its result */
+  size_t probed_bytes;        /* of the next answer, which client_probe() has sent ahead */
+  size_t unsent_n;            /* calls that wait to be sent again: no other request begins before them */
+  struct call *receiving;     /* the last call, while its body is streamed; NULL: none */
+  size_t progress_bytes;      /* of a request, that have come since `progress_ms` */
+  uint64_t paused_ms;         /* when reading last stopped */
+  struct list_link idle;      /* in clients->idle, silent, slow, guests or newcomers */
+  uint64_t idle_since_ms;     /* when it came into one of these */
+  struct source *source;      /* its address, if it has never shown a good token; NULL: it does not count */
+  struct list_link of_source; /* in unauthenticated->clients */
+  bool has_token;             /* it has shown a good one */
+  bool is_follower;           /* it passes writes on, needs no slot, and stays while this node leads */
+  bool is_guest;              /* it has no slot yet */
+  bool is_reserved;           /* it is one of the RESERVED_GUESTS_MAX */
+  bool has_left;              /* it has no slot any more, and is being closed */
 
   enum body_state body;
   bool is_checked;    /* api_request_head() has seen `request` */
@@ -213,7 +213,7 @@ struct leadership {
 
 struct connections {
   struct connections_numbers numbers; /* `requests` is owned */
-  struct outbox *outbox;          /* not owned, nor the next three */
+  struct outbox *outbox;              /* not owned, nor the next three */
   struct api *api;
   struct replica *replica;
   const struct api_view *view; /* during a call from outside */
@@ -222,16 +222,16 @@ struct connections {
   bool abandoning; /* during connections_abandon(): no request waits */
 
   /* Connections and their slots. The lists are of struct client, linked by `idle`. */
-  size_t slots_max;         /* connections_max, or fewer while memory is short */
-  size_t left_n, guests_n;  /* of numbers.connections, those without a slot */
-  size_t reserved_n;        /* of the guests */
-  struct list idle;         /* answered, and waiting for nothing but a next request */
-  struct list silent;       /* have sent nothing yet */
-  struct list slow;         /* a part of their next request is here */
-  struct list guests;       /* have no slot, and their first request is not here yet */
-  struct list newcomers;    /* came in this turn: their sockets were not read yet */
-  uint64_t lacked_slot_ms;  /* when there last was no slot for a newcomer; 0: never */
-  uint64_t refused_ms;      /* when the log last said that there are too many; 0: never */
+  size_t slots_max;        /* connections_max, or fewer while memory is short */
+  size_t left_n, guests_n; /* of numbers.connections, those without a slot */
+  size_t reserved_n;       /* of the guests */
+  struct list idle;        /* answered, and waiting for nothing but a next request */
+  struct list silent;      /* have sent nothing yet */
+  struct list slow;        /* a part of their next request is here */
+  struct list guests;      /* have no slot, and their first request is not here yet */
+  struct list newcomers;   /* came in this turn: their sockets were not read yet */
+  uint64_t lacked_slot_ms; /* when there last was no slot for a newcomer; 0: never */
+  uint64_t refused_ms;     /* when the log last said that there are too many; 0: never */
   struct source sources[SOURCES_MAX];
   size_t sources_n;
   uint64_t turned_away_ms;      /* until then some address has had too many requests refused */
@@ -270,9 +270,9 @@ struct connections {
 
   /* Connections to the leader. */
   struct forward *shared[SHARED_FORWARDS_MAX]; /* the first is for quick writes; any may be NULL */
-  struct list offered;     /* of struct forward: spare ones, which the leader has opened */
-  uint64_t offers;         /* how many there have been */
-  struct list relays;      /* of struct forward: each for an import */
+  struct list offered; /* of struct forward: spare ones, which the leader has opened */
+  uint64_t offers;     /* how many there have been */
+  struct list relays;  /* of struct forward: each for an import */
   size_t relays_n;
 
   /* Requests that took very long, and are named in the log. */
@@ -317,7 +317,8 @@ static inline bool call_lacks_slot(const struct call *call) {
   return call->api.job_kind != JOB_UNLIMITED && call->slot != call->api.job_kind;
 }
 
-/* A leader's response to a follower starts with this header if it overtakes others. The value is their number. */
+/* A leader's response to a follower starts with this header if it overtakes others. The value is their
+ * number. */
 #define OVERTAKES_HEADER "Coracle-Overtakes: "
 
 static inline void unlink_if_linked(struct list_link *link) {

@@ -58,7 +58,8 @@ static bool check_operation(const struct exchange *x, struct slice operation) {
 
 bool transaction_check_leader(struct exchange *x) {
   struct slice body, operations, operation;
-  /* Checks may scan, so a follower forwards each token's apart from quick writes. A wrong guess is harmless. */
+  /* Checks may scan, so a follower forwards each token's apart from quick writes. A wrong guess is harmless.
+   */
   if (x->view->role != CORACLE_RAFT_LEADER && x->body.n > 0 &&
       memmem(x->body.at, x->body.n, "\"check\"", strlen("\"check\"")) != NULL)
     x->call->forwarding_group = api_keyed_hash(x->api, x->call->token, sizeof x->call->token) | 1;

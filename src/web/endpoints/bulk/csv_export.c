@@ -24,8 +24,8 @@ enum {
 };
 
 struct column {
-  struct bytes name;  /* as a JSON string; owned */
-  struct slice value; /* in the current document; .at NULL: it has none */
+  struct bytes name;     /* as a JSON string; owned */
+  struct slice value;    /* in the current document; .at NULL: it has none */
   struct json_path rest; /* the steps of its field from the first * on; not owned */
   struct bytes array;    /* the values of such a field in the current document; owned */
 };

@@ -41,18 +41,18 @@ struct export {
 
   /* Of a backup. */
   bool is_backup;
-  bool is_recorded;                          /* at its end, it becomes the last backup */
+  bool is_recorded;                  /* at its end, it becomes the last backup */
   const struct store_record *schema; /* the schema that is next; the view's; NULL: there are no more */
-  const struct store_record *token;          /* the token that is next; the view's; NULL: there are no more */
-  bool as_text;                              /* this document stands as a string */
-  uint64_t clock_ms;                         /* replica_clock_ms() of the view */
-  uint64_t wall_ms;                          /* the same moment, since 1970 */
-  uint64_t documents;                        /* number of all documents; while counting, of those so far */
-  uint64_t revision;                         /* of the view */
-  int version;                               /* of the format */
-  bool is_before_head;                       /* the first line has yet to be written */
-  struct backup_checksum checksum;           /* of the lines so far */
-  struct bytes indexes;                      /* their lines, until the first line is written; owned */
+  const struct store_record *token;  /* the token that is next; the view's; NULL: there are no more */
+  bool as_text;                      /* this document stands as a string */
+  uint64_t clock_ms;                 /* replica_clock_ms() of the view */
+  uint64_t wall_ms;                  /* the same moment, since 1970 */
+  uint64_t documents;                /* number of all documents; while counting, of those so far */
+  uint64_t revision;                 /* of the view */
+  int version;                       /* of the format */
+  bool is_before_head;               /* the first line has yet to be written */
+  struct backup_checksum checksum;   /* of the lines so far */
+  struct bytes indexes;              /* their lines, until the first line is written; owned */
   char count_from[COLLECTION_BYTES_MAX + 2]; /* collections from this name on are not counted yet */
 };
 

@@ -52,9 +52,9 @@ struct batch {
   struct json_cursor unparsed;  /* the reads that are not parsed yet */
   struct bytes head;            /* the response's status line and headers, written when the view was taken */
   struct reading reading;
-  bool is_stale;              /* the request has ?consistency=stale */
-  uint64_t min_revision;      /* the store's revision when the request had waited for it */
-  size_t reads_bytes;         /* the memory that the parsed reads hold */
+  bool is_stale;         /* the request has ?consistency=stale */
+  uint64_t min_revision; /* the store's revision when the request had waited for it */
+  size_t reads_bytes;    /* the memory that the parsed reads hold */
   size_t reads_n, done_n;
   struct named_read reads[READS_MAX];
   struct read_result *results[READS_MAX]; /* those that are begun and not yet written; owned */

@@ -34,7 +34,7 @@ struct patch_input {
 
 /* The state of applying one patch to one document. An all-zero struct is a closed patcher. */
 struct patcher {
-  struct api *api;          /* not owned */
+  struct api *api; /* not owned */
   struct reservation memory;
   struct json_patch *patch; /* the patch in progress; NULL while closed; owned */
   size_t text_bytes;        /* size of the document and the patch together */

@@ -56,13 +56,13 @@ struct operation {
   struct bytes names;           /* the collection name followed by the id; owned */
   struct new_document document; /* the document of a put or post */
 
-  bool is_patch;             /* if so, the precondition in `command` is checked against `base` */
-  enum json_patch_kind kind; /* merge patch or JSON patch */
-  struct slice patch;        /* points into the request text */
-  bool is_plain;             /* the patch was sent as plain application/json */
-  bool creates;              /* create=true: a missing document is patched as if it were {} */
+  bool is_patch;                /* if so, the precondition in `command` is checked against `base` */
+  enum json_patch_kind kind;    /* merge patch or JSON patch */
+  struct slice patch;           /* points into the request text */
+  bool is_plain;                /* the patch was sent as plain application/json */
+  bool creates;                 /* create=true: a missing document is patched as if it were {} */
   struct document_version base; /* a reference to the version being patched */
-  struct bytes patched;      /* the document after the patch; owned */
+  struct bytes patched;         /* the document after the patch; owned */
 };
 
 enum stage {
@@ -75,8 +75,8 @@ enum stage {
 struct transaction {
   struct job job;
   enum stage stage;
-  struct bytes text;       /* a copy of the request body; owned */
-  bool is_transaction;     /* false for a PATCH, PUT or POST, which has one operation */
+  struct bytes text;   /* a copy of the request body; owned */
+  bool is_transaction; /* false for a PATCH, PUT or POST, which has one operation */
   bool has_patches;
   struct json_cursor left; /* the operations that are not parsed yet */
   uint64_t began_ms;       /* when the request arrived */
@@ -90,12 +90,12 @@ struct transaction {
   size_t patched_bytes;    /* total size of the documents patched so far */
   struct patcher patcher;  /* applies the patch of operation `at` */
   struct conformance conformance;
-  struct refusal refusal;  /* set if the proposal is the record of a refusal */
-  struct checks *checks;   /* owned; NULL if there are none */
-  unsigned check_attempts; /* how often writes under way have made the checks start again */
-  bool awaits_index;       /* the checks start again when their indexes are built */
-  uint64_t blocking_index; /* the job starts again when this entry is applied */
-  uint64_t blocking_order; /* replica_proposal_order() when it found that entry */
+  struct refusal refusal;   /* set if the proposal is the record of a refusal */
+  struct checks *checks;    /* owned; NULL if there are none */
+  unsigned check_attempts;  /* how often writes under way have made the checks start again */
+  bool awaits_index;        /* the checks start again when their indexes are built */
+  uint64_t blocking_index;  /* the job starts again when this entry is applied */
+  uint64_t blocking_order;  /* replica_proposal_order() when it found that entry */
   uint64_t behind_until_ms; /* while the checks lag behind the log, the time to give up; otherwise 0 */
   size_t parsed_n;          /* number of writes and checks */
   size_t operations_n, operations_max;
@@ -264,9 +264,8 @@ static bool read_operation(struct exchange *x, struct transaction *c, struct sli
   const size_t position = c->parsed_n++;
   if (!read_operation_fields(value, fields, &method, error)) return false;
   if (method >= METHODS_N)
-    return error_set(
-        error, PROBLEM_INVALID_TRANSACTION,
-        "An operation's method must be \"put\", \"post\", \"patch\", \"delete\" or \"check\".");
+    return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                     "An operation's method must be \"put\", \"post\", \"patch\", \"delete\" or \"check\".");
   if (method == METHOD_CHECK) return checks_add(&c->checks, x, value, position, budget, error);
 
   struct operation *op = &c->operations[c->operations_n++];

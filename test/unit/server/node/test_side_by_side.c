@@ -77,7 +77,8 @@ TEST(a_slow_forwarded_write_delays_no_other_client) {
   for (int i = 0; i < 4; i++) assert_int_equal(client_answers(&clients[i]), i % 2);
   for (int i = 0; i < 4; i++) {
     WORLD_UNTIL(w, client_answers(&clients[i]) == 1, 2000);
-    assert_true(wire_has(clients[i].wire, ((const char *[]){"\"n\":1", "invalid_json", "\"n\":2", "invalid_json"})[i]));
+    assert_true(wire_has(clients[i].wire,
+                         ((const char *[]){"\"n\":1", "invalid_json", "\"n\":2", "invalid_json"})[i]));
     assert_false(wire_has(clients[i].wire, "Overtakes"));
     client_close(&clients[i]);
   }

@@ -29,12 +29,12 @@ struct connection {
   bool has_undrained;
   bool is_closing;
   int answers_n;
-  int closes_n;  /* writes that said that the connection ends */
-  int status;    /* of the last answer */
-  int order;     /* of that answer among all */
+  int closes_n;   /* writes that said that the connection ends */
+  int status;     /* of the last answer */
+  int order;      /* of that answer among all */
   char start[16]; /* the first bytes that were written to it */
-  bool is_ended; /* it said that the connection ends */
-  bool is_cut;   /* it may end with an answer that was not read */
+  bool is_ended;  /* it said that the connection ends */
+  bool is_cut;    /* it may end with an answer that was not read */
 };
 
 static struct node *node;
@@ -91,7 +91,8 @@ static inline int count_answers(const uint8_t *data, size_t n) {
 static inline void carry_out(const struct node_effect *effect) {
   struct connection *c = effect->stream != NULL ? node_stream_user(effect->stream) : NULL;
   if (c != NULL && effect->type == NODE_WRITE) {
-    strncat(c->start, (const char *)effect->data, smaller_of(effect->n, sizeof c->start - 1 - strlen(c->start)));
+    strncat(c->start, (const char *)effect->data,
+            smaller_of(effect->n, sizeof c->start - 1 - strlen(c->start)));
     c->answers_n += count_answers(effect->data, effect->n);
     if (effect->n > 9 && memcmp(effect->data, "HTTP/1.1 ", 9) == 0)
       c->status = atoi((const char *)effect->data + strlen("HTTP/1.1 "));

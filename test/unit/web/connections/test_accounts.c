@@ -486,7 +486,8 @@ TEST(no_request_of_a_burst_is_refused) {
   for (size_t b = 0; b < sizeof bursts / sizeof *bursts; b++) {
     start_shared(CONNECTIONS_MAX);
     struct bytes put = {0}; /* a scan of this document takes a few slices */
-    bytes_printf(&put, HEAD("PUT /v1/collections/blog/large", JSON "Content-Length: 60009\r\n" WITH(BLOG)) "{\"a\":[0");
+    bytes_printf(&put, HEAD("PUT /v1/collections/blog/large",
+                            JSON "Content-Length: 60009\r\n" WITH(BLOG)) "{\"a\":[0");
     for (int i = 0; i < 30000; i++) bytes_append_string(&put, ",0");
     bytes_append_string(&put, "]}");
     expect_answers(ask_anew(bytes_text(&put)), 1);
@@ -534,8 +535,9 @@ TEST(validators_wait_for_memory) {
     snprintf(request, sizeof request, UPLOAD("shop/%d", WITH(SHOP)), i);
     upload(request);
   }
-  ask_anew(HEAD("PUT /v1/collections/shop/schema/current?existing=keep",
-                JSON "Content-Length: 47\r\n" WITH(SHOP)) "{\"properties\":{\"text\":{\"items\":{\"minimum\":1}}}}");
+  ask_anew(
+      HEAD("PUT /v1/collections/shop/schema/current?existing=keep", JSON
+           "Content-Length: 47\r\n" WITH(SHOP)) "{\"properties\":{\"text\":{\"items\":{\"minimum\":1}}}}");
   tick(1);
   const size_t before = used_bytes();
   for (int i = 0; i < DOCUMENTS; i++) {
