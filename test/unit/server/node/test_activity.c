@@ -74,7 +74,7 @@ static const json_t *shape(const char *query) {
 TEST(lists_that_differ_in_values_have_one_shape) {
   begin(1, 200);
   ask("GET", ORDERS "?kind:eq=7&sort=-total&limit=3", NULL, 200);
-  ask("GET", ORDERS "?kind=secret&sort=-total", NULL, 200);
+  ask("GET", ORDERS "?kind:eq=secret&sort=-total", NULL, 200);
   const json_t *row = shape("kind:eq sort=-total");
   assert_string_equal(text(row, "collection"), "orders");
   assert_string_equal(text(row, "missing_index"), "kind,total");
