@@ -165,7 +165,8 @@ static void write_log_line(struct api *api, struct api_call *call, int status, u
     *strrchr(address_format(&call->client, address), ':') = '\0';
     bytes_printf(line, ", from %s", address);
   }
-  if (api_call_has_token(call)) bytes_printf(line, ", token %s", activity_token_name(call));
+  if (call->grant != NULL && strcmp(call->grant->name, GRANT_ANYONE) != 0)
+    bytes_printf(line, ", token %s", activity_token_name(call));
   if (usage->is_from_follower) bytes_append_string(line, ", through a follower");
   if (usage->is_left_to_leader)
     bytes_printf(line, ", %s to the leader", status == 307 ? "redirected" : "forwarded");
