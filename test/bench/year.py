@@ -110,7 +110,8 @@ def traffic(site: Site, dice: random.Random, numbers: list[int], options: argpar
         if kind == "read":
             request = request_bytes("GET", popular, None, site.headers)
         elif kind == "indexed page":
-            request = request_bytes("GET", f"{ACCOUNTS}?region={dice.randrange(REGIONS)}&limit=10", None, site.headers)
+            page = f"{ACCOUNTS}?region:eq={dice.randrange(REGIONS)}&limit=10"
+            request = request_bytes("GET", page, None, site.headers)
         elif kind == "patch":
             request = request_bytes("PATCH", popular, visit, keyed | {"Content-Type": "application/json-patch+json"})
         else:
