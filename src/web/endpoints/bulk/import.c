@@ -6,10 +6,7 @@
  * connection continues to fill call->body. The answer begins with the first result: a client that waits for
  * 100 Continue gets that first. (Behind a proxy connections/ keeps it back until the body has come.)
  *
- * With existing=merge each line is a merge patch of the document with its id, or of an empty one. As with a
- * PATCH, the result is proposed on the condition that the document is still the one that it was calculated
- * from. If another write came first, the line is merged again for a later batch. If that fails too, the
- * document is busy: the line then waits for its latch, as a patch does, and gets a batch of its own.
+ * With existing=merge each line is a merge patch of the document with its id, or of an empty one.
  *
  * When this node ceases to lead, no further line is tried. Else a later line could be stored behind a gap
  * that the client does not know of yet. */
@@ -24,13 +21,10 @@
 #include "api/outcomes.h"
 #include "api/parameters.h"
 #include "api/preconditions.h"
-#include "api/proposals.h"
 #include "base/memory.h"
 #include "endpoints/bulk/backup.h"
 #include "endpoints/bulk/bulk.h"
 #include "endpoints/write/audit.h"
-#include "endpoints/write/latches.h"
-#include "endpoints/write/patch.h"
 
 enum { BODY_AHEAD_BYTES = 64 * 1024 }; /* that may wait behind a line of the greatest length */
 
@@ -52,114 +46,12 @@ bool import_admit_request(struct exchange *x, size_t line_bytes_max) {
   return true;
 }
 
-bool import_batch_is_full(const struct import_batch *batch, size_t line_bytes) {
-  return batch->lines_n == COMMAND_BATCH_MAX || batch->cost >= COMMAND_BATCH_MAX ||
-         (batch->lines_n > 0 && batch->text.n + line_bytes > IMPORT_BATCH_BYTES);
-}
-
-static struct import_line *add_line(struct import_batch *batch, uint64_t number) {
-  assert(batch->lines_n < COMMAND_BATCH_MAX);
-  struct import_line *line = &batch->lines[batch->lines_n++];
-  *line = (struct import_line){.number = number, .at = batch->text.n};
-  return line;
-}
-
-bool import_batch_add_document(struct exchange *x, struct import_batch *batch, uint64_t number,
-                               struct slice collection, const struct new_document *document,
-                               struct error *error) {
-  const struct command put = {
-      .type = COMMAND_PUT, .collection = collection, .id = document->id, .body = document->text};
-  const uint64_t growth = batch->growth_bytes + write_store_growth_bytes(x, &put);
-  const struct store *store = replica_store(x->replica);
-  struct store_index index;
-  if (!write_has_space(x, growth)) {
-    write_explain_no_space(x, growth, error);
-    return false;
-  }
-  struct import_line *line = add_line(batch, number);
-  line->is_put = true;
-  line->collection_bytes = collection.n;
-  line->id_bytes = document->id.n;
-  line->bytes = document->text.n;
-  line->lasts_ms = document->lasts_ms;
-  bytes_append_slice(&batch->text, collection);
-  bytes_append_slice(&batch->text, document->id);
-  bytes_append_slice(&batch->text, document->text);
-  batch->puts_n++;
-  batch->growth_bytes = growth;
-  /* Every node applies an entry in one go, so an entry that changes many indexes has to be shorter. */
-  batch->cost++;
-  for (size_t i = 0; store_index_at(store, i, &index); i++)
-    batch->cost += slice_equal(index.collection, collection);
-  return true;
-}
-
-static struct command line_to_put(const struct import_batch *batch, const struct import_line *line) {
-  const struct slice id = import_line_id(batch, line);
-  return (struct command){.type = COMMAND_PUT,
-                          .revision = line->base_revision,
-                          .collection = import_line_collection(batch, line),
-                          .id = id,
-                          .body = {id.at + id.n, line->bytes},
-                          .lasts_ms = line->lasts_ms,
-                          .stamp = line->stamp};
-}
-
-enum schema_result import_batch_check(const struct exchange *x, struct import_batch *batch, size_t *budget,
-                                      struct import_line **rejected, struct error *error) {
-  enum { PASSED_UNITS = 4 }; /* cost of seeing that a line has its stamp */
-  size_t passed_n = 0;
-  enum schema_result result = SCHEMA_VALID;
-  for (size_t i = 0; i < batch->lines_n && result == SCHEMA_VALID; i++) {
-    struct import_line *line = &batch->lines[i];
-    if (!line->is_put) continue;
-    struct command put = line_to_put(batch, line);
-    result = conformance_step(&batch->conformance, x, &put, budget, error);
-    line->stamp = put.stamp;
-    passed_n++;
-    if (result != SCHEMA_INVALID) continue;
-    line->is_put = false;
-    batch->puts_n--;
-    *rejected = line;
-  }
-  budget_spend(budget, passed_n * PASSED_UNITS);
-  return result;
-}
-
-bool import_batch_propose(struct exchange *x, struct job *job, const struct import_batch *batch,
-                          bool replaces, struct error *error) {
-  struct command commands[COMMAND_BATCH_MAX]; /* they point into the batch */
-  const struct command all = {.type = COMMAND_BATCH, .operations = commands, .operations_n = batch->puts_n};
-  if (!leader_can_write(x->view, error)) return false;
-  for (size_t i = 0, n = 0; i < batch->lines_n; i++) {
-    const struct import_line *line = &batch->lines[i];
-    if (!line->is_put) continue;
-    commands[n] = line_to_put(batch, line);
-    commands[n++].condition = replaces                  ? COMMAND_ALWAYS
-                              : line->base_revision > 0 ? COMMAND_IF_BASE
-                                                        : COMMAND_CREATE;
-  }
-  return job_try_propose(x, job, &all, batch->growth_bytes, error);
-}
-
-void import_batch_clear(struct import_batch *batch) {
-  conformance_close(&batch->conformance);
-  if (batch->text.capacity > 2 * IMPORT_BATCH_BYTES) bytes_close(&batch->text); /* after a long line */
-  batch->text.n = batch->lines_n = batch->puts_n = 0;
-  batch->growth_bytes = batch->cost = 0;
-}
-
-void import_batch_release(struct import_batch *batch) {
-  conformance_close(&batch->conformance);
-  bytes_close(&batch->text);
-}
-
 /* ---- An import ---- */
 
 struct import {
   struct job job;
   struct bytes collection; /* owned */
-  bool replaces, merges;   /* ?existing= */
+  enum write_kind kind;    /* by ?existing= */
   bool summarizes;         /* ?summary=true */
   uint64_t lasts_ms;       /* of each document, as in struct command */
   bool has_begun;          /* the answer has */
@@ -167,28 +59,20 @@ struct import {
   struct import_reader reader;
   struct import_table *table; /* is read instead of `reader`; owned; NULL: the body is JSON */
   uint64_t number;            /* of the line that is dealt with */
-  struct import_batch batch;
-  bool is_checking;                   /* the batch is complete, and is being checked against the schema */
+  struct bulk_writer writer;
+  /* Lines that have failed before the log wait for the batch, so that results come in the order of the lines.
+   */
+  struct queue failures; /* of struct failure, sorted by line */
+  size_t failures_bytes;
   uint64_t created, replaced, failed; /* lines that were answered */
 
   struct bytes large;           /* a long line that is checked in slices, since the body may move; owned */
   struct json_checker *checker; /* its check; owned; NULL: there is none */
-
-  /* The line that is merged. */
-  bool is_merging;
-  uint64_t attempts;         /* earlier ones to merge it */
-  struct bytes id, change;   /* its document's id, and the line; owned */
-  struct store_record *base; /* the document before; a reference; NULL: it was not read yet, or is none */
-  struct patcher patcher;
-  struct latches latches; /* requested only for a busy document */
-
-  struct bytes again;  /* lines that have to be merged again, each behind a struct merge_again; owned */
-  size_t again_offset; /* of the next one */
 };
 
-struct merge_again {
-  uint64_t number, attempts;
-  size_t id_bytes, change_bytes; /* of the id and the line, which follow */
+struct failure {
+  uint64_t line;
+  struct bytes result; /* owned */
 };
 
 /* ---- Results ---- */
@@ -213,29 +97,36 @@ static void append_failure(struct bytes *out, uint64_t number, struct slice id, 
   bytes_append_string(out, "}\n");
 }
 
-/* The line has failed before it could be proposed. Its result waits in the batch, so that results come in the
- * order of the lines. An empty id is not known. */
-static void fail(struct import *i, struct slice id, const struct error *error) {
-  struct import_line *line = add_line(&i->batch, i->number);
-  append_failure(&i->batch.text, i->number, id, error);
-  line->bytes = i->batch.text.n - line->at;
+static void add_failure(struct import *i, uint64_t line, struct slice id, const struct error *error) {
+  struct failure *place = queue_push(&i->failures);
+  for (size_t n = i->failures.n - 1; n > 0; n--) {
+    struct failure *before = queue_at(&i->failures, n - 1);
+    if (before->line < line) break;
+    *place = *before;
+    place = before;
+  }
+  *place = (struct failure){.line = line};
+  append_failure(&place->result, line, id, error);
+  i->failures_bytes += place->result.n;
+  i->failed++;
 }
 
-/* The document has changed since the line was merged into it. False: the line is not merged, or was tried too
- * often. */
-static bool merge_later(struct import *i, const struct import_line *line) {
-  const struct merge_again again = {line->number, line->attempts + 1, line->id_bytes, line->change_bytes};
-  const struct slice id = import_line_id(&i->batch, line);
-  if (line->change_bytes == 0 || again.attempts == PATCH_ATTEMPTS_MAX) return false;
-  bytes_append(&i->again, &again, sizeof again);
-  bytes_append_slice(&i->again, id);
-  bytes_append(&i->again, id.at + id.n + line->bytes, line->change_bytes);
-  return true;
+/* The line that was just read has failed, and its id is unknown. */
+static void fail(struct import *i, const struct error *error) {
+  add_failure(i, i->number, (struct slice){0}, error);
 }
 
-static void append_outcome(struct import *i, const struct import_line *line,
+static void take_failures_before(struct import *i, uint64_t line, struct bytes *out) {
+  for (struct failure *first; (first = queue_at(&i->failures, 0)) != NULL && first->line < line;) {
+    bytes_append_slice(out, slice_of_bytes(&first->result));
+    i->failures_bytes -= first->result.n;
+    bytes_close(&first->result);
+    queue_pop(&i->failures);
+  }
+}
+
+static void append_outcome(struct import *i, const struct write *write,
                            const struct store_operation *operation, bool minimal, struct bytes *out) {
-  const struct slice id = import_line_id(&i->batch, line);
   struct error error;
   switch (operation->outcome) {
   case STORE_CREATED:
@@ -243,23 +134,20 @@ static void append_outcome(struct import *i, const struct import_line *line,
     i->created += operation->outcome == STORE_CREATED;
     i->replaced += operation->outcome == STORE_REPLACED;
     if (minimal) return;
-    open_result(out, line->number, outcome_http_status(operation->outcome), id);
+    open_result(out, write->line, outcome_http_status(operation->outcome), write->id);
     bytes_append_string(out, ",\"revision\":");
     bytes_append_u64(out, operation->record->revision);
     bytes_append_string(out, "}\n");
     return;
   case STORE_EXISTS:
-    if (merge_later(i, line)) return;
     error_set(&error, outcome_to_problem(operation->outcome),
               "A document with this id exists and was not changed; import with existing=replace to replace "
               "it, or with existing=merge to update only the fields in this line.");
     break;
   default:
-    if (operation->outcome == STORE_BASE_MOVED && merge_later(i, line)) return;
     outcome_to_error(operation->outcome, operation->record, &error);
   }
-  i->failed++;
-  append_failure(out, line->number, id, &error);
+  add_failure(i, write->line, write->id, &error);
 }
 
 static void begin_response(struct exchange *x, struct import *i) {
@@ -271,104 +159,43 @@ static void begin_response(struct exchange *x, struct import *i) {
   response_begin_stream(&x->response, media_name(MEDIA_NDJSON));
 }
 
-/* Answers the lines of the batch, and empties it. `result` has an operation for each put; or `all` says why
- * no put was done. Both are NULL if there is no put. */
+/* Answers the lines of the batch. `result` has an operation for each write; if it is NULL, `all` says why
+ * none was done. */
 static void respond_batch(struct exchange *x, struct import *i, const struct store_result *result,
                           const struct error *all) {
-  const struct import_batch *batch = &i->batch;
+  struct bulk_writer *w = &i->writer;
   struct bytes text = {0};
-  assert(result == NULL || result->operations_n == batch->puts_n);
-  for (size_t l = 0, n = 0; l < batch->lines_n; l++) {
-    const struct import_line *line = &batch->lines[l];
-    if (line->is_put && result != NULL) {
-      append_outcome(i, line, &result->operations[n++], x->call->minimal, &text);
-      continue;
-    }
-    i->failed++;
-    if (!line->is_put) {
-      bytes_append(&text, batch->text.data + line->at, line->bytes);
-    } else {
-      assert(all != NULL);
-      append_failure(&text, line->number, import_line_id(batch, line), all);
-    }
+  assert(result == NULL || result->operations_n == w->ready_n);
+  for (size_t n = 0; n < w->ready_n; n++) {
+    struct write *write = &w->writes[n];
+    if (result != NULL && write_count_lost_race(write, result->operations[n].outcome)) continue;
+    take_failures_before(i, write->line, &text);
+    if (result != NULL)
+      append_outcome(i, write, &result->operations[n], x->call->minimal, &text);
+    else
+      add_failure(i, write->line, write->id, all);
+    writer_finish(w, write);
   }
-  import_batch_clear(&i->batch);
+  take_failures_before(i, w->ready_n < w->n ? writer_next(w)->line : UINT64_MAX, &text);
+  writer_restart(w);
   if (text.n > 0) begin_response(x, i);
   response_write_chunk(&x->response, &text);
 }
 
 /* ---- Lines ---- */
 
-static void fail_not_led(const struct exchange *x, struct import *i) {
-  struct error error;
+static bool may_continue(const struct exchange *x, const struct import *i, struct error *error) {
+  if (!i->is_over) return true;
   if (x->view->leader != NULL)
-    error_set(
-        &error, PROBLEM_NOT_LEADER,
+    return error_set(
+        error, PROBLEM_NOT_LEADER,
         "The line was not stored, because this node is no longer the leader; send the line to the leader.");
-  else
-    error_set(&error, PROBLEM_NO_LEADER,
-              "The line was not stored, because the cluster has no leader now; send it again.");
-  fail(i, (struct slice){0}, &error);
+  return error_set(error, PROBLEM_NO_LEADER,
+                   "The line was not stored, because the cluster has no leader now; send it again.");
 }
 
-static void begin_merging(struct import *i, struct slice id, struct slice change, uint64_t attempts) {
-  i->is_merging = true;
-  i->attempts = attempts;
-  i->id.n = i->change.n = 0;
-  bytes_append_slice(&i->id, id);
-  bytes_append_slice(&i->change, change);
-}
-
-static void end_merging(struct import *i) {
-  patcher_close(&i->patcher);
-  if (i->batch.puts_n == 0) latches_release(&i->latches); /* otherwise they are held until it is proposed */
-  store_record_unref(i->base);
-  i->base = NULL;
-  i->is_merging = false;
-}
-
-/* Continues with the line that is merged, until its result is in the batch. */
-static void merge(struct exchange *x, struct import *i, size_t *budget) {
-  const struct slice collection = slice_of_bytes(&i->collection), id = slice_of_bytes(&i->id);
-  struct new_document document = {.id = id};
-  struct error error;
-  if (i->is_over) {
-    fail_not_led(x, i);
-    end_merging(i);
-    return;
-  }
-  if (!patcher_is_open(&i->patcher)) {
-    store_record_unref(i->base);
-    i->base = store_get(replica_store(x->replica), collection, id);
-    if (i->base != NULL) store_record_ref(i->base);
-  }
-  const struct patch_input input = {.kind = JSON_MERGE_PATCH,
-                                    .patch = slice_of_bytes(&i->change),
-                                    .id = id,
-                                    .document =
-                                        i->base != NULL ? store_record_body(i->base) : slice_of("{}")};
-  const enum json_patch_progress progress =
-      patcher_step(&i->patcher, x, &input, &document.storage, budget, &error);
-  if (progress == JSON_PATCH_MORE) return;
-  bool is_put = progress == JSON_PATCH_DONE;
-  document.text = slice_of_bytes(&document.storage);
-  document.lasts_ms = patched_document_ttl(i->lasts_ms, i->base != NULL, i->base != NULL && i->base->expires);
-  is_put = is_put && import_batch_add_document(x, &i->batch, i->number, collection, &document, &error);
-  if (is_put) {
-    struct import_line *line = &i->batch.lines[i->batch.lines_n - 1];
-    line->base_revision = i->base != NULL ? i->base->revision : 0;
-    line->attempts = i->attempts;
-    line->change_bytes = i->change.n;
-    bytes_append_slice(&i->batch.text, slice_of_bytes(&i->change));
-  } else {
-    fail(i, id, &error);
-  }
-  new_document_close(&document);
-  end_merging(i);
-}
-
-/* Puts a document into the batch, or begins to merge it. `text` is the line as it was sent; `own_id` and
- * `error` are the result of its check. */
+/* Gives a document to the writer. `text` is the line as it was sent; `own_id` and
+ * `syntax` are the result of its check. */
 static void take_document(struct exchange *x, struct import *i, struct slice text, struct slice own_id,
                           const struct json_error *syntax) {
   const struct slice json = body_without_bom(text), collection = slice_of_bytes(&i->collection);
@@ -377,16 +204,20 @@ static void take_document(struct exchange *x, struct import *i, struct slice tex
   if (syntax->fault != JSON_FINE) {
     body_describe_syntax_error(syntax, &error);
     error.offset += text.n - json.n; /* of the byte order mark */
-    fail(i, (struct slice){0}, &error);
+    fail(i, &error);
     return;
   }
-  bool is_taken =
-      new_document_prepare(x, json_trim(json), own_id, collection, (struct slice){0}, &document, &error);
-  document.lasts_ms = i->lasts_ms;
-  if (is_taken && i->merges && !document.has_generated_id)
-    begin_merging(i, document.id, json_trim(json), 0);
-  else if (!is_taken || !import_batch_add_document(x, &i->batch, i->number, collection, &document, &error))
-    fail(i, document.id, &error);
+  if (new_document_prepare(x, json_trim(json), own_id, collection, (struct slice){0}, &document, &error)) {
+    const bool is_new = i->kind == WRITE_PATCH && document.has_generated_id;
+    writer_add_copy(&i->writer, &(struct write){.kind = is_new ? WRITE_CREATE : i->kind,
+                                                .collection = collection,
+                                                .id = document.id,
+                                                .text = document.text,
+                                                .lasts_ms = i->lasts_ms,
+                                                .line = i->number});
+  } else {
+    add_failure(i, i->number, document.id, &error);
+  }
   new_document_close(&document);
 }
 
@@ -400,22 +231,22 @@ static void take_line(struct exchange *x, struct import *i, enum import_found fo
   i->number = i->table != NULL ? import_table_consume_row(i->table) : i->reader.number;
   if (found == IMPORT_LONG && i->table != NULL) {
     error_set_too_large(&error, x->api);
-    fail(i, (struct slice){0}, &error);
+    fail(i, &error);
   } else if (found == IMPORT_LONG) {
     error_set(&error, PROBLEM_DOCUMENT_TOO_LARGE,
               "A document can have at most %zu bytes, its id included; split it. If these are several "
               "documents, put each on its own line, and use curl's --data-binary: -d removes line breaks.",
               x->api->document_bytes_max);
-    fail(i, (struct slice){0}, &error);
+    fail(i, &error);
   } else if (found == IMPORT_OPEN_END) {
     error_set(
         &error, PROBLEM_INVALID_JSON,
         "The array of documents has no closing bracket, so documents may be missing; send the whole file.");
-    fail(i, (struct slice){0}, &error);
+    fail(i, &error);
   } else if (json_trim(json).n == 0) {
     return; /* a blank line has no result, but counts */
-  } else if (i->is_over) {
-    fail_not_led(x, i);
+  } else if (!may_continue(x, i, &error)) {
+    fail(i, &error);
   } else if (text.n > BODY_SMALL_BYTES) {
     i->large.n = 0;
     bytes_append_slice(&i->large, text);
@@ -429,32 +260,14 @@ static void take_line(struct exchange *x, struct import *i, enum import_found fo
 
 /* ---- The work ---- */
 
-/* Gives a line that violates the schema its result in place of its document. */
-static void reject_line(struct import_batch *batch, struct import_line *line, const struct error *error) {
-  struct bytes failure = {0};
-  append_failure(&failure, line->number, import_line_id(batch, line), error);
-  conformance_close(&batch->conformance); /* the text may move */
-  line->at = batch->text.n;
-  line->bytes = failure.n;
-  bytes_append_slice(&batch->text, slice_of_bytes(&failure));
-  bytes_close(&failure);
-}
-
-static enum api_action propose(struct exchange *x, struct import *i, size_t *budget) {
-  struct import_line *line = NULL;
+static enum api_action propose(struct exchange *x, struct import *i) {
   struct error error;
-  enum schema_result checked;
-  while ((checked = import_batch_check(x, &i->batch, budget, &line, &error)) == SCHEMA_INVALID)
-    reject_line(&i->batch, line, &error);
-  i->is_checking = checked == SCHEMA_MORE;
-  if (i->is_checking) return API_WORKING;
-  latches_release(&i->latches);
-  if (i->batch.puts_n == 0) {
-    respond_batch(x, i, NULL, NULL);
-    return API_WORKING;
+  if (i->writer.ready_n > 0) {
+    const enum writer_status status = writer_propose(&i->writer, x, COMMAND_BATCH, &error);
+    if (status == WRITER_READY) return API_WAITING;
+    if (status == WRITER_MORE) return API_WORKING;
+    if (x->view->role != CORACLE_RAFT_LEADER) i->is_over = true;
   }
-  if (import_batch_propose(x, &i->job, &i->batch, i->replaces, &error)) return API_WAITING;
-  if (x->view->role != CORACLE_RAFT_LEADER) i->is_over = true;
   respond_batch(x, i, NULL, &error);
   return API_WORKING;
 }
@@ -468,9 +281,6 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
                      of->store.operations_n);
     respond_batch(x, i, &of->store, NULL);
     return API_WORKING;
-  case REPLICA_READABLE:
-  case REPLICA_TOO_LATE:
-    return API_WORKING; /* from merge_into_busy_document() */
   case REPLICA_UNKNOWN:
     i->is_over = true;
     error_set(&error, PROBLEM_OUTCOME_UNKNOWN,
@@ -494,22 +304,23 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   return API_WORKING;
 }
 
-/* Refuses the backup of a cluster, since each of its lines would become a document. False: `text`, the first
- * line, does not begin one. */
-static bool reject_backup(struct exchange *x, const struct import *i, struct slice text) {
+static bool begins_backup(const struct exchange *x, struct slice text) {
   struct backup_line line;
   const struct slice json = json_trim(body_without_bom(text));
   if (json.n > BACKUP_FRAME_BYTES_MAX) return false;
   backup_line_read(json, x->api->secret, &line);
-  if (line.kind != BACKUP_FIRST) return false;
+  return line.kind == BACKUP_FIRST;
+}
+
+/* Each line of a backup would become a document. */
+static enum api_action reject_backup(struct exchange *x, const struct import *i) {
   x->call->keep_alive = x->response.keep_alive = false;
-  respond_problem(
+  return respond_problem(
       &x->response, PROBLEM_INVALID_PARAMETER,
       "This is a backup of a whole cluster, so nothing was imported. Restore it with 'coracle restore FILE' "
       "or a POST to /v1/collections. To import one collection, extract its documents first: jq -c "
       "'select(.collection == \"%.*s\") | .document // (.text | strings | fromjson)' FILE",
       (int)i->collection.n, (const char *)i->collection.data);
-  return true;
 }
 
 /* The last line tells a script that this was all, and whether all is stored. */
@@ -527,109 +338,89 @@ static enum api_action finish(struct exchange *x, struct import *i) {
   return response_end_stream(&x->response);
 }
 
-/* Holds new patches of the document back until the pending ones are applied, and the line is proposed. */
-static enum api_action merge_into_busy_document(struct exchange *x, struct import *i, size_t *budget) {
-  const struct slice collection = slice_of_bytes(&i->collection), id = slice_of_bytes(&i->id);
-  if (i->batch.puts_n > 0) return propose(x, i, budget);
-  if (!latches_are_requested(&i->latches)) latches_request(&i->latches, x, collection, id);
-  if (!latches_are_granted(&i->latches)) return API_SLEEPING;
-  if (replica_newest_version(x->replica, collection, id).patches_n > 0)
-    return job_await_next_entry(x, &i->job, PATCH_WAIT_MS);
-  merge(x, i, budget);
-  return i->batch.puts_n > 0 ? propose(x, i, budget) : API_WORKING;
+/* Continues to read the next line, or proposes the batch if it is full or no further line has come. */
+static enum api_action read_line(struct exchange *x, struct import *i, size_t *budget) {
+  struct slice text;
+  if (i->checker != NULL) {
+    struct json_error syntax;
+    if (json_checker_step(i->checker, budget, &syntax) == JSON_CHECK_MORE) return API_WORKING;
+    const struct slice own_id = json_checker_found(i->checker);
+    json_checker_free(i->checker);
+    i->checker = NULL;
+    take_document(x, i, slice_of_bytes(&i->large), own_id, &syntax);
+    return API_WORKING;
+  }
+  const size_t bytes_max = x->api->document_bytes_max, lines_n = i->writer.n + i->failures.n;
+  const enum import_found found = i->table != NULL
+                                      ? import_table_peek_row(i->table, bytes_max, budget, &text)
+                                      : import_reader_next(&i->reader, x->call, bytes_max, budget, &text);
+  if (found == IMPORT_MORE) return API_WORKING;
+  const bool is_text = found == IMPORT_DOCUMENT || found == IMPORT_LONG;
+  if (lines_n > 0 && (!is_text || lines_n == COMMAND_BATCH_MAX || writer_is_full(&i->writer, text.n)))
+    return propose(x, i);
+  if (found == IMPORT_UTF_16) {
+    x->call->keep_alive = x->response.keep_alive = false; /* the rest of the body is not waited for */
+    return respond_problem(
+        &x->response, PROBLEM_INVALID_JSON,
+        "The file is UTF-16, so nothing was stored; save the file as UTF-8 and import it again.");
+  }
+  if (found == IMPORT_END) return finish(x, i);
+  if (found == IMPORT_PART) return API_NEEDS_BODY;
+  budget_spend(budget, IMPORT_LINE_UNITS);
+  const bool is_first = i->table == NULL && i->reader.number == 0;
+  if (is_first && found == IMPORT_DOCUMENT && begins_backup(x, text)) return reject_backup(x, i);
+  take_line(x, i, found, text, budget);
+  return API_WORKING;
 }
 
-/* Takes lines until the batch has to go into the log, the budget or the body is used up, or enough of the
- * answer waits to be sent. */
-static enum api_action take_lines(struct exchange *x, struct import *i, size_t *budget) {
-  const size_t before = x->response.out->n;
-  if (i->is_checking) return propose(x, i, budget);
-  while (*budget > 0 && x->response.out->n - before < API_STREAM_BYTES) {
-    struct slice text;
-    if (i->checker != NULL) {
-      struct json_error syntax;
-      if (json_checker_step(i->checker, budget, &syntax) == JSON_CHECK_MORE) continue;
-      const struct slice own_id = json_checker_found(i->checker);
-      json_checker_free(i->checker);
-      i->checker = NULL;
-      take_document(x, i, slice_of_bytes(&i->large), own_id, &syntax);
-      continue;
-    }
-    if (i->is_merging) {
-      /* A client that reads no results must not stop in the middle of a patch, for which others wait. */
-      if (x->response.out->n > before) break;
-      if (i->attempts >= 2) return merge_into_busy_document(x, i, budget);
-      /* Of two lines for one document the second is merged into the result of the first. */
-      for (size_t l = 0; l < i->batch.lines_n; l++)
-        if (i->batch.lines[l].is_put &&
-            slice_equal(import_line_id(&i->batch, &i->batch.lines[l]), slice_of_bytes(&i->id)))
-          return propose(x, i, budget);
-      merge(x, i, budget);
-      continue;
-    }
-    struct merge_again again = {0};
-    const bool merges_again = i->again_offset < i->again.n;
-    if (merges_again) memcpy(&again, i->again.data + i->again_offset, sizeof again);
-    if (merges_again && !import_batch_is_full(&i->batch, again.change_bytes)) {
-      const char *id = (const char *)i->again.data + i->again_offset + sizeof again;
-      i->number = again.number;
-      begin_merging(i, (struct slice){id, again.id_bytes},
-                    (struct slice){id + again.id_bytes, again.change_bytes}, again.attempts);
-      i->again_offset += sizeof again + again.id_bytes + again.change_bytes;
-      if (i->again_offset == i->again.n) i->again_offset = i->again.n = 0;
-      continue;
-    }
-    const size_t bytes_max = x->api->document_bytes_max;
-    const enum import_found found = i->table != NULL
-                                        ? import_table_peek_row(i->table, bytes_max, budget, &text)
-                                        : import_reader_next(&i->reader, x->call, bytes_max, budget, &text);
-    if (found == IMPORT_MORE) break;
-    const bool is_text = found == IMPORT_DOCUMENT || found == IMPORT_LONG;
-    if (i->batch.lines_n > 0 && (!is_text || merges_again || import_batch_is_full(&i->batch, text.n))) {
-      if (i->batch.puts_n > 0) return propose(x, i, budget);
-      respond_batch(x, i, NULL, NULL);
-      continue;
-    }
-    if (found == IMPORT_UTF_16) {
-      x->call->keep_alive = x->response.keep_alive = false; /* the rest of the body is not waited for */
-      return respond_problem(
-          &x->response, PROBLEM_INVALID_JSON,
-          "The file is UTF-16, so nothing was stored; save the file as UTF-8 and import it again.");
-    }
-    if (found == IMPORT_END) return finish(x, i);
-    if (found == IMPORT_PART) return API_NEEDS_BODY;
-    budget_spend(budget, IMPORT_LINE_UNITS);
-    const bool is_first = i->table == NULL && i->reader.number == 0;
-    if (is_first && found == IMPORT_DOCUMENT && reject_backup(x, i, text)) return API_RESPONDED;
-    take_line(x, i, found, text, budget);
+static enum api_action write_lines(struct exchange *x, struct import *i, size_t *budget) {
+  struct bulk_writer *w = &i->writer;
+  struct error error;
+  const enum writer_status status = writer_prepare(w, x, budget, &error);
+  if (status == WRITER_MORE) return API_WORKING;
+  if (status == WRITER_READY) return read_line(x, i, budget);
+  if (status == WRITER_FULL) return propose(x, i);
+  if (status == WRITER_SLEEPS) return API_SLEEPING;
+  const struct write *next = writer_next(w);
+  if (status == WRITER_NEEDS_BASE && may_continue(x, i, &error)) {
+    /* Of two lines for one document the second is merged into the result of the first. */
+    for (size_t n = 0; n < w->ready_n; n++)
+      if (slice_equal(w->writes[n].id, next->id)) return propose(x, i);
+    writer_load_base(w, x);
+    w->stage = STAGE_HAS_BASE;
+    return API_WORKING;
   }
+  add_failure(i, next->line, next->id, &error);
+  writer_drop_next(w);
   return API_WORKING;
 }
 
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct import *i = CONTAINER_OF(job, struct import, job);
+  const size_t sent = x->response.out->n;
   enum api_action action;
-  if (i->table == NULL || import_table_check_body(x, i->table, budget, &action))
-    action = take_lines(x, i, budget);
+  if (i->table == NULL || import_table_check_body(x, i->table, budget, &action)) {
+    /* Results end the step: a client that reads none must not stop within a patch, for which others wait. */
+    action = API_WORKING;
+    while (action == API_WORKING && *budget > 0 && x->response.out->n == sent)
+      action = write_lines(x, i, budget);
+  }
   if (i->table == NULL) import_reader_make_room(&i->reader, x->call, action == API_NEEDS_BODY);
-  job->bytes = i->batch.text.capacity + i->large.capacity + i->change.capacity + i->again.capacity +
-               i->patcher.text_bytes + conformance_memory_bytes(&i->batch.conformance);
+  job->bytes = writer_memory_bytes(&i->writer) + i->failures_bytes + i->large.capacity;
   if (i->table != NULL) job->bytes += import_table_memory_bytes(i->table);
   return action;
 }
 
 static void release(struct job *job) {
   struct import *i = CONTAINER_OF(job, struct import, job);
-  end_merging(i);
-  latches_release(&i->latches);
+  writer_clear(&i->writer);
+  for (size_t n = 0; n < i->failures.n; n++)
+    bytes_close(&((struct failure *)queue_at(&i->failures, n))->result);
+  queue_close(&i->failures);
   import_table_free(i->table);
   json_checker_free(i->checker);
   bytes_close(&i->collection);
-  import_batch_release(&i->batch);
   bytes_close(&i->large);
-  bytes_close(&i->id);
-  bytes_close(&i->change);
-  bytes_close(&i->again);
   free(i);
 }
 
@@ -656,8 +447,10 @@ enum api_action collection_import(struct exchange *x) {
   }
   struct import *i = memory_zalloc(sizeof *i);
   i->table = table;
-  i->replaces = parameter_equals(x, "existing", "replace");
-  i->merges = parameter_equals(x, "existing", "merge");
+  i->kind = parameter_equals(x, "existing", "replace") ? WRITE_REPLACE : WRITE_CREATE;
+  if (parameter_equals(x, "existing", "merge")) i->kind = WRITE_PATCH;
+  i->writer.patch_kind = JSON_MERGE_PATCH;
+  i->failures = QUEUE_OF(struct failure);
   i->summarizes = parameter_equals(x, "summary", "true");
   i->lasts_ms = parameter_ttl_ms(x);
   bytes_append_slice(&i->collection, x->collection);

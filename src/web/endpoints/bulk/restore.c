@@ -96,7 +96,7 @@ struct restore {
     struct json_checker *checker; /* the check of a long one; owned; NULL: it has not begun */
   } document;
 
-  struct import_batch batches[BATCHES_MAX];
+  struct bulk_writer batches[BATCHES_MAX];
   enum batch_state states[BATCHES_MAX];
   size_t filled;                 /* the batch that documents go to; it is open */
   bool was_rejected;             /* a batch was: no other is proposed until it is in the log */
@@ -219,7 +219,7 @@ static enum api_action propose_tokens(struct exchange *x, struct restore *r) {
   struct error error;
   size_t n = 0, bytes = 0;
   for (r->tokens_proposed = r->tokens_done;
-       r->tokens_proposed < r->tokens_n && n < COMMAND_BATCH_MAX && bytes < IMPORT_BATCH_BYTES;) {
+       r->tokens_proposed < r->tokens_n && n < COMMAND_BATCH_MAX && bytes < WRITER_BATCH_BYTES;) {
     struct restored_token *token = &r->tokens[r->tokens_proposed++];
     const struct slice name = slice_of_bytes(&token->name);
     const struct store_record *current =
@@ -534,21 +534,24 @@ static bool take_line(const struct exchange *x, struct restore *r, struct slice 
 }
 
 /* Puts the open document into the batch with the time that it has left, unless it has expired. */
-static bool add_document(struct exchange *x, struct restore *r, struct new_document *document,
-                         struct error *error) {
+static void add_document(struct exchange *x, struct restore *r, const struct new_document *document) {
   const uint64_t since_ms = r->document.since_ms, lasts_ms = r->document.lasts_ms;
   const uint64_t age_ms = since_ms > 0 && x->view->wall_ms > since_ms ? x->view->wall_ms - since_ms : 0;
   if (lasts_ms > 0 && lasts_ms <= age_ms) {
     r->expired++;
-    return true;
+    return;
   }
-  document->lasts_ms = lasts_ms > 0 ? lasts_ms - age_ms : 0;
-  return import_batch_add_document(x, &r->batches[r->filled], r->document.line,
-                                   slice_of_bytes(&r->document.collection), document, error);
+  const struct write write = {.kind = r->replaces ? WRITE_REPLACE : WRITE_CREATE,
+                              .collection = slice_of_bytes(&r->document.collection),
+                              .id = document->id,
+                              .text = document->text,
+                              .lasts_ms = lasts_ms > 0 ? lasts_ms - age_ms : 0,
+                              .line = r->document.line};
+  writer_add_copy(&r->batches[r->filled], &write);
 }
 
 /* Continues with the open document: checks it, takes it out of its string, checks the result, and puts it
- * into the batch. False: the document cannot be stored, as *fault says. */
+ * into the batch. False: the document cannot be stored, as *error says. */
 static bool continue_document(struct exchange *x, struct restore *r, size_t *budget, struct error *error) {
   const struct slice text = slice_of_bytes(&r->document.text), json = json_trim(text);
   const struct slice collection = slice_of_bytes(&r->document.collection);
@@ -586,43 +589,42 @@ static bool continue_document(struct exchange *x, struct restore *r, size_t *bud
   } else {
     struct new_document document;
     if (is_long) x->call->units += text.n / DECODED_PER_UNIT;
-    is_fine = new_document_prepare(x, json, own_id, collection, (struct slice){0}, &document, error) &&
-              add_document(x, r, &document, error);
+    is_fine = new_document_prepare(x, json, own_id, collection, (struct slice){0}, &document, error);
+    if (is_fine) add_document(x, r, &document);
     new_document_close(&document);
   }
   r->document.is_open = false;
-  if (r->document.text.capacity > IMPORT_BATCH_BYTES) bytes_close(&r->document.text); /* after a long line */
+  if (r->document.text.capacity > WRITER_BATCH_BYTES) bytes_close(&r->document.text); /* after a long line */
   return is_fine;
 }
 
 /* ---- Batches ---- */
 
-static void reject_document(struct restore *r, const struct import_batch *batch,
-                            const struct import_line *line, const struct error *error) {
-  rejections_add(&r->rejections, line->number, import_line_collection(batch, line),
-                 import_line_id(batch, line), error);
-}
-
-static void clear_batch(struct restore *r, size_t at) {
-  import_batch_clear(&r->batches[at]);
-  r->states[at] = BATCH_OPEN;
-}
-
-/* Checks a batch that is due against the cluster's schemas, and proposes the documents that pass. */
-static enum api_action propose_due(struct exchange *x, struct restore *r, size_t at, size_t *budget) {
-  struct import_batch *batch = &r->batches[at];
-  struct import_line *line = NULL;
+/* Continues to check the batch's next document. A violation of the schema rejects only its line. */
+static enum api_action prepare(struct exchange *x, struct restore *r, struct bulk_writer *batch,
+                               size_t *budget) {
+  const struct write *next = writer_next(batch);
   struct error error;
-  enum schema_result checked;
-  while ((checked = import_batch_check(x, batch, budget, &line, &error)) == SCHEMA_INVALID)
-    reject_document(r, batch, line, &error);
-  if (checked == SCHEMA_MORE) return API_WORKING;
-  r->states[at] = BATCH_PROPOSED;
-  if (batch->puts_n == 0)
-    clear_batch(r, at);
-  else if (!import_batch_propose(x, &r->job, batch, r->replaces, &error))
-    return stop(x, r, 0, &error);
+  const enum writer_status status = writer_prepare(batch, x, budget, &error);
+  if (status == WRITER_MORE) return API_WORKING;
+  if (status == WRITER_REFUSED) return stop(x, r, next->line, &error);
+  assert(status == WRITER_VIOLATION);
+  rejections_add(&r->rejections, next->line, next->collection, next->id, &error);
+  writer_drop_next(batch);
   return API_WORKING;
+}
+
+static enum api_action propose_due(struct exchange *x, struct restore *r, size_t at, size_t *budget) {
+  struct bulk_writer *batch = &r->batches[at];
+  struct error error;
+  if (batch->ready_n < batch->n) return prepare(x, r, batch, budget);
+  if (batch->n == 0) {
+    r->states[at] = BATCH_OPEN;
+    return API_WORKING;
+  }
+  const enum writer_status status = writer_propose(batch, x, COMMAND_BATCH, &error);
+  if (status == WRITER_READY) r->states[at] = BATCH_PROPOSED;
+  return status == WRITER_REFUSED ? stop(x, r, 0, &error) : API_WORKING;
 }
 
 /* Makes the batch that is filled due, if there is room for it in the log, and begins another. */
@@ -632,7 +634,7 @@ static enum api_action propose(struct exchange *x, struct restore *r, size_t *bu
   for (size_t i = 0; i < BATCHES_MAX; i++) {
     if (r->states[i] == BATCH_OPEN) continue;
     proposed++;
-    bytes += r->batches[i].text.n;
+    bytes += r->batches[i].bytes;
   }
   if (proposed + 1 == BATCHES_MAX || bytes >= BATCHES_BYTES_MAX) return API_WAITING;
   r->states[full] = BATCH_DUE;
@@ -640,18 +642,12 @@ static enum api_action propose(struct exchange *x, struct restore *r, size_t *bu
   return propose_due(x, r, full, budget);
 }
 
-/* Returns the first line from `line` on that was proposed. There must be one. */
-static const struct import_line *next_put(const struct import_line *line) {
-  while (!line->is_put) line++;
-  return line;
-}
-
 /* The store has not taken the document of that line. */
-static void take_rejection(const struct exchange *x, struct restore *r, const struct import_batch *batch,
-                           const struct import_line *line, const struct store_operation *operation) {
+static void take_rejection(const struct exchange *x, struct restore *r, const struct write *write,
+                           const struct store_operation *operation) {
   struct error error;
   if (operation->outcome == STORE_NOT_UNIQUE && r->replaces &&
-      rejections_postpone(&r->rejections, batch, line, x->view->wall_ms))
+      rejections_postpone(&r->rejections, write, x->view->wall_ms))
     return;
   if (operation->outcome == STORE_EXISTS)
     error_set(&error, PROBLEM_DOCUMENT_EXISTS,
@@ -659,7 +655,7 @@ static void take_rejection(const struct exchange *x, struct restore *r, const st
               "backup has it twice.");
   else
     outcome_to_error(operation->outcome, operation->record, &error);
-  reject_document(r, batch, line, &error);
+  rejections_add(&r->rejections, write->line, write->collection, write->id, &error);
 }
 
 /* A batch was applied. */
@@ -669,23 +665,22 @@ static void take_batch(const struct exchange *x, struct restore *r, const struct
   const struct store_record *first = result->operations[0].record;
   size_t at = 0;
   for (; at < BATCHES_MAX; at++) {
-    const struct import_batch *batch = &r->batches[at];
-    if (r->states[at] == BATCH_PROPOSED && batch->puts_n == result->operations_n &&
-        slice_equal(import_line_id(batch, next_put(batch->lines)), store_record_id(first)) &&
-        slice_equal(import_line_collection(batch, next_put(batch->lines)), store_record_collection(first)))
+    struct bulk_writer *batch = &r->batches[at];
+    if (r->states[at] == BATCH_PROPOSED && batch->n == result->operations_n &&
+        slice_equal(batch->writes[0].id, store_record_id(first)) &&
+        slice_equal(batch->writes[0].collection, store_record_collection(first)))
       break;
   }
   assert(at < BATCHES_MAX && "the result is for a batch that was proposed");
-  const struct import_line *line = r->batches[at].lines;
-  for (size_t i = 0; i < result->operations_n; i++, line++) {
-    line = next_put(line);
+  for (size_t i = 0; i < result->operations_n; i++) {
     const enum store_outcome outcome = result->operations[i].outcome;
     r->created += outcome == STORE_CREATED;
     r->replaced += outcome == STORE_REPLACED;
     if (outcome != STORE_CREATED && outcome != STORE_REPLACED)
-      take_rejection(x, r, &r->batches[at], line, &result->operations[i]);
+      take_rejection(x, r, &r->batches[at].writes[i], &result->operations[i]);
   }
-  clear_batch(r, at);
+  writer_clear(&r->batches[at]);
+  r->states[at] = BATCH_OPEN;
 }
 
 /* ---- Results ---- */
@@ -811,15 +806,18 @@ static enum api_action take_lines(struct exchange *x, struct restore *r, size_t 
     if (r->states[i] == BATCH_DUE) return propose_due(x, r, i, budget);
   while (*budget > 0) {
     struct error error;
-    const struct import_batch *batch = &r->batches[r->filled];
+    struct bulk_writer *batch = &r->batches[r->filled];
     const struct postponed_document *due = rejections_peek_due(&r->rejections);
     bool is_fine = true;
     if (r->declaration.name.n > 0) return r->job.proposals_n > 0 ? API_WAITING : declare(x, r, NULL);
-    if (r->document.is_open) {
+    if (batch->ready_n < batch->n) {
+      const enum api_action action = prepare(x, r, batch, budget);
+      if (action != API_WORKING) return action;
+    } else if (r->document.is_open) {
       is_fine = continue_document(x, r, budget, &error);
       if (!is_fine && !r->document.is_schema) r->documents--;
     } else if (due != NULL) {
-      if (import_batch_is_full(batch, due->text.n)) return propose(x, r, budget);
+      if (writer_is_full(batch, due->text.n)) return propose(x, r, budget);
       budget_spend(budget, IMPORT_LINE_UNITS);
       take_due_document(r, due);
     } else {
@@ -829,8 +827,8 @@ static enum api_action take_lines(struct exchange *x, struct restore *r, size_t 
       if (found == IMPORT_MORE) break;
       /* Where more of the body has to come, a batch waits for further lines as long as others are in the log.
        */
-      if (batch->lines_n > 0 && (found == IMPORT_DOCUMENT ? import_batch_is_full(batch, text.n)
-                                                          : found != IMPORT_PART || r->job.proposals_n == 0))
+      if (batch->n > 0 && (found == IMPORT_DOCUMENT ? writer_is_full(batch, text.n)
+                                                    : found != IMPORT_PART || r->job.proposals_n == 0))
         return propose(x, r, budget);
       if (found != IMPORT_DOCUMENT || r->reader.form == IMPORT_VALUES) return end_lines(x, r, found, budget);
       budget_spend(budget, IMPORT_LINE_UNITS + text.n / BACKUP_CHECKSUM_BYTES_PER_UNIT);
@@ -857,8 +855,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   import_reader_make_room(&r->reader, x->call, action == API_NEEDS_BODY);
   job->bytes = r->document.text.capacity + r->rejections.held_bytes + r->rejections.list.capacity +
                restored_schemas_memory_bytes(&r->schemas);
-  for (size_t i = 0; i < BATCHES_MAX; i++)
-    job->bytes += r->batches[i].text.capacity + conformance_memory_bytes(&r->batches[i].conformance);
+  for (size_t i = 0; i < BATCHES_MAX; i++) job->bytes += writer_memory_bytes(&r->batches[i]);
   return action;
 }
 
@@ -869,7 +866,7 @@ static void release(struct job *job) {
   json_checker_free(r->document.checker);
   rejections_close(&r->rejections);
   restored_schemas_close(&r->schemas);
-  for (size_t i = 0; i < BATCHES_MAX; i++) import_batch_release(&r->batches[i]);
+  for (size_t i = 0; i < BATCHES_MAX; i++) writer_clear(&r->batches[i]);
   for (size_t i = 0; i < r->indexes_n; i++) {
     bytes_close(&r->indexes[i].collection);
     bytes_close(&r->indexes[i].member);

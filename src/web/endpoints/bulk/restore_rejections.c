@@ -59,16 +59,14 @@ void rejections_append_fields(const struct rejections *r, struct bytes *out) {
 
 /* ---- Rounds ---- */
 
-bool rejections_postpone(struct rejections *r, const struct import_batch *batch,
-                         const struct import_line *line, uint64_t wall_ms) {
+bool rejections_postpone(struct rejections *r, const struct write *write, uint64_t wall_ms) {
   if (r->is_last_round || r->held_bytes >= POSTPONED_BYTES_MAX) return false;
-  const struct slice id = import_line_id(batch, line);
   struct postponed_document *document = queue_push(&r->postponed);
-  document->line = line->number;
-  document->lasts_ms = line->lasts_ms;
+  document->line = write->line;
+  document->lasts_ms = write->lasts_ms;
   document->since_ms = wall_ms;
-  bytes_append_slice(&document->collection, import_line_collection(batch, line));
-  bytes_append(&document->text, id.at + id.n, line->bytes);
+  bytes_append_slice(&document->collection, write->collection);
+  bytes_append_slice(&document->text, write->text);
   r->held_bytes += memory_of(document);
   return true;
 }

@@ -39,8 +39,7 @@ void rejections_append_fields(const struct rejections *, struct bytes *out);
 
 /* Keeps a copy of the line's document for the next round. Returns false if there is no such round, or no
  * room. */
-bool rejections_postpone(struct rejections *, const struct import_batch *, const struct import_line *,
-                         uint64_t wall_ms);
+bool rejections_postpone(struct rejections *, const struct write *, uint64_t wall_ms);
 /* Makes the postponed documents due. Returns false if there are none. `stored` counts all documents that the
  * restore has stored. */
 bool rejections_begin_round(struct rejections *, uint64_t stored);

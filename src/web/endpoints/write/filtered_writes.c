@@ -10,6 +10,7 @@
  * such documents match, it waits a few times, and then competes for them as a larger change does. A claim
  * that succeeds needs no read, because its condition is checked in the log. Any other response, and any
  * larger change, comes after a linearizable read. */
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -24,22 +25,18 @@
 #include "api/refusal.h"
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/shapes.h"
 #include "endpoints/write/audit.h"
 #include "endpoints/write/change_request.h"
 #include "endpoints/write/claims.h"
-#include "endpoints/write/conformance.h"
-#include "endpoints/write/document.h"
-#include "endpoints/write/latches.h"
-#include "endpoints/write/patch.h"
+#include "endpoints/write/writer.h"
 #include "query/scan.h"
 #include "store/unique.h"
 
 enum {
-  BATCH_BYTES = 256 * 1024,          /* size limit of a batch; a larger document gets a batch of its own */
   VIEW_BYTES_MAX = 16 * 1024 * 1024, /* an unsorted scan takes a new view after so many bytes of matches */
   DOCUMENT_UNITS = 256,              /* cost of looking a document up and of its command */
   ENTRY_WAIT_MS = 200,               /* longest single wait for the next log entry */
-  RACES_BEFORE_LATCH = 2,            /* after so many lost races for a document, the change takes its latch */
   CLAIM_WAITS_MAX = 4, /* after so many waits for pending writes, a claim no longer skips documents */
   CLAIM_SMALL_BYTES = 16 * 1024, /* a claim keeps its permit only for a document up to this size */
 };
@@ -100,16 +97,7 @@ static struct progress *progress_new(struct api_call *call) {
 
 /* ---- The job's state ---- */
 
-/* A document that has matched, and is not written yet. */
-struct candidate {
-  struct store_record *record; /* a reference to the version that has matched */
-  size_t at, bytes;            /* the patched document in change->text */
-  uint64_t stamp;              /* that document's stamp (write/conformance.h) */
-  unsigned attempts;           /* number of times that another write came first */
-};
-
 enum phase { PHASE_CHANGING, PHASE_REPLAYING, PHASE_RESPONDING };
-enum preparation { PREPARATION_NEW, PREPARATION_JUDGING, PREPARATION_PATCHING, PREPARATION_VALIDATING };
 enum awaited { AWAITED_READ, AWAITED_ENTRY, AWAITED_OUTCOME };
 
 struct change {
@@ -118,8 +106,6 @@ struct change {
   struct progress *progress;         /* the call owns the progress */
   struct bytes collection;           /* owned */
   struct bytes patch;                /* the request's body; empty for a DELETE; owned */
-  enum json_patch_kind kind;
-  bool is_plain;     /* the patch was sent as plain application/json */
   uint64_t lasts_ms; /* the time to live that the request asks for */
   uint64_t limit;    /* UINT64_MAX for limit=all */
 
@@ -139,24 +125,16 @@ struct change {
   size_t view_bytes;  /* size of the matches in the scan's view */
   struct bytes after; /* the id after which an unsorted scan or a replay's search continues; owned */
 
-  enum preparation preparation;   /* of batch[ready_n] */
-  struct latches latches;         /* the latch of `contested` */
-  struct store_record *contested; /* a reference to a version of batch[0], or NULL */
+  struct bulk_writer writer; /* has the *candidates*: documents that have matched, and are not written yet */
+  size_t cut_n;         /* after a failed transaction, the next one has at most so many writes; otherwise 0 */
   struct judge judge;
-  struct patcher patcher;
-  struct conformance conformance;
-  struct refusal refusal;     /* the failure of a claim's patch, while it is being recorded */
-  struct bytes patched, text; /* the latest patched document, and all those of the batch; owned */
+  struct refusal refusal; /* the failure of a claim's patch, while it is being recorded */
 
   struct store_record **documents; /* references to the changed documents; owned; NULL if not wanted */
   size_t documents_n, written_n;
   size_t documents_bytes; /* their size, once the response has begun */
   struct selected_row row;
   struct bytes body; /* the unsent part of the response; owned */
-
-  size_t cut_n; /* after a failed transaction, the next one has at most so many writes; otherwise 0 */
-  size_t batch_max, batch_n, ready_n; /* ready_n <= batch_n <= batch_max; the first ready_n can be proposed */
-  struct candidate batch[];
 };
 
 static bool is_claim(const struct change *c) {
@@ -175,30 +153,14 @@ static bool has_lost_race(enum store_outcome outcome) {
   return outcome == STORE_BASE_MOVED || outcome == STORE_PRECONDITION_FAILED;
 }
 
-static void release_latch(struct change *c) {
-  latches_release(&c->latches);
-  store_record_unref(c->contested);
-  c->contested = NULL;
-}
-
 static void close_scan(struct replica *replica, struct change *c) {
   if (c->is_scanning) job_free_store_view(replica, scan_close(&c->scan));
   c->is_scanning = false;
 }
 
-/* Discards the patched documents. The candidates stay, and are prepared again. */
-static void unprepare_batch(struct change *c) {
-  patcher_close(&c->patcher);
-  conformance_close(&c->conformance);
-  c->preparation = PREPARATION_NEW;
-  c->ready_n = c->text.n = 0;
-}
-
 static void discard_candidates(struct replica *replica, struct change *c) {
   claim_permit_release(&c->permit);
-  release_latch(c);
-  unprepare_batch(c);
-  while (c->batch_n > 0) store_record_unref(c->batch[--c->batch_n].record);
+  writer_clear(&c->writer);
   close_scan(replica, c);
 }
 
@@ -219,7 +181,7 @@ static enum api_action fail(struct exchange *x, struct change *c, const struct s
   const enum problem problem = changed_n > 0 ? PROBLEM_CHANGE_INCOMPLETE : error->problem;
   struct bytes body = {0};
   if (changed_n > 0 && error->problem == PROBLEM_BUSY && x->view->now_ms < c->give_up_ms) {
-    unprepare_batch(c);
+    writer_restart(&c->writer);
     return await(x, c, AWAITED_ENTRY);
   }
   if (changed_n > 0) {
@@ -349,53 +311,30 @@ static bool has_unique_index(const struct store *store, struct slice collection)
 }
 
 static enum api_action propose(struct exchange *x, struct change *c) {
-  const struct slice collection = slice_of_bytes(&c->collection);
-  struct command writes[COMMAND_BATCH_MAX];
-  struct command batch = {.type = COMMAND_BATCH, .operations = writes, .operations_n = c->ready_n};
+  struct bulk_writer *w = &c->writer;
+  const struct write *first = &w->writes[0];
+  enum command_type type = is_claim(c) ? COMMAND_PUT : COMMAND_BATCH;
   struct error error;
-  uint64_t growth_bytes = 0;
-  if (c->ready_n > 1 && !is_delete(c) && has_unique_index(replica_store(x->replica), collection)) {
-    batch.type = COMMAND_TRANSACTION;
-    if (c->ready_n > COMMAND_TRANSACTION_MAX) batch.operations_n = COMMAND_TRANSACTION_MAX;
+  assert(c->is_current || is_claim(c));
+  assert(c->progress->changed_n + w->n <= c->limit);
+  if (w->ready_n > 1 && !is_delete(c) && has_unique_index(replica_store(x->replica), first->collection))
+    type = COMMAND_TRANSACTION;
+  if (is_claim(c) && !is_delete(c)) claim_set_note(x, first->id);
+  /* Another claim may have taken the document while this one waited for its next slice. */
+  if (skips_pending_writes(c) && replica_has_pending_write(x->replica, first->collection, first->id)) {
+    writer_restart(w);
+    return API_WORKING;
   }
-  for (size_t i = 0; i < batch.operations_n; i++) {
-    const struct candidate *candidate = &c->batch[i];
-    struct command *write = &writes[i];
-    *write = (struct command){.type = COMMAND_DELETE,
-                              .condition = COMMAND_IF_REVISION,
-                              .revision = candidate->record->revision,
-                              .collection = collection,
-                              .id = store_record_id(candidate->record)};
-    if (is_delete(c)) continue;
-    if (!conformance_is_current(x, collection, candidate->stamp)) {
-      unprepare_batch(c);
-      return API_WORKING;
-    }
-    write->stamp = candidate->stamp;
-    write->type = COMMAND_PUT;
-    write->condition = COMMAND_IF_BASE;
-    write->body = (struct slice){(const char *)c->text.data + candidate->at, candidate->bytes};
-    write->lasts_ms = patched_document_ttl(c->lasts_ms, true, candidate->record->expires);
-    growth_bytes += write_store_growth_bytes(x, write);
-  }
-  if (is_claim(c) && !is_delete(c)) claim_set_note(x, writes[0].id);
-  if (skips_pending_writes(c)) {
-    /* Another claim may have taken the document while this one waited for its next slice. */
-    if (replica_has_pending_write(x->replica, collection, writes[0].id)) {
-      unprepare_batch(c);
-      return API_WORKING;
-    }
-    close_scan(x->replica, c);
-  }
-  if (!leader_can_write(x->view, &error)) return fail(x, c, NULL, &error);
-  if (!write_has_space(x, growth_bytes)) {
-    write_explain_no_space(x, growth_bytes, &error);
+  if (!write_has_space(x, w->growth_bytes)) { /* the scan for a batch may have taken long */
+    write_explain_no_space(x, w->growth_bytes, &error);
     return fail(x, c, NULL, &error);
   }
+  const enum writer_status status = writer_propose(w, x, type, &error);
+  if (status == WRITER_MORE) return API_WORKING;
+  if (status == WRITER_REFUSED) return fail(x, c, NULL, &error);
+  if (skips_pending_writes(c)) close_scan(x->replica, c);
   c->awaited = AWAITED_OUTCOME;
-  if (job_try_propose(x, &c->job, is_claim(c) ? &writes[0] : &batch, growth_bytes, &error))
-    return API_WAITING;
-  return fail(x, c, NULL, &error);
+  return API_WAITING;
 }
 
 /* Counts the documents that were written at `revision`. The others stay in the batch, and are tried again. */
@@ -403,35 +342,26 @@ static enum api_action handle_outcomes(struct exchange *x, struct change *c, uin
                                        const struct store_operation *operations, size_t operations_n) {
   const struct store_record *failed = NULL;
   struct error error;
-  size_t kept_n = 0;
+  assert(operations_n <= c->writer.ready_n);
   if (!is_claim(c))
     audit_bulk_entry(x, slice_of_bytes(&c->collection), "by filter", revision, operations, operations_n);
-  for (size_t i = 0; i < c->batch_n; i++) {
-    struct candidate candidate = c->batch[i];
-    const bool was_proposed = i < operations_n;
-    if (was_proposed && outcome_http_status(operations[i].outcome) < 400) {
+  for (size_t i = 0; i < operations_n; i++) {
+    struct write *write = &c->writer.writes[i];
+    const enum store_outcome outcome = operations[i].outcome;
+    if (outcome_http_status(outcome) < 400) {
       if (c->progress->changed_n++ == 0)
         x->response.revision_before = c->progress->revision_before = revision - 1;
-      if (c->contested != NULL) release_latch(c);
       if (c->documents != NULL)
-        c->documents[c->documents_n++] =
-            store_record_ref(is_delete(c) ? candidate.record : operations[i].record);
-      store_record_unref(candidate.record);
-      continue;
+        c->documents[c->documents_n++] = store_record_ref(is_delete(c) ? write->base : operations[i].record);
+      writer_finish(&c->writer, write);
+    } else if (failed == NULL && !write_count_lost_race(write, outcome)) {
+      failed = write->base;
+      outcome_to_error(has_lost_race(outcome) ? STORE_BASE_MOVED : outcome, operations[i].record, &error);
     }
-    if (was_proposed && failed == NULL) {
-      const bool has_lost = has_lost_race(operations[i].outcome);
-      if (!has_lost || ++candidate.attempts == PATCH_ATTEMPTS_MAX) {
-        failed = candidate.record;
-        outcome_to_error(has_lost ? STORE_BASE_MOVED : operations[i].outcome, operations[i].record, &error);
-      }
-    }
-    c->batch[kept_n++] = candidate;
   }
-  c->batch_n = kept_n;
   c->cut_n = 0;
   c->give_up_ms = x->view->now_ms + WAIT_DEFAULT_MS;
-  unprepare_batch(c);
+  writer_restart(&c->writer);
   return failed != NULL ? fail(x, c, failed, &error) : API_WORKING;
 }
 
@@ -442,9 +372,9 @@ static enum api_action handle_failed_transaction(struct exchange *x, struct chan
   const size_t failed = stored->operations_n - 1;
   if (failed == 0) return handle_outcomes(x, c, stored->revision, stored->operations, 1);
   /* If each document wants the value of the next, the last write fails every time. Halving ends that soon. */
-  c->cut_n = failed == c->ready_n - 1 ? c->ready_n / 2 : failed;
+  c->cut_n = failed == c->writer.ready_n - 1 ? c->writer.ready_n / 2 : failed;
   c->give_up_ms = x->view->now_ms + WAIT_DEFAULT_MS;
-  unprepare_batch(c);
+  writer_restart(&c->writer);
   return API_WORKING;
 }
 
@@ -470,10 +400,10 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
                ? handle_outcomes(x, c, stored->revision, stored->operations, stored->operations_n)
                : handle_failed_transaction(x, c, stored);
   if (stored->replayed || stored->outcome == STORE_KEY_REUSED) return begin_claim_attempt(x, c);
-  if (stored->outcome == STORE_REFUSED) return fail(x, c, c->batch[0].record, c->refusal.error);
+  if (stored->outcome == STORE_REFUSED) return fail(x, c, c->writer.writes[0].base, c->refusal.error);
   if (has_lost_race(stored->outcome)) {
     if (skips_pending_writes(c) && ++c->attempts < PATCH_ATTEMPTS_MAX) return begin_claim_attempt(x, c);
-    if (skips_pending_writes(c)) c->batch[0].attempts = PATCH_ATTEMPTS_MAX - 1;
+    if (skips_pending_writes(c)) c->writer.writes[0].lost_races = PATCH_ATTEMPTS_MAX - 1;
     idempotency_rekey_after_conflict(x, was_lost_race, NULL);
   }
   return handle_outcomes(x, c, stored->revision, &(struct store_operation){stored->outcome, stored->record},
@@ -482,105 +412,47 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
 
 /* ---- Preparing a candidate ---- */
 
-static enum api_action drop_candidate(struct change *c) {
-  struct candidate *candidate = &c->batch[c->ready_n];
-  release_latch(c);
-  store_record_unref(candidate->record);
-  c->batch_n--;
-  memmove(candidate, candidate + 1, (c->batch_n - c->ready_n) * sizeof *candidate);
-  c->preparation = PREPARATION_NEW;
-  return API_WORKING;
-}
-
 /* Ends the change at the next candidate, which cannot be patched or would violate the schema. */
 static enum api_action refuse_candidate(struct exchange *x, struct change *c, const struct error *error) {
   if (c->is_current && refusal_must_be_recorded(x, error)) {
     c->awaited = AWAITED_OUTCOME;
     return refusal_record(x, &c->job, &c->refusal, error, REFUSAL_NO_OPERATION, false);
   }
-  return c->is_current || error->problem == PROBLEM_BUSY ? fail(x, c, c->batch[c->ready_n].record, error)
+  return c->is_current || error->problem == PROBLEM_BUSY ? fail(x, c, writer_next(&c->writer)->base, error)
                                                          : await(x, c, AWAITED_READ);
 }
 
-static enum api_action validate_candidate(struct exchange *x, struct change *c, size_t *budget) {
-  struct candidate *candidate = &c->batch[c->ready_n];
-  struct command put = {
-      .type = COMMAND_PUT, .collection = slice_of_bytes(&c->collection), .body = slice_of_bytes(&c->patched)};
-  struct error error;
-  const enum schema_result result = conformance_step(&c->conformance, x, &put, budget, &error);
-  if (result == SCHEMA_MORE) return API_WORKING;
-  if (result == SCHEMA_INVALID) {
-    if (c->ready_n > 0) return propose(x, c); /* the documents before this one are changed first */
-    if (!replica_newest_schema(x->replica, put.collection).is_pending) return refuse_candidate(x, c, &error);
-    /* A schema that is not applied yet may never be committed. */
-    return leader_can_write(x->view, &error) ? await(x, c, AWAITED_ENTRY) : fail(x, c, NULL, &error);
-  }
-  candidate->stamp = put.stamp;
-  candidate->at = c->text.n;
-  candidate->bytes = c->patched.n;
-  bytes_append_slice(&c->text, slice_of_bytes(&c->patched));
-  c->ready_n++;
-  c->preparation = PREPARATION_NEW;
-  return API_WORKING;
-}
-
-static enum api_action patch_candidate(struct exchange *x, struct change *c, size_t *budget) {
-  struct candidate *candidate = &c->batch[c->ready_n];
-  const struct patch_input input = {.kind = c->kind,
-                                    .is_plain = c->is_plain,
-                                    .patch = slice_of_bytes(&c->patch),
-                                    .id = store_record_id(candidate->record),
-                                    .document = store_record_body(candidate->record)};
-  struct error error;
-  if (input.document.n + input.patch.n > CLAIM_SMALL_BYTES) claim_permit_release(&c->permit);
-  if (!patcher_is_open(&c->patcher) && c->ready_n > 0 && c->text.n + input.document.n > BATCH_BYTES)
-    return propose(x, c);
-  const enum json_patch_progress progress = patcher_step(&c->patcher, x, &input, &c->patched, budget, &error);
-  if (progress == JSON_PATCH_MORE) return API_WORKING;
-  if (progress == JSON_PATCH_FAILED) return refuse_candidate(x, c, &error);
-  if (c->ready_n > 0 && c->text.n + c->patched.n > 2 * BATCH_BYTES)
-    return propose(x, c); /* it has grown much */
-  c->preparation = PREPARATION_VALIDATING;
-  return validate_candidate(x, c, budget);
-}
-
 /* Gives the next candidate the current version of the document that has matched, or drops it. */
-static enum api_action update_candidate(struct exchange *x, struct change *c,
-                                        const struct store_record *matched, size_t *budget) {
-  struct candidate *candidate = &c->batch[c->ready_n];
-  const struct slice collection = slice_of_bytes(&c->collection), id = store_record_id(matched);
+static void update_candidate(struct exchange *x, struct change *c, uint64_t matched_revision,
+                             size_t *budget) {
+  struct bulk_writer *w = &c->writer;
+  struct write *next = writer_next(w);
+  const bool skips =
+      skips_pending_writes(c) && replica_has_pending_write(x->replica, next->collection, next->id);
   budget_spend(budget, DOCUMENT_UNITS);
-  if (skips_pending_writes(c) && replica_has_pending_write(x->replica, collection, id)) {
-    c->has_skipped = true;
-    return drop_candidate(c);
+  c->has_skipped |= skips;
+  if (skips || writer_load_base(w, x) == NULL) {
+    writer_drop_next(w);
+    return;
   }
-  struct store_record *current = store_get(replica_store(x->replica), collection, id);
-  if (current == NULL) return drop_candidate(c);
-  c->preparation = PREPARATION_PATCHING;
-  if (current != matched || c->selection->query.has_doubtful_condition) {
-    c->preparation = PREPARATION_JUDGING;
-    judge_begin(&c->judge, store_record_body(current));
-  }
-  store_record_unref(candidate->record);
-  candidate->record = store_record_ref(current);
-  return API_WORKING;
+  next->id = store_record_id(next->base);
+  w->stage = STAGE_HAS_BASE;
+  if (next->base->revision == matched_revision && !c->selection->query.has_doubtful_condition) return;
+  w->stage = STAGE_MATCHING;
+  judge_begin(&c->judge, store_record_body(next->base));
 }
 
-/* Continues with the next candidate, until it is ready or dropped. */
-static enum api_action prepare_candidate(struct exchange *x, struct change *c, size_t *budget) {
-  if (c->preparation == PREPARATION_NEW) return update_candidate(x, c, c->batch[c->ready_n].record, budget);
-  if (c->preparation == PREPARATION_JUDGING) {
-    const enum judgement judgement = judge_step(&c->judge, budget);
-    struct error error;
-    if (judgement == JUDGEMENT_HOLDS && !change_check_match(&c->judge, &error))
-      return c->ready_n > 0 ? propose(x, c) : refuse_candidate(x, c, &error);
-    if (judgement == JUDGEMENT_HOLDS) c->preparation = PREPARATION_PATCHING;
-    return judgement == JUDGEMENT_FAILS ? drop_candidate(c) : API_WORKING;
-  }
-  if (c->preparation == PREPARATION_VALIDATING) return validate_candidate(x, c, budget);
-  if (!is_delete(c)) return patch_candidate(x, c, budget);
-  c->ready_n++;
-  c->preparation = PREPARATION_NEW;
+static enum api_action match_candidate(struct exchange *x, struct change *c, size_t *budget) {
+  struct bulk_writer *w = &c->writer;
+  struct error error;
+  if (w->stage == STAGE_NEW) update_candidate(x, c, writer_next(w)->base->revision, budget);
+  if (w->stage != STAGE_MATCHING || *budget == 0) return API_WORKING;
+  const enum judgement judgement = judge_step(&c->judge, budget);
+  if (judgement == JUDGEMENT_FAILS) writer_drop_next(w);
+  if (judgement != JUDGEMENT_HOLDS) return API_WORKING;
+  if (!change_check_match(&c->judge, &error))
+    return w->ready_n > 0 ? propose(x, c) : refuse_candidate(x, c, &error);
+  w->stage = STAGE_HAS_BASE;
   return API_WORKING;
 }
 
@@ -590,7 +462,7 @@ static enum api_action prepare_candidate(struct exchange *x, struct change *c, s
  * out, the number doubles, since each request may cost a pass over the collection. */
 static uint64_t matches_wanted(const struct exchange *x, const struct change *c) {
   const uint64_t max = c->selection->query.keys_n > 0 ? SELECTION_SORTED_MAX : PLAN_PASS_MAX;
-  uint64_t n = c->limit - c->progress->changed_n - c->batch_n;
+  uint64_t n = c->limit - c->progress->changed_n - c->writer.n;
   if (skips_pending_writes(c)) n += claim_permits_in_use(x->api, slice_of_bytes(&c->collection));
   if (c->is_scanning && n < 2 * c->scan.given) n = 2 * c->scan.given;
   return n < max ? n : max;
@@ -618,7 +490,9 @@ static enum api_action find_candidate(struct exchange *x, struct change *c, size
       !claim_permit_acquire(&c->permit, x, slice_of_bytes(&c->collection)))
     return API_SLEEPING;
   if (!c->is_scanning || (!is_sorted && c->view_bytes > VIEW_BYTES_MAX)) open_scan(x, c);
-  switch (scan_next(&c->scan, budget)) {
+  const enum scan_result found = scan_next(&c->scan, budget);
+  shape_count_scan(x, &c->scan);
+  switch (found) {
   case SCAN_MORE:
     break;
   case SCAN_MATCH:
@@ -628,9 +502,14 @@ static enum api_action find_candidate(struct exchange *x, struct change *c, size
                              " documents match, and a sorted change can have at "
                              "most %d. Leave out sort, or use a lower limit.",
                              c->scan.total, SELECTION_SORTED_MAX);
-    c->batch[c->batch_n++] = (struct candidate){0};
+    writer_add(&c->writer, &(struct write){.kind = is_delete(c) ? WRITE_DELETE : WRITE_PATCH,
+                                           .collection = slice_of_bytes(&c->collection),
+                                           .id = store_record_id(c->scan.record),
+                                           .text = slice_of_bytes(&c->patch),
+                                           .lasts_ms = c->lasts_ms});
     c->view_bytes += c->scan.record->body_bytes;
-    return update_candidate(x, c, c->scan.record, budget);
+    update_candidate(x, c, c->scan.record->revision, budget);
+    break;
   case SCAN_END:
     if (c->scan.given < c->scan.first)
       c->is_exhausted = true;
@@ -645,20 +524,37 @@ static enum api_action find_candidate(struct exchange *x, struct change *c, size
 /* ---- The job ---- */
 
 static enum api_action change_documents(struct exchange *x, struct change *c, size_t *budget) {
-  /* A document that is patched all the time always has a pending write, which would win every race. */
-  if (c->batch_n > 0 && c->batch[0].attempts >= RACES_BEFORE_LATCH) {
-    if (c->contested == NULL) {
-      c->contested = store_record_ref(c->batch[0].record);
-      latches_request(&c->latches, x, slice_of_bytes(&c->collection), store_record_id(c->contested));
-    }
-    if (!latches_are_granted(&c->latches)) return API_SLEEPING;
-    if (c->ready_n == 1) return propose(x, c);
+  struct bulk_writer *w = &c->writer;
+  struct error error;
+  if (c->cut_n > 0 && w->ready_n == c->cut_n) return propose(x, c);
+  if (w->stage == STAGE_HAS_BASE && !is_delete(c) &&
+      writer_next(w)->base->body_bytes + c->patch.n > CLAIM_SMALL_BYTES)
+    claim_permit_release(&c->permit);
+  switch (writer_prepare(w, x, budget, &error)) {
+  case WRITER_MORE:
+    return API_WORKING;
+  case WRITER_FULL:
+    return propose(x, c);
+  case WRITER_SLEEPS:
+    return API_SLEEPING;
+  case WRITER_NEEDS_BASE:
+    return match_candidate(x, c, budget);
+  case WRITER_BAD_PATCH:
+    return refuse_candidate(x, c, &error);
+  case WRITER_VIOLATION:
+    if (w->ready_n > 0) return propose(x, c); /* the documents before this one are changed first */
+    if (!replica_newest_schema(x->replica, slice_of_bytes(&c->collection)).is_pending)
+      return refuse_candidate(x, c, &error);
+    /* A schema that is not applied yet may never be committed. */
+    return leader_can_write(x->view, &error) ? await(x, c, AWAITED_ENTRY) : fail(x, c, NULL, &error);
+  case WRITER_REFUSED:
+    return fail(x, c, NULL, &error);
+  case WRITER_READY:
+    break;
   }
-  if (c->cut_n > 0 && c->ready_n == c->cut_n) return propose(x, c);
-  if (c->ready_n < c->batch_n) return prepare_candidate(x, c, budget);
-  if (c->batch_n < c->batch_max && c->progress->changed_n + c->batch_n < c->limit && !c->is_exhausted)
+  if (!writer_is_full(w, 0) && c->progress->changed_n + w->n < c->limit && !c->is_exhausted)
     return find_candidate(x, c, budget);
-  if (c->batch_n > 0) return propose(x, c);
+  if (w->n > 0) return propose(x, c);
   if (is_claim(c) && c->progress->changed_n == 0) {
     if (!c->is_current) return await(x, c, AWAITED_READ);
     /* A pending write need not be another claim, so its document may still match afterwards. */
@@ -678,15 +574,14 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
         c->phase == PHASE_CHANGING ? change_documents(x, c, budget) : find_claimed_document(x, c, budget);
   if (action == API_WORKING && c->phase == PHASE_RESPONDING) action = write_response(x, c, budget);
   /* A batch counts twice, because it is also copied into the log. */
-  job->bytes = sizeof *c + c->patch.capacity + c->patcher.text_bytes + c->patched.capacity +
-               2 * c->text.capacity + c->documents_bytes + c->body.capacity +
-               conformance_memory_bytes(&c->conformance) + (c->is_scanning ? scan_memory_bytes(&c->scan) : 0);
+  job->bytes = sizeof *c + c->patch.capacity + writer_memory_bytes(&c->writer) + c->writer.bytes +
+               c->documents_bytes + c->body.capacity + (c->is_scanning ? scan_memory_bytes(&c->scan) : 0);
   return action;
 }
 
 static void release(struct job *job) {
   struct change *c = CONTAINER_OF(job, struct change, job);
-  struct bytes *const buffers[] = {&c->collection, &c->patch, &c->after, &c->patched, &c->text, &c->body};
+  struct bytes *const buffers[] = {&c->collection, &c->patch, &c->after, &c->body};
   discard_candidates(job->replica, c);
   while (c->documents_n > 0) store_record_unref(c->documents[--c->documents_n]);
   free(c->documents);
@@ -713,15 +608,6 @@ static bool read_idempotency_key(struct exchange *x) {
   return is_valid;
 }
 
-/* Every node applies a log entry in one go, so a batch that changes many indexes has to be shorter. */
-static size_t batch_max_for(const struct exchange *x, uint64_t limit) {
-  struct store_index index;
-  size_t cost = 1;
-  for (size_t i = 0; limit > 1 && store_index_at(replica_store(x->replica), i, &index); i++)
-    cost += slice_equal(index.collection, x->collection);
-  return limit < COMMAND_BATCH_MAX / cost ? (size_t)limit : COMMAND_BATCH_MAX / cost;
-}
-
 enum api_action filtered_write(struct exchange *x) {
   static const struct job_type type = {step, result, release};
   const uint64_t limit = parameter_number(x, "limit", UINT64_MAX);
@@ -739,19 +625,17 @@ enum api_action filtered_write(struct exchange *x) {
   if (limit == 1 && !read_idempotency_key(x)) return API_RESPONDED;
   if (limit > 1) x->call->job_kind = JOB_CHANGE;
 
-  const size_t batch_max = batch_max_for(x, limit);
-  struct change *c = memory_zalloc(sizeof *c + batch_max * sizeof c->batch[0]);
+  struct change *c = memory_zalloc(sizeof *c);
   c->selection = &list_parameters_of(x)->selection;
   c->progress = progress_new(x->call);
   c->judge.query = &c->selection->query;
   c->judge.checks_doubts = true;
   bytes_append_slice(&c->collection, x->collection);
   bytes_append_slice(&c->patch, patch);
-  c->kind = kind;
-  c->is_plain = is_plain;
-  c->lasts_ms = parameter_ttl_ms(x);
+  c->writer.patch_kind = kind;
+  c->writer.is_plain = is_plain;
+  if (!is_delete(c)) c->lasts_ms = parameter_ttl_ms(x);
   c->limit = limit;
-  c->batch_max = batch_max;
   if (limit == 1 || (limit <= CHANGE_LISTED_MAX && !x->call->minimal))
     c->documents = memory_alloc((size_t)limit * sizeof(struct store_record *));
   job_begin(x, &c->job, &type);

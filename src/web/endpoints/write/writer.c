@@ -1,0 +1,218 @@
+#include "endpoints/write/writer.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "api/leader.h"
+#include "api/proposals.h"
+#include "base/memory.h"
+#include "endpoints/write/document.h"
+
+enum { RACES_BEFORE_LATCH = 2 };
+
+/* ---- Adding writes ---- */
+
+/* Every node applies a log entry in one go, so a batch that changes many indexes has to be shorter. */
+bool writer_is_full(const struct bulk_writer *w, size_t document_bytes) {
+  return w->cost >= COMMAND_BATCH_MAX || (w->ready_n > 0 && w->bytes + document_bytes > WRITER_BATCH_BYTES);
+}
+
+void writer_add(struct bulk_writer *w, const struct write *write) {
+  assert(w->ready_n == w->n && w->n < COMMAND_BATCH_MAX && !latches_are_requested(&w->latches));
+  if (w->n == w->capacity) {
+    w->capacity = w->n == 0 ? 1 : 4 * w->n;
+    w->writes = memory_realloc(w->writes, w->capacity * sizeof *w->writes);
+  }
+  w->writes[w->n++] = *write;
+}
+
+void writer_add_copy(struct bulk_writer *w, const struct write *original) {
+  writer_add(w, original);
+  struct write *write = writer_next(w);
+  struct slice *const parts[] = {&write->collection, &write->id, &write->text};
+  bytes_reserve(&write->copy, write->collection.n + write->id.n + write->text.n); /* so no part moves */
+  for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+    bytes_append_slice(&write->copy, *parts[i]);
+    parts[i]->at = (const char *)write->copy.data + write->copy.n - parts[i]->n;
+  }
+}
+
+/* ---- Preparing the next write ---- */
+
+struct write *writer_next(const struct bulk_writer *w) {
+  assert(w->ready_n < w->n);
+  return &w->writes[w->ready_n];
+}
+
+static bool needs_base(const struct write *write) {
+  return write->kind == WRITE_PATCH || write->kind == WRITE_DELETE;
+}
+
+const struct store_record *writer_load_base(struct bulk_writer *w, const struct exchange *x) {
+  struct write *write = writer_next(w);
+  struct store_record *current = store_get(replica_store(x->replica), write->collection, write->id);
+  assert(needs_base(write) && w->stage == STAGE_NEW);
+  store_record_unref(write->base);
+  write->base = current != NULL ? store_record_ref(current) : NULL;
+  return current;
+}
+
+/* A patch or deletion is conditional on its base, so no edit is lost and no deleted document comes back. */
+static void make_command(const struct write *write, struct command *command) {
+  const struct store_record *base = write->base;
+  assert(write->kind != WRITE_FINISHED && (write->kind != WRITE_DELETE || base != NULL));
+  *command = (struct command){.type = write->kind == WRITE_DELETE ? COMMAND_DELETE : COMMAND_PUT,
+                              .condition = write->kind == WRITE_REPLACE ? COMMAND_ALWAYS : COMMAND_CREATE,
+                              .collection = write->collection,
+                              .id = write->id,
+                              .body = write->text,
+                              .lasts_ms = write->lasts_ms,
+                              .stamp = write->stamp};
+  if (write->kind == WRITE_PATCH) {
+    command->body = slice_of_bytes(&write->patched);
+    command->lasts_ms = patched_document_ttl(write->lasts_ms, base != NULL, base != NULL && base->expires);
+  }
+  if (base == NULL) return;
+  command->condition = write->kind == WRITE_DELETE ? COMMAND_IF_REVISION : COMMAND_IF_BASE;
+  command->revision = base->revision;
+}
+
+static enum writer_status apply_patch(struct bulk_writer *w, struct exchange *x, size_t *budget,
+                                      struct error *error) {
+  struct write *write = writer_next(w);
+  const struct slice document = write->base != NULL ? store_record_body(write->base) : slice_of("{}");
+  const struct patch_input input = {w->patch_kind, w->is_plain, write->text, write->id, document};
+  if (!patcher_is_open(&w->patcher) && writer_is_full(w, document.n)) return WRITER_FULL;
+  const enum json_patch_progress progress =
+      patcher_step(&w->patcher, x, &input, &write->patched, budget, error);
+  if (progress == JSON_PATCH_MORE) return WRITER_MORE;
+  if (progress == JSON_PATCH_FAILED) return WRITER_BAD_PATCH;
+  if (w->ready_n > 0 && w->bytes + write->patched.n > 2 * WRITER_BATCH_BYTES) return WRITER_FULL;
+  w->stage = STAGE_PATCHED;
+  return WRITER_MORE;
+}
+
+static enum writer_status check_write(struct bulk_writer *w, struct exchange *x, size_t *budget,
+                                      struct error *error) {
+  struct write *write = writer_next(w);
+  struct command command;
+  struct store_index index;
+  make_command(write, &command);
+  const enum schema_result checked = conformance_step(&w->conformance, x, &command, budget, error);
+  if (checked == SCHEMA_MORE) return WRITER_MORE;
+  if (checked == SCHEMA_INVALID) return WRITER_VIOLATION;
+
+  uint64_t growth_bytes = w->growth_bytes;
+  if (write->kind != WRITE_DELETE) growth_bytes += write_store_growth_bytes(x, &command);
+  if (!write_has_space(x, growth_bytes)) {
+    write_explain_no_space(x, growth_bytes, error);
+    return WRITER_REFUSED;
+  }
+  write->stamp = command.stamp;
+  w->growth_bytes = growth_bytes;
+  w->bytes += write->copy.n + write->patched.n;
+  w->cost++;
+  for (size_t i = 0; store_index_at(replica_store(x->replica), i, &index); i++)
+    w->cost += slice_equal(index.collection, write->collection);
+  w->ready_n++;
+  w->stage = STAGE_NEW;
+  return WRITER_MORE;
+}
+
+enum writer_status writer_prepare(struct bulk_writer *w, struct exchange *x, size_t *budget,
+                                  struct error *error) {
+  /* A document that is patched all the time always has a pending write, which would win every race. */
+  if (w->n > 0 && w->writes[0].lost_races >= RACES_BEFORE_LATCH) {
+    if (!latches_are_requested(&w->latches)) {
+      w->latched_id.n = 0;
+      bytes_append_slice(&w->latched_id, w->writes[0].id);
+      latches_request(&w->latches, x, w->writes[0].collection, slice_of_bytes(&w->latched_id));
+    }
+    if (!latches_are_granted(&w->latches)) return WRITER_SLEEPS;
+    if (w->ready_n == 1) return WRITER_FULL;
+  }
+  if (w->ready_n == w->n) return WRITER_READY;
+  if (needs_base(writer_next(w)) && w->stage < STAGE_HAS_BASE) return WRITER_NEEDS_BASE;
+  if (writer_next(w)->kind == WRITE_PATCH && w->stage < STAGE_PATCHED)
+    return apply_patch(w, x, budget, error);
+  return check_write(w, x, budget, error);
+}
+
+static void stop_preparing(struct bulk_writer *w) {
+  patcher_close(&w->patcher);
+  conformance_close(&w->conformance);
+  w->stage = STAGE_NEW;
+}
+
+void writer_drop_next(struct bulk_writer *w) {
+  struct write *write = writer_next(w);
+  stop_preparing(w);
+  writer_finish(w, write);
+  memmove(write, write + 1, (--w->n - w->ready_n) * sizeof *write);
+}
+
+/* ---- The batch ---- */
+
+enum writer_status writer_propose(struct bulk_writer *w, struct exchange *x, enum command_type type,
+                                  struct error *error) {
+  struct command commands[COMMAND_BATCH_MAX];
+  struct command batch = {.type = type, .operations = commands, .operations_n = w->ready_n};
+  const bool is_single = type != COMMAND_BATCH && type != COMMAND_TRANSACTION;
+  assert(w->ready_n > 0 && w->ready_n <= w->n && (!is_single || w->ready_n == 1));
+  assert(!patcher_is_open(&w->patcher)); /* other patches would wait for the commit */
+  if (type == COMMAND_TRANSACTION) batch.operations_n = smaller_of(w->ready_n, COMMAND_TRANSACTION_MAX);
+  for (size_t i = 0; i < batch.operations_n; i++) {
+    const struct write *write = &w->writes[i];
+    make_command(write, &commands[i]);
+    if (write->kind == WRITE_DELETE || conformance_is_current(x, write->collection, write->stamp)) continue;
+    writer_restart(w);
+    return WRITER_MORE;
+  }
+  if (!leader_can_write(x->view, error) ||
+      !job_try_propose(x, x->call->job, is_single ? commands : &batch, w->growth_bytes, error))
+    return WRITER_REFUSED;
+  return WRITER_READY;
+}
+
+bool write_count_lost_race(struct write *write, enum store_outcome outcome) {
+  if (outcome != STORE_BASE_MOVED && outcome != STORE_PRECONDITION_FAILED && outcome != STORE_EXISTS)
+    return false;
+  return needs_base(write) && ++write->lost_races < PATCH_ATTEMPTS_MAX;
+}
+
+void writer_finish(struct bulk_writer *w, struct write *write) {
+  if (write == w->writes) latches_release(&w->latches);
+  store_record_unref(write->base);
+  bytes_close(&write->copy);
+  bytes_close(&write->patched);
+  write->base = NULL;
+  write->kind = WRITE_FINISHED;
+}
+
+void writer_restart(struct bulk_writer *w) {
+  size_t kept_n = 0;
+  stop_preparing(w);
+  for (size_t i = 0; i < w->n; i++) {
+    if (w->writes[i].kind == WRITE_FINISHED) continue;
+    w->writes[i].stamp = 0; /* a patch may give another document next time */
+    bytes_close(&w->writes[i].patched);
+    w->writes[kept_n++] = w->writes[i];
+  }
+  w->n = kept_n;
+  w->growth_bytes = w->ready_n = w->bytes = w->cost = 0;
+}
+
+size_t writer_memory_bytes(const struct bulk_writer *w) {
+  size_t bytes =
+      w->capacity * sizeof *w->writes + w->patcher.text_bytes + conformance_memory_bytes(&w->conformance);
+  for (size_t i = 0; i < w->n; i++) bytes += w->writes[i].copy.capacity + w->writes[i].patched.capacity;
+  return bytes;
+}
+
+void writer_clear(struct bulk_writer *w) {
+  stop_preparing(w);
+  for (size_t i = 0; i < w->n; i++) writer_finish(w, &w->writes[i]);
+  free(w->writes);
+  bytes_close(&w->latched_id);
+  *w = (struct bulk_writer){.patch_kind = w->patch_kind, .is_plain = w->is_plain};
+}

@@ -1,0 +1,88 @@
+/* The writer puts the documents of an import, a restore or a change by filter into the log, a batch at a
+ * time. It patches each document, checks it against its schema and the free space, and repeats a write that
+ * another one has overtaken. Its caller finds the documents, decides what a failure means, and responds.
+ *
+ * 1. Call writer_prepare(). Whenever it returns WRITER_READY, add a write, until the batch is full.
+ * 2. Call writer_propose(). Operation i of the job's result belongs to writes[i].
+ * 3. Call writer_finish() for each write unless write_count_lost_race() keeps it, and then writer_restart().
+ *
+ * No function here responds: a failure fills in *error. */
+#ifndef CORACLE_ENDPOINTS_WRITE_WRITER_H
+#define CORACLE_ENDPOINTS_WRITE_WRITER_H
+
+#include "endpoints/write/conformance.h"
+#include "endpoints/write/latches.h"
+#include "endpoints/write/patch.h"
+
+enum { WRITER_BATCH_BYTES = 256 * 1024 }; /* a larger document gets a batch of its own */
+
+enum write_kind { WRITE_FINISHED, WRITE_CREATE, WRITE_REPLACE, WRITE_PATCH, WRITE_DELETE };
+
+struct write {
+  enum write_kind kind;
+  unsigned lost_races;               /* number of times that another write came first */
+  struct slice collection, id, text; /* `text` is the document or the patch */
+  uint64_t lasts_ms;                 /* the time to live that the request asks for */
+  uint64_t line;                     /* the number of the line in the request's body */
+  struct store_record *base;         /* a reference to the version that is patched or deleted; NULL: none */
+  struct bytes copy, patched;        /* see writer_add_copy(); the result of the patch; both owned */
+  uint64_t stamp;                    /* see conformance.h */
+};
+
+/* How far the next write is. The caller takes a patch or deletion through the first two stages. */
+enum write_stage { STAGE_NEW, STAGE_MATCHING, STAGE_HAS_BASE, STAGE_PATCHED };
+
+/* An all-zero struct is an empty writer. */
+struct bulk_writer {
+  enum json_patch_kind patch_kind; /* set by the caller, as is `is_plain`; see struct patch_input */
+  bool is_plain;
+  struct write *writes;        /* owned */
+  size_t ready_n, n, capacity; /* the first ready_n are the batch; the next one is being prepared */
+  enum write_stage stage;
+  size_t bytes, cost;    /* of the batch; a write costs 1, and 1 for each index on its collection */
+  uint64_t growth_bytes; /* how much the batch enlarges the store */
+  struct patcher patcher;
+  struct conformance conformance;
+  struct latches latches;  /* the latch of writes[0], if its document is busy */
+  struct bytes latched_id; /* owned */
+};
+
+enum writer_status {
+  WRITER_MORE,       /* call writer_prepare() again, while there is budget */
+  WRITER_READY,      /* all writes are in the batch; from writer_propose(): it is proposed */
+  WRITER_FULL,       /* the batch must be proposed first */
+  WRITER_SLEEPS,     /* the job must return API_SLEEPING */
+  WRITER_NEEDS_BASE, /* call writer_load_base(), and set STAGE_HAS_BASE or drop the write */
+  WRITER_BAD_PATCH,  /* the next write's patch fails */
+  WRITER_VIOLATION,  /* the next write violates its schema */
+  WRITER_REFUSED,    /* the leader cannot take the next write, or the batch */
+};
+
+/* Returns true if a further document of this size belongs in the next batch. */
+bool writer_is_full(const struct bulk_writer *, size_t document_bytes);
+/* Adds a write, once all others are ready. Only the second function copies its collection, id and text. */
+void writer_add(struct bulk_writer *, const struct write *);
+void writer_add_copy(struct bulk_writer *, const struct write *);
+
+/* Continues to prepare the next write. */
+enum writer_status writer_prepare(struct bulk_writer *, struct exchange *, size_t *budget, struct error *);
+struct write *writer_next(const struct bulk_writer *);
+/* Makes the stored document the base of the next write. Returns that document, or NULL. */
+const struct store_record *writer_load_base(struct bulk_writer *, const struct exchange *);
+void writer_drop_next(struct bulk_writer *);
+
+/* Proposes the batch as a COMMAND_BATCH or COMMAND_TRANSACTION, or with any other type its only write.
+ * Returns WRITER_READY, WRITER_REFUSED, or WRITER_MORE if a schema has changed and the writes are prepared
+ * again. */
+enum writer_status writer_propose(struct bulk_writer *, struct exchange *, enum command_type, struct error *);
+/* Returns true if the outcome says that the write's base has changed, and the write is to be tried again. */
+bool write_count_lost_race(struct write *, enum store_outcome);
+void writer_finish(struct bulk_writer *, struct write *);
+/* Removes the finished writes, and prepares all others again. */
+void writer_restart(struct bulk_writer *);
+
+size_t writer_memory_bytes(const struct bulk_writer *);
+/* Frees all writes. The writer can be used again. */
+void writer_clear(struct bulk_writer *);
+
+#endif
