@@ -5,8 +5,8 @@ import json
 
 from client import wait_until
 from documents import wait_same
-from lines import NDJSON, import_lines
-from old_nodes import OLD_BINARY, compare_states, of_old_nodes, restart_as
+from lines import import_lines
+from old_nodes import NDJSON, OLD_BINARY, compare_states, of_old_nodes, restart_as
 from old_protocol_10 import EITHER, make_leader, start_mixed
 from process import BINARY, run
 from terminal import Terminal

@@ -373,6 +373,31 @@ static enum api_action read_line(struct exchange *x, struct import *i, size_t *b
   return API_WORKING;
 }
 
+static bool has_only_operators(struct slice line) {
+  enum { FIELDS_MAX = 16 };
+  struct json_cursor cursor = json_open(line);
+  struct slice name, value;
+  for (size_t n = 0; json_next_member(&cursor, &name, &value); n++)
+    if (n == FIELDS_MAX || (name.at[1] != '$' && !slice_is(name, "\"id\""))) return false;
+  return true;
+}
+
+/* Rejects the mistakes that a PATCH rejects. But a line may also be a whole document, such as a logged event,
+ * in which "$set" or "op" is data. It is taken for one if the document is new, or has such fields already. */
+static bool begin_merge(struct exchange *x, struct bulk_writer *w, size_t *budget, struct error *error) {
+  enum { SKIPPED_PER_UNIT = 8 };
+  const struct slice line = writer_next(w)->text;
+  const struct store_record *base = writer_load_base(w, x);
+  struct error ignored;
+  w->stage = STAGE_HAS_BASE;
+  w->is_plain = base != NULL;
+  budget_spend(budget, line.n / SKIPPED_PER_UNIT);
+  if (patch_check_is_merge(line, true, "import the whole document with existing=replace", error)) return true;
+  if (base == NULL) return !has_only_operators(line);
+  budget_spend(budget, base->body_bytes / SKIPPED_PER_UNIT);
+  return !patch_check_is_merge(store_record_body(base), true, "", &ignored);
+}
+
 static enum api_action write_lines(struct exchange *x, struct import *i, size_t *budget) {
   struct bulk_writer *w = &i->writer;
   struct error error;
@@ -386,9 +411,7 @@ static enum api_action write_lines(struct exchange *x, struct import *i, size_t 
     /* Of two lines for one document the second is merged into the result of the first. */
     for (size_t n = 0; n < w->ready_n; n++)
       if (slice_equal(w->writes[n].id, next->id)) return propose(x, i);
-    writer_load_base(w, x);
-    w->stage = STAGE_HAS_BASE;
-    return API_WORKING;
+    if (begin_merge(x, w, budget, &error)) return API_WORKING;
   }
   add_failure(i, next->line, next->id, &error);
   writer_drop_next(w);

@@ -38,6 +38,36 @@ TEST(a_line_without_an_id_is_a_new_document) {
   client_close(&c);
 }
 
+TEST(the_mistakes_of_a_patch_are_rejected_but_not_such_data) {
+  static const struct {
+    int status;
+    const char *line;
+  } cases[] = {
+      {201, "{\"id\":\"a\",\"home\":{\"city\":\"Rome\"}}"},
+      {400, "{\"id\":\"a\",\"home.city\":\"Oslo\"}"},
+      {400, "{\"id\":\"a\",\"n\":1,\"$set\":{\"age\":37}}"},
+      {400, "{\"id\":\"a\",\"op\":\"include\",\"path\":\"/tags\",\"value\":1}"},
+      {400, "{\"id\":\"new\",\"$inc\":{\"n\":1}}"},
+      {200, "{\"id\":\"a\",\"No. of rooms\":3}"},
+      {201, "{\"id\":\"event\",\"$set\":{\"n\":1},\"os\":{},\"os.name\":\"a\"}"},
+      {200, "{\"id\":\"event\",\"$set\":{\"n\":2},\"os.name\":\"b\"}"},
+      {201, "{\"id\":\"edit\",\"op\":\"add\",\"path\":\"/a\"}"},
+      {200, "{\"id\":\"edit\",\"op\":\"add\",\"path\":\"/b\"}"},
+  };
+  struct client c;
+  struct bytes lines = {0};
+  client_open(&c, LEADER, API_REDIRECT);
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) bytes_printf(&lines, "%s\n", cases[i].line);
+  import(&c, MERGE, "", bytes_text(&lines));
+  json_t *results = results_of(&c);
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+    assert_int_equal(integer(results, i, "status"), cases[i].status);
+  assert_stored(&c, "a", "{\"id\":\"a\",\"home\":{\"city\":\"Rome\"},\"No. of rooms\":3}");
+  json_decref(results);
+  bytes_close(&lines);
+  client_close(&c);
+}
+
 /* ---- While others write ---- */
 
 static void write_left(struct client *c, const char *id, unsigned left) {
