@@ -115,9 +115,11 @@ def test_neither_an_empty_nor_a_recovered_cluster_counts_as_new(make_cluster):
     node, _ = cluster.wait_formed()
 
     def recover_and_write():
+        revision = str(node.view()["applied"] - 1)
         assert node.stop() == 0
-        run(node.folder, "recover", node.data_dir, "--yes", status=0)
+        run(node.folder, "recover", node.data_dir, "--until", revision, "--yes", status=0)
         node.start().wait_ready()
+        ok(node.request("DELETE", "/v1/collections/notes"))
         write_in_every_way(node)
 
     restart_as(cluster, node, BINARY)
@@ -127,5 +129,6 @@ def test_neither_an_empty_nor_a_recovered_cluster_counts_as_new(make_cluster):
     restart_as(cluster, node, OLD_BINARY)
     restart_as(cluster, node, BINARY)
     command(node, "upgrade", "--finish", status=0)
+    write_in_every_way(node)
     recover_and_write()
     assert version(node) == 12

@@ -281,6 +281,9 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
                      of->store.operations_n);
     respond_batch(x, i, &of->store, NULL);
     return API_WORKING;
+  case REPLICA_READABLE:
+  case REPLICA_TOO_LATE:
+    return API_WORKING; /* a line has waited for the pending patches of a busy document */
   case REPLICA_UNKNOWN:
     i->is_over = true;
     error_set(&error, PROBLEM_OUTCOME_UNKNOWN,
@@ -411,6 +414,9 @@ static enum api_action write_lines(struct exchange *x, struct import *i, size_t 
     /* Of two lines for one document the second is merged into the result of the first. */
     for (size_t n = 0; n < w->ready_n; n++)
       if (slice_equal(w->writes[n].id, next->id)) return propose(x, i);
+    if (latches_are_requested(&w->latches) &&
+        replica_newest_version(x->replica, next->collection, next->id).patches_n > 0)
+      return job_await_next_entry(x, &i->job, PATCH_WAIT_MS);
     if (begin_merge(x, w, budget, &error)) return API_WORKING;
   }
   add_failure(i, next->line, next->id, &error);
@@ -420,12 +426,12 @@ static enum api_action write_lines(struct exchange *x, struct import *i, size_t 
 
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct import *i = CONTAINER_OF(job, struct import, job);
-  const size_t sent = x->response.out->n;
   enum api_action action;
   if (i->table == NULL || import_table_check_body(x, i->table, budget, &action)) {
-    /* Results end the step: a client that reads none must not stop within a patch, for which others wait. */
+    /* A client that reads no results must not stop in the middle of a patch, for which others wait. */
+    const size_t output_max = x->response.out->n + (i->kind == WRITE_PATCH ? 0 : API_STREAM_BYTES);
     action = API_WORKING;
-    while (action == API_WORKING && *budget > 0 && x->response.out->n == sent)
+    while (action == API_WORKING && *budget > 0 && x->response.out->n <= output_max)
       action = write_lines(x, i, budget);
   }
   if (i->table == NULL) import_reader_make_room(&i->reader, x->call, action == API_NEEDS_BODY);
