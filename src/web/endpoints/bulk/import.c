@@ -260,13 +260,14 @@ static void take_line(struct exchange *x, struct import *i, enum import_found fo
 
 /* ---- The work ---- */
 
-static enum api_action propose(struct exchange *x, struct import *i) {
+static enum api_action propose(struct exchange *x, struct import *i, size_t *budget) {
   struct error error;
   if (i->writer.ready_n > 0) {
     const enum writer_status status = writer_propose(&i->writer, x, COMMAND_BATCH, &error);
     if (status == WRITER_READY) return API_WAITING;
     if (status == WRITER_MORE) return API_WORKING;
     if (x->view->role != CORACLE_RAFT_LEADER) i->is_over = true;
+    *budget = 0; /* the leader would refuse a further batch in this step too */
   }
   respond_batch(x, i, NULL, &error);
   return API_WORKING;
@@ -360,7 +361,7 @@ static enum api_action read_line(struct exchange *x, struct import *i, size_t *b
   if (found == IMPORT_MORE) return API_WORKING;
   const bool is_text = found == IMPORT_DOCUMENT || found == IMPORT_LONG;
   if (lines_n > 0 && (!is_text || lines_n == COMMAND_BATCH_MAX || writer_is_full(&i->writer, text.n)))
-    return propose(x, i);
+    return propose(x, i, budget);
   if (found == IMPORT_UTF_16) {
     x->call->keep_alive = x->response.keep_alive = false; /* the rest of the body is not waited for */
     return respond_problem(
@@ -407,13 +408,13 @@ static enum api_action write_lines(struct exchange *x, struct import *i, size_t 
   const enum writer_status status = writer_prepare(w, x, budget, &error);
   if (status == WRITER_MORE) return API_WORKING;
   if (status == WRITER_READY) return read_line(x, i, budget);
-  if (status == WRITER_FULL) return propose(x, i);
+  if (status == WRITER_FULL) return propose(x, i, budget);
   if (status == WRITER_SLEEPS) return API_SLEEPING;
   const struct write *next = writer_next(w);
   if (status == WRITER_NEEDS_BASE && may_continue(x, i, &error)) {
     /* Of two lines for one document the second is merged into the result of the first. */
     for (size_t n = 0; n < w->ready_n; n++)
-      if (slice_equal(w->writes[n].id, next->id)) return propose(x, i);
+      if (slice_equal(w->writes[n].id, next->id)) return propose(x, i, budget);
     if (latches_are_requested(&w->latches) &&
         replica_newest_version(x->replica, next->collection, next->id).patches_n > 0)
       return job_await_next_entry(x, &i->job, PATCH_WAIT_MS);
