@@ -104,7 +104,8 @@ def test_inspect_prints_the_log(stopped):
     some = inspect_log(node, "--from", last["index"], "--to", last["index"])
     assert [e for e in some if e["type"] == "command"] == [last]
     text = inspect(node, "--log").stdout
-    assert f"{last['index']}  term {last['term']}  put          items/last, {last['body_bytes']} bytes\n" in text
+    line = f"{last['index']}  term {last['term']}  put          items/last, {last['body_bytes']} bytes"
+    assert f"{line}, write by anyone\n" in text and last["origin"] == {"request": "write", "token": "anyone"}
     assert digest(node.data_dir) == before
 
 

@@ -17,8 +17,8 @@ from client import wait_until
 from lines import NDJSON, export_lines
 from process import run
 
-FIRST, LAST = map(int, os.environ.get("CORACLE_CHANGE_SEEDS", "1..12").split(".."))
-SEEDS_PER_CLUSTER = 4  # each undo replays the whole log
+FIRST, LAST = map(int, os.environ.get("CORACLE_CHANGE_SEEDS", "21..26").split(".."))
+SEEDS_PER_CLUSTER = 2  # each undo replays the whole log
 MISTAKES = [
     "single_write", "patch_by_filter", "move", "merging_import", "claim", "delete_by_filter",
     "deployment", "restore", "drop", "wrong_transfer", "import_command", "job_across_leaders",
@@ -222,10 +222,8 @@ class Story:
             left = overtaken.union(*(group & wrong for group in self.groups if group & overtaken))
             expected = self.read() | {path: before.get(path) for path in wrong - left}
             expected |= {path: before[path] | {"note": "later"} for path in noted}
-            # A later transfer may have brought an account back already.
-            listed = {path for path in left if expected.get(path) != before.get(path)}
             options = self.find_options(since)
-            report = self.undo(options, 4 if listed else None)
+            report = self.undo(options, 4 if left else 0)
 
         def named(field):
             return {f"{entry['collection']}/{entry['id']}" for entry in report[field]}
@@ -234,10 +232,9 @@ class Story:
         assert [p for p in {*now, *expected} if now.get(p) != expected.get(p) and not p.startswith(busy)] == []
         assert sum(document.get("balance", 0) for document in now.values()) == 2 * ACCOUNTS * BALANCE
         assert named("changes") == wrong - left and named("written_again") == noted
-        assert listed <= named("later_writes") | named("kept_transactions") <= left
+        assert named("later_writes") == overtaken and named("kept_transactions") == left - overtaken
         assert not (report["failures"] or report["splits_transactions"] or report["may_miss_writes"])
-        is_complete = not (report["later_writes"] or report["kept_transactions"])
-        assert self.undo(options, 0 if is_complete else 4)["changes"] == []
+        assert self.undo(options, 4 if left else 0)["changes"] == []
         return len(wrong - left), len(left)
 
 

@@ -165,6 +165,12 @@ export class ChangeDialog {
     return edit.isRepeatable ? this.runByFilter(edit, seen, revision) : this.runTransactions(edit, seen);
   }
 
+  /** @param {number | undefined} before the revision before a request's first write, if it is known */
+  noteFirstWrite(before) {
+    this.before ??= before;
+    this.beforeOwn ??= before;
+  }
+
   begin() {
     if (!this.hasBegun) this.listener.begin();
     this.hasBegun = true;
@@ -176,8 +182,7 @@ export class ChangeDialog {
     say(this.state, `Waiting until ${documents(limit)} are ${this.done}…`);
     try {
       const { changed, headers } = await changeByFilter(this.collection, this.filters, limit, edit, this.changeId);
-      this.before ??= revisionBefore(headers);
-      this.beforeOwn ??= revisionBefore(headers);
+      this.noteFirstWrite(revisionBefore(headers));
       this.last = lastRevision(headers);
       this.outcome = `${this.verb}d ${documents(changed)}${this.isInterrupted ? ' after the interruption' : ''}.`;
       this.window.close();
@@ -187,8 +192,8 @@ export class ChangeDialog {
       const isUnknown = mayHaveHappened(problem);
       const reason = (id === undefined ? '' : `The document ${id}: `) + (cause?.detail ?? messageOf(problem));
       if (!isUnknown && changed === 0) throw new Error(id === undefined ? reason : `Nothing was changed. ${reason}`);
-      this.before ??= revisionBefore(problem.headers) ?? revision;
-      this.beforeOwn ??= revisionBefore(problem.headers);
+      this.noteFirstWrite(revisionBefore(problem.headers));
+      this.before ??= revision;
       this.changed += changed;
       this.isInterrupted = true;
       this.outcome = `The request was interrupted. Some documents may be ${this.done}.`;
@@ -222,8 +227,7 @@ export class ChangeDialog {
     }
     this.stop.hidden = true;
     this.submit.focus();
-    this.before ??= job.before;
-    this.beforeOwn ??= job.before;
+    this.noteFirstWrite(job.before);
     this.last = job.isUnsure ? undefined : job.last;
     this.isInterrupted ||= job.changed > 0 || job.isUnsure;
     const sentences = [

@@ -183,7 +183,6 @@ async function survey(place) {
   note(place.url, isNode || (isHere && refusal !== undefined));
   if (strangers.get(place.url) !== 0) strangers.set(place.url, isNode ? 0 : Date.now());
   if (!answer || !isNode) return undefined;
-  if (isHere) protocolVersion = answer.body.protocol_version ?? 0;
   const ready = await askNode(place.url, '/readyz');
   if (ready?.body?.status !== 'ok') answer.unready = ready?.body?.detail ?? 'GET /readyz got no response';
   return answer;
@@ -225,6 +224,7 @@ async function look() {
   if (!isReached(node.url)) leave(node);
   if (answers.size > 0) {
     addLeader(answers);
+    protocolVersion = Number(best(answers).body.protocol_version);
     const now = summary(answers);
     const isWell = ['healthy', 'partial view'].includes(now.health.verdict);
     // An election, or a node that is behind for a moment, is no trouble yet: trouble is what two looks find.

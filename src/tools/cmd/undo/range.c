@@ -27,7 +27,6 @@ struct document {
   char *conflict;   /* why a part of the mistake stays, or NULL; owned */
   bool is_selected; /* --where matches it */
   bool has_later_write;
-  bool is_set_back;    /* a later write, other than an undo, has given it an old value back */
   bool is_all_in_bulk; /* only bulk changes of the range have written it, and those take no lock */
 };
 
@@ -174,13 +173,14 @@ static void follow_write(struct undo_range *range, struct document *document, st
                          enum author author) {
   range->visitor.held_bytes -= memory_of(document);
   if (author != BY_MISTAKE && document->is_selected) {
-    /* A later transfer may bring an account to its old balance by chance. That is no conflict for the
-     * account, but taking back only the other half of the mistake would change the sum. */
+    /* A later transfer may bring an account to its old balance by chance. Taking back only the other half of
+     * the mistake would then change the sum. */
     const bool is_watched = document->transaction != 0 && author == BY_OTHER;
     const size_t owed_n = is_watched ? count_differences(range, document->wanted.body, document->current) : 0;
     keep_write(range, document, record, author == BY_EXPIRY);
-    if (owed_n > 0 && count_differences(range, document->wanted.body, record) < owed_n)
-      document->is_set_back = true;
+    if (owed_n > 0 && document->conflict == NULL &&
+        count_differences(range, document->wanted.body, record) < owed_n)
+      add_document_conflict(document, "another write has set it back since");
   }
   set_current(document, record);
   if (!document->is_selected) want(document, record);
@@ -418,7 +418,7 @@ static struct verdict verdict_of(const struct undo_range *range, const struct do
 
 static void add_to_group(struct transaction *root, const struct document *document, struct verdict verdict) {
   const enum undo_action action = verdict.action;
-  const bool is_overtaken = verdict.conflict != NULL || document->is_set_back;
+  const bool is_overtaken = verdict.conflict != NULL;
   if (!document->is_selected || action == UNDO_KEEP_CHANGED || action == UNDO_KEEP_NEW) root->is_split = true;
   if (root->obstacle != NULL || (!is_overtaken && action != UNDO_KEEP_EXPIRING)) return;
   const struct undo_name name = document->name;
