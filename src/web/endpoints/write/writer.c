@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "endpoints/write/document.h"
 
-enum { RACES_BEFORE_LATCH = 2 };
+enum { RACES_BEFORE_LATCH = 2, SMALL_COPIES_BYTES = 64 * 1024 };
 
 /* ---- Adding writes ---- */
 
@@ -26,15 +26,26 @@ void writer_add(struct bulk_writer *w, const struct write *write) {
   w->writes[w->n++] = *write;
 }
 
+static void move_slice(struct slice *text, struct bytes *to) {
+  assert(to->n + text->n <= to->capacity); /* otherwise earlier slices would move */
+  text->at = memcpy(to->data + to->n, text->at, text->n);
+  to->n += text->n;
+}
+
 void writer_add_copy(struct bulk_writer *w, const struct write *original) {
   writer_add(w, original);
   struct write *write = writer_next(w);
-  struct slice *const parts[] = {&write->collection, &write->id, &write->text};
-  bytes_reserve(&write->copy, write->collection.n + write->id.n + write->text.n); /* so no part moves */
-  for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
-    bytes_append_slice(&write->copy, *parts[i]);
-    parts[i]->at = (const char *)write->copy.data + write->copy.n - parts[i]->n;
+  if (w->n == 1) {
+    w->small_copies.n = 0;
+    bytes_reserve(&w->small_copies, SMALL_COPIES_BYTES);
   }
+  write->copied_bytes = write->collection.n + write->id.n + write->text.n;
+  const bool fits = w->small_copies.n + write->copied_bytes <= w->small_copies.capacity;
+  struct bytes *to = fits ? &w->small_copies : &write->copy;
+  bytes_reserve(to, write->copied_bytes);
+  move_slice(&write->collection, to);
+  move_slice(&write->id, to);
+  move_slice(&write->text, to);
 }
 
 /* ---- Preparing the next write ---- */
@@ -110,7 +121,7 @@ static enum writer_status check_write(struct bulk_writer *w, struct exchange *x,
   }
   write->stamp = command.stamp;
   w->growth_bytes = growth_bytes;
-  w->bytes += write->copy.n + write->patched.n;
+  w->bytes += write->copied_bytes + write->patched.n;
   w->cost++;
   for (size_t i = 0; store_index_at(replica_store(x->replica), i, &index); i++)
     w->cost += slice_equal(index.collection, write->collection);
@@ -164,6 +175,8 @@ enum writer_status writer_propose(struct bulk_writer *w, struct exchange *x, enu
   for (size_t i = 0; i < batch.operations_n; i++) {
     const struct write *write = &w->writes[i];
     make_command(write, &commands[i]);
+    if (i > 0 && write->stamp == write[-1].stamp && slice_equal(write->collection, write[-1].collection))
+      continue;
     if (write->kind == WRITE_DELETE || conformance_is_current(x, write->collection, write->stamp)) continue;
     writer_restart(w);
     return WRITER_MORE;
@@ -183,8 +196,8 @@ bool write_count_lost_race(struct write *write, enum store_outcome outcome) {
 void writer_finish(struct bulk_writer *w, struct write *write) {
   if (write == w->writes) latches_release(&w->latches);
   store_record_unref(write->base);
-  bytes_close(&write->copy);
-  bytes_close(&write->patched);
+  if (write->copy.data != NULL) bytes_close(&write->copy);
+  if (write->patched.data != NULL) bytes_close(&write->patched);
   write->base = NULL;
   write->kind = WRITE_FINISHED;
 }
@@ -203,8 +216,8 @@ void writer_restart(struct bulk_writer *w) {
 }
 
 size_t writer_memory_bytes(const struct bulk_writer *w) {
-  size_t bytes =
-      w->capacity * sizeof *w->writes + w->patcher.text_bytes + conformance_memory_bytes(&w->conformance);
+  size_t bytes = w->capacity * sizeof *w->writes + w->small_copies.capacity + w->patcher.text_bytes +
+                 conformance_memory_bytes(&w->conformance);
   for (size_t i = 0; i < w->n; i++) bytes += w->writes[i].copy.capacity + w->writes[i].patched.capacity;
   return bytes;
 }
@@ -213,6 +226,7 @@ void writer_clear(struct bulk_writer *w) {
   stop_preparing(w);
   for (size_t i = 0; i < w->n; i++) writer_finish(w, &w->writes[i]);
   free(w->writes);
+  bytes_close(&w->small_copies);
   bytes_close(&w->latched_id);
   *w = (struct bulk_writer){.patch_kind = w->patch_kind, .is_plain = w->is_plain};
 }

@@ -26,6 +26,7 @@ struct write {
   uint64_t line;                     /* the number of the line in the request's body */
   struct store_record *base;         /* a reference to the version that is patched or deleted; NULL: none */
   struct bytes copy, patched;        /* see writer_add_copy(); the result of the patch; both owned */
+  size_t copied_bytes;               /* in `copy`, or in the writer's `small_copies` */
   uint64_t stamp;                    /* see conformance.h */
 };
 
@@ -41,6 +42,7 @@ struct bulk_writer {
   enum write_stage stage;
   size_t bytes, cost;    /* of the batch; a write costs 1, and 1 for each index on its collection */
   uint64_t growth_bytes; /* how much the batch enlarges the store */
+  struct bytes small_copies; /* saves an allocation for each short document; it never moves; owned */
   struct patcher patcher;
   struct conformance conformance;
   struct latches latches;  /* the latch of writes[0], if its document is busy */
