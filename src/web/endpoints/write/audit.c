@@ -94,7 +94,7 @@ void audit_bulk_entry(struct exchange *x, struct slice collection, const char *m
   const uint64_t n = t->replaced_n + t->deleted_n;
   const bool is_half =
       n > 1 && collection.n > 0 && 2 * n >= store_count(replica_store(x->replica), collection) + t->deleted_n;
-  if (n < AUDIT_MANY_DOCUMENTS && !is_half) return;
+  if (n < BULK_DOCUMENTS_MIN && !is_half) return;
   t->is_logged = true;
   struct bytes action = {0};
   bytes_printf(&action, "%s at least %" PRIu64 " documents", t->deleted_n > 0 ? "deletes" : "changes", n);

@@ -10,15 +10,13 @@
 
 #include "api/exchange.h"
 
-enum { AUDIT_MANY_DOCUMENTS = 100 };
-
 /* Logs a change that was applied at `revision`; 0 if it is only proposed. `format` is a string literal, and
  * stands for the kind of line. */
 __attribute__((format(printf, 3, 4))) void audit_change(struct exchange *, uint64_t revision,
                                                         const char *format, ...);
 
 /* Counts the documents that one applied entry of a request has replaced or deleted. The request is logged
- * once, as soon as they are AUDIT_MANY_DOCUMENTS, or several and at least half of the collection. So it is
+ * once, as soon as they are BULK_DOCUMENTS_MIN, or several and at least half of the collection. So it is
  * logged even if it never ends. `collection` is empty if the request writes several. `means` is a string
  * literal, such as "by filter". */
 void audit_bulk_entry(struct exchange *, struct slice collection, const char *means, uint64_t revision,
