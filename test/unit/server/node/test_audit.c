@@ -44,7 +44,7 @@ static void add_token(struct world *w, const char *name) {
 TEST(large_changes_are_logged_with_the_revision_before_their_first_write) {
   struct world *w = formed(1, 1);
   import(w, 600, 50);
-  assert_answer(w, 0, "PATCH", C "?id:exists=true&limit=99", "{\"n\":1}", 200, NULL);
+  assert_answer(w, 0, "PATCH", C "?id:exists=true&limit=24", "{\"n\":1}", 200, NULL);
   assert_false(world_has_logged(w, 0, "the revision before"));
 
   uint64_t before = applied(w, 0);
