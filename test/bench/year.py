@@ -13,6 +13,7 @@ Then nine in ten documents are deleted. After --rest seconds, each node's memory
 For a short trial: --mib 96 --months 6 --seconds 0.5 --rest 20"""
 
 import argparse
+import http.client
 import json
 import random
 import time
@@ -70,12 +71,16 @@ class Site:
     def import_lines(self, lines: str) -> bool:
         target, headers = f"{ACCOUNTS}?existing=replace&summary=true", self.headers | {"Content-Type": NDJSON}
         for _ in range(1 + 2 * PATIENCE_S):
-            answer = self.followers[0].request("POST", target, lines, headers, DEADLINE_S)
-            if answer.status == 200 and b'"failed":0' in answer.body:
-                return True
+            try:
+                answer = self.followers[0].request("POST", target, lines, headers, DEADLINE_S)
+                if answer.status == 200 and b'"failed":0' in answer.body:
+                    return True
+                if answer.status // 100 == 4 or b'"status":4' in answer.body:
+                    raise Failure(f"an import failed: {answer}")
+            except (http.client.HTTPException, ConnectionError):
+                pass  # a leader that lacks memory hands over, which breaks off its imports
+            self.cluster.check_alive()
             time.sleep(0.5)
-        if b"store_full" not in answer.body and b"busy" not in answer.body:
-            raise Failure(f"an import failed: {answer}")
         return False
 
     def delete_regions(self, first: int) -> None:
