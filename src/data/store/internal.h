@@ -437,6 +437,7 @@ struct store {
   uint64_t outdated_bytes;       /* of all documents that were replaced or deleted */
   struct state_hash state_hash; /* of all documents, keys, declarations, the clock and the protocol version */
   struct state_hash tokens_hash; /* the part of the tokens in it */
+  bool has_had_schema;           /* without one, a write need not look for its schema */
   struct deletions deletions; /* this node's own */
   struct store_body_filter body_filter; /* all zero in a node, which keeps all bodies */
   struct defragment_cursor defragmented;

@@ -233,6 +233,7 @@ static void count_change(struct store *store, const struct store_record *old, st
   }
   state_hash_add(&store->state_hash, change.hash);
   if (collection_is_tokens(collection)) state_hash_add(&store->tokens_hash, change.hash);
+  if (slice_is(collection, SCHEMAS_COLLECTION)) store->has_had_schema = true;
   store->bytes += change.bytes;
   store->expiring.n += change.expiring;
 
@@ -338,7 +339,7 @@ struct store_record *store_get(const struct store *store, struct slice collectio
 }
 
 struct store_record *store_schema(const struct store *store, struct slice collection) {
-  if (store->protocol.version < PROTOCOL_SCHEMAS) return NULL;
+  if (!store->has_had_schema) return NULL;
   return store_get(store, slice_of(SCHEMAS_COLLECTION), collection);
 }
 
