@@ -227,7 +227,7 @@ static void tell_bind(struct world *w, int node) {
 
 /* This exposes pointers to records that outlive a turn without a reference or a view. */
 static void move_records(const struct node *node) {
-  enum { OPERATIONS = 16 };
+  enum { OPERATIONS = 8 }; /* a whole pass in each turn would make the simulator much slower */
   struct store *store = (struct store *)(uintptr_t)replica_store(node_replica(node));
   store_defragment_step(store, &(struct slab_mover){.moves_all = true}, OPERATIONS, UINT32_MAX);
 }
