@@ -11,6 +11,7 @@
 
 #include "api_client.h"
 #include "slice_requests.h"
+#include "store/defragment.h"
 #include "store/unique.h"
 #include "unit.h"
 
@@ -97,6 +98,14 @@ static void move_bytes(struct bytes *bytes) {
   *bytes = moved;
 }
 
+/* The documents are long, so they all move only after slices 1 to 4, 8, 16 and so on. */
+static void move_records(struct client *c) {
+  struct store *store = (struct store *)(uintptr_t)replica_store(c->replica);
+  if (c->slices > 4 && __builtin_popcountll(c->slices) > 1) return;
+  assert_true(
+      store_defragment_step(store, &(struct slab_mover){.moves_all = true}, INT32_MAX, INT32_MAX).ends_pass);
+}
+
 /* Does what the rest of a node does while a request waits. */
 static void do_work_of_node(struct client *c) {
   struct command step;
@@ -106,6 +115,7 @@ static void do_work_of_node(struct client *c) {
     step.work = 100;
     fake_replica_write(c->replica, &step);
   }
+  move_records(c);
   bytes_close(&c->piece);
   if (c->next == API_NEEDS_BODY && c->slices % 100 == 0) move_bytes(&c->call.body);
 }
