@@ -63,12 +63,18 @@ static size_t free_bytes(const struct connections *c) {
   return half - smaller_of(half, c->numbers.bytes + c->reserved_bytes);
 }
 
+/* The first step of a change takes a view, which keeps each document that is replaced while the change waits.
+ * So it counts as large, and does not start before the large jobs of its token. */
+static bool is_new_change(const struct call *call) {
+  return call->api.job_kind == JOB_CHANGE && !list_is_linked(&call->admitted);
+}
+
 /* A job that streams has stopped growing, and may run for hours. So only its reservations count. */
 static bool is_large(const struct connections *c, const struct call *call) {
   size_t bytes = call->api.reserved_bytes + call->api.wanted_bytes;
   if (is_tested(c)) return bytes > 0;
   if (!call->api.streams) bytes += api_call_bytes(&call->api);
-  return bytes > SMALL_JOB_BYTES;
+  return bytes > SMALL_JOB_BYTES || is_new_change(call);
 }
 
 /* Returns true if the call will go on while `waiter` waits. Only imports wait for the client of an import. */
@@ -96,7 +102,10 @@ static bool others_will_free_memory(const struct connections *c, const struct ca
 
 /* Returns true if the call has the memory for its next step. It may become the large job for that. */
 static bool take_memory(struct connections *c, struct call *call) {
-  if (call->api.wanted_bytes < free_bytes(c) || c->large_job == call) return true;
+  if (c->large_job == call) return true;
+  const bool follows_large_jobs =
+      is_new_change(call) && !list_is_empty(&call->account->queues[QUEUE_OF_LARGE_JOBS]);
+  if (call->api.wanted_bytes < free_bytes(c) && !follows_large_jobs) return true;
   if (call->api.reserved_bytes > 0 && call->api.wanted_bytes == 0) return true;
   if (is_large(c, call) && c->large_job != NULL) return false;
   const bool is_short = call->body_streams ? accounts_are_tight(c) : accounts_are_nearly_full(c);
@@ -120,12 +129,12 @@ static struct call *first_in(const struct list *queue) {
   return list_is_empty(queue) ? NULL : CONTAINER_OF(list_first(queue), struct call, queued);
 }
 
-/* A call that was woken in vain is first again. */
+/* The oldest request goes first. If jobs took turns instead, all would hold their memory until the end. */
 static void enqueue(struct connections *c, struct call *call, struct list *queue) {
-  if (call->queued_ms != 0 && !list_is_empty(queue))
-    list_insert_before(list_first(queue), &call->queued);
-  else
-    list_append(queue, &call->queued);
+  struct list_link *before = queue->ends.previous;
+  while (before != &queue->ends && CONTAINER_OF(before, struct call, queued)->job_number > call->job_number)
+    before = before->previous;
+  list_insert_before(before->next, &call->queued);
   if (call->queued_ms == 0) call->queued_ms = c->outbox->now_ms;
   c->numbers.queued++;
 }
@@ -151,7 +160,6 @@ static bool can_be_shed(const struct call *call) {
 /* Answers with 503. This may free the call, and others of its connection. */
 static void shed(struct connections *c, struct call *call) {
   assert(can_be_shed(call));
-  c->numbers.shed++;
   end_wait(c, call);
   call->answer.n = 0;
   if (call->client->receiving == call) call->api.keep_alive = false;
@@ -185,6 +193,7 @@ static void wait_for_memory(struct connections *c, struct call *call) {
 bool admission_begin_step(struct connections *c, struct call *call) {
   const enum job_kind kind = call->api.job_kind;
   assert(!call_is_queued(call));
+  if (call->job_number == 0) call->job_number = ++c->jobs_begun;
   if (needs_slot(call)) {
     if (!list_is_empty(&call->account->queues[kind]) || !has_free_slot(c, call->account, kind)) {
       wait_for_slot(c, call);

@@ -277,6 +277,8 @@ static void take_request(struct connections *c, struct client *client) {
     return;
   }
   if (needs_relay && relay_begin(c, call, request)) return; /* nothing is read behind it */
+  if (needs_relay && c->relays_n > 0 && call->api.give_up_ms > client->came_ms && arrival.ms != 0)
+    call->api.give_up_ms = client->came_ms + QUEUE_DEADLINE_MS; /* it waits for jobs, not for a leader */
   /* The leader opens another connection when its last spare one is used, so the request can wait for it. */
   const bool awaits_connection = action == API_FORWARD && c->view->leader != NULL &&
                                  c->view->leader_token == NULL && c->outbox->now_ms < call->api.give_up_ms &&
@@ -287,7 +289,10 @@ static void take_request(struct connections *c, struct client *client) {
     client->is_proven = call->api.is_proven; /* only for the same request again */
     client->give_up_ms = call->api.give_up_ms;
     if (client->give_up_ms < c->give_up_ms) c->give_up_ms = client->give_up_ms;
-    list_append(&c->leaderless, &client->leaderless);
+    if (awaits_connection && !needs_relay) /* the next connection goes to the writes that share it */
+      list_insert_before(c->leaderless.ends.next, &client->leaderless);
+    else
+      list_append(&c->leaderless, &client->leaderless);
     call_free(c, call);
     return;
   }

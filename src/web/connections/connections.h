@@ -81,7 +81,6 @@ struct connections_numbers {
   size_t followers;        /* open ones of followers, which pass writes on */
   size_t bytes, bytes_max; /* of memory that clients hold, and its bound */
   size_t queued;           /* jobs that wait for a slot or for memory */
-  uint64_t shed;           /* jobs that have got 503 instead of their turn */
   size_t turn_units;       /* taken by requests in this turn, or in the last one when it is over */
   struct api_request_counters *requests; /* for GET /metrics */
 };

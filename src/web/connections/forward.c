@@ -9,7 +9,7 @@
  *
  * An answer may overtake those for other clients (OVERTAKES_HEADER). But an older leader answers in order,
  * and any leader reads only so many requests ahead. So each group of writes that may be slow, such as the
- * claims on one collection, shares another connection, as far as there are enough (api_call.forwarding_group).
+ * claims on one collection, shares another connection, if there are enough (api_call.forwarding_group).
  *
  * An import has a connection of its own. Its body goes to the leader as it comes, and the leader's answer
  * comes back likewise. Nothing is gathered: a side that is ahead by RELAYED_BYTES_MAX is not read until the
@@ -62,6 +62,8 @@ static struct forward *find_offered(const struct connections *c, uint64_t leader
 bool connections_reach_leader(const struct connections *c, uint64_t leader) {
   for (size_t i = 0; i < SHARED_FORWARDS_MAX; i++)
     if (c->shared[i] != NULL && c->shared[i]->leader == leader) return true;
+  struct list_link *relay = list_last(&c->relays);
+  if (relay != NULL && CONTAINER_OF(relay, struct forward, relay)->leader == leader) return true;
   return find_offered(c, leader) != NULL;
 }
 

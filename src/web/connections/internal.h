@@ -56,6 +56,7 @@ struct call {
   bool is_forwarded;          /* the request was sent to the leader */
   struct forward *relay;      /* passes the streamed body on to the leader; NULL: nothing does */
   /* Of a job (admission.c): */
+  uint64_t job_number;       /* in the order of their first steps */
   struct list_link queued;   /* in account->queues, while it waits */
   struct list_link admitted; /* in connections->admitted */
   enum job_kind slot;        /* the kind of slot that it has; JOB_UNLIMITED: none */
@@ -245,6 +246,7 @@ struct connections {
   uint64_t cut_off_told_ms; /* when the log last said that it was too much; 0: never */
 
   /* Jobs. */
+  uint64_t jobs_begun;             /* the last call->job_number */
   size_t job_slots_n[JOB_KINDS_N]; /* in use */
   struct list admitted;            /* of struct call: the jobs that have had a step */
   struct call *large_job;          /* the only large one that runs while memory is tight; may be NULL */
