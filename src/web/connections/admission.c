@@ -6,7 +6,7 @@
  *
  * Memory. All jobs run while half of the memory for clients (accounts.c) is free. Beyond that, large jobs run
  * one at a time. Beyond three quarters, a job waits if its token's other requests are about to free memory.
- * An import does so from half on, like any upload.
+ * A write waits for other writes from half on, since the log, the disk and each follower get a copy of them.
  *
  * No wait can deadlock. A job waits only for memory of jobs that do not wait here. One that has asked for a
  * latch was admitted before, and waits only for the large job, which loses that role when it stops running.
@@ -94,6 +94,7 @@ static bool others_will_free_memory(const struct connections *c, const struct ca
   for (struct list_link *at = list_first(&c->admitted); at != NULL && bytes <= little;
        at = list_next(&c->admitted, at)) {
     const struct call *other = CONTAINER_OF(at, struct call, admitted);
+    if (!other->is_write && !accounts_are_nearly_full(c)) continue;
     const bool counts = other->account == call->account || c->numbers.bytes > c->numbers.bytes_max;
     if (other != call && counts && is_under_way(other, call)) bytes += other->bytes;
   }
@@ -108,7 +109,7 @@ static bool take_memory(struct connections *c, struct call *call) {
   if (call->api.wanted_bytes < free_bytes(c) && !follows_large_jobs) return true;
   if (call->api.reserved_bytes > 0 && call->api.wanted_bytes == 0) return true;
   if (is_large(c, call) && c->large_job != NULL) return false;
-  const bool is_short = call->body_streams ? accounts_are_tight(c) : accounts_are_nearly_full(c);
+  const bool is_short = call->is_write ? accounts_are_tight(c) : accounts_are_nearly_full(c);
   if (is_short && !call->api.blocks_others && others_will_free_memory(c, call)) return false;
   if (is_large(c, call)) c->large_job = call;
   return true;
