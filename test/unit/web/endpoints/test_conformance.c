@@ -41,6 +41,7 @@ TEST(only_the_stamp_of_the_newest_schema_admits_a_document) {
 TEST(a_document_that_has_failed_a_trial_is_not_admitted_behind_its_schema) {
   struct api_call call = {0};
   struct exchange x = {.api = api_new(&(struct api_options){.routes = &endpoint_routes, .name = "a"}),
+                       .view = &(struct api_view){0},
                        .replica = fake_replica_new(),
                        .call = &call};
   struct command put = {
@@ -65,6 +66,7 @@ TEST(a_document_that_has_failed_a_trial_is_not_admitted_behind_its_schema) {
 TEST(a_schema_that_this_version_cannot_compile_admits_nothing) {
   struct api_call call = {0};
   struct exchange x = {.api = api_new(&(struct api_options){.routes = &endpoint_routes, .name = "a"}),
+                       .view = &(struct api_view){0},
                        .replica = fake_replica_new(),
                        .call = &call};
   struct command put = {.type = COMMAND_PUT, .collection = slice_of("items"), .body = slice_of("{}")};
