@@ -86,16 +86,17 @@ static bool is_under_way(const struct call *call, const struct call *waiter) {
 }
 
 /* Returns true if jobs under way and unread responses of the call's token hold much memory. Above the bound,
- * the jobs of all tokens count. */
+ * a large job waits for those of other tokens too. */
 static bool others_will_free_memory(const struct connections *c, const struct call *call) {
   const size_t little = c->numbers.bytes_max / SMALL_ACCOUNT_PART;
+  const bool counts_all_tokens = c->numbers.bytes > c->numbers.bytes_max && is_large(c, call);
   size_t bytes = call->account->output_bytes;
   if (call->client->account == call->account) bytes -= call->client->output_bytes;
   for (struct list_link *at = list_first(&c->admitted); at != NULL && bytes <= little;
        at = list_next(&c->admitted, at)) {
     const struct call *other = CONTAINER_OF(at, struct call, admitted);
     if (!other->is_write && !accounts_are_nearly_full(c)) continue;
-    const bool counts = other->account == call->account || c->numbers.bytes > c->numbers.bytes_max;
+    const bool counts = other->account == call->account || counts_all_tokens;
     if (other != call && counts && is_under_way(other, call)) bytes += other->bytes;
   }
   return bytes > little;
