@@ -25,6 +25,11 @@ def write(path, text, mode=0o644):
     return path
 
 
+def pem_of(key):
+    return key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8,
+                             serialization.NoEncryption())
+
+
 def host(name):
     try:
         return x509.IPAddress(ipaddress.ip_address(name))
@@ -33,13 +38,13 @@ def host(name):
 
 
 class Authority:
-    def __init__(self, folder, name="Test Authority"):
+    def __init__(self, folder, name="Test Authority", days=1):
         self.folder = str(folder)
         self.name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name)])
         self.key = ec.generate_private_key(ec.SECP256R1())
         usage = dict.fromkeys(["digital_signature", "content_commitment", "key_encipherment", "data_encipherment",
                                "key_agreement", "crl_sign", "encipher_only", "decipher_only"], False)
-        certificate = self.sign(self.name, self.key, 86400, [
+        certificate = self.sign(self.name, self.key, days * 86400, [
             (x509.BasicConstraints(ca=True, path_length=None), True),
             (x509.KeyUsage(key_cert_sign=True, **usage), True),
         ])
@@ -68,9 +73,12 @@ class Authority:
         certificate = self.sign(subject, key, ends_in_s, [
             (x509.SubjectAlternativeName([host(each) for each in hosts]), False),
         ] if has_names else [], begins_in_s)
-        pem = key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8,
-                                serialization.NoEncryption())
-        return write(path + ".pem", certificate), write(path + ".key", pem, 0o600)
+        return write(path + ".pem", certificate), write(path + ".key", pem_of(key), 0o600)
+
+    def with_key(self):
+        """Writes the file for --tls-authority, and returns its path."""
+        with open(self.file, "rb") as file:
+            return write(os.path.join(self.folder, "authority.key"), file.read() + pem_of(self.key), 0o600)
 
     def options(self, *hosts, **how):
         """The options of a node that has a new certificate."""
@@ -79,4 +87,6 @@ class Authority:
 
 
 if __name__ == "__main__":
-    Authority(sys.argv[1]).certify(*sys.argv[2:])
+    authority = Authority(sys.argv[1], days=365)
+    authority.certify(*sys.argv[2:])
+    authority.with_key()

@@ -25,7 +25,7 @@ class Node(Process):
 
     @property
     def url(self):
-        scheme = "https" if "--tls-cert" in self.options else "http"
+        scheme = "https" if {"--tls-cert", "--tls-authority"} & set(self.options) else "http"
         return f"{scheme}://{f'{self.advertised}:{self.port}' if self.advertised else self.address}"
 
     def arguments(self):

@@ -240,7 +240,12 @@ bool grant_next_collection(const struct grant *grant, const struct store *store,
 void grants_init(struct grants *grants) {
   *grants = (struct grants){.anyone = grant_new(GRANT_ANYONE, RIGHT_MANAGE),
                             .nobody = grant_new("nobody", RIGHT_NOTHING),
-                            .host = grant_new("", RIGHT_MANAGE)};
+                            .host = grant_new("", RIGHT_MANAGE),
+                            .default_right = RIGHT_MANAGE};
+}
+
+void grants_deny_by_default(struct grants *grants) {
+  grants->default_right = grants->anyone->may = RIGHT_NOTHING;
 }
 
 static void end_grant(struct grant *grant) {
@@ -324,7 +329,7 @@ bool grants_refresh(struct grants *grants, const struct store *store) {
   if (anyone == NULL && grants->anyone->revision == 0) return true; /* "anyone" still has no record */
   if (anyone == grants->anyone) return true;
   struct grant *former = grants->anyone;
-  grants->anyone = anyone != NULL ? grant_ref(anyone) : grant_new(GRANT_ANYONE, RIGHT_MANAGE);
+  grants->anyone = anyone != NULL ? grant_ref(anyone) : grant_new(GRANT_ANYONE, grants->default_right);
   former->has_ended = true;
   grant_unref(former);
   return true;

@@ -98,8 +98,11 @@ struct grants {
   struct grant *anyone; /* the rights of requests without a token; owned */
   struct grant *nobody; /* a grant without rights, used until this node has loaded the tokens; owned */
   struct grant *host;   /* the rights of a client that proved it knows the cluster secret; owned */
+  enum right default_right; /* of "anyone", while the store has no record of that name */
 };
 void grants_init(struct grants *);
+/* Gives "anyone" no rights by default. Call it before the first grants_refresh(). */
+void grants_deny_by_default(struct grants *);
 void grants_close(struct grants *);
 /* Rebuilds the cache if the tokens in the store have changed. Returns true if they have. */
 bool grants_refresh(struct grants *, const struct store *);

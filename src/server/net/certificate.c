@@ -1,5 +1,6 @@
 /* The certificate that clients of the HTTP port see. Its files are read at the start, once a minute, and at
  * SIGHUP, so that a renewed one is used without a restart. A pair that clients would refuse changes nothing.
+ * With --tls-authority, each look issues a certificate, which is used if its period or its authority is new.
  *
  * Files may take long to read, so another thread does it while the loop runs. */
 #include "net/internal.h"
@@ -17,6 +18,7 @@ enum {
 struct certificate {
   const char *file, *key_file; /* the caller's */
   const char *host;            /* by which clients reach the node; the caller's; NULL: not known */
+  bool is_issued;              /* `file` is an authority */
   struct tls_identity *identity;
   uv_timer_t timer;
 
@@ -61,8 +63,11 @@ static void take(struct shell *shell, struct tls_identity *identity, const char 
   c->expiry_told = 0;
   shell->measures.certificate_until_s = (uint64_t)tls_identity_until(identity);
   shell->measures.certificate_life_s = (uint64_t)(tls_identity_until(identity) - tls_identity_from(identity));
-  log_printf(&shell->log, NODE_LOG_INFO, "certificate %s %s: valid until %s", c->file, verb,
-             tls_date(tls_identity_until(identity), date));
+  tls_date(tls_identity_until(identity), date);
+  if (c->is_issued)
+    log_printf(&shell->log, NODE_LOG_INFO, "issued a certificate from %s: valid until %s", c->file, date);
+  else
+    log_printf(&shell->log, NODE_LOG_INFO, "certificate %s %s: valid until %s", c->file, verb, date);
   if (c->host != NULL && !tls_identity_is_for(identity, c->host))
     log_printf(&shell->log, NODE_LOG_WARN,
                "certificate %s is not valid for this node's host name %s, so clients reject it: get a "
@@ -76,10 +81,15 @@ static void take(struct shell *shell, struct tls_identity *identity, const char 
 
 /* ---- Looking again ---- */
 
+static struct tls_identity *load(struct certificate *c) {
+  if (c->is_issued) return tls_identity_issue_from_file(c->file, c->host, now_s(), c->why);
+  return tls_identity_read(c->file, c->key_file, c->why);
+}
+
 static void look(void *shell) {
   struct certificate *c = ((struct shell *)shell)->certificate;
   c->why[0] = '\0';
-  c->found = tls_identity_read(c->file, c->key_file, c->why);
+  c->found = load(c);
   /* The loop replaces c->identity only after this look. */
   if (c->found == NULL || tls_identity_equal(c->found, c->identity) ||
       tls_identity_may_replace(c->found, c->identity, c->file, c->host, now_s(), c->why))
@@ -143,13 +153,14 @@ static void on_minute(uv_timer_t *timer) {
 
 /* ---- Start and end ---- */
 
-int certificate_open(struct shell *shell, const char *file, const char *key_file, const char *host, char *why,
+int certificate_open(struct shell *shell, const struct serve_options *options, const char *host, char *why,
                      size_t why_bytes) {
   struct certificate *c = memory_zalloc(sizeof *c);
-  c->file = file;
-  c->key_file = key_file;
+  c->is_issued = options->tls_authority != NULL;
+  c->file = c->is_issued ? options->tls_authority : options->tls_cert;
+  c->key_file = options->tls_key;
   c->host = host;
-  struct tls_identity *identity = tls_identity_read(file, key_file, c->why);
+  struct tls_identity *identity = load(c);
   if (identity == NULL) {
     snprintf(why, why_bytes, "%s", c->why);
     free(c);

@@ -349,11 +349,11 @@ void shell_allocate(uv_handle_t *, size_t suggested, uv_buf_t *);
 
 /* ---- certificate.c: what clients see of this node ---- */
 
-/* Reads the certificate, its key (NULL: in the same file), and looks at them again every minute. `host`: by
+/* Reads or issues the certificate, as the options say, and looks at the files every minute. `host`: by
  * which others reach this node; NULL: not known. The texts are the caller's. 0, or CORACLE_EMALFORMED with
  * one sentence in `why`. */
-MUST_CHECK int certificate_open(struct shell *, const char *file, const char *key_file, const char *host,
-                                char *why, size_t why_bytes);
+MUST_CHECK int certificate_open(struct shell *, const struct serve_options *, const char *host, char *why,
+                                size_t why_bytes);
 /* NULL: there is none. */
 const struct tls_identity *certificate_identity(const struct shell *);
 /* Reads the files again. `is_asked`: the log says what was found in any case. */

@@ -23,8 +23,9 @@ struct serve_options {
   uint64_t history_ms;           /* the same as a number; 0: off */
   uint64_t history_bytes;        /* 0: chosen by the size of the disk */
   const char *secret_file;       /* NULL: $XDG_CONFIG_HOME/coracle/secret, made if it is missing */
-  const char *tls_cert;          /* NULL: the HTTP port speaks no TLS */
+  const char *tls_cert;          /* NULL: the HTTP port speaks no TLS, unless there is a tls_authority */
   const char *tls_key;           /* NULL: the key is in tls_cert, too */
+  const char *tls_authority;     /* the node issues its own certificate from this file; or NULL */
   enum node_log_level log_level; /* lines above it are not printed */
   enum log_format log_format;
   const char *warnings; /* for the log: sentences, each with a NUL, and another NUL. NULL: none */

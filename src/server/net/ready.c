@@ -20,7 +20,7 @@ void ready_notice_init(struct ready_notice *notice, const struct serve_options *
   const bool is_local = address_is_loopback(bound) && address_is_loopback(advertised);
   *notice = (struct ready_notice){.options = options};
   snprintf(notice->url, sizeof notice->url, "%s://%s",
-           options->tls_cert != NULL && !is_local ? "https" : "http",
+           (options->tls_cert != NULL || options->tls_authority != NULL) && !is_local ? "https" : "http",
            host_name_format(&options->settings.names, advertised, host));
   if (address_is_wildcard(bound) && is_in_container()) notice->container_port = bound->port;
 }

@@ -150,7 +150,7 @@ static struct node *make_node(struct start *start, const struct shell *shell) {
   /* A quarter of the memory is for everything beside the documents: indexes, the log, connections. */
   if (node.settings.data_bytes_max == 0) node.settings.data_bytes_max = memory_limit_bytes() / 4 * 3;
   node.settings.connections_max = start->connections_max;
-  node.settings.has_tls = options->tls_cert != NULL;
+  node.settings.has_tls = options->tls_cert != NULL || options->tls_authority != NULL;
   if (start->is_durable) {
     node.durable = true;
     node.id = start->recovery.found.id;
@@ -274,10 +274,10 @@ static int run(struct start *start, int listener) {
         &shell->log, NODE_LOG_WARN,
         "/proc is not mounted, so this node cannot see how much memory is left, and may be killed when "
         "memory runs out. Mount /proc, or set --max-data-bytes");
-  if (start->options->tls_cert != NULL) {
+  if (start->options->tls_cert != NULL || start->options->tls_authority != NULL) {
     find_host(start);
-    error = certificate_open(shell, start->options->tls_cert, start->options->tls_key,
-                             start->host[0] != '\0' ? start->host : NULL, start->why, sizeof start->why);
+    error = certificate_open(shell, start->options, start->host[0] != '\0' ? start->host : NULL, start->why,
+                             sizeof start->why);
     if (error != 0) goto close_shell;
   }
   const bool is_found = start->advertised.family != ADDRESS_NONE;

@@ -42,6 +42,7 @@ struct node *node_new(const struct node_options *options, uint64_t now_ms) {
                             .host = host_name_find(&node->options.settings.names, &options->advertised),
                             .loopback = options->loopback,
                             .has_tls = settings->has_tls,
+                            .is_closed = settings->is_closed,
                             .level = node->options.level,
                             .logs_requests = settings->logs_requests,
                             .cors_origins = settings->cors_origins};

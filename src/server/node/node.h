@@ -48,6 +48,7 @@ struct node_settings {
   enum api_follower_writes follower_writes;
   const char *cors_origins; /* valid for api_origins_validate(); NULL: none; copied */
   bool logs_requests;       /* and, as a follower, the writes that it applies */
+  bool is_closed; /* requests without a token have no rights, unless the store gives them some */
   bool has_tls; /* it has a certificate: its HTTP port speaks TLS too, and its URLs begin with https:// */
 };
 

@@ -221,7 +221,7 @@ void tls_identity_free(struct tls_identity *identity) {
 }
 
 bool tls_identity_equal(const struct tls_identity *a, const struct tls_identity *b) {
-  return memcmp(a->texts_hash, b->texts_hash, sizeof a->texts_hash) == 0;
+  return memcmp(a->texts_hash, b->texts_hash, sizeof a->texts_hash) == 0 && a->until == b->until;
 }
 
 int64_t tls_identity_from(const struct tls_identity *identity) {
@@ -240,7 +240,7 @@ const char *tls_date(int64_t seconds, char text[TLS_DATE_BYTES]) {
 }
 
 /* Certificates name hosts as texts or as addresses (RFC 6125, RFC 5280 4.2.1.6). */
-static bool is_address(const char *host) {
+bool host_is_address(const char *host) {
   uint8_t address[sizeof(struct in6_addr)];
   return inet_pton(AF_INET, host, address) == 1 || inet_pton(AF_INET6, host, address) == 1;
 }
@@ -249,7 +249,7 @@ bool tls_identity_is_for(const struct tls_identity *identity, const char *host) 
   X509 *certificate = openssl->SSL_CTX_get0_certificate(identity->context);
   /* Beside subjectAltName, clients ignore the common name. */
   const unsigned flags = identity->has_names ? X509_CHECK_FLAG_NEVER_CHECK_SUBJECT : 0;
-  return is_address(host) ? openssl->X509_check_ip_asc(certificate, host, 0) == 1
+  return host_is_address(host) ? openssl->X509_check_ip_asc(certificate, host, 0) == 1
                           : openssl->X509_check_host(certificate, host, strlen(host), flags, NULL) == 1;
 }
 

@@ -72,3 +72,14 @@ struct tls_identity *tls_identity_read(const char *file, const char *key_file, c
   bytes_close(&key);
   return identity;
 }
+
+struct tls_identity *tls_identity_issue_from_file(const char *file, const char *host, int64_t now,
+                                                  char why[TLS_WHY_BYTES]) {
+  struct tls_identity *identity = NULL;
+  struct bytes text = {0};
+  if (read_file(file, "authority", &text, why))
+    identity = tls_identity_issue(&(struct tls_text){file, slice_of_bytes(&text)}, host, now, why);
+  if (text.n > 0) explicit_bzero(text.data, text.n);
+  bytes_close(&text);
+  return identity;
+}

@@ -3,6 +3,7 @@
  *   library.c        loads OpenSSL
  *   identity.c       certificates, keys and authorities
  *   identity_read.c  the files of a certificate and its key
+ *   authority.c      a cluster's own authority, and the certificates that it issues
  *   flaws.c          why clients would refuse a certificate, or its renewal
  *   connection.c     handshakes, and what comes and goes behind them */
 #ifndef CORACLE_TLS_INTERNAL_H
@@ -14,6 +15,7 @@
 #include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/pem.h>
+#include <openssl/rand.h>
 #include <openssl/sha.h>
 #include <openssl/ssl.h>
 #include <openssl/x509.h>
@@ -21,10 +23,13 @@
 
 /* Each function of the library that this module calls, as `openssl->NAME()`. */
 #define OPENSSL_FUNCTIONS(X)                                                                                 \
+  X(ASN1_INTEGER_set_uint64)                                                                                 \
   X(ASN1_STRING_get0_data)                                                                                   \
   X(ASN1_STRING_length)                                                                                      \
+  X(ASN1_TIME_set)                                                                                           \
   X(ASN1_TIME_to_tm)                                                                                         \
   X(BIO_clear_flags)                                                                                         \
+  X(BIO_ctrl)                                                                                                \
   X(BIO_free)                                                                                                \
   X(BIO_get_data)                                                                                            \
   X(BIO_meth_new)                                                                                            \
@@ -33,12 +38,14 @@
   X(BIO_meth_set_write)                                                                                      \
   X(BIO_new)                                                                                                 \
   X(BIO_new_mem_buf)                                                                                         \
+  X(BIO_s_mem)                                                                                               \
   X(BIO_set_data)                                                                                            \
   X(BIO_set_flags)                                                                                           \
   X(BIO_set_init)                                                                                            \
   X(ERR_clear_error)                                                                                         \
   X(ERR_peek_last_error)                                                                                     \
   X(ERR_reason_error_string)                                                                                 \
+  X(EVP_PKEY_Q_keygen)                                                                                       \
   X(EVP_PKEY_free)                                                                                           \
   X(GENERAL_NAMES_free)                                                                                      \
   X(OPENSSL_init_ssl)                                                                                        \
@@ -46,10 +53,14 @@
   X(OPENSSL_sk_value)                                                                                        \
   X(PEM_read_bio_PrivateKey)                                                                                 \
   X(PEM_read_bio_X509)                                                                                       \
+  X(PEM_write_bio_PrivateKey)                                                                                \
+  X(PEM_write_bio_X509)                                                                                      \
+  X(RAND_bytes)                                                                                              \
   X(SHA256)                                                                                                  \
   X(SSL_CTX_ctrl)                                                                                            \
   X(SSL_CTX_free)                                                                                            \
   X(SSL_CTX_get0_certificate)                                                                                \
+  X(SSL_CTX_get0_privatekey)                                                                                 \
   X(SSL_CTX_load_verify_file)                                                                                \
   X(SSL_CTX_new)                                                                                             \
   X(SSL_CTX_set_alpn_select_cb)                                                                              \
@@ -74,8 +85,14 @@
   X(SSL_write)                                                                                               \
   X(TLS_client_method)                                                                                       \
   X(TLS_server_method)                                                                                       \
+  X(X509V3_EXT_nconf_nid)                                                                                    \
+  X(X509V3_set_ctx)                                                                                          \
+  X(X509_EXTENSION_free)                                                                                     \
+  X(X509_NAME_add_entry_by_txt)                                                                              \
   X(X509_VERIFY_PARAM_set1_host)                                                                             \
   X(X509_VERIFY_PARAM_set1_ip_asc)                                                                           \
+  X(X509_add_ext)                                                                                            \
+  X(X509_check_ca)                                                                                           \
   X(X509_check_host)                                                                                         \
   X(X509_check_ip)                                                                                           \
   X(X509_check_ip_asc)                                                                                       \
@@ -88,6 +105,15 @@
   X(X509_get_ext_by_NID)                                                                                     \
   X(X509_get_ext_d2i)                                                                                        \
   X(X509_get_extension_flags)                                                                                \
+  X(X509_get_serialNumber)                                                                                   \
+  X(X509_get_subject_name)                                                                                   \
+  X(X509_getm_notAfter)                                                                                      \
+  X(X509_getm_notBefore)                                                                                     \
+  X(X509_new)                                                                                                \
+  X(X509_set_issuer_name)                                                                                    \
+  X(X509_set_pubkey)                                                                                         \
+  X(X509_set_version)                                                                                        \
+  X(X509_sign)                                                                                               \
   X(X509_verify_cert_error_string)
 
 struct openssl {
@@ -106,6 +132,7 @@ const char *openssl_reason(void);
 
 /* identity.c */
 bool text_contains(struct slice text, const char *part);
+bool host_is_address(const char *host);
 
 /* connection.c */
 /* Fills in how connections read and write. */

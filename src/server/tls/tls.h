@@ -35,7 +35,7 @@ struct tls_identity *tls_identity_new(const struct tls_text *certificates, const
 struct tls_identity *tls_identity_read(const char *file, const char *key_file, char why[TLS_WHY_BYTES]);
 /* Connections that were made with it may go on. NULL is fine. */
 void tls_identity_free(struct tls_identity *);
-/* Both were made of the same texts. */
+/* Both were made of the same texts, or were issued by the same authority for the same period. */
 bool tls_identity_equal(const struct tls_identity *, const struct tls_identity *);
 /* Seconds since 1970, between which the certificate is good. */
 int64_t tls_identity_from(const struct tls_identity *);
@@ -63,6 +63,20 @@ struct tls_authorities;
 /* `file` has them in PEM; NULL: those of the system. NULL: `why` is a sentence. */
 struct tls_authorities *tls_authorities_new(const char *file, char why[TLS_WHY_BYTES]);
 void tls_authorities_free(struct tls_authorities *); /* NULL is fine */
+
+/* ---- A cluster's own authority: one text in PEM, with its certificate and its key ---- */
+
+/* Appends a new authority. `now` is in seconds since 1970. On failure, `why` is a sentence. */
+bool tls_authority_create(int64_t now, struct bytes *out, char why[TLS_WHY_BYTES]);
+/* Appends the certificates of a text in PEM, without its keys. */
+void tls_copy_certificates(struct slice pem, struct bytes *out);
+/* Issues a certificate with a new key, for loopback and for `host`, a valid name, an IP address or NULL. It is
+ * valid for 90 days, and a new period begins every 30. Returns NULL with a sentence in `why` on failure. */
+struct tls_identity *tls_identity_issue(const struct tls_text *authority, const char *host, int64_t now,
+                                        char why[TLS_WHY_BYTES]);
+/* Does the same with the authority in a file, which must be as private as a key file. */
+struct tls_identity *tls_identity_issue_from_file(const char *file, const char *host, int64_t now,
+                                                  char why[TLS_WHY_BYTES]);
 
 /* ---- Connections ---- */
 

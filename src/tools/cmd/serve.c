@@ -164,6 +164,18 @@ static const struct option serve_table[] = {
             "Required unless --election is a loopback address.",
     },
     {
+        FLAG_OPTION("closed", FIELD(settings.is_closed)),
+        .help = "Reject requests without a token from the start, even while the node has no data. Rights "
+                "that were given with 'coracle token set anyone' still apply. Give it to all nodes.",
+    },
+    {
+        PATH_OPTION("tls-authority", "PATH", FIELD(tls_authority)),
+        .initial_help = "none",
+        .help = "A certificate authority with its private key, in PEM, as 'coracle setup' creates it. The "
+                "node issues its own certificate from it, for its --advertise host, and renews it. This "
+                "takes the place of --tls-cert. The file is reloaded every minute and on SIGHUP.",
+    },
+    {
         PATH_OPTION("tls-cert", "PATH", FIELD(tls_cert)),
         .initial_help = "no certificate, so the HTTP port does not use TLS",
         .help = "The node's certificate in PEM, followed by any intermediate certificates. The HTTP port "
@@ -377,6 +389,10 @@ static bool check_option_combinations(const void *values, struct bytes *why) {
             "address, or pass --advertise";
   if (options->tls_key != NULL && options->tls_cert == NULL)
     fault = "--tls-key needs a certificate: pass --tls-cert too";
+  if (options->tls_authority != NULL && options->tls_cert != NULL)
+    fault = "--tls-authority and --tls-cert exclude each other: remove one of them";
+  if (settings->is_closed && settings->is_temporary)
+    fault = "--closed cannot be used with --temporary: nobody could create the first token";
   if (fault != NULL) {
     bytes_append_string(why, fault);
     return false;

@@ -38,6 +38,7 @@ struct api_options {
   struct address http;              /* the advertised HTTP address; family NONE if unknown */
   const char *host;                 /* the advertised host name, or NULL; must outlive the api */
   bool loopback;                    /* only this host can reach the HTTP port */
+  bool is_closed;                   /* "anyone" has no rights by default */
   bool has_tls;                     /* the HTTP port accepts TLS as well as plain HTTP */
   uint64_t level;                   /* this node's protocol version (base/protocol.h) */
   const char *cors_origins;         /* comma-separated allowed origins, or "*"; may be NULL; copied */

@@ -26,6 +26,7 @@ struct api *api_new(const struct api_options *options) {
   origins_init(&api->origins, options->cors_origins);
   sodium_bin2hex(api->token, sizeof api->token, options->token, sizeof options->token);
   grants_init(&api->grants);
+  if (options->is_closed) grants_deny_by_default(&api->grants);
   /* The seed cannot serve as the secret, because clients can derive it from generated ids. */
   crypto_generichash(api->secret, sizeof api->secret, (const uint8_t *)"api", 3, options->token,
                      sizeof options->token);

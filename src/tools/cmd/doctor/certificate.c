@@ -26,10 +26,13 @@ static void report_certificate(struct examination *e, const struct tls_identity 
     findings_add(&e->findings, VERDICT_LOOK, check,
                  "Renew the certificate: the node reloads it within a minute.", "%s expires on %s",
                  e->tls_cert, tls_date(until, date));
+  else if (e->is_authority)
+    findings_add(&e->findings, VERDICT_OK, check, NULL, "the node can issue its certificate from %s",
+                 e->tls_cert);
   else
     findings_add(&e->findings, VERDICT_OK, check, NULL, "%s is valid until %s, and matches its key",
                  e->tls_cert, tls_date(until, date));
-  if (place_is_for_others(reached) && !tls_identity_is_for(identity, reached->host))
+  if (!e->is_authority && place_is_for_others(reached) && !tls_identity_is_for(identity, reached->host))
     findings_add(&e->findings, VERDICT_WRONG, check,
                  "Get a certificate for the node's advertised host name, or pass --advertise with a name "
                  "from the certificate.",
@@ -44,7 +47,9 @@ void check_certificate(struct examination *e) {
     findings_add(&e->findings, VERDICT_WRONG, "certificate", "Pass --tls-cert, too.",
                  "--tls-key %s is given without a certificate", e->tls_key);
   if (e->tls_cert == NULL) return;
-  struct tls_identity *identity = tls_identity_read(e->tls_cert, e->tls_key, why);
+  struct tls_identity *identity = e->is_authority
+                                      ? tls_identity_issue_from_file(e->tls_cert, NULL, time(NULL), why)
+                                      : tls_identity_read(e->tls_cert, e->tls_key, why);
   if (identity != NULL)
     report_certificate(e, identity);
   else

@@ -170,6 +170,7 @@ static void check_cluster(struct examination *e) {
 
 struct doctor_options {
   const char *election, *peers, *http, *advertise, *secret_file, *tls_cert, *tls_key, *ca, *data_dir;
+  const char *tls_authority;
   bool standby;
   enum client_output output;
 };
@@ -262,6 +263,11 @@ static const struct option OPTIONS[] = {
         .initial_help = "the private key is read from the --tls-cert file",
         .help = "The certificate's key.",
     },
+    {
+        PATH_OPTION("tls-authority", "PATH", FIELD(tls_authority)),
+        .initial_help = "none",
+        .help = "The file from which the node issues its own certificate, as given to 'coracle serve'.",
+    },
     CLIENT_OPTION_CA(struct doctor_options, ca),
     {
         PATH_OPTION("data-dir", "PATH", FIELD(data_dir)),
@@ -289,6 +295,48 @@ static const struct place *add_place(struct examination *e, const char *option, 
   return place;
 }
 
+static void examination_open(struct examination *e, const struct doctor_options *options) {
+  struct slice peer;
+  const char *http = options->http != NULL ? options->http : "127.0.0.1:8001";
+  e->survey.credentials = &e->credentials;
+  credentials_open(&e->credentials, options->secret_file);
+  e->election = add_place(e, "--election", slice_of(options->election), true);
+  e->http = add_place(e, "--http", slice_of(http), true);
+  if (options->advertise != NULL)
+    e->advertise = add_place(e, "--advertise", slice_of(options->advertise), false);
+  e->peers = &e->places[e->places_n];
+  for (const char *at = options->peers; next_peer(&at, &peer); e->peers_n++)
+    add_place(e, "--peers", peer, true);
+  places_resolve(e->places, e->places_n);
+}
+
+static void examination_close(struct examination *e) {
+  for (size_t i = 0; i < e->places_n; i++)
+    if (e->places[i].found != NULL) freeaddrinfo(e->places[i].found);
+  survey_close(&e->survey);
+  free(e->data_path);
+  json_decref(e->unit);
+}
+
+void doctor_check_network(const char *host, const char *election, const char *peers, const char *http,
+                          struct bytes *problems) {
+  const struct doctor_options options = {
+      .election = election, .peers = peers, .http = http, .advertise = host};
+  struct examination e = {.findings.checks = json_array(), .is_standby = true, .http_is_given = true};
+  examination_open(&e, &options);
+  check_names(&e);
+  check_addresses(&e);
+  check_election_port(&e);
+  check_http_port(&e);
+  for (size_t i = 0; i < json_array_size(e.findings.checks); i++) {
+    const json_t *check = json_array_get(e.findings.checks, i);
+    if (strcmp(string_field(check, "verdict"), verdict_names[VERDICT_WRONG]) == 0)
+      bytes_printf(problems, "\n  %s. %s", string_field(check, "finding"), string_field(check, "remedy"));
+  }
+  examination_close(&e);
+  json_decref(e.findings.checks);
+}
+
 static void check_variables(struct examination *e) {
   struct bytes refusal = {0}, warnings = {0};
   serve_check_environment(&refusal, &warnings);
@@ -308,7 +356,6 @@ int doctor_command(int argc, char **argv) {
       check_secret, check_certificate, check_data,          check_host,      check_cluster,
   };
   struct doctor_options options = {0};
-  struct slice peer;
   const int status = options_read(&COMMAND, argc, argv, &options);
   if (status != OPTIONS_GO_ON) return status;
 
@@ -317,7 +364,8 @@ int doctor_command(int argc, char **argv) {
       .is_standby = options.standby,
       .http_is_given = options.http != NULL,
       .secret_file = options.secret_file,
-      .tls_cert = options.tls_cert,
+      .tls_cert = options.tls_authority != NULL ? options.tls_authority : options.tls_cert,
+      .is_authority = options.tls_authority != NULL,
       .tls_key = options.tls_key,
       .ca = options.ca,
       .survey.ca = options.ca,
@@ -325,24 +373,13 @@ int doctor_command(int argc, char **argv) {
       .data_path = options.data_dir != NULL ? memory_strndup(options.data_dir, strlen(options.data_dir))
                                             : files_default_path("XDG_DATA_HOME", "/.local/share", ""),
   };
-  const char *http = options.http != NULL ? options.http : "127.0.0.1:8001";
-  e.survey.credentials = &e.credentials;
-  credentials_open(&e.credentials, options.secret_file);
-  e.election = add_place(&e, "--election", slice_of(options.election), true);
-  e.http = add_place(&e, "--http", slice_of(http), true);
-  if (options.advertise != NULL)
-    e.advertise = add_place(&e, "--advertise", slice_of(options.advertise), false);
-  e.peers = &e.places[e.places_n];
-  for (const char *at = options.peers; next_peer(&at, &peer); e.peers_n++)
-    add_place(&e, "--peers", peer, true);
-  places_resolve(e.places, e.places_n);
+  examination_open(&e, &options);
 
   check_variables(&e);
+  if (e.is_authority && options.tls_cert != NULL)
+    findings_add(&e.findings, VERDICT_WRONG, "settings", "Remove one of them.",
+                 "--tls-authority and --tls-cert exclude each other");
   for (size_t i = 0; i < sizeof checks / sizeof *checks; i++) checks[i](&e);
-  for (size_t i = 0; i < e.places_n; i++)
-    if (e.places[i].found != NULL) freeaddrinfo(e.places[i].found);
-  survey_close(&e.survey);
-  free(e.data_path);
-  json_decref(e.unit);
+  examination_close(&e);
   return findings_close(&e.findings);
 }

@@ -75,6 +75,7 @@ struct examination {
   bool http_is_given;
   const char *secret_file;             /* NULL: not given */
   const char *tls_cert, *tls_key, *ca; /* likewise */
+  bool is_authority;                   /* tls_cert is the file of --tls-authority */
   const char *data_dir;                /* NULL: not given */
   struct credentials credentials;
   char *data_path;      /* the same, or the default; owned. NULL: the environment does not say it */
@@ -104,6 +105,11 @@ bool is_remote(const struct examination *);
 uint64_t service_files_max(const struct examination *, uint64_t own);
 /* "coracle", or "user 997" without a name */
 void user_name(unsigned long uid, char text[USER_TEXT_MAX]);
+
+/* For `coracle setup`: checks the names and ports of a node that is to get these options. Appends a line to
+ * `problems` for each finding that would stop the node. `peers` must be valid, and may omit the node. */
+void doctor_check_network(const char *host, const char *election, const char *peers, const char *http,
+                          struct bytes *problems);
 
 /* ---- Paths ---- */
 
