@@ -81,10 +81,10 @@ def test_a_token_is_not_shown_for_nothing(tmp_path, fake_node):
     address = node.address.replace(LOOPBACK, "0.0.0.0")
     for path in ("/openapi.json", VIEW):
         node.replies["GET", path] = node.replies["HEAD", path] = problem(403, "https_required", "Send it to https://…")
-    wanted = f"{address} requires HTTPS for requests from other hosts: use --node https://{address}\n"
     for environment in ({}, {"CORACLE_TOKEN": "abc"}):
-        check(run(tmp_path, "members", "--node", address, **environment), 1, "", f"coracle members: {wanted}")
-        check(run(tmp_path, "status", "--node", address, **environment), 1, "", f"coracle status: {wanted}")
+        for command in ("members", "status"):  # They try TLS next, which this node lacks.
+            done = run(tmp_path, command, "--node", address, status=1, **environment)
+            assert done.stderr.startswith(f"coracle {command}: {address} does not use TLS")
     assert "Bearer abc" not in node.credentials
     node.replies["GET", VIEW] = problem(403, "https_required", "A proxy passed this on unencrypted.")
     done = run(tmp_path, "members", "--node", node.address)

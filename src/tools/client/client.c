@@ -164,19 +164,13 @@ char *reply_error_message(const char *node, const struct http_client_reply *repl
   const char *detail = json_string_value(json_object_get(problem, "detail"));
   const bool lacks_right =
       reply_has_error_code(reply, "token_needed") || reply_has_error_code(reply, "not_allowed");
-  /* Suggest HTTPS only if the node's error names an https:// URL; otherwise a proxy terminated the TLS. */
-  const bool needs_tls =
-      reply_has_error_code(reply, "https_required") && detail != NULL && strstr(detail, "https://") != NULL;
   char status[HTTP_CLIENT_TEXT_MAX];
   struct bytes text = {0};
   if (detail == NULL) detail = json_string_value(json_object_get(problem, "title"));
   snprintf(status, sizeof status, "%s responded with status %d %s", node, reply->status, reply->reason);
   /* A user without a token needs advice on getting one, not the node's text about HTTP headers. */
   const bool has_token = credentials->authorization[0] != '\0';
-  if (needs_tls)
-    bytes_printf(&text, "%s requires HTTPS for requests from other hosts: use --node https://%s", node, node);
-  else if (has_token || !lacks_right)
-    printable_append(&text, detail != NULL ? detail : status);
+  if (has_token || !lacks_right) printable_append(&text, detail != NULL ? detail : status);
   if (has_token && lacks_right) bytes_append_string(&text, " ");
   if (lacks_right) printable_append(&text, credentials->advice);
   json_decref(problem);

@@ -1,11 +1,13 @@
 #include "client/credentials.h"
 
+#include "client/cluster_view.h"
 #include "disk/files.h"
 #include "disk/secret.h"
 #include "terminal/options.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -228,8 +230,18 @@ static bool takes_token(struct credentials *credentials, struct http_client *htt
   return true;
 }
 
-void credentials_ask(struct credentials *credentials, struct http_client *http,
-                     const struct http_client_call *call, struct http_client_reply *reply) {
+/* A node names an https:// URL only if it speaks TLS itself, and was not asked through a proxy. */
+static bool demands_tls(const struct http_client_reply *reply) {
+  if (reply->status != 403) return false;
+  json_t *problem = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
+  const bool demands = strcmp(string_field(problem, "code"), "https_required") == 0 &&
+                       strstr(string_field(problem, "detail"), "https://") != NULL;
+  json_decref(problem);
+  return demands;
+}
+
+static void ask(struct credentials *credentials, struct http_client *http,
+                const struct http_client_call *call, struct http_client_reply *reply) {
   const bool is_upload = call->stream != NULL && call->stream->type != NULL;
   /* The body of an upload may be readable once only. And where a node has wanted credentials, some requests
    * are answered without, but not in full. */
@@ -247,10 +259,27 @@ void credentials_ask(struct credentials *credentials, struct http_client *http,
   }
   if (gets_nonce) {
     get_nonce(credentials, http, call, reply);
-    if (reply->status == 0) return;
+    if (reply->status == 0 || demands_tls(reply)) return;
   }
   if (!gets_nonce || reply->nonce[0] == '\0') exchange(http, call, reply);
   credentials->is_needed = reply->nonce[0] != '\0';
   if (credentials->is_needed && (!is_upload || credentials->is_proven))
     ask_with_proof(credentials, http, call, reply);
+}
+
+void credentials_ask(struct credentials *credentials, struct http_client *http,
+                     const struct http_client_call *call, struct http_client_reply *reply) {
+  struct http_url url;
+  const bool is_plain = http_url_parse(call->url, &url) == 0 && !url.is_encrypted;
+  if (!is_plain || strcmp(url.authority, credentials->encrypted) != 0) {
+    ask(credentials, http, call, reply);
+    if (!is_plain || !demands_tls(reply)) return;
+    snprintf(credentials->encrypted, sizeof credentials->encrypted, "%s", url.authority);
+  }
+  struct http_client_call with_tls = *call;
+  struct bytes text = {0};
+  bytes_printf(&text, "https%s", call->url + strlen("http"));
+  with_tls.url = bytes_text(&text);
+  ask(credentials, http, &with_tls, reply);
+  bytes_close(&text);
 }

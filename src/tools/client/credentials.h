@@ -8,7 +8,7 @@
  * one request at one node.
  *
  * A token goes to nodes of other hosts without TLS only if they speak none: else those on the way could read
- * it, for a request that is refused. */
+ * it, for a request that is refused. If a node demands TLS, the request is sent again with TLS. */
 #ifndef CORACLE_CLIENT_CREDENTIALS_H
 #define CORACLE_CLIENT_CREDENTIALS_H
 
@@ -24,6 +24,7 @@ enum {
 struct credentials {
   char authorization[sizeof "Bearer " + HTTP_TOKEN_BYTES_MAX]; /* empty: there is no token */
   char unencrypted[HTTP_NODE_MAX];   /* the last node of another host that takes tokens without TLS */
+  char encrypted[HTTP_NODE_MAX];     /* the last node that was named without https://, and demanded TLS */
   char fault[HTTP_CLIENT_ERROR_MAX]; /* why the token of the environment cannot be used; or empty */
   uint8_t keys[CREDENTIALS_SECRETS_MAX][HTTP_PROOF_KEY_BYTES]; /* of the secrets, for proofs */
   size_t keys_n, key_at;                                       /* the next proof is made with key_at */

@@ -193,7 +193,9 @@ static bool ask_all(struct survey *survey, const struct survey_address *addresse
   for (size_t i = 0; i < n; i++) {
     struct task *task = &round->tasks[i];
     pthread_t thread;
-    task->node.says_remedy = !http_node_may_lead_to(first, task->node.address.text);
+    /* A token must not leave TLS. A proof of the secret may, since it is good for only one request. */
+    task->node.says_remedy =
+        survey->credentials->keys_n == 0 && !http_node_may_lead_to(first, task->node.address.text);
     const int error = task->node.says_remedy ? EPERM : pthread_create(&thread, NULL, ask_node, task);
     if (error == 0) {
       pthread_detach(thread);
@@ -418,6 +420,8 @@ static void note_member(const struct survey *survey, struct health *health,
     return;
   }
   note_findings(health, &node->view, member->name);
+  if (!http_node_may_lead_to(survey->nodes[0].address.text, node->address.text))
+    note(health, true, "Node %s has no TLS, unlike other nodes. Give it a certificate.", member->name);
   /* Without writes most nodes are not ready, for the reason that the summary gives. */
   if (node->unready != NULL &&
       (health->verdict != HEALTH_NO_WRITES || member->contact == CLUSTER_CONTACT_SILENT))

@@ -9,8 +9,8 @@
  *
  * Each node is asked by a thread of its own, so a dead host costs no more than the time for one. First the
  * given addresses are asked, then the other members that the answers name. Only members of one cluster count:
- * the cluster of the first node that answers. If the first address speaks TLS, no other is asked without. All
- * texts are fit for a terminal (terminal/terminal.h). */
+ * the cluster of the first node that answers. If the first address speaks TLS, no other is asked without,
+ * except with a proof of the secret. All texts are fit for a terminal (terminal/terminal.h). */
 #ifndef CORACLE_CLIENT_SURVEY_H
 #define CORACLE_CLIENT_SURVEY_H
 
