@@ -24,6 +24,9 @@ export class Coracle {
 export interface ClientOptions {
   /** The default is `CORACLE_TOKEN` of the environment. A function is called before each attempt. */
   token?: string | null | (() => string | null | undefined | Promise<string | null | undefined>);
+  /** In Node.js, the only certificate authority to trust: a file's name, or its content. It implies sockets. Without
+   *  it, sockets trust the usual authorities and the file that `CORACLE_CA` names. */
+  ca?: string | Uint8Array;
   /** No further attempt begins after this time. The default is 30. */
   retrySeconds?: number;
   /** How long to wait for one node. The default is 8. */
@@ -37,7 +40,7 @@ export interface Abortable {
   signal?: AbortSignal;
 }
 
-export interface RequestOptions extends Abortable, Omit<ClientOptions, 'token' | 'transport'> {
+export interface RequestOptions extends Abortable, Omit<ClientOptions, 'token' | 'transport' | 'ca'> {
   body?: unknown;
   headers?: Record<string, string>;
   /** How to repeat a write that may have taken effect: with an idempotency key (the default), without, or never. */

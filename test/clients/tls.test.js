@@ -18,7 +18,7 @@ import { promisify } from 'node:util';
 import { certify } from './lib/certificates.js';
 import { ask } from './lib/client.js';
 import { PYTHON, withCluster } from './lib/cluster.js';
-import { PYTHONPATH, pageWithClient } from './lib/project.js';
+import { PYTHONPATH, newProject, pageWithClient, runNode, runPython } from './lib/project.js';
 import { editor, LIMIT_MS, open, press, row, whole } from './console/browser.js';
 
 const ADDRESS = '192.0.2.2';
@@ -31,11 +31,11 @@ const docs = (path) => readFileSync(local(`../../docs/${path}`), 'utf8');
 const folder = mkdtempSync(join(tmpdir(), 'coracle-tls-'));
 process.env.HOME = folder;
 after(() => rmSync(folder, { recursive: true }));
-const certificate = certify(folder, ADDRESS);
-const cluster = withCluster(['--advertise', ADDRESS, '--cors-origin', '*', ...certificate]);
+certify(folder, ADDRESS);
+const authority = join(folder, 'authority.key');
+const cluster = withCluster(['--advertise', ADDRESS, '--cors-origin', '*', '--tls-authority', authority]);
 
 const [, section] = /^## With TLS\n([^]*?)^## /m.exec(docs('clients.md'));
-const [, COMMANDS_FOR_THE_HOST] = /```sh\n([^]*?)```/.exec(section);
 
 /** What stands as code in a client's row of the table there. */
 function told(client) {
@@ -117,18 +117,36 @@ test('programs read and write at each node, and go on without its leader', { tim
   assert.equal((await ask({ url: url.replace('https:', 'http:') }, 'GET', ITEMS)).code, 'https_required');
 });
 
-test('programs of a host that knows the authority need no word', { timeout: LIMIT_MS }, async () => {
-  const { url } = cluster.followers[0];
-  // The commands of the docs, but on folders of their own, without Debian's authorities, and without its hooks, which
-  // change other files too.
-  const script = `for place in /etc/ssl/certs /usr/local/share/ca-certificates /etc/ca-certificates/update.d
-    do mount -t tmpfs none $place; done
-    mount --bind /dev/null /etc/ca-certificates.conf
-    { ${COMMANDS_FOR_THE_HOST.replaceAll('sudo ', '')} } >&2
-    curl -sS ${url}/v1/collections/none
-    echo ${url}${ITEMS}/a | ${REQUESTS}
-    ${CORACLE} status --node ${url} | grep -o ^healthy`;
-  assert.equal(await shell(`unshare --mount sh -ec '${script}'`), '[]{"id":"a","by": "requests"}\nhealthy');
+test('both clients take ca and CORACLE_CA, and share no trust', { timeout: LIMIT_MS }, async (t) => {
+  const project = newProject(t);
+  certify(project, ADDRESS);
+  const [right, other] = [folder, project].map((place) => join(place, 'authority.pem'));
+  // The option, the variable, and the result of a write at a follower.
+  const cases = [
+    [right, '', /^written$/],
+    [readFileSync(right, 'utf8'), other, /^written$/],
+    ['', right, /^written$/],
+    ['', '', /certificate/],
+    [other, right, /certificate/],
+    ['missing.pem', right, /option ca cannot be used.*missing.pem/],
+    ['coracle.py', right, /option ca cannot be used/],
+  ];
+  const [url, inputs] = [cluster.followers[0].url, JSON.stringify(cases)];
+  const inJs = `import { Coracle } from './coracle.mjs';
+    for (const [ca, variable] of ${inputs}) {
+      process.env.CORACLE_CA = variable;
+      const written = new Coracle('${url}', { ca }).collection('trust').put('a', {});
+      console.log(await written.then(() => 'written', (error) => error.message));
+    }`;
+  const inPython = `import coracle, os
+for ca, os.environ["CORACLE_CA"], _ in ${inputs}:
+    try:
+        coracle.Coracle("${url}", ca=ca).collection("trust").put("a", {})
+        print("written")
+    except Exception as error:
+        print(error)`;
+  for (const output of [await runNode(t, project, inJs), await runPython(t, project, inPython)])
+    cases.forEach(([, , result], i) => assert.match(output.split('\n')[i], result));
 });
 
 test('client.py goes on when the leader dies', { timeout: LIMIT_MS }, async () => {

@@ -15,7 +15,7 @@ import { runTransaction } from './transaction.js';
 
 // Cluster checks the values of these options.
 const TIMES = { retrySeconds: ANY, attemptSeconds: ANY };
-const CLIENT = optionsOf('new Coracle()', { ...TIMES, token: ANY, transport: ANY });
+const CLIENT = optionsOf('new Coracle()', { ...TIMES, token: ANY, ca: ANY, transport: ANY });
 // A DELETE that has lost its query would drop the collection.
 const IN_PATH = refused('Write the query into the path');
 const REQUEST = optionsOf('request()', {

@@ -7,7 +7,7 @@ import { parse } from './json.js';
 import { Nodes } from './nodes.js';
 import { Places } from './places.js';
 import { authorize, isQuickLane, prepare, shapeOf } from './request.js';
-import { SocketTransport } from './sockets.js';
+import { socketTransportFor } from './sockets.js';
 import { backoffMs, environment, now, pause } from './time.js';
 
 /** @import * as api from '../coracle.js' */
@@ -21,9 +21,6 @@ export const MINIMAL = { Prefer: 'return=minimal' };
 const SLOW_CALLS_MAX = 48;
 const SHAPE_CALLS_MAX = 16;
 
-// All clients share the connections, as they do with fetch().
-const socketTransport = new SocketTransport();
-
 /** Text of a number counts too, since settings often come from the environment.
  *  @param {string} name @param {unknown} value */
 function checkedSeconds(name, value) {
@@ -35,6 +32,7 @@ function checkedSeconds(name, value) {
 export class Cluster {
   #nodes;
   #transportName;
+  #sockets;
   /** @type {Partial<Record<Lane, Places>>} */
   #places = { read: new Places(), write: new Places(), slow: new Places() };
   /** Only for the shapes of slow calls that are under way. @type {Map<string, Places>} */
@@ -52,6 +50,13 @@ export class Cluster {
     if (this.#transportName === 'sockets' && (!node || bun)) {
       throw new TypeError('The transport "sockets" needs Node.js. Leave the option out.');
     }
+    const ca = ArrayBuffer.isView(options.ca) ? new TextDecoder().decode(options.ca) : options.ca;
+    if (ca && typeof ca !== 'string') throw new TypeError("ca must be a file's name, or certificates in PEM.");
+    if (ca && (!node || bun || this.#transportName === 'fetch')) {
+      throw new TypeError('ca needs the sockets of Node.js. For fetch(), set NODE_EXTRA_CA_CERTS instead.');
+    }
+    if (ca) this.#transportName = 'sockets';
+    this.#sockets = socketTransportFor(ca);
     /** @type {api.ClientOptions['token']} */
     this.token = token;
     Object.defineProperty(this, 'token', { enumerable: false }); // so that it stays out of logs
@@ -62,7 +67,7 @@ export class Cluster {
   /** @returns {Transport} */
   get #transport() {
     const usesSockets = this.#transportName === 'auto' ? hasPlainNodeFetch() : this.#transportName === 'sockets';
-    return usesSockets ? socketTransport : fetchTransport;
+    return usesSockets ? this.#sockets : fetchTransport;
   }
 
   /** @param {string} method @param {string} path @param {Options} [options] @returns {Promise<api.Reply>} */

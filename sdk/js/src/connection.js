@@ -6,7 +6,7 @@
 import { NoResponse, timeoutError } from './errors.js';
 import { needsNewConnection } from './failures.js';
 import { ResponseReader } from './response.js';
-import { environment, nextTask, now, startTimer, stopTimer, stopwatch } from './time.js';
+import { environment, loadBuiltin, nextTask, now, startTimer, stopTimer, stopwatch } from './time.js';
 
 /** @import { Prepared, Received } from './request.js' */
 /** @import { Pool } from './sockets.js' */
@@ -50,10 +50,6 @@ export class Call {
   }
 }
 
-/** Bundlers must not see the module's name. @param {string} name */
-const loadBuiltin = (name) =>
-  environment.process.getBuiltinModule?.(name) ?? import(/* webpackIgnore: true */ /* @vite-ignore */ name);
-
 /** All connections read into this, since each makes a string of it at once. @type {any} */
 let readBuffer;
 
@@ -93,6 +89,7 @@ export class Connection {
     const isSecure = protocol === 'https:';
     const { connect } = await loadBuiltin(isSecure ? 'node:tls' : 'node:net');
     const dns = await loadBuiltin('node:dns');
+    const secureContext = isSecure ? await this.#pool.transport.secureContext() : undefined;
     if (this.#state === 'closed') return;
     const host = hostname.replace(/^\[|\]$/g, '');
     readBuffer ??= environment.Buffer.allocUnsafe(64 * 1024);
@@ -100,6 +97,7 @@ export class Connection {
       host,
       port: Number(port) || (isSecure ? 443 : 80),
       servername: /^[\d.]+$|:/.test(host) ? undefined : host,
+      secureContext,
       autoSelectFamily: true,
       lookup: this.#pool.addresses.lookupWith(dns.default ?? dns),
       onread: { buffer: readBuffer, callback: (/** @type {number} */ n) => this.#read(readBuffer.latin1Slice(0, n)) },

@@ -1,8 +1,9 @@
 // The transport of Node.js: a pool of connections for each node and lane.
 
+import { trustAlso, trustOnly } from './authority.js';
 import { Call, Connection } from './connection.js';
 import { isQuickLane } from './request.js';
-import { now, onAbort } from './time.js';
+import { environment, isNodeJs, now, onAbort } from './time.js';
 
 /** @import { Lane, Prepared, Received } from './request.js' */
 
@@ -45,8 +46,10 @@ export class Pool {
   #connectionsMax;
   #replacedAt = -Infinity;
 
-  /** @param {string} node @param {Lane} lane @param {Addresses} addresses */
-  constructor(node, lane, addresses) {
+  /** @param {string} node @param {Lane} lane @param {Addresses} addresses
+   *  @param {SocketTransport} transport */
+  constructor(node, lane, addresses, transport) {
+    this.transport = transport;
     this.addresses = addresses;
     this.url = new URL(node);
     this.prefix = this.url.pathname.replace(/\/$/, '');
@@ -127,21 +130,49 @@ export class Pool {
   }
 }
 
-export class SocketTransport {
+class SocketTransport {
   quickCallsMax = 512;
   /** @type {Map<string, Partial<Record<Lane, Pool>> & {addresses: Addresses}>} */
   #pools = new Map();
+  #makeContext;
+  /** @type {unknown} */
+  #context;
+
+  /** @param {() => unknown} makeContext */
+  constructor(makeContext) {
+    this.#makeContext = makeContext;
+  }
+
+  async secureContext() {
+    return (this.#context ??= await this.#makeContext());
+  }
 
   /** @param {string} node @param {Prepared} request @param {number} seconds @param {AbortSignal} [signal]
    *  @returns {Promise<Received>} */
   send(node, request, seconds, signal) {
     let pools = this.#pools.get(node);
     if (!pools) this.#pools.set(node, (pools = { addresses: new Addresses() }));
-    const pool = (pools[request.lane] ??= new Pool(node, request.lane, pools.addresses));
+    const pool = (pools[request.lane] ??= new Pool(node, request.lane, pools.addresses, this));
     return new Promise((resolve, reject) => {
       const call = new Call(request, seconds, resolve, reject);
       if (signal) call.unlink = onAbort(signal, () => pool.abandon(call, new Error('The call was aborted.')));
       pool.add(call);
     });
   }
+}
+
+/** @type {Map<string, SocketTransport>} */
+const socketTransports = new Map();
+
+/** Clients that trust the same authorities share their connections, as they do with fetch(). @param {string} [ca] */
+export function socketTransportFor(ca) {
+  const variable = isNodeJs ? environment.process.env.CORACLE_CA : undefined;
+  const makeContext = () => {
+    if (ca) return trustOnly(ca);
+    return variable ? trustAlso(variable) : undefined;
+  };
+  const key = JSON.stringify([ca, variable]);
+  const transport = socketTransports.get(key) ?? new SocketTransport(makeContext);
+  socketTransports.set(key, transport);
+  return transport;
 }

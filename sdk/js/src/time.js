@@ -114,3 +114,7 @@ export function pause(ms, signal) {
 /** The pause is random, so that clients that have failed together do not retry together. @param {number} failures */
 export const backoffMs = (failures, firstMs = 5, longestMs = 250) =>
   Math.min(firstMs * 2 ** failures, longestMs) * (0.5 + Math.random());
+
+/** Bundlers must not see the module's name. @param {string} name */
+export const loadBuiltin = (name) =>
+  environment.process.getBuiltinModule?.(name) ?? import(/* webpackIgnore: true */ /* @vite-ignore */ name);
