@@ -1,7 +1,7 @@
-# A backup each night of the cluster in kubernetes.yaml; the last seven are kept. It comes with a token that may
-# read, and nothing else:
+# A backup each night of the cluster in kubernetes.yaml; the last seven are kept. It includes the cluster's tokens,
+# so that a restored cluster is closed again. For that, the job's own token needs the right to manage:
 #
-#     kubectl exec coracle-0 -- coracle token add backup --may read > token
+#     kubectl exec coracle-0 -- coracle token add backup --may manage > token
 #     kubectl create secret generic coracle-backup --from-file=token && rm token
 #     kubectl apply -f packaging/containers/kubernetes-backup.yaml
 
@@ -36,7 +36,7 @@ spec:
             - name: backup
               image: localhost/coracle
               imagePullPolicy: IfNotPresent
-              args: [coracle, backup, --keep, "7", /var/lib/backup]
+              args: [coracle, backup, --tokens, --keep, "7", /var/lib/backup]
               env:
                 - {name: CORACLE_NODE, value: "coracle-client:8001"}
                 - {name: CORACLE_TOKEN_FILE, value: /etc/coracle-token/token}

@@ -304,3 +304,4 @@ def check_backup(nodes):
     (saved,) = (job.folder / "volume").iterdir()
     assert re.fullmatch(r"coracle-\d{8}T\d{6}Z\.ndjson", saved.name)
     assert '"id":"oar"' in saved.read_text() and '{"end":true,"documents":1,' in saved.read_text()
+    assert '"anyone"' in saved.read_text() and '"shop"' in saved.read_text()
