@@ -12,6 +12,7 @@
 #define COMMANDS(GROUP, X)                                                                                   \
   GROUP("Nodes")                                                                                             \
   X(serve, "run one node")                                                                                   \
+  X(setup, "make this host a node of a cluster with tokens and TLS")                                         \
   X(demo, "run a guided demo of a three-node cluster on this host")                                          \
   GROUP("Documents")                                                                                         \
   X(get, "print a document")                                                                                 \

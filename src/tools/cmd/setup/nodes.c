@@ -1,0 +1,330 @@
+/* Looks at the cluster's nodes and at this host's data, creates a cluster, and waits for this host's node. */
+#include "cmd/setup/setup.h"
+
+#include "cmd/commands.h"
+#include "cmd/recover.h"
+#include "disk/disk.h"
+#include "terminal/clock.h"
+
+#include <errno.h>
+#include <glob.h>
+#include <grp.h>
+#include <jansson.h>
+#include <sodium.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define OPEN_PORTS "UDP 8000 and TCP 8001 must be open between all hosts, in both directions"
+
+enum { POLL_MS = 100, PROBE_MS = 2000, FD_PATH_MAX = 32 };
+
+static const struct client_options own_node = {.node = "127.0.0.1" HTTP_PORT, .secret_file = SETUP_SECRET};
+
+/* ---- The other hosts ---- */
+
+static bool runs_node(const char *host) {
+  char node[HTTP_NODE_MAX];
+  snprintf(node, sizeof node, "%s" HTTP_PORT, host);
+  const struct client_options options = {.node = node};
+  struct client client;
+  client_open(&client, "setup", &options);
+  const bool runs = client_send(
+      &client, (struct http_client_call){.method = "GET", .url = "/livez", .timeout_ms = PROBE_MS});
+  client_close(&client);
+  return runs;
+}
+
+bool nodes_check_absent(const struct setup *setup) {
+  /* The node of a newly installed package listens only on loopback, so it does not count. */
+  for (size_t i = 0; i < setup->hosts_n; i++)
+    if (strcmp(setup->hosts[i], setup->host) != 0 && runs_node(setup->hosts[i]))
+      return setup_fail(
+          "%s already runs a node, and this command would create a second cluster. To join the first, run "
+          "'coracle setup --invite' there, and give its output to 'coracle setup --join' here",
+          setup->hosts[i]);
+  return true;
+}
+
+/* Gives a planned file a path without writing it to a disk. Returns its descriptor, or -1. */
+static int open_planned(const struct setup_file *file, char path[FD_PATH_MAX]) {
+  const int fd = memfd_create("coracle", MFD_CLOEXEC);
+  snprintf(path, FD_PATH_MAX, "/proc/self/fd/%d", fd);
+  if (fd >= 0 && fchmod(fd, 0600) == 0 && files_write_all(fd, file->planned.data, file->planned.n) == 0 &&
+      access(path, R_OK) == 0)
+    return fd;
+  setup_fail("cannot keep a file in memory (%s): check that /proc is mounted", strerror(errno));
+  if (fd >= 0) close(fd);
+  return -1;
+}
+
+/* Fetches the leader's view through one host. Otherwise it appends a line to `problems`. */
+static bool ask_host(const char *host, struct client_options options, struct cluster_view *view,
+                     struct bytes *problems) {
+  char node[HTTP_NODE_MAX];
+  struct client client;
+  snprintf(node, sizeof node, "https://%s" HTTP_PORT, host);
+  options.node = node;
+  client_open(&client, "setup", &options);
+  cluster_view_close(view);
+  const bool is_answered = client_find_leader(&client, view);
+  if (is_answered)
+    bytes_printf(problems, "\n  %s knows no leader: see 'sudo coracle status' there", host);
+  else if (strstr(client.error, options.ca) != NULL)
+    bytes_printf(
+        problems,
+        "\n  %s has another certificate authority: the join file is from another cluster, or out of date",
+        host);
+  else if (client.reply.status == 401)
+    bytes_printf(problems, "\n  %s has another secret: the join file is out of date, so make a new one",
+                 host);
+  else
+    bytes_printf(problems, "\n  %s", client.error);
+  client_close(&client);
+  return is_answered && view->leader[0] != '\0';
+}
+
+/* Checks this host's name against the members. */
+static bool check_name(struct setup *setup, const struct cluster_view *view) {
+  const char *name = SETTING(&setup->files[FILE_SETTINGS].planned, "CORACLE_NAME");
+  for (size_t i = 0; i < view->members_n; i++) {
+    const struct cluster_member *member = &view->members[i];
+    if (strcmp(member->name, name) != 0) continue;
+    if (!setup->is_repeated && member->contact == CLUSTER_CONTACT_UP)
+      return setup_fail("the cluster already has a running node %s: stop that node to replace it, or give "
+                        "this host's own name with --host",
+                        name);
+    if (member->standby != setup->options.standby)
+      return setup_fail("the cluster knows %s as a %s: %s --standby, or first type 'sudo coracle remove %s' "
+                        "on another host",
+                        name, cluster_text_role(member), member->standby ? "pass" : "leave out", name);
+    return true;
+  }
+  if (setup->options.standby || setup->options.host != NULL || hosts_have(setup, setup->host) ||
+      view->members_n >= view->size.n || view->members_n >= setup->hosts_n)
+    return true;
+  return setup_fail("this host is called %s, but the cluster still waits for hosts of other names. Say which "
+                    "of them this is with --host NAME, or add it anyway with --host %s",
+                    setup->host, setup->host);
+}
+
+bool nodes_find_cluster(struct setup *setup) {
+  char ca[FD_PATH_MAX], secret[FD_PATH_MAX];
+  const int ca_fd = open_planned(&setup->files[FILE_CA], ca);
+  if (ca_fd < 0) return false;
+  const int secret_fd = open_planned(&setup->files[FILE_SECRET], secret);
+  struct cluster_view view = {0};
+  struct bytes problems = {0};
+  bool is_found = false;
+  for (size_t i = 0; i < setup->hosts_n && secret_fd >= 0 && !is_found; i++)
+    if (setup->is_repeated || strcmp(setup->hosts[i], setup->host) != 0)
+      is_found = ask_host(setup->hosts[i], (struct client_options){.ca = ca, .secret_file = secret}, &view,
+                          &problems);
+  if (is_found)
+    snprintf(setup->cluster, sizeof setup->cluster, "%s", view.cluster_id);
+  else if (secret_fd >= 0)
+    setup_fail("found no cluster that fits the join file:%s\nThe cluster must be running on another host, "
+               "and " OPEN_PORTS ".",
+               bytes_text(&problems));
+  const bool may_join = is_found && check_name(setup, &view);
+  cluster_view_close(&view);
+  bytes_close(&problems);
+  close(ca_fd);
+  if (secret_fd >= 0) close(secret_fd);
+  return may_join;
+}
+
+/* ---- This host's data ---- */
+
+static bool summarize_data(const struct setup *setup, struct recovery *data) {
+  const struct recovery_request request = {
+      .until = UINT64_MAX, .in_use = setup->is_running, .uses_new_directory = true};
+  uint8_t key[STORE_HASH_KEY_BYTES];
+  struct disk_fault fault = {0};
+  struct files files;
+  randombytes_buf(key, sizeof key);
+  int error = files_open(setup->data_dir, &files);
+  if (error != 0) return setup_fail("cannot open %s: %s", setup->data_dir, strerror(-error));
+  error = recovery_plan(&files, &request, key, data, &fault);
+  files_close(&files);
+  if (error == CORACLE_ENOTFOUND) *data = (struct recovery){0};
+  return error == 0 || error == CORACLE_ENOTFOUND ||
+         setup_fail("cannot tell whether %s has documents: %s", setup->data_dir, fault.text);
+}
+
+bool nodes_check_data(struct setup *setup) {
+  const bool joins = setup->options.join != NULL;
+  const char *path = setup->data_dir;
+  struct data_dir_owner owner = {0};
+  struct recovery data = {0};
+  char cluster[CLUSTER_ID_TEXT_BYTES];
+  const bool exists = access(path, F_OK) == 0;
+  if (exists && data_dir_owner(path, &owner) != 0)
+    return setup_fail("cannot read the data directory %s", path);
+  setup->is_running = owner.in_use;
+  if (strcmp(cluster_id_to_hex(owner.cluster, cluster), setup->cluster) == 0) return true;
+
+  if (!joins && setup->is_repeated) {
+    if (cluster_id_is_none(owner.cluster))
+      return setup_fail("this host was set up before, but %s has no data. Use --join to return to its "
+                        "cluster. To create a new cluster, first delete %s",
+                        path, setup->files[FILE_SETTINGS].path);
+    if (*SETTING(&setup->files[FILE_SETTINGS].found, "CORACLE_STANDBY") == '\0') return true;
+    if (!summarize_data(setup, &data)) return false;
+    return data.configuration.members_n == 1 ||
+           setup_fail("this host is a standby. If its voters are lost, first make it the cluster with "
+                      "'coracle recover'");
+  }
+
+  if (exists && !summarize_data(setup, &data)) return false;
+  const bool is_alone = data.configuration.members_n <= 1;
+  if (is_alone && data.revision == 0 && data.documents == 0 && data.rights.anyone == NULL) {
+    setup->has_unused_cluster = !cluster_id_is_none(owner.cluster);
+    return true;
+  }
+  if (joins)
+    return setup_fail(
+        "%s holds the data of another cluster (documents: %s). Check that this is the right join file. If it "
+        "is, save the data with 'coracle backup', stop the node, and move that directory away",
+        path, GROUPED(data.documents));
+  if (!is_alone)
+    return setup_fail("%s belongs to a cluster of %u nodes that was set up by hand, and that needs no "
+                      "'coracle setup'. For a new cluster, stop the node and move that directory away",
+                      path, (unsigned)data.configuration.members_n);
+  if (data.documents == 0 || setup->options.keep_data) return true;
+  return setup_fail("this host's node has data (documents: %s). Pass --keep-data to begin the cluster with "
+                    "it; its clients then need tokens. Or stop the node, and move %s away",
+                    GROUPED(data.documents), path);
+}
+
+bool nodes_check_instances(const struct setup *setup) {
+  glob_t found;
+  if (setup->is_repeated || glob("/var/lib/coracle/*", 0, NULL, &found) != 0) return true;
+  struct stat own = {0}, other;
+  bool is_alone = true;
+  stat(setup->data_dir, &own);
+  for (size_t i = 0; i < found.gl_pathc && is_alone; i++) {
+    const char *path = found.gl_pathv[i];
+    struct data_dir_owner owner;
+    if (stat(path, &other) != 0 || (other.st_dev == own.st_dev && other.st_ino == own.st_ino)) continue;
+    if (data_dir_owner(path, &owner) == 0 && owner.in_use)
+      is_alone = setup_fail("a second node runs on this host, in %s, and may need the present " SETUP_SECRET
+                            ": stop that node, or set this host up by hand",
+                            path);
+  }
+  globfree(&found);
+  return is_alone;
+}
+
+/* ---- A new cluster ---- */
+
+/* Starts a node that only this host can reach, as the service's user. */
+static pid_t start_private_node(const struct setup *setup) {
+  const pid_t pid = fork();
+  if (pid != 0) return pid;
+  if (initgroups("coracle", setup->group) != 0 || setgid(setup->group) != 0 || setuid(setup->user) != 0) {
+    setup_fail("cannot become the user coracle: %s", strerror(errno));
+    _exit(1);
+  }
+  prctl(PR_SET_PDEATHSIG, SIGTERM);
+  clearenv();
+  /* With the default limits of the history, the node might delete a part of it. */
+  static const char *const kept[] = {"CORACLE_NAME",          "CORACLE_DATA_DIR", "CORACLE_SECRET_FILE",
+                                     "CORACLE_CLOSED",        "CORACLE_HISTORY",  "CORACLE_HISTORY_BYTES",
+                                     "CORACLE_MAX_DATA_BYTES"};
+  struct bytes settings = setup->files[FILE_SETTINGS].planned;
+  for (size_t i = 0; i < sizeof kept / sizeof *kept; i++) {
+    const char *value = SETTING(&settings, kept[i]);
+    if (value[0] != '\0') setenv(kept[i], value, 1);
+  }
+  setenv("CORACLE_HTTP", own_node.node, 1);
+  setenv("CORACLE_EXPECT", "1", 1);
+  setenv("CORACLE_LOG_LEVEL", "error", 1);
+  _exit(serve_command(1, (char *[]){(char[]){"serve"}, NULL}));
+}
+
+static bool add_first_token(struct client *client) {
+  if (!client_request(client, "POST", "/v1/tokens", "{\"name\":\"admin\",\"may\":\"manage\"}")) {
+    if (!reply_has_error_code(&client->reply, "token_exists")) return false;
+    fputs("The token admin exists already. If you have lost it, type: sudo coracle token renew admin\n",
+          stderr);
+    return true;
+  }
+  json_t *added = json_loadb((const char *)client->reply.body.data, client->reply.body.n, 0, NULL);
+  fputs("Created the token admin, which may do everything. It is printed only once.\n", stderr);
+  puts(string_field(added, "token"));
+  json_decref(added);
+  return client_flush_stdout(client);
+}
+
+bool nodes_create_cluster(const struct setup *setup) {
+  const pid_t node = start_private_node(setup);
+  if (node < 0) return setup_fail("cannot start a node: %s", strerror(errno));
+  const uint64_t deadline_ms = clock_now_ms() + setup->options.timeout_ms;
+  struct client client;
+  bool is_closed = false, has_ended = false;
+  client_open(&client, "setup", &own_node);
+  while (!is_closed && !has_ended && clock_now_ms() < deadline_ms) {
+    clock_pause_ms(POLL_MS);
+    /* Another node may have the port. The new one locks its directory only after it has bound the port. */
+    struct data_dir_owner owner;
+    is_closed = data_dir_owner(setup->data_dir, &owner) == 0 && owner.in_use &&
+                client_request(&client, "PUT", "/v1/tokens/anyone", "{\"may\":\"nothing\"}");
+    has_ended = waitpid(node, NULL, WNOHANG) == node;
+  }
+  const bool is_created = is_closed && add_first_token(&client);
+  if (!is_created)
+    setup_fail(
+        "cannot create the cluster: %s. The service is stopped; correct the cause, and repeat this command",
+        has_ended ? "the node did not start" : client.error);
+  client_close(&client);
+  if (!has_ended && kill(node, SIGTERM) == 0) waitpid(node, NULL, 0);
+  return is_created;
+}
+
+/* ---- The running node ---- */
+
+/* Tells whether this host's node is ready, and has the vote that it can get. Otherwise client->error says
+ * why. */
+static bool is_settled(const struct setup *setup, struct client *client) {
+  struct cluster_view own = {0}, view = {0};
+  client_next_node(client);             /* back from the leader */
+  client->credentials.is_needed = true; /* without credentials, /readyz gives no reason */
+  bool is_ready = client_request(client, "GET", "/readyz", NULL) &&
+                  client_request_cluster_view(client, "GET", "/v1/cluster", NULL, &own) &&
+                  client_find_leader(client, &view); /* only the leader knows the cluster's size */
+  if (!is_ready) goto done;
+
+  const struct cluster_member *self = cluster_view_member(&view, own.self);
+  size_t candidates = 0;
+  for (size_t i = 0; i < view.members_n; i++) candidates += !view.members[i].standby;
+  const bool has_vacancy = view.voters_n < view.size.n && candidates >= view.size.n;
+  if (self == NULL || (setup->cluster[0] != '\0' && strcmp(view.cluster_id, setup->cluster) != 0))
+    is_ready = client_fail(client, "It has not met the cluster's leader.");
+  else if (has_vacancy && !self->votes && !self->standby)
+    is_ready = client_fail(client, "It has no vote yet; 'sudo coracle members' says why.");
+  else
+    fprintf(stderr, "The node runs at https://%s" HTTP_PORT ", as %s. The cluster has %zu of %d voters.\n",
+            setup->host, cluster_text_role(self), view.voters_n, (int)view.size.n);
+done:
+  cluster_view_close(&own);
+  cluster_view_close(&view);
+  return is_ready;
+}
+
+bool nodes_await_own(const struct setup *setup) {
+  const uint64_t deadline_ms = clock_now_ms() + setup->options.timeout_ms;
+  struct client client;
+  bool is_ready;
+  client_open(&client, "setup", &own_node);
+  while (!(is_ready = is_settled(setup, &client)) && clock_now_ms() < deadline_ms) clock_pause_ms(POLL_MS);
+  if (!is_ready)
+    setup_fail("the node is not ready yet: %s\n" OPEN_PORTS
+               ". The node keeps trying: see 'journalctl -u coracle', or repeat this command to wait again.",
+               client.error);
+  client_close(&client);
+  return is_ready;
+}
