@@ -1,166 +1,142 @@
-"""docs/operations.md, backups.md and security.md as they stand: their shell commands are run on hosts that are
-addresses of loopback. Each section gets its own cluster, made by the section "Set up", so a reader can begin anywhere.
+"""Goal: an operator who types what docs/operations.md, security.md and backups.md say gets what they promise.
+Method: their blocks of "sh" and "console" are typed as they stand, on the hosts of harness/machines.py.
 
-Where a command is typed is in the paragraph before its block: "On db2", "On every host" (db1, db2 and db3); else it
-is db1. What the page says of hosts is replaced in one way, by place(): db1 is 127.0.0.1, db2 is 127.0.0.2, and so on;
-0.0.0.0 is the host's own address; each host has its own /etc and /var. A token that was exported on a host stays in its
-terminal. Of what surrounds Coracle there are stand-ins: STANDINS.
+The paragraph before a block says where: "On db2 and db3", or "On every host" for all that run a node. The default is
+db1. If "new" follows the names, those hosts are replaced first. test/clients/in_debian.sh types the block "sh debian".
 
-A block that is marked with more than "sh" takes that to run; test/clients/in_debian.sh types "sh debian". Like all
-other pages it is only read: every command of Coracle that is named anywhere must be there, with its options, variables
-and make's targets."""
+All other pages are only read: each command that they name must exist, with its options, variables and targets."""
 
+import contextlib
 import functools
+import http.client
 import json
 import re
+import ssl
 import subprocess
-import time
+import threading
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from client import DEADLINE_S
-from pages import Shown, commands_of, open_terminal
+from client import wait_until
+from machines import DEBIAN, Machines
+from pages import Shown, commands_of
 from process import BINARY
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE, BACKUPS, SECURITY = (ROOT / "docs" / name for name in ("operations.md", "backups.md", "security.md"))
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
-HOSTS = ["db1", "db2", "db3"]
 
-# Each is a script on PATH. $HOST is the address of the host, and $HERE the folder that has its /etc and /var.
-STANDINS = {
-    "hostname": 'echo "$HOST"',
-    "sudo": """  # hands no variables on; and commands look for the secret and the authority in /etc
-        unset CORACLE_TOKEN
-        if [ "$1" = -u ]; then shift 2; fi
-        if [ "$1 $2" != "coracle serve" ]; then export CORACLE_SECRET_FILE=$HERE/etc/coracle/secret; fi
-        if [ -e "$HERE/etc/coracle/authority.pem" ]; then export CORACLE_CA=$HERE/etc/coracle/authority.pem; fi
-        if [ "$1 $2" = "coracle undo" ]; then set -- "$@" --data-dir "$HERE/var/lib/coracle/main" --yes; fi
-        if [ "$1 $2" = "coracle remove" ]; then export CORACLE_WAIT_MS=0; fi  # no successor will come
-        exec "$@\"""",
-    "scp": 'exec cp "$@"',
-    "chgrp": "true",
-    "apt": """  # makes the host a new one
-        if [ -e "$HERE/pid" ]; then systemctl stop coracle; rm -r "$HERE"; fi
-        mkdir -p "$HERE/etc/coracle" "$HERE/var/lib/coracle" "$HERE/var/tmp"
-        printf 'CORACLE_HTTP=%s:8001\\nCORACLE_ELECTION=%s:8000\\n' "$HOST" "$HOST" >"$HERE/etc/coracle/coracle.env"
-        coracle secret generate "$HERE/etc/coracle/secret"
-        systemctl start coracle""",
-    "systemctl": """
-        case $1 in stop | restart)
-          kill "$(cat "$HERE/pid")"
-          while grep -qs '^State:.[^Z]' "/proc/$(cat "$HERE/pid")/status"; do sleep 0.05; done
-        esac
-        case $1 in start | restart)
-          export CORACLE_DATA_DIR=$HERE/var/lib/coracle/main CORACLE_SECRET_FILE=$HERE/etc/coracle/secret
-          set -a; . "$HERE/etc/coracle/coracle.env"
-          coracle serve >>"$HERE/log" 2>&1 &
-          echo $! >"$HERE/pid"
-          until curl -s -o /dev/null "http://$HOST:8001/livez"; do kill -0 $!; sleep 0.02; done ;;
-        reload)
-          said=$(grep -c 'secret file .* has changed' "$HERE/log" || :)
-          kill -HUP "$(cat "$HERE/pid")"
-          while [ "$(grep -c 'secret file .* has changed' "$HERE/log")" = "$said" ]; do sleep 0.01; done
-        esac""",
-}
-
-
-def address(host):
-    return host.replace("db", "127.0.0.")
-
-
-def place(text, host, folder):
-    """What the page's text is on that host."""
-    text = re.sub(r"(?:root@(db\d):|(?<![\w.]))/(etc|var)/", lambda m: f"{folder}/{m[1] or host}/{m[2]}/", text)
-    text = text.replace("0.0.0.0", address(host)).replace("=DNS:", "=IP:")
-    return re.sub(r"\bdb\d\b", lambda match: address(match[0]), text)
-
-
-def hosts_of(lines, number):
-    """Those that the paragraph before the block names in whose lines this command is."""
-    while not lines[number - 1].startswith("```"):
-        number -= 1
-    paragraph = "\n".join(lines[: number - 1]).rstrip().rpartition("\n\n")[2]
-    named = re.search(r"\bOn (every host|db\d(?: and db\d)*)\b", paragraph)
-    return HOSTS if named and named[1] == "every host" else re.findall(r"db\d", named[1] if named else "db1")
-
-
-def steps(page):
-    """[Shown] of the page, in order: blocks of sh as a whole, and each line behind a "$" with what it prints."""
-    text = page.read_text()
-    blocks = [
-        Shown(text.count("\n", 0, match.start()) + 2, match[1])
-        for match in re.finditer(r"^```sh\n(.*?)^```$", text, re.M | re.S)
-    ]
-    return sorted(blocks + commands_of(page), key=lambda step: step.number)
-
-
-class Hosts:
-    """The hosts of the page, in one terminal."""
-
-    def __init__(self, terminal, folder):
-        self.terminal, self.folder = terminal, folder
-        self.revision = ""  # that a command has said to go back to: the page can only have an example
-        (folder / "bin").mkdir()
-        for name, script in STANDINS.items():
-            (folder / "bin" / name).write_text(f"#!/bin/bash\nset -e\n{script}\n")
-            (folder / "bin" / name).chmod(0o755)
-        terminal.run(f"PATH={folder}/bin:$PATH")
-
-    def type(self, host, command):
-        """What it prints there, with the page's names and single spaces; it has to succeed."""
-        here, own = self.folder / address(host), address(host)
-        settings = f"export HOST={own} HERE={here} CORACLE_NODE={own}:8001 CORACLE_TOKEN=$(cat {here}.token)"
-        keeping = f"""trap 'printf %s "$CORACLE_TOKEN" >{here}.token' EXIT"""
-        command = re.sub(r"(?<=--to )\d+", lambda match: self.revision, command)
-        commands = f"touch {here}.token; {settings}; {keeping}; set -e\n{place(command, host, self.folder)}\n"
-        output, status = self.terminal.run(f"({commands})")
-        assert status == 0, f"on {host}:\n{command}\nends with {status}:\n{output}{self.logs()}"
-        self.revision = "".join(re.findall(r"Coracle-Revision-Before: (\d+)", output)[-1:]) or self.revision
-        output = output.removesuffix("\n") + "\n"  # a response's body ends without a newline
-        return re.sub(" +", " ", re.sub(r"127\.0\.0\.(\d)\b", r"db\1", output))
-
-    def logs(self):
-        files = sorted(self.folder.glob("*/log"))
-        return "".join(f"\n---- {file.parent.name}\n{file.read_text()[-4000:]}" for file in files)
-
-    def follow(self, step, host):
-        """Types it until it shows what the page has: clusters take a moment."""
-        step.output = [re.sub(" +", " ", line) for line in step.output]
-        end = time.monotonic() + DEADLINE_S
-        while not step.pattern().fullmatch(output := self.type(host, step.command)) and step.output:
-            told = f"{step}\non {host} prints\n{output}\nand the page has\n" + "\n".join(step.output)
-            assert time.monotonic() < end, told
-            time.sleep(0.1)
+BY_HAND = ["Set up by hand", "Make an authority", "Add TLS to a running cluster", "Connect an application"]
+ONLY_BY_HAND = {"Set up by hand", "Add TLS to a running cluster"}
 
 
 def sections():
-    """{heading: [(Shown, its hosts)]}. The repairs are one section: each starts where another has ended. So is
-    all of backups.md and of security.md, whose later examples use the files and tokens of the first."""
+    """Returns {heading: [(Shown, the paragraph before its block)]}, in the order of the pages."""
     found = {}
-    for page, heading in ((PAGE, "## "), (BACKUPS, "# "), (SECURITY, "# ")):
-        lines = page.read_text().splitlines()
-        for step in steps(page):
-            title = [line for line in lines[: step.number] if line.startswith(heading)][-1].removeprefix(heading)
-            found.setdefault(title, []).append((step, hosts_of(lines, step.number)))
+    for page in (PAGE, SECURITY, BACKUPS):
+        text = page.read_text()
+        blocks = [
+            Shown(text.count("\n", 0, match.start()) + 2, match[1])
+            for match in re.finditer(r"^```sh\n(.*?)^```$", text, re.M | re.S)
+        ]
+        for step in sorted(blocks + commands_of(page), key=lambda step: step.number):
+            before = "\n".join(text.splitlines()[: step.number]).rpartition("\n\n```")[0]
+            heading = re.findall(r"^##+ (.*)", before, re.M)[-1]
+            found.setdefault(heading, []).append((step, " ".join(before.rpartition("\n\n")[2].split())))
     return found
 
 
-@pytest.mark.parametrize("section", [title for title in sections() if title != "Set up"])
-def test_the_page(tmp_path, section):
-    """Goal: whoever types what the page says, where it says so, has a cluster that does what the page shows, and in the
-    end, after all that was lost and replaced, the document that was written first."""
-    with open_terminal(tmp_path / "hosts") as terminal:
-        hosts = Hosts(terminal, tmp_path / "hosts")
-        for step, names in sections()["Set up"] + sections()[section]:
-            for host in names:
-                hosts.follow(step, host)
-        # The drill of backups.md ends with two clusters: one from the standby, and one from a backup.
-        for host in ("db4", "db7") if section.startswith("Backups") else ("db3",):
-            items = f"curl -s --retry 20 %s http://{host}:8001/v1/collections/items"
-            with_token = items % '-f -H "Authorization: Bearer $CORACLE_TOKEN"'
-            assert json.loads(hosts.type("db1", with_token)) == [{"id": "oar", "price": 12.5}]
-            assert '"token_needed"' in hosts.type("db1", items % "")
+def follow(machines, heading):
+    revision, running = "", []
+    for step, paragraph in sections()[heading]:
+        paragraph += " On db1"
+        where = re.search(r"\bOn (every host|every other host|db\d(?:(?:,| and) db\d)*)(, (?:a|the) new)?", paragraph)
+        if where[1] == "every host":
+            running = machines.running()
+        groups = {"every host": running, "every other host": running[1:]}
+        for name in groups.get(where[1]) or re.findall(r"db\d", where[1]):
+            host = machines.replace(name) if where[2] else machines[name]
+            if heading == "Upgrade":
+                host.download_upgrade()
+            # The page can only have an example of a revision, and nobody is there to confirm the undo.
+            output = host.type(re.sub(r"--to \d+", f"--to {revision} --yes", step.command))
+            revision = "".join(re.findall(r"Coracle-Revision-Before: (\d+)", output))
+            if step.output:
+                step.output = [re.sub(" +", " ", line) for line in step.output]
+                wait_until(str(step), lambda: step.pattern().fullmatch(re.sub(" +", " ", host.type(step.command))))
+
+
+@contextlib.contextmanager
+def client_without_token(machines):
+    """Tries to read and to write at every host during the block, with and without TLS. It must never succeed."""
+    has_ended, statuses = threading.Event(), set()
+    with_tls = functools.partial(http.client.HTTPSConnection, context=ssl._create_unverified_context())
+    requests = ("GET", "/v1/collections/items?consistency=stale", None), ("PUT", "/v1/collections/items/x", "{}")
+
+    def keep_trying(address):
+        while not has_ended.wait(0.3):
+            for connect in (http.client.HTTPConnection, with_tls):
+                for request in requests:
+                    with contextlib.suppress(OSError, http.client.HTTPException):
+                        with contextlib.closing(connect(address, 8001, timeout=2)) as connection:
+                            connection.request(*request, {"Content-Type": "application/json"})
+                            statuses.add(connection.getresponse().status)
+
+    with ThreadPoolExecutor(len(machines.network.hosts)) as pool:
+        clients = pool.map(keep_trying, [host.address for host in machines.network.hosts])
+        try:
+            yield
+        finally:
+            has_ended.set()
+        list(clients)
+    assert 401 in statuses and min(statuses) >= 401, statuses
+
+
+def check_document(host, token):
+    items = f"https://{host.name}:8001/v1/collections/items"
+    output = host.type(f"curl -fs --retry 20 --cacert /etc/coracle/authority.pem --oauth2-bearer {token} {items}")
+    assert json.loads(output) == [{"id": "oar", "price": 12.5}]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("early", [["A standby", "Every night"], []] if DEBIAN else [["A standby", "Every night"]])
+def test_the_life_of_a_cluster(tmp_path, early):
+    """One cluster goes through all sections in order. Those in `early` come right after the set-up, so that each later
+    step meets them. In the end, both the standby and the backup have given back the first document and token."""
+    headings = [heading for heading in sections() if heading not in {*ONLY_BY_HAND, *early}]
+    with Machines(tmp_path, 7) as machines, client_without_token(machines):
+        for heading in headings[:2]:
+            follow(machines, heading)
+        token = machines["db1"].type("coracle token add test --may read").strip()
+        for heading in early + headings[2:]:
+            follow(machines, heading)
+        for name in ("db4", "db6", "db7"):
+            check_document(machines[name], token)
+        assert "3 voters; 1 may fail" in machines["db4"].type("coracle status")
+        assert '"oar"' in machines["db1"].type("cat /var/lib/offsite/coracle/*")
+
+
+@pytest.mark.long
+def test_a_cluster_by_hand(tmp_path):
+    """It gets TLS while it runs. Its backups continue, and `coracle setup` can then add a standby."""
+    with Machines(tmp_path, 4) as machines, client_without_token(machines):
+        for heading in [*BY_HAND, "A standby"]:
+            follow(machines, heading)
+        check_document(machines["db4"], machines["db1"].type("cat shop.token").strip())
+        machines["db1"].type("systemctl stop coracle; systemctl start coracle-backup")
+        assert '"oar"' in machines["db1"].type("cat /var/lib/coracle-backup/*")
+
+
+def test_the_number_of_commands():
+    """From installed packages, three nodes take five commands. A standby and off-site backups take five more."""
+
+    def count(*headings):
+        text = "".join(step.command for heading in headings for step, _ in sections()[heading])
+        text = re.sub(r"<<'END'.*?\nEND|sudo apt install [^\n]*\n", "", text, flags=re.S)
+        return len(re.findall(r"\n|\||;|&&", text))
+
+    assert count("Set up") <= 5 and count("Set up", "A standby", "Every night") <= 10
 
 
 @functools.cache

@@ -42,13 +42,16 @@ run_in() { enter "" "$@"; }
 # The same with a network that nobody else has: a node's ports are those of every user.
 run_alone_in() { enter --net "$@"; }
 
-# boot ROOT: with its own systemd, in namespaces and a control group of its own, until that powers off.
+# boot ROOT [NETWORK]: with its own systemd, in namespaces and a control group of its own, until that powers off. NETWORK
+# is the file of a network namespace to use.
 boot() {
   group=$(findmnt --noheadings --output TARGET --types cgroup2 | head -n 1)/coracle-$$
   mkdir "$group"
-  # shellcheck disable=SC2016 # for the inner shell
-  timeout -k 5 300 sh -c 'echo $$ >"$0/cgroup.procs" && exec "$@"' "$group" \
-    unshare --cgroup --mount --pid --net --uts --ipc --fork sh -c "$change_root" "$1" \
+  network="unshare --net"
+  if [ $# = 2 ]; then network="nsenter --net=$2"; fi
+  # shellcheck disable=SC2016,SC2086 # for the inner shell; two words
+  timeout -k 5 "${boot_seconds:-300}" sh -c 'echo $$ >"$0/cgroup.procs" && exec "$@"' "$group" \
+    $network unshare --cgroup --mount --pid --uts --ipc --fork sh -c "$change_root" "$1" \
     env -i container=other PATH=/usr/sbin:/usr/bin:/sbin:/bin /lib/systemd/systemd \
     >"$folder/boot.log" 2>&1 || : # it is ended by a signal when it powers off
   find "$group" -depth -type d -exec rmdir {} \;
