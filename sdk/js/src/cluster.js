@@ -20,6 +20,7 @@ export const MINIMAL = { Prefer: 'return=minimal' };
 // Slow calls of one shape leave room for others, so that a lookup does not wait for a burst of reports.
 const SLOW_CALLS_MAX = 48;
 const SHAPE_CALLS_MAX = 16;
+const PREDECESSORS_MAX = 8;
 
 /** Text of a number counts too, since settings often come from the environment.
  *  @param {string} name @param {unknown} value */
@@ -37,6 +38,8 @@ export class Cluster {
   #places = { read: new Places(), write: new Places(), slow: new Places() };
   /** Only for the shapes of slow calls that are under way. @type {Map<string, Places>} */
   #placesOfShapes = new Map();
+  /** The ids of the clusters that recoveries have replaced. Their nodes refuse a request that names them. */
+  #predecessors = '';
 
   /** @param {string | readonly string[]} nodes @param {api.ClientOptions} [options] */
   constructor(nodes, options = {}) {
@@ -105,6 +108,7 @@ export class Cluster {
       if (places?.outage) this.#failAfterOutage(places.outage, arrived, request, limits);
       for (let failures; ; ) {
         authorize(request, typeof this.token === 'function' ? await this.token() : this.token);
+        if (this.#predecessors) request.headers.set('Coracle-Predecessor', this.#predecessors);
         limits.signal?.throwIfAborted();
         const node = this.#nodes.current;
         try {
@@ -153,6 +157,10 @@ export class Cluster {
     const { status, headers, text } = response;
     const places = this.#places[lane];
     if (places && status < 500) places.outage = undefined;
+    const predecessor = headers.get('Coracle-Predecessor');
+    if (predecessor && !this.#predecessors.includes(predecessor) && /^[0-9a-f]{32}$/.test(predecessor)) {
+      this.#predecessors = [predecessor, ...this.#predecessors.split(',', PREDECESSORS_MAX - 1)].filter(Boolean).join();
+    }
     if (status >= 200 && status < 300) {
       return { status, headers, body: isRaw ? text : text === '' ? undefined : parse(text) };
     }
