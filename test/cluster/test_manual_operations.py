@@ -113,6 +113,8 @@ def test_the_life_of_a_cluster(tmp_path, early):
             follow(machines, heading)
         for name in ("db4", "db6", "db7"):
             check_document(machines[name], token)
+        for name in ("db1", "db2", "db3"):  # The old hosts have returned, and are fenced.
+            assert machines[name].run("coracle put items late {} --timeout 1s").returncode == 1
         assert "3 voters; 1 may fail" in machines["db4"].type("coracle status")
         assert '"oar"' in machines["db1"].type("cat /var/lib/offsite/coracle/*")
 
