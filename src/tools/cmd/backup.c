@@ -218,7 +218,8 @@ static const struct option OPTIONS[] = {
         .help =
             "Run this shell command when FILE is complete, to copy it to another host. The command finds "
             "the file's path in \"$" BACKUP_FILE_VARIABLE "\". The cluster records the backup's time only "
-            "if the command succeeds. If it fails, --keep names the file coracle-TIME" UNSENT_EXTENSION
+            "if the command succeeds, with all parts of a pipeline. "
+            "If it fails, --keep names the file coracle-TIME" UNSENT_EXTENSION
             ", and deletes only older files of that kind.",
     },
 };
@@ -337,6 +338,13 @@ static bool send_away(struct client *client, const struct backup_options *option
                      why, bytes_text(path));
 }
 
+/* Other devices, such as a tape, do keep a backup. */
+static bool output_keeps_nothing(void) {
+  struct stat output, null;
+  return isatty(STDOUT_FILENO) || (fstat(STDOUT_FILENO, &output) == 0 && stat("/dev/null", &null) == 0 &&
+                                   S_ISCHR(output.st_mode) && output.st_rdev == null.st_rdev);
+}
+
 /* `path` is empty for standard output. */
 static bool save(struct client *client, const struct backup_options *options, struct bytes *path) {
   const bool to_output = path->n == 0;
@@ -364,10 +372,16 @@ static bool save(struct client *client, const struct backup_options *options, st
     fputs("coracle backup: the overwritten file contained the cluster's tokens, but the new backup does not; "
           "pass --tokens to save them\n",
           stderr);
+  const bool is_kept = !to_output || !output_keeps_nothing();
   FILE *out = to_output ? stderr : stdout;
   if (options->client.output == CLIENT_JSON)
     fprintf(out, "{\"documents\":%" PRIu64 ",\"revision\":%" PRIu64 ",\"bytes\":%" PRIu64 "%s}\n",
             text->documents, text->revision, text->bytes, text->is_partial ? ",\"partial\":true" : "");
+  else if (!is_kept)
+    fputs("coracle backup: nothing was saved, so this does not count as the cluster's last backup; to save "
+          "one, "
+          "run 'coracle backup FILE'\n",
+          stderr);
   else if (!to_output || isatty(STDERR_FILENO))
     fprintf(out, "%s document%s as of revision %" PRIu64 " %s saved: %s bytes.\n", GROUPED(text->documents),
             text->documents == 1 ? "" : "s", text->revision, text->documents == 1 ? "is" : "are",
@@ -376,7 +390,7 @@ static bool save(struct client *client, const struct backup_options *options, st
 
   const bool replaces_older = !may_be_partial && replaces_older_backups(text);
   if (!send_away(client, options, path, replaces_older)) return false;
-  if (!may_be_partial) confirm(client, begun_ms);
+  if (is_kept && !may_be_partial) confirm(client, begun_ms);
   if (options->keep == 0) return true;
   if (replaces_older) return delete_old_backups(client, options->file, bytes_text(path), options->keep);
   fprintf(stderr, "coracle backup: no older backup is deleted, because this one %s\n",

@@ -27,9 +27,19 @@ static int set_variables(const char *file) {
   return error;
 }
 
+/* Runs $1 so that a pipeline fails if any of its parts does. Debian 12's /bin/sh lacks that option. */
+static const char with_pipefail[] =
+    "for shell in /bin/sh bash; do"
+    "  if $shell -o pipefail -c : 2>/dev/null; then exec $shell -o pipefail -c -- \"$1\" sh; fi;"
+    "done;"
+    "echo 'coracle backup: without bash, only the last part of a pipeline can fail --then' >&2;"
+    "exec /bin/sh -c -- \"$1\" sh";
+
 /* Returns 0 or an errno value. */
 static int run_shell(const char *command, int *status) {
-  const char *const words[] = {"sh", "-c", "--", command, NULL};
+  const char *const plain[] = {"sh", "-c", "--", command, NULL};
+  const char *const piped[] = {"sh", "-c", with_pipefail, "sh", command, NULL};
+  const char *const *words = strchr(command, '|') != NULL ? piped : plain;
   posix_spawn_file_actions_t actions;
   pid_t pid;
   /* The shell inherits ignored signals. systemd ignores SIGPIPE, and with SIGCHLD ignored no status is kept.

@@ -6,6 +6,9 @@
  * in the last line, so a mismatch keeps only the last batch, the plain indexes, the schemas and the
  * tokens from being stored.
  *
+ * If the backup takes rights from clients without a token, that is stored before its first document. So a
+ * closed cluster's documents are never open, even if the restore breaks off.
+ *
  * A line that conflicts with the cluster's documents or schemas does not end the restore
  * (restore_rejections.h).
  *
@@ -128,6 +131,10 @@ struct restore {
   size_t tokens_n;
   size_t tokens_done, tokens_proposed; /* done <= proposed <= n; those between wait for their result */
   size_t names_added;                  /* of tokens that are not there yet */
+  bool closes_first;                   /* tokens[0] is "anyone", and is stored before the documents */
+  bool has_own_grant;                  /* the client has no token, and keeps its rights for this restore */
+  uint64_t closed_revision;            /* of that record, once it is stored */
+  bool is_at_tokens;                   /* all else is stored */
 
   /* The restore ends early, once the batches in the log have their results. */
   bool is_over;
@@ -145,12 +152,16 @@ static enum api_action respond_over(struct exchange *x, const struct restore *r)
   char where[40] = "", what_is_stored[160] = " Nothing was stored.";
   if (r->error_line > 0) snprintf(where, sizeof where, "Line %" PRIu64 ": ", r->error_line);
   const char *repeat = r->replaces ? "" : "; to repeat the restore, use existing=replace";
+  const char *rights = "";
+  if (r->closed_revision != 0 && !r->is_at_tokens)
+    rights = " Clients without a token now have only the backup's rights, so you may need 'sudo coracle "
+             "restore' on a node's host.";
   if (stored > 0)
     snprintf(what_is_stored, sizeof what_is_stored, " %" PRIu64 " documents are stored%s.", stored, repeat);
   else if (error->problem == PROBLEM_OUTCOME_UNKNOWN)
     snprintf(what_is_stored, sizeof what_is_stored, " Some documents may be stored%s.", repeat);
   x->call->keep_alive = x->response.keep_alive = x->call->keep_alive && x->call->body_ended;
-  problem_begin_body(&body, error->problem, "%s%s%s", where, error->detail, what_is_stored);
+  problem_begin_body(&body, error->problem, "%s%s%s%s", where, error->detail, what_is_stored, rights);
   if (r->error_line > 0) field_u64(&body, "line", r->error_line);
   if (error->has_offset) field_u64(&body, "offset", error->offset);
   field_u64(&body, "stored", stored);
@@ -211,15 +222,15 @@ static enum token_outcome decide_token(const struct exchange *x, struct restored
              : TOKEN_REPLACED;
 }
 
-/* Decides on the next tokens, and proposes those that change, as many as an entry takes. API_WORKING: none of
- * the remaining ones changes. */
-static enum api_action propose_tokens(struct exchange *x, struct restore *r) {
+/* Decides on the tokens up to `end`, and proposes those that change, as many as an entry takes. API_WORKING:
+ * none of the remaining ones changes. */
+static enum api_action propose_tokens(struct exchange *x, struct restore *r, size_t end) {
   const struct slice collection = slice_of(TOKENS_COLLECTION);
   struct command commands[COMMAND_BATCH_MAX];
   struct error error;
   size_t n = 0, bytes = 0;
   for (r->tokens_proposed = r->tokens_done;
-       r->tokens_proposed < r->tokens_n && n < COMMAND_BATCH_MAX && bytes < WRITER_BATCH_BYTES;) {
+       r->tokens_proposed < end && n < COMMAND_BATCH_MAX && bytes < WRITER_BATCH_BYTES;) {
     struct restored_token *token = &r->tokens[r->tokens_proposed++];
     const struct slice name = slice_of_bytes(&token->name);
     const struct store_record *current =
@@ -241,6 +252,31 @@ static enum api_action propose_tokens(struct exchange *x, struct restore *r) {
   if (!is_fine) return stop(x, r, 0, &error);
   r->awaited = AWAITS_TOKENS;
   return API_WAITING;
+}
+
+/* Stores the rights of clients without a token. */
+static enum api_action close_cluster(struct exchange *x, struct restore *r) {
+  if (r->job.proposals_n > 0) return API_WAITING;
+  const enum api_action action = propose_tokens(x, r, 1);
+  if (action == API_WORKING) r->tokens_done = 1;
+  return action;
+}
+
+/* A client without a token has just taken its own rights away. It keeps them until the restore ends. */
+static void note_closed(struct exchange *x, struct restore *r, uint64_t revision) {
+  r->closed_revision = revision;
+  r->has_own_grant = strcmp(x->call->grant->name, GRANT_ANYONE) == 0;
+  if (!r->has_own_grant) return;
+  struct grant *own = memory_alloc(sizeof *own);
+  *own = (struct grant){.references = 1, .may = RIGHT_MANAGE, .name = GRANT_ANYONE};
+  access_hold(x, own);
+  grant_unref(own);
+}
+
+/* An operator can still end such a restore, by setting the rights of "anyone" again. */
+static bool has_lost_own_grant(const struct exchange *x, const struct restore *r) {
+  const struct grant *anyone = x->api->grants.anyone;
+  return r->has_own_grant && anyone->revision > r->closed_revision && anyone->may != RIGHT_MANAGE;
 }
 
 static void begin_declaration(struct restore *r, const struct restored_index *index) {
@@ -308,8 +344,9 @@ static enum api_action respond_finished(struct exchange *x, const struct restore
 /* All but the tokens is stored. */
 static enum api_action finish_tokens(struct exchange *x, struct restore *r) {
   struct error error;
-  if (r->tokens_n > 0 && r->tokens_done == 0 && !takes_tokens(x, &error)) return stop(x, r, 0, &error);
-  const enum api_action action = propose_tokens(x, r);
+  if (r->tokens_n > 0 && !r->is_at_tokens && !takes_tokens(x, &error)) return stop(x, r, 0, &error);
+  r->is_at_tokens = true;
+  const enum api_action action = propose_tokens(x, r, r->tokens_n);
   return action != API_WORKING ? action : respond_finished(x, r);
 }
 
@@ -467,6 +504,8 @@ static bool add_token(const struct exchange *x, struct restore *r, const struct 
   struct restored_token *token = &r->tokens[r->tokens_n++];
   *token = (struct restored_token){.expires_at_ms = line->expires_at_ms};
   const bool is_valid = read_token(line, token, &grant);
+  const bool closes = is_valid && slice_is(slice_of_bytes(&token->name), GRANT_ANYONE) &&
+                      !grant_allows_all_of(&grant, grants->anyone);
   bytes_close(&grant.collections);
   if (!is_valid)
     return reject(
@@ -495,6 +534,12 @@ static bool add_token(const struct exchange *x, struct restore *r, const struct 
                        "The backup's token %.*s already exists in this cluster under the name %s; remove "
                        "that token first.",
                        n, name.at, other->name);
+  }
+  if (closes) {
+    const struct restored_token anyone = *token;
+    memmove(r->tokens + 1, r->tokens, (r->tokens_n - 1) * sizeof anyone);
+    r->tokens[0] = anyone;
+    r->closes_first = true;
   }
   return true;
 }
@@ -631,6 +676,7 @@ static enum api_action propose_due(struct exchange *x, struct restore *r, size_t
 static enum api_action propose(struct exchange *x, struct restore *r, size_t *budget) {
   const size_t full = r->filled;
   size_t proposed = 0, bytes = 0;
+  if (r->closes_first && r->tokens_done == 0) return close_cluster(x, r);
   for (size_t i = 0; i < BATCHES_MAX; i++) {
     if (r->states[i] == BATCH_OPEN) continue;
     proposed++;
@@ -719,6 +765,7 @@ static bool take_result(struct exchange *x, struct restore *r, enum awaited awai
           return error_set(
               error, PROBLEM_TOKEN_EXISTS,
               "A token of the same name was created or changed during the restore, and was not overwritten.");
+      if (!r->is_at_tokens) note_closed(x, r, of->index);
       return true;
     }
     if (awaited == AWAITS_SCHEMA) {
@@ -744,7 +791,7 @@ static bool take_result(struct exchange *x, struct restore *r, enum awaited awai
 
 /* Once a token is stored, the client's rights may have ended, and api_step_job() would end the restore. */
 static enum api_action step_after_result(struct exchange *x, struct restore *r) {
-  return r->tokens_done > 0 ? finish_tokens(x, r) : API_WORKING;
+  return r->is_at_tokens ? finish_tokens(x, r) : API_WORKING;
 }
 
 static enum api_action result(struct exchange *x, struct job *job, struct replica_result *of) {
@@ -850,6 +897,10 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   if (!r->has_looked) {
     r->awaited = AWAITS_LOOK;
     return job_await_linearizable_read(x, job);
+  }
+  if (has_lost_own_grant(x, r)) {
+    x->call->grant->has_ended = true; /* api_step_job() now ends the restore */
+    return API_WORKING;
   }
   const enum api_action action = take_lines(x, r, budget);
   import_reader_make_room(&r->reader, x->call, action == API_NEEDS_BODY);
