@@ -5,6 +5,8 @@
  *   6       3      CLUSTER_ID_SIGNATURE, which says that the next byte is not random
  *   9       1      the protocol version that the cluster starts at
  *
+ * `coracle recover` puts the last four bytes of the old cluster's id at offset 6 instead.
+ *
  * An id of all zeros means "no cluster". */
 #ifndef CORACLE_BASE_CLUSTER_ID_H
 #define CORACLE_BASE_CLUSTER_ID_H
@@ -21,6 +23,21 @@ enum { CLUSTER_ID_SIGNATURE_OFFSET = 6, CLUSTER_ID_PROTOCOL_OFFSET = 9 };
 static inline bool cluster_id_is_none(const uint8_t id[CLUSTER_ID_BYTES]) {
   static const uint8_t none[CLUSTER_ID_BYTES];
   return memcmp(id, none, sizeof none) == 0;
+}
+
+static inline bool cluster_id_equal(const uint8_t a[CLUSTER_ID_BYTES], const uint8_t b[CLUSTER_ID_BYTES]) {
+  return memcmp(a, b, CLUSTER_ID_BYTES) == 0;
+}
+
+enum { CLUSTER_ID_TAIL_BYTES = 4, CLUSTER_ID_TAIL_OFFSET = CLUSTER_ID_BYTES - CLUSTER_ID_TAIL_BYTES };
+
+static inline void cluster_id_set_recovered_from(uint8_t id[CLUSTER_ID_BYTES], const uint8_t *old) {
+  memcpy(id + CLUSTER_ID_SIGNATURE_OFFSET, old + CLUSTER_ID_TAIL_OFFSET, CLUSTER_ID_TAIL_BYTES);
+}
+
+/* Unrelated ids can match by chance, so this is no reason to stop a cluster. */
+static inline bool cluster_id_is_recovered_from(const uint8_t id[CLUSTER_ID_BYTES], const uint8_t *old) {
+  return memcmp(id + CLUSTER_ID_SIGNATURE_OFFSET, old + CLUSTER_ID_TAIL_OFFSET, CLUSTER_ID_TAIL_BYTES) == 0;
 }
 
 static inline void cluster_id_set_created_ms(uint8_t id[CLUSTER_ID_BYTES], uint64_t wall_ms) {
@@ -50,7 +67,12 @@ static inline uint64_t cluster_id_protocol_version(const uint8_t id[CLUSTER_ID_B
 /* Writes the id in hexadecimal digits and returns `text`. */
 static inline const char *cluster_id_to_hex(const uint8_t id[CLUSTER_ID_BYTES],
                                             char text[CLUSTER_ID_TEXT_BYTES]) {
-  for (size_t i = 0; i < CLUSTER_ID_BYTES; i++) snprintf(text + 2 * i, 3, "%02x", id[i]);
+  static const char digits[] = "0123456789abcdef"; /* snprintf() is too slow for every response */
+  for (size_t i = 0; i < CLUSTER_ID_BYTES; i++) {
+    text[2 * i] = digits[id[i] >> 4];
+    text[2 * i + 1] = digits[id[i] & 15];
+  }
+  text[CLUSTER_ID_TEXT_BYTES - 1] = '\0';
   return text;
 }
 

@@ -57,6 +57,7 @@ enum {
   PROTOCOL_SCHEMAS = 11,            /* commands and snapshots hold schemas */
 
   PROTOCOL_ORIGINS = 12,    /* a log entry names the token and the request that wrote it */
+  PROTOCOL_FENCING = 12,    /* a node stops when a recovered cluster has replaced its own */
   PROTOCOL_LONG_READS = 12, /* a read or a check takes a limit above 1,000 */
   PROTOCOL_OVERTAKING = 12, /* a leader's responses to forwarded writes may overtake each other */
 

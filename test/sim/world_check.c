@@ -7,6 +7,7 @@
  *   - A standby only follows, and is a voter in nobody's log. No older node follows a log that has one.
  *   - What it has done to the log of its cluster fits everything that was done there (world_record.c,
  *     world_durable.c). */
+#include "base/protocol.h"
 #include "world_core.h"
 
 #include "disk/format.h"
@@ -93,7 +94,7 @@ static void check_standby(struct world *w, int node, const struct coracle_raft_s
   if (world_is_standby(w, node)) WORLD_CHECK(w, status->role == CORACLE_RAFT_FOLLOWER);
   if (standby == NULL) return;
   if (standby->voter) world_fail(w, "%c has the standby as a voter", 'a' + node);
-  if ((w->options.older >> node & 1) != 0)
+  if ((w->options.older >> node & 1) != 0 && w->options.older_protocol < PROTOCOL_STANDBY)
     world_fail(w, "%c is too old for the standby in its log", 'a' + node);
 }
 

@@ -10,11 +10,12 @@ static const char *type_text(uint8_t type) {
                                      [CORACLE_RAFT_VOTE_REPLY] = "vote reply",
                                      [CORACLE_RAFT_HEARTBEAT] = "heartbeat",
                                      [CORACLE_RAFT_HEARTBEAT_REPLY] = "heartbeat reply"};
-  static const char *const join[] = {
-      [JOIN_ACCEPT] = "ACCEPT",   [JOIN_CREDENTIALS] = "CREDENTIALS", [JOIN_SAVED] = "SAVED",
-      [JOIN_NOT_YET] = "NOT_YET", [JOIN_REFUSED] = "REFUSED",         [JOIN_PROBE] = "PROBE",
-      [JOIN_PROBED] = "PROBED",   [JOIN_REMOVED] = "REMOVED",         [JOIN_HOST] = "HOST",
-      [JOIN_LEADER] = "LEADER"};
+  static const char *const join[] = {[JOIN_ACCEPT] = "ACCEPT",   [JOIN_CREDENTIALS] = "CREDENTIALS",
+                                     [JOIN_SAVED] = "SAVED",     [JOIN_NOT_YET] = "NOT_YET",
+                                     [JOIN_REFUSED] = "REFUSED", [JOIN_PROBE] = "PROBE",
+                                     [JOIN_PROBED] = "PROBED",   [JOIN_REMOVED] = "REMOVED",
+                                     [JOIN_HOST] = "HOST",       [JOIN_LEADER] = "LEADER",
+                                     [JOIN_FENCE] = "FENCE"};
   const uint8_t of_raft = (uint8_t)(type - DATAGRAM_TYPE_RAFT);
   const char *text = NULL;
   if (type >= DATAGRAM_TYPE_RAFT)

@@ -26,6 +26,8 @@ from .values import _Encoded, _json_parser, _stringify, _TimeFormat
 _MINIMAL = {"Prefer": "return=minimal"}
 _REDIRECTS = (301, 302, 303, 307, 308)
 _GREETING_SECONDS = 1  # A node that was never asked gets this long to show that it is alive.
+_PREDECESSOR = re.compile(r"\n(?i:coracle-predecessor): *([0-9a-f]{32})\b")
+_PREDECESSORS_MAX = 8
 
 
 class _Transport(Protocol):
@@ -65,6 +67,7 @@ class _Cluster:
         self._known = {node.url: node for node in self._nodes}  # also the leaders that redirects have named
         self._node = self._nodes[0]  # requests go here until it fails
         self._turn = 0
+        self._predecessors: list[str] = []  # Clusters that recoveries have replaced refuse a request that names them.
         self._moving = threading.Lock()
         self._parse_float, self._parse = parse_float, _json_parser(parse_float)
         self._time_format = time_format
@@ -121,6 +124,8 @@ class _Cluster:
         while True:
             if token := await self._runtime.resolve(self.token()) if callable(self.token) else self.token:
                 _authorize(request, token)
+            if self._predecessors:
+                request.headers["coracle-predecessor"] = f"Coracle-Predecessor: {','.join(self._predecessors)}\r\n"
             node = self._node
             try:
                 if node.is_new:
@@ -178,6 +183,8 @@ class _Cluster:
     def _read(self, request: _Request, response: _Response) -> Reply:
         """Returns a successful response, and raises any other."""
         status, head, data = response
+        if (predecessor := _PREDECESSOR.search(head)) and predecessor[1] not in self._predecessors:
+            self._predecessors = [predecessor[1], *self._predecessors][:_PREDECESSORS_MAX]
         if status < 300:
             if request.is_ndjson:
                 return Reply(status, _Headers(head), [self._parse(line) for line in data.split(b"\n")[:-1]])

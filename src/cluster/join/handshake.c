@@ -76,6 +76,16 @@ static void send_accept_around(struct join *j, const struct join_situation *s) {
   }
 }
 
+void join_call_standbys(struct join *j, const struct join_situation *s) {
+  const struct join_message accept = {.type = JOIN_ACCEPT, .card = join_card(j, s)};
+  for (uint32_t i = 0; i < s->configuration->members_n; i++) {
+    const struct coracle_raft_member *member = &s->configuration->members[i];
+    struct address address;
+    if (join_member_is_standby(member) && join_find_address(j, s, member->id, &address))
+      join_send(j, &address, member->id, &accept);
+  }
+}
+
 /* Tells the leader if the log has a wrong name of this node or does not say how clients reach it. */
 static void correct_own_entry(struct join *j, const struct join_situation *s) {
   const struct coracle_raft_member *self = coracle_raft_configuration_find(s->configuration, j->options.id);
@@ -440,6 +450,8 @@ void handshake_receive(struct join *j, const struct join_situation *s, const str
       send_accept(j, s, &message->address, 0);
     else if (orphan_waits(j, s) && !probes_round_is_over(j)) /* another learner of its cluster is there */
       probes_send(j, s, &message->address, j->probe_round);
+    return;
+  case JOIN_FENCE:
     return;
   }
 }

@@ -22,6 +22,7 @@
 #include "base/address.h"
 #include "base/cluster_id.h"
 #include "base/event.h"
+#include "base/fence.h"
 #include "base/node.h"
 #include "coracle/raft.h"
 
@@ -44,6 +45,7 @@
  *                                            leaders of PROTOCOL_HOST_NAMES on (base/protocol.h)
  *   LEADER       address                     the place to ask: for a fresh node that is not in the sender's
  *                                            --peers, or for a learner that waits for its founder (orphan.c)
+ *   FENCE        struct join_fence           about a recovery; node/fencing.c sends and receives it
  *
  *   card         u8 flags, string8 name, address of the HTTP port
  *   host         string8 host name, u16 port; an empty name and 0: none. From PROTOCOL_HTTPS on a u8 1
@@ -62,6 +64,7 @@ enum join_message_type {
   JOIN_REMOVED = 8,
   JOIN_HOST = 9,
   JOIN_LEADER = 10,
+  JOIN_FENCE = 11,
 };
 
 enum { JOIN_TEXT_BYTES_MAX = 255 };
@@ -84,6 +87,22 @@ struct join_card {
   struct address http;
 };
 
+enum join_fence_kind {
+  FENCE_NOTICE = 1,    /* `successor` has replaced the receiver's cluster */
+  FENCE_OVERRULED = 2, /* from a member: the cluster continues in spite of that */
+  FENCE_STOP = 3,      /* from the leader: the cluster stops because of that */
+  FENCE_STATE = 4,     /* from the leader: the cluster's own predecessor, and since when it has a majority */
+};
+
+struct join_fence {
+  enum join_fence_kind kind;
+  uint64_t receiver_start;
+  struct predecessor predecessor;
+  uint8_t successor[CLUSTER_ID_BYTES];
+  uint64_t age_ms;     /* of the recovery; STATE: of the majority */
+  uint64_t first_term; /* STATE: the term since which the cluster has had its majority */
+};
+
 struct join_message {
   enum join_message_type type;
   struct join_card card;
@@ -96,6 +115,7 @@ struct join_message {
   struct address_list peers; /* PROBE, PROBED: the sender's, in ascending order; empty: it has none */
   struct join_host host;     /* HOST */
   struct address address;    /* LEADER: of a node's own UDP socket */
+  struct join_fence fence;   /* FENCE */
 };
 
 void join_message_encode(const struct join_message *, struct bytes *out);
@@ -222,6 +242,8 @@ void join_bound(struct join *, const struct join_situation *, uint64_t now_ms);
 void join_taken(struct join *, const struct join_situation *, uint64_t now_ms);
 void join_receive(struct join *, const struct join_situation *, const struct join_datagram *,
                   uint64_t now_ms);
+/* Sends ACCEPT to the standbys, which otherwise hear only from a leader. */
+void join_call_standbys(struct join *, const struct join_situation *);
 /* The leader's stream to this node has ended, so the election address may come free at any moment. */
 void join_stream_ended(struct join *, const struct join_situation *, uint64_t now_ms);
 /* The stream to that follower has ended. `silent`: nothing ended it, so the follower may live. */

@@ -110,6 +110,14 @@ void join_message_encode(const struct join_message *message, struct bytes *out) 
   case JOIN_LEADER:
     put_address(out, &message->address);
     return;
+  case JOIN_FENCE:
+    put_u8(out, (uint8_t)message->fence.kind);
+    put_u64(out, message->fence.receiver_start);
+    put_predecessor(out, &message->fence.predecessor);
+    bytes_append(out, message->fence.successor, CLUSTER_ID_BYTES);
+    put_u64(out, message->fence.age_ms);
+    put_u64(out, message->fence.first_term);
+    return;
   }
   abort();
 }
@@ -165,6 +173,15 @@ int join_message_decode(uint8_t type, const void *body, size_t n, struct join_me
   case JOIN_LEADER:
     message->address = get_address(&r);
     if (message->address.family == ADDRESS_NONE || message->address.port == 0) r.failed = true;
+    break;
+  case JOIN_FENCE:
+    message->fence.kind = get_u8(&r);
+    if (message->fence.kind < FENCE_NOTICE || message->fence.kind > FENCE_STATE) r.failed = true;
+    message->fence.receiver_start = get_u64(&r);
+    get_predecessor(&r, &message->fence.predecessor);
+    get_cluster_id(&r, message->fence.successor);
+    message->fence.age_ms = get_u64(&r);
+    message->fence.first_term = get_u64(&r);
     break;
   default:
     return CORACLE_EMALFORMED;

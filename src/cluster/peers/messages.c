@@ -70,12 +70,19 @@ bool peers_receive_datagram(struct peers *p, const struct address *from, const u
     drop(p, from, fault);
     return false;
   }
+  event->handshake = (struct join_datagram){.source = *from,
+                                            .from = datagram.from,
+                                            .start = datagram.start,
+                                            .term = datagram.term,
+                                            .message = &event->handshake_message};
+  memcpy(event->handshake.cluster, datagram.cluster, sizeof event->handshake.cluster);
   fault = check(p, from, &datagram);
   if (fault != DATAGRAM_NONE) {
     /* This is nothing to log. A node that has started afresh still gets messages for its former self, a node
      * that wins the election address gets its own messages to it, and networks double datagrams. */
     p->faults[fault]++;
-    return false;
+    event->type = PEERS_MISDIRECTED;
+    return fault == DATAGRAM_RECEIVER || fault == DATAGRAM_CLUSTER;
   }
   const bool is_raft = datagram.type >= DATAGRAM_TYPE_RAFT;
   const int error = is_raft ? raft_message_from_datagram(&datagram, &event->message)
@@ -92,12 +99,6 @@ bool peers_receive_datagram(struct peers *p, const struct address *from, const u
   if (!is_raft) {
     if (datagram.type == JOIN_SAVED) event->handshake_message.round = datagram.round;
     event->type = PEERS_HANDSHAKE;
-    event->handshake = (struct join_datagram){.source = *from,
-                                              .from = datagram.from,
-                                              .start = datagram.start,
-                                              .term = datagram.term,
-                                              .message = &event->handshake_message};
-    memcpy(event->handshake.cluster, datagram.cluster, sizeof event->handshake.cluster);
   }
   /* The sender's address is noted before the event is acted on, so that an answer finds its way. */
   join_heard(p->join, datagram.from, from, datagram.start, datagram.counter, is_raft, p->outbox->now_ms);

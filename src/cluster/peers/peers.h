@@ -65,6 +65,7 @@ const char *peers_member_name(const struct peers *, uint64_t id, struct join_mem
 enum peers_event_type {
   PEERS_MESSAGE,     /* `message` is for the core; the receiver releases it with raft_message_close() */
   PEERS_HANDSHAKE,   /* `handshake` is for join/ */
+  PEERS_MISDIRECTED, /* a datagram was for another node or cluster; `handshake` has only its sender */
   PEERS_LINK_UP,     /* the stream from or to `peer` is open */
   PEERS_LINK_DOWN,   /* this leader's stream to `peer` has ended */
   PEERS_LEADER_LOST, /* the stream from `peer`, which led, has ended */
@@ -117,7 +118,7 @@ enum datagram_fault {
 /* "short", "magic", ...: static. */
 const char *datagram_fault_text(enum datagram_fault);
 
-/* Returns whether there is an event. A bad datagram is dropped and counted, and never answered. */
+/* Returns whether there is an event. A bad datagram is dropped and counted. */
 bool peers_receive_datagram(struct peers *, const struct address *from, const uint8_t *data, size_t n,
                             struct peers_event *);
 /* Returns how many were dropped, for each enum datagram_fault; live. */

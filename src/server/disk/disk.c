@@ -325,23 +325,17 @@ static int install(struct disk *disk, const struct batch_step *step, struct disk
  * checksum is damaged, not unfinished, and the node does not start: it might give a vote that it must not
  * give. Once the log is as new the file is of no use, and is removed. */
 int acknowledged_write(struct disk *disk, struct coracle_raft_position last, struct disk_fault *fault) {
-  static const char new_name[] = ACKNOWLEDGED_NAME "-new";
   const struct files *files = disk->files;
   struct bytes content = {0};
-  int file, error;
   if (last.index == 0) {
-    error = io_remove(files, ACKNOWLEDGED_NAME, fault);
+    const int error = io_remove(files, ACKNOWLEDGED_NAME, fault);
     return error == 0 ? io_sync_directory(files, "", fault) : error;
   }
-  error = io_create(files, new_name, &file, fault);
-  if (error != 0) return error;
   position_put(&content, stamp_acknowledged, &disk->meta.stamp, last);
-  error = io_write(files, file, new_name, 0, content.data, content.n, fault);
+  const int error =
+      io_install(files, ACKNOWLEDGED_NAME "-new", ACKNOWLEDGED_NAME, slice_of_bytes(&content), fault);
   bytes_close(&content);
-  if (error == 0) error = io_sync(files, file, new_name, fault);
-  files->close(files->context, file);
-  if (error == 0) error = io_rename(files, new_name, ACKNOWLEDGED_NAME, fault);
-  return error == 0 ? io_sync_directory(files, "", fault) : error;
+  return error;
 }
 
 bool disk_has_identity(const struct disk *disk, const struct disk_commit *commit) {
@@ -471,6 +465,10 @@ int disk_load(struct disk *disk, struct coracle_raft_position first, size_t byte
   return log_load(disk->log, first, bytes_max, loaded, fault);
 }
 
+const struct files *disk_files(const struct disk *disk) {
+  return disk->files;
+}
+
 void disk_free(struct disk *disk) {
   if (disk == NULL) return;
   disk_close_removed(disk);
@@ -486,9 +484,9 @@ void disk_free(struct disk *disk) {
 
 /* A running node takes another identity first, and a snapshot afterwards: it gets that from others, and can
  * get it again. Here the snapshot is made of data that is about to be discarded. So it is written first,
- * stamped with the generation to come, under the name that it is to have: the first free index. The meta file
- * then brings that generation into force, and says that there is a snapshot of this index. Without that the
- * snapshot is not in force, and the next start removes it.
+ * stamped with the generation to come, under the name that it is to have: an index after the log. The meta
+ * file then brings that generation into force, and says that there is a snapshot of this index. Without that
+ * the snapshot is not in force, and the next start removes it.
  *
  * Nothing that is in force is ever renamed: a rename that a power cut meets may lose the file under both
  * names. */
@@ -498,7 +496,7 @@ int disk_replace(struct disk *disk, const struct disk_replacement *with, struct 
   struct snapshot_writer *writer;
   struct disk_fault ignored;
   assert(disk->writer == NULL && disk->step == 0);
-  assert(snapshot->index == log_last_index(disk->log) + 1 && snapshot->index > meta.snapshot);
+  assert(snapshot->index > log_last_index(disk->log) && snapshot->index > meta.snapshot);
   assert(with->term >= meta.term && with->term >= snapshot->term);
   meta.stamp.id = with->id;
   memcpy(meta.stamp.cluster, with->cluster, sizeof meta.stamp.cluster);

@@ -7,6 +7,7 @@
  *   snapshot/     the newest snapshot
  *   commit        how far the log is committed, as far as the node knows
  *   acknowledged  the last entry that the node had acknowledged, while its log lacks it
+ *   fence-ID      what the node knows about recoveries (fence_file.h)
  *   history/      older segments and snapshots, and notes of time; history.h reads them
  *
  * A process takes the lock with data_dir_open(), and opens the directory with disk_open(). Its loop gathers
@@ -81,6 +82,9 @@ struct disk_options {
   void (*progress)(void *argument, uint64_t done_bytes,
                    uint64_t all_bytes); /* of reading a long log, or NULL */
   void *progress_argument;
+  /* For disk_read() alone: describes a damaged snapshot, which is then not read, and has no image. Or NULL.
+   */
+  const struct coracle_raft_snapshot *damaged_snapshot;
 };
 
 /* The content of a data directory. */
@@ -117,6 +121,7 @@ MUST_CHECK int disk_mend(struct disk *, struct disk_fault *);
 MUST_CHECK int disk_open(const struct files *, const struct disk_options *, struct disk **,
                          struct disk_found *, struct disk_fault *);
 void disk_free(struct disk *); /* NULL is fine. Nothing is written */
+const struct files *disk_files(const struct disk *);
 
 /* Gives the next block of the image, checked; n == 0 at the end. Borrowed until the next call.
  * CORACLE_EDAMAGED, CORACLE_EIO. */
@@ -252,6 +257,9 @@ MUST_CHECK int disk_load(struct disk *, struct coracle_raft_position first, size
 struct coracle_raft_entry **disk_loaded_entries(struct slice loaded, size_t *n);
 
 /* ---- For `coracle recover` ---- */
+
+/* The new snapshot's index is at least this far beyond the old log. No node lags by so many entries. */
+#define DISK_RECOVERY_MARGIN (UINT64_C(1) << 32)
 
 /* Another identity with one snapshot, in place of everything. */
 struct disk_replacement {

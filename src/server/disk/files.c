@@ -325,6 +325,18 @@ int io_rename(const struct files *files, const char *from, const char *to, struc
   return error == 0 ? 0 : disk_fault_system(fault, error, "rename a file to", to);
 }
 
+int io_install(const struct files *files, const char *temporary, const char *name, struct slice content,
+               struct disk_fault *fault) {
+  int file;
+  int error = io_create(files, temporary, &file, fault);
+  if (error != 0) return error;
+  error = io_write(files, file, temporary, 0, content.at, content.n, fault);
+  if (error == 0) error = io_sync(files, file, temporary, fault);
+  files->close(files->context, file);
+  if (error == 0) error = io_rename(files, temporary, name, fault);
+  return error == 0 ? io_sync_directory(files, "", fault) : error;
+}
+
 int io_remove(const struct files *files, const char *name, struct disk_fault *fault) {
   const int error = files->remove(files->context, name);
   return error == 0 || error == -ENOENT ? 0 : disk_fault_system(fault, error, "remove", name);

@@ -44,6 +44,8 @@ MUST_CHECK int meta_look(const struct files *, int file, struct meta_file *, str
  * CORACLE_EDAMAGED when the newest may be lost. */
 MUST_CHECK int meta_newest(const struct meta_file looked_at[2], struct meta *, int *damaged_n,
                            struct disk_fault *);
+/* The newest record, as meta_look() and meta_newest() tell it. Changes nothing. */
+MUST_CHECK int meta_read(const struct files *, struct meta *, int *damaged_n, struct disk_fault *);
 
 /* ---- Segments of the log ---- */
 

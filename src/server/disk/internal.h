@@ -60,6 +60,9 @@ MUST_CHECK int io_rename(const struct files *, const char *from, const char *to,
 /* 0 also when there is no such file. */
 MUST_CHECK int io_remove(const struct files *, const char *name, struct disk_fault *);
 MUST_CHECK int io_sync_directory(const struct files *, const char *name, struct disk_fault *);
+/* Replaces a file at the top of the data directory, atomically and durably. */
+MUST_CHECK int io_install(const struct files *, const char *temporary, const char *name, struct slice content,
+                          struct disk_fault *);
 
 /* Segments and snapshots have numbers for names: 16 lower-case hexadecimal digits, and not 0. */
 void numbered_name(const char *folder, uint64_t number, char name[FILES_NAME_BYTES_MAX]);
@@ -104,8 +107,6 @@ void meta_encode(const struct meta *, uint8_t record[META_RECORD_BYTES]);
 /* CORACLE_EMALFORMED, or CORACLE_ELIMIT for a newer version's, with the fault. */
 MUST_CHECK int meta_decode(const uint8_t record[META_RECORD_BYTES], const char *name, struct meta *,
                            struct disk_fault *);
-/* The newest record, as meta_look() and meta_newest() tell it. Changes nothing. */
-MUST_CHECK int meta_read(const struct files *, struct meta *, int *damaged_n, struct disk_fault *);
 /* Writes the record that was read again, where it is, before anything relies on it. Then it is durable, and
  * both its copies are good. CORACLE_EFULL, CORACLE_EIO. */
 MUST_CHECK int meta_mend(const struct files *, const struct meta *, struct disk_fault *);

@@ -71,9 +71,11 @@ static int read_snapshot(struct disk *disk, struct disk_found *found, struct unb
   size_t n;
   int error = numbered_list(disk->files, SNAPSHOT_FOLDER, "incoming",
                             "not a snapshot: move it out of the data directory", &indexes, &n, fault);
+  if (disk->options.damaged_snapshot != NULL) found->snapshot = *disk->options.damaged_snapshot;
   while (error == 0 && n > 0 && found->image == NULL) {
     const uint64_t index = indexes[--n];
     struct snapshot_reader *reader;
+    if (index <= found->snapshot.index && found->snapshot.index > 0) break;
     snapshot_name(index, name);
     error = snapshot_reader_open(disk->files, name, &reader, fault);
     if (error != 0) break;
@@ -174,9 +176,10 @@ static int read_log(struct disk *disk, struct disk_found *found, const struct un
   }
 
   /* disk_replace() may have been cut short before its generation came into force: then the snapshot that it
-   * made is of the entry after the last, and the data that it was to replace is whole. */
+   * made is far beyond the log, or right after it up to 0.3.0. The data that it was to replace is whole. */
   disk->has_unborn = unborn->index != 0;
   if (!disk->has_unborn || unborn->index == found->last_index + 1) return 0;
+  if (unborn->index >= found->last_index + DISK_RECOVERY_MARGIN) return 0;
   return refuse_foreign(unborn->index, &unborn->stamp, fault);
 }
 

@@ -322,6 +322,15 @@ struct shell {
   uint64_t handshake_steps;        /* shell->steps, when they were last worked at */
   uint64_t strangers_logged_ms;    /* when the log last told of one who did not get in; 0: never */
 
+  /* fence.c */
+  struct fence_saver {
+    const struct files *files;
+    struct fence_record record; /* as it was last read from the file, or given to the thread */
+    bool is_saving;             /* the thread is writing it, and owns the other fields */
+    int error;
+    struct disk_fault fault;
+  } fence;
+
   /* last_backup.c */
   uint64_t saved_backup_ms; /* the time that was last read from the file, or given to the thread */
   bool is_saving_backup;    /* the thread is writing it */
@@ -361,6 +370,12 @@ void certificate_look(struct shell *, bool is_asked);
 /* The loop has yet to close the handles; then certificate_free(). */
 void certificate_end(struct shell *);
 void certificate_free(struct shell *);
+
+/* ---- fence.c: the file with the node's record of recoveries ---- */
+
+void fence_load(struct shell *, const struct disk *);
+/* Begins to write the file if the record has changed; to be called after every turn. */
+void fence_save(struct shell *);
 
 /* ---- last_backup.c: the file with the time of the last backup ---- */
 

@@ -108,6 +108,7 @@ int shell_start_disk(struct shell *shell, struct disk *disk, const char *data_di
   shell->data_dir = data_dir;
   shell->data_lock = lock;
   last_backup_load(shell);
+  fence_load(shell, disk);
   shell->disk_thread = disk_thread_start(&shell->loop, disk, &shell->log, on_disk_news, shell);
   if (shell->disk_thread == NULL) return CORACLE_EIO;
   disk_thread_look(shell->disk_thread, data_dir, lock);
@@ -134,6 +135,7 @@ static void hand_over_to_disk(struct shell *shell) {
   }
   disk_thread_hand_over(shell->disk_thread);
   last_backup_save(shell);
+  fence_save(shell);
   if (node_committed(shell->node, &commit)) {
     struct disk_commit note = {.id = commit.id, .index = commit.index, .term = commit.term};
     memcpy(note.cluster, commit.cluster, sizeof note.cluster);

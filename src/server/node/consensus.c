@@ -500,6 +500,11 @@ static void lose_leader(struct node *node, const struct peers_event *event) {
 static void receive_handshake(struct node *node, const struct join_datagram *datagram) {
   struct join_situation situation;
   struct bytes older = {0};
+  if (datagram->message->type == JOIN_FENCE) {
+    fencing_receive(node, datagram);
+    return;
+  }
+  fencing_on_call(node, datagram);
   fill_situation(node, &situation);
   if (datagram->message->is_standby) situation.older_members = standbys_find_older(node, &situation, &older);
   join_receive(node->join, &situation, datagram, node->outbox.now_ms);
@@ -520,9 +525,13 @@ void consensus_heed(struct node *node, struct peers_event *event) {
   case PEERS_HANDSHAKE:
     receive_handshake(node, &event->handshake);
     return;
+  case PEERS_MISDIRECTED:
+    fencing_on_call(node, &event->handshake);
+    return;
   case PEERS_LINK_UP:
     if (event->is_follower) {
       integrity_on_follower_connected(node, event->peer);
+      fencing_on_follower_connected(node);
     } else {
       if (event->peer == node->leaders.leader) node->leaders.lost_ms = 0;
       if (node->stop_deadline_ms != 0) peers_say_farewell(node->peers); /* the next leader has not heard it */

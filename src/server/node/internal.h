@@ -8,6 +8,7 @@
  *   view.c         the node as the HTTP endpoints see it, with the reasons why it takes no writes
  *   resources.c    shortages of memory, disk space and processor time
  *   integrity.c    stops a node whose data differs from the leader's, or is gone
+ *   fencing.c      stops a cluster that a recovered one has replaced
  *   unique_steps.c the leader advances the check of a unique index
  *   events.c       the recent cluster events
  *   commit_latency.c  how long log entries take to commit */
@@ -186,6 +187,26 @@ struct forget {
   enum forget_remainder obstacle; /* the kind of the files that `stuck` has left */
 };
 
+/* The time for which the cluster has had a majority without an outage, as far as this node knows. */
+struct majority_run {
+  bool is_unbroken;            /* it lasts until now; else only `seen_term` counts */
+  uint64_t seen_ms, seen_term; /* when this node last saw the majority */
+  uint64_t age_ms;             /* at seen_ms */
+  uint64_t first_term;
+};
+
+struct fencing {
+  struct fence_record record;
+  struct majority_run majority;
+  bool has_notice; /* of a recovery, about which the cluster has not decided */
+  struct join_fence notice;
+  uint64_t notice_ms;            /* when it came */
+  uint64_t unopposed_heartbeats; /* for which this leader has repeated it */
+  uint64_t next_routine_ms;
+  char alarm[SENTENCE_BYTES_MAX];
+  uint64_t alarm_until_ms, next_log_ms;
+};
+
 struct node {
   struct node_options options;
   char name[NODE_NAME_BYTES_MAX + 1];
@@ -227,6 +248,7 @@ struct node {
   struct sent_hashes sent_hashes;
   struct events events;
   struct forget forget;
+  struct fencing fencing;
   struct {
     uint64_t applied;  /* store_unique_steps() when the last step was due */
     uint64_t retry_ms; /* when another is due, even if that number is the same */
@@ -363,6 +385,18 @@ void integrity_set_directory_gone(struct node *, bool is_gone);
 bool integrity_blocks_writes(const struct node *);
 void integrity_restart_if_documents_dropped(struct node *);
 void integrity_exit_if_directory_gone(struct node *);
+
+/* fencing.c */
+/* Answers the sender of an authentic datagram if it belongs to this cluster's predecessor. */
+void fencing_on_call(struct node *, const struct join_datagram *);
+void fencing_receive(struct node *, const struct join_datagram *); /* takes a JOIN_FENCE */
+void fencing_on_follower_connected(struct node *);
+/* To be called every heartbeat. */
+void fencing_watch(struct node *);
+/* Ends a node that is fenced, and returns whether it did. */
+bool fencing_exit_if_fenced(struct node *);
+/* Completes a view that has its members, and its other reasons to refuse writes. */
+void fencing_fill_view(struct node *, struct api_view *);
 
 /* unique_steps.c */
 /* Returns when unique_steps_propose() has something to do; UINT64_MAX: never. */

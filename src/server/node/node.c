@@ -323,6 +323,7 @@ static void tick(struct node *node) {
   node->view_is_shared = false;
   if (node->member && now_ms >= node->raft_wakeup_ms) consensus_step(node, &timeout);
   if (peers_watch(node->peers)) {
+    fencing_watch(node);
     peers_check_reach(node->peers);
     while (peers_end_silent(node->peers, &event)) consensus_heed(node, &event);
   }
@@ -379,7 +380,7 @@ void node_step(struct node *node, const struct node_event *event) {
   case NODE_START:
     assert(!node->started);
     node->started = true;
-    if (!standbys_refuse_start(node)) consensus_changed(node);
+    if (!fencing_exit_if_fenced(node) && !standbys_refuse_start(node)) consensus_changed(node);
     break;
   case NODE_TICK:
     node->wake_ms = UINT64_MAX; /* used up, even if it came early */

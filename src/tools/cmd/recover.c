@@ -6,6 +6,8 @@
 #include "client/client.h"
 #include "cmd/commands.h"
 #include "cmd/local_node.h"
+#include "disk/fence_file.h"
+#include "disk/history.h"
 #include "join/join.h"
 #include "offline/past.h"
 #include "store/image.h"
@@ -24,7 +26,14 @@
 #include <time.h>
 #include <unistd.h>
 
+/* JavaScript's numbers are exact up to 2^53. This leaves room for the jump, and for 10^15 writes after it. */
+#define RECOVERABLE_INDEX_MAX (UINT64_C(7) << 50)
+
 /* ---- Reading the old data ---- */
+
+static bool lacks_image(const struct disk_found *found) {
+  return found->snapshot.index > 0 && found->image == NULL;
+}
 
 /* Fails if there is nothing to recover, or if the requested revision is not available. An empty configuration
  * without a snapshot means that the node never received data from its cluster. */
@@ -40,6 +49,14 @@ static int check_recoverable(const struct disk_found *found, const struct recove
   } else if (configuration->members_n == 0 && found->snapshot.index == 0) {
     disk_fault_set(fault, "this node has not yet received any data from the cluster that it joined, so there "
                           "is nothing to recover");
+  } else if (lacks_image(found) && !request->uses_new_directory) {
+    /* A recovery in place deletes the history before the new snapshot is durable. */
+    disk_fault_set(fault,
+                   "the newest snapshot is damaged, but the history can replace it. That needs another "
+                   "directory: pass --into DIR --fence, and then move DIR to the place of this one");
+  } else if (found->last_index > RECOVERABLE_INDEX_MAX) {
+    disk_fault_set(fault,
+                   "the revisions of this cluster are too high for another recovery: restore a backup");
   } else if (is_alone && until == UINT64_MAX && !request->uses_new_directory) {
     disk_fault_set(
         fault, "this node is already the only voter of its cluster and needs no recovery: start it normally");
@@ -80,7 +97,7 @@ static int build_from_history(const struct files *files, const struct disk_found
   int error = open_past(files, false, key, &past, fault);
   if (error != 0) return error;
   error = past_build_store(past, until, store, fault);
-  if (error == CORACLE_ENOTFOUND && past_oldest(past) >= first)
+  if (error == CORACLE_ENOTFOUND && !lacks_image(found) && past_oldest(past) >= first)
     disk_fault_set(fault,
                    "revision %" PRIu64
                    " has been compacted into a snapshot; this directory has revisions %" PRIu64 " to %" PRIu64
@@ -90,14 +107,51 @@ static int build_from_history(const struct files *files, const struct disk_found
   return error;
 }
 
+static int build_store(const struct files *files, const struct disk_found *found, uint64_t until,
+                       const uint8_t key[STORE_HASH_KEY_BYTES], struct store **store,
+                       struct disk_fault *fault) {
+  if (!lacks_image(found) && until >= state_first_revision(found))
+    return state_build(found, until, key, store, fault);
+  const uint64_t base = smaller_of(until, found->snapshot.index);
+  const int error = build_from_history(files, found, base, key, store, fault);
+  return error != 0 ? error : state_replay(found, *store, base, until, fault);
+}
+
+/* Finds the term and the members of the newest snapshot in the history. Returns false if that snapshot is
+ * intact, or if the history does not lead up to it. */
+static bool describe_damaged_snapshot(const struct files *files, struct coracle_raft_snapshot *snapshot) {
+  struct disk_fault ignored;
+  struct history *history;
+  struct snapshot_reader *base;
+  struct log_record entry = {0};
+  struct meta meta;
+  int damaged_n;
+  if (meta_read(files, &meta, &damaged_n, &ignored) != 0 || meta.snapshot == 0) return false;
+  if (history_open(files, 0, &history, &ignored) != 0) return false;
+  *snapshot = (struct coracle_raft_snapshot){0};
+  int error = history_seek(history, meta.snapshot, &base, &ignored);
+  if (error == 0 && base != NULL) {
+    *snapshot = *snapshot_reader_of(base);
+    snapshot_reader_free(base);
+  }
+  while (error == 0 && snapshot->index < meta.snapshot) {
+    error = history_next(history, &entry, &ignored);
+    if (error != 0 || entry.index == 0) break;
+    snapshot->index = entry.index;
+    snapshot->term = entry.term;
+    if (entry.entry_type == CORACLE_RAFT_CONFIGURATION)
+      error = coracle_raft_configuration_decode(entry.data.at, entry.data.n, &snapshot->configuration);
+  }
+  history_free(history);
+  return error == 0 && entry.index == meta.snapshot;
+}
+
 /* Builds the documents at the requested revision. Then builds the newest ones, to find the changes that the
  * recovery will undo. */
 static int replay_log_for_recovery(const struct files *files, const struct disk_found *found,
                                    const uint8_t key[STORE_HASH_KEY_BYTES], struct recovery *recovery,
                                    struct loaded_data *loaded_data, struct disk_fault *fault) {
-  const bool is_in_log = recovery->until >= state_first_revision(found);
-  int error = is_in_log ? state_build(found, recovery->until, key, &loaded_data->store, fault)
-                        : build_from_history(files, found, recovery->until, key, &loaded_data->store, fault);
+  int error = build_store(files, found, recovery->until, key, &loaded_data->store, fault);
   if (error != 0) return error;
   loaded_data->view = store_view_take(loaded_data->store);
   const struct store_numbers *numbers = store_view_numbers(loaded_data->view);
@@ -109,12 +163,12 @@ static int replay_log_for_recovery(const struct files *files, const struct disk_
   recovery->rights = state_rights(loaded_data->store);
   if (recovery->until == recovery->last_index) return 0;
   const struct state_hash tokens = store_tokens_hash(loaded_data->store);
-  if (is_in_log) {
+  if (recovery->until >= found->snapshot.index) {
     error = state_replay(found, loaded_data->store, recovery->until, recovery->last_index, fault);
   } else {
     store_free(loaded_data->store);
     loaded_data->store = NULL;
-    error = state_build(found, recovery->last_index, key, &loaded_data->store, fault);
+    error = build_store(files, found, recovery->last_index, key, &loaded_data->store, fault);
   }
   if (error != 0) return error;
   recovery->reverts_rights = !state_hash_equal(tokens, store_tokens_hash(loaded_data->store));
@@ -130,17 +184,29 @@ static int try_load_data(const struct files *files, const struct recovery_reques
                          struct recovery *recovery, struct loaded_data *loaded_data,
                          struct disk_fault *fault) {
   struct disk_found found;
+  struct coracle_raft_snapshot damaged;
+  struct disk_fault ignored;
   *loaded_data = (struct loaded_data){0};
   int error = disk_read(files, options, &loaded_data->disk, &found, fault);
+  if ((error == CORACLE_EDAMAGED || error == CORACLE_EIO) && describe_damaged_snapshot(files, &damaged)) {
+    struct disk_options without_snapshot = *options;
+    without_snapshot.damaged_snapshot = &damaged;
+    error = disk_read(files, &without_snapshot, &loaded_data->disk, &found, fault);
+  }
   if (error != 0) return error;
   *recovery = (struct recovery){.id = found.id,
                                 .term = found.raft.term,
                                 .last_index = found.last_index,
                                 .snapshot_index = found.snapshot.index,
+                                .last_term = found.snapshot.term,
+                                .has_damaged_snapshot = lacks_image(&found),
                                 .until = request->until == UINT64_MAX ? found.last_index : request->until,
                                 .configuration = found.snapshot.configuration};
   memcpy(recovery->cluster, found.cluster, sizeof recovery->cluster);
   memcpy(recovery->cut, found.cut, sizeof recovery->cut);
+  if (found.last_index > found.snapshot.index) recovery->last_term = found.entries[found.entries_n - 1]->term;
+  memcpy(recovery->fence.cluster, found.cluster, CLUSTER_ID_BYTES);
+  (void)!fence_file_read(files, &recovery->fence, &ignored); /* the documents do not depend on it */
   for (size_t i = found.entries_n; i-- > 0 && found.entries[i]->index > found.snapshot.index;) {
     const struct coracle_raft_entry *entry = found.entries[i];
     if (entry->type == CORACLE_RAFT_CONFIGURATION &&
@@ -192,24 +258,35 @@ static size_t read_snapshot_bytes(void *argument, uint8_t *out, size_t n) {
   return got;
 }
 
+/* Clients may remember revisions that this node lacks, and those of another recovery of the same directory.
+ * The margin skips the former. The time in microseconds skips the latter, since no cluster writes a million
+ * entries a second. If the clock is wrong, or the log ahead of it, its low bits still tell recoveries apart.
+ */
+uint64_t recovery_first_revision(uint64_t last_index, uint64_t wall_ms) {
+  const uint64_t least = last_index + DISK_RECOVERY_MARGIN, wall_us = wall_ms * 1000;
+  if (wall_us >= least && wall_ms < (UINT64_C(1) << 52) / 1000) return wall_us;
+  return least + wall_us % (UINT64_C(1) << 42);
+}
+
 /* Returns the metadata of the new cluster's snapshot, as if the node had led the next term and made itself
- * the only voter. Its index follows the old log's last one, so that revisions that were rolled back, which
- * clients may remember, are never reused. */
-static struct coracle_raft_snapshot make_snapshot_metadata(const struct recovery *recovery, uint64_t id,
+ * the only voter. */
+static struct coracle_raft_snapshot make_snapshot_metadata(const struct recovery *recovery,
+                                                           const struct recovered_node_identity *identity,
                                                            const struct snapshot_source *image) {
+  const uint64_t index = recovery_first_revision(recovery->last_index, identity->start_min);
   const struct coracle_raft_configuration *configuration = &recovery->configuration;
-  struct coracle_raft_snapshot snapshot = {.index = recovery->last_index + 1,
+  struct coracle_raft_snapshot snapshot = {.index = index,
                                            .term = recovery->term + 1,
                                            .bytes = image_encoder_bytes(image->encoder),
                                            .tag = image_encoder_tag(image->encoder),
-                                           .configuration_index = recovery->last_index + 1};
+                                           .configuration_index = index};
   /* A node that is missing from the configuration takes the first member's name and addresses, or zeros if
    * there is none. That is harmless, because the node corrects them when it becomes leader. */
   const struct coracle_raft_member *self = coracle_raft_configuration_find(configuration, recovery->id);
   struct coracle_raft_member *member = &snapshot.configuration.members[0];
   snapshot.configuration.members_n = 1;
   *member = self != NULL ? *self : configuration->members[0];
-  member->id = id;
+  member->id = identity->id;
   member->voter = true;
   struct join_member info;
   if (join_member_decode(member, &info) == 0 && info.is_standby) {
@@ -261,6 +338,19 @@ static int create_in_new_directory(const struct files *into, const struct disk_o
   return error;
 }
 
+/* The file has the new cluster's name, so it has no effect before that cluster exists. */
+static int write_predecessor(const struct files *files, const struct recovery *recovery,
+                             const struct recovered_node_identity *identity, struct disk_fault *fault) {
+  struct fence_record record = {
+      .predecessor = {.member = recovery->id, .term = recovery->last_term, .wall_ms = identity->start_min}};
+  memcpy(record.cluster, identity->cluster, CLUSTER_ID_BYTES);
+  memcpy(record.predecessor.cluster, recovery->cluster, CLUSTER_ID_BYTES);
+  /* If a recovered node is recovered again while it is alone, only the first cluster has nodes to return. */
+  if (recovery->configuration.members_n == 1 && !cluster_id_is_none(recovery->fence.predecessor.cluster))
+    record.predecessor = recovery->fence.predecessor;
+  return fence_file_write(files, &record, fault);
+}
+
 int recovery_execute(const struct files *files, const struct recovery_request *request,
                      const struct recovered_node_identity *identity, const uint8_t key[STORE_HASH_KEY_BYTES],
                      struct disk_fault *fault) {
@@ -271,9 +361,10 @@ int recovery_execute(const struct files *files, const struct recovery_request *r
   int error = load_data(files, request, &options, key, &recovery, &loaded_data, fault);
   if (error != 0) return error;
   struct snapshot_source image = {.encoder = image_encoder_new(loaded_data.view)};
-  const struct coracle_raft_snapshot snapshot = make_snapshot_metadata(&recovery, identity->id, &image);
+  const struct coracle_raft_snapshot snapshot = make_snapshot_metadata(&recovery, identity, &image);
   if (request->uses_new_directory) {
     error = create_in_new_directory(request->into, &options, &snapshot, identity, &image, fault);
+    if (error == 0 && request->fences) error = write_predecessor(request->into, &recovery, identity, fault);
   } else {
     struct disk_replacement replacement = {.id = identity->id,
                                            .term = snapshot.term,
@@ -283,6 +374,7 @@ int recovery_execute(const struct files *files, const struct recovery_request *r
                                            .image = &image};
     memcpy(replacement.cluster, identity->cluster, sizeof replacement.cluster);
     error = disk_mend(loaded_data.disk, fault);
+    if (error == 0 && request->fences) error = write_predecessor(files, &recovery, identity, fault);
     if (error == 0) error = disk_replace(loaded_data.disk, &replacement, fault);
   }
   image_encoder_free(image.encoder);
@@ -339,6 +431,12 @@ static void append_data_summary(const struct recover_options *options, const str
                               "the first is %s. Write them again, or recover from another node.\n",
                  recovery->corrupt, recovery->first_corrupt);
   if (*recovery->cut != '\0') bytes_printf(out, "  %s\n", recovery->cut);
+  if (recovery->has_damaged_snapshot)
+    bytes_append_string(
+        out, "  The newest snapshot is damaged. The history replaces it, and nothing is missing.\n");
+  if (!cluster_id_is_none(recovery->fence.fenced_by))
+    bytes_printf(out, "  This node is fenced: cluster %s has already replaced its cluster.\n",
+                 cluster_id_to_hex(recovery->fence.fenced_by, cluster));
   if (configuration->members_n == 0)
     bytes_append_string(out, "  The list of members is lost. Recovery does not need it.\n");
   else if (self == NULL)
@@ -410,6 +508,22 @@ void recovery_append_description(const struct recover_options *options, const st
                  "\n"
                  "%s stays unchanged. The data listed above will be written to %s.\n",
                  options->path, options->into);
+  if (recovery->configuration.members_n == 1) return;
+  if (options->into != NULL && !options->fence) {
+    bytes_append_string(out,
+                        "The new cluster will not stop the old one. If it is to replace it, pass --fence.\n");
+    return;
+  }
+  bytes_append_string(
+      out, "\nThe old cluster will stop if it comes back and reaches this node, so keep the node's secret\n"
+           "and election address. For a drill, use --into without --fence.\n");
+  for (uint32_t i = 0; i < recovery->configuration.members_n; i++) {
+    const struct coracle_raft_member *member = &recovery->configuration.members[i];
+    struct join_member info;
+    if (member->id != recovery->id && join_member_is_standby(member))
+      bytes_printf(out, "The standby %s copies nothing until it joins again with an empty data directory.\n",
+                   join_member_name(member, &info));
+  }
 }
 
 /* ---- The command ---- */
@@ -436,13 +550,14 @@ static bool ask_confirmation(const struct recover_options *options) {
   return false;
 }
 
-static struct recovered_node_identity generate_recovery_identity(void) {
+static struct recovered_node_identity generate_recovery_identity(const struct recovery *recovery) {
   struct recovered_node_identity identity;
   do randombytes_buf(&identity.id, sizeof identity.id);
   while (identity.id == 0);
   randombytes_buf(identity.cluster, sizeof identity.cluster);
   /* A current timestamp in the cluster id makes the node treat the cluster as new and wait for others. */
   cluster_id_set_created_ms(identity.cluster, (uint64_t)time(NULL) * 1000);
+  cluster_id_set_recovered_from(identity.cluster, recovery->cluster);
   randombytes_buf(&identity.salt_seed, sizeof identity.salt_seed);
   identity.start_min = clock_wall_ms();
   return identity;
@@ -514,7 +629,9 @@ static void append_last_write_time(const struct files *files, bool in_use,
 
 /* Describes the recovery, asks for confirmation, and performs it. Returns the exit status. */
 static int confirm_and_run_recovery(const struct files *files, const struct recover_options *options) {
-  struct recovery_request request = {.until = UINT64_MAX, .uses_new_directory = options->into != NULL};
+  struct recovery_request request = {.until = UINT64_MAX,
+                                     .uses_new_directory = options->into != NULL,
+                                     .fences = options->into == NULL || options->fence};
   uint8_t key[STORE_HASH_KEY_BYTES];
   char cluster[CLUSTER_ID_TEXT_BYTES], message[MESSAGE_BYTES_MAX];
   struct disk_fault fault = {0};
@@ -534,17 +651,17 @@ static int confirm_and_run_recovery(const struct files *files, const struct reco
   text.n = 0;
   if (!ask_confirmation(options)) goto done; /* ask_confirmation() has printed the reason */
 
-  const struct recovered_node_identity identity = generate_recovery_identity();
+  const struct recovered_node_identity identity = generate_recovery_identity(&recovery);
   error = request.uses_new_directory
               ? recover_into_directory(files, &request, options, &identity, key, &fault)
               : recovery_execute(files, &request, &identity, key, &fault);
   if (error != 0) goto done;
   bytes_printf(&text, "\nNode %016" PRIx64 " is the only voter of cluster %s.\n", identity.id,
                cluster_id_to_hex(identity.cluster, cluster));
-  if (options->into == NULL)
+  if (request.fences)
     bytes_printf(&text, "Start the node with its previous options%s: coracle serve --data-dir %s\n",
                  is_of_standby(&recovery) ? ", but without --standby and the lost nodes in --peers" : "",
-                 options->path);
+                 request.uses_new_directory ? options->into : options->path);
   else
     bytes_printf(&text,
                  "To run the new cluster next to the old cluster, start the node with different addresses:\n"
@@ -556,6 +673,33 @@ done:
   if (error != 0 && *fault.text != '\0') fprintf(stderr, "coracle recover: %s\n", fault.text);
   bytes_close(&text);
   return status;
+}
+
+/* --unfence. Returns the exit status. */
+static int unfence(const struct files *files, const char *path) {
+  struct fence_record record = {0};
+  struct disk_fault fault;
+  struct meta meta = {0};
+  char successor[CLUSTER_ID_TEXT_BYTES];
+  int damaged_n;
+  int error = meta_read(files, &meta, &damaged_n, &fault);
+  memcpy(record.cluster, meta.stamp.cluster, CLUSTER_ID_BYTES);
+  if (error == 0) error = fence_file_read(files, &record, &fault);
+  if (error == 0 && cluster_id_is_none(record.fenced_by)) {
+    printf("%s is not fenced. Nothing was changed.\n", path);
+    return 0;
+  }
+  cluster_id_to_hex(record.fenced_by, successor);
+  fence_overrule(&record, record.fenced_by);
+  memset(record.fenced_by, 0, sizeof record.fenced_by);
+  if (error != 0 || fence_file_write(files, &record, &fault) != 0) {
+    fprintf(stderr, "coracle recover: %s\n", fault.text);
+    return 1;
+  }
+  printf("Cluster %s no longer fences this node. Stop that cluster before you start\n"
+         "the node, or both will take writes. Restart the clients that have used it.\n",
+         successor);
+  return 0;
 }
 
 static int is_unexpected_file(void *argument, const char *name) {
@@ -600,12 +744,13 @@ static int lock_and_recover(const struct files *files, const struct recover_opti
   const int lock = data_dir_open(options->path, message, sizeof message);
   if (lock < 0) {
     fprintf(stderr, "coracle recover: %s%s\n", message,
-            lock == CORACLE_EBUSY
+            lock == CORACLE_EBUSY && !options->unfence
                 ? ": stop the node, or pass --into DIR, which leaves this directory unchanged"
                 : "");
     return 1;
   }
-  const int status = confirm_and_run_recovery(files, options);
+  const int status =
+      options->unfence ? unfence(files, options->path) : confirm_and_run_recovery(files, options);
   data_dir_close(lock);
   return status;
 }
@@ -624,6 +769,10 @@ static void switch_to_directory_owner(const struct recover_options *options) {
 
 static int recover(const struct recover_options *options) {
   struct files files;
+  if (options->unfence && (options->into != NULL || options->until != NULL || options->fence)) {
+    fputs("coracle recover: --unfence recovers nothing, so leave out --into, --until and --fence\n", stderr);
+    return 2;
+  }
   if (sodium_init() < 0) {
     fputs("coracle recover: cannot initialize libsodium\n", stderr);
     return 1;
@@ -653,6 +802,17 @@ int recover_command(int argc, char **argv) {
           .initial_help = "the new cluster overwrites the given data directory",
           .help = "Create the new cluster in this directory, which must be empty or missing. The original "
                   "data directory (DATA) then stays unchanged, and its node may keep running.",
+      },
+      {
+          FLAG_OPTION("fence", offsetof(struct recover_options, fence)),
+          .has_no_variable = true,
+          .help = "With --into, let the new cluster stop the old one if that comes back, as it always does "
+                  "without --into. Leave this out for a drill.",
+      },
+      {
+          FLAG_OPTION("unfence", offsetof(struct recover_options, unfence)),
+          .has_no_variable = true,
+          .help = "Recover nothing, but let a node start again that a recovered cluster has stopped.",
       },
       {
           FLAG_OPTION("yes", offsetof(struct recover_options, yes)),

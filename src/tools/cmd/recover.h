@@ -4,19 +4,23 @@
  * final entry makes this node the only member, and one snapshot holds the result. Documents keep their
  * revisions, and idempotency keys are kept. The cluster and the node get new ids, because other nodes may
  * still rely on votes and acknowledgements given under the old ones. disk_replace() swaps the directory's
- * contents atomically.
+ * contents atomically. New revisions begin far beyond the old ones, and the new cluster remembers the old
+ * one, in order to fence it (node/fencing.c).
  *
  * The command can also go back to an earlier revision, for example to undo a dropped collection. And it can
  * create the new cluster in another directory, which leaves the old directory and its cluster untouched. */
 #ifndef CORACLE_CMD_RECOVER_H
 #define CORACLE_CMD_RECOVER_H
 
+#include "base/fence.h"
 #include "offline/offline.h"
 
 struct recover_options {
   const char *path;
   const char *until; /* the revision or time to recover; NULL means the newest revision */
   const char *into; /* the directory for the new cluster; NULL replaces the contents of `path` */
+  bool fence;       /* with `into`: the new cluster fences the old one */
+  bool unfence;     /* recover nothing, and let a fenced node start again */
   bool yes;         /* do not ask for confirmation */
 };
 
@@ -26,6 +30,9 @@ struct recovery {
   uint8_t cluster[CLUSTER_ID_BYTES];
   uint64_t term;
   uint64_t last_index, snapshot_index;
+  uint64_t last_term;        /* of the entry at last_index */
+  bool has_damaged_snapshot; /* the history stands in for it */
+  struct fence_record fence; /* of the old cluster */
   uint64_t until; /* the revision to recover; equals last_index if nothing is rolled back */
   uint64_t documents, document_bytes, keys, revision;
   uint64_t corrupt; /* the number of documents that are not valid JSON */
@@ -41,6 +48,7 @@ struct recovery_request {
   uint64_t until;             /* the revision to recover; UINT64_MAX means the newest */
   bool in_use;                /* a running node is using the directory, so a failed read is retried */
   bool uses_new_directory;    /* the new cluster is created elsewhere, and the old directory is only read */
+  bool fences;                /* the new cluster stops the old one if that comes back */
   const struct files *into;   /* the empty new directory; only recovery_execute() needs it */
 };
 
@@ -51,6 +59,9 @@ struct recovered_node_identity {
   uint64_t start_min; /* minimum for the number that grows with each node start: the Unix time in ms */
   uint64_t salt_seed;
 };
+
+/* Returns the first revision of a cluster that is recovered at that time from a log with that last index. */
+uint64_t recovery_first_revision(uint64_t last_index, uint64_t wall_ms);
 
 /* Reads the directory and fills in *recovery, changing nothing. `key` seeds the store's hash function. Fails
  * like disk_read(), or with CORACLE_ENOTFOUND if there is nothing to recover or no such revision. */

@@ -171,6 +171,20 @@ static struct exchange exchange_start(struct api *api, const struct api_view *vi
   return x;
 }
 
+/* Rejects a request for data if this node, or the client, knows that a recovery has replaced this cluster. */
+static bool require_current_cluster(const struct exchange *x) {
+  const struct slice replaced = http_request_header(x->request, HTTP_CORACLE_PREDECESSOR);
+  char id[CLUSTER_ID_TEXT_BYTES];
+  if (x->route->need < NEED_READ) return true;
+  if (x->view->replaced != NULL) return reject_request(x, PROBLEM_NOT_READY, "%s", x->view->replaced);
+  if (replaced.n == 0 || !header_has_item(replaced, slice_of(cluster_id_to_hex(x->view->cluster, id))))
+    return true;
+  return reject_request(
+      x, PROBLEM_NOT_READY,
+      "This client has used a recovered cluster that has replaced this cluster, as its header "
+      "Coracle-Predecessor says. Use the new cluster's nodes, or restart the client to go back.");
+}
+
 /* Finds the route, and checks the request's origin and the client's rights. */
 static enum access check_head(struct exchange *x) {
   const struct http_request *request = x->request;
@@ -190,7 +204,7 @@ static enum access check_head(struct exchange *x) {
     return ACCESS_DENIED;
   }
   x->call->is_shared = request_is_forwarded(request) && !request->streams;
-  if (!content_negotiate(x)) return ACCESS_DENIED;
+  if (!require_current_cluster(x) || !content_negotiate(x)) return ACCESS_DENIED;
   return access_evaluate(x);
 }
 

@@ -143,6 +143,11 @@ void response_begin(const struct response *r, int status, enum cache_policy cach
     http_response_header(r->out, "Coracle-Node", slice_of(r->api->name));
     http_response_line(r->out, slice_of("Coracle-Role"), role_name(r->view->role));
   }
+  if (r->view->predecessor != NULL && !r->hides_node_details) {
+    char id[CLUSTER_ID_TEXT_BYTES];
+    http_response_header(r->out, "Coracle-Predecessor",
+                         slice_of(cluster_id_to_hex(r->view->predecessor, id)));
+  }
   if (r->revision_before != 0)
     http_response_header_u64(r->out, "Coracle-Revision-Before", r->revision_before);
   if (r->stale && r->view->freshness_known)

@@ -90,6 +90,7 @@ struct api_diagnostics {
   const char *no_vote_reason;   /* why some learners are not promoted */
   const char *writes_stalled;   /* why this leader's writes do not reach a majority */
   const char *handover_failure; /* why this leader could not transfer its leadership */
+  const char *other_cluster;    /* a warning that both clusters of a recovery have running nodes */
   const struct api_raft_log_stats *progress;
   const struct api_request_counters *requests;
   const struct api_events *events;
@@ -122,6 +123,8 @@ struct api_view {
   size_t members_n;
   const struct api_member *leader; /* points into `members`; NULL if no leader is in contact */
   const char *no_leader_reason;    /* a message for clients that explains why `leader` is NULL */
+  const uint8_t *predecessor;      /* the id of the cluster that this one has replaced; or NULL */
+  const char *replaced;            /* a message for clients if a recovered cluster has replaced this one */
 
   /* These fields say how far the local store has caught up with the cluster. */
   uint64_t commit, applied;                   /* the Raft commit index, and the last applied log index */

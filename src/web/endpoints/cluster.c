@@ -326,6 +326,7 @@ static enum api_action respond_node_is_lagging(const struct exchange *x) {
 /* Responds with 503 and returns true if this node knows, without asking the leader, that reads would fail. */
 static bool reject_if_reads_would_fail(const struct exchange *x) {
   const struct api_view *view = x->view;
+  if (view->replaced != NULL) return !reject_request(x, PROBLEM_NOT_READY, "%s", view->replaced);
   if (x->consistency.stale && !view->is_stopping) return false;
   if (view->is_stopping)
     respond_not_ready(&x->response, "This node is stopping; ask another node.");

@@ -191,6 +191,8 @@ static void add_local_findings(struct bytes *out, const struct api_view *view,
                 "Node %s has dropped %" PRIu64 " datagram%s encrypted with a different secret. Give all "
                 "nodes the same secret file, and restart the nodes whose file you changed.",
                 view->name, view->report.undecrypted_n, plural_suffix(view->report.undecrypted_n));
+  if (view->report.other_cluster != NULL)
+    add_finding(out, "two_clusters", WARNING, view->name, "%s", view->report.other_cluster);
   /* Check --max-data-bytes only on a follower. A leader over its limit already reports writes_refused. */
   if (view->role != CORACLE_RAFT_LEADER && facts->data_bytes_max > 0 &&
       facts->data_bytes > facts->data_bytes_max)

@@ -26,6 +26,7 @@
   X(CORACLE_HAS_TOKENS, "Coracle-Has-Tokens")                                                                \
   X(CORACLE_LEVEL, "Coracle-Level")                                                                          \
   X(CORACLE_PIPELINED, "Coracle-Pipelined")                                                                  \
+  X(CORACLE_PREDECESSOR, "Coracle-Predecessor")                                                              \
   X(EXPECT, "Expect")                                                                                        \
   X(HOST, "Host")                                                                                            \
   X(IDEMPOTENCY_KEY, "Idempotency-Key")                                                                      \

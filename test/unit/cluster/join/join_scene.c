@@ -74,6 +74,9 @@ static void say_sent(struct scene *s, const struct join_action *action) {
   case JOIN_PROBED:
     say(s, "PROBED to %s", to);
     return;
+  case JOIN_FENCE:
+    say(s, "FENCE to %s", to);
+    return;
   case JOIN_REMOVED:
     say(s, "REMOVED to %s", to);
     return;

@@ -33,6 +33,7 @@
 #include "base/list.h"
 #include "base/memory.h"
 #include "node/bulk_change.h"
+#include "node/fencing.h"
 #include "node/node.h"
 
 #include <assert.h>
@@ -469,6 +470,12 @@ bool node_committed(const struct node *node, struct node_commit *commit) {
 uint64_t node_fresh_ms(const struct node *node, uint64_t now_ms) {
   (void)node;
   return now_ms;
+}
+
+struct fence_record *node_fence_record(struct node *node) {
+  static struct fence_record none;
+  (void)node;
+  return &none;
 }
 
 struct last_backup *node_last_backup(struct node *node) {

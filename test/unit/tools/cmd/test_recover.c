@@ -20,7 +20,7 @@
 static const struct recovered_node_identity identity = {
     .id = 0x7777, .cluster = {0xee, 0xff}, .start_min = 1000, .salt_seed = 3};
 
-static const struct recovery_request newest = {.until = UINT64_MAX};
+static const struct recovery_request newest = {.until = UINT64_MAX, .fences = true};
 
 enum outcome { OLD, NEW };
 
@@ -30,8 +30,9 @@ static void assert_new(const struct scene *scene, const struct disk_found *found
   assert_int_equal(found->id, identity.id);
   assert_memory_equal(found->cluster, identity.cluster, CLUSTER_ID_BYTES);
   assert_int_equal(found->entries_n, 0);
-  assert_int_equal(found->snapshot.index, scene->last_index + 1);
-  assert_int_equal(found->snapshot.configuration_index, scene->last_index + 1);
+  assert_int_equal(found->snapshot.index, recovery_first_revision(scene->last_index, identity.start_min));
+  assert_int_equal(found->snapshot.configuration_index,
+                   recovery_first_revision(scene->last_index, identity.start_min));
   assert_int_equal(found->snapshot.configuration.members_n, 1);
   const struct coracle_raft_member *self = &found->snapshot.configuration.members[0];
   assert_int_equal(self->id, identity.id);
@@ -90,7 +91,7 @@ static void assert_tidy(const struct scene *scene, const struct fake_files *file
   char expected[FILES_NAME_BYTES_MAX];
   size_t n;
   char **names = fake_files_names(files, &n);
-  snapshot_name(scene->last_index + 1, expected);
+  snapshot_name(recovery_first_revision(scene->last_index, identity.start_min), expected);
   for (size_t i = 0; i < n; i++) {
     assert_true(strncmp(names[i], "log/", 4) != 0);
     assert_true(strncmp(names[i], "snapshot/", 9) != 0 || strcmp(names[i], expected) == 0);
@@ -188,11 +189,22 @@ TEST(test_the_node_leads_alone) {
   assert_int_equal(coracle_raft_step(raft, &event, &effects), 0);
   coracle_raft_status(raft, 2, &status);
   assert_int_equal(status.role, CORACLE_RAFT_LEADER);
-  assert_int_equal(status.last_index, scene.last_index + 2); /* its no-op */
+  assert_int_equal(status.last_index, found.snapshot.index + 1); /* its no-op */
   coracle_raft_free(raft);
   disk_found_close(&found);
   disk_free(disk);
   scene_close(&scene);
+}
+
+TEST(test_revisions_jump_ahead_by_any_clock) {
+  static const uint64_t clocks_ms[] = {0, 1795000000000, 99999999999999}, logs[] = {7, 1795000000000000};
+  for (size_t i = 0; i < sizeof clocks_ms / sizeof *clocks_ms; i++) {
+    for (size_t k = 0; k < sizeof logs / sizeof *logs; k++) {
+      const uint64_t first = recovery_first_revision(logs[k], clocks_ms[i]);
+      assert_in_range(first, logs[k] + 4000000000, UINT64_C(1) << 52);
+      assert_true(recovery_first_revision(logs[k], clocks_ms[i] + 1000) >= first + 1000000);
+    }
+  }
 }
 
 TEST(test_there_may_be_nothing_to_recover) {
@@ -244,7 +256,7 @@ TEST(test_only_what_was_cut_short_is_removed) {
     int64_t after_last;
     uint64_t generation;
     bool is_removed;
-  } cases[] = {{1, 3, true}, {1, 4, false}, {2, 3, false}, {0, 3, false}};
+  } cases[] = {{1, 3, true}, {DISK_RECOVERY_MARGIN, 3, true}, {1, 4, false}, {2, 3, false}, {0, 3, false}};
   for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
     struct scene scene = scene_new(SCENE_LOG, 9);
     const struct disk_options options = scene_options();
