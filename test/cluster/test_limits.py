@@ -122,18 +122,18 @@ CONSTANTS = {
     "Requests from one address that lack a needed token": ("REFUSED_MAX", 1),
     "Rejected lines that a restore lists": ("RESTORE_LISTED_MAX", 1),
     "Documents that a restore tries again after a unique conflict": ("POSTPONED_BYTES_MAX", 1),
-    "Imports": ("import_slots", 1),
+    "Imports and restores": ("IMPORTS_MAX", 1),
     "Bytes of a schema": ("SCHEMA_BYTES_MAX", 1),
     "Subschemas that apply to one value": ("SCHEMA_BRANCHES_MAX", 1),
     "Bytes of a `pattern`": ("SCHEMA_PATTERN_BYTES_MAX", 1),
     "Steps of a `pattern`: characters, classes and operators, with `{9}` written out": ("SCHEMA_PATTERN_STEPS_MAX", 1),
     "Significant digits of `multipleOf`": ("SCHEMA_DIVISOR_DIGITS_MAX", 1),
     "Characters of a number": ("SCHEMA_NUMBER_BYTES_MAX", 1),
-    "Declarations of schemas": ("declaration_slots", 1),
-    "Exports": ("export_slots", 1),
-    "Filtered, sorted or grouped lists": ("list_slots", 1),
+    "Exports and backups": ("JOBS_OF_A_KIND_MAX", 1),
+    "Filtered, sorted or grouped lists, and transactions that check such lists; short ones are not counted":
+        ("JOBS_OF_A_KIND_MAX", 1),
     "Sorted documents of a change by filter or a CSV export": ("SELECTION_SORTED_MAX", 1),
-    "Changes by filter, other than claims": ("change_slots", 1),
+    "Changes by filter other than claims, and declarations of schemas": ("JOBS_OF_A_KIND_MAX", 1),
     "Bytes of a read, without `filter`": ("READ_FIELDS_BYTES_MAX", 1),
     "Values that a request expands": ("READING_LOOKUPS_MAX", 1),
     "Bytes of the results of reads, or of a page with `expand`": ("READING_BYTES_MAX", 1),
@@ -178,7 +178,7 @@ def number_of(text):
 
 
 def constant(name):
-    (value,) = {match[1] for source in SOURCES if (match := re.search(rf"\b{name} = \{{?([\d *-]+)", source))}
+    (value,) = {match[1] for source in SOURCES if (match := re.search(rf"\b{name} = ([\d *-]+)", source))}
     return eval(value)  # arithmetic with numbers only
 
 

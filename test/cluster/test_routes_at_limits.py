@@ -99,6 +99,7 @@ def send(node, method, target, body, headers):
 
 
 @pytest.mark.long
+@pytest.mark.limit_s(150 * AT_ONCE)
 @pytest.mark.skipif(is_sanitized(), reason="sanitizers map terabytes")
 def test_every_route_at_its_limits(make_cluster):
     cluster = make_cluster(3, [*STEADY, "--follower-writes", "forward"])
