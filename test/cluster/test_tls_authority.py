@@ -1,7 +1,9 @@
 """Goal: with --tls-authority, a node always has a certificate that strict clients accept.
-Method: libfaketime sets the node's clock back, so that clients with the real clock can judge its certificates."""
+Method: libfaketime sets the node's clock back, so that clients with the real clock can judge its certificates.
+With CORACLE_RENEWALS set, the node gets no signal to renew, which takes a minute."""
 
 import contextlib
+import os
 import signal
 import ssl
 import subprocess
@@ -57,11 +59,13 @@ def test_renewal(make_cluster, tmp_path):
 
     seen = []
     with connect(node, authority.file) as kept:
-        with Background([lambda: write(kept), *[lambda: seen.append(days_left(node, authority.file))] * 3]) as load:
+        clients = [lambda: write(kept), *[lambda: seen.append(days_left(node, authority.file))] * 3]
+        with Background(clients, pause_s=0.01) as load:
             load.wait_for(20, lambda: len(seen))
             set_clock(0)
-            node.send_signal(signal.SIGHUP)  # in place of waiting a minute
-            wait_until("the certificate is renewed", lambda: seen[-1] > 58.5)
+            if "CORACLE_RENEWALS" not in os.environ:
+                node.send_signal(signal.SIGHUP)
+            wait_until("the certificate is renewed", lambda: seen[-1] > 58.5, 60 + DEADLINE_S)
             node.send_signal(signal.SIGHUP)
             node.wait_logged("certificate .* is unchanged")
             (tmp_path / "authority.key").write_text("damaged")

@@ -30,6 +30,22 @@ function checkedSeconds(name, value) {
   throw new TypeError(`${name} must be a number of seconds.`);
 }
 
+/** @param {string} name @param {string} [ca] which fetch() cannot use */
+function checkedTransport(name, ca) {
+  if (!['auto', 'sockets', 'fetch'].includes(name)) {
+    throw new TypeError('transport must be "auto", "sockets" or "fetch".');
+  }
+  const { node, bun } = environment.process?.versions ?? {};
+  const hasSockets = node && !bun;
+  if (name === 'sockets' && !hasSockets) {
+    throw new TypeError('The transport "sockets" needs Node.js. Leave the option out.');
+  }
+  if (ca && (name === 'fetch' || !hasSockets)) {
+    throw new TypeError('ca needs the sockets of Node.js. For fetch(), set NODE_EXTRA_CA_CERTS instead.');
+  }
+  return ca ? 'sockets' : name;
+}
+
 export class Cluster {
   #nodes;
   #transportName;
@@ -45,20 +61,9 @@ export class Cluster {
   constructor(nodes, options = {}) {
     const { token = environment.process?.env?.CORACLE_TOKEN, retrySeconds = 30, attemptSeconds = 8 } = options;
     this.#nodes = new Nodes(nodes);
-    this.#transportName = options.transport ?? 'auto';
-    if (!['auto', 'sockets', 'fetch'].includes(this.#transportName)) {
-      throw new TypeError('transport must be "auto", "sockets" or "fetch".');
-    }
-    const { node, bun } = environment.process?.versions ?? {};
-    if (this.#transportName === 'sockets' && (!node || bun)) {
-      throw new TypeError('The transport "sockets" needs Node.js. Leave the option out.');
-    }
     const ca = ArrayBuffer.isView(options.ca) ? new TextDecoder().decode(options.ca) : options.ca;
     if (ca && typeof ca !== 'string') throw new TypeError("ca must be a file's name, or certificates in PEM.");
-    if (ca && (!node || bun || this.#transportName === 'fetch')) {
-      throw new TypeError('ca needs the sockets of Node.js. For fetch(), set NODE_EXTRA_CA_CERTS instead.');
-    }
-    if (ca) this.#transportName = 'sockets';
+    this.#transportName = checkedTransport(options.transport ?? 'auto', ca);
     this.#sockets = socketTransportFor(ca);
     /** @type {api.ClientOptions['token']} */
     this.token = token;
