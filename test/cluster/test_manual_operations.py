@@ -75,7 +75,7 @@ def client_without_token(machines):
     requests = ("GET", "/v1/collections/items?consistency=stale", None), ("PUT", "/v1/collections/items/x", "{}")
 
     def keep_trying(address):
-        while not has_ended.wait(0.3):
+        while not has_ended.wait(0.7):
             for connect in (http.client.HTTPConnection, with_tls):
                 for request in requests:
                     with contextlib.suppress(OSError, http.client.HTTPException):
@@ -114,7 +114,7 @@ def test_the_life_of_a_cluster(tmp_path, early):
         for name in ("db4", "db6", "db7"):
             check_document(machines[name], token)
         for name in ("db1", "db2", "db3"):  # The old hosts have returned, and are fenced.
-            assert machines[name].run("coracle put items late {} --timeout 1s").returncode == 1
+            assert machines[name].run("coracle put items late {} --timeout 1s").returncode == 5  # unavailable
         assert "3 voters; 1 may fail" in machines["db4"].type("coracle status")
         assert '"oar"' in machines["db1"].type("cat /var/lib/offsite/coracle/*")
 
