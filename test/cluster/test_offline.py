@@ -288,7 +288,7 @@ def test_the_survivor_goes_on(make_cluster, options):
 
 def test_the_other_survivor_does_not_mix(make_cluster):
     """Goal: a node of the old cluster that is started beside the recovered one is told so, by both ids; it keeps
-    what it has and gives nothing; and the recovered one takes no writes while it is there."""
+    what it has and gives nothing; and the recovered one keeps taking writes."""
     cluster = make_cluster(3).start()
     leader, (survivor, other) = cluster.wait_formed()
     write_some(leader)
@@ -304,11 +304,8 @@ def test_the_other_survivor_does_not_mix(make_cluster):
     other.start()
     for node in (survivor, other):
         node.wait_logged(rf"two established clusters.*({old}.*{new}|{new}.*{old})")
-    refused = wait_until(
-        "the sole voter stops",
-        lambda: (answer := survivor.put("new", "{}")).status == 503 and answer,
-    )
-    assert refused.code == "writes_stopped", refused
+    other.wait_logged(f"cluster {new} has replaced this cluster")
+    assert survivor.put("new", "{}").status == 201
     assert other.view()["cluster_id"] == old
     assert other.request("PUT", "/v1/collections/items/new?wait_ms=0", "{}").status == 503
     other.kill()

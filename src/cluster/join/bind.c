@@ -223,8 +223,9 @@ void bind_hear_card(struct join *j, const struct join_situation *s, const struct
       bind_yield(j, "another new cluster was created at the same time and takes priority");
   } else if (card->established) {
     /* A drill must not stop the writes of its original, nor a leftover node those of a recovered cluster. */
-    if (cluster_id_is_recovered_from(j->cluster, datagram->cluster) && !card->leader) return;
-    if (!cluster_id_is_recovered_from(datagram->cluster, j->cluster)) j->rival_heard_ms = j->now_ms;
+    const bool is_leftover = cluster_id_is_recovered_from(j->cluster, datagram->cluster) && !card->leader;
+    if (!is_leftover && !cluster_id_is_recovered_from(datagram->cluster, j->cluster))
+      j->rival_heard_ms = j->now_ms;
     memcpy(j->rival, card->name, sizeof j->rival);
     if (j->rival_logged_ms != 0 && !join_elapsed(j, j->rival_logged_ms, RIVAL_MS)) return;
     j->rival_logged_ms = j->now_ms;

@@ -5,6 +5,7 @@
 #include "store/unique.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -267,11 +268,11 @@ int directory_scan(const struct files *files, const uint8_t key[STORE_HASH_KEY_B
         strcmp(name, "snapshot") == 0 || strcmp(name, HISTORY_FOLDER) == 0)
       continue;
     if (strcmp(name, "lock") == 0 || strcmp(name, "commit") == 0 || strcmp(name, "acknowledged") == 0 ||
-        strcmp(name, "last-backup") == 0)
+        strcmp(name, "last-backup") == 0 || fnmatch("fence-[0-9a-f]*", name, 0) == 0)
       add_file_to_totals(&scanner, name); /* disk_read() below checks those that a start depends on */
     else if (strcmp(name, "meta-new") == 0)
       add_unknown_file(&scanner, name, "left over from an interrupted first start");
-    else if (strcmp(name, "acknowledged-new") == 0)
+    else if (strcmp(name, "acknowledged-new") == 0 || strcmp(name, "fence-new") == 0)
       add_unknown_file(&scanner, name, "left over from an interrupted write");
     else
       add_unknown_file(&scanner, name, "not a Coracle file");
