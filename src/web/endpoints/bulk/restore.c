@@ -131,9 +131,10 @@ struct restore {
   size_t tokens_n;
   size_t tokens_done, tokens_proposed; /* done <= proposed <= n; those between wait for their result */
   size_t names_added;                  /* of tokens that are not there yet */
-  bool closes_first;                   /* tokens[0] is "anyone", and is stored before the documents */
+  bool closes_first;                   /* "anyone" has yet to be stored, before the documents */
+  size_t anyone_at;                    /* its position in `tokens` */
   bool has_own_grant;                  /* the client has no token, and keeps its rights for this restore */
-  uint64_t closed_revision;            /* of that record, once it is stored */
+  uint64_t closed_revision;            /* of "anyone", once it is stored */
   bool is_at_tokens;                   /* all else is stored */
 
   /* The restore ends early, once the batches in the log have their results. */
@@ -232,6 +233,7 @@ static enum api_action propose_tokens(struct exchange *x, struct restore *r, siz
   for (r->tokens_proposed = r->tokens_done;
        r->tokens_proposed < end && n < COMMAND_BATCH_MAX && bytes < WRITER_BATCH_BYTES;) {
     struct restored_token *token = &r->tokens[r->tokens_proposed++];
+    if (r->closed_revision != 0 && token == &r->tokens[r->anyone_at]) continue;
     const struct slice name = slice_of_bytes(&token->name);
     const struct store_record *current =
         r->replaces ? store_get(replica_store(x->replica), collection, name) : NULL;
@@ -257,14 +259,16 @@ static enum api_action propose_tokens(struct exchange *x, struct restore *r, siz
 /* Stores the rights of clients without a token. */
 static enum api_action close_cluster(struct exchange *x, struct restore *r) {
   if (r->job.proposals_n > 0) return API_WAITING;
-  const enum api_action action = propose_tokens(x, r, 1);
-  if (action == API_WORKING) r->tokens_done = 1;
+  r->tokens_done = r->anyone_at;
+  const enum api_action action = propose_tokens(x, r, r->anyone_at + 1);
+  if (action == API_WORKING) r->closes_first = false;
   return action;
 }
 
 /* A client without a token has just taken its own rights away. It keeps them until the restore ends. */
 static void note_closed(struct exchange *x, struct restore *r, uint64_t revision) {
   r->closed_revision = revision;
+  r->closes_first = false;
   r->has_own_grant = strcmp(x->call->grant->name, GRANT_ANYONE) == 0;
   if (!r->has_own_grant) return;
   struct grant *own = memory_alloc(sizeof *own);
@@ -345,6 +349,7 @@ static enum api_action respond_finished(struct exchange *x, const struct restore
 static enum api_action finish_tokens(struct exchange *x, struct restore *r) {
   struct error error;
   if (r->tokens_n > 0 && !r->is_at_tokens && !takes_tokens(x, &error)) return stop(x, r, 0, &error);
+  if (!r->is_at_tokens) r->tokens_done = 0;
   r->is_at_tokens = true;
   const enum api_action action = propose_tokens(x, r, r->tokens_n);
   return action != API_WORKING ? action : respond_finished(x, r);
@@ -536,9 +541,7 @@ static bool add_token(const struct exchange *x, struct restore *r, const struct 
                        n, name.at, other->name);
   }
   if (closes) {
-    const struct restored_token anyone = *token;
-    memmove(r->tokens + 1, r->tokens, (r->tokens_n - 1) * sizeof anyone);
-    r->tokens[0] = anyone;
+    r->anyone_at = r->tokens_n - 1;
     r->closes_first = true;
   }
   return true;
@@ -676,7 +679,7 @@ static enum api_action propose_due(struct exchange *x, struct restore *r, size_t
 static enum api_action propose(struct exchange *x, struct restore *r, size_t *budget) {
   const size_t full = r->filled;
   size_t proposed = 0, bytes = 0;
-  if (r->closes_first && r->tokens_done == 0) return close_cluster(x, r);
+  if (r->closes_first) return close_cluster(x, r);
   for (size_t i = 0; i < BATCHES_MAX; i++) {
     if (r->states[i] == BATCH_OPEN) continue;
     proposed++;
