@@ -185,6 +185,7 @@ TEST(a_leader_that_was_frozen_alone_decides_nothing) {
 TEST(notices_for_another_start_cluster_or_secret_are_ignored) {
   static const uint8_t other_secret[NODE_SECRET_BYTES] = {1};
   struct site s = recovered_site((struct world_options){.seed = 9});
+  world_run(s.w, DECISION_MS); /* the notice's age alone must not disarm it */
   const struct bytes late = notice_for(&s, 0);
   restart_together(&s);
   deliver(&s, 0, late);
