@@ -96,6 +96,8 @@ void replica_storage_has_room(struct replica *);
 bool replica_snapshot_covers_forget(const struct replica *);
 /* Whether storage had no room for that snapshot. The replica tries again every few seconds. */
 bool replica_forget_lacks_space(const struct replica *);
+/* Whether a snapshot of this node is on its way to storage. The log before it is dropped afterwards. */
+bool replica_is_storing_snapshot(const struct replica *);
 /* `log_bytes` of memory are for entries that a snapshot would take out of the log, and for outdated documents
  * that only an image has. Beyond that a snapshot is taken, or the image dropped. `left_bytes` are left: if an
  * image from a leader needs more, the documents of this node are dropped before it is complete. UINT64_MAX,

@@ -261,6 +261,10 @@ void snapshots_take(struct replica *r) {
   s->wanted = false;
 }
 
+bool replica_is_storing_snapshot(const struct replica *r) {
+  return r->snapshots.own != OWN_NONE;
+}
+
 bool replica_store_image(struct replica *r, struct coracle_raft_persist *persist) {
   /* Each chunk is synced, which takes as long for less. The memory that a chunk passes through is new at
    * first, and the kernel takes its time to provide it, so chunks grow to their size. */

@@ -605,6 +605,8 @@ bool consensus_settle(struct node *node) {
     any = true;
   }
   while (tend_snapshots(node)) any = true;
+  connections_await_snapshot(node->connections,
+                             node->memory_is_nearly_short && replica_is_storing_snapshot(node->replica));
   events_log_protocol_version(node);
   any = forget_step(node) || any;
   any = resources_report_to_leader(node) || any;

@@ -44,6 +44,13 @@ uint64_t log_memory_budget_bytes(uint64_t max_bytes, uint64_t left_bytes) {
   return left_bytes / 4 > min_bytes ? left_bytes / 4 : min_bytes;
 }
 
+/* The margin holds the copies of the large writes that are under way. */
+static bool is_nearly_short(uint64_t max_bytes, uint64_t free_bytes) {
+  enum { MARGIN_BYTES_MAX = 64 * 1024 * 1024 };
+  return free_bytes < max_bytes / MEMORY_PARTS * memory_thresholds[STORAGE_MEMORY_SHORT].begins_below +
+                          smaller_of(max_bytes / 3, MARGIN_BYTES_MAX);
+}
+
 bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t left_bytes) {
   static const char *const texts[] = {
       [STORAGE_FINE] = "is no longer low",
@@ -57,6 +64,7 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
       replica_evicted_bytes(node->replica) + replica_next_chunk_bytes(node->replica);
   const uint64_t free_bytes = left_bytes - smaller_of(left_bytes, promised_bytes);
   const enum storage_condition memory = classify_free_memory(node->memory, max_bytes, free_bytes);
+  node->memory_is_nearly_short = memory == STORAGE_FINE && is_nearly_short(max_bytes, free_bytes);
   /* A restart also loads the documents deleted since the last snapshot. Their size only lowers the log's
    * memory budget, so the next snapshot comes sooner. It must not block writes: users delete to free
    * memory. */

@@ -201,6 +201,11 @@ void connections_limit_memory(struct connections *c, uint64_t max_bytes, uint64_
   slots_limit_memory(c, spare_bytes);
 }
 
+void connections_await_snapshot(struct connections *c, bool awaits) {
+  if (c->awaits_snapshot && !awaits) c->may_resume = true;
+  c->awaits_snapshot = awaits;
+}
+
 bool accounts_are_tight(const struct connections *c) {
   return c->numbers.bytes > c->numbers.bytes_max / 2;
 }
@@ -217,6 +222,7 @@ static bool is_small(const struct connections *c, const struct account *account,
 }
 
 static bool has_room(const struct connections *c, const struct client *client, bool for_body) {
+  if (for_body && c->awaits_snapshot) return false;
   return c->numbers.bytes <= c->numbers.bytes_max / 4 * (for_body ? 2 : 3) ||
          is_small(c, client->account, list_is_linked(&client->waiting_link) ? 0 : waiting_bytes_of(client));
 }
@@ -225,7 +231,8 @@ bool accounts_must_wait(struct connections *c, struct client *client, bool for_b
   struct account *account = client->account;
   if (account == NULL) return false;
   if (client->is_shared && for_body) /* the answers to its earlier requests continue it */
-    return accounts_are_tight(c) && client->calls_bytes > c->numbers.bytes_max / SMALL_ACCOUNT_PART;
+    return (accounts_are_tight(c) || c->awaits_snapshot) &&
+           client->calls_bytes > c->numbers.bytes_max / SMALL_ACCOUNT_PART;
   if (client->is_shared || c->abandoning || has_room(c, client, for_body)) {
     stop_waiting(c, client);
     return false;

@@ -7,6 +7,8 @@
  * Memory. All jobs run while half of the memory for clients (accounts.c) is free. Beyond that, large jobs run
  * one at a time. Beyond three quarters, a job waits if its token's other requests are about to free memory.
  * A write waits for other writes from half on, since the log, the disk and each follower get a copy of them.
+ * Large writes also wait for a snapshot when the node's memory is nearly short. They would lengthen the log
+ * faster than the snapshot is written. A snapshot never waits for a job.
  *
  * No wait can deadlock. A job waits only for memory of jobs that do not wait here. One that has asked for a
  * latch was admitted before, and waits only for the large job, which loses that role when it stops running.
@@ -102,9 +104,14 @@ static bool others_will_free_memory(const struct connections *c, const struct ca
   return bytes > little;
 }
 
+static bool waits_for_snapshot(const struct connections *c, const struct call *call) {
+  return c->awaits_snapshot && call->is_write && call->bytes + call->api.wanted_bytes > SMALL_JOB_BYTES;
+}
+
 /* Returns true if the call has the memory for its next step. It may become the large job for that. */
 static bool take_memory(struct connections *c, struct call *call) {
   if (c->large_job == call) return true;
+  if (waits_for_snapshot(c, call) && call->api.reserved_bytes == 0) return false;
   const bool follows_large_jobs =
       is_new_change(call) && !list_is_empty(&call->account->queues[QUEUE_OF_LARGE_JOBS]);
   if (call->api.wanted_bytes < free_bytes(c) && !follows_large_jobs) return true;

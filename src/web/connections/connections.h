@@ -75,6 +75,8 @@ void connections_free(struct connections *);
 void connections_set_replica(struct connections *, struct replica *);
 /* The process may use so much memory, and has so much left. Clients get a part of it. */
 void connections_limit_memory(struct connections *, uint64_t max_bytes, uint64_t left_bytes);
+/* While `awaits` is true, large writes wait: a snapshot is about to free the memory that they need. */
+void connections_await_snapshot(struct connections *, bool awaits);
 
 struct connections_numbers {
   size_t connections;      /* open ones, of clients */

@@ -252,6 +252,7 @@ struct connections {
   struct call *large_job;          /* the only large one that runs while memory is tight; may be NULL */
   size_t reserved_bytes;           /* of all jobs; not a part of numbers.bytes */
   size_t ceiling_bytes;            /* the most that numbers.bytes may be, with the largest job */
+  bool awaits_snapshot;            /* see connections_await_snapshot() */
 
   /* The turn. */
   size_t slice_units;           /* as in connections_options */

@@ -109,6 +109,40 @@ TEST(nor_be_replaced_without_any_room) {
   world_free(w);
 }
 
+/* Sends a write when a snapshot begins. Returns true if it is answered only after the snapshot. */
+static bool waits_for_snapshot(uint64_t left_mib, const char *method, const char *target, const char *body) {
+  struct world *w = world_new_formed(&(struct world_options){
+      .seed = 1, .nodes = 1, .durable = true, .disk_us = 20000, .segment_bytes = 1 << 20});
+  struct replica *replica = world_node(w, 0)->replica;
+  struct bytes document = {0};
+  struct client client;
+  bytes_printf(&document, "{\"text\":\"%60000s\"}", "");
+  assert_answer(w, 0, "PUT", TARGET, bytes_text(&document), 201, NULL);
+  for (int i = 0; i < 40; i++) assert_answer(w, 0, "POST", COLLECTION, bytes_text(&document), 201, NULL);
+  process_step(w, 0,
+               (struct node_event){.type = NODE_MEMORY, .max_bytes = 128 << 20, .left_bytes = left_mib << 20});
+  replica_discard_log(replica);
+  process_poke(w, 0);
+  WORLD_UNTIL(w, replica_is_storing_snapshot(replica), LONG_MS);
+  client_open(&client, w, 0);
+  client_ask(&client, method, target, body != NULL ? body : bytes_text(&document));
+  WORLD_UNTIL(w, client_answers(&client) == 1, LONG_MS);
+  assert_int_equal(client_answer(&client, 0)->status, 200);
+  const bool has_waited = !replica_is_storing_snapshot(replica);
+  client_close(&client);
+  bytes_close(&document);
+  world_free(w);
+  return has_waited;
+}
+
+TEST(large_writes_wait_for_a_snapshot_before_memory_is_short) {
+  assert_true(waits_for_snapshot(50, "PUT", TARGET, NULL));
+  assert_true(waits_for_snapshot(50, "PATCH", COLLECTION "?text:exists=true&limit=5", "{\"n\":1}"));
+  assert_false(waits_for_snapshot(50, "PUT", TARGET, "{}"));
+  assert_false(waits_for_snapshot(100, "PUT", TARGET, NULL));
+  assert_false(waits_for_snapshot(100, "PATCH", COLLECTION "?text:exists=true&limit=5", "{\"n\":1}"));
+}
+
 /* ---- Followers ---- */
 
 TEST(a_majority_needs_room) {
