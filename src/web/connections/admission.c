@@ -177,12 +177,25 @@ static void shed(struct connections *c, struct call *call) {
   call_complete(c, call);
 }
 
+static bool queue_is_too_long(const struct connections *c, const struct call *call) {
+  const struct call *oldest = first_in(&call->account->queues[call->api.job_kind]);
+  return oldest != NULL && c->outbox->now_ms - oldest->queued_ms >= QUEUE_TOO_LONG_MS;
+}
+
+/* Only one first slice overtakes for each slice of the token's admitted scans, so no job starves. */
+bool admission_overtakes(const struct connections *c, const struct call *call) {
+  if (!call_lacks_slot(call) || !queue_is_too_long(c, call)) return false;
+  if (needs_slot(call)) return true;
+  if (call->account->has_overtaken) return false;
+  call->account->has_overtaken = true;
+  return true;
+}
+
 static void wait_for_slot(struct connections *c, struct call *call) {
   struct list *queue = &call->account->queues[call->api.job_kind];
-  const struct call *oldest = first_in(queue);
   assert(!call->api.blocks_others && !call->begun);
   if (call->has_scanned) call->account->wasted_units += SLICE_UNITS;
-  if (oldest != NULL && c->outbox->now_ms - oldest->queued_ms >= QUEUE_TOO_LONG_MS && can_be_shed(call)) {
+  if (queue_is_too_long(c, call) && can_be_shed(call)) {
     shed(c, call);
     return;
   }
@@ -223,7 +236,10 @@ bool admission_begin_step(struct connections *c, struct call *call) {
 }
 
 void admission_end_step(struct connections *c, struct call *call, size_t units) {
-  if (call->slot == JOB_SCAN) budget_spend(&call->account->wasted_units, units / WASTED_PART);
+  if (call->slot == JOB_SCAN) {
+    budget_spend(&call->account->wasted_units, units / WASTED_PART);
+    call->account->has_overtaken = false;
+  }
   call->has_scanned = call->api.job_kind == JOB_SCAN;
   if (call->slot != call->api.job_kind) set_slot(c, call, JOB_UNLIMITED);
   /* Thousands of requests may sleep until a change, and must not lengthen the list of admitted jobs. */

@@ -248,7 +248,11 @@ static bool is_runnable(const struct call *call) {
 }
 
 void call_wake(struct connections *c, struct call *call) {
-  if (is_runnable(call) && !list_is_linked(&call->runnable)) list_append(&c->runnable, &call->runnable);
+  if (!is_runnable(call) || list_is_linked(&call->runnable)) return;
+  if (!list_is_empty(&c->runnable) && admission_overtakes(c, call))
+    list_insert_before(list_first(&c->runnable), &call->runnable);
+  else
+    list_append(&c->runnable, &call->runnable);
 }
 
 void call_done(struct call *call) {

@@ -113,6 +113,7 @@ struct account {
   struct list queues[QUEUES_N];    /* of struct call */
   size_t job_slots_n[JOB_KINDS_N]; /* the slots that its jobs have */
   size_t wasted_units;             /* of first slices whose scans had to wait afterwards */
+  bool has_overtaken;              /* see admission_overtakes() */
 };
 #define ACCOUNT_OF_NEWCOMERS "new connections" /* no token has this name */
 
@@ -376,6 +377,8 @@ bool accounts_evict_stalled(struct connections *, struct client *);
 void accounts_enforce(struct connections *);
 
 /* admission.c */
+/* Returns true if the job goes before all runnable ones, because it is likely to get 503. */
+bool admission_overtakes(const struct connections *, const struct call *);
 /* Returns true if the job may take a step now. Otherwise it waits, or has got 503 and may be freed. */
 bool admission_begin_step(struct connections *, struct call *);
 void admission_end_step(struct connections *, struct call *, size_t units);

@@ -509,6 +509,15 @@ TEST(a_quick_list_needs_no_slot) {
   node_free(node);
 }
 
+TEST(a_refusal_does_not_wait_for_the_running_scans) {
+  start_shared(CONNECTIONS_MAX);
+  ask_at_once(JOBS_OF_A_KIND_MAX + 10, SLOW_LIST(""));
+  settle();
+  now_ms += QUEUE_TOO_LONG_MS;
+  assert_int_equal(ask_anew(SLOW_LIST("&consistency=stale"))->status, 503);
+  node_free(node);
+}
+
 /* The second write fails if the client has gone, and the shell then closes the connection. */
 TEST(a_list_writes_to_a_client_that_has_ended_its_input) {
   start_shared(CONNECTIONS_MAX);
