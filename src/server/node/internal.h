@@ -253,8 +253,8 @@ struct node {
     uint64_t applied;  /* store_unique_steps() when the last step was due */
     uint64_t retry_ms; /* when another is due, even if that number is the same */
   } unique_steps;
-  enum storage_condition memory; /* FINE, or one of the shortages of memory */
-  bool memory_is_nearly_short;   /* a few large writes would cause a shortage */
+  enum storage_condition memory;   /* FINE, or one of the shortages of memory */
+  bool memory_is_nearly_short;     /* a few large writes would cause a shortage */
   uint64_t next_memory_warning_ms; /* earliest time of the next low-memory warning */
   bool directory_is_gone;          /* the data directory was deleted, moved or unmounted */
   uint64_t next_directory_log_ms;  /* earliest time of the next log line about that */

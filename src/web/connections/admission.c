@@ -79,9 +79,15 @@ static bool is_large(const struct connections *c, const struct call *call) {
   return bytes > SMALL_JOB_BYTES || is_new_change(call);
 }
 
+/* A job that holds working memory goes on, to release it. */
+static bool waits_for_snapshot(const struct connections *c, const struct call *call) {
+  return c->awaits_snapshot && call->is_write && call->api.reserved_bytes == 0 &&
+         call->bytes + call->api.wanted_bytes > SMALL_JOB_BYTES;
+}
+
 /* Returns true if the call will go on while `waiter` waits. Only imports wait for the client of an import. */
-static bool is_under_way(const struct call *call, const struct call *waiter) {
-  if (call_is_queued(call)) return false;
+static bool is_under_way(const struct connections *c, const struct call *call, const struct call *waiter) {
+  if (call_is_queued(call)) return waits_for_snapshot(c, call);
   if (call->state == CALL_STARVES && waiter->body_streams) return true;
   if (call->state == CALL_WORKS && client_first_call(call->client) == call) return true; /* when it is read */
   return list_is_linked(&call->runnable) || call->state == CALL_WAITS || call->api.blocks_others;
@@ -99,19 +105,15 @@ static bool others_will_free_memory(const struct connections *c, const struct ca
     const struct call *other = CONTAINER_OF(at, struct call, admitted);
     if (!other->is_write && !accounts_are_nearly_full(c)) continue;
     const bool counts = other->account == call->account || counts_all_tokens;
-    if (other != call && counts && is_under_way(other, call)) bytes += other->bytes;
+    if (other != call && counts && is_under_way(c, other, call)) bytes += other->bytes;
   }
   return bytes > little;
-}
-
-static bool waits_for_snapshot(const struct connections *c, const struct call *call) {
-  return c->awaits_snapshot && call->is_write && call->bytes + call->api.wanted_bytes > SMALL_JOB_BYTES;
 }
 
 /* Returns true if the call has the memory for its next step. It may become the large job for that. */
 static bool take_memory(struct connections *c, struct call *call) {
   if (c->large_job == call) return true;
-  if (waits_for_snapshot(c, call) && call->api.reserved_bytes == 0) return false;
+  if (waits_for_snapshot(c, call)) return false;
   const bool follows_large_jobs =
       is_new_change(call) && !list_is_empty(&call->account->queues[QUEUE_OF_LARGE_JOBS]);
   if (call->api.wanted_bytes < free_bytes(c) && !follows_large_jobs) return true;

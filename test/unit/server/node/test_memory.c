@@ -114,22 +114,25 @@ static bool waits_for_snapshot(uint64_t left_mib, const char *method, const char
   struct world *w = world_new_formed(&(struct world_options){
       .seed = 1, .nodes = 1, .durable = true, .disk_us = 20000, .segment_bytes = 1 << 20});
   struct replica *replica = world_node(w, 0)->replica;
-  struct bytes document = {0};
-  struct client client;
+  struct bytes document = {0}, head = {0};
   bytes_printf(&document, "{\"text\":\"%60000s\"}", "");
   assert_answer(w, 0, "PUT", TARGET, bytes_text(&document), 201, NULL);
   for (int i = 0; i < 40; i++) assert_answer(w, 0, "POST", COLLECTION, bytes_text(&document), 201, NULL);
-  process_step(w, 0,
-               (struct node_event){.type = NODE_MEMORY, .max_bytes = 128 << 20, .left_bytes = left_mib << 20});
+  process_step(
+      w, 0, (struct node_event){.type = NODE_MEMORY, .max_bytes = 128 << 20, .left_bytes = left_mib << 20});
   replica_discard_log(replica);
   process_poke(w, 0);
   WORLD_UNTIL(w, replica_is_storing_snapshot(replica), LONG_MS);
-  client_open(&client, w, 0);
-  client_ask(&client, method, target, body != NULL ? body : bytes_text(&document));
-  WORLD_UNTIL(w, client_answers(&client) == 1, LONG_MS);
-  assert_int_equal(client_answer(&client, 0)->status, 200);
+  if (body == NULL) body = bytes_text(&document);
+  bytes_printf(&head, "%s %s HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n", method, target);
+  bytes_printf(&head, "Content-Length: %zu\r\n\r\n", strlen(body));
+  struct wire *wire = world_connect(w, 0);
+  wire_send_text(w, wire, bytes_text(&head));
+  world_run(w, 2); /* a body that arrives in one piece with its head never waits */
+  wire_send_text(w, wire, body);
+  WORLD_UNTIL(w, wire_has(wire, "HTTP/1.1 200"), LONG_MS);
   const bool has_waited = !replica_is_storing_snapshot(replica);
-  client_close(&client);
+  bytes_close(&head);
   bytes_close(&document);
   world_free(w);
   return has_waited;
