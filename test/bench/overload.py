@@ -14,9 +14,10 @@ import statistics
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+from measure import ClusterMaker, Failure, allow_many_files, ask, import_documents, parser_of, run_benchmark
+
 from arrivals import Arrival, Outcome, arrival_times, percentile_ms, print_outcomes, send_by_the_clock
 from client import request_bytes, wait_until
-from measure import ClusterMaker, Failure, allow_many_files, ask, import_documents, parser_of, run_benchmark
 from node import Node
 
 ORDERS = "/v1/collections/orders"
