@@ -210,6 +210,8 @@ static void wait_for_slot(struct connections *c, struct call *call) {
 
 static void wait_for_memory(struct connections *c, struct call *call) {
   size_t queue = is_large(c, call) ? QUEUE_OF_LARGE_JOBS : QUEUE_OF_SMALL_JOBS;
+  /* A job that a snapshot has interrupted continues first, or another would grow beside it. */
+  if (waits_for_snapshot(c, call)) queue = QUEUE_FOR_SNAPSHOT;
   if (call->api.blocks_others) queue = QUEUE_OF_BLOCKING_JOBS;
   enqueue(c, call, &call->account->queues[queue]);
 }

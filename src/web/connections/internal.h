@@ -91,7 +91,13 @@ enum body_state {
 };
 
 /* A token has a queue for the slots of each enum job_kind, and these for memory. */
-enum { QUEUE_OF_BLOCKING_JOBS = JOB_KINDS_N, QUEUE_OF_LARGE_JOBS, QUEUE_OF_SMALL_JOBS, QUEUES_N };
+enum {
+  QUEUE_OF_BLOCKING_JOBS = JOB_KINDS_N,
+  QUEUE_FOR_SNAPSHOT,
+  QUEUE_OF_LARGE_JOBS,
+  QUEUE_OF_SMALL_JOBS,
+  QUEUES_N
+};
 
 enum { SMALL_ACCOUNT_PART = 16 }; /* a token that holds less of the memory for clients does not wait */
 
