@@ -6,15 +6,15 @@
 
 const char *__tsan_default_options(void);
 
-/* The first finding ends the process, so no test can pass over one. A process that ends at once, since its disk hangs or
- * has failed, waits for no thread. */
+/* The first finding ends the process, so no test can pass over one. A process that ends at once, since its
+ * disk hangs or has failed, waits for no thread. */
 const char *__tsan_default_options(void) {
   return "halt_on_error=1:report_thread_leaks=0";
 }
 
-/* libuv closes descriptors with syscall(2), of which the sanitizer hears nothing. When another thread gets the same
- * number next, that would look like a race. So this stands in for the C library's function, and closes them with
- * close(2). */
+/* libuv closes descriptors with syscall(2), of which the sanitizer hears nothing. When another thread gets
+ * the same number next, that would look like a race. So this stands in for the C library's function, and
+ * closes them with close(2). */
 long syscall(long number, ...) {
   static long (*next)(long, ...);
   long arguments[6];

@@ -82,7 +82,7 @@ struct slab {
   _Alignas(16) struct free_slot *free_list; /* slots that were allocated and freed again */
   uint32_t slot_bytes;
   uint32_t slots_n;
-  uint32_t used_n;                     /* number of slots that are allocated now */
+  uint32_t used_n;    /* number of slots that are allocated now */
   uint32_t touched_n; /* number of slots ever used; the others are not resident unless is_huge is set */
   uint32_t writable_bytes;
   bool is_huge;     /* the slab is part of a huge page */
@@ -114,11 +114,11 @@ static struct {
   struct size_class classes[SLAB_POOLS][SIZE_CLASSES];
   struct queue returned[SLAB_POOLS];      /* of struct slab *: empty slabs whose pages went back to the OS */
   struct address_reservation small, huge; /* unused addresses for slabs in small pages and in huge pages */
-  uint64_t used_bytes[SLAB_POOLS];   /* bytes in allocated slots */
-  uint64_t touched_bytes;            /* bytes backed by physical memory: touched slots and whole huge pages */
-  struct slab *waiting[SLAB_POOLS];  /* empty slabs whose memory has not been released to the OS yet */
-  bool is_throttled;                 /* only returns_left more slabs may be released to the OS */
-  size_t returns_left;               /* reset in each iteration of the event loop */
+  uint64_t used_bytes[SLAB_POOLS];        /* bytes in allocated slots */
+  uint64_t touched_bytes;           /* bytes backed by physical memory: touched slots and whole huge pages */
+  struct slab *waiting[SLAB_POOLS]; /* empty slabs whose memory has not been released to the OS yet */
+  bool is_throttled;                /* only returns_left more slabs may be released to the OS */
+  size_t returns_left;              /* reset in each iteration of the event loop */
   struct freed_object *waiting_large; /* like `waiting`, for large documents */
   uint64_t mapped_large_bytes;        /* of the large documents that have a mapping of their own */
   uint64_t kept_large_bytes;          /* of freed large documents that malloc keeps for the next ones */

@@ -64,7 +64,7 @@ struct crowd_request {
   size_t writes_n;
   const char *field;      /* of the index that is declared or removed */
   enum uniqueness unique; /* CROWD_DECLARE_INDEX */
-  unsigned limit; /* CROWD_BY_FILTER: 0 means all */
+  unsigned limit;         /* CROWD_BY_FILTER: 0 means all */
   bool has_key;
   bool is_in_doubt;                 /* an earlier try may have taken effect, or may yet */
   uint64_t first_index, last_index; /* the commit index when it was first sent, and last */

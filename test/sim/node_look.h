@@ -16,7 +16,7 @@ bool node_is_stopping(const struct node *);
 bool node_store_is_emptied(const struct node *); /* to make room for a snapshot that comes in */
 void node_situation(struct node *, struct join_situation *);
 uint64_t node_applied_shown(struct node *); /* the index that answers to clients name now */
-bool node_can_forward(struct node *); /* it has a way to pass writes on to its leader */
+bool node_can_forward(struct node *);       /* it has a way to pass writes on to its leader */
 /* Gives the core an event, and does what it wants; false when the core refused it. A turn has to follow. */
 bool node_step_core(struct node *, struct coracle_raft_event *);
 

@@ -45,7 +45,7 @@ struct table_entry {
   bool has_token; /* false: only its ACCEPT has come */
   uint8_t token[WRITE_TOKEN_BYTES];
   bool is_standby; /* the token came from a standby */
-  bool has_host; /* `host` has come */
+  bool has_host;   /* `host` has come */
   struct join_host host;
   bool succeeds;     /* it gets the vote of a removed member, which no other node is to get */
   bool token_is_new; /* no stream was asked for with this token yet: an open one is of the node's former life
@@ -156,8 +156,8 @@ struct join {
   char handshake_name[NODE_NAME_BYTES_MAX + 1];
   uint8_t leader_token[WRITE_TOKEN_BYTES];
   uint64_t credentials_since_ms; /* when the leader's credentials first came in this handshake */
-  uint64_t accept_next_ms; /* when to send again */
-  bool accept_announced;   /* logged for this leader */
+  uint64_t accept_next_ms;       /* when to send again */
+  bool accept_announced;         /* logged for this leader */
   uint64_t leaderless_since_ms;
   uint64_t cluster_heard_ms; /* when a node of this cluster that may lead it, or knows that it is established,
                                 was last heard */

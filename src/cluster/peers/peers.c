@@ -65,7 +65,7 @@ void peers_status(const struct peers *p, struct coracle_raft_status *status) {
 void peers_situation(const struct peers *p, struct join_situation *situation) {
   situation->member = p->is_member;
   situation->lacks_room = storage_lacks_room(p->storage);
-  situation->level = 0; /* only join's tick needs it: see peers_level() */
+  situation->level = 0;               /* only join's tick needs it: see peers_level() */
   situation->allows_standbys = false; /* the node sets these two where join needs them */
   situation->older_members = NULL;
   situation->established = p->is_member && replica_is_established(p->replica);

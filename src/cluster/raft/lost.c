@@ -63,7 +63,8 @@ void raft_note_loss(struct coracle_raft *raft, const struct coracle_raft_message
   }
   if (raft_is_as_new(last, lost) || raft_is_as_new(raft->acknowledged, lost)) return;
   raft->acknowledged = lost;
-  raft->vote_sequence = raft_persist_acknowledged(raft); /* the answer rests on it, and all that comes after */
+  raft->vote_sequence =
+      raft_persist_acknowledged(raft); /* the answer rests on it, and all that comes after */
 }
 
 void raft_end_loss(struct coracle_raft *raft) {

@@ -99,19 +99,19 @@ struct snapshots {
   uint64_t own_written;                      /* TO_STORE: bytes given to storage */
   uint64_t refused_log_bytes; /* length of the log when there was no room for an image; 0: there is room */
   uint64_t refused_ms;        /* when that was */
-  uint64_t memory_bytes;   /* limit of what a snapshot would take out of the log, and of what images keep */
-  uint64_t left_bytes;     /* of memory, for an image that comes in */
-  uint64_t unique_bytes_max;   /* the tables of unique indexes may grow to this size */
+  uint64_t memory_bytes;     /* limit of what a snapshot would take out of the log, and of what images keep */
+  uint64_t left_bytes;       /* of memory, for an image that comes in */
+  uint64_t unique_bytes_max; /* the tables of unique indexes may grow to this size */
   uint64_t chunk_unique_bytes; /* the last chunk of the incoming image has added so much to them */
   uint64_t peak_bytes;         /* the largest size of the store since the start or replica_discard_log() */
   uint64_t emptied_commit;     /* the commit index when the store was dropped for an image */
   uint64_t discard_index;      /* the log is to be dropped up to this index; 0: it never was */
-  uint64_t trailing_bytes; /* of the log that stay in it at a snapshot */
-  bool wanted;           /* a peer has asked for an image that is gone, or storage has one without members */
-  uint64_t in_demand_until_ms; /* a peer has asked for a chunk lately, and may ask again until then */
-  struct queue requests; /* of struct coracle_raft_chunk_request: not answered yet */
-  struct bytes chunk;    /* the last answer, lent to the core until its next step */
-  struct bytes stored;   /* the last chunk for storage */
+  uint64_t trailing_bytes;     /* of the log that stay in it at a snapshot */
+  bool wanted; /* a peer has asked for an image that is gone, or storage has one without members */
+  uint64_t in_demand_until_ms;    /* a peer has asked for a chunk lately, and may ask again until then */
+  struct queue requests;          /* of struct coracle_raft_chunk_request: not answered yet */
+  struct bytes chunk;             /* the last answer, lent to the core until its next step */
+  struct bytes stored;            /* the last chunk for storage */
   struct image_decoder *incoming; /* owned; NULL: no image comes in */
   uint64_t incoming_index;        /* of that image */
   uint64_t incoming_bytes;        /* length of that image */
@@ -272,19 +272,19 @@ struct replica {
   size_t operations_per_turn, deletions_max;
   void (*on_applied)(void *argument, const struct coracle_raft_entry *, const struct store_result *);
   void *on_applied_argument;
-  struct index_budget index_budget; /* as it was last given */
-  size_t work_left, bytes_left; /* that may be applied in this turn */
-  size_t work_done;             /* operations of this turn; an entry may take more than were left */
-  uint64_t established_by;      /* index of the last entry that establishes the cluster; 0: none does */
-  struct queue queued;          /* of struct waiter: not yet proposed */
-  size_t queued_bytes;          /* of their entries */
-  struct queue waiting;         /* of struct waiter: in the log */
-  struct queue results;         /* of struct replica_result */
+  struct index_budget index_budget;   /* as it was last given */
+  size_t work_left, bytes_left;       /* that may be applied in this turn */
+  size_t work_done;                   /* operations of this turn; an entry may take more than were left */
+  uint64_t established_by;            /* index of the last entry that establishes the cluster; 0: none does */
+  struct queue queued;                /* of struct waiter: not yet proposed */
+  size_t queued_bytes;                /* of their entries */
+  struct queue waiting;               /* of struct waiter: in the log */
+  struct queue results;               /* of struct replica_result */
   uint64_t flushed_index, flushed_ms; /* the end of the last batch in this term, and when it was proposed */
-  uint64_t pending_bytes;       /* growth of the queued and waiting requests */
-  uint64_t last_index;          /* of the leader's log; queued entries have the indexes that follow */
-  uint64_t proposal_order;      /* see replica_proposal_order() */
-  struct pending pending;       /* has the oldest commands of `waiting`, and then of `queued` */
+  uint64_t pending_bytes;             /* growth of the queued and waiting requests */
+  uint64_t last_index;                /* of the leader's log; queued entries have the indexes that follow */
+  uint64_t proposal_order;            /* see replica_proposal_order() */
+  struct pending pending;             /* has the oldest commands of `waiting`, and then of `queued` */
   struct reads reads;
   struct snapshots snapshots;
   struct evicted evicted;
@@ -294,14 +294,14 @@ struct replica {
   struct expiry expiry;
   struct cluster_protocol protocol;
   struct schema_changes schemas;
-  uint64_t now_ms;                   /* of the last event */
-  uint64_t restored_index;           /* the node had applied at least this before its restart */
-  bool restored_to_end;              /* that is only the end of its log, for want of a better number */
-  bool has_tokens;       /* the store has tokens, or has had some since the start */
-  uint64_t tokens_until; /* index of the last entry before the restart that has changed tokens; 0: none */
-  bool transfers;                    /* leadership is to be handed on */
-  bool has_last_batch;               /* commands were queued before that, and are still proposed */
-  uint64_t transfer_to;              /* to this voter; 0: to the best */
+  uint64_t now_ms;         /* of the last event */
+  uint64_t restored_index; /* the node had applied at least this before its restart */
+  bool restored_to_end;    /* that is only the end of its log, for want of a better number */
+  bool has_tokens;         /* the store has tokens, or has had some since the start */
+  uint64_t tokens_until;   /* index of the last entry before the restart that has changed tokens; 0: none */
+  bool transfers;          /* leadership is to be handed on */
+  bool has_last_batch;     /* commands were queued before that, and are still proposed */
+  uint64_t transfer_to;    /* to this voter; 0: to the best */
   struct replica_order *order;       /* NULL: none; not owned */
   struct coracle_raft_entry **batch; /* scratch of replica_flush(); owned */
   size_t batch_capacity;

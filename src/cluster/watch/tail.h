@@ -48,8 +48,8 @@ struct tail {
   /* Since the last TAIL_END, a deletion was not reported because its document exists again. The reader may
    * then have an older version of a document that was just created. */
   bool has_skipped_deletion;
-  size_t step;               /* number of operations already processed in the log entry after `index` */
-  struct walk *walk;         /* the state of a walk over the store, or NULL while reading the log; owned */
+  size_t step;       /* number of operations already processed in the log entry after `index` */
+  struct walk *walk; /* the state of a walk over the store, or NULL while reading the log; owned */
   /* Optional. If set, they let the tail skip log entries that did not change the watched collections. */
   const struct watchers *watchers;
   const struct watcher *watcher;

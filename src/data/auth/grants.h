@@ -95,9 +95,9 @@ struct grants {
   size_t n;
   struct token_entry *tokens; /* all token hashes, sorted for binary search; owned */
   size_t tokens_n;
-  struct grant *anyone; /* the rights of requests without a token; owned */
-  struct grant *nobody; /* a grant without rights, used until this node has loaded the tokens; owned */
-  struct grant *host;   /* the rights of a client that proved it knows the cluster secret; owned */
+  struct grant *anyone;     /* the rights of requests without a token; owned */
+  struct grant *nobody;     /* a grant without rights, used until this node has loaded the tokens; owned */
+  struct grant *host;       /* the rights of a client that proved it knows the cluster secret; owned */
   enum right default_right; /* of "anyone", while the store has no record of that name */
 };
 void grants_init(struct grants *);

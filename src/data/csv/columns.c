@@ -24,9 +24,9 @@ struct csv_stats {
   uint64_t missing, codes, booleans, words;
   uint64_t numbers[3];
   struct csv_example no_number[3];
-  struct csv_example proof[3];  /* a number that is valid only with this decimal separator */
-  struct csv_example doubt;     /* a cell whose value depends on the decimal separator, such as 1.234 */
-  struct csv_example shortened; /* see csv_is_shortened() */
+  struct csv_example proof[3];      /* a number that is valid only with this decimal separator */
+  struct csv_example doubt;         /* a cell whose value depends on the decimal separator, such as 1.234 */
+  struct csv_example shortened;     /* see csv_is_shortened() */
   struct slice distinct[WORDS_MAX]; /* the first distinct words */
   size_t distinct_n;                /* number of distinct words, capped at WORDS_MAX + 1 */
   bool needs_groups;                /* an ambiguous cell is not a plain number with a decimal point */

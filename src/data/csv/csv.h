@@ -81,9 +81,9 @@ enum { CSV_ANSWERS_MAX = 11, CSV_QUESTIONS_MAX = 32 };
 
 /* All texts are UTF-8. The sentence and the effects have no control characters. */
 struct csv_question {
-  uint64_t line;       /* line number of the first example; 0: the question is about the whole file */
-  struct bytes column; /* owned; the name of the example's column; may be empty */
-  struct bytes value;  /* owned; a prefix of the example's cell; may be empty */
+  uint64_t line;         /* line number of the first example; 0: the question is about the whole file */
+  struct bytes column;   /* owned; the name of the example's column; may be empty */
+  struct bytes value;    /* owned; a prefix of the example's cell; may be empty */
   struct bytes sentence; /* owned; starts in lower case; has no final period and no answers */
   struct csv_answer answers[CSV_ANSWERS_MAX];
   size_t answers_n; /* 0: the file or an option has to be corrected */

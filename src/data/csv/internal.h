@@ -36,7 +36,7 @@ struct csv_check {
   size_t zeros[2];                              /* number of NUL bytes at even and at odd offsets */
   size_t valid_n, invalid_n;                    /* number of valid and of invalid non-ASCII UTF-8 sequences */
   struct csv_position zero, invalid, ambiguous; /* the first NUL byte, invalid UTF-8, and ambiguous byte */
-  iconv_t converter;                      /* open if has_converter */
+  iconv_t converter;                            /* open if has_converter */
   bool has_converter;
 
   /* columns.c */

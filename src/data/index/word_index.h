@@ -80,11 +80,11 @@ struct word_reader {
   const struct word_index *index; /* not owned */
   uint32_t grams[SIGNATURE_GRAMS_MAX];
   size_t grams_n;
-  size_t class;                             /* the current size class; WORD_CLASSES at the end */
-  uint32_t rows[SIGNATURE_GRAMS_MAX];       /* the grams' rows in the current size class, in reading order */
-  size_t rows_needed; /* how many of them the last blocks needed, and so are prefetched */
-  uint32_t next;                            /* the first slot of the next block */
-  const struct word_slot *slots;            /* the slots of the current block */
+  size_t class;                       /* the current size class; WORD_CLASSES at the end */
+  uint32_t rows[SIGNATURE_GRAMS_MAX]; /* the grams' rows in the current size class, in reading order */
+  size_t rows_needed;                 /* how many of them the last blocks needed, and so are prefetched */
+  uint32_t next;                      /* the first slot of the next block */
+  const struct word_slot *slots;      /* the slots of the current block */
   uint64_t candidates[WORD_SLOTS_MAX / 64]; /* bit mask of the block's candidates not yet returned */
   size_t words_n;                           /* length of `candidates` without trailing zeros */
 };

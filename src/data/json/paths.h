@@ -43,8 +43,8 @@ bool json_path_equal(const struct json_path *, const struct json_path *);
 
 /* An object or array that the walk is in. */
 struct finder_level {
-  uint64_t live; /* bits: the paths that lead into it */
-  uint64_t ends; /* bits: the paths that end with it */
+  uint64_t live;  /* bits: the paths that lead into it */
+  uint64_t ends;  /* bits: the paths that end with it */
   uint64_t every; /* bits: the paths whose * leads to each element of this array; only in a copy */
   const char *begin;
   size_t index; /* of the next element */
@@ -58,7 +58,7 @@ struct json_finder {
   struct bytes *copy;                 /* the output during a call of json_finder_copy(); else NULL */
   bool has_begun_copy;
   const char *at, *end;
-  uint64_t missing; /* bits: the paths that may still be found */
+  uint64_t missing;  /* bits: the paths that may still be found */
   uint64_t repeated; /* bits: the paths that are within such an array, and so stay missing until its end */
   size_t depth;
 

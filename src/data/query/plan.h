@@ -45,7 +45,7 @@ struct plan {
   uint64_t patience;             /* switch to `fallback` after reading this many candidates of `page` */
 
   /* The work in progress. */
-  const struct query *query; /* not owned */
+  const struct query *query;     /* not owned */
   const struct store_view *view; /* not owned */
   struct slice collection;       /* not owned */
   struct scan_goal goal;

@@ -20,7 +20,7 @@ struct reader_level {
 };
 
 struct range_reader {
-  const struct range *range;     /* not owned */
+  const struct range *range;           /* not owned */
   const struct record_tree *documents; /* the view's tree of documents */
   struct field_cursor cursor;
   size_t searches; /* number of tree searches; the caller charges them to its budget and resets this */

@@ -37,7 +37,7 @@ struct scan {
   uint64_t total;                    /* number of all matches; valid at the end if goal->counts was set */
   uint64_t given;                    /* number of matches returned so far */
   uint64_t examined;                 /* number of documents that were read, for any purpose */
-  uint64_t string_paths; /* bit i: the first match had a string at path i of a `contains` filter */
+  uint64_t string_paths;          /* bit i: the first match had a string at path i of a `contains` filter */
   const struct source *abandoned; /* the source that was given up for plan.fallback, or NULL */
   const char *error;              /* if not NULL, why the scan has ended without a plan or results; static */
 

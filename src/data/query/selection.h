@@ -11,12 +11,12 @@
 enum { SELECTION_SORTED_MAX = 100000 }; /* maximum offset + limit of a list that is sorted in memory */
 
 struct selection {
-  struct query query; /* filters, search words, sort keys and fields */
-  uint64_t offset;    /* number of matching documents to skip */
-  uint64_t limit;     /* maximum number of documents in the result */
-  bool is_uncounted;  /* the total number of matches is not needed */
-  bool with_revision; /* each document is wrapped in an object with its revision */
-  bool with_expiry;   /* likewise, with the seconds until it expires */
+  struct query query;        /* filters, search words, sort keys and fields */
+  uint64_t offset;           /* number of matching documents to skip */
+  uint64_t limit;            /* maximum number of documents in the result */
+  bool is_uncounted;         /* the total number of matches is not needed */
+  bool with_revision;        /* each document is wrapped in an object with its revision */
+  bool with_expiry;          /* likewise, with the seconds until it expires */
   struct grouping *grouping; /* if not NULL, the result is groups, which offset and limit count; owned */
 
   struct bytes after;       /* the cursor after which the result starts, as the client gave it; owned */

@@ -288,12 +288,12 @@ void source_open_collection(struct source *source, const struct store_view *view
 struct search_level {
   struct field_key prefix; /* the values of the earlier fields */
   struct span whole;
-  size_t answered;    /* number of filters that have narrowed the spans so far */
-  struct spans spans; /* the parts of `whole` that pass those filters */
+  size_t answered;                /* number of filters that have narrowed the spans so far */
+  struct spans spans;             /* the parts of `whole` that pass those filters */
   const struct condition *filter; /* the current filter, or NULL after the last */
-  size_t key;         /* number of its next key range */
-  struct spans own;   /* the spans of its key ranges so far */
-  size_t span;        /* number of the next span to pass on, once all filters are done */
+  size_t key;                     /* number of its next key range */
+  struct spans own;               /* the spans of its key ranges so far */
+  size_t span;                    /* number of the next span to pass on, once all filters are done */
 };
 
 struct index_search {

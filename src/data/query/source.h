@@ -50,9 +50,9 @@ struct source {
   struct slice index;   /* the index's name, or empty; owned by the store view */
   struct range *ranges; /* owned; no document appears twice, after range_repeats_document() */
   size_t ranges_n;
-  uint64_t candidates; /* number of candidates; an estimate for SOURCE_WORDS */
-  uint64_t sure;       /* number of candidates that are known to match */
-  uint64_t ordered;    /* number of candidates in ranges that can be read in the query's sort order */
+  uint64_t candidates;   /* number of candidates; an estimate for SOURCE_WORDS */
+  uint64_t sure;         /* number of candidates that are known to match */
+  uint64_t ordered;      /* number of candidates in ranges that can be read in the query's sort order */
   uint32_t used_indexes; /* the planner sets bit i if the source has searched plan.indexes[i] */
 };
 void source_close(struct source *);

@@ -197,7 +197,7 @@ bool declaration_read(struct reader *, struct slice *collection, struct slice *m
 /* All zero: empty. */
 struct index_contents {
   struct field_entries entries;
-  struct word_index words; /* of the index without fields */
+  struct word_index words;   /* of the index without fields */
   struct index_build *build; /* owned; NULL unless the contents are being built */
 };
 
@@ -206,7 +206,7 @@ struct declared_index {
   struct index_contents contents;
   uint64_t documents; /* in the contents */
   bool is_ready, lacks_memory;
-  uint64_t entry_bytes; /* of memory for each document, estimated; 0: not yet */
+  uint64_t entry_bytes;   /* of memory for each document, estimated; 0: not yet */
   uint64_t charged_bytes; /* the most memory that its build has had, and has taken off the budget */
 };
 
@@ -222,8 +222,8 @@ struct declared_indexes {
   struct index_contents *removed; /* owned: the contents of former indexes, which are being released */
   size_t removed_n;
   struct index_budget budget; /* less what was built since it was given */
-  size_t work; /* done since store_take_index_work_count(), in operations that would take as long */
-  struct queue scans;        /* of struct document_scan: documents that the next entry removes or replaces */
+  size_t work;        /* done since store_take_index_work_count(), in operations that would take as long */
+  struct queue scans; /* of struct document_scan: documents that the next entry removes or replaces */
   size_t scanned_operations; /* of that entry, so many have been looked at */
 };
 
@@ -321,8 +321,8 @@ MUST_CHECK bool unique_indexes_free_step(struct store *, size_t documents);
 /* All zero: none. */
 struct expiring {
   struct record_tree entries; /* in the order of time; also of dropped documents that are not freed yet */
-  uint64_t n;           /* documents that expire, without those */
-  uint64_t clock_ms;    /* the highest count that the log has brought; 0: none */
+  uint64_t n;                 /* documents that expire, without those */
+  uint64_t clock_ms;          /* the highest count that the log has brought; 0: none */
 };
 
 /* Changes the entries: a document was written in the place of another. Either may be NULL, and none need
@@ -354,7 +354,7 @@ enum {
 struct keys {
   uint8_t hash_key[STORE_HASH_KEY_BYTES];
   struct idempotency_table *table; /* owned; NULL until the first key comes */
-  uint64_t first, end;      /* numbers of the oldest that is kept, and one past the newest */
+  uint64_t first, end;             /* numbers of the oldest that is kept, and one past the newest */
 };
 /* Drops all keys in slices of about so many chunks. Returns whether that is done. */
 MUST_CHECK bool keys_free_step(struct keys *, size_t chunks);
@@ -430,15 +430,15 @@ struct store {
   struct unique_indexes unique;
   struct expiring expiring;
   struct raised_protocol protocol;
-  uint64_t forget_revision;      /* log index of the last COMMAND_FORGET; 0: there was none */
-  uint64_t revision;             /* log index of the last command */
-  uint64_t documents;            /* in `index` */
-  uint64_t bytes;                /* of all documents */
-  uint64_t outdated_bytes;       /* of all documents that were replaced or deleted */
+  uint64_t forget_revision;     /* log index of the last COMMAND_FORGET; 0: there was none */
+  uint64_t revision;            /* log index of the last command */
+  uint64_t documents;           /* in `index` */
+  uint64_t bytes;               /* of all documents */
+  uint64_t outdated_bytes;      /* of all documents that were replaced or deleted */
   struct state_hash state_hash; /* of all documents, keys, declarations, the clock and the protocol version */
-  struct state_hash tokens_hash; /* the part of the tokens in it */
-  bool has_had_schema;           /* without one, a write need not look for its schema */
-  struct deletions deletions; /* this node's own */
+  struct state_hash tokens_hash;        /* the part of the tokens in it */
+  bool has_had_schema;                  /* without one, a write need not look for its schema */
+  struct deletions deletions;           /* this node's own */
   struct store_body_filter body_filter; /* all zero in a node, which keeps all bodies */
   struct defragment_cursor defragmented;
   struct view_generation *new_views, *marked_views; /* references */

@@ -392,10 +392,10 @@ static inline const char *history_source(enum history_kind kind) {
 
 /* A state from which the log can be replayed. */
 struct history_base {
-  uint64_t index;   /* of a snapshot; 0: the empty store */
-  uint64_t bytes;   /* of its file in the history; 0: it has none there */
-  uint64_t time_ms; /* of a note that includes it, since 1970; 0: none yet */
-  uint64_t age_ms;  /* for how long the node has run since */
+  uint64_t index;         /* of a snapshot; 0: the empty store */
+  uint64_t bytes;         /* of its file in the history; 0: it has none there */
+  uint64_t time_ms;       /* of a note that includes it, since 1970; 0: none yet */
+  uint64_t age_ms;        /* for how long the node has run since */
   struct bulk_range bulk; /* among the entries up to the next base */
 };
 
@@ -425,9 +425,9 @@ struct history_keeper {
   bool is_notes_name_synced;
   uint64_t unsynced_ms; /* for how long there have been unsynced notes */
 
-  uint64_t sampled_ms;         /* the monotonic clock at the last disk_maintain_history() */
-  struct disk_fault warning;   /* for the log; "": none */
-  uint64_t quiet_ms;           /* until the next warning */
+  uint64_t sampled_ms;       /* the monotonic clock at the last disk_maintain_history() */
+  struct disk_fault warning; /* for the log; "": none */
+  uint64_t quiet_ms;         /* until the next warning */
 };
 
 void history_init(struct disk *);
@@ -494,10 +494,10 @@ struct disk {
   bool has_unborn;             /* disk_replace() left a snapshot whose generation never came into force */
   bool acknowledged_is_former; /* there is a file `acknowledged` that is of no use any more */
 
-  struct snapshot_writer *writer; /* owned; NULL: no image is under way */
-  uint64_t refused_index;         /* of an own image there was no room for; 0: none */
-  bool image_refused;             /* to be told by disk_image_refused() */
-  uint64_t forget_index;          /* of the last forget that was begun; 0: none */
+  struct snapshot_writer *writer;         /* owned; NULL: no image is under way */
+  uint64_t refused_index;                 /* of an own image there was no room for; 0: none */
+  bool image_refused;                     /* to be told by disk_image_refused() */
+  uint64_t forget_index;                  /* of the last forget that was begun; 0: none */
   enum forget_remainder forget_remainder; /* to be told by disk_forget_remainder() */
   uint64_t hidden_sightings;              /* so many steps of that forget have found hidden files */
   uint64_t removable; /* a snapshot of this index has made others, and segments, needless; 0: none has */
@@ -505,7 +505,7 @@ struct disk {
   uint64_t trails;    /* some are left before the snapshot of this index; 0: none is */
   int removed;        /* a file without a name, which is released in steps; open if it has bytes */
   uint64_t removed_bytes;
-  size_t step;        /* of the batch under way: those before are durable */
+  size_t step; /* of the batch under way: those before are durable */
 
   enum commit_state commit_state;
   int commit_file; /* OPEN: its handle */

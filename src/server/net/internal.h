@@ -190,16 +190,16 @@ struct disk_thread;
 
 /* The state of the disk. Any of it may have changed since the last news. */
 struct disk_news {
-  uint64_t persisted;                   /* everything up to this sequence is durable; 0: nothing yet */
-  bool image_refused;                   /* it contained an image of this node that had no room; told once */
+  uint64_t persisted;                     /* everything up to this sequence is durable; 0: nothing yet */
+  bool image_refused;                     /* it contained an image of this node that had no room; told once */
   enum forget_remainder forget_remainder; /* of a forget in it; told once */
-  bool full;                            /* there is no room for more than what is under way */
-  const char *why;                      /* full: the file that had no room; valid during the call */
-  const struct histogram *writes;       /* how long each batch took, with its sync; valid during the call */
-  uint64_t disk_bytes, disk_free_bytes; /* of the file system, found by disk_thread_look(); 0: not known */
-  struct history_measures history;      /* found by disk_thread_look() too */
-  bool has_loaded;                      /* disk_thread_load() is done; told once */
-  struct slice loaded;                  /* then: for disk_loaded_entries(); valid during the call */
+  bool full;                              /* there is no room for more than what is under way */
+  const char *why;                        /* full: the file that had no room; valid during the call */
+  const struct histogram *writes;         /* how long each batch took, with its sync; valid during the call */
+  uint64_t disk_bytes, disk_free_bytes;   /* of the file system, found by disk_thread_look(); 0: not known */
+  struct history_measures history;        /* found by disk_thread_look() too */
+  bool has_loaded;                        /* disk_thread_load() is done; told once */
+  struct slice loaded;                    /* then: for disk_loaded_entries(); valid during the call */
   bool gone;  /* the path that disk_thread_look() was given leads elsewhere now, or nowhere */
   bool ended; /* after disk_thread_end(); these are the last news */
 };

@@ -250,7 +250,7 @@ bool tls_identity_is_for(const struct tls_identity *identity, const char *host) 
   /* Beside subjectAltName, clients ignore the common name. */
   const unsigned flags = identity->has_names ? X509_CHECK_FLAG_NEVER_CHECK_SUBJECT : 0;
   return host_is_address(host) ? openssl->X509_check_ip_asc(certificate, host, 0) == 1
-                          : openssl->X509_check_host(certificate, host, strlen(host), flags, NULL) == 1;
+                               : openssl->X509_check_host(certificate, host, strlen(host), flags, NULL) == 1;
 }
 
 /* ---- A client's ---- */

@@ -70,8 +70,9 @@ void tls_authorities_free(struct tls_authorities *); /* NULL is fine */
 bool tls_authority_create(int64_t now, struct bytes *out, char why[TLS_WHY_BYTES]);
 /* Appends the certificates of a text in PEM, without its keys. */
 void tls_copy_certificates(struct slice pem, struct bytes *out);
-/* Issues a certificate with a new key, for loopback and for `host`, a valid name, an IP address or NULL. It is
- * valid for 90 days, and a new period begins every 30. Returns NULL with a sentence in `why` on failure. */
+/* Issues a certificate with a new key, for loopback and for `host`, a valid name, an IP address or NULL. It
+ * is valid for 90 days, and a new period begins every 30. Returns NULL with a sentence in `why` on failure.
+ */
 struct tls_identity *tls_identity_issue(const struct tls_text *authority, const char *host, int64_t now,
                                         char why[TLS_WHY_BYTES]);
 /* Does the same with the authority in a file, which must be as private as a key file. */

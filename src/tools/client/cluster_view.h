@@ -78,12 +78,12 @@ struct cluster_view {
   bool reports_backups;               /* false for a node before 0.2.0 */
   struct cluster_number backup_age_s; /* of the last whole backup */
   char *backup_time;                  /* empty: the node knows of none */
-  struct cluster_number unopened; /* datagrams that another secret has sealed, since the node's start */
-  struct cluster_option *options;         /* owned; of the node that answered */
+  struct cluster_number unopened;     /* datagrams that another secret has sealed, since the node's start */
+  struct cluster_option *options;     /* owned; of the node that answered */
   size_t options_n;
-  enum cluster_writes writes;     /* only the leader knows */
-  char *writes_refused;           /* why it takes none, a sentence */
-  char *summary;                  /* of the voters; empty from a node before 0.2.0 */
+  enum cluster_writes writes;       /* only the leader knows */
+  char *writes_refused;             /* why it takes none, a sentence */
+  char *summary;                    /* of the voters; empty from a node before 0.2.0 */
   struct cluster_finding *findings; /* owned; without the critical ones, which say why writes fail */
   size_t findings_n;
   struct cluster_member *members; /* owned; by their names */

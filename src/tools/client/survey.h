@@ -46,7 +46,7 @@ struct survey {
   const char *ca;                        /* likewise: of the option; NULL: not given */
   /* If the caller sets a path, nodes are asked for that instead of their version, readiness and documents. */
   const char *path;
-  char cluster_id[40];                   /* set by the caller, or found. Empty: none is known */
+  char cluster_id[40]; /* set by the caller, or found. Empty: none is known */
   struct survey_node nodes[SURVEY_NODES_MAX];
   size_t n;
 };

@@ -184,7 +184,7 @@ struct backup_options {
   struct client_options client;
   bool overwrite;
   bool tokens;
-  uint64_t keep; /* 0: not given */
+  uint64_t keep;    /* 0: not given */
   const char *then; /* NULL: not given */
   const char *file;
 };

@@ -43,8 +43,8 @@ struct row {
   enum past_form form;      /* of one without */
   bool is_sum;              /* the row sums up several requests */
   bool has_operations;      /* its first entry is a batch or a transaction */
-  struct bytes body;            /* if it is a version of the one document that was asked for */
-  bool expires;                 /* that version has a time to live */
+  struct bytes body;        /* if it is a version of the one document that was asked for */
+  bool expires;             /* that version has a time to live */
 };
 
 struct listing {

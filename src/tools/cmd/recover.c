@@ -428,7 +428,7 @@ static void append_data_summary(const struct recover_options *options, const str
   if (recovery->corrupt > 0)
     bytes_printf(out,
                  "  %" PRIu64 " documents are corrupt (not valid JSON), because of a bug in version 0.1.0; "
-                              "the first is %s. Write them again, or recover from another node.\n",
+                 "the first is %s. Write them again, or recover from another node.\n",
                  recovery->corrupt, recovery->first_corrupt);
   if (*recovery->cut != '\0') bytes_printf(out, "  %s\n", recovery->cut);
   if (recovery->has_damaged_snapshot)

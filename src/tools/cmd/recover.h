@@ -18,10 +18,10 @@
 struct recover_options {
   const char *path;
   const char *until; /* the revision or time to recover; NULL means the newest revision */
-  const char *into; /* the directory for the new cluster; NULL replaces the contents of `path` */
-  bool fence;       /* with `into`: the new cluster fences the old one */
-  bool unfence;     /* recover nothing, and let a fenced node start again */
-  bool yes;         /* do not ask for confirmation */
+  const char *into;  /* the directory for the new cluster; NULL replaces the contents of `path` */
+  bool fence;        /* with `into`: the new cluster fences the old one */
+  bool unfence;      /* recover nothing, and let a fenced node start again */
+  bool yes;          /* do not ask for confirmation */
 };
 
 /* This summary lists the data that a recovery would keep and lose. The user sees it before confirming. */
@@ -33,7 +33,7 @@ struct recovery {
   uint64_t last_term;        /* of the entry at last_index */
   bool has_damaged_snapshot; /* the history stands in for it */
   struct fence_record fence; /* of the old cluster */
-  uint64_t until; /* the revision to recover; equals last_index if nothing is rolled back */
+  uint64_t until;            /* the revision to recover; equals last_index if nothing is rolled back */
   uint64_t documents, document_bytes, keys, revision;
   uint64_t corrupt; /* the number of documents that are not valid JSON */
   char first_corrupt[STATE_NAME_BYTES_MAX];
@@ -45,11 +45,11 @@ struct recovery {
 };
 
 struct recovery_request {
-  uint64_t until;             /* the revision to recover; UINT64_MAX means the newest */
-  bool in_use;                /* a running node is using the directory, so a failed read is retried */
-  bool uses_new_directory;    /* the new cluster is created elsewhere, and the old directory is only read */
-  bool fences;                /* the new cluster stops the old one if that comes back */
-  const struct files *into;   /* the empty new directory; only recovery_execute() needs it */
+  uint64_t until;           /* the revision to recover; UINT64_MAX means the newest */
+  bool in_use;              /* a running node is using the directory, so a failed read is retried */
+  bool uses_new_directory;  /* the new cluster is created elsewhere, and the old directory is only read */
+  bool fences;              /* the new cluster stops the old one if that comes back */
+  const struct files *into; /* the empty new directory; only recovery_execute() needs it */
 };
 
 /* The newly generated values that distinguish the recovered node and cluster from the old ones. */

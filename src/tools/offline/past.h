@@ -51,7 +51,7 @@ uint64_t past_age_ms(const struct past *, uint64_t revision, uint64_t now_wall_m
 /* One collection, or one document of it. */
 struct past_subject {
   struct slice collection; /* past_visit_changes() takes an empty one for all collections and the tokens */
-  struct slice id; /* empty for the whole collection */
+  struct slice id;         /* empty for the whole collection */
 };
 
 /* Returns the revision that a moment means. For a time, that is a state from at most about a second before

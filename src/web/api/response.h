@@ -20,14 +20,14 @@ struct response {
   const struct api_view *view;
   struct bytes *out; /* the response is appended to this buffer */
   bool keep_alive;
-  bool head_only;          /* the request is HEAD, so the body is left out */
-  bool http_1_0;           /* the client does not understand chunked encoding */
-  bool stale;              /* the read has ?consistency=stale, so the response reports the data's age */
-  bool hides_node_details; /* the client has no access rights, so it gets no Coracle-* headers */
-  bool offers_basic;       /* a 401 also offers Basic authentication */
-  const char *origin;      /* value of Access-Control-Allow-Origin, or NULL */
-  struct slice prefix;     /* a reverse proxy's path prefix, which goes before every path in the response */
-  uint64_t clock_ms;       /* the cluster's replicated clock, by which documents expire */
+  bool head_only;           /* the request is HEAD, so the body is left out */
+  bool http_1_0;            /* the client does not understand chunked encoding */
+  bool stale;               /* the read has ?consistency=stale, so the response reports the data's age */
+  bool hides_node_details;  /* the client has no access rights, so it gets no Coracle-* headers */
+  bool offers_basic;        /* a 401 also offers Basic authentication */
+  const char *origin;       /* value of Access-Control-Allow-Origin, or NULL */
+  struct slice prefix;      /* a reverse proxy's path prefix, which goes before every path in the response */
+  uint64_t clock_ms;        /* the cluster's replicated clock, by which documents expire */
   uint64_t revision_before; /* the revision that undoes a drop or a change by filter; 0 for other requests */
 };
 

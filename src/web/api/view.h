@@ -132,7 +132,7 @@ struct api_view {
   uint64_t snapshot_bytes, snapshot_received; /* size and progress of an incoming snapshot, or 0 */
   bool incomplete;                            /* the store is still being loaded after a join or a restart */
   uint64_t complete_at;                       /* the log index that completes that loading; 0 if unknown */
-  bool freshness_known;        /* the node has learned the commit index at least once */
+  bool freshness_known;                       /* the node has learned the commit index at least once */
   uint64_t staleness_ms;       /* how far the store may lag behind the leader, if `freshness_known` */
   bool lacks_tokens;           /* the cluster has access tokens that this node has not received yet */
   uint64_t tokens_known_by_ms; /* until this time, a new node may not know yet if tokens exist; or 0 */

@@ -211,7 +211,8 @@ static void add_local_findings(struct bytes *out, const struct api_view *view,
                 "Node %s had no disk space to keep revision %" PRIu64 " in its history, so it cannot undo "
                 "the drop or bulk change after it. Another node may. Free some disk space.",
                 view->name, view->measures->history.lost_revision);
-  /* An import keeps a node busy too, so this is no warning. Only clients that manage may see tokens' names. */
+  /* An import keeps a node busy too, so this is no warning. Only clients that manage may see tokens' names.
+   */
   if (facts->is_busy)
     add_finding(out, "busy", INFO, view->name,
                 "Node %s is busy, so requests may wait. Run 'coracle top' to see which ones cause the work.",

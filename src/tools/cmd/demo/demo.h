@@ -83,12 +83,12 @@ enum {
 };
 
 struct demo_line {
-  size_t node;          /* index of the node that wrote it */
+  size_t node;           /* index of the node that wrote it */
   enum event_kind event; /* EVENT_NONE for an ordinary log line */
   bool is_warning;       /* logged as a warning or an error */
-  uint64_t received_ms; /* monotonic */
-  char time[25];        /* "2026-11-23T06:10:39.123Z", or empty */
-  char *text;           /* the log message; owned */
+  uint64_t received_ms;  /* monotonic */
+  char time[25];         /* "2026-11-23T06:10:39.123Z", or empty */
+  char *text;            /* the log message; owned */
 };
 
 /* Splits the nodes' output into lines and sorts them. A zeroed struct is an empty log.

@@ -38,9 +38,9 @@ struct tour {
   bool has_killed;
   struct cluster_view views[DEMO_NODES_MAX]; /* the last response of each node to GET /v1/cluster */
   char ids[DEMO_NODES_MAX][TEXT_MAX];        /* of the nodes, as they formed the cluster */
-  struct http_client_reply reply;        /* to the last request */
-  struct kept document;                  /* that is written, changed and deleted */
-  struct kept kept[DOCUMENTS_KEPT];      /* that must survive the leader */
+  struct http_client_reply reply;            /* to the last request */
+  struct kept document;                      /* that is written, changed and deleted */
+  struct kept kept[DOCUMENTS_KEPT];          /* that must survive the leader */
   size_t kept_n;
   uint64_t revision; /* of the last write: a node that has applied it has all documents */
   char achievements[ACHIEVEMENTS_MAX][TEXT_MAX];

@@ -37,8 +37,8 @@ struct lock {
   struct bytes path, expiring_path; /* of the document; the second has `expires_in` */
   uint64_t ttl_ms, timeout_ms;
   char holder[RETRY_KEY_BYTES];
-  uint64_t revision;               /* of the last write that is known to have succeeded */
-  uint64_t sent_ms;                /* when that write was first sent, by guard_now_ms() */
+  uint64_t revision; /* of the last write that is known to have succeeded */
+  uint64_t sent_ms;  /* when that write was first sent, by guard_now_ms() */
 };
 
 static uint64_t renewal_ms(const struct lock *lock) {

@@ -64,7 +64,7 @@ struct backup_line {
   struct slice collection; /* DOCUMENT, TEXT, INDEX, SCHEMA */
   struct slice name;       /* TOKEN, in its quotes */
   struct slice value;      /* the document; in other lines the text, field, schema or record, in quotes */
-  size_t value_at;    /* offset of the value in the text */
+  size_t value_at;         /* offset of the value in the text */
   struct slice expires_in; /* DOCUMENT, TEXT, TOKEN; n == 0: it stays */
   uint64_t expires_at_ms;  /* TOKEN; 0: the line does not say it */
   enum uniqueness unique;  /* INDEX */

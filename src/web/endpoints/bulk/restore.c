@@ -101,11 +101,11 @@ struct restore {
 
   struct bulk_writer batches[BATCHES_MAX];
   enum batch_state states[BATCHES_MAX];
-  size_t filled;                 /* the batch that documents go to; it is open */
-  bool was_rejected;             /* a batch was: no other is proposed until it is in the log */
-  unsigned attempts;             /* to propose refused batches again */
-  uint64_t created, replaced;    /* documents that were stored */
-  uint64_t expired;              /* documents that were left out, because their time to live is over */
+  size_t filled;              /* the batch that documents go to; it is open */
+  bool was_rejected;          /* a batch was: no other is proposed until it is in the log */
+  unsigned attempts;          /* to propose refused batches again */
+  uint64_t created, replaced; /* documents that were stored */
+  uint64_t expired;           /* documents that were left out, because their time to live is over */
   struct rejections rejections;
 
   /* Plain indexes are declared when all documents are stored, one after the other. A unique index is declared

@@ -39,8 +39,8 @@ struct expander {
     EXPANDER_FOLLOWS, /* `within` is following the path from an element to the next * or to its end */
   } stage;
   struct json_finder *finder; /* owned; it is large, so pages without expansions have none */
-  struct slice value; /* .at is NULL if the path leads nowhere */
-  size_t step;        /* how many steps of the field's rest lead to `value` */
+  struct slice value;         /* .at is NULL if the path leads nowhere */
+  size_t step;                /* how many steps of the field's rest lead to `value` */
   struct {
     struct json_values elements;
     size_t step; /* the number of the step after this array's * */

@@ -47,7 +47,7 @@ struct slice document_with_id(const struct parsed_document *parsed, struct slice
     bytes_append(storage, after, (size_t)(object.at + object.n - after));
     return slice_of_bytes(storage);
   }
-  const struct slice rest = {object.at + 1, object.n - 1}; /* everything after the opening brace */
+  const struct slice rest = {object.at + 1, object.n - 1};         /* everything after the opening brace */
   bytes_reserve(storage, sizeof "\"id\":\"\"," + id.n + object.n); /* usually large enough for the result */
   bytes_append_string(storage, "{\"id\":");
   append_id(storage, id, current);

@@ -106,8 +106,8 @@ struct change {
   struct progress *progress;         /* the call owns the progress */
   struct bytes collection;           /* owned */
   struct bytes patch;                /* the request's body; empty for a DELETE; owned */
-  uint64_t lasts_ms; /* the time to live that the request asks for */
-  uint64_t limit;    /* UINT64_MAX for limit=all */
+  uint64_t lasts_ms;                 /* the time to live that the request asks for */
+  uint64_t limit;                    /* UINT64_MAX for limit=all */
 
   enum phase phase;
   enum awaited awaited;
@@ -126,7 +126,7 @@ struct change {
   struct bytes after; /* the id after which an unsorted scan or a replay's search continues; owned */
 
   struct bulk_writer writer; /* has the *candidates*: documents that have matched, and are not written yet */
-  size_t cut_n;         /* after a failed transaction, the next one has at most so many writes; otherwise 0 */
+  size_t cut_n; /* after a failed transaction, the next one has at most so many writes; otherwise 0 */
   struct judge judge;
   struct refusal refusal; /* the failure of a claim's patch, while it is being recorded */
 

@@ -40,8 +40,8 @@ struct bulk_writer {
   struct write *writes;        /* owned */
   size_t ready_n, n, capacity; /* the first ready_n are the batch; the next one is being prepared */
   enum write_stage stage;
-  size_t bytes, cost;    /* of the batch; a write costs 1, and 1 for each index on its collection */
-  uint64_t growth_bytes; /* how much the batch enlarges the store */
+  size_t bytes, cost;        /* of the batch; a write costs 1, and 1 for each index on its collection */
+  uint64_t growth_bytes;     /* how much the batch enlarges the store */
   struct bytes small_copies; /* saves an allocation for each short document; it never moves; owned */
   struct patcher patcher;
   struct conformance conformance;
