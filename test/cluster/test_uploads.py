@@ -4,6 +4,7 @@ there is, and no reset in its place; and nothing keeps a node from stopping in t
 import http.client
 import json
 import random
+import socket
 import subprocess
 import threading
 import time
@@ -101,3 +102,17 @@ def test_a_node_that_stops(make_cluster):
         connection.socket.close()
     leader.start()
     trio.wait_formed()
+
+
+def test_an_import_arrives_together_with_the_end_of_its_input(make_cluster):
+    """The request fills one read exactly, so the node sees the end before it has admitted the import."""
+    node, _ = make_cluster(1).start().wait_formed()
+    head = b"POST /v1/collections/items HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/x-ndjson\r\n"
+    head += b"Content-Length: %05d\r\n\r\n"
+    length = 65536 - len(head % 0)
+    node.pause()
+    with socket.create_connection((node.host, node.port), 60) as upload:
+        upload.sendall(head % length + b'{"id":"a"}'.ljust(length - 1) + b"\n")
+        upload.shutdown(socket.SHUT_WR)
+        node.resume()
+        assert b'"status":201' in upload.makefile("rb").read()

@@ -508,6 +508,8 @@ static void release_early_answers(struct connections *c, struct client *client) 
     insert_headers(&call->answer, line);
     put_out(c, call);
     timing_end(c, call);
+    /* An earlier call becomes the last one, and take_back() must not take this request for that call's. */
+    if (next == NULL) client->has_request = false;
     call_free(c, call);
   }
   client->has_early_answers = false;

@@ -412,7 +412,7 @@ static bool may_take_more(const struct connections *c, const struct client *clie
   if (client->body == BODY_ASKS || client->body == BODY_WAITS) return false;
   if (receiving != NULL) {
     const size_t n = receiving->api.body.n;
-    if (n > 0 && (call_is_queued(receiving) || call_lacks_slot(receiving))) return false;
+    if (n > 0 && call_awaits_admission(receiving)) return false;
     const bool is_ahead = n >= STREAMED_PIECE_BYTES && receiving->state != CALL_STARVES;
     return n < receiving->api.body_bytes_max && !(is_ahead && accounts_are_tight(c));
   }
@@ -495,7 +495,8 @@ static bool is_finished(const struct client *client) {
 
 /* Does what follows from the end of the input, if it has ended, and closes a connection that is finished. */
 static void settle_end(struct connections *c, struct client *client) {
-  if (client->ended && client->receiving != NULL && client->stream->in.n == 0) {
+  if (client->ended && client->receiving != NULL && client->stream->in.n == 0 &&
+      !call_awaits_admission(client->receiving)) {
     call_stop(c, client->receiving); /* the rest of its body will not come */
     calls_release(c, client);
   }

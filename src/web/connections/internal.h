@@ -327,6 +327,11 @@ static inline bool call_lacks_slot(const struct call *call) {
   return call->api.job_kind != JOB_UNLIMITED && call->slot != call->api.job_kind;
 }
 
+/* The body of such a call is not parsed further, even if its end has come. */
+static inline bool call_awaits_admission(const struct call *call) {
+  return call_is_queued(call) || call_lacks_slot(call);
+}
+
 /* A leader's response to a follower starts with this header if it overtakes others. The value is their
  * number. */
 #define OVERTAKES_HEADER "Coracle-Overtakes: "

@@ -85,6 +85,33 @@ TEST(a_slow_forwarded_write_delays_no_other_client) {
   world_free(w);
 }
 
+/* A patch waits for a batch, and another client's request overtakes it. A handover then refuses the patch,
+ * and fails. The leader's parser still holds the other request, which must not run in the patch's place. */
+TEST(an_overtaken_write_is_not_taken_for_a_later_one) {
+  struct world *w = formed_with_older(0);
+  const int leader = world_leader(w), follower = (leader + 1) % 3, target = (leader + 2) % 3;
+  struct client change, patch, other, handover;
+  char body[32];
+  snprintf(body, sizeof body, "{\"name\":\"%c\"}", 'a' + target);
+  client_open(&change, w, leader), client_open(&handover, w, leader);
+  client_open(&patch, w, follower), client_open(&other, w, follower);
+  for (int node = 0; node < 3; node++) world_hang_disk(w, node, 150);
+  client_ask(&change, "PATCH", "/v1/collections/c?n:gte=0&limit=10", INCREMENT);
+  world_run(w, 20);
+  client_ask(&patch, "PATCH", COUNTER, INCREMENT);
+  world_run(w, 20);
+  client_ask(&other, "PATCH", COUNTER, "{");
+  WORLD_UNTIL(w, client_answers(&other) == 1, 50);
+  world_pause(w, target);
+  client_ask(&handover, "POST", "/v1/cluster/leader", body);
+  WORLD_UNTIL(w, client_answers(&patch) == 1, 10000);
+  assert_false(wire_has(patch.wire, "invalid_json"));
+  assert_answer(w, leader, "GET", COUNTER, NULL, 200,
+                client_answer(&patch, 0)->status == 200 ? "\"n\":2" : "\"n\":1");
+  client_close(&change), client_close(&handover), client_close(&patch), client_close(&other);
+  world_free(w);
+}
+
 /* ---- Prefer: order=any ---- */
 
 #define ANY_ORDER "Prefer: order=any\r\n"
