@@ -54,3 +54,18 @@ def test_a_restore_closes_the_cluster_first(source, make_cluster, tmp_path, end,
             assert upload.recv(4096).startswith(b"HTTP/1.1 %d " % status)
     assert leader.get("/v1/collections/items/a").status == 401
     assert "2 documents" in command(cluster, leader, "restore", tmp_path / "all", "--existing", "replace").stdout
+
+
+def test_the_option_closed_holds_in_backups_and_restores(source, make_cluster, tmp_path):
+    cluster = make_cluster(1, ["--closed"]).start()
+    closed = (cluster, cluster.nodes[0])
+    wait_until("it serves", lambda: closed[1].get("/readyz").status == 200)
+    command(*source, "token", "set", "anyone", "--may", "write", "--yes")
+    command(*source, "backup", "--tokens", tmp_path / "open")
+    assert "--closed" in command(*closed, "restore", tmp_path / "open", "--existing", "replace", status=1).stderr
+    assert closed[1].get("/v1/collections/items/a").status == 401
+
+    command(*closed, "backup", "--tokens", tmp_path / "closed")
+    for place in source, closed:
+        command(*place, "restore", tmp_path / "closed", "--existing", "replace")
+        assert place[1].get("/v1/collections/items/a").status == 401

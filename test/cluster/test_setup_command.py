@@ -29,6 +29,17 @@ def refuses(host, command, reason, stdin="", status=1):
     assert host.type(STATE) == before
 
 
+def test_a_recovered_node_keeps_its_secret_and_private_settings(three):
+    db1 = three[0]
+    db1.type(f"{PUT}; {PUT}; systemctl stop coracle")
+    db1.type("sudo -u coracle coracle recover /var/lib/coracle/main --until 4 --yes")
+    db1.type("install -m 600 /dev/null /etc/coracle/backup.env")
+    kept = "sha256sum /etc/coracle/secret; stat -c %a /etc/coracle/backup.env"
+    before = db1.type(kept)
+    db1.type("coracle setup db1 db2 db3 --keep-data")
+    assert db1.type(kept) == before
+
+
 def test_the_first_host(three):
     db1, db2, _ = three
     refuses(db1, "coracle setup", "give either the hosts", status=2)

@@ -180,6 +180,12 @@ bool nodes_check_data(struct setup *setup) {
   }
 
   if (exists && !summarize_data(setup, &data)) return false;
+  /* A recovered node needs its old secret to fence the old cluster. */
+  struct setup_file *secret = &setup->files[FILE_SECRET];
+  if (!joins && !cluster_id_is_none(data.fence.predecessor.cluster) && secret->found.n > 0) {
+    secret->planned.n = 0;
+    bytes_append_slice(&secret->planned, slice_of_bytes(&secret->found));
+  }
   const bool is_alone = data.configuration.members_n <= 1;
   if (is_alone && data.revision == 0 && data.documents == 0 && data.rights.anyone == NULL) {
     setup->has_unused_cluster = !cluster_id_is_none(owner.cluster);

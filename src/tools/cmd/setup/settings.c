@@ -130,7 +130,10 @@ bool setup_files_write(struct setup *setup, enum setup_file_kind first, enum set
     return setup_fail("cannot create " SETUP_FOLDER ": %s", strerror(errno));
   for (enum setup_file_kind kind = first; kind <= last; kind++) {
     const struct setup_file *file = &setup->files[kind];
-    const mode_t mode = kind == FILE_CA || kind == FILE_SETTINGS ? 0644 : 0640;
+    mode_t mode = kind == FILE_CA || kind == FILE_SETTINGS ? 0644 : 0640;
+    struct stat old;
+    /* Private variables stay private, since systemd reads them as root. */
+    if (kind >= FILE_BACKUP && setup->has_systemd && stat(file->path, &old) == 0) mode &= old.st_mode;
     struct whole_file whole;
     /* A key that the operator has put there may not be readable for the service yet. */
     if (setup->is_repeated && !differs(file)) continue;

@@ -138,7 +138,7 @@ static bool read_host_state(struct setup *setup) {
 }
 
 /* An authority that is already there stays, so that a rebuilt cluster keeps the trust of its clients. The
- * secret is always new: the package's may be the same on all machines that were made from one image. */
+ * secret is new: the package's may be the same on all machines that were made from one image. */
 static bool plan_keys(struct setup *setup) {
   struct bytes *authority = &setup->files[FILE_AUTHORITY].planned;
   char why[TLS_WHY_BYTES];

@@ -44,6 +44,7 @@ struct export {
   bool is_recorded;                  /* at its end, it becomes the last backup */
   const struct store_record *schema; /* the schema that is next; the view's; NULL: there are no more */
   const struct store_record *token;  /* the token that is next; the view's; NULL: there are no more */
+  bool lacks_anyone;                 /* append_closed_anyone() is still to come */
   bool as_text;                      /* this document stands as a string */
   uint64_t clock_ms;                 /* replica_clock_ms() of the view */
   uint64_t wall_ms;                  /* the same moment, since 1970 */
@@ -152,11 +153,9 @@ static void append_schema(struct export *e, struct bytes *out) {
   e->schema = next_schema(e);
 }
 
-/* Appends the line of e->token, and takes the next one. */
-static void append_token(struct export *e, struct bytes *out) {
-  const struct slice id = store_record_id(e->token), record = store_record_body(e->token);
+static void append_token_line(const struct export *e, struct slice id, struct slice record,
+                              uint64_t expires_in, struct bytes *out) {
   const size_t text_bytes = sodium_base64_encoded_len(record.n, sodium_base64_VARIANT_ORIGINAL);
-  const uint64_t expires_in = seconds_until_expiry(e->token, e->clock_ms);
   bytes_append_string(out, "{");
   field_string(out, "token", id);
   if (expires_in > 0) field_u64(out, "expires_in", expires_in);
@@ -167,7 +166,26 @@ static void append_token(struct export *e, struct bytes *out) {
                     sodium_base64_VARIANT_ORIGINAL);
   out->n += text_bytes - 1; /* without the NUL */
   bytes_append_string(out, "\"}\n");
+}
+
+/* Appends the line of e->token, and takes the next one. */
+static void append_token(struct export *e, struct bytes *out) {
+  const struct slice id = store_record_id(e->token);
+  append_token_line(e, id, store_record_body(e->token), seconds_until_expiry(e->token, e->clock_ms), out);
   e->token = store_view_after(e->view, slice_of(TOKENS_COLLECTION), id);
+}
+
+/* The store does not say that --closed has closed the cluster, but a restored cluster must be closed too. */
+static void append_closed_anyone(struct export *e, struct bytes *out) {
+  struct bytes record = {0};
+  grant_encode(&(struct grant){.may = RIGHT_NOTHING}, &record);
+  append_token_line(e, slice_of(GRANT_ANYONE), slice_of_bytes(&record), 0, out);
+  bytes_close(&record);
+  e->lacks_anyone = false;
+}
+
+static bool has_tokens_left(const struct export *e) {
+  return e->token != NULL || e->lacks_anyone;
 }
 
 /* Counts the documents in the collections of a limited grant. False: the budget is used up. */
@@ -193,7 +211,7 @@ static void append_head(struct export *e, struct bytes *out) {
   field_u64(out, "documents", e->documents);
   field_time(out, "time", e->wall_ms);
   field_text(out, "checksum", BACKUP_CHECKSUM_NAME);
-  if (e->version > BACKUP_VERSION_TOKENS && e->token != NULL) field_bool(out, "tokens", true);
+  if (e->version > BACKUP_VERSION_TOKENS && has_tokens_left(e)) field_bool(out, "tokens", true);
   if (e->grant->collections.n > 0) {
     field_bool(out, "partial", true);
     field_text(out, "rights_of", e->grant->name);
@@ -208,7 +226,7 @@ static void record_backup(const struct exchange *x, uint64_t wall_ms) {
 }
 
 static bool is_exhausted(const struct export *e) {
-  return e->schema == NULL && e->token == NULL && e->record == NULL;
+  return e->schema == NULL && !has_tokens_left(e) && e->record == NULL;
 }
 
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
@@ -221,6 +239,8 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
     const size_t before = text.n;
     if (e->schema != NULL)
       append_schema(e, &text);
+    else if (e->lacks_anyone)
+      append_closed_anyone(e, &text);
     else if (e->token != NULL)
       append_token(e, &text);
     else
@@ -303,6 +323,8 @@ enum api_action backup_get(struct exchange *x) {
   struct export *e = begin(x, true);
   if (e == NULL) return API_RESPONDED;
   if (with_tokens) e->token = store_view_after(e->view, slice_of(TOKENS_COLLECTION), (struct slice){0});
+  e->lacks_anyone = with_tokens && x->api->grants.default_right == RIGHT_NOTHING &&
+                    store_get(store, slice_of(TOKENS_COLLECTION), slice_of(GRANT_ANYONE)) == NULL;
   e->clock_ms = x->response.clock_ms;
   e->wall_ms = x->view->wall_ms;
   e->revision = x->view->applied;
@@ -316,7 +338,7 @@ enum api_action backup_get(struct exchange *x) {
   /* The version must not tell what other collections have. */
   const bool may_expire =
       x->call->grant->collections.n > 0 || store_expiring(store) > store_expiring_tokens(store);
-  e->version = e->token != NULL                   ? BACKUP_VERSION_TOKENS
+  e->version = has_tokens_left(e)                 ? BACKUP_VERSION_TOKENS
                : may_expire                       ? BACKUP_VERSION_EXPIRY
                : store_index_at(store, 0, &index) ? BACKUP_VERSION_INDEXES
                                                   : 1;

@@ -161,6 +161,8 @@ static enum api_action respond_over(struct exchange *x, const struct restore *r)
     snprintf(what_is_stored, sizeof what_is_stored, " %" PRIu64 " documents are stored%s.", stored, repeat);
   else if (error->problem == PROBLEM_OUTCOME_UNKNOWN)
     snprintf(what_is_stored, sizeof what_is_stored, " Some documents may be stored%s.", repeat);
+  else if (r->closed_revision != 0)
+    snprintf(what_is_stored, sizeof what_is_stored, " No document was stored%s.", repeat);
   x->call->keep_alive = x->response.keep_alive = x->call->keep_alive && x->call->body_ended;
   problem_begin_body(&body, error->problem, "%s%s%s%s", where, error->detail, what_is_stored, rights);
   if (r->error_line > 0) field_u64(&body, "line", r->error_line);
@@ -509,12 +511,17 @@ static bool add_token(const struct exchange *x, struct restore *r, const struct 
   struct restored_token *token = &r->tokens[r->tokens_n++];
   *token = (struct restored_token){.expires_at_ms = line->expires_at_ms};
   const bool is_valid = read_token(line, token, &grant);
-  const bool closes = is_valid && slice_is(slice_of_bytes(&token->name), GRANT_ANYONE) &&
-                      !grant_allows_all_of(&grant, grants->anyone);
+  const bool is_anyone = is_valid && slice_is(slice_of_bytes(&token->name), GRANT_ANYONE);
+  const bool closes = is_anyone && !grant_allows_all_of(&grant, grants->anyone);
+  const bool opens = is_anyone && !grant_allows_all_of(grants->anyone, &grant);
   bytes_close(&grant.collections);
   if (!is_valid)
     return reject(
         error, "Invalid token in the backup: the file was changed, or a newer version of Coracle wrote it.");
+  if (opens && grants->default_right == RIGHT_NOTHING)
+    return error_set(error, PROBLEM_TOKEN_EXISTS,
+                     "This cluster runs with --closed, and the backup would give rights to clients without a "
+                     "token. Use tokens=false, or first give those rights with 'coracle token set anyone'.");
 
   const struct slice name = slice_of_bytes(&token->name);
   const int n = (int)name.n;
