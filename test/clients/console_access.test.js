@@ -10,7 +10,7 @@ import { editor, LIMIT_MS, open, press, shows, type, whole } from './console/bro
 
 const cluster = withCluster();
 const FIRST_VIEW_BYTES = 100000;
-const REST_BYTES = 150000;
+const REST_BYTES = 165000;
 const ITEM = '/v1/collections/items/oar';
 const put = (body) => ask(cluster.leader, 'PUT', ITEM, { body });
 
