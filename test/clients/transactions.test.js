@@ -114,7 +114,9 @@ test('the oldest goes first, and a read that stays unchanged soon holds nobody b
   await turns[0].afterConflict('c/a');
   turns[7].giveWay(['c/a']).then(() => started.push(7));
   for (const i of [6, 2, 4, 1, 5, 3]) turns[i].afterConflict('c/a').then(() => started.push(i));
-  assert.equal(await new Turn(db).giveWay(['c/b']), false);
+  const other = new Turn(db);
+  assert.equal(await other.giveWay(['c/b']), false);
+  other.leave();
   const order = [];
   for (const [i, etag] of [...'xyzzzzzz'].entries()) order.push(await finish(i, etag));
   assert.deepEqual(order, [[1], [2], [3], [4, 5], [6, 7], [], [], []]);

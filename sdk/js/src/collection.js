@@ -131,7 +131,7 @@ export class Collection {
         const reply = await this.#read(id, { signal });
         const document = await change(reply.body);
         if (!document) throw new TypeError('The function of update() must return the new document.');
-        if (turn.isContended && (await turn.giveWay([key]))) continue;
+        if (await turn.giveWay([key])) continue;
         try {
           const stored = await this.put(id, document, { ifRevision: revisionOf(reply), ...expiry, signal });
           turn.succeed();

@@ -48,7 +48,7 @@ export async function runTransaction(db, build, signal, commit = (tx) => tx.comm
       try {
         const result = await build(tx);
         await snapshot.settle();
-        if (turn.isContended && (await turn.giveWay(tx.readsItMayChange()))) continue;
+        if (await turn.giveWay(tx.readsItMayChange())) continue;
         await commit(tx);
         turn.succeed((key) => snapshot.seen.get(key)?.etag);
         return result;

@@ -1,4 +1,4 @@
-// Lets the transactions of one client take turns once they have conflicted. docs/internals/clients.md has the rules.
+// Lets the transactions of one client take turns where they conflict. docs/internals/clients.md has the rules.
 //
 // Turns only save work: the commit's checks keep a transaction correct, with or without its turn. Nothing can deadlock,
 // since a waiting transaction holds no turn, and all lines have the same order.
@@ -60,6 +60,7 @@ export class Turn {
     this.#deadline = this.#runBegan + db.retrySeconds * 1000;
   }
 
+  /** For tests: whether the client has any line left. */
   get isContended() {
     return this.#all.size > 0;
   }
@@ -67,7 +68,8 @@ export class Turn {
   /** Comes before a commit that may change these reads. Returns true if it had to wait, so that they are outdated.
    *  @param {string[]} keys */
   async giveWay(keys) {
-    const added = keys.filter((key) => this.#all.has(key) && !this.#keys.includes(key));
+    // A write surely changes the read of its document, so that read gets a line at once. A list's key is JSON.
+    const added = keys.filter((key) => (this.#all.has(key) || key[0] !== '{') && !this.#keys.includes(key));
     if (added.length === 0 || now() >= this.#deadline) return false;
     this.#runMs = now() - this.#runBegan;
     return this.#take([...this.#keys, ...added]);

@@ -219,7 +219,7 @@ async def _run_transaction(db: _Cluster, kind: type[_Transaction], function: Cal
             try:
                 result = await db._runtime.resolve(function(tx))
                 await snapshot.settle()
-                if turn.is_contended and await turn.give_way(tx._reads_it_may_change()):
+                if await turn.give_way(tx._reads_it_may_change()):
                     continue
                 await tx._commit()
                 turn.succeed(snapshot.etags)

@@ -1,4 +1,4 @@
-"""Lets the transactions of one client take turns once they have conflicted. docs/internals/clients.md has the rules.
+"""Lets the transactions of one client take turns where they conflict. docs/internals/clients.md has the rules.
 
 Turns only save work: the commit's checks keep a transaction correct, with or without its turn. Nothing can deadlock,
 since a waiting transaction holds no turn, and all lines have the same order."""
@@ -118,13 +118,10 @@ class _Turn:
             with self._all.mutex:
                 self._all.move(self, [])
 
-    @property
-    def is_contended(self) -> bool:
-        return bool(self._all.lines)
-
     async def give_way(self, keys: Iterable[str]) -> bool:
         """Comes before a commit that may change these reads. Returns True if it had to wait, so they are outdated."""
-        added = {key for key in keys if key in self._all.lines} - self._keys
+        # A write surely changes the read of its document, so that read gets a line at once. A list's key is JSON.
+        added = {key for key in keys if key in self._all.lines or key[0] != "{"} - self._keys
         if not added or time.monotonic() >= self._deadline:
             return False
         self._run_seconds = time.monotonic() - self._run_began

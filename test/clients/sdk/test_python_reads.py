@@ -159,12 +159,13 @@ def test_the_oldest_goes_first_and_an_unchanged_read_soon_holds_nobody_back():
         waiting |= {n: asyncio.create_task(turns[n].after_conflict("c/a", [], "c/a")) for n in (6, 2, 4, 1, 5, 3)}
         with pytest.raises(asyncio.TimeoutError), cancelled:
             await asyncio.wait_for(cancelled.give_way(["c/a"]), 0.001)
-        assert not await _Turn(db).give_way(["c/b"])
+        with _Turn(db) as other:
+            assert not await other.give_way(["c/b"])
         for turn, etag in zip(turns, "xyzzzzzz"):
             with turn:
                 turn.succeed({"c/a": etag})
             await asyncio.sleep(0)
             order.append([n for n in sorted(waiting) if waiting[n].done() and waiting.pop(n)])
-        assert order == [[1], [2], [3], [4, 5], [6, 7], [], [], []] and not turns[0].is_contended
+        assert order == [[1], [2], [3], [4, 5], [6, 7], [], [], []] and not turns[0]._all.lines
 
     run(main())
