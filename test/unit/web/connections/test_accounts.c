@@ -512,7 +512,7 @@ TEST(a_quick_list_needs_no_slot) {
 TEST(a_refusal_does_not_wait_for_the_running_scans) {
   start_shared(CONNECTIONS_MAX);
   ask_at_once(JOBS_OF_A_KIND_MAX + 10, SLOW_LIST(""));
-  settle();
+  settle(), settle(); /* a turn has one slice, and the queue begins when all slots are taken */
   now_ms += QUEUE_TOO_LONG_MS;
   assert_int_equal(ask_anew(SLOW_LIST("&consistency=stale"))->status, 503);
   node_free(node);
