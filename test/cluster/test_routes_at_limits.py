@@ -15,6 +15,8 @@ from cluster import STEADY
 from lines import NDJSON
 from process import is_sanitized
 
+pytestmark = pytest.mark.long
+
 AT_ONCE = int(os.environ.get("CORACLE_AT_ONCE", "2"))
 C = "/v1/collections"
 LARGE_DOCUMENTS = 8
@@ -98,7 +100,6 @@ def send(node, method, target, body, headers):
         return 503
 
 
-@pytest.mark.long
 @pytest.mark.limit_s(150 * AT_ONCE)
 @pytest.mark.skipif(is_sanitized(), reason="sanitizers map terabytes")
 def test_every_route_at_its_limits(make_cluster):
