@@ -85,30 +85,33 @@ TEST(a_slow_forwarded_write_delays_no_other_client) {
   world_free(w);
 }
 
-/* A patch waits for a batch, and another client's request overtakes it. A handover then refuses the patch,
- * and fails. The leader's parser still holds the other request, which must not run in the patch's place. */
+/* A check waits for a pending write, and another client's request overtakes it. A handover then refuses the
+ * check's transaction, and fails. The leader's parser still holds the other request, which must not run in
+ * its place. */
 TEST(an_overtaken_write_is_not_taken_for_a_later_one) {
   struct world *w = formed_with_older(0);
   const int leader = world_leader(w), follower = (leader + 1) % 3, target = (leader + 2) % 3;
-  struct client change, patch, other, handover;
+  struct client pending, checked, other, handover;
   char body[32];
   snprintf(body, sizeof body, "{\"name\":\"%c\"}", 'a' + target);
-  client_open(&change, w, leader), client_open(&handover, w, leader);
-  client_open(&patch, w, follower), client_open(&other, w, follower);
+  client_open(&pending, w, leader), client_open(&handover, w, leader);
+  client_open(&checked, w, follower), client_open(&other, w, follower);
   for (int node = 0; node < 3; node++) world_hang_disk(w, node, 150);
-  client_ask(&change, "PATCH", "/v1/collections/c?n:gte=0&limit=10", INCREMENT);
+  client_ask(&pending, "POST", "/v1/collections/c", "{\"id\":\"counter\",\"k\":1}");
   world_run(w, 20);
-  client_ask(&patch, "PATCH", COUNTER, INCREMENT);
+  client_ask(
+      &checked, "POST", "/v1/transactions",
+      "{\"operations\":[{\"method\":\"check\",\"path\":\"c\",\"filter\":{\"k\":1},\"if_none_match\":\"*\"},"
+      "{\"method\":\"put\",\"path\":\"d/a\",\"body\":{}}]}");
   world_run(w, 20);
-  client_ask(&other, "PATCH", COUNTER, "{");
+  client_ask(&other, "POST", "/v1/transactions", "{\"check\"");
   WORLD_UNTIL(w, client_answers(&other) == 1, 50);
   world_pause(w, target);
   client_ask(&handover, "POST", "/v1/cluster/leader", body);
-  WORLD_UNTIL(w, client_answers(&patch) == 1, 10000);
-  assert_false(wire_has(patch.wire, "invalid_json"));
-  assert_answer(w, leader, "GET", COUNTER, NULL, 200,
-                client_answer(&patch, 0)->status == 200 ? "\"n\":2" : "\"n\":1");
-  client_close(&change), client_close(&handover), client_close(&patch), client_close(&other);
+  WORLD_UNTIL(w, client_answers(&checked) == 1, 10000);
+  assert_int_equal(client_answer(&checked, 0)->status, 503);
+  assert_answer(w, leader, "GET", "/v1/collections/d/a", NULL, 404, NULL);
+  client_close(&pending), client_close(&handover), client_close(&checked), client_close(&other);
   world_free(w);
 }
 
