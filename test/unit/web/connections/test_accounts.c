@@ -162,6 +162,17 @@ static void expect_answers(const struct connection *c, int n) {
   assert_int_equal(c->status, 200);
 }
 
+/* Memory is ample, so admission holds nothing back. */
+TEST(unread_responses_stop_the_jobs_of_their_connection) {
+  enum { PATCHES = 24 };
+  start_shared(PLACES);
+  tell_memory(UINT64_C(16) * MEMORY, UINT64_C(16) * MEMORY);
+  const struct connection *unread = hold_patches(PATCHES);
+  for (int i = 0; i < 20; i++) settle();
+  assert_in_range(unread->answers_n, 1, PATCHES / 2);
+  node_free(node);
+}
+
 /* Each response has a megabyte, and all patches need the latch of the same document. */
 TEST(unread_patches_of_any_order_wait_and_block_nobody) {
   enum { PATCHES = 24 };
