@@ -1,4 +1,4 @@
-/* What a node remembers about recoveries. node/fencing.c has the rules, and disk/fence_file.h the file. */
+/* A node's record of recoveries. node/fencing.c has the rules, and disk/fence_file.h the file. */
 #ifndef CORACLE_BASE_FENCE_H
 #define CORACLE_BASE_FENCE_H
 

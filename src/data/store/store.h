@@ -149,7 +149,7 @@ bool store_step(struct store *, size_t documents);
 
 /* ---- Reading ----
  *
- * Whatever is borrowed until the next store_apply() also ends with store_defragment_step(), which may run in
+ * A borrowed pointer is valid until the next store_apply() or store_defragment_step(). The latter may run in
  * any turn. That replaces records by equal copies, so compare revisions, not addresses, to detect a write. */
 
 /* The document, or NULL. It is borrowed until the next store_apply(), unless the caller takes a reference. */

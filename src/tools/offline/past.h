@@ -169,7 +169,7 @@ struct past_request {
 MUST_CHECK int past_find_request(struct past *, uint64_t revision, struct past_request *,
                                  struct disk_fault *);
 
-/* What the entries of a range say about a subject. The caller sets the first two fields. */
+/* A survey sums up a range's entries for a subject. The caller sets the first two fields. */
 struct past_survey {
   const struct past_subject *subject;
   const char *token;                   /* may be NULL */

@@ -394,7 +394,7 @@ const struct past_visitor *undo_range_visitor(struct undo_range *range) {
 
 /* ---- The plan ---- */
 
-/* What would happen to a document by itself. */
+/* The plan for one document, without regard to its transaction. */
 struct verdict {
   struct undo_write write;
   enum undo_action action; /* UNDO_KEEP_LATER if a conflict leaves nothing else to do */
