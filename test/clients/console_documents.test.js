@@ -257,6 +257,8 @@ test('a million documents', { timeout: 2 * LIMIT_MS }, async (t) => {
     Array.from({ length: 50 }, (_, i) => String(2e6 - 1 - i)),
   );
   assert.ok(bytes < 50000, `${bytes} bytes for four pages`);
+  // The request for this advice sorts again, and must not count as part of the search below.
+  await page.getByText('An index on n would help.').waitFor();
 
   const examined = [];
   page.on('response', (response) => {
