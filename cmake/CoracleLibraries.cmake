@@ -41,6 +41,18 @@ coracle_find_library(libxxhash 0.8 libxxhash-dev)
 coracle_find_library(libutf8proc 2.5 libutf8proc-dev)
 coracle_find_library(libssl 3.0 libssl-dev) # for its headers; the program loads it when it needs it
 
+# libstemmer has no file for pkg-config.
+find_path(Stemmer_INCLUDE_DIR libstemmer.h)
+find_library(Stemmer_LIBRARY stemmer)
+if(Stemmer_INCLUDE_DIR AND Stemmer_LIBRARY)
+  add_library(Stemmer::Stemmer UNKNOWN IMPORTED)
+  set_target_properties(Stemmer::Stemmer PROPERTIES
+    IMPORTED_LOCATION ${Stemmer_LIBRARY}
+    INTERFACE_INCLUDE_DIRECTORIES ${Stemmer_INCLUDE_DIR})
+else()
+  coracle_note_missing(libstemmer libstemmer-dev)
+endif()
+
 find_package(Llhttp 8.1 QUIET)
 if(NOT Llhttp_FOUND)
   cmake_host_system_information(RESULT release QUERY DISTRIB_VERSION_CODENAME)

@@ -35,6 +35,7 @@ libllhttp-dev node-llhttp
 libsodium-dev
 libxxhash-dev
 libutf8proc-dev
+libstemmer-dev
 libssl-dev
 curl
 '
@@ -72,6 +73,7 @@ dpkg-dev
 '
 static='
 gcc
+libc6-dev
 make
 cmake
 ninja-build
@@ -179,10 +181,10 @@ if ! command -v apt-get >/dev/null || ! command -v dpkg-query >/dev/null; then
     cat >&2 <<END
 To build the program on Fedora:
   sudo dnf install gcc make cmake ninja-build pkgconf-pkg-config libuv-devel jansson-devel llhttp-devel \\
-    libsodium-devel xxhash-devel utf8proc-devel openssl-devel curl
+    libsodium-devel xxhash-devel utf8proc-devel libstemmer-devel openssl-devel curl
 On Alpine, as root:
   apk add build-base linux-headers cmake samurai pkgconf libuv-dev jansson-dev llhttp-dev \\
-    libsodium-dev xxhash-dev utf8proc-dev openssl-dev curl
+    libsodium-dev xxhash-dev utf8proc-dev libstemmer-dev openssl-dev curl
 Install them, then continue with SETUP=no: make demo SETUP=no
 END
     ;;

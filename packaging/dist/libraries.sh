@@ -81,6 +81,14 @@ build_xxhash() {
   DESTDIR=$root ninja -C built -j "$jobs" install
 }
 
+# Snowball's compiler runs on this machine, and writes the stemmers in C.
+build_snowball() {
+  make -j "$jobs" snowball CC=gcc
+  make -j "$jobs" libstemmer.a CFLAGS="$CFLAGS"
+  cp libstemmer.a "$root/usr/lib"
+  cp include/libstemmer.h "$root/usr/include"
+}
+
 build_libsodium() {
   autoreconf -i
   ./configure --host="$cpu-linux-musl" --prefix=/usr --disable-shared --disable-dependency-tracking

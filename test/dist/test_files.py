@@ -9,7 +9,9 @@ from pathlib import Path
 import pytest
 
 SOURCE = Path(__file__).resolve().parents[2]
-LICENSES = {"jansson", "libsodium", "libuv1", "llhttp", "musl", "openssl", "utf8proc", "xxhash", "Apache-2.0"}
+LICENSES = {
+    "jansson", "libsodium", "libuv1", "llhttp", "musl", "openssl", "snowball", "utf8proc", "xxhash", "Apache-2.0",
+}
 both = pytest.mark.parametrize("architecture", ["amd64", "arm64"])
 
 

@@ -11,7 +11,7 @@ import subprocess
 import sys
 
 # docs/dependencies.md tells what each is for.
-LIBRARIES = {"libc", "libjansson", "libllhttp", "libsodium", "libutf8proc", "libuv", "libxxhash"}
+LIBRARIES = {"libc", "libjansson", "libllhttp", "libsodium", "libstemmer", "libutf8proc", "libuv", "libxxhash"}
 
 
 def readelf(program: str) -> str:
