@@ -12,16 +12,28 @@ const BLOCK = /^```(\w*)\n([^]*?)^```$/gm;
 const PRINTS = /^ *(?:console\.log|print)\(.*\);? +(?:\/\/|#) (.*)$/gm;
 const cluster = withCluster();
 
+function blocksOf(page, language) {
+  const text = readFileSync(new URL(`../../${page}`, import.meta.url), 'utf8');
+  const blocks = [...text.matchAll(BLOCK)].flatMap(([, kind, block]) => (kind === language ? [block] : []));
+  if (text.includes('continue the first program')) blocks.unshift(blocksOf('docs/clients.md', language)[0]);
+  return blocks;
+}
+
 for (const [page, language, run, skip] of [
   ['README.md', 'js', runNode],
   ['docs/clients.md', 'js', runNode],
   ['docs/clients.md', 'python', runPython],
+  ['docs/client-lists.md', 'js', runNode],
+  ['docs/client-transactions.md', 'js', runNode],
+  ['docs/client-transactions.md', 'python', runPython],
+  ['docs/client-queues.md', 'js', runNode],
+  ['docs/client-queues.md', 'python', runPython],
+  ['docs/python.md', 'python', runPython],
   ['docs/recipes.md', 'js', runNode],
   ['docs/adapters.md', 'js', runNode, NO_ADAPTERS],
 ]) {
   test(`${language} in ${page}`, { timeout: 120000, skip }, async (t) => {
-    const source = [...readFileSync(new URL(`../../${page}`, import.meta.url), 'utf8').matchAll(BLOCK)]
-      .map(([, kind, block]) => (kind === language ? block : ''))
+    const source = blocksOf(page, language)
       .join('')
       .replace(/127\.0\.0\.1:800([123])/g, (_, number) => cluster.nodes[number - 1].url);
     const expected = [...source.matchAll(PRINTS)].map(([, line]) => `${line}\n`).join('');
