@@ -61,6 +61,10 @@ enum {
   PROTOCOL_LONG_READS = 12, /* a read or a check takes a limit above 1,000 */
   PROTOCOL_OVERTAKING = 12, /* a leader's responses to forwarded writes may overtake each other */
 
+  PROTOCOL_MORE_INDEXES = 12,   /* a collection can have 16 indexes, and the cluster 1,024 */
+  PROTOCOL_CASELESS_ORDER = 12, /* commands and snapshots hold the caseless orders of indexes */
+  PROTOCOL_SEARCH = 12,         /* commands and snapshots hold search declarations */
+
   PROTOCOL_VERSION = 12, /* the protocol version of this build */
   /* A new cluster starts at PROTOCOL_VERSION, or at this version if one of its first voters is older. */
   PROTOCOL_OF_NEW_CLUSTERS = 10,

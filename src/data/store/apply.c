@@ -194,10 +194,26 @@ static int apply_transaction(struct store *store, const struct command *transact
   return 0;
 }
 
+/* Stores a schema or a search declaration in its hidden collection, or removes it. */
+static enum store_outcome apply_setting(struct store *store, const struct command *command,
+                                        const char *hidden_collection, uint64_t revision) {
+  struct step step = {.command = {.type = command->body.n > 0 ? COMMAND_PUT : COMMAND_DELETE,
+                                  .collection = slice_of(hidden_collection),
+                                  .id = command->collection,
+                                  .body = command->body}};
+  /* The version keeps older nodes from reading an image with that collection. A leader has raised it already.
+   */
+  store_raise_protocol(store, command_protocol(command), revision);
+  store_record_unref(apply_step(store, &step, revision).record);
+  return step.outcome;
+}
+
 /* Applies a command that is not a retry. Fails only as apply_transaction() does. */
 static int apply_command(struct store *store, const struct command *command, struct store_result *result) {
   struct slice left = command->encoded_operations;
   struct step step;
+  /* The version selects the format of images that has room for more indexes. */
+  if (command->has_high_limits) store_raise_protocol(store, PROTOCOL_MORE_INDEXES, result->revision);
   switch (command->type) {
   case COMMAND_PUT:
   case COMMAND_DELETE:
@@ -220,7 +236,14 @@ static int apply_command(struct store *store, const struct command *command, str
     return 0;
   case COMMAND_DECLARE_INDEX:
     unique_indexes_keep_plain(store, command->collection, command->id);
-    result->outcome = store_declare_index(store, command->collection, command->id);
+    result->outcome = store_declare_index(store, command->collection, command->id, command->has_high_limits);
+    return 0;
+  case COMMAND_DECLARE_CASELESS_ORDER:
+    store_raise_protocol(store, PROTOCOL_CASELESS_ORDER, result->revision);
+    unique_indexes_keep_plain(store, command->collection, command->id);
+    result->outcome = store_declare_index(store, command->collection, command->id, true);
+    if (result->outcome != STORE_FULL)
+      result->outcome = store_add_caseless_order(store, command->collection, command->id);
     return 0;
   case COMMAND_DECLARE_UNIQUE:
     result->outcome = store_declare_unique(store, command, result->revision);
@@ -234,14 +257,11 @@ static int apply_command(struct store *store, const struct command *command, str
     return 0;
   case COMMAND_DECLARE_SCHEMA:
   case COMMAND_REMOVE_SCHEMA:
-    /* The version keeps older nodes from reading an image with schemas. A leader has raised it already. */
-    store_raise_protocol(store, PROTOCOL_SCHEMAS, result->revision);
-    step.command = (struct command){.type = command->body.n > 0 ? COMMAND_PUT : COMMAND_DELETE,
-                                    .collection = slice_of(SCHEMAS_COLLECTION),
-                                    .id = command->collection,
-                                    .body = command->body};
-    store_record_unref(apply_step(store, &step, result->revision).record);
-    result->outcome = step.outcome;
+    result->outcome = apply_setting(store, command, SCHEMAS_COLLECTION, result->revision);
+    return 0;
+  case COMMAND_DECLARE_SEARCH:
+  case COMMAND_REMOVE_SEARCH:
+    result->outcome = apply_setting(store, command, SEARCHES_COLLECTION, result->revision);
     return 0;
   case COMMAND_RAISE_PROTOCOL:
     store_raise_protocol(store, command->protocol, result->revision);
@@ -263,6 +283,7 @@ static int apply_command(struct store *store, const struct command *command, str
   case COMMAND_SCOPED_ONCE:
   case COMMAND_LASTING:
   case COMMAND_ORIGIN:
+  case COMMAND_MORE_INDEXES:
     break;
   }
   abort(); /* command_decode() has removed these prefixes */

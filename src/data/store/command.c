@@ -30,7 +30,7 @@ enum layout {
   LAYOUT_COLLECTION,
   LAYOUT_INDEX,
   LAYOUT_UNIQUE,
-  LAYOUT_SCHEMA,
+  LAYOUT_SETTING,
   LAYOUT_PROTOCOL,
   LAYOUT_BARE
 };
@@ -75,6 +75,7 @@ uint64_t command_protocol(const struct command *c) {
   if (collection_is_tokens(c->collection)) version = at_least(version, PROTOCOL_TOKENS);
   if (c->shared_key != NULL) version = at_least(version, PROTOCOL_SCOPED_KEYS);
   if (c->origin.kind != ORIGIN_NONE) version = at_least(version, PROTOCOL_ORIGINS);
+  if (c->has_high_limits) version = at_least(version, PROTOCOL_MORE_INDEXES);
   for (size_t i = 0; i < c->operations_n; i++)
     version = at_least(version, command_protocol(&c->operations[i]));
   return version;
@@ -98,13 +99,19 @@ static bool document_command_is_valid(const struct command *c) {
 }
 
 static bool index_command_is_valid(const struct command *c) {
-  const bool is_unique = types[c->type].layout == LAYOUT_UNIQUE;
-  return collection_name_is_valid(c->collection) &&
-         (is_unique ? unique_index_is_valid(c->id, c->unique) : index_member_is_valid(c->id));
+  if (!collection_name_is_valid(c->collection)) return false;
+  if (types[c->type].layout == LAYOUT_UNIQUE) return unique_index_is_valid(c->id, c->unique);
+  if (c->type == COMMAND_DECLARE_CASELESS_ORDER) return caseless_order_is_valid(c->id);
+  return index_member_is_valid(c->id);
 }
 
-static bool schema_command_is_valid(const struct command *c) {
-  return collection_name_is_valid(c->collection) && (c->body.n > 0) == (c->type == COMMAND_DECLARE_SCHEMA);
+static bool takes_high_limits(const struct command *c) {
+  return c->type == COMMAND_DECLARE_INDEX || c->type == COMMAND_DECLARE_UNIQUE;
+}
+
+static bool setting_command_is_valid(const struct command *c) {
+  const bool declares = c->type == COMMAND_DECLARE_SCHEMA || c->type == COMMAND_DECLARE_SEARCH;
+  return collection_name_is_valid(c->collection) && (c->body.n > 0) == declares;
 }
 
 static bool count_is_valid(const struct command *c) {
@@ -137,6 +144,7 @@ size_t command_size(const struct command *c) {
   if (carries_clock(c)) size += CLOCK_BYTES;
   if (c->origin.kind != ORIGIN_NONE) size += ORIGIN_FIXED_BYTES + c->origin.token.n;
   if (c->origin.change != 0) size += CHANGE_BYTES;
+  if (c->has_high_limits) size++;
   switch (types[c->type].layout) {
   case LAYOUT_DOCUMENT:
     return size + document_command_size(c);
@@ -148,10 +156,10 @@ size_t command_size(const struct command *c) {
   case LAYOUT_COLLECTION:
     return size + 1 + c->collection.n;
   case LAYOUT_INDEX:
-    return 1 + 1 + c->collection.n + c->id.n;
+    return size + 1 + 1 + c->collection.n + c->id.n;
   case LAYOUT_UNIQUE:
-    return 1 + 1 + 2 + 1 + c->collection.n + c->id.n;
-  case LAYOUT_SCHEMA:
+    return size + 1 + 1 + 2 + 1 + c->collection.n + c->id.n;
+  case LAYOUT_SETTING:
     return 1 + 1 + c->collection.n + c->body.n;
   case LAYOUT_PROTOCOL:
     return 1 + 8;
@@ -204,6 +212,10 @@ void command_encode(const struct command *c, uint8_t *out) {
     assert(c->clock_ms != 0 && (c->type != COMMAND_CLOCK || c->once == NULL));
     out = write_uint(write_uint(out, COMMAND_CLOCK, 1), c->clock_ms, 8);
   }
+  if (c->has_high_limits) {
+    assert(takes_high_limits(c));
+    out = write_uint(out, COMMAND_MORE_INDEXES, 1);
+  }
 
   switch (types[c->type].layout) {
   case LAYOUT_DOCUMENT:
@@ -234,8 +246,8 @@ void command_encode(const struct command *c, uint8_t *out) {
     out = write_slice(out, c->collection);
     out = write_slice(out, c->id);
     break;
-  case LAYOUT_SCHEMA:
-    assert(c->once == NULL && schema_command_is_valid(c));
+  case LAYOUT_SETTING:
+    assert(c->once == NULL && setting_command_is_valid(c));
     out = write_uint(write_uint(out, c->type, 1), c->collection.n, 1);
     out = write_slice(write_slice(out, c->collection), c->body);
     break;
@@ -327,6 +339,11 @@ int command_decode(const void *data, size_t bytes, struct command *command, stru
   bool is_valid = false;
 
   read_type(&r, &c);
+  if (c.type == COMMAND_MORE_INDEXES) {
+    c.has_high_limits = true;
+    read_type(&r, &c);
+    if (!takes_high_limits(&c)) return CORACLE_EMALFORMED;
+  }
   const bool has_origin = c.type == COMMAND_ORIGIN;
   if (has_origin) {
     read_origin(&r, &c.origin);
@@ -370,10 +387,10 @@ int command_decode(const void *data, size_t bytes, struct command *command, stru
     c.id = read_slice(&r, reader_left(&r));
     is_valid = !is_once && !has_clock && index_command_is_valid(&c);
     break;
-  case LAYOUT_SCHEMA:
+  case LAYOUT_SETTING:
     c.collection = get_string8(&r);
     c.body = read_slice(&r, reader_left(&r));
-    is_valid = !is_once && !has_clock && schema_command_is_valid(&c);
+    is_valid = !is_once && !has_clock && setting_command_is_valid(&c);
     break;
   case LAYOUT_PROTOCOL:
     c.protocol = get_u64(&r);
@@ -437,6 +454,10 @@ bool index_member_is_valid(struct slice member) {
   const bool is_path = json_paths_add(&paths, member) == NULL;
   json_paths_close(&paths);
   return is_path;
+}
+
+bool caseless_order_is_valid(struct slice member) {
+  return index_member_is_valid(member) && !slice_is(member, "*");
 }
 
 bool unique_index_is_valid(struct slice member, unsigned kind) {

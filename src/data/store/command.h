@@ -43,12 +43,12 @@
  *   2       2      the work of this step, in documents and values
  *   4       rest   the collection and the field, as in LAYOUT_INDEX
  *
- * LAYOUT_SCHEMA, for the schema of a collection; it never has a prefix:
+ * LAYOUT_SETTING, for the schema or the search declaration of a collection; it never has a prefix:
  *
  *   0       1      enum command_type
  *   1       1      n = length of the collection's name, 1 to 128
  *   2       n      collection
- *   2+n     rest   the schema, at least one byte (COMMAND_DECLARE_SCHEMA); nothing (COMMAND_REMOVE_SCHEMA)
+ *   2+n     rest   its text, at least one byte; nothing if the command removes it
  *
  * LAYOUT_PROTOCOL, for the cluster's protocol version:
  *
@@ -84,6 +84,9 @@
  *   0       49     as COMMAND_ONCE; the key's digest includes the token's name
  *   49      16     digest of the key without the name, under which a first try may have been written
  *   65      rest   the command
+ *
+ * COMMAND_MORE_INDEXES is one byte before a DECLARE_INDEX or DECLARE_UNIQUE, and gives it the higher limits
+ * on indexes (store.h).
  *
  * COMMAND_ORIGIN names the request behind a write of documents or a drop. It comes before all other prefixes:
  *
@@ -127,9 +130,13 @@ enum {
   X(DECLARE_UNIQUE, 13, LAYOUT_UNIQUE, PROTOCOL_UNIQUE, "declare-unique")                                    \
   X(CHECK_UNIQUE, 14, LAYOUT_UNIQUE, PROTOCOL_UNIQUE, "check-unique")                                        \
   X(FORGET, 15, LAYOUT_BARE, PROTOCOL_FORGET, "forget")                                                      \
-  X(DECLARE_SCHEMA, 16, LAYOUT_SCHEMA, PROTOCOL_SCHEMAS, "declare-schema")                                   \
-  X(REMOVE_SCHEMA, 17, LAYOUT_SCHEMA, PROTOCOL_SCHEMAS, "remove-schema")                                     \
-  X(ORIGIN, 18, LAYOUT_PREFIX, PROTOCOL_ORIGINS, "origin")
+  X(DECLARE_SCHEMA, 16, LAYOUT_SETTING, PROTOCOL_SCHEMAS, "declare-schema")                                  \
+  X(REMOVE_SCHEMA, 17, LAYOUT_SETTING, PROTOCOL_SCHEMAS, "remove-schema")                                    \
+  X(ORIGIN, 18, LAYOUT_PREFIX, PROTOCOL_ORIGINS, "origin")                                                   \
+  X(MORE_INDEXES, 19, LAYOUT_PREFIX, PROTOCOL_MORE_INDEXES, "more-indexes")                                  \
+  X(DECLARE_CASELESS_ORDER, 20, LAYOUT_INDEX, PROTOCOL_CASELESS_ORDER, "declare-caseless-order")             \
+  X(DECLARE_SEARCH, 21, LAYOUT_SETTING, PROTOCOL_SEARCH, "declare-search")                                   \
+  X(REMOVE_SEARCH, 22, LAYOUT_SETTING, PROTOCOL_SEARCH, "remove-search")
 
 enum command_type {
 #define X(type, number, layout, protocol, name) COMMAND_##type = (number),
@@ -222,7 +229,7 @@ struct command {
   uint64_t revision;                /* COMMAND_IF_REVISION, COMMAND_IF_BASE */
   struct slice collection;          /* not owned; not TRANSACTION, BATCH */
   struct slice id;                  /* not owned; PUT, DELETE; for an index: its name */
-  struct slice body;                /* not owned; PUT, DECLARE_SCHEMA */
+  struct slice body;                /* not owned; PUT, DECLARE_SCHEMA, DECLARE_SEARCH */
   /* PUT: the document expires after so many milliseconds; 0: it does not. See also COMMAND_LASTS_IF_NEW. */
   uint64_t lasts_ms;
   /* To encode: the count of milliseconds (replica_clock_ms()) when it is proposed, at least 1. It is written
@@ -240,6 +247,7 @@ struct command {
   uint64_t protocol; /* RAISE_PROTOCOL: the cluster's new protocol version */
   enum uniqueness unique; /* DECLARE_UNIQUE, CHECK_UNIQUE */
   uint16_t work;          /* likewise */
+  bool has_high_limits;   /* DECLARE_INDEX, DECLARE_UNIQUE: it has the prefix MORE_INDEXES */
   /* PUT: the leader's note of the schemas that the body was checked against. It is not encoded. */
   uint64_t stamp;
   struct command_origin origin; /* only if command_takes_origin(), and not in operations */
@@ -271,10 +279,12 @@ bool command_next(struct slice *encoded, struct command *operation);
 /* A collection's name is 1 to 128 bytes of letters, digits, '-', '_' and '.', and not "." or "..". An id is 1
  * to 512 bytes of UTF-8 without control characters (below 0x20, 0x7f), and not "." or "..". */
 bool collection_name_is_valid(struct slice);
-/* The cluster's schemas and tokens are documents too, in two hidden collections that no client can name.
+/* Schemas, search declarations and tokens are documents too, in hidden collections that no client can name.
  * These come after all others. Functions that go over documents or collections end before them; store_get(),
- * store_after() and store_count() find what is in them. The id of a schema is the name of its collection. */
+ * store_after() and store_count() find what is in them. The id of a schema or of a search declaration is the
+ * name of its collection. */
 #define SCHEMAS_COLLECTION "~schemas"
+#define SEARCHES_COLLECTION "~searches"
 #define TOKENS_COLLECTION "~tokens"
 static inline bool collection_is_hidden(struct slice name) {
   return name.n > 0 && name.at[0] == '~';
@@ -288,5 +298,7 @@ bool document_id_is_valid(struct slice);
 bool index_member_is_valid(struct slice);
 /* Returns true if an index of this name can be unique, and `kind` is a kind of uniqueness. */
 bool unique_index_is_valid(struct slice member, unsigned kind);
+/* Returns true if an index of this name can have a caseless order. The index of words has no order. */
+bool caseless_order_is_valid(struct slice member);
 
 #endif

@@ -10,9 +10,7 @@ struct step {
 
 /* Only differences of the result have a meaning. The blocks of word indexes are not in slabs. */
 static uint64_t memory_in_use(const struct store *store) {
-  uint64_t bytes = slab_used_bytes();
-  for (size_t i = 0; i < store->indexes.n; i++) bytes += store->indexes.all[i].contents.words.copied_bytes;
-  return bytes;
+  return slab_used_bytes() + store->indexes.copied_word_bytes;
 }
 
 static bool is_over(const struct step *step) {
@@ -93,6 +91,7 @@ struct defragment_result store_defragment_step(struct store *store, struct slab_
   /* The next entry finds the documents that were scanned for it by their addresses. */
   if (store->indexes.scans.n > 0) return (struct defragment_result){0};
 
+  declared_indexes_unshare(&store->indexes);
   while (cursor->tree < trees_n && !is_over(&step)) {
     if (cursor->tree < RECORD_TREES ? move_next_records(&step, trees[cursor->tree])
                                     : move_next_index_leaf(&step, cursor->tree - RECORD_TREES))

@@ -79,9 +79,10 @@ void declaration_write(const struct declaration *d, struct bytes *out) {
   bytes_append(out, d->data, (size_t)d->collection_bytes + d->member_bytes);
 }
 
-static struct state_hash declaration_state_hash(const struct declaration *d) {
+static struct state_hash declaration_state_hash(const struct declared_index *index) {
   struct bytes text = {0};
-  declaration_write(d, &text);
+  declaration_write(index->declaration, &text);
+  if (index->has_caseless_order) put_u8(&text, 1); /* other indexes keep the hash that older nodes compute */
   const struct state_hash hash = state_hash_of(text.data, text.n);
   bytes_close(&text);
   return hash;
@@ -144,17 +145,29 @@ static void declaration_unref(struct declaration *d) {
 /* Returns the position of the first index that sorts at or after (collection, member). */
 static size_t find_index_position(const struct declared_indexes *m, struct slice collection,
                                   struct slice member) {
-  size_t i = 0;
-  for (; i < m->n; i++) {
-    const struct declaration *d = m->all[i].declaration;
-    const int order = slice_compare(declaration_collection(d), collection);
-    if (order > 0 || (order == 0 && slice_compare(declaration_member(d), member) >= 0)) break;
+  size_t low = 0, high = m->n;
+  while (low < high) {
+    const size_t middle = low + (high - low) / 2;
+    const struct declaration *d = m->all[middle].declaration;
+    int order = slice_compare(declaration_collection(d), collection);
+    if (order == 0) order = slice_compare(declaration_member(d), member);
+    if (order < 0)
+      low = middle + 1;
+    else
+      high = middle;
   }
-  return i;
+  return low;
 }
 
 static bool is_index_on_collection(const struct declared_indexes *m, size_t i, struct slice collection) {
   return i < m->n && slice_equal(declaration_collection(m->all[i].declaration), collection);
+}
+
+struct declared_index *declared_indexes_find(const struct declared_indexes *m, struct slice collection,
+                                             struct slice member) {
+  const size_t at = find_index_position(m, collection, member);
+  if (!is_index_on_collection(m, at, collection)) return NULL;
+  return slice_equal(declaration_member(m->all[at].declaration), member) ? &m->all[at] : NULL;
 }
 
 bool store_index_at(const struct store *store, size_t i, struct store_index *index) {
@@ -162,6 +175,7 @@ bool store_index_at(const struct store *store, size_t i, struct store_index *ind
   const struct declared_index *member = &store->indexes.all[i];
   *index = (struct store_index){.collection = declaration_collection(member->declaration),
                                 .member = declaration_member(member->declaration),
+                                .has_caseless_order = member->has_caseless_order,
                                 .is_ready = member->is_ready,
                                 .lacks_memory = member->lacks_memory,
                                 .documents = member->documents,
@@ -175,24 +189,52 @@ bool store_find_index(const struct store *store, struct slice collection, struct
          slice_equal(index->collection, collection) && slice_equal(index->member, member);
 }
 
-enum store_outcome store_declare_index(struct store *store, struct slice collection, struct slice member) {
-  struct declared_indexes *m = &store->indexes;
-  struct store_index index;
-  if (store_find_index(store, collection, member, &index)) return STORE_EXISTS;
+bool store_collection_index_at(const struct store *store, struct slice collection, size_t i,
+                               struct store_index *index) {
+  const size_t at = find_index_position(&store->indexes, collection, (struct slice){0}) + i;
+  return is_index_on_collection(&store->indexes, at, collection) && store_index_at(store, at, index);
+}
 
-  /* The number of indexes is limited, because each one takes memory and slows down every write. */
-  const size_t first = find_index_position(m, collection, (struct slice){0});
+size_t store_count_collection_indexes(const struct store *store, struct slice collection) {
+  const size_t first = find_index_position(&store->indexes, collection, (struct slice){0});
   size_t n = 0;
-  while (is_index_on_collection(m, first + n, collection)) n++;
-  if (n == STORE_INDEXES_OF_ONE_MAX || m->n == STORE_INDEXES_MAX) return STORE_FULL;
+  while (is_index_on_collection(&store->indexes, first + n, collection)) n++;
+  return n;
+}
 
+enum store_outcome store_declare_index(struct store *store, struct slice collection, struct slice member,
+                                       bool has_high_limits) {
+  struct declared_indexes *m = &store->indexes;
+  if (declared_indexes_find(m, collection, member) != NULL) return STORE_EXISTS;
+
+  /* The number of indexes is limited, because each one takes memory and slows down its collection's writes.
+   */
+  const size_t n = store_count_collection_indexes(store, collection);
+  if (n == STORE_INDEXES_OF_ONE_MAX || m->n == STORE_INDEXES_MAX) return STORE_FULL;
+  if (!has_high_limits && (n >= STORE_OLD_INDEXES_OF_ONE_MAX || m->n >= STORE_OLD_INDEXES_MAX))
+    return STORE_FULL;
+
+  declared_indexes_unshare(m);
   struct declaration *d = declaration_new(collection, member);
   const size_t at = find_index_position(m, collection, member);
   m->all = memory_realloc(m->all, (m->n + 1) * sizeof *m->all);
   memmove(m->all + at + 1, m->all + at, (m->n - at) * sizeof *m->all);
   m->all[at] = (struct declared_index){.declaration = d};
   m->n++;
-  state_hash_add(&store->state_hash, declaration_state_hash(d));
+  m->may_have_work = true;
+  state_hash_add(&store->state_hash, declaration_state_hash(&m->all[at]));
+  return STORE_CREATED;
+}
+
+enum store_outcome store_add_caseless_order(struct store *store, struct slice collection,
+                                            struct slice member) {
+  declared_indexes_unshare(&store->indexes);
+  struct declared_index *index = declared_indexes_find(&store->indexes, collection, member);
+  assert(index != NULL && index->declaration->fields_n > 0);
+  if (index->has_caseless_order) return STORE_EXISTS;
+  state_hash_subtract(&store->state_hash, declaration_state_hash(index));
+  index->has_caseless_order = true;
+  state_hash_add(&store->state_hash, declaration_state_hash(index));
   return STORE_CREATED;
 }
 
@@ -209,8 +251,11 @@ static void discard_contents(struct declared_indexes *m, struct index_contents c
 }
 
 static void discard_index_entries(struct declared_indexes *m, struct declared_index *index) {
+  assert(*m->references == 1);
   discard_contents(m, index->contents, index->documents);
-  *index = (struct declared_index){.declaration = index->declaration, .entry_bytes = index->entry_bytes};
+  *index = (struct declared_index){.declaration = index->declaration,
+                                   .has_caseless_order = index->has_caseless_order,
+                                   .entry_bytes = index->entry_bytes};
 }
 
 /* Also raises the size estimate, or an index that outgrows its estimate would be rebuilt for ever. */
@@ -222,10 +267,10 @@ static void discard_index_for_memory(struct declared_indexes *m, struct declared
 
 enum store_outcome store_remove_index(struct store *store, struct slice collection, struct slice member) {
   struct declared_indexes *m = &store->indexes;
-  struct store_index index;
-  if (!store_find_index(store, collection, member, &index)) return STORE_NOT_FOUND;
+  if (declared_indexes_find(m, collection, member) == NULL) return STORE_NOT_FOUND;
+  declared_indexes_unshare(m);
   const size_t at = find_index_position(m, collection, member);
-  state_hash_subtract(&store->state_hash, declaration_state_hash(m->all[at].declaration));
+  state_hash_subtract(&store->state_hash, declaration_state_hash(&m->all[at]));
   discard_index_entries(m, &m->all[at]);
   declaration_unref(m->all[at].declaration);
   memmove(m->all + at, m->all + at + 1, (--m->n - at) * sizeof *m->all);
@@ -233,6 +278,7 @@ enum store_outcome store_remove_index(struct store *store, struct slice collecti
 }
 
 void declared_indexes_clear_entries(struct declared_indexes *m, struct slice collection) {
+  declared_indexes_unshare(m);
   for (size_t i = find_index_position(m, collection, (struct slice){0});
        is_index_on_collection(m, i, collection); i++) {
     discard_index_entries(m, &m->all[i]);
@@ -290,12 +336,13 @@ void declared_indexes_apply_write(struct declared_indexes *m, const struct store
   const struct store_record *any = old != NULL ? old : record;
   const struct slice collection = store_record_collection(any), id = store_record_id(any);
   const size_t first = find_index_position(m, collection, (struct slice){0});
-  struct declared_index *indexes = &m->all[first];
   size_t n = 0;
   bool is_covered = false;
   for (; is_index_on_collection(m, first + n, collection); n++)
-    is_covered = is_covered || is_built_up_to_id(&indexes[n], id);
+    is_covered = is_covered || is_built_up_to_id(&m->all[first + n], id);
   if (!is_covered) return;
+  declared_indexes_unshare(m);
+  struct declared_index *indexes = &m->all[first];
 
   /* Scan the old and the new document only once each, for the fields of all indexes together. */
   struct json_paths paths;
@@ -313,8 +360,12 @@ void declared_indexes_apply_write(struct declared_indexes *m, const struct store
       continue;
     }
     const uint64_t bytes_before = contents_bytes(&indexes[i].contents);
+    const struct word_index *words = &indexes[i].contents.words;
+    const uint64_t copied_before = words->copied_bytes;
     m->work +=
         declared_index_update(&indexes[i], fields[i], &before, &after, &batch, m->work >= ENTRY_WORK_MAX);
+    m->copied_word_bytes += words->copied_bytes - copied_before;
+    if (word_index_has_pending(words)) m->may_have_work = true;
     if (record == NULL || !m->budget.is_used_up) continue;
     /* A replacement can add entries too, for the elements of an array. */
     field_batch_apply(&batch);
@@ -395,7 +446,12 @@ static void sign_pending_documents(struct declared_indexes *m, struct declared_i
 size_t store_build_indexes_step(struct store *store, size_t operations) {
   enum { RELEASED_PER_OPERATION = 4 }; /* records */
   struct declared_indexes *m = &store->indexes;
-  if (operations == 0 || store_index_work_is_done(store)) return 0;
+  if (store_index_work_is_done(store)) {
+    m->may_have_work = false;
+    return 0;
+  }
+  if (operations == 0) return 0;
+  declared_indexes_unshare(m);
   const size_t until = m->work + operations;
   if (m->removed_n > 0) {
     m->work = until;
@@ -409,7 +465,7 @@ size_t store_build_indexes_step(struct store *store, size_t operations) {
 }
 
 bool store_index_work_is_done(const struct store *store) {
-  for (size_t i = 0; i < store->indexes.n; i++)
+  for (size_t i = 0; store->indexes.may_have_work && i < store->indexes.n; i++)
     if (is_building(&store->indexes.all[i]) || word_index_has_pending(&store->indexes.all[i].contents.words))
       return false;
   return store->indexes.removed_n == 0;
@@ -417,7 +473,8 @@ bool store_index_work_is_done(const struct store *store) {
 
 size_t store_count_index_builds(const struct store *store) {
   size_t n = 0;
-  for (size_t i = 0; i < store->indexes.n; i++) n += is_building(&store->indexes.all[i]);
+  for (size_t i = 0; store->indexes.may_have_work && i < store->indexes.n; i++)
+    n += is_building(&store->indexes.all[i]);
   return n;
 }
 
@@ -446,6 +503,7 @@ static void discard_oversized_index(struct store *store) {
 void store_set_index_memory_budget(struct store *store, struct index_budget budget) {
   struct declared_indexes *m = &store->indexes;
   m->budget = budget;
+  declared_indexes_unshare(m);
   if (budget.bytes == 0 && m->removed_n == 0) discard_oversized_index(store);
   for (size_t i = 0; i < m->n; i++) {
     struct declared_index *index = &m->all[i];
@@ -453,6 +511,7 @@ void store_set_index_memory_budget(struct store *store, struct index_budget budg
     if (budget.bytes == 0 && index->contents.build != NULL) discard_index_for_memory(m, index);
     if (index->lacks_memory)
       index->lacks_memory = estimate_unbuilt_bytes(index, &store->index) > budget.bytes;
+    if (is_building(index)) m->may_have_work = true;
   }
 }
 
@@ -469,19 +528,43 @@ bool store_index_fits_in_memory(const struct store *store, struct slice collecti
 
 /* ---- Views, and releasing ---- */
 
+size_t *reference_count_new(void) {
+  size_t *references = memory_alloc(sizeof *references);
+  *references = 1;
+  return references;
+}
+
+/* Returns the same index without contents. */
+static struct declared_index share_declaration(const struct declared_index *index) {
+  index->declaration->references++;
+  return (struct declared_index){.declaration = index->declaration,
+                                 .has_caseless_order = index->has_caseless_order};
+}
+
 struct declared_indexes declared_indexes_share(const struct declared_indexes *m, bool with_contents) {
-  struct declared_indexes view = {.n = m->n};
-  if (m->n == 0) return view;
-  view.all = memory_alloc(m->n * sizeof *view.all);
-  for (size_t i = 0; i < m->n; i++) {
-    const struct declared_index *index = &m->all[i];
-    index->declaration->references++;
-    view.all[i] = (struct declared_index){.declaration = index->declaration};
-    if (!with_contents || !index->is_ready) continue;
-    view.all[i].is_ready = true;
-    view.all[i].contents = contents_share(&index->contents);
+  if (m->n == 0) return (struct declared_indexes){0};
+  if (with_contents) {
+    ++*m->references;
+    return (struct declared_indexes){.all = m->all, .n = m->n, .references = m->references};
   }
-  return view;
+  struct declared_index *all = memory_alloc(m->n * sizeof *all);
+  for (size_t i = 0; i < m->n; i++) all[i] = share_declaration(&m->all[i]);
+  return (struct declared_indexes){.all = all, .n = m->n, .references = reference_count_new()};
+}
+
+void declared_indexes_unshare(struct declared_indexes *m) {
+  if (*m->references == 1) return;
+  struct declared_index *of_views = m->all; /* they keep the address, since lists point into the array */
+  --*m->references;
+  m->references = reference_count_new();
+  m->all = memory_alloc(m->n * sizeof *m->all);
+  for (size_t i = 0; i < m->n; i++) {
+    m->all[i] = of_views[i];
+    of_views[i] = share_declaration(&m->all[i]);
+    if (!m->all[i].is_ready) continue;
+    of_views[i].is_ready = true;
+    of_views[i].contents = contents_share(&m->all[i].contents);
+  }
 }
 
 size_t store_view_field_indexes(const struct store_view *view, struct slice collection,
@@ -510,6 +593,13 @@ const struct word_index *store_view_word_index(const struct store_view *view, st
 }
 
 bool declared_indexes_free_step(struct declared_indexes *m, size_t records) {
+  if (m->references != NULL && --*m->references > 0) {
+    m->all = NULL; /* the other owners keep it */
+    m->n = 0;
+  } else {
+    free(m->references);
+  }
+  m->references = NULL;
   for (; m->n > 0; m->n--) {
     struct declared_index *index = &m->all[m->n - 1];
     if (!contents_free_step(&index->contents, records)) return false;

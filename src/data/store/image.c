@@ -50,31 +50,40 @@ static void go_to(struct image_encoder *e, struct record_place place) {
   e->records_n = record_tree_run_after(&e->view->index, &key, &e->records); /* with the tokens */
 }
 
+static uint32_t version_for(const struct store_view *view) {
+  if (view->protocol.version >= PROTOCOL_MORE_INDEXES) return IMAGE_VERSION_MORE_INDEXES;
+  assert(view->indexes.n <= STORE_OLD_INDEXES_MAX);
+  if (view->unique.n > 0) return IMAGE_VERSION_UNIQUE;
+  if (view->protocol.version != 0) return IMAGE_VERSION_PROTOCOL;
+  if (record_tree_count(&view->index, slice_of(TOKENS_COLLECTION)) > 0) return IMAGE_VERSION_TOKENS;
+  if (view->clock_ms != 0) return IMAGE_VERSION_EXPIRY;
+  return view->indexes.n > 0 ? IMAGE_VERSION_INDEXES : IMAGE_VERSION;
+}
+
 struct image_encoder *image_encoder_new(const struct store_view *view) {
   struct image_encoder *e = memory_zalloc(sizeof *e);
   e->view = view;
-  const bool has_tokens = record_tree_count(&view->index, slice_of(TOKENS_COLLECTION)) > 0;
-  const bool has_unique = view->unique.n > 0, has_protocol = view->protocol.version != 0 || has_unique;
-  if (view->clock_ms != 0 || has_tokens || has_protocol) put_u64(&e->rest, view->clock_ms);
-  if (has_protocol) {
+  const uint32_t version = version_for(view);
+  if (version >= IMAGE_VERSION_EXPIRY) put_u64(&e->rest, view->clock_ms);
+  if (version >= IMAGE_VERSION_PROTOCOL) {
     raised_protocol_encode(&view->protocol, bytes_reserve(&e->rest, RAISED_PROTOCOL_BYTES));
     e->rest.n += RAISED_PROTOCOL_BYTES;
     put_u64(&e->rest, view->forget_revision);
   }
-  if (has_unique) put_u8(&e->rest, (uint8_t)view->indexes.n);
-  for (size_t i = 0; i < view->indexes.n; i++) declaration_write(view->indexes.all[i].declaration, &e->rest);
+  if (version == IMAGE_VERSION_UNIQUE) put_u8(&e->rest, (uint8_t)view->indexes.n);
+  if (version >= IMAGE_VERSION_MORE_INDEXES) put_u16(&e->rest, (uint16_t)view->indexes.n);
+  for (size_t i = 0; i < view->indexes.n; i++) {
+    declaration_write(view->indexes.all[i].declaration, &e->rest);
+    if (version >= IMAGE_VERSION_MORE_INDEXES) put_u8(&e->rest, view->indexes.all[i].has_caseless_order);
+  }
   bytes_append_slice(&e->rest, slice_of_bytes(&view->unique));
-  const uint64_t documents_offset = IMAGE_HEADER_BYTES + (has_unique ? e->rest.n : 0);
+  const bool is_rest_first = version >= IMAGE_VERSION_UNIQUE;
+  const uint64_t documents_offset = IMAGE_HEADER_BYTES + (is_rest_first ? e->rest.n : 0);
   e->keys_offset = documents_offset + RECORD_HEAD_BYTES * view->numbers.documents + view->numbers.bytes;
   e->keys_end = e->keys_offset + KEY_BYTES * view->keys.n;
-  e->rest_offset = has_unique ? IMAGE_HEADER_BYTES : e->keys_end;
-  e->bytes = e->keys_end + (has_unique ? 0 : e->rest.n);
+  e->rest_offset = is_rest_first ? IMAGE_HEADER_BYTES : e->keys_end;
+  e->bytes = e->keys_end + (is_rest_first ? 0 : e->rest.n);
 
-  uint32_t version = e->rest.n > 0 ? IMAGE_VERSION_INDEXES : IMAGE_VERSION;
-  if (view->clock_ms != 0) version = IMAGE_VERSION_EXPIRY;
-  if (has_tokens) version = IMAGE_VERSION_TOKENS;
-  if (has_protocol) version = IMAGE_VERSION_PROTOCOL;
-  if (has_unique) version = IMAGE_VERSION_UNIQUE;
   memcpy(e->header, "CRCI", 4);
   uint8_t *at = write_uint(e->header + 4, version, 4);
   at = write_uint(at, view->numbers.revision, 8);
@@ -186,13 +195,14 @@ size_t image_encoder_read(struct image_encoder *e, uint64_t offset, uint8_t *out
 
 /* ---- Reading ---- */
 
-enum { INDEXES_BYTES_MAX = STORE_INDEXES_MAX * (2 + COLLECTION_BYTES_MAX + MEMBER_BYTES_MAX) };
+enum { INDEXES_BYTES_MAX = STORE_INDEXES_MAX * (3 + COLLECTION_BYTES_MAX + MEMBER_BYTES_MAX) };
 
 /* An image may come byte by byte. The header, the head of a record and a key are gathered in a small buffer.
  * The data of a record goes straight to its place. */
 struct image_decoder {
   struct store *store; /* owned; the part that came so far. Its revision is that of the header */
   bool has_header, failed;
+  uint32_t version;                 /* of the format */
   bool has_clock;                   /* the version has documents that expire */
   bool has_tokens;                  /* the version has tokens */
   bool has_protocol;                /* the version has the cluster's protocol version */
@@ -235,7 +245,7 @@ void image_decoder_free(struct image_decoder *d) {
 static int read_header(struct image_decoder *d) {
   struct reader r = reader_of(d->head, IMAGE_HEADER_BYTES);
   const bool is_image = memcmp(get_raw(&r, 4), "CRCI", 4) == 0;
-  const uint32_t version = get_u32(&r);
+  const uint32_t version = d->version = get_u32(&r);
   d->store->revision = get_u64(&r);
   d->documents = get_u64(&r);
   d->bytes = get_u64(&r);
@@ -243,7 +253,7 @@ static int read_header(struct image_decoder *d) {
   d->state_hash.high = get_u64(&r);
   d->keys = get_u32(&r);
   d->rest_bytes = get_u32(&r);
-  d->has_unique = version == IMAGE_VERSION_UNIQUE;
+  d->has_unique = version == IMAGE_VERSION_UNIQUE || version == IMAGE_VERSION_MORE_INDEXES;
   d->has_protocol = version == IMAGE_VERSION_PROTOCOL || d->has_unique;
   d->has_tokens = version == IMAGE_VERSION_TOKENS || d->has_protocol;
   d->has_clock = version == IMAGE_VERSION_EXPIRY || d->has_tokens;
@@ -255,7 +265,7 @@ static int read_header(struct image_decoder *d) {
       (d->has_clock ? EXPIRY_BYTES : 0u) + (d->has_protocol ? RAISED_PROTOCOL_BYTES + sizeof(uint64_t) : 0u);
   if (!d->has_clock && version != (d->rest_bytes > 0 ? IMAGE_VERSION_INDEXES : IMAGE_VERSION))
     return CORACLE_EMALFORMED;
-  const size_t unique_bytes_max = d->has_unique ? 1 + UNIQUE_INDEXES_MAX * UNIQUE_INDEX_BYTES_MAX : 0;
+  const size_t unique_bytes_max = d->has_unique ? 2 + UNIQUE_INDEXES_MAX * UNIQUE_INDEX_BYTES_MAX : 0;
   if (d->rest_bytes < fixed_bytes || d->rest_bytes > fixed_bytes + unique_bytes_max + INDEXES_BYTES_MAX)
     return CORACLE_EMALFORMED;
   return d->keys <= STORE_KEYS_MAX ? 0 : CORACLE_EMALFORMED;
@@ -304,8 +314,10 @@ static int end_record(struct image_decoder *d) {
     leave_out_body(d);
   const struct slice collection = store_record_collection(d->record), id = store_record_id(d->record);
   const bool is_token = d->has_tokens && collection_is_tokens(collection);
-  const bool is_schema = d->has_protocol && slice_is(collection, SCHEMAS_COLLECTION);
-  if ((!is_token && !collection_name_is_valid(is_schema ? id : collection)) || !document_id_is_valid(id))
+  const bool is_setting =
+      (d->has_protocol && slice_is(collection, SCHEMAS_COLLECTION)) ||
+      (d->version >= IMAGE_VERSION_MORE_INDEXES && slice_is(collection, SEARCHES_COLLECTION));
+  if ((!is_token && !collection_name_is_valid(is_setting ? id : collection)) || !document_id_is_valid(id))
     return CORACLE_EMALFORMED;
   if (d->record->expires && store_record_expires_ms(d->record) == 0) return CORACLE_EMALFORMED;
   if (d->last != NULL) {
@@ -343,6 +355,31 @@ bool declaration_read(struct reader *r, struct slice *collection, struct slice *
   return reader_ok(r) && collection_name_is_valid(*collection) && index_member_is_valid(*member);
 }
 
+/* Returns false if the plain and the unique indexes are malformed. */
+static bool read_indexes(struct store *store, uint32_t version, struct reader *r) {
+  const bool has_more_indexes = version >= IMAGE_VERSION_MORE_INDEXES;
+  size_t indexes_n = SIZE_MAX;
+  if (has_more_indexes && store_protocol(store) < PROTOCOL_MORE_INDEXES) return false;
+  if (version >= IMAGE_VERSION_UNIQUE) indexes_n = has_more_indexes ? get_u16(r) : get_u8(r);
+  while (reader_left(r) > 0 && store->indexes.n < indexes_n) {
+    struct slice collection, member;
+    if (!declaration_read(r, &collection, &member)) return false;
+    struct store_index last; /* each comes after those that are there */
+    if (store_index_at(store, store->indexes.n - 1, &last)) {
+      const int order = slice_compare(last.collection, collection);
+      if (order > 0 || (order == 0 && slice_compare(last.member, member) >= 0)) return false;
+    }
+    if (store_declare_index(store, collection, member, has_more_indexes) != STORE_CREATED) return false;
+    const uint8_t has_caseless_order = has_more_indexes ? get_u8(r) : 0;
+    if (has_caseless_order == 0) continue;
+    if (has_caseless_order > 1 || !caseless_order_is_valid(member)) return false;
+    store_add_caseless_order(store, collection, member);
+  }
+  if (version < IMAGE_VERSION_UNIQUE) return true;
+  return reader_ok(r) && store->indexes.n == indexes_n && unique_indexes_read(store, r) &&
+         (has_more_indexes || store->unique.n > 0);
+}
+
 static int read_clock_and_indexes(struct image_decoder *d) {
   struct reader r = reader_of(d->rest.data, d->rest.n);
   if (d->has_clock) {
@@ -360,18 +397,7 @@ static int read_clock_and_indexes(struct image_decoder *d) {
     if (forget_revision > (is_raised ? d->store->revision : 0)) return CORACLE_EMALFORMED;
     store_set_forget_revision(d->store, forget_revision);
   }
-  const size_t indexes_n = d->has_unique ? get_u8(&r) : SIZE_MAX;
-  while (reader_left(&r) > 0 && d->store->indexes.n < indexes_n) {
-    struct slice collection, member;
-    if (!declaration_read(&r, &collection, &member)) return CORACLE_EMALFORMED;
-    struct store_index last; /* each comes after those that are there */
-    if (store_index_at(d->store, d->store->indexes.n - 1, &last)) {
-      const int order = slice_compare(last.collection, collection);
-      if (order > 0 || (order == 0 && slice_compare(last.member, member) >= 0)) return CORACLE_EMALFORMED;
-    }
-    if (store_declare_index(d->store, collection, member) != STORE_CREATED) return CORACLE_EMALFORMED;
-  }
-  return !d->has_unique || unique_indexes_read(d->store, &r) ? 0 : CORACLE_EMALFORMED;
+  return read_indexes(d->store, d->version, &r) ? 0 : CORACLE_EMALFORMED;
 }
 
 /* Moves bytes from the input until `*have` are `want`. Returns whether they are. */

@@ -7,8 +7,9 @@
  *
  *   offset  bytes
  *   0       4      "CRCI"
- *   4       4      version of the format: 7 with unique indexes; else 6 with a raised protocol version; else
- *                  5 with tokens; else 4 with a clock; else 3 with indexes; else 2
+ *   4       4      version of the format: 8 from protocol version 12 on; else 7 with unique indexes; else 6
+ *                  with a raised protocol version; else 5 with tokens; else 4 with a clock; else 3 with
+ *                  indexes; else 2
  *   8       8      revision: log index of the last command that was applied; 0: none was
  *   16      8      d = documents
  *   24      8      b = bytes of all documents (collections + ids + bodies + times)
@@ -36,21 +37,26 @@
  *             8      the cluster's protocol version, at least 10; only from version 6 on
  *             8      revision of the command that first raised it; only from version 6 on
  *             8      revision of the last forget; 0 if there was none; only from version 6 on
- *             1      the number of indexes; only in version 7
+ *             2      the number of indexes; only from version 7 on, where it has 1 byte
  *                  and of each index, in the order of (collection, member):
  *             1      n = length of the collection's name
  *             1      m = length of the member
  *             n+m    collection, member
- *                  and in version 7, of each unique index (store/unique.h), in the order of their
- * declarations: 2+n+m  the index, as above 1      enum uniqueness 1      1 if the index is removed when its
- * check fails, else 0 8      revision of the declaration while its check runs, else 0 2      c = length of
- * the id up to which the check has come c      that id
+ *             1      1 if it has a caseless order, else 0; only in version 8
+ *                  and from version 7 on, of each unique index (store/unique.h), oldest first:
+ *             2+n+m  the lengths, collection and member, as above
+ *             1      enum uniqueness
+ *             1      1 if the index is removed when its check fails, else 0
+ *             8      revision of the declaration while its check runs, else 0
+ *             2      c = length of the id up to which the check has come
+ *             c      that id
  *
- * In version 7 the last part comes first, right behind the header. So the tables of unique indexes can be
- * filled while the documents are read.
+ * From version 7 on the last part comes first, right behind the header. So the tables of unique indexes can
+ * be filled while the documents are read.
  *
- * Schemas and tokens are documents (store/command.h). An image with a schema has a protocol version of at
- * least PROTOCOL_SCHEMAS. A node refuses a version, of the format or of the protocol, that it does not know.
+ * Schemas, search declarations and tokens are documents (store/command.h). An image with a schema has a
+ * protocol version of at least PROTOCOL_SCHEMAS. Only version 8 has search declarations, and the higher
+ * limits on indexes. A node refuses a version, of the format or of the protocol, that it does not know.
  *
  * There is no checksum at the end. The state hash is the sum of the hashes of exactly these parts, so it
  * covers their bytes, and it is known before the first of them is written. So no part of an image depends on
@@ -67,6 +73,7 @@ enum {
   IMAGE_VERSION_TOKENS = 5,
   IMAGE_VERSION_PROTOCOL = 6,
   IMAGE_VERSION_UNIQUE = 7,
+  IMAGE_VERSION_MORE_INDEXES = 8,
   IMAGE_HEADER_BYTES = 64,
   IMAGE_KEY_BYTES = 60,
   IMAGE_RECORD_BYTES = 15,                /* of a document, beside its collection, id and body */

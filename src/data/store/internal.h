@@ -203,6 +203,7 @@ struct index_contents {
 
 struct declared_index {
   struct declaration *declaration; /* a reference */
+  bool has_caseless_order;         /* replicated, like the declaration */
   struct index_contents contents;
   uint64_t documents; /* in the contents */
   bool is_ready, lacks_memory;
@@ -215,10 +216,14 @@ struct document_scan {
   struct field_values values;  /* of the fields of all indexes on its collection */
 };
 
-/* All indexes on fields of a store or of a view. All zero: none. */
+/* All indexes on fields of a store or of a view. A store may have a thousand, so the views of lists share its
+ * array, and the store copies it only if it changes an index while such a view lives. */
 struct declared_indexes {
-  struct declared_index *all; /* owned; in the order of (collection, member) */
+  struct declared_index *all; /* in the order of (collection, member) */
   size_t n;
+  size_t *references;             /* counts the owners of `all` */
+  bool may_have_work;             /* false: no index is being built, or has pending words */
+  uint64_t copied_word_bytes;     /* the sum of all growth of word_index.copied_bytes in writes */
   struct index_contents *removed; /* owned: the contents of former indexes, which are being released */
   size_t removed_n;
   struct index_budget budget; /* less what was built since it was given */
@@ -227,8 +232,20 @@ struct declared_indexes {
   size_t scanned_operations; /* of that entry, so many have been looked at */
 };
 
+/* Returns a count of 1, which its last owner frees. */
+size_t *reference_count_new(void);
+/* Returns the index of that name, or NULL. */
+struct declared_index *declared_indexes_find(const struct declared_indexes *, struct slice collection,
+                                             struct slice member);
+/* Gives the store an array of its own. Call this before changing an index; earlier pointers become invalid.
+ */
+void declared_indexes_unshare(struct declared_indexes *);
+
 /* STORE_CREATED, or else STORE_EXISTS or STORE_FULL. */
-enum store_outcome store_declare_index(struct store *, struct slice collection, struct slice member);
+enum store_outcome store_declare_index(struct store *, struct slice collection, struct slice member,
+                                       bool has_high_limits);
+/* STORE_CREATED or STORE_EXISTS. The index is declared, and has fields. */
+enum store_outcome store_add_caseless_order(struct store *, struct slice collection, struct slice member);
 /* STORE_DELETED or STORE_NOT_FOUND. */
 enum store_outcome store_remove_index(struct store *, struct slice collection, struct slice member);
 
@@ -269,8 +286,11 @@ struct digest unique_values_digest(const struct slice values[], size_t n, enum u
                                    const uint8_t key[STORE_HASH_KEY_BYTES]);
 
 struct unique_indexes {
-  struct unique_index *all; /* owned; in the order of their declarations */
+  struct unique_index *all; /* owned; in the order of their collections, and then of their declarations */
   size_t n;
+  size_t checks_n;        /* so many of them are being checked */
+  uint64_t added_n;       /* so many were ever added */
+  uint64_t bytes;         /* of all their claims and entries */
   struct queue discarded; /* of struct table *: owned, until they are freed */
   struct bytes journal;   /* scratch space of unique_indexes_apply() */
   uint64_t steps;         /* see store_unique_steps() */

@@ -14,6 +14,7 @@ struct store *store_new(const uint8_t key[STORE_HASH_KEY_BYTES]) {
   table_init(&store->table, key);
   memcpy(store->keys.hash_key, key, STORE_HASH_KEY_BYTES);
   store->indexes.budget.bytes = UINT64_MAX;
+  store->indexes.references = reference_count_new();
   store->indexes.scans = QUEUE_OF(struct document_scan);
   store->dropped = QUEUE_OF(struct record_tree);
   store->unique.discarded = QUEUE_OF(struct table *);
@@ -341,6 +342,10 @@ struct store_record *store_get(const struct store *store, struct slice collectio
 struct store_record *store_schema(const struct store *store, struct slice collection) {
   if (!store->has_had_schema) return NULL;
   return store_get(store, slice_of(SCHEMAS_COLLECTION), collection);
+}
+
+struct store_record *store_search_declaration(const struct store *store, struct slice collection) {
+  return store_get(store, slice_of(SEARCHES_COLLECTION), collection);
 }
 
 struct store_record *store_after(const struct store *store, struct slice collection, struct slice after) {

@@ -158,6 +158,9 @@ struct store_record *store_get(const struct store *, struct slice collection, st
 /* The record whose body is the collection's schema, or NULL. Borrowed as from store_get(). A schema stays
  * when its collection is dropped. The store never validates: the leader does, before it proposes a write. */
 struct store_record *store_schema(const struct store *, struct slice collection);
+/* Likewise for the collection's search declaration. No outcome depends on its text, since builds may know
+ * different languages. */
+struct store_record *store_search_declaration(const struct store *, struct slice collection);
 
 /* The first document of a collection, in byte order of ids, with an id greater than `after`. An empty `after`
  * gives the first document of all. NULL at the end, or when there is no such collection. Borrowed as from
@@ -180,7 +183,7 @@ uint64_t store_collection_bytes(const struct store *, struct slice collection);
  * borrowed until the next store_apply(). */
 bool store_collection_after(const struct store *, struct slice after, struct slice *name, uint64_t *count);
 
-uint64_t store_documents(const struct store *);        /* their number, with the schemas and tokens */
+uint64_t store_documents(const struct store *);        /* their number, with the hidden collections */
 uint64_t store_client_documents(const struct store *); /* their number without those */
 uint64_t store_bytes(const struct store *);            /* of all documents: collection, id, body and time */
 /* The bytes of all documents that were replaced or deleted so far. Views may still hold some of them. */
@@ -212,10 +215,14 @@ struct state_hash store_tokens_hash(const struct store *);
 
 /* The declared indexes are part of the replicated state, and stay when the collection is dropped. Each node
  * builds their contents for itself. Lists use them through a view: store/field_index.h. */
-enum { STORE_INDEXES_MAX = 64, STORE_INDEXES_OF_ONE_MAX = 8 }; /* of one collection */
+enum { STORE_INDEXES_MAX = 1024, STORE_INDEXES_OF_ONE_MAX = 16 }; /* of one collection */
+/* The limits for commands from before PROTOCOL_MORE_INDEXES. Never change any of the four limits. A refused
+ * unique index stays in the log; a replay under a higher limit would reject writes that were acknowledged. */
+enum { STORE_OLD_INDEXES_MAX = 64, STORE_OLD_INDEXES_OF_ONE_MAX = 8 };
 
 struct store_index {
   struct slice collection, member; /* borrowed until the next store_apply() */
+  bool has_caseless_order;         /* it is declared with collation=caseless */
   bool is_ready;                   /* lists can use it */
   bool lacks_memory;               /* it is empty, and is built when there is memory for it */
   uint64_t documents;              /* in the index */
@@ -223,6 +230,9 @@ struct store_index {
 };
 /* The i-th index in the order of (collection, member); false: there are no more. */
 bool store_index_at(const struct store *, size_t i, struct store_index *);
+/* Likewise for the indexes of one collection. */
+bool store_collection_index_at(const struct store *, struct slice collection, size_t i, struct store_index *);
+size_t store_count_collection_indexes(const struct store *, struct slice collection);
 /* False: it is not declared. */
 bool store_find_index(const struct store *, struct slice collection, struct slice member,
                       struct store_index *);

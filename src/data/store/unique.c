@@ -20,6 +20,7 @@ _Static_assert(UNIQUE_VALUES_MAX <= UINT8_MAX, "a claim counts its values in one
 struct unique_index {
   const struct declaration *declaration; /* borrowed from the plain index of the same name */
   enum uniqueness kind;
+  uint64_t number;     /* ascends in the order of the declarations */
   struct table *table; /* of claims, which it owns; owned */
   uint64_t bytes;      /* of the claims and their entries */
 
@@ -40,8 +41,21 @@ static bool is_checking(const struct unique_index *u) {
   return u->since != 0;
 }
 
-static bool is_on_collection(const struct unique_index *u, struct slice collection) {
-  return slice_equal(declaration_collection(u->declaration), collection);
+/* Returns the position at which the collection's indexes begin, or would begin. */
+static size_t first_position(const struct unique_indexes *m, struct slice collection) {
+  size_t low = 0, high = m->n;
+  while (low < high) {
+    const size_t middle = low + (high - low) / 2;
+    if (slice_compare(declaration_collection(m->all[middle].declaration), collection) < 0)
+      low = middle + 1;
+    else
+      high = middle;
+  }
+  return low;
+}
+
+static bool is_on_collection(const struct unique_indexes *m, size_t i, struct slice collection) {
+  return i < m->n && slice_equal(declaration_collection(m->all[i].declaration), collection);
 }
 
 static bool is_unchecked(const struct unique_index *u, const struct store_record *document) {
@@ -79,17 +93,20 @@ static bool claim_is_of_document(const void *item, const void *document) {
 }
 
 /* Here and below, `hash` is table_hash() of the document's collection and id. */
-static void claim_link(struct unique_index *u, uint64_t hash, struct claim *claim) {
+static void claim_link(struct unique_indexes *m, struct unique_index *u, uint64_t hash, struct claim *claim) {
   table_insert(u->table, hash, claim);
   for (size_t i = 0; i < claim->n; i++) table_insert(u->table, claim->values[i].low, claim);
   u->bytes += memory_for_values(claim->n);
+  m->bytes += memory_for_values(claim->n);
 }
 
-static void claim_unlink(struct unique_index *u, uint64_t hash, struct claim *claim) {
+static void claim_unlink(struct unique_indexes *m, struct unique_index *u, uint64_t hash,
+                         struct claim *claim) {
   for (size_t i = 0; i < claim->n; i++) table_prefetch(u->table, claim->values[i].low);
   table_remove(u->table, hash, claim);
   for (size_t i = 0; i < claim->n; i++) table_remove(u->table, claim->values[i].low, claim);
   u->bytes -= memory_for_values(claim->n);
+  m->bytes -= memory_for_values(claim->n);
 }
 
 static struct store_record *violation_new(const struct unique_index *u, const struct store_record *document,
@@ -137,7 +154,7 @@ static bool claim_values(struct store *store, struct unique_index *u, uint64_t h
     }
     if (!claim_has_value(claim, value)) claim->values[claim->n++] = *value;
   }
-  claim_link(u, hash, claim);
+  claim_link(&store->unique, u, hash, claim);
   *claimed = claim;
   return true;
 }
@@ -158,13 +175,13 @@ static void add_to_journal(struct unique_indexes *m, struct journal_entry entry)
 
 static void release_old_values(struct store *store, const struct unique_change *change) {
   struct unique_indexes *m = &store->unique;
-  for (size_t i = 0; i < m->n; i++) {
+  const struct slice collection = store_record_collection(change->old);
+  for (size_t i = first_position(m, collection); is_on_collection(m, i, collection); i++) {
     struct unique_index *u = &m->all[i];
-    if (!is_on_collection(u, store_record_collection(change->old))) continue;
     struct claim *claim = table_search(u->table, change->hash, claim_is_of_document, change->old);
     if (claim == NULL && !is_unchecked(u, change->old)) continue;
     if (claim != NULL) {
-      claim_unlink(u, change->hash, claim);
+      claim_unlink(m, u, change->hash, claim);
       store->indexes.work += claim->n;
     }
     add_to_journal(m, (struct journal_entry){u, change->hash, claim, .is_added = false});
@@ -174,10 +191,10 @@ static void release_old_values(struct store *store, const struct unique_change *
 static bool claim_new_values(struct store *store, const struct unique_change *change,
                              struct store_operation *violation) {
   struct unique_indexes *m = &store->unique;
-  for (size_t i = 0; i < m->n; i++) {
+  const struct slice collection = store_record_collection(change->record);
+  for (size_t i = first_position(m, collection); is_on_collection(m, i, collection); i++) {
     struct unique_index *u = &m->all[i];
     struct claim *claim = NULL;
-    if (!is_on_collection(u, store_record_collection(change->record))) continue;
     if (!is_unchecked(u, change->record)) { /* only the documents of an image can be unchecked */
       if (!claim_values(store, u, change->hash, change->record, &claim, violation)) return false;
       if (claim == NULL) continue;
@@ -188,8 +205,9 @@ static bool claim_new_values(struct store *store, const struct unique_change *ch
 }
 
 void unique_indexes_prefetch(const struct store *store, struct slice collection, uint64_t hash) {
-  for (size_t i = 0; i < store->unique.n; i++)
-    if (is_on_collection(&store->unique.all[i], collection)) table_prefetch(store->unique.all[i].table, hash);
+  const struct unique_indexes *m = &store->unique;
+  for (size_t i = first_position(m, collection); is_on_collection(m, i, collection); i++)
+    table_prefetch(m->all[i].table, hash);
 }
 
 size_t unique_indexes_apply(struct store *store, const struct unique_change *changes, size_t n,
@@ -214,10 +232,10 @@ size_t unique_indexes_apply(struct store *store, const struct unique_change *cha
     } else if (accepted == n) {
       if (!e.is_added) claim_free(e.claim);
     } else if (e.is_added) {
-      claim_unlink(e.index, e.hash, e.claim);
+      claim_unlink(m, e.index, e.hash, e.claim);
       claim_free(e.claim);
     } else {
-      claim_link(e.index, e.hash, e.claim);
+      claim_link(m, e.index, e.hash, e.claim);
     }
   }
   return accepted;
@@ -225,10 +243,10 @@ size_t unique_indexes_apply(struct store *store, const struct unique_change *cha
 
 void unique_indexes_move(struct store *store, const struct store_record *old,
                          const struct store_record *record, struct slab_mover *mover) {
+  const struct unique_indexes *m = &store->unique;
   const struct slice collection = store_record_collection(old);
-  for (size_t i = 0; i < store->unique.n; i++) {
-    struct unique_index *u = &store->unique.all[i];
-    if (!is_on_collection(u, collection)) continue;
+  for (size_t i = first_position(m, collection); is_on_collection(m, i, collection); i++) {
+    struct unique_index *u = &m->all[i];
     const uint64_t hash = table_hash(&store->table, collection, store_record_id(old));
     struct claim *claim = table_search(u->table, hash, claim_is_of_document, old);
     store->indexes.work++;
@@ -262,16 +280,13 @@ static struct state_hash index_state_hash(const struct unique_index *u) {
   return hash;
 }
 
-static bool has_name(const struct unique_index *u, struct slice collection, struct slice name) {
-  return is_on_collection(u, collection) && slice_equal(declaration_member(u->declaration), name);
-}
-
 /* The result is valid until an index is added or removed. */
 static struct unique_index *find_index(const struct store *store, struct slice collection, struct slice name,
                                        bool checking) {
-  for (size_t i = 0; i < store->unique.n; i++) {
-    struct unique_index *u = &store->unique.all[i];
-    if (has_name(u, collection, name) && is_checking(u) == checking) return u;
+  const struct unique_indexes *m = &store->unique;
+  for (size_t i = first_position(m, collection); is_on_collection(m, i, collection); i++) {
+    struct unique_index *u = &m->all[i];
+    if (slice_equal(declaration_member(u->declaration), name) && is_checking(u) == checking) return u;
   }
   return NULL;
 }
@@ -279,23 +294,30 @@ static struct unique_index *find_index(const struct store *store, struct slice c
 /* Adds an index with an empty table. The caller adds it to the state hash. Returns NULL if there is no plain
  * index of that name. */
 static struct unique_index *add_index(struct store *store, struct slice collection, struct slice name,
-                                      enum uniqueness kind) {
+                                      enum uniqueness kind, uint64_t since) {
   struct unique_indexes *m = &store->unique;
-  for (size_t i = 0; i < store->indexes.n; i++) {
-    struct unique_index u = {.declaration = store->indexes.all[i].declaration, .kind = kind};
-    if (!has_name(&u, collection, name)) continue;
-    u.table = memory_zalloc(sizeof *u.table);
-    m->all = memory_realloc(m->all, (m->n + 1) * sizeof *m->all);
-    m->all[m->n] = u;
-    return &m->all[m->n++];
-  }
-  return NULL;
+  const struct declared_index *plain = declared_indexes_find(&store->indexes, collection, name);
+  if (plain == NULL) return NULL;
+  /* A write is rejected by the oldest index that it violates, so a new one goes behind the others. */
+  size_t at = first_position(m, collection);
+  while (is_on_collection(m, at, collection)) at++;
+  m->all = memory_realloc(m->all, (m->n + 1) * sizeof *m->all);
+  struct unique_index *u = &m->all[at];
+  memmove(u + 1, u, (m->n++ - at) * sizeof *u);
+  *u = (struct unique_index){.declaration = plain->declaration,
+                             .kind = kind,
+                             .number = m->added_n++,
+                             .table = memory_zalloc(sizeof *u->table),
+                             .since = since};
+  m->checks_n += is_checking(u);
+  return u;
 }
 
 /* Hands the table to unique_indexes_free_tables(), which frees it in steps. */
 static void discard_table(struct unique_indexes *m, struct unique_index *u) {
   *(struct table **)queue_push(&m->discarded) = u->table;
   u->table = NULL;
+  m->bytes -= u->bytes;
   u->bytes = 0;
 }
 
@@ -305,6 +327,7 @@ static void remove_index(struct store *store, struct unique_index *u) {
   state_hash_subtract(&store->state_hash, index_state_hash(u));
   discard_table(m, u);
   bytes_close(&u->cursor);
+  m->checks_n -= is_checking(u);
   m->n--;
   memmove(u, u + 1, (size_t)(m->all + m->n - u) * sizeof *u);
 }
@@ -323,10 +346,10 @@ void unique_indexes_keep_plain(struct store *store, struct slice collection, str
 }
 
 void unique_indexes_clear(struct store *store, struct slice collection) {
-  for (size_t i = 0; i < store->unique.n; i++) {
-    struct unique_index *u = &store->unique.all[i];
-    if (!is_on_collection(u, collection)) continue;
-    discard_table(&store->unique, u);
+  struct unique_indexes *m = &store->unique;
+  for (size_t i = first_position(m, collection); is_on_collection(m, i, collection); i++) {
+    struct unique_index *u = &m->all[i];
+    discard_table(m, u);
     u->table = memory_zalloc(sizeof *u->table);
     u->unchecked = 0;
   }
@@ -400,6 +423,7 @@ enum store_outcome store_check_unique(struct store *store, const struct command 
   struct unique_index *replaced = NULL;
   if (failure.n == 0 && u->unchecked == 0) {
     replaced = find_index(store, c->collection, c->id, false);
+    store->unique.checks_n--;
     u->since = 0;
     u->is_provisional = false;
     bytes_close(&u->cursor);
@@ -419,11 +443,10 @@ enum store_outcome store_check_unique(struct store *store, const struct command 
 enum store_outcome store_declare_unique(struct store *store, const struct command *c, uint64_t revision) {
   const struct store_unique before = store_find_unique(store, c->collection, c->id);
   if (before.enforced == c->unique || before.checking != UNIQUE_NONE) return STORE_EXISTS;
-  const enum store_outcome plain = store_declare_index(store, c->collection, c->id);
+  const enum store_outcome plain = store_declare_index(store, c->collection, c->id, c->has_high_limits);
   if (plain == STORE_FULL) return STORE_FULL;
-  struct unique_index *u = add_index(store, c->collection, c->id, c->unique);
+  struct unique_index *u = add_index(store, c->collection, c->id, c->unique, revision);
   assert(u != NULL);
-  u->since = revision;
   u->unchecked = store_count(store, c->collection);
   u->is_provisional = plain == STORE_CREATED;
   state_hash_add(&store->state_hash, index_state_hash(u));
@@ -432,16 +455,17 @@ enum store_outcome store_declare_unique(struct store *store, const struct comman
 }
 
 bool store_next_unique_step(const struct store *store, struct command *command) {
-  for (size_t i = 0; i < store->unique.n; i++) {
-    const struct unique_index *u = &store->unique.all[i];
-    if (!is_checking(u)) continue;
-    *command = (struct command){.type = COMMAND_CHECK_UNIQUE,
-                                .collection = declaration_collection(u->declaration),
-                                .id = declaration_member(u->declaration),
-                                .unique = u->kind};
-    return true;
-  }
-  return false;
+  const struct unique_indexes *m = &store->unique;
+  const struct unique_index *oldest = NULL;
+  if (m->checks_n == 0) return false;
+  for (const struct unique_index *u = m->all; u < m->all + m->n; u++)
+    if (is_checking(u) && (oldest == NULL || u->number < oldest->number)) oldest = u;
+  assert(oldest != NULL);
+  *command = (struct command){.type = COMMAND_CHECK_UNIQUE,
+                              .collection = declaration_collection(oldest->declaration),
+                              .id = declaration_member(oldest->declaration),
+                              .unique = oldest->kind};
+  return true;
 }
 
 uint64_t store_unique_steps(const struct store *store) {
@@ -454,20 +478,17 @@ const struct unique_failure *store_unique_failure(const struct store *store) {
 
 /* ---- Lookups for lists ---- */
 
-static bool view_has_declaration(const struct store_view *view, const struct declaration *declaration) {
-  for (size_t i = 0; i < view->indexes.n; i++)
-    if (view->indexes.all[i].declaration == declaration) return true;
-  return false;
-}
-
 bool store_next_caseless_index(const struct store *store, const struct store_view *view,
                                struct slice collection, size_t *position, struct caseless_index *index) {
   if (!store_view_is_current(view, store)) return false;
-  while (*position < store->unique.n) {
-    const struct unique_index *u = &store->unique.all[(*position)++];
+  const size_t first = first_position(&store->unique, collection);
+  while (is_on_collection(&store->unique, first + *position, collection)) {
+    const struct unique_index *u = &store->unique.all[first + (*position)++];
     const struct declaration *d = u->declaration;
-    if (u->kind != UNIQUE_CASELESS || is_checking(u) || !is_on_collection(u, collection)) continue;
-    if (!view_has_declaration(view, d)) continue;
+    if (u->kind != UNIQUE_CASELESS || is_checking(u)) continue;
+    const struct declared_index *in_view =
+        declared_indexes_find(&view->indexes, collection, declaration_member(d));
+    if (in_view == NULL || in_view->declaration != d) continue;
     *index = (struct caseless_index){u, declaration_member(d), d->fields, d->fields_n};
     return true;
   }
@@ -510,10 +531,12 @@ struct store_unique store_find_unique(const struct store *store, struct slice co
   return state;
 }
 
+bool store_has_unique_index(const struct store *store, struct slice collection) {
+  return is_on_collection(&store->unique, first_position(&store->unique, collection), collection);
+}
+
 uint64_t store_unique_memory_bytes(const struct store *store) {
-  uint64_t bytes = 0;
-  for (size_t i = 0; i < store->unique.n; i++) bytes += store->unique.all[i].bytes;
-  return bytes;
+  return store->unique.bytes;
 }
 
 /* This assumes one value for each document. The leader pauses a check that needs more than there is. */
@@ -532,8 +555,19 @@ bool store_unique_fits_in_memory(const struct store *store, struct slice collect
 
 /* ---- Images ---- */
 
+static int compare_numbers(const void *a, const void *b) {
+  const struct unique_index *u = a, *v = b;
+  return (u->number > v->number) - (u->number < v->number);
+}
+
 void unique_indexes_write(const struct store *store, struct bytes *out) {
-  for (size_t i = 0; i < store->unique.n; i++) write_index(&store->unique.all[i], out);
+  const size_t n = store->unique.n;
+  if (n == 0) return;
+  struct unique_index *sorted = memory_alloc(n * sizeof *sorted);
+  memcpy(sorted, store->unique.all, n * sizeof *sorted);
+  qsort(sorted, n, sizeof *sorted, compare_numbers);
+  for (size_t i = 0; i < n; i++) write_index(&sorted[i], out);
+  free(sorted);
 }
 
 bool unique_indexes_read(struct store *store, struct reader *r) {
@@ -552,14 +586,13 @@ bool unique_indexes_read(struct store *store, struct reader *r) {
     if (before.checking != UNIQUE_NONE || before.enforced == kind) return false;
     if (before.enforced != UNIQUE_NONE && (since == 0 || is_provisional)) return false;
 
-    struct unique_index *u = add_index(store, collection, name, kind);
+    struct unique_index *u = add_index(store, collection, name, kind, since);
     if (u == NULL) return false;
-    u->since = since;
     u->is_provisional = is_provisional;
     bytes_append_slice(&u->cursor, cursor);
     state_hash_add(&store->state_hash, index_state_hash(u));
   }
-  return store->unique.n > 0;
+  return true;
 }
 
 /* ---- Freeing ---- */

@@ -25,6 +25,8 @@ struct store_unique {
   uint64_t memory_bytes; /* of the tables */
 };
 struct store_unique store_find_unique(const struct store *, struct slice collection, struct slice name);
+/* Returns true if an index of the collection is unique, or is being checked. */
+bool store_has_unique_index(const struct store *, struct slice collection);
 /* Returns the memory of the tables of all unique indexes. */
 uint64_t store_unique_memory_bytes(const struct store *);
 /* Like store_index_fits_in_memory(), for a unique index. The plain index may exist already. */

@@ -51,7 +51,10 @@ static void append_command(const struct command *command, const struct store_res
                                       [COMMAND_DECLARE_UNIQUE] = "declared a unique index of",
                                       [COMMAND_REMOVE_INDEX] = "removed an index of",
                                       [COMMAND_DECLARE_SCHEMA] = "set the schema of",
-                                      [COMMAND_REMOVE_SCHEMA] = "removed the schema of"};
+                                      [COMMAND_REMOVE_SCHEMA] = "removed the schema of",
+                                      [COMMAND_DECLARE_CASELESS_ORDER] = "declared a caseless index of",
+                                      [COMMAND_DECLARE_SEARCH] = "set the search fields of",
+                                      [COMMAND_REMOVE_SEARCH] = "removed the search fields of"};
   if (command->type == COMMAND_PUT || command->type == COMMAND_DELETE)
     append_write(command, result->outcome, line);
   else if (command->type == COMMAND_TRANSACTION || command->type == COMMAND_BATCH)

@@ -62,6 +62,12 @@ static const char *describe_setting(const struct store *store, const struct comm
     return "declared a schema";
   case COMMAND_REMOVE_SCHEMA:
     return "removed the schema";
+  case COMMAND_DECLARE_CASELESS_ORDER:
+    return "declared a caseless order for the index";
+  case COMMAND_DECLARE_SEARCH:
+    return "declared the search fields";
+  case COMMAND_REMOVE_SEARCH:
+    return "removed the search fields";
   default:
     return NULL;
   }

@@ -2,6 +2,8 @@
  * which clusters below PROTOCOL_ORIGINS write. */
 #include "offline/internal.h"
 
+#include "store/unique.h"
+
 /* The leader deletes expired documents in batches, on condition of their revisions. So does a deletion by
  * filter, and the entry does not say what time it is. But the log carries the clock every 20 s while
  * documents expire. */
@@ -18,9 +20,7 @@ bool shapes_is_expiry(const struct store *store, const struct command *command, 
 /* Returns the number of writes in a full entry of a change by filter. */
 static size_t count_full_entry(const struct store *store, const struct command *command,
                                struct slice collection) {
-  struct store_index index;
-  size_t cost = 1;
-  for (size_t i = 0; store_index_at(store, i, &index); i++) cost += slice_equal(index.collection, collection);
+  const size_t cost = 1 + store_count_collection_indexes(store, collection);
   return smaller_of(COMMAND_BATCH_MAX / cost,
                     command->type == COMMAND_BATCH ? SIZE_MAX : COMMAND_TRANSACTION_MAX);
 }
@@ -30,14 +30,6 @@ static bool is_full(const struct store *store, const struct log_record *entry, c
   enum { FULL_BYTES_MIN = 128 * 1024 };
   return entry->data.n >= FULL_BYTES_MIN ||
          command->operations_n >= count_full_entry(store, command, collection);
-}
-
-static bool has_unique_index(const struct store *store, struct slice collection) {
-  struct store_index index;
-  for (size_t i = 0; store_index_at(store, i, &index); i++)
-    if (slice_equal(index.collection, collection) && state_index_is_unique(store, collection, index.member))
-      return true;
-  return false;
 }
 
 /* Returns the position of the id in shapes->retries, or SIZE_MAX. */
@@ -91,7 +83,7 @@ void shapes_classify(const struct shapes *shapes, const struct log_record *entry
   change->is_bulk = command->operations_n >= (is_batch ? 2 : BULK_TRANSACTION_MIN);
   if (is_batch)
     change->form = patches ? PAST_PATCH_BY_FILTER : deletes ? PAST_DELETE_BY_FILTER : PAST_IMPORT;
-  else if (patches && has_unique_index(store, write.collection))
+  else if (patches && store_has_unique_index(store, write.collection))
     change->form = PAST_PATCH_BY_FILTER;
   else if (change->is_bulk)
     change->form = PAST_TRANSACTIONS;

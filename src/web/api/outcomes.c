@@ -45,8 +45,8 @@ static const struct {
                           .detail = "This Idempotency-Key was already used for a different request. Use a "
                                     "new key for each request."},
     [STORE_FULL] = {.problem = PROBLEM_TOO_MANY_INDEXES,
-                    .detail = "A collection can have at most 8 indexes, and the cluster at most 64. Delete "
-                              "an index that you do not need; GET /v1/indexes lists them."},
+                    .detail = "A collection can have at most 16 indexes, and the cluster at most 1,024. "
+                              "Delete an index that you do not need; GET /v1/indexes lists them."},
     /* These two details are for retries, because an idempotency key remembers no index and no other id. */
     [STORE_NOT_UNIQUE] = {.problem = PROBLEM_NOT_UNIQUE,
                           .detail =
@@ -57,7 +57,8 @@ static const struct {
                                    "The document has too many values in a unique index. Spread the values "
                                    "over several documents."},
 };
-_Static_assert(STORE_INDEXES_OF_ONE_MAX == 8 && STORE_INDEXES_MAX == 64, "the message states these limits");
+_Static_assert(STORE_INDEXES_OF_ONE_MAX == 16 && STORE_INDEXES_MAX == 1024,
+               "the message states these limits");
 
 int outcome_http_status(enum store_outcome outcome) {
   return outcomes[outcome].status != 0 ? outcomes[outcome].status

@@ -300,16 +300,6 @@ static enum api_action begin_claim_attempt(struct exchange *x, struct change *c)
 
 /* ---- Proposing a batch ---- */
 
-static bool has_unique_index(const struct store *store, struct slice collection) {
-  struct store_index index;
-  for (size_t i = 0; store_index_at(store, i, &index); i++) {
-    if (!slice_equal(index.collection, collection)) continue;
-    const struct store_unique unique = store_find_unique(store, collection, index.member);
-    if (unique.enforced != UNIQUE_NONE || unique.checking != UNIQUE_NONE) return true;
-  }
-  return false;
-}
-
 static enum api_action propose(struct exchange *x, struct change *c) {
   struct bulk_writer *w = &c->writer;
   const struct write *first = &w->writes[0];
@@ -317,7 +307,7 @@ static enum api_action propose(struct exchange *x, struct change *c) {
   struct error error;
   assert(c->is_current || is_claim(c));
   assert(c->progress->changed_n + w->n <= c->limit);
-  if (w->ready_n > 1 && !is_delete(c) && has_unique_index(replica_store(x->replica), first->collection))
+  if (w->ready_n > 1 && !is_delete(c) && store_has_unique_index(replica_store(x->replica), first->collection))
     type = COMMAND_TRANSACTION;
   if (is_claim(c) && !is_delete(c)) claim_set_note(x, first->id);
   /* Another claim may have taken the document while this one waited for its next slice. */

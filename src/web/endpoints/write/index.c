@@ -13,6 +13,12 @@
  * access token that is limited to some collections may create only a share of them. */
 enum { INDEXES_RESERVED = 4 }; /* indexes kept free for tokens with access to all collections */
 
+/* A surplus index does not raise the cluster's protocol version. Released clients declare indexes that they
+ * can do without, and would otherwise end the chance of a downgrade. */
+static bool has_high_limits(const struct exchange *x) {
+  return replica_protocol_version(x->replica) >= PROTOCOL_MORE_INDEXES;
+}
+
 bool index_admit_declaration(const struct exchange *x, struct slice collection, struct slice field,
                              struct error *error) {
   size_t own_n = tally_count(x->api, TALLY_OF_INDEXES, x->call->grant->name);
@@ -55,7 +61,8 @@ static bool propose(struct exchange *x, struct job *job, struct index_declaratio
   const struct command command = {.type = is_unique ? COMMAND_DECLARE_UNIQUE : COMMAND_DECLARE_INDEX,
                                   .collection = d->collection,
                                   .id = d->name,
-                                  .unique = d->unique};
+                                  .unique = d->unique,
+                                  .has_high_limits = has_high_limits(x)};
   d->is_proposed = leader_can_write(x->view, error) &&
                    require_protocol_version(x, command_protocol(&command), error) &&
                    index_admit_declaration(x, d->collection, d->name, error) &&

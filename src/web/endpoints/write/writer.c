@@ -107,7 +107,6 @@ static enum writer_status check_write(struct bulk_writer *w, struct exchange *x,
                                       struct error *error) {
   struct write *write = writer_next(w);
   struct command command;
-  struct store_index index;
   make_command(write, &command);
   const enum schema_result checked = conformance_step(&w->conformance, x, &command, budget, error);
   if (checked == SCHEMA_MORE) return WRITER_MORE;
@@ -122,9 +121,7 @@ static enum writer_status check_write(struct bulk_writer *w, struct exchange *x,
   write->stamp = command.stamp;
   w->growth_bytes = growth_bytes;
   w->bytes += write->copied_bytes + write->patched.n;
-  w->cost++;
-  for (size_t i = 0; store_index_at(replica_store(x->replica), i, &index); i++)
-    w->cost += slice_equal(index.collection, write->collection);
+  w->cost += 1 + store_count_collection_indexes(replica_store(x->replica), write->collection);
   w->ready_n++;
   w->stage = STAGE_NEW;
   return WRITER_MORE;

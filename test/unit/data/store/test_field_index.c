@@ -34,12 +34,12 @@ TEST(they_are_declared_once_and_only_so_many) {
   struct store_index index;
   char collection[16], member[8];
   assert_int_equal(undeclare(store, "c", "m"), STORE_NOT_FOUND);
-  for (int i = 0; i < STORE_INDEXES_MAX; i++) {
-    sprintf(collection, "c%d", i / STORE_INDEXES_OF_ONE_MAX);
-    sprintf(member, "m%d", i % STORE_INDEXES_OF_ONE_MAX);
+  for (int i = 0; i < STORE_OLD_INDEXES_MAX; i++) {
+    sprintf(collection, "c%d", i / STORE_OLD_INDEXES_OF_ONE_MAX);
+    sprintf(member, "m%d", i % STORE_OLD_INDEXES_OF_ONE_MAX);
     assert_int_equal(declare(store, collection, member), STORE_CREATED);
     assert_int_equal(declare(store, collection, member), STORE_EXISTS);
-    if (i == STORE_INDEXES_OF_ONE_MAX - 1) assert_int_equal(declare(store, "c0", "more"), STORE_FULL);
+    if (i == STORE_OLD_INDEXES_OF_ONE_MAX - 1) assert_int_equal(declare(store, "c0", "more"), STORE_FULL);
   }
   assert_int_equal(declare(store, "other", "m"), STORE_FULL);
   assert_int_equal(undeclare(store, "c3", "m3"), STORE_DELETED);

@@ -578,14 +578,14 @@ TEST(validators_wait_for_memory) {
 static int declare_indexes(const char *collection, const char *token) {
   const struct connection *c = &connections[connections_n];
   int declared_n = 0;
-  for (int i = 0; i < STORE_INDEXES_MAX; i++) {
+  for (int i = 0; i < STORE_OLD_INDEXES_MAX; i++) {
     char request[200];
     snprintf(request, sizeof request, HEAD("PUT /v1/collections/%s%d/indexes/n", WITH("%s")), collection, i,
              token);
     tell(NODE_RECEIVED, come()->stream, request);
   }
   tick(1);
-  for (int i = 0; i < STORE_INDEXES_MAX; i++) {
+  for (int i = 0; i < STORE_OLD_INDEXES_MAX; i++) {
     assert_true(c[i].status == 201 || c[i].status == 409);
     declared_n += c[i].status == 201;
   }

@@ -41,7 +41,7 @@ TEST(indexes_are_declared_and_removed) {
   assert_int_equal(c.status, 204);
   ask(&c, "DELETE", ITEMS "/indexes/price", NULL, NULL);
   assert_int_equal(c.status, 204);
-  for (int i = 0; i <= STORE_INDEXES_OF_ONE_MAX; i++) {
+  for (int i = 0; i <= STORE_OLD_INDEXES_OF_ONE_MAX; i++) {
     char target[64];
     snprintf(target, sizeof target, ITEMS "/indexes/m%d", i);
     ask(&c, "PUT", target, NULL, NULL);
