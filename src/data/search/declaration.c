@@ -1,0 +1,114 @@
+#include "search/declaration.h"
+
+#include "json/values.h"
+
+#include <libstemmer.h>
+
+#define EXAMPLE "{\"fields\":{\"title\":3,\"body\":1},\"language\":\"english\"}"
+
+/* Adds a field's path. Returns NULL, or what is wrong with it, as the rest of a sentence. */
+static const char *add_path(struct json_paths *paths, struct slice name) {
+  _Static_assert(SEARCH_FIELD_BYTES_MAX == 255, "the message names it");
+  if (name.n > SEARCH_FIELD_BYTES_MAX) return "is longer than 255 bytes";
+  if (json_path_looks_like_expression(name))
+    return "is not the path of a field, such as title, author.name or comments.*.text. If a field has this "
+           "very name, put a slash before it";
+  const char *error = json_paths_add(paths, name);
+  for (size_t i = 0; error == NULL && i + 1 < paths->n; i++)
+    if (json_path_equal(&paths->paths[i], &paths->paths[paths->n - 1])) error = "is named twice";
+  return error;
+}
+
+static bool add_field(struct search_declaration *d, struct slice quoted, struct slice weight,
+                      struct bytes *fault) {
+  if (d->paths.n == SEARCH_FIELDS_MAX) {
+    bytes_printf(fault, "A search can have at most %d fields.", SEARCH_FIELDS_MAX);
+    return false;
+  }
+  struct bytes name = {0};
+  json_decode(quoted, &name);
+  const char *error = add_path(&d->paths, slice_of_bytes(&name));
+  name_quote(slice_of_bytes(&name), &d->text);
+  bytes_close(&name);
+  if (error != NULL) {
+    bytes_printf(fault, "The field %.*s %s.", (int)quoted.n, quoted.at, error);
+    return false;
+  }
+  for (uint32_t n = 1; json_type(weight) == JSON_NUMBER && n <= SEARCH_WEIGHT_MAX; n++) {
+    char digits[U64_DIGITS_MAX];
+    if (weight.n > sizeof digits || !json_numbers_equal(weight, slice_of_u64(n, digits))) continue;
+    d->weights[d->paths.n - 1] = n;
+    bytes_printf(&d->text, ":%u", n);
+    return true;
+  }
+  bytes_printf(fault, "The weight of %.*s must be a whole number from 1 to %d.", (int)quoted.n, quoted.at,
+               SEARCH_WEIGHT_MAX);
+  return false;
+}
+
+static bool set_language(struct search_declaration *d, struct slice value, struct bytes *fault) {
+  struct bytes name = {0};
+  if (json_type(value) == JSON_STRING) json_decode(value, &name);
+  for (const char **known = sb_stemmer_list(); *known != NULL; known++)
+    if (slice_is(slice_of_bytes(&name), *known)) d->language = *known;
+  const bool is_known = d->language != NULL || slice_is(slice_of_bytes(&name), "none");
+  bytes_printf(&d->text, "\"language\":\"%s\"", bytes_text(&name));
+  bytes_close(&name);
+  if (is_known) return true;
+
+  bytes_append_string(fault, "The language is unknown. Use one of these: none");
+  for (const char **known = sb_stemmer_list(); *known != NULL; known++) bytes_printf(fault, ", %s", *known);
+  bytes_append_string(fault, ". With none, words of any language are found, but only in the same form.");
+  return false;
+}
+
+bool search_declaration_parse(struct search_declaration *d, struct slice text, struct bytes *fault) {
+  static const uint8_t no_seed[JSON_SEED_BYTES]; /* the text is short */
+  struct json_error error;
+  *d = (struct search_declaration){0};
+  if (text.n > SEARCH_DECLARATION_BYTES_MAX) {
+    bytes_printf(fault, "A search declaration can have at most %d KiB.", SEARCH_DECLARATION_BYTES_MAX / 1024);
+    return false;
+  }
+  if (!json_check(text, no_seed, &error)) {
+    bytes_printf(fault, "The declaration is not valid JSON at byte %zu: %s. An example is " EXAMPLE ".",
+                 error.offset, error.detail);
+    return false;
+  }
+  text = json_trim(text);
+  struct slice name, value, fields, language = slice_of("\"none\"");
+  if (json_type(text) != JSON_OBJECT || !json_member(text, "fields", &fields) ||
+      json_type(fields) != JSON_OBJECT) {
+    bytes_append_string(fault, "A search needs \"fields\" with a weight for each field, as in " EXAMPLE ".");
+    return false;
+  }
+  for (struct json_cursor cursor = json_open(text); json_next_member(&cursor, &name, &value);) {
+    if (json_strings_equal(name, slice_of("\"language\""))) {
+      language = value;
+    } else if (value.at != fields.at) {
+      bytes_printf(fault, "A search has only \"fields\" and \"language\". Remove %.*s.", (int)name.n,
+                   name.at);
+      return false;
+    }
+  }
+
+  bytes_append_string(&d->text, "{\"fields\":{");
+  for (struct json_cursor cursor = json_open(fields); json_next_member(&cursor, &name, &value);) {
+    if (d->paths.n > 0) bytes_append_string(&d->text, ",");
+    if (!add_field(d, name, value, fault)) return false;
+  }
+  if (d->paths.n == 0) {
+    bytes_append_string(fault, "A search needs at least one field, as in " EXAMPLE ".");
+    return false;
+  }
+  for (size_t i = 0; i < d->paths.n; i++) d->rests[i] = json_path_split(&d->paths.paths[i]);
+  bytes_append_string(&d->text, "},");
+  if (!set_language(d, language, fault)) return false;
+  bytes_append_string(&d->text, "}");
+  return true;
+}
+
+void search_declaration_close(struct search_declaration *d) {
+  json_paths_close(&d->paths);
+  bytes_close(&d->text);
+}
