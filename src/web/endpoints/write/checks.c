@@ -219,10 +219,10 @@ static void add_to_footprint(struct footprint *f, struct check *check) {
 bool checks_lack_index(const struct checks *k, const struct store *store) {
   struct store_index index;
   if (store_index_work_is_done(store)) return false;
-  for (size_t i = 0; store_index_at(store, i, &index); i++) {
-    if (index.is_ready || index.lacks_memory) continue;
-    for (const struct check *check = k->all; check < k->all + k->n; check++)
-      if (is_list(check) && slice_equal(check->read.collection, index.collection)) return true;
+  for (const struct check *check = k->all; check < k->all + k->n; check++) {
+    if (!is_list(check)) continue;
+    for (size_t i = 0; store_collection_index_at(store, check->read.collection, i, &index); i++)
+      if (!index.is_ready && !index.lacks_memory) return true;
   }
   return false;
 }

@@ -277,6 +277,10 @@ static bool begin_entry(struct footprint *f, const struct exchange *x, bool is_c
   case COMMAND_FORGET:
   case COMMAND_DECLARE_SCHEMA:
   case COMMAND_REMOVE_SCHEMA:
+  case COMMAND_MORE_INDEXES:
+  case COMMAND_DECLARE_CASELESS_ORDER:
+  case COMMAND_DECLARE_SEARCH:
+  case COMMAND_REMOVE_SEARCH:
     break;
   }
   return false;
