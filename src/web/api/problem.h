@@ -39,6 +39,7 @@ struct store_record;
   X(DUPLICATE_OPERATION, 400, "duplicate_operation", "Two operations affect the same document")              \
   X(INVALID_PATCH, 400, "invalid_patch", "The patch is invalid")                                             \
   X(INVALID_SCHEMA, 400, "invalid_schema", "The schema is invalid or not supported")                         \
+  X(INVALID_SEARCH, 400, "invalid_search", "The search declaration is invalid")                              \
   X(INVALID_TABLE, 400, "invalid_table", "The CSV file is invalid or ambiguous")                             \
   X(INVALID_BACKUP, 400, "invalid_backup", "The backup is invalid")                                          \
   X(INCOMPLETE_BACKUP, 400, "incomplete_backup", "The backup is incomplete")                                 \
@@ -56,6 +57,7 @@ struct store_record;
   X(DOCUMENT_NOT_FOUND, 404, "document_not_found", "There is no such document")                              \
   X(INDEX_NOT_FOUND, 404, "index_not_found", "There is no such index")                                       \
   X(SCHEMA_NOT_FOUND, 404, "schema_not_found", "The collection has no schema")                               \
+  X(SEARCH_NOT_FOUND, 404, "search_not_found", "The collection has no search")                               \
   X(METHOD_NOT_ALLOWED, 405, "method_not_allowed", "The method is not allowed here")                         \
   X(NOT_ACCEPTABLE, 406, "not_acceptable", "No available media type matches the Accept header")              \
   X(DOCUMENT_EXISTS, 409, "document_exists", "A document with this id exists")                               \
@@ -64,6 +66,7 @@ struct store_record;
   X(MEMBER_NEEDED, 409, "member_needed", "The member cannot be removed now")                                 \
   X(TOO_MANY_INDEXES, 409, "too_many_indexes", "The maximum number of indexes is reached")                   \
   X(TOO_MANY_SCHEMAS, 409, "too_many_schemas", "The maximum number of schemas is reached")                   \
+  X(TOO_MANY_SEARCHES, 409, "too_many_searches", "The maximum number of searches is reached")                \
   X(DOCUMENTS_VIOLATE_SCHEMA, 409, "documents_violate_schema", "Stored documents violate the schema")        \
   X(NOT_UNIQUE, 409, "not_unique", "Two documents have the same value in a unique index")                    \
   X(TOO_MANY_VALUES, 409, "too_many_values", "A document has too many values for a unique index")            \
