@@ -923,6 +923,18 @@ void field_cursor_key(struct field_cursor *cursor, uint64_t rank, struct field_k
     key->is_exact = value_key_is_exact(value_key_slice(&part));
 }
 
+uint64_t field_cursor_prefix_end(struct field_cursor *cursor, uint64_t rank, struct slice prefix) {
+  const size_t place = move_cursor_to_rank(cursor, rank);
+  struct field_leaf *leaf = cursor->leaf;
+  const size_t shared = leaf->prefix_bytes;
+  for (size_t g = group_of_entry(leaf, place) + 1; g < leaf->groups_n && prefix.n > shared; g++) {
+    const struct slice suffix = suffix_of(leaf, g);
+    if (shared + suffix.n < prefix.n || memcmp(suffix.at, prefix.at + shared, prefix.n - shared) != 0)
+      return cursor->first + leaf->groups[g - 1].entries_end;
+  }
+  return field_tree_prefix_end(cursor->tree, prefix);
+}
+
 /* ---- Defragmenting ---- */
 
 static bool separator_should_move(const struct separator *s, const struct slab_mover *mover) {

@@ -93,5 +93,7 @@ struct field_cursor {
 /* `rank` must be below the number of entries. The document stays valid as long as the store view does. */
 const struct store_record *field_cursor_document(struct field_cursor *, uint64_t rank);
 void field_cursor_key(struct field_cursor *, uint64_t rank, struct field_key *);
+/* Like field_tree_prefix_end() for a prefix of the key at `rank`. It needs no search within one leaf. */
+uint64_t field_cursor_prefix_end(struct field_cursor *, uint64_t rank, struct slice prefix);
 
 #endif

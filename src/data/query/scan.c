@@ -91,6 +91,12 @@ bool scan_plan(struct scan *scan, size_t *budget) {
   return true;
 }
 
+void scan_use_group_source(struct scan *scan, const struct source *source) {
+  scan->has_group_source = true;
+  scan->plan.page = source;
+  begin_pass(scan, SCAN_LOOKS, source, false);
+}
+
 /* Returns the next candidate, or NULL if the pass has ended or the budget ran out. */
 static const struct store_record *next_candidate(struct scan *scan, size_t *budget) {
   const struct source *source = scan->source;

@@ -40,6 +40,8 @@ struct scan {
   uint64_t string_paths;          /* bit i: the first match had a string at path i of a `contains` filter */
   const struct source *abandoned; /* the source that was given up for plan.fallback, or NULL */
   const char *error;              /* if not NULL, why the scan has ended without a plan or results; static */
+  bool has_group_source;          /* scan_use_group_source() was called */
+  bool has_grouped_array;         /* for the advice: the caller has found an array in a field of its groups */
 
   /* The part of the results that the caller has added to its statistics. The scan only clears this. */
   struct {
@@ -79,6 +81,9 @@ void scan_open_view(struct scan *, struct store_view *, const struct store *, st
                     const struct selection *, const struct scan_goal *);
 /* Completes the plan of an unsorted scan, which scan_next() otherwise does. False: the budget ran out. */
 bool scan_plan(struct scan *, size_t *budget);
+/* Replaces the source that scan_plan() has just chosen by that of query/group_walk.h, which stays its owner.
+ */
+void scan_use_group_source(struct scan *, const struct source *);
 enum scan_result {
   SCAN_MORE,  /* the budget ran out; call again */
   SCAN_MATCH, /* scan->record is the next match */

@@ -69,6 +69,7 @@ void explain_write_scan_timing(struct bytes *out, const struct scan *scan) {
 /* ---- The plan ---- */
 
 static const char *access_method_name(const struct scan *scan, const struct source *source, bool counts) {
+  if (scan->has_group_source) return "groups";
   if (counts && !scan->plan.counts_with_page && source->sure == source->candidates) return "ranks";
   switch (source->type) {
   case SOURCE_COLLECTION:
