@@ -144,5 +144,7 @@ bool json_numbers_add(struct slice number, struct slice other, struct bytes *sum
  * more. Equal numbers have equal keys. Different numbers may share a key too: if they differ only behind the
  * digits that fit, or if both are out of all proportion, such as above 10^32766. */
 size_t json_number_key(struct slice value, uint8_t *key, size_t bytes_max);
+/* Appends the number of a key that no other number shares. */
+void json_number_of_key(struct slice key, struct bytes *out);
 
 #endif
