@@ -210,13 +210,12 @@ bool json_numbers_add(struct slice number, struct slice other, struct bytes *sum
 
 /* ---- Keys ---- */
 
+/* A power of 0 or POWER_MAX stands for all beyond, without digits. */
+enum { POWER_0 = 0x8000, POWER_MAX = 0xffff };
+
 /* A key has the sign, the power of ten in two bytes, and then two digits a byte. Below 0 all bytes but the
  * sign are inverted, and a last byte puts the shorter key behind the longer one. */
 size_t json_number_key(struct slice value, uint8_t *key, size_t bytes_max) {
-  enum {
-    POWER_0 = 0x8000,
-    POWER_MAX = 0xffff
-  }; /* a power of 0 or POWER_MAX stands for all beyond, without digits */
   const struct number number = take_apart(value);
   const int sign = sign_of(&number);
   size_t n = 0;
@@ -234,4 +233,28 @@ size_t json_number_key(struct slice value, uint8_t *key, size_t bytes_max) {
   for (size_t i = 1; i < n; i++) key[i] = (uint8_t)(UINT8_MAX - key[i]);
   if (n < bytes_max) key[n++] = UINT8_MAX;
   return n;
+}
+
+void json_number_of_key(struct slice key, struct bytes *out) {
+  enum { ZEROS_MAX = 20 };
+  const uint8_t *bytes = (const uint8_t *)key.at;
+  if (key.n == 1) {
+    bytes_append_string(out, "0");
+    return;
+  }
+  uint8_t inversion = 0;
+  if (bytes[0] == 0) {
+    bytes_append_string(out, "-");
+    inversion = UINT8_MAX;
+    key.n--;
+  }
+  const size_t digits_at = out->n;
+  for (size_t i = 3; i < key.n; i++) {
+    const int pair = (bytes[i] ^ inversion) - 1;
+    bytes_append(out, (const char[]){(char)('0' + pair / 10), (char)('0' + pair % 10)}, 2);
+  }
+  if (out->data[out->n - 1] == '0') out->n--;
+  int exponent = ((bytes[1] ^ inversion) << 8 | (bytes[2] ^ inversion)) - POWER_0 - (int)(out->n - digits_at);
+  for (; exponent > 0 && exponent <= ZEROS_MAX; exponent--) bytes_append_string(out, "0");
+  if (exponent != 0) bytes_printf(out, "e%d", exponent);
 }

@@ -1,12 +1,40 @@
 #include "query/grouping.h"
 
+#include <stdlib.h>
+
+#include "base/memory.h"
 #include "base/utf8.h"
+#include "filter/order.h"
 
 const char *const column_kind_names[COLUMN_KINDS] = {"group", "count", "sum", "min", "max", "avg"};
 
 void grouping_close(struct grouping *g) {
   for (size_t i = 0; i < g->columns_n; i++) bytes_close(&g->columns[i].name);
   json_paths_close(&g->paths);
+  bytes_close(&g->edges_text);
+  free(g->edges);
+}
+
+size_t grouping_memory_bytes(const struct grouping *g) {
+  return sizeof *g + g->edges_text.capacity + g->edges_n * sizeof *g->edges;
+}
+
+const struct json_path *grouping_plain_field(const struct grouping *g, size_t column) {
+  const struct query_field *field = &g->columns[column].field;
+  return field->rest.n == 0 ? &g->paths.paths[field->path] : NULL;
+}
+
+bool grouping_has_indexable_totals(const struct grouping *g, const struct json_path **extreme) {
+  *extreme = NULL;
+  for (size_t i = g->fields_n + 1; i < g->columns_n; i++) {
+    const struct json_path *field = grouping_plain_field(g, i);
+    if (field == NULL || (g->columns[i].kind != COLUMN_MIN && g->columns[i].kind != COLUMN_MAX)) return false;
+    if (*extreme != NULL && !json_path_equal(*extreme, field)) return false;
+    *extreme = field;
+  }
+  for (size_t i = 0; i < g->fields_n && *extreme != NULL; i++)
+    if (g->columns[i].characters > 0 || g->edges_n > 0) return false;
+  return true;
 }
 
 void group_column_label(const struct group_column *column, struct bytes *out) {
@@ -143,4 +171,100 @@ bool grouping_read(struct grouping *g, const struct slice lists[COLUMN_KINDS], s
   while (sort.at != NULL)
     if (!add_sort_key(g, &sort, message)) return false;
   return true;
+}
+
+/* ---- Buckets ---- */
+
+/* Appends a list as a JSON array. An item that is no JSON, such as 2026-01, is a string. */
+static void append_list_as_array(struct slice list, const uint8_t seed[JSON_SEED_BYTES], struct bytes *out) {
+  struct json_error error;
+  struct slice item;
+  bytes_append_string(out, "[");
+  for (size_t n = 0; n <= BUCKET_EDGES_MAX && query_next_item(&list, &item); n++) {
+    item = json_trim(item);
+    if (n > 0) bytes_append_string(out, ",");
+    if (item.n == 0 || item.at[0] == '"' || json_check(item, seed, &error))
+      bytes_append_slice(out, item);
+    else
+      name_quote(item, out);
+  }
+  bytes_append_string(out, "]");
+}
+
+/* Returns what is wrong with an edge, as the rest of a sentence, or NULL. */
+static const char *check_edge(const struct grouping *g, size_t i) {
+  const struct slice edge = g->edges[i];
+  const enum json_type type = json_type(edge);
+  struct value_key key;
+  if (type != JSON_NUMBER && type != JSON_STRING) return "is neither a number nor a string";
+  if (type != json_type(g->edges[0]))
+    return "has another type than the first. Give only numbers, or only strings; \"2026\" in quotes is a "
+           "string";
+  value_key_of(&key, edge);
+  if (!value_key_is_exact(value_key_slice(&key))) return "has a huge exponent. Give a smaller one";
+  if (i > 0 && order_compare_values(g->edges[i - 1], edge, false) >= 0)
+    return "is not greater than the one before it. Give the edges in ascending order, each once";
+  return NULL;
+}
+
+static bool reject_size_of_edges(struct bytes *message) {
+  bytes_printf(
+      message,
+      "The parameter buckets takes 2 to %s edges, as in buckets=0,10,100. They can have %d bytes each, and "
+      "%d KiB together.",
+      GROUPED(BUCKET_EDGES_MAX), BUCKET_EDGE_BYTES_MAX, BUCKETS_BYTES_MAX / 1024);
+  return false;
+}
+
+bool grouping_read_edges(struct grouping *g, struct slice list, const uint8_t seed[JSON_SEED_BYTES],
+                         struct bytes *message) {
+  struct json_error error;
+  struct slice edge;
+  if (g->fields_n == 0 || g->columns[0].characters > 0) {
+    bytes_append_string(message,
+                        "The parameter buckets divides the first field of group, as in "
+                        "group=price&buckets=0,10,100. Name that field, without a number of characters.");
+    return false;
+  }
+  if (list.n == 0 || list.n > BUCKETS_BYTES_MAX) return reject_size_of_edges(message);
+  if (list.at[0] == '[')
+    bytes_append_slice(&g->edges_text, list);
+  else
+    append_list_as_array(list, seed, &g->edges_text);
+  const struct slice array = json_trim(slice_of_bytes(&g->edges_text));
+  if (!json_check(array, seed, &error)) {
+    bytes_append_string(message, "The parameter buckets must be a list such as 0,10,100 or 2026-01,2026-02, "
+                                 "without empty items, or a JSON array.");
+    return false;
+  }
+  size_t n = 0;
+  for (struct json_cursor all = json_open(array); json_next_element(&all, &edge); n++)
+    if (n == BUCKET_EDGES_MAX || edge.n > BUCKET_EDGE_BYTES_MAX) return reject_size_of_edges(message);
+  if (n < 2) return reject_size_of_edges(message);
+  g->edges = memory_alloc(n * sizeof *g->edges);
+  for (struct json_cursor all = json_open(array); json_next_element(&all, &edge); g->edges_n++) {
+    g->edges[g->edges_n] = edge;
+    const char *fault = check_edge(g, g->edges_n);
+    if (fault == NULL) continue;
+    bytes_printf(message, "In the parameter buckets, the edge %.*s %s.", (int)edge.n, edge.at, fault);
+    return false;
+  }
+  return true;
+}
+
+size_t grouping_count_edges(const struct grouping *g, struct slice value, size_t *budget) {
+  enum { COMPARISON_UNITS = 16 };
+  struct value_key key, edge;
+  size_t low = 0, high = g->edges_n;
+  value_key_of(&key, value); /* a value may be long, so it is read only once */
+  while (low < high) {
+    const size_t middle = (low + high) / 2;
+    value_key_of(&edge, g->edges[middle]);
+    if (slice_compare(value_key_slice(&edge), value_key_slice(&key)) <= 0)
+      low = middle + 1;
+    else
+      high = middle;
+    budget_spend(budget, COMPARISON_UNITS + g->edges[middle].n / 4);
+  }
+  return low;
 }

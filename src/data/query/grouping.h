@@ -9,8 +9,11 @@
 
 enum {
   GROUP_FIELDS_MAX = 4,
-  GROUP_TOTALS_MAX = 16,      /* fields of sum, min, max and avg together */
-  GROUP_CHARACTERS_MAX = 256, /* the N of FIELD:N */
+  GROUP_TOTALS_MAX = 16,          /* fields of sum, min, max and avg together */
+  GROUP_CHARACTERS_MAX = 256,     /* the N of FIELD:N */
+  BUCKET_EDGES_MAX = 4000,        /* enough for ten years of days */
+  BUCKET_EDGE_BYTES_MAX = 100,    /* of one edge as JSON; such an edge has an exact key in an index */
+  BUCKETS_BYTES_MAX = 128 * 1024, /* of all edges */
 };
 
 enum column_kind { COLUMN_GROUP, COLUMN_COUNT, COLUMN_SUM, COLUMN_MIN, COLUMN_MAX, COLUMN_AVG, COLUMN_KINDS };
@@ -36,13 +39,30 @@ struct grouping {
   } keys[QUERY_KEYS_MAX];
   size_t keys_n;
   bool is_caseless; /* the groups are sorted as with collation=caseless */
+
+  /* If there are edges, the first field's values are grouped into the buckets between them. */
+  struct slice *edges; /* ascending JSON numbers or strings, which point into `edges_text`; owned */
+  size_t edges_n;
+  struct bytes edges_text; /* owned */
 };
 
 /* Fills a zeroed grouping. `lists` has the fields of each kind, and `sort` columns such as -sum.price. Any of
  * them may be missing (.at is NULL). The grouping must be closed even after a failure. */
 bool grouping_read(struct grouping *, const struct slice lists[COLUMN_KINDS], struct slice sort,
                    struct bytes *message);
+/* Adds the edges of buckets, after grouping_read(). They are a list such as 0,10,100, or a JSON array. */
+bool grouping_read_edges(struct grouping *, struct slice list, const uint8_t seed[JSON_SEED_BYTES],
+                         struct bytes *message);
 void grouping_close(struct grouping *);
+size_t grouping_memory_bytes(const struct grouping *);
+
+/* Returns how many edges are at or before a value. With none or all of them, the value is in no bucket. */
+size_t grouping_count_edges(const struct grouping *, struct slice value, size_t *budget);
+/* Returns the field of a column, or NULL if its path has a *. */
+const struct json_path *grouping_plain_field(const struct grouping *, size_t column);
+/* Returns true if an index can supply the totals: there are none, or only the min and max of one plain field,
+ * for groups of whole values. *extreme is then that field, or NULL. */
+bool grouping_has_indexable_totals(const struct grouping *, const struct json_path **extreme);
 /* Appends the name by which `sort` and CSV know a column, such as team, count or sum.price. */
 void group_column_label(const struct group_column *, struct bytes *out);
 

@@ -1,5 +1,6 @@
 #include "query/groups.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <sodium.h>
 #include <stdlib.h>
@@ -8,7 +9,6 @@
 #include "filter/order.h"
 
 enum {
-  BUCKETS = 32768, /* enough for GROUPS_MAX, so the table never grows */
   BLOCK_BYTES = 64 * 1024,
   VALUE_UNITS = 8,     /* cost of handling one value, apart from its bytes */
   DECIMAL_UNITS = 256, /* cost of writing a struct decimal as text */
@@ -17,7 +17,7 @@ _Static_assert((int)GROUP_VALUE_BYTES_MAX <= (int)ORDER_STRING_BYTES_MAX, "the o
 
 /* The totals are followed by the key: the text of each field and a NUL. A missing field has no text. */
 struct group {
-  struct group *next; /* in its bucket */
+  struct group *next; /* in its chain */
   uint64_t count;
   uint64_t last_document; /* an array may have a value twice, but its document counts once */
   uint32_t hash, key_bytes;
@@ -46,49 +46,212 @@ static struct slice key_of(const struct groups *g, const struct group *group) {
   return (struct slice){(const char *)&group->totals[totals_n(g->grouping)], group->key_bytes};
 }
 
-/* ---- The table ---- */
-
-/* Returns the group with this key, which is added if it is new. Returns NULL if it has set g->error. */
-static struct group *find_or_add_group(struct groups *g, struct slice key) {
-  uint64_t hash;
-  crypto_shorthash((uint8_t *)&hash, (const uint8_t *)key.at, key.n, g->seed);
-  struct group **bucket = &g->buckets[(hash >> 32) % BUCKETS];
-  for (struct group *group = *bucket; group != NULL; group = group->next)
-    if (group->hash == (uint32_t)hash && slice_equal(key_of(g, group), key)) return group;
-
+static size_t group_bytes(const struct groups *g, size_t key_bytes) {
   const size_t alignment = _Alignof(struct group), key_at = totals_n(g->grouping) * sizeof(union group_total);
-  const size_t bytes = (sizeof(struct group) + key_at + key.n + alignment - 1) / alignment * alignment;
-  const bool needs_block = g->block == NULL || g->block->used_bytes + bytes > BLOCK_BYTES;
-  if (g->n == GROUPS_MAX || (needs_block && g->blocks_n == GROUPS_BYTES_MAX / BLOCK_BYTES)) {
-    bytes_printf(&g->error,
-                 "The result has more than %s groups, or needs more than %d MiB. Add filters, group by fewer "
-                 "fields, or by the first characters of a field, as in group=created:10.",
-                 GROUPED(GROUPS_MAX), GROUPS_BYTES_MAX / 1024 / 1024);
-    return NULL;
+  return (sizeof(struct group) + key_at + key_bytes + alignment - 1) / alignment * alignment;
+}
+
+static void append_group(struct group_array *array, struct group *group) {
+  if (array->n == array->capacity) {
+    array->capacity += array->capacity / 4 + 16;
+    array->at = memory_realloc(array->at, array->capacity * sizeof(struct group *));
   }
-  if (needs_block) {
+  array->at[array->n++] = group;
+}
+
+/* ---- The order of groups ---- */
+
+/* Turns the sums and averages of a complete group into text. */
+static void finish_totals(const struct groups *g, struct group *group, size_t *budget) {
+  for (size_t i = 0; i < totals_n(g->grouping); i++) {
+    const enum column_kind kind = column_of_total(g->grouping, i)->kind;
+    union group_total *total = &group->totals[i];
+    if (kind == COLUMN_SUM) decimal_write_sum(total->sum, total->text);
+    /* Without numbers, an average stays all zero, which is an empty text. */
+    if (kind == COLUMN_AVG && total->sum.count > 0) decimal_write_average(total->sum, total->text);
+    budget_spend(budget, DECIMAL_UNITS);
+  }
+}
+
+struct slice group_value(const struct groups *g, const struct group *group, size_t column,
+                         char storage[U64_DIGITS_MAX]) {
+  const struct grouping *grouping = g->grouping;
+  const char *text = key_of(g, group).at;
+  if (column == grouping->fields_n) return slice_of_u64(group->count, storage);
+  if (column > grouping->fields_n) {
+    const union group_total *total = &group->totals[column - grouping->fields_n - 1];
+    if (is_extreme(&grouping->columns[column])) return total->extreme;
+    text = total->text;
+  } else {
+    for (size_t i = 0; i < column; i++) text += strlen(text) + 1;
+  }
+  return *text != '\0' ? slice_of(text) : (struct slice){0};
+}
+
+/* Compares by the sort keys, and then by the groups' fields. */
+static int compare_groups(const struct groups *g, const struct group *a, const struct group *b,
+                          bool is_caseless, size_t *budget) {
+  const struct grouping *grouping = g->grouping;
+  int difference = 0;
+  for (size_t i = 0; i < grouping->keys_n + grouping->fields_n && difference == 0; i++) {
+    const struct group_sort_key key =
+        i < grouping->keys_n ? grouping->keys[i] : (struct group_sort_key){i - grouping->keys_n, false};
+    char storage[2][U64_DIGITS_MAX];
+    const struct slice x = group_value(g, a, key.column, storage[0]),
+                       y = group_value(g, b, key.column, storage[1]);
+    difference = (is_caseless ? order_compare_caseless : order_compare_values)(x, y, key.descends);
+    if (is_caseless) budget_spend(budget, order_caseless_units(x) + order_caseless_units(y));
+    budget_spend(budget, 2 * (size_t)VALUE_UNITS + (x.n + y.n) / 4);
+  }
+  return difference;
+}
+
+/* Groups have no ids, so their bytes decide between those that differ only in case. */
+static bool comes_before(const struct groups *g, const struct group *a, const struct group *b,
+                         size_t *budget) {
+  const int difference = g->grouping->is_caseless ? compare_groups(g, a, b, true, budget) : 0;
+  return (difference != 0 ? difference : compare_groups(g, a, b, false, budget)) < 0;
+}
+
+enum heap_order { FIRST_ON_TOP, LAST_ON_TOP };
+
+/* No two groups are equal. */
+static bool belongs_above(const struct groups *g, const struct group *a, const struct group *b,
+                          enum heap_order order, size_t *budget) {
+  return comes_before(g, a, b, budget) == (order == FIRST_ON_TOP);
+}
+
+static void sift_up(const struct groups *g, struct group **heap, size_t at, enum heap_order order,
+                    size_t *budget) {
+  struct group *group = heap[at];
+  for (; at > 0 && belongs_above(g, group, heap[(at - 1) / 2], order, budget); at = (at - 1) / 2)
+    heap[at] = heap[(at - 1) / 2];
+  heap[at] = group;
+}
+
+static void sift_down(const struct groups *g, struct group **heap, size_t n, enum heap_order order,
+                      size_t *budget) {
+  struct group *group = heap[0];
+  size_t at = 0;
+  for (size_t child = 1; child < n; at = child, child = 2 * at + 1) {
+    if (child + 1 < n && belongs_above(g, heap[child + 1], heap[child], order, budget)) child++;
+    if (belongs_above(g, group, heap[child], order, budget)) break;
+    heap[at] = heap[child];
+  }
+  heap[at] = group;
+}
+
+/* Keeps the current group if it is among the first. */
+static void end_current_group(struct groups *g, size_t *budget) {
+  struct group *group = g->current, *unwanted = group;
+  if (group == NULL) return;
+  g->current = NULL;
+  finish_totals(g, group, budget);
+  if (g->kept.n < g->wanted) {
+    append_group(&g->kept, group);
+    sift_up(g, g->kept.at, g->kept.n - 1, LAST_ON_TOP, budget);
+    return;
+  }
+  if (comes_before(g, group, g->kept.at[0], budget)) {
+    unwanted = g->kept.at[0];
+    g->kept.at[0] = group;
+    sift_down(g, g->kept.at, g->kept.n, LAST_ON_TOP, budget);
+  }
+  g->bytes -= group_bytes(g, unwanted->key_bytes);
+  free(unwanted);
+}
+
+/* ---- The table ----
+ *
+ * It uses linear hashing: each new group splits one chain, so that no turn has to move all groups. */
+
+static struct group **chain_of(const struct groups *g, uint64_t hash) {
+  const uint64_t mask = UINT64_MAX >> __builtin_clzll(g->chains.n);
+  return &g->chains.at[(hash & mask) < g->chains.n ? hash & mask : hash & mask >> 1];
+}
+
+static void add_to_table(struct groups *g, struct group *group) {
+  struct group **split = chain_of(g, g->chains.n);
+  group->next = *split;
+  *split = NULL;
+  append_group(&g->chains, NULL);
+  append_group(&g->all, group);
+  assert(g->chains.n == g->all.n + 1);
+  while (group != NULL) {
+    struct group *next = group->next, **chain = chain_of(g, group->hash);
+    group->next = *chain;
+    *chain = group;
+    group = next;
+  }
+}
+
+static void *allocate_in_block(struct groups *g, size_t bytes) {
+  if (g->block == NULL || g->block->used_bytes + bytes > BLOCK_BYTES) {
     struct group_block *block = memory_alloc(sizeof *block);
     block->older = g->block;
     block->used_bytes = 0;
     g->block = block;
-    g->blocks_n++;
   }
-  if (g->n == g->capacity) {
-    g->capacity = 2 * g->capacity + 16;
-    g->all = memory_realloc(g->all, g->capacity * sizeof(struct group *));
-  }
-  struct group *group = memset(g->block->bytes + g->block->used_bytes, 0, bytes);
   g->block->used_bytes += bytes;
-  *group = (struct group){.next = *bucket, .hash = (uint32_t)hash, .key_bytes = (uint32_t)key.n};
-  memcpy((char *)group->totals + key_at, key.at, key.n);
-  *bucket = g->all[g->n++] = group;
+  return g->block->bytes + g->block->used_bytes - bytes;
+}
+
+static bool require_space(struct groups *g, size_t bytes) {
+  const bool wants_all = g->wanted == UINT64_MAX;
+  if (g->bytes + bytes <= g->bytes_max && (!wants_all || g->n < GROUPS_MAX)) return true;
+  if (wants_all)
+    bytes_printf(&g->error,
+                 "The result has more than %s groups, or needs more than %d MiB. Add a limit or filters",
+                 GROUPED(GROUPS_MAX), GROUPS_BYTES_MAX / 1024 / 1024);
+  else
+    bytes_printf(&g->error,
+                 "The groups need more than %zu MiB. Declare an index on their fields, add filters",
+                 g->bytes_max / 1024 / 1024);
+  bytes_append_string(
+      &g->error, ", group by fewer fields, or by the first characters of a field, as in group=created:10.");
+  return false;
+}
+
+/* Returns the group with this key, which is added if it is new. Returns NULL if it has set g->error. */
+static struct group *find_or_add_group(struct groups *g, struct slice key, size_t *budget) {
+  uint64_t hash;
+  budget_spend(budget, 3 * (size_t)VALUE_UNITS + key.n);
+  if (g->current != NULL && slice_equal(key_of(g, g->current), key)) return g->current;
+  crypto_shorthash((uint8_t *)&hash, (const uint8_t *)key.at, key.n, g->seed);
+  for (struct group *group = *chain_of(g, hash); group != NULL; group = group->next)
+    if (group->hash == (uint32_t)hash && slice_equal(key_of(g, group), key)) return group;
+
+  const size_t bytes = group_bytes(g, key.n);
+  if (!require_space(g, bytes)) return NULL;
+  struct group *group =
+      memset(g->are_consecutive ? memory_alloc(bytes) : allocate_in_block(g, bytes), 0, bytes);
+  *group = (struct group){.hash = (uint32_t)hash, .key_bytes = (uint32_t)key.n};
+  memcpy(&group->totals[totals_n(g->grouping)], key.at, key.n);
+  g->bytes += bytes;
+  g->n++;
+  if (g->are_consecutive) {
+    end_current_group(g, budget);
+    g->current = group;
+  } else {
+    add_to_table(g, group);
+  }
   return group;
 }
 
 void groups_open(struct groups *g, const struct grouping *grouping, const uint8_t seed[JSON_SEED_BYTES]) {
-  *g = (struct groups){.grouping = grouping, .buckets = memory_zalloc(BUCKETS * sizeof(struct group *))};
+  size_t uncharged = 0;
+  *g = (struct groups){.grouping = grouping, .wanted = UINT64_MAX, .bytes_max = GROUPS_BYTES_MAX};
   memcpy(g->seed, seed, sizeof g->seed);
-  if (grouping->fields_n == 0) find_or_add_group(g, slice_of("")); /* it exists even without documents */
+  append_group(&g->chains, NULL);
+  /* The group of all matches exists even without documents. */
+  if (grouping->fields_n == 0) find_or_add_group(g, slice_of(""), &uncharged);
+}
+
+void groups_limit(struct groups *g, uint64_t wanted, uint64_t memory_bytes) {
+  assert(wanted > 0);
+  g->wanted = wanted;
+  if (memory_bytes > GROUPS_BYTES_MAX)
+    g->bytes_max = (size_t)smaller_of(memory_bytes, GROUPS_LIMITED_BYTES_MAX);
 }
 
 void groups_close(struct groups *g) {
@@ -101,12 +264,16 @@ void groups_close(struct groups *g) {
   bytes_close(&g->scratch);
   bytes_close(&g->error);
   json_values_close(&g->values);
-  free(g->buckets);
-  free(g->all);
+  for (size_t i = 0; i < g->kept.n; i++) free(g->kept.at[i]);
+  free(g->current);
+  free(g->kept.at);
+  free(g->chains.at);
+  free(g->all.at);
 }
 
 size_t groups_memory_bytes(const struct groups *g) {
-  size_t bytes = (g->blocks_n + 1) * sizeof *g->block + (BUCKETS + 2 * g->capacity) * sizeof(struct group *);
+  const size_t pointers = g->chains.capacity + g->all.capacity + 2 * g->kept.capacity;
+  size_t bytes = g->bytes + sizeof *g->block + pointers * sizeof(struct group *);
   for (size_t i = 0; i < GROUP_FIELDS_MAX; i++) bytes += g->texts[i].capacity;
   return bytes + g->scratch.capacity;
 }
@@ -181,6 +348,11 @@ static void append_string(struct groups *g, struct slice string, size_t characte
 /* Adds a value to the current field's texts. Equal values get the same text, whatever their spelling. */
 static void collect_field_value(struct groups *g, struct slice value, size_t *budget) {
   struct bytes *out = &g->texts[g->column];
+  if (g->column == 0 && g->grouping->edges_n > 0) {
+    const size_t edges = grouping_count_edges(g->grouping, value, budget);
+    if (edges == 0 || edges == g->grouping->edges_n) return;
+    value = g->grouping->edges[edges - 1];
+  }
   const enum json_type type = json_type(value);
   if (type == JSON_STRING) {
     append_string(g, value, g->grouping->columns[g->column].characters, out);
@@ -209,6 +381,13 @@ static void collect_field_value(struct groups *g, struct slice value, size_t *bu
         "more than %s elements, or combinations of elements, in its arrays. Group by other fields, or "
         "leave the document out with a filter.",
         GROUPED(GROUPS_OF_DOCUMENT_MAX));
+}
+
+/* A field without values gets an empty text. */
+static void end_field(struct groups *g) {
+  if (g->texts_n[g->column] > 0) return;
+  bytes_append(&g->texts[g->column], "", 1);
+  g->texts_n[g->column] = 1;
 }
 
 /* Of equal values, such as 1 and 1.0, the least text wins, so the order of the documents does not matter. */
@@ -246,8 +425,9 @@ static bool collect_column(struct groups *g, size_t *budget) {
   const struct group_column *column = &g->grouping->columns[g->column];
   if (column->kind == COLUMN_COUNT) return true;
   if (*budget == 0) return false;
-  if (!g->has_values)
-    json_values_begin(&g->values, column->field.rest, g->finder.found[column->field.path], true);
+  const struct slice found = g->finder.found[column->field.path];
+  if (found.at != NULL && *found.at == '[') g->has_array = true;
+  if (!g->has_values) json_values_begin(&g->values, column->field.rest, found, true);
   g->has_values = true;
   while (g->error.n == 0) {
     const enum json_values_result next = json_values_next(&g->values, budget);
@@ -262,10 +442,7 @@ static bool collect_column(struct groups *g, size_t *budget) {
     budget_spend(budget, VALUE_UNITS + read_bytes);
   }
   g->has_values = false;
-  if (column->kind == COLUMN_GROUP && g->texts_n[g->column] == 0) {
-    bytes_append(&g->texts[g->column], "", 1);
-    g->texts_n[g->column] = 1;
-  }
+  if (column->kind == COLUMN_GROUP) end_field(g);
   return true;
 }
 
@@ -316,86 +493,60 @@ bool groups_add_document(struct groups *g, size_t *budget) {
     if (!collect_column(g, budget)) return false;
   while (g->error.n == 0) {
     const bool has_more = take_combination(g);
-    struct group *group = find_or_add_group(g, slice_of_bytes(&g->scratch));
+    struct group *group = find_or_add_group(g, slice_of_bytes(&g->scratch), budget);
     if (group != NULL && group->last_document != g->documents) add_to_group(g, group, budget);
-    budget_spend(budget, 3 * (size_t)VALUE_UNITS + g->scratch.n);
     if (!has_more) break;
     if (*budget == 0) return false;
   }
   return true;
 }
 
-/* ---- Sorting ---- */
-
-struct slice group_value(const struct groups *g, const struct group *group, size_t column,
-                         char storage[U64_DIGITS_MAX]) {
-  const struct grouping *grouping = g->grouping;
-  const char *text = key_of(g, group).at;
-  if (column == grouping->fields_n) return slice_of_u64(group->count, storage);
-  if (column > grouping->fields_n) {
-    const union group_total *total = &group->totals[column - grouping->fields_n - 1];
-    if (is_extreme(&grouping->columns[column])) return total->extreme;
-    text = total->text;
-  } else {
-    for (size_t i = 0; i < column; i++) text += strlen(text) + 1;
+void groups_add_count(struct groups *g, const struct slice *values, uint64_t count, size_t *budget) {
+  for (g->column = 0; g->column < g->grouping->fields_n; g->column++) {
+    g->texts[g->column].n = g->texts_n[g->column] = g->at[g->column] = 0;
+    if (values[g->column].at != NULL) collect_field_value(g, values[g->column], budget);
+    end_field(g);
   }
-  return *text != '\0' ? slice_of(text) : (struct slice){0};
+  take_combination(g);
+  struct group *group = find_or_add_group(g, slice_of_bytes(&g->scratch), budget);
+  if (group != NULL) group->count += count;
 }
 
-/* Compares by the sort keys, and then by the groups' fields. */
-static int compare_groups(const struct groups *g, const struct group *a, const struct group *b,
-                          bool is_caseless, size_t *budget) {
+bool groups_skip(struct groups *g, uint64_t count, bool is_greatest) {
   const struct grouping *grouping = g->grouping;
-  int difference = 0;
-  for (size_t i = 0; i < grouping->keys_n + grouping->fields_n && difference == 0; i++) {
-    const struct group_sort_key key =
-        i < grouping->keys_n ? grouping->keys[i] : (struct group_sort_key){i - grouping->keys_n, false};
-    char storage[2][U64_DIGITS_MAX];
-    const struct slice x = group_value(g, a, key.column, storage[0]),
-                       y = group_value(g, b, key.column, storage[1]);
-    difference = (is_caseless ? order_compare_caseless : order_compare_values)(x, y, key.descends);
-    if (is_caseless) budget_spend(budget, order_caseless_units(x) + order_caseless_units(y));
-    budget_spend(budget, 2 * (size_t)VALUE_UNITS + (x.n + y.n) / 4);
+  if (g->kept.n < g->wanted || g->all.n > 0) return false; /* the table may have a part of this group */
+  bool is_after = is_greatest && !grouping->is_caseless;
+  if (grouping->keys_n > 0) {
+    const uint64_t last = g->kept.at[0]->count;
+    const struct group_sort_key *key = &grouping->keys[0];
+    if (key->column != grouping->fields_n) return false;
+    if (grouping->keys_n > 1) is_after = false;
+    if (count != last) is_after = (count < last) == key->descends;
   }
-  return difference;
+  g->n += is_after;
+  return is_after;
 }
 
-/* Groups have no ids, so their bytes decide between those that differ only in case. */
-static bool comes_before(const struct groups *g, const struct group *a, const struct group *b,
-                         size_t *budget) {
-  const int difference = g->grouping->is_caseless ? compare_groups(g, a, b, true, budget) : 0;
-  return (difference != 0 ? difference : compare_groups(g, a, b, false, budget)) < 0;
-}
+/* ---- The result ---- */
 
 bool groups_sort(struct groups *g, size_t *budget) {
-  for (; g->heap_n < g->n; g->heap_n++) {
+  const size_t table_n = g->chains.n - 1;
+  end_current_group(g, budget);
+  for (; g->heap_n < table_n + g->kept.n; g->heap_n++) {
     if (*budget == 0) return false;
-    struct group *group = g->all[g->heap_n];
-    for (size_t i = 0; i < totals_n(g->grouping); i++) {
-      const enum column_kind kind = column_of_total(g->grouping, i)->kind;
-      union group_total *total = &group->totals[i];
-      if (kind == COLUMN_SUM) decimal_write_sum(total->sum, total->text);
-      /* Without numbers, an average stays all zero, which is an empty text. */
-      if (kind == COLUMN_AVG && total->sum.count > 0) decimal_write_average(total->sum, total->text);
-      budget_spend(budget, DECIMAL_UNITS);
-    }
-    size_t at = g->heap_n;
-    for (; at > 0 && comes_before(g, group, g->all[(at - 1) / 2], budget); at = (at - 1) / 2)
-      g->all[at] = g->all[(at - 1) / 2];
-    g->all[at] = group;
+    if (g->heap_n < table_n)
+      finish_totals(g, g->all.at[g->heap_n], budget);
+    else
+      append_group(&g->all, g->kept.at[g->heap_n - table_n]);
+    sift_up(g, g->all.at, g->heap_n, FIRST_ON_TOP, budget);
   }
   return true;
 }
 
 const struct group *groups_take_first(struct groups *g, size_t *budget) {
   if (g->heap_n == 0) return NULL;
-  struct group *first = g->all[0], *last = g->all[--g->heap_n];
-  size_t at = 0;
-  for (size_t child = 1; child < g->heap_n; at = child, child = 2 * at + 1) {
-    if (child + 1 < g->heap_n && comes_before(g, g->all[child + 1], g->all[child], budget)) child++;
-    if (comes_before(g, last, g->all[child], budget)) break;
-    g->all[at] = g->all[child];
-  }
-  g->all[at] = last;
+  const struct group *first = g->all.at[0];
+  g->all.at[0] = g->all.at[--g->heap_n];
+  sift_down(g, g->all.at, g->heap_n, FIRST_ON_TOP, budget);
   return first;
 }

@@ -8,7 +8,10 @@
  *     while ((group = groups_take_first(&groups, &budget)) != NULL) ... group_value(&groups, group, column)
  *
  * The result does not depend on the order of the documents, so any index may supply them. The documents must
- * stay in memory until groups_close(). */
+ * stay in memory until groups_close().
+ *
+ * Groups are collected in a hash table. If they arrive one after another and only the first few are wanted,
+ * they bypass the table: each is complete when the next one begins, and only the best are kept. */
 #ifndef CORACLE_QUERY_GROUPS_H
 #define CORACLE_QUERY_GROUPS_H
 
@@ -16,10 +19,11 @@
 #include "query/grouping.h"
 
 enum {
-  GROUPS_MAX = 100000,
-  GROUPS_BYTES_MAX = 64 * 1024 * 1024,
-  GROUPS_OF_DOCUMENT_MAX = 10000, /* combinations of the elements of one document's arrays */
-  GROUP_VALUE_BYTES_MAX = 1024,   /* of a value in group, min or max */
+  GROUPS_MAX = 100000,                           /* without groups_limit() */
+  GROUPS_BYTES_MAX = 64 * 1024 * 1024,           /* likewise */
+  GROUPS_LIMITED_BYTES_MAX = 1024 * 1024 * 1024, /* with it; freeing more would take too long for one turn */
+  GROUPS_OF_DOCUMENT_MAX = 10000,                /* combinations of the elements of one document's arrays */
+  GROUP_VALUE_BYTES_MAX = 1024,                  /* of a value in group, min or max */
 };
 
 /* The state of one sum, min, max or avg. */
@@ -31,18 +35,31 @@ union group_total {
 
 struct group;
 
+struct group_array {
+  struct group **at; /* owned */
+  size_t n, capacity;
+};
+
 struct groups {
   const struct grouping *grouping; /* not owned */
   struct bytes error; /* if not empty, a limit was exceeded, and only groups_close() may follow */
   size_t n;           /* number of groups */
+  bool has_array;     /* some document had an array in a column's field */
+  /* The caller may set this while groups_keep_few(). The next documents are in one group each, and a group
+   * gets no more documents once another has begun. */
+  bool are_consecutive;
+
+  uint64_t wanted;         /* only so many groups will be taken; UINT64_MAX: all */
+  size_t bytes, bytes_max; /* of the groups in the table and in `kept` */
+  struct group *current;   /* the latest consecutive group, unless that is in the table; owned, or NULL */
+  struct group_array
+      kept; /* the first `wanted` of the earlier ones: a heap with the last on top; it owns them */
 
   uint8_t seed[JSON_SEED_BYTES]; /* secret, so that clients cannot provoke hash collisions */
-  struct group **buckets;        /* a hash table with chains; owned */
-  struct group **all;            /* owned */
-  size_t capacity;               /* of `all` */
+  struct group_array chains;     /* the hash table */
+  struct group_array all;        /* the groups of the table; groups_sort() adds those of `kept` */
   size_t heap_n;             /* after groups_sort(), the groups not yet taken: a heap at the start of `all` */
   struct group_block *block; /* the newest block of memory for groups; owned, with all older ones */
-  size_t blocks_n;
 
   /* The current document. Its values and totals are collected first, and then added to each of its groups. */
   struct slice id;
@@ -59,6 +76,12 @@ struct groups {
 };
 
 void groups_open(struct groups *, const struct grouping *, const uint8_t seed[JSON_SEED_BYTES]);
+/* Says that only the first `wanted` groups will be taken. Then there may be any number of groups, in up to
+ * `memory_bytes`, which is kept between GROUPS_BYTES_MAX and GROUPS_LIMITED_BYTES_MAX. */
+void groups_limit(struct groups *, uint64_t wanted, uint64_t memory_bytes);
+static inline bool groups_keep_few(const struct groups *g) {
+  return g->wanted <= GROUPS_MAX;
+}
 void groups_close(struct groups *);
 /* Returns the bytes that the groups have allocated, and those that their next growth will take. */
 size_t groups_memory_bytes(const struct groups *);
@@ -67,6 +90,12 @@ void groups_begin_document(struct groups *, struct slice id, struct slice docume
 /* Both return false if the budget ran out; then call them again. */
 bool groups_add_document(struct groups *, size_t *budget);
 bool groups_sort(struct groups *, size_t *budget);
+
+/* Adds `count` documents that change no total. `values` has a scalar for each field, or .at is NULL. */
+void groups_add_count(struct groups *, const struct slice *values, uint64_t count, size_t *budget);
+/* Returns true if the size of the next consecutive group shows that it is not wanted; then it must not be
+ * added. `is_greatest` says that its values come after those of all earlier groups. */
+bool groups_skip(struct groups *, uint64_t count, bool is_greatest);
 
 /* Returns the next group in the grouping's order, or NULL after the last. */
 const struct group *groups_take_first(struct groups *, size_t *budget);

@@ -18,7 +18,7 @@ struct document_options {
   uint64_t timeout_ms, if_revision, expires_in_ms, limit;
   bool if_missing, with_revision, create, unique, caseless, words, overwrite;
   enum export_format format;
-  const char *sort, *fields, *search, *group, *sum, *min, *max, *avg, *since, *file;
+  const char *sort, *fields, *search, *group, *buckets, *sum, *min, *max, *avg, *since, *file;
 };
 
 #define FIELD(name) offsetof(struct document_options, name)

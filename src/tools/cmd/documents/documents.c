@@ -348,7 +348,7 @@ int delete_command(int argc, char **argv) {
 
 static bool asks_for_groups(const struct document_options *options) {
   return options->group != NULL || options->sum != NULL || options->min != NULL || options->max != NULL ||
-         options->avg != NULL;
+         options->avg != NULL || options->buckets != NULL;
 }
 
 static void first_page_path(const struct document_options *options, struct bytes *path) {
@@ -358,13 +358,14 @@ static void first_page_path(const struct document_options *options, struct bytes
   if (options->arguments.n == 0) return;
   bytes_printf(path, "/%s", options->arguments.at[0]);
   add_selection(path, options);
-  snprintf(limit, sizeof limit, "%" PRIu64,
-           smaller_of(options->limit != 0 ? options->limit : UINT64_MAX, PAGE_DOCUMENTS));
   /* A node computes all groups again for each page, so they are fetched at once. */
-  const bool has_limit = !has_groups || (options->limit != 0 && options->limit <= PAGE_DOCUMENTS);
+  const bool has_limit = !has_groups || options->limit != 0;
+  const bool is_paged = !has_groups && (options->limit == 0 || options->limit > PAGE_DOCUMENTS);
+  snprintf(limit, sizeof limit, "%" PRIu64, is_paged ? (uint64_t)PAGE_DOCUMENTS : options->limit);
   const char *const parameters[][2] = {
       {"sort", options->sort},
       {"group", options->group},
+      {"buckets", options->buckets},
       {"sum", options->sum},
       {"min", options->min},
       {"max", options->max},
@@ -437,6 +438,8 @@ int list_command(int argc, char **argv) {
       WITH_REVISION_OPTION,
       PARAMETER_OPTION(group, "FIELD,...",
                        "Count the documents for each combination of these fields' values."),
+      PARAMETER_OPTION(buckets, "EDGE,...",
+                       "Divide the first field of --group at these values, such as 0,10,100."),
       PARAMETER_OPTION(sum, "FIELD,...", "Print the sum of each of these fields, for each group."),
       PARAMETER_OPTION(min, "FIELD,...", "Print the least value of each of these fields, for each group."),
       PARAMETER_OPTION(max, "FIELD,...", "Print the greatest value of each of these fields, for each group."),

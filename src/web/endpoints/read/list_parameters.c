@@ -69,11 +69,11 @@ static bool is_json_server_request(const struct exchange *x) {
   return has_json_server_page(x) || parameter_is_given(x, "_sort");
 }
 
-/* Returns true for group, sum, min, max and avg. */
+/* Returns true for group, sum, min, max, avg and buckets. */
 static bool is_group_parameter(struct slice name) {
   for (size_t kind = 0; kind < COLUMN_KINDS; kind++)
     if (kind != COLUMN_COUNT && slice_is(name, column_kind_names[kind])) return true;
-  return false;
+  return slice_is(name, "buckets");
 }
 
 static bool asks_for_groups(const struct exchange *x) {
@@ -224,6 +224,7 @@ static const char *advice_for_foreign_parameter(struct slice name) {
        "Totals are written as sum=FIELD, min=FIELD, max=FIELD and avg=FIELD."},
       {"expand,embed,include,populate,lookup,join", "To add the documents that a field refers to, write "
                                                     "expand=FIELD:COLLECTION, such as expand=user:users."},
+      {"bucket,boundaries,histogram,bins", "For a histogram, write group=FIELD&buckets=0,10,100."},
       {"having", "Groups cannot be filtered, but sort=-count&limit=10 returns the ten largest."},
       {"select", "To choose fields, write fields=a,b. For counts and totals, write group=FIELD&sum=FIELD."},
       {"or", "For alternatives, add :or to each filter, as in assignee:eq:or=u1&requester:eq:or=u1."},
@@ -389,9 +390,12 @@ static bool read_grouping(const struct exchange *x, struct selection *s) {
   s->limit = parameter_number(x, "limit", UINT64_MAX);
   s->grouping = memory_zalloc(sizeof *s->grouping);
   s->grouping->is_caseless = s->query.is_caseless;
-  return reject_unless_valid(x, grouping_read(s->grouping, lists, parameter_text(x, "sort"), &message),
-                             &message) &&
-         reject_filters_on_totals(x, s->grouping);
+  const struct slice edges = parameter_text(x, "buckets");
+  const bool is_valid = grouping_read(s->grouping, lists, parameter_text(x, "sort"), &message) &&
+                        (!parameter_is_given(x, "buckets") ||
+                         grouping_read_edges(s->grouping, edges, x->api->secret, &message));
+  x->call->units += 2 * s->grouping->edges_text.n;
+  return reject_unless_valid(x, is_valid, &message) && reject_filters_on_totals(x, s->grouping);
 }
 
 /* Saves the request's URL without its paging parameters, for the Link header. The non-empty pieces of the
@@ -427,7 +431,7 @@ static size_t list_parameters_memory_bytes(const struct list_parameters *listing
   enum { BYTES_PER_URL_BYTE = 32 };
   const struct selection *s = &listing->selection;
   size_t bytes = sizeof *listing + sizeof(struct judge) + (listing->link.n + s->after.n) * BYTES_PER_URL_BYTE;
-  return bytes + s->query.filter_bytes + (s->grouping != NULL ? sizeof *s->grouping : 0);
+  return bytes + s->query.filter_bytes + (s->grouping != NULL ? grouping_memory_bytes(s->grouping) : 0);
 }
 
 static void finish_query(struct exchange *x, struct query *query) {

@@ -1,5 +1,7 @@
 #include "endpoints/read/named_read.h"
 
+#include <assert.h>
+
 #include "api/access.h"
 #include "api/parameters.h"
 #include "base/protocol.h"
@@ -19,6 +21,7 @@ enum field_kind {
   FIELD_LIST,     /* likewise, or an array of strings that are joined with commas */
   FIELD_REPEATED, /* likewise, but each string of an array is a parameter of its own */
   FIELD_OBJECT,
+  FIELD_ARRAY, /* a string, or an array that is passed on as JSON, and has its own limits */
 };
 
 static const struct field {
@@ -26,13 +29,13 @@ static const struct field {
   enum field_kind kind;
   bool is_for_documents; /* a read of a single document takes it too */
 } fields[] = {
-    {"filter", FIELD_OBJECT, false},    {"where", FIELD_REPEATED, false},   {"sort", FIELD_LIST, false},
-    {"collation", FIELD_SCALAR, false}, {"limit", FIELD_SCALAR, false},     {"offset", FIELD_SCALAR, false},
-    {"after", FIELD_SCALAR, false},     {"count", FIELD_SCALAR, false},     {"fields", FIELD_LIST, true},
-    {"expand", FIELD_LIST, true},       {"with", FIELD_LIST, false},        {"q", FIELD_SCALAR, false},
-    {"search", FIELD_LIST, false},      {"group", FIELD_LIST, false},       {"sum", FIELD_LIST, false},
-    {"min", FIELD_LIST, false},         {"max", FIELD_LIST, false},         {"avg", FIELD_LIST, false},
-    {"explain", FIELD_SCALAR, false},   {"documents", FIELD_SCALAR, false},
+    {"filter", FIELD_OBJECT, false}, {"buckets", FIELD_ARRAY, false},    {"where", FIELD_REPEATED, false},
+    {"sort", FIELD_LIST, false},     {"collation", FIELD_SCALAR, false}, {"limit", FIELD_SCALAR, false},
+    {"offset", FIELD_SCALAR, false}, {"after", FIELD_SCALAR, false},     {"count", FIELD_SCALAR, false},
+    {"fields", FIELD_LIST, true},    {"expand", FIELD_LIST, true},       {"with", FIELD_LIST, false},
+    {"q", FIELD_SCALAR, false},      {"search", FIELD_LIST, false},      {"group", FIELD_LIST, false},
+    {"sum", FIELD_LIST, false},      {"min", FIELD_LIST, false},         {"max", FIELD_LIST, false},
+    {"avg", FIELD_LIST, false},      {"explain", FIELD_SCALAR, false},   {"documents", FIELD_SCALAR, false},
 };
 enum { FIELDS_N = sizeof fields / sizeof *fields };
 
@@ -106,12 +109,13 @@ static bool add_field(struct parameters *p, const struct field *field, struct sl
   static const char *const types[] = {[FIELD_SCALAR] = "a string, a number, true or false",
                                       [FIELD_LIST] = "a string or an array of strings",
                                       [FIELD_REPEATED] = "a string or an array of strings",
+                                      [FIELD_ARRAY] = "an array, such as [0,10,100]",
                                       [FIELD_OBJECT] = "an object, such as {\"status\":\"open\"}"};
   const enum json_type type = json_type(value);
-  if (field->kind == FIELD_OBJECT) {
-    p->all[p->n++] =
-        (struct http_field){slice_of(field->name), value}; /* it is the first, so there is space */
-    if (type == JSON_OBJECT) return true;
+  if (field->kind == FIELD_OBJECT || (field->kind == FIELD_ARRAY && type == JSON_ARRAY)) {
+    assert(p->n < PARAMETERS_MAX); /* these fields are the first */
+    p->all[p->n++] = (struct http_field){slice_of(field->name), value};
+    if (type == JSON_OBJECT || field->kind == FIELD_ARRAY) return true;
   } else if (type != JSON_ARRAY && type != JSON_OBJECT) {
     return add_scalar(p, field->name, value, false, error);
   } else if (type == JSON_ARRAY && field->kind != FIELD_SCALAR) {

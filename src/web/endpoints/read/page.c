@@ -114,27 +114,20 @@ void group_page_open(struct group_page *p, struct reading *r, const struct excha
   scan_open_view(&p->scan, r->view, replica_store(x->replica), collection, s,
                  &(struct scan_goal){.first = UINT64_MAX, .is_unordered = true});
   groups_open(&p->groups, s->grouping, x->api->secret);
-}
-
-/* Adds all matches to the groups, and sorts these. Returns false if the work budget ran out. */
-static bool compute_groups(struct group_page *p, size_t *budget) {
-  while (p->groups.error.n == 0) {
-    if (!p->is_adding) {
-      const enum scan_result matching = scan_next(&p->scan, budget);
-      if (matching != SCAN_MATCH) return matching == SCAN_END && groups_sort(&p->groups, budget);
-      groups_begin_document(&p->groups, store_record_id(p->scan.record), store_record_body(p->scan.record));
-    }
-    p->is_adding = !groups_add_document(&p->groups, budget);
-    if (p->is_adding) return false;
+  if (s->limit < UINT64_MAX - s->offset) {
+    const struct measures *measures = x->view->measures;
+    groups_limit(&p->groups, s->offset + s->limit,
+                 measures != NULL ? measures->memory_max_bytes / API_CLIENTS_MEMORY_PART : 0);
   }
-  return true;
+  p->walk = group_walk_new(&p->scan, &p->groups);
 }
 
 bool group_page_find(struct group_page *p, struct reading *r, size_t *budget) {
   const struct selection *s = p->scan.selection;
   if (p->is_computed) return true;
-  if (!compute_groups(p, budget)) return false;
+  if (!group_walk_step(p->walk, budget)) return false;
   if (p->groups.error.n > 0) return reading_fail(r, "%s", bytes_text(&p->groups.error));
+  if (!groups_sort(&p->groups, budget)) return false;
   p->first = smaller_of(s->offset, p->groups.n);
   p->end = p->first + smaller_of(s->limit, p->groups.n - p->first);
   p->is_computed = true;
@@ -172,10 +165,11 @@ void group_append_json(const struct groups *groups, const struct group *group, s
 }
 
 size_t group_page_memory_bytes(const struct group_page *p) {
-  return scan_memory_bytes(&p->scan) + groups_memory_bytes(&p->groups);
+  return scan_memory_bytes(&p->scan) + group_walk_memory_bytes(p->walk) + groups_memory_bytes(&p->groups);
 }
 
 void group_page_close(struct group_page *p) {
+  group_walk_free(p->walk);
   groups_close(&p->groups);
   close_scan(&p->scan);
 }

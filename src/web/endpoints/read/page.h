@@ -11,8 +11,7 @@
 
 #include "endpoints/endpoints.h"
 #include "endpoints/read/expansion.h"
-#include "query/groups.h"
-#include "query/scan.h"
+#include "query/group_walk.h"
 
 enum {
   PAGE_BYTES_MAX = 2 * 1024 * 1024, /* a page ends early when it reaches this size */
@@ -48,8 +47,8 @@ void page_close(struct page *);
 
 struct group_page {
   struct scan scan;
-  bool is_adding;   /* the budget ran out in the middle of a document */
-  bool is_computed; /* the groups are complete and sorted */
+  struct group_walk *walk; /* owned */
+  bool is_computed;        /* the groups are complete and sorted */
   struct groups groups;
   uint64_t first, end; /* the page has the groups from number `first` until before `end` */
   uint64_t taken;      /* number of groups that were skipped or returned */

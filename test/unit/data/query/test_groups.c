@@ -102,6 +102,31 @@ TEST(groups_are_sorted_paged_and_exported) {
   client_close(&c);
 }
 
+TEST(buckets_reach_from_their_edge_to_before_the_next) {
+  struct client c;
+  open_with(&c, tickets);
+  expect(&c, "group=billed&buckets=0.0,1,19.990,39.98",
+         "[{'group':{'billed':0},'count':1},{'group':{'billed':19.99},'count':1},{'group':{},'count':3}]");
+  expect(&c, "id=d&group=billed&buckets=[0.2,1]", "[{'group':{'billed':0.2},'count':1}]");
+  expect(&c, "group=at,team&buckets=%222026%22,2026-12-01T12,2026-12-03&sum=billed&limit=3",
+         "[{'group':{'at':'2026','team':'x'},'count':1,'sum':{'billed':19.99}},"
+         "{'group':{'at':'2026-12-01T12','team':'=y'},'count':1,'sum':{'billed':0}},"
+         "{'group':{'at':'2026-12-01T12','team':'x'},'count':1,'sum':{'billed':39.98}}]");
+  static const struct {
+    int edges, digits, status;
+  } sizes[] = {{4000, 4, 200}, {4001, 4, 400}, {2, 98, 200}, {2, 99, 400}};
+  for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
+    struct bytes body = {0};
+    bytes_append_string(&body, quoted("{'reads':[{'path':'items','group':'at','buckets':["));
+    for (int n = 1; n <= sizes[i].edges; n++)
+      bytes_printf(&body, "\"%0*d\"%s", sizes[i].digits, n, n < sizes[i].edges ? "," : "]}]}");
+    ask(&c, "POST", "/v1/reads", JSON, bytes_text(&body));
+    assert_int_equal(c.status, sizes[i].status);
+    bytes_close(&body);
+  }
+  client_close(&c);
+}
+
 TEST(spellings_do_not_matter) {
   struct client c;
   open_with(&c, "{'id':1,'n':10.0,'s':'\xc3\xa9t\xc3\xa9'}\n{'id':2,'n':1e1,'s':'\\u00e9tage'}\n"
@@ -140,6 +165,9 @@ TEST(limits_hold) {
   assert_string_equal(c.body, quoted("[{'group':{'a':99999},'count':1}]"));
   assert_header(&c, "X-Total-Count", "100000");
   expect_refusal(&c, "group=a", "more than 100,000 groups");
+  get(&c, "group=a&offset=100000&limit=5", NULL);
+  assert_string_equal(c.body, quoted("[{'group':{},'count':1}]"));
+  expect_refusal(&c, "a:exists=true&group=a,b&max=b&limit=1", "64 MiB. Declare an index");
   expect_refusal(&c, "a:exists=true&group=a,b&max=b", "64 MiB");
 
   text.n = 0;
@@ -201,6 +229,12 @@ TEST(a_list_that_can_never_fit_is_not_told_to_retry) {
     get(&c, rows[i][0], rows[i][1]);
     assert_int_equal(c.status, 200);
   }
+  /* Groups in the order of an index need no table. */
+  ask(&c, "PUT", ITEMS "/indexes/a", NULL, NULL);
+  measures.memory_max_bytes = 64 << 20;
+  get(&c, "group=a&sum=a&sort=-sum.a&limit=1", NULL);
+  assert_string_equal(c.body, quoted("[{'group':{'a':99999},'count':1,'sum':{'a':99999}}]"));
+  assert_header(&c, "X-Total-Count", "100000");
   bytes_close(&lines);
   client_close(&c);
 }
@@ -223,6 +257,19 @@ TEST(wrong_requests_are_told_the_right_form) {
       {"group=at:0", "from 1 to 256"},
       {"group=at:7,at:10", "twice"},
       {"sum=a&sum=b", "twice"},
+      {"buckets=1,2", "first field of group"},
+      {"group=at:7&buckets=a,b", "first field of group"},
+      {"group=a&buckets", "2 to 4,000 edges"},
+      {"group=a&buckets=10", "2 to 4,000 edges"},
+      {"group=a&buckets=1,,2", "without empty items"},
+      {"group=a&buckets=a,%FF", "must be a list"},
+      {"group=a&buckets=[1,2", "JSON array"},
+      {"group=a&buckets=1,1.0", "ascending"},
+      {"group=a&buckets=2026,2026-02", "only numbers"},
+      {"group=a&buckets=null,1", "neither"},
+      {"group=a&buckets=1,1e99999", "huge exponent"},
+      {"group=a&buckets=1,2&buckets=3,4", "twice"},
+      {"group=a&bins=1,2", "buckets=0,10,100"},
       {"group=%FF", "UTF-8"},
       {"group=a,b,c,d,e", "up to 4 fields"},
       {"group=lines.*.sku&sum=lines.*.price", "do not stay together"},
@@ -268,6 +315,7 @@ TEST(filters_reach_into_arrays_and_fields) {
   /* Beside json-server's parameters, these names are still fields. */
   expect(&c, "fields=id&group=g&group=h&search=u1&_limit=5", "[{'id':'d'}]");
   expect(&c, "fields=id&sum=1&_sort=id", "[]");
+  expect(&c, "fields=id&buckets=1&_sort=id", "[]");
   client_close(&c);
 }
 

@@ -1,0 +1,254 @@
+/* Goal: an index never changes the bytes or the etag of groups. Method: two collections get the same random
+ * documents, and one has indexes. Both answer the same random reads, in slices of random size. The plans show
+ * that each kind of read has come from an index, with and without a limit.
+ *
+ * CORACLE_TEST_SEEDS=N runs the seeds from 1 to N. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "api_client.h"
+#include "base/random.h"
+#include "unit.h"
+
+#define PICK(w, from) (from)[below(w, sizeof(from) / sizeof *(from))]
+#define TEN(text) text text text text text text text text text text
+#define X120 TEN("xxxxxxxxxxxx")
+
+enum { SEEDS = 12, DOCUMENTS = 300, ROUNDS = 6 };
+
+/* Each kind of read, and whether its counts need no document if all values are short scalars. */
+static const struct {
+  const char *fields;
+  bool is_in_keys;
+} kinds[] = {
+    {"'group':'a'", true},
+    {"'group':'b'", true},
+    {"'group':'a,b'", true},
+    {"'group':'b,a'", true},
+    {"'group':'a:2'", true},
+    {"'group':'a:126'", true},
+    {"'group':'a:1,b'", true},
+    {"'group':'a,b:1'", true},
+    {"'group':'/*'", true},
+    {"'group':'a','buckets':[-1.5,0,1.0,7,1e2,1e70]", true},
+    {"'group':'a','buckets':['','ab','b','xxx','\\u00e9']", true},
+    {"'group':'a,b','buckets':'1,10,20'", true},
+    {"'group':'b,a','buckets':'1,10,20'", true},
+    {"'min':'a'", false},
+    {"'max':'a'", false},
+    {"'min':'a','max':'a'", false},
+    {"'group':'a','min':'b','max':'b'", false},
+    {"'group':'k','max':'a'", false},
+    /* These take the index only with a limit. */
+    {"'group':'a','sum':'k','avg':'k'", false},
+    {"'group':'a:1','max':'a'", false},
+    /* These never do. */
+    {"'group':'a.*'", false},
+    {"'max':'a.*'", false},
+};
+enum { KINDS = sizeof kinds / sizeof *kinds, KINDS_INDEXED = KINDS - 2, KINDS_UNLIMITED = KINDS - 4 };
+
+struct world {
+  uint64_t seed;
+  struct random random;
+  struct client client;
+  size_t odd_percent; /* of the values are containers, or too long for a key */
+  struct {
+    size_t by_index[2]; /* without and with a limit */
+    size_t unread, partly_read, filtered;
+  } seen[KINDS];
+};
+
+static size_t below(struct world *w, size_t limit) {
+  return (size_t)random_below(&w->random, limit);
+}
+
+/* The tests write JSON with single quotes. */
+static const char *as_json(struct bytes *text) {
+  for (size_t i = 0; i < text->n; i++)
+    if (text->data[i] == '\'') text->data[i] = '"';
+  return bytes_text(text);
+}
+
+static void append_field(struct world *w, const char *name, struct bytes *out) {
+  static const char *const scalars[] = {"null",
+                                        "true",
+                                        "false",
+                                        "0",
+                                        "-0",
+                                        "0.0",
+                                        "1",
+                                        "1.0",
+                                        "10e-1",
+                                        "0.1e1",
+                                        "100",
+                                        "1e2",
+                                        "-1.50",
+                                        "-15e-1",
+                                        "-101",
+                                        "0.007",
+                                        "1e21",
+                                        "1e70",
+                                        "-1.25e-60",
+                                        "9007199254740993",
+                                        "9007199254740992",
+                                        "''",
+                                        "'1'",
+                                        "'a'",
+                                        "'A'",
+                                        "'\\u0061'",
+                                        "'ab'",
+                                        "'abc'",
+                                        "'aB'",
+                                        "'b\\n\\''",
+                                        "'a\\u0000'",
+                                        "'a\\u0001b'",
+                                        "'\\u00e9'",
+                                        "'\xc3\xa9'",
+                                        "'\xc3\xa9t\xc3\xa9'",
+                                        "'\\u00e9t\\u00e9'",
+                                        "'xx'",
+                                        ("'" X120 "xxxxxx'")};
+  static const char *const odd[] = {"[]",
+                                    "{}",
+                                    "{'*':1}",
+                                    "{'*':['a',2]}",
+                                    "[1,1.0,'a']",
+                                    "[null,[1],{}]",
+                                    "['ab',-999,'\\uffff']",
+                                    "[3,25,26]",
+                                    "[" TEN("5,8,5,9,") "6]",
+                                    "'" X120 "xxxxxxx'",
+                                    "'" X120 "xxxxxxxa'",
+                                    "'" X120 "xxxxxxxb'",
+                                    "'" X120 "xxxxx\\u20ac'",
+                                    "'" X120 "xxxxx\\u20ad'",
+                                    "1." TEN(TEN("000")) "1",
+                                    "1." TEN(TEN("000")) "2",
+                                    "-1." TEN(TEN("500")) "1",
+                                    "1e40000",
+                                    "-1e40000",
+                                    "-2e40000",
+                                    "1e-40000"};
+  if (below(w, 12) == 0) return;
+  bytes_printf(out, ",'%s':", name);
+  if (below(w, 100) < w->odd_percent)
+    bytes_append_string(out, PICK(w, odd));
+  else if (below(w, 3) == 0)
+    bytes_append_u64(out, below(w, 30));
+  else
+    bytes_append_string(out, PICK(w, scalars));
+}
+
+static void fill_collections(struct world *w) {
+  static const char *const indexes[] = {"a,b", "k,a", "%2F*", "a.*", "a", "b,a,k", "k,a,b", "a,k"};
+  struct client *c = &w->client;
+  struct bytes text = {0};
+  for (size_t i = 0; i < DOCUMENTS; i++) {
+    bytes_printf(&text, "{'id':%zu", i);
+    if (i == 0 && w->odd_percent > 5) { /* an index does not look for values behind so much text */
+      bytes_append_string(&text, ",'filler':[");
+      for (size_t n = 0; n < 90; n++) bytes_append_string(&text, TEN(TEN("0,")));
+      bytes_append_string(&text, "0]");
+    }
+    append_field(w, "a", &text);
+    append_field(w, "b", &text);
+    append_field(w, "*", &text);
+    bytes_printf(&text, ",'k':%zu}\n", below(w, 4));
+  }
+  ask(c, "POST", "/v1/collections/plain", "Content-Type: application/x-ndjson\r\n", as_json(&text));
+  ask(c, "POST", ITEMS, "Content-Type: application/x-ndjson\r\n", as_json(&text));
+  for (size_t i = 0; i < sizeof indexes / sizeof *indexes; i++) {
+    if (i > 3 && below(w, 2) == 0) continue;
+    text.n = 0;
+    bytes_printf(&text, ITEMS "/indexes/%s", indexes[i]);
+    ask(c, "PUT", bytes_text(&text), NULL, NULL);
+    assert_int_equal(c->status / 100, 2);
+  }
+  bytes_close(&text);
+}
+
+static const char *read_groups(struct client *c, const char *collection, const char *fields,
+                               const char *more) {
+  struct bytes body = {0};
+  bytes_printf(&body, "{'reads':[{'path':'%s',%s%s}]}", collection, fields, more);
+  ask(c, "POST", "/v1/reads", JSON, as_json(&body));
+  if (c->status != 200) fail_msg("%s: %s", fields, c->body);
+  bytes_close(&body);
+  return c->body;
+}
+
+static unsigned long number_after(const char *text, const char *name) {
+  return strtoul(strstr(text, name) + strlen(name), NULL, 10);
+}
+
+static void compare_read(struct world *w, size_t kind, bool has_limit) {
+  static const char *const filters[] = {"'k:eq=1'",
+                                        "'k:in=0,2'",
+                                        "'k:gt=0'",
+                                        "'a:gte=1'",
+                                        "'a:ne=ab'",
+                                        "'a:notIn=1,7,abc'",
+                                        "'a:lt=20','a:gt=0'",
+                                        "'a:exists=true'",
+                                        "'a:prefix=a'",
+                                        "'a:in=0,1,a,100','k:ne=1'",
+                                        "'k:eq=2','a:lte=b'",
+                                        "'b:eq=1'",
+                                        "'a:startsWith=A'",
+                                        "'a:contains=5'",
+                                        "'a:eq:or=1','k:eq:or=1'",
+                                        ("'a:lte=" X120 "xxxxxxxa'")};
+  static const size_t budgets[] = {20, 1000, 0, 0};
+  struct client *c = &w->client;
+  struct bytes fields = {0};
+  const bool has_filter = below(w, 2) == 0;
+  const char *orders[] = {"-count", "-count", "count", "count"};
+  if (strstr(kinds[kind].fields, "'group':'a") != NULL && kind < KINDS_INDEXED)
+    orders[3] = below(w, 2) ? "-a" : "-count,-a";
+  if (strstr(kinds[kind].fields, "'sum'") != NULL) orders[0] = "-sum.k";
+  bytes_append_string(&fields, kinds[kind].fields);
+  if (has_filter) bytes_printf(&fields, ",'where':[%s]", PICK(w, filters));
+  if (below(w, 4) > 0) bytes_printf(&fields, ",'sort':'%s'", PICK(w, orders));
+  if (below(w, 5) == 0) bytes_append_string(&fields, ",'collation':'caseless'");
+  if (has_limit) bytes_printf(&fields, ",'limit':%zu", 1 + below(w, below(w, 2) ? 5 : 60));
+  if (below(w, 5) == 0) bytes_printf(&fields, ",'offset':%zu", below(w, 9));
+
+  char *expected = strdup(read_groups(c, "plain", bytes_text(&fields), ""));
+  c->budget = PICK(w, budgets);
+  if (strcmp(read_groups(c, "items", bytes_text(&fields), ""), expected) != 0)
+    fail_msg("seed %" PRIu64 ": %s\n%.400s\n%.400s", w->seed, bytes_text(&fields), expected, c->body);
+  c->budget = 0;
+  const char *plan = read_groups(c, "items", bytes_text(&fields), ",'explain':true");
+  if (strstr(plan, "\"method\":\"groups\"") != NULL) {
+    const unsigned long examined = number_after(plan, "\"examined\":");
+    w->seen[kind].by_index[has_limit]++;
+    w->seen[kind].filtered += has_filter;
+    w->seen[kind].unread += examined == 0;
+    w->seen[kind].partly_read += examined > 0 && examined < number_after(plan, "\"candidates\":");
+  }
+  free(expected);
+  bytes_close(&fields);
+}
+
+TEST(indexes_do_not_change_groups) {
+  static const size_t odd_percents[] = {0, 2, 0, 25};
+  const char *seeds = getenv("CORACLE_TEST_SEEDS");
+  struct world w = {0};
+  for (w.seed = 1; w.seed <= SEEDS || (seeds != NULL && w.seed <= strtoull(seeds, NULL, 10)); w.seed++) {
+    w.random = (struct random){w.seed};
+    w.odd_percent = odd_percents[w.seed % 4];
+    client_open(&w.client, LEADER, API_REDIRECT);
+    fill_collections(&w);
+    for (size_t round = 0; round < ROUNDS; round++)
+      for (size_t kind = 0; kind < KINDS; kind++) compare_read(&w, kind, round % 3 > 0);
+    client_close(&w.client);
+  }
+  for (size_t kind = 0; kind < KINDS_INDEXED; kind++) {
+    const bool has_filtered_index = strchr(kinds[kind].fields, '*') == NULL;
+    if (w.seen[kind].by_index[true] == 0 || (w.seen[kind].by_index[false] > 0) != (kind < KINDS_UNLIMITED) ||
+        w.seen[kind].partly_read == 0 || (kinds[kind].is_in_keys && w.seen[kind].unread == 0) ||
+        (has_filtered_index && w.seen[kind].filtered == 0))
+      fail_msg("a way to use an index was not taken: %s", kinds[kind].fields);
+  }
+}
