@@ -16,7 +16,7 @@ struct document_options {
   struct option_arguments arguments; /* the first is the collection */
   size_t action;
   uint64_t timeout_ms, if_revision, expires_in_ms, limit;
-  bool if_missing, with_revision, create, unique, caseless, words, overwrite;
+  bool if_missing, with_revision, create, unique, caseless, caseless_order, words, overwrite;
   enum export_format format;
   const char *sort, *fields, *search, *group, *buckets, *sum, *min, *max, *avg, *since, *file;
 };
