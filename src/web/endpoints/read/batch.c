@@ -11,7 +11,7 @@
 #include "base/node.h"
 #include "endpoints/read/result.h"
 
-enum { READS_MAX = 100 };
+enum { READS_MAX = 1000 };
 
 /* ---- The body ---- */
 
@@ -55,9 +55,9 @@ struct batch {
   bool is_stale;         /* the request has ?consistency=stale */
   uint64_t min_revision; /* the store's revision when the request had waited for it */
   size_t reads_bytes;    /* the memory that the parsed reads hold */
-  size_t reads_n, done_n;
-  struct named_read reads[READS_MAX];
-  struct read_result *results[READS_MAX]; /* those that are begun and not yet written; owned */
+  size_t reads_n, reads_max, done_n;
+  struct named_read *reads;     /* owned; has room for reads_max */
+  struct read_result **results; /* likewise; those that are begun and not yet written are owned too */
 };
 
 /* The functions for the stages return false if they have responded. */
@@ -140,7 +140,14 @@ static bool parse_next_read(struct exchange *x, struct batch *b, size_t *budget)
         "A request can have at most %d reads. To read many documents of a collection, use one "
         "read with a filter such as {\"id\":{\"in\":[\"a\",\"b\"]}}.",
         READS_MAX);
+  if (b->reads_n == b->reads_max) {
+    b->reads_max = 2 * b->reads_max + 4;
+    b->reads = memory_realloc(b->reads, b->reads_max * sizeof *b->reads);
+    b->results = memory_realloc(b->results, b->reads_max * sizeof(struct read_result *));
+  }
+  b->results[b->reads_n] = NULL;
   struct named_read *read = &b->reads[b->reads_n++];
+  *read = (struct named_read){0};
   if (!named_read_parse(read, x, object, budget, &error)) return reject_read(x, b->reads_n - 1, &error);
   b->reads_bytes += read->bytes;
   if (read->id.at == NULL) x->call->job_kind = JOB_SCAN;
@@ -170,7 +177,7 @@ static enum api_action batch_step(struct exchange *x, struct job *job, size_t *b
   if (x->call->streams) return reading_send(r, x, budget);
   while (b->stage != BATCH_SENDS && *budget > 0)
     if (!stages[b->stage](x, b, budget)) return API_RESPONDED;
-  job->bytes = sizeof *b + b->reads_bytes + r->text.capacity;
+  job->bytes = sizeof *b + b->reads_max * sizeof *b->reads + b->reads_bytes + r->text.capacity;
   for (size_t i = b->done_n; i < b->reads_n; i++)
     if (b->results[i] != NULL) job->bytes += read_result_memory_bytes(b->results[i]);
   if (b->stage != BATCH_SENDS) return API_WORKING;
@@ -188,6 +195,8 @@ static void batch_release(struct job *job) {
   reading_close(&b->reading, job->replica);
   json_checker_free(b->checker);
   bytes_close(&b->head);
+  free(b->reads);
+  free(b->results);
   free(b);
 }
 

@@ -7,6 +7,7 @@
 #include "base/protocol.h"
 #include "endpoints/body_path.h"
 #include "endpoints/read/expansion.h"
+#include "filter/overreach.h"
 
 enum {
   READ_UNITS = 1024,            /* cost of parsing one read, apart from its bytes */
@@ -36,6 +37,7 @@ static const struct field {
     {"q", FIELD_SCALAR, false},      {"search", FIELD_LIST, false},      {"group", FIELD_LIST, false},
     {"sum", FIELD_LIST, false},      {"min", FIELD_LIST, false},         {"max", FIELD_LIST, false},
     {"avg", FIELD_LIST, false},      {"explain", FIELD_SCALAR, false},   {"documents", FIELD_SCALAR, false},
+    {"guard", FIELD_SCALAR, false},
 };
 enum { FIELDS_N = sizeof fields / sizeof *fields };
 
@@ -146,6 +148,11 @@ static bool take_own_parameters(struct named_read *read, const struct exchange *
       if (read->omits_documents || slice_is(field.value, "true")) continue;
       return error_set(error, PROBLEM_INVALID_READ, "The field documents of a read must be true or false.");
     }
+    if (slice_is(field.name, "guard")) {
+      read->is_guarded = slice_is(field.value, "true");
+      if (read->is_guarded || slice_is(field.value, "false")) continue;
+      return error_set(error, PROBLEM_INVALID_READ, "The field guard of a read must be true or false.");
+    }
     if (slice_is(field.name, "limit") && slice_to_u64(field.value, &number) &&
         (number == 0 || (takes_long_pages && number <= READ_LIMIT_MAX))) {
       read->only_counts = number == 0;
@@ -187,6 +194,22 @@ static bool parse_as_get(struct named_read *read, const struct exchange *x, stru
   return is_valid;
 }
 
+/* The client means to change the matches, so it must not get more than it can mean. */
+static bool check_guarded_list(const struct named_read *read, struct error *error) {
+  const struct selection *s = &read->listing->selection;
+  struct bytes message = {0};
+  if (s->grouping != NULL || read->only_counts)
+    return error_set(error, PROBLEM_INVALID_READ, "Only a list of documents takes the field guard.");
+  if (!query_overreaches(&s->query, &message) && !query_selects(&s->query))
+    bytes_append_string(&message,
+                        "it has no filter. To select all documents, write {\"id\":{\"exists\":true}}.");
+  const bool is_valid = message.n == 0;
+  if (!is_valid)
+    error_set(error, PROBLEM_INVALID_PARAMETER, "The change is refused: %s", bytes_text(&message));
+  bytes_close(&message);
+  return is_valid;
+}
+
 bool named_read_parse(struct named_read *read, const struct exchange *x, struct slice object, size_t *budget,
                       struct error *error) {
   struct slice path = {0}, values[FIELDS_N] = {{0}}, unknown = {0};
@@ -222,7 +245,7 @@ bool named_read_parse(struct named_read *read, const struct exchange *x, struct 
     is_valid = parse_as_get(read, x, &p, budget, error) &&
                expansions_check_access(read->listing->expansions, x, error);
   bytes_close(&p.text);
-  return is_valid;
+  return is_valid && (!read->is_guarded || check_guarded_list(read, error));
 }
 
 void named_read_close(struct named_read *read) {

@@ -6,6 +6,7 @@
 #include "endpoints/read/explain.h"
 #include "endpoints/read/page.h"
 #include "endpoints/shapes.h"
+#include "filter/overreach.h"
 
 struct document_result {
   const struct store_record *record; /* NULL if there is no such document; the view owns it */
@@ -14,11 +15,19 @@ struct document_result {
   struct expander expander;
 };
 
+/* Evaluates the rows of a guarded page again, to find one that matches only by accident. */
+struct guard {
+  struct judge judge;
+  size_t passed_n;
+  bool is_within; /* the budget ran out in the middle of a row */
+};
+
 struct read_result {
   const struct named_read *read; /* not owned */
   enum { RESULT_DOCUMENT, RESULT_PAGE, RESULT_GROUPS } kind;
-  bool has_begun;   /* the beginning of the result is written */
-  size_t text_from; /* the offset in the reading's text at which the result begins */
+  bool has_begun;      /* the beginning of the result is written */
+  size_t text_from;    /* the offset in the reading's text at which the result begins */
+  struct guard *guard; /* owned, or NULL */
   union {
     struct document_result document;
     struct page page;
@@ -114,11 +123,33 @@ static void append_next_cursor(const struct selection *s, const struct place *la
   bytes_close(&cursor);
 }
 
+static bool guard_rows(struct read_result *result, struct reading *r, size_t *budget) {
+  const struct query *query = &result->read->listing->selection.query;
+  if (!result->read->is_guarded || !query->has_doubtful_condition) return true;
+  if (result->guard == NULL) {
+    result->guard = memory_alloc(sizeof *result->guard);
+    *result->guard = (struct guard){.judge = {.query = query, .checks_doubts = true}};
+  }
+  for (struct guard *g = result->guard; g->passed_n < result->page.rows_n; g->passed_n++) {
+    if (*budget == 0) return false;
+    if (!g->is_within) judge_begin(&g->judge, store_record_body(result->page.rows[g->passed_n].document));
+    g->is_within = judge_step(&g->judge, budget) == JUDGEMENT_MORE;
+    if (g->is_within) return false;
+    if (g->judge.doubt == NULL) continue;
+    struct bytes message = {0};
+    condition_explain_doubt(g->judge.doubt, &message);
+    reading_fail(r, "The change is refused because of a document in which %s", bytes_text(&message));
+    bytes_close(&message);
+    return false;
+  }
+  return true;
+}
+
 static bool write_page(struct read_result *result, struct reading *r, const struct exchange *x,
                        size_t *budget) {
   const struct list_parameters *listing = result->read->listing;
   struct page *page = &result->page;
-  if (!page_find(page, r, budget)) return false;
+  if (!page_find(page, r, budget) || !guard_rows(result, r, budget)) return false;
   if (result->read->only_counts) page->rows_n = 0;
   if (listing->explains) return write_plan(r, x, &page->scan, page->rows_n);
   begin_list(result, r);
@@ -215,5 +246,7 @@ void read_result_free(struct read_result *result) {
   if (result->kind == RESULT_DOCUMENT) expander_close(&result->document.expander);
   if (result->kind == RESULT_PAGE) page_close(&result->page);
   if (result->kind == RESULT_GROUPS) group_page_close(&result->groups);
+  if (result->guard != NULL) judge_close(&result->guard->judge);
+  free(result->guard);
   free(result);
 }
