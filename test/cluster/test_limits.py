@@ -112,6 +112,10 @@ CONSTANTS = {
     "Combinations of values looked up in a compound index": ("KEY_RANGES_MAX", 2),
     "Bytes of a document in the index of words": ("WORD_DOCUMENT_BYTES_MAX", 1),
     "Indexes of a collection": ("STORE_INDEXES_OF_ONE_MAX", 1),
+    "Indexes of a cluster": ("STORE_INDEXES_MAX", 1),
+    "Indexes of a collection in an upgraded cluster, until `coracle upgrade --finish`":
+        ("STORE_OLD_INDEXES_OF_ONE_MAX", 1),
+    "Collections with a search": ("SEARCHES_MAX", 1),
     "Bytes of its documents, after patches": ("CORACLE_RAFT_ENTRY_BYTES_MAX", 1),
     "Idempotency keys remembered": ("STORE_KEYS_MAX", 1),
     "Requests under way on a connection": ("PIPELINE_MAX", 1),

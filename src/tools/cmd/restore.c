@@ -185,7 +185,10 @@ static bool confirm_overwrite(const struct restore_options *options, struct clie
       &text, "Documents in the cluster at %s will be overwritten by those with the same ids in the backup.\n",
       client->current);
   const struct backup_text backup = backup_file_peek(options->file);
-  if (backup.version >= BACKUP_VERSION_SCHEMAS)
+  if (backup.version >= BACKUP_VERSION_MORE_INDEXES)
+    bytes_append_string(&text,
+                        "Any schemas and searches in it will replace those of the same collections.\n");
+  else if (backup.version >= BACKUP_VERSION_SCHEMAS)
     bytes_append_string(&text, "The backup's schemas will replace those of the same collections.\n");
   if (!options->without_tokens && backup.has_tokens)
     bytes_append_string(
@@ -262,7 +265,7 @@ static bool send_backup_with_retries(struct client *client, struct backup_source
   return false;
 }
 
-/* How to report the tokens or schemas that have one outcome. A list of these ends with a NULL outcome. */
+/* How to report the tokens, schemas or searches that have one outcome. A list ends with a NULL outcome. */
 struct outcome_text {
   const char *outcome, *heading, *advice;
 };
@@ -280,6 +283,13 @@ static const struct outcome_text SCHEMA_TEXTS[] = {
     {"added", "Schemas added", ""},
     {"replaced", "Schemas replaced by those of the backup", ""},
     {"kept", "Schemas kept, although the backup has others", "To replace them, use --existing replace.\n"},
+    {0},
+};
+
+static const struct outcome_text SEARCH_TEXTS[] = {
+    {"added", "Searches added", ""},
+    {"replaced", "Searches replaced by those of the backup", ""},
+    {"kept", "Searches kept, although the backup has others", "To replace them, use --existing replace.\n"},
     {0},
 };
 
@@ -348,6 +358,7 @@ static void print_summary(const json_t *answer) {
     bytes_append_string(&line, " Tokens and rights are restored too: 'coracle token list' shows them.");
   bytes_append_string(&line, "\n");
   append_outcomes(json_object_get(answer, "schema_outcomes"), SCHEMA_TEXTS, &line);
+  append_outcomes(json_object_get(answer, "search_outcomes"), SEARCH_TEXTS, &line);
   append_outcomes(outcomes, TOKEN_TEXTS, &line);
   client_print(&line);
   bytes_close(&line);

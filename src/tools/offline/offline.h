@@ -94,7 +94,7 @@ struct scanned_snapshot {
   bool image_good;  /* the content is valid, and the fields below are set */
   uint64_t corrupt; /* the number of documents that are not valid JSON */
   char first_corrupt[STATE_NAME_BYTES_MAX];
-  uint64_t documents, document_bytes, keys, indexes, unique_indexes, schemas, expiring, revision;
+  uint64_t documents, document_bytes, keys, indexes, unique_indexes, schemas, searches, expiring, revision;
   struct state_hash state_hash;
 };
 

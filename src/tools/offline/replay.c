@@ -30,20 +30,27 @@ static void replay_close(struct replay *replay) {
 
 /* ---- The bodies that are kept ---- */
 
+enum { NAME_BYTES = COLLECTION_BYTES_MAX + 1 };
+
+static int compare_with_name(const void *collection, const void *name) {
+  return slice_compare(*(const struct slice *)collection, slice_of(name));
+}
+
 static bool has_unique_index(const struct replay *replay, struct slice collection) {
-  for (size_t at = 0; at < replay->unique_collections.n;) {
-    const struct slice name = slice_of((const char *)replay->unique_collections.data + at);
-    if (slice_equal(name, collection)) return true;
-    at += name.n + 1;
-  }
-  return false;
+  const struct bytes *names = &replay->unique_collections;
+  return names->n > 0 &&
+         bsearch(&collection, names->data, names->n / NAME_BYTES, NAME_BYTES, compare_with_name) != NULL;
 }
 
 /* Returns false if that was known already. */
 static bool note_unique_index(struct replay *replay, struct slice collection) {
+  struct bytes *names = &replay->unique_collections;
   if (has_unique_index(replay, collection)) return false;
-  bytes_append_slice(&replay->unique_collections, collection);
-  bytes_append(&replay->unique_collections, "", 1);
+  uint8_t *at = bytes_reserve(names, NAME_BYTES);
+  names->n += NAME_BYTES;
+  for (; at > names->data && compare_with_name(&collection, at - NAME_BYTES) < 0; at -= NAME_BYTES)
+    memcpy(at, at - NAME_BYTES, NAME_BYTES);
+  snprintf((char *)at, NAME_BYTES, "%.*s", (int)collection.n, collection.at);
   return true;
 }
 

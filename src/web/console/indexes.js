@@ -69,7 +69,7 @@ export async function openIndexes(collection) {
   /** @param {Index} index @param {Parameters<typeof stateOn>[1][]} nodes */
   const entry = (index, nodes) => {
     const { member } = index;
-    const kind = kindOf(index);
+    const kind = [kindOf(index), index.collation && 'with caseless order'].filter(Boolean).join(', ');
     // refresh() keeps a button that looks the same, so the key has all that its dialog says.
     const about = { 'aria-label': `Remove ${titleOf(member)}`, 'data-key': `${member} ${index.unique}` };
     return make(

@@ -151,6 +151,7 @@ interface Index {
   fields?: string[];
   memory_bytes?: number;
   unique?: true | 'caseless';
+  collation?: 'caseless';
   check?: { documents_left: number };
 }
 

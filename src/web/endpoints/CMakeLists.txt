@@ -2,7 +2,8 @@ coracle_module(endpoints)
 target_link_libraries(coracle_endpoints
   PUBLIC Coracle::api Coracle::query Coracle::schema
   PRIVATE Coracle::auth Coracle::base Coracle::console Coracle::csv Coracle::filter Coracle::http Coracle::json
-    Coracle::raft Coracle::replica Coracle::store Coracle::watch PkgConfig::libsodium PkgConfig::libxxhash)
+    Coracle::raft Coracle::replica Coracle::search Coracle::store Coracle::watch PkgConfig::libsodium
+    PkgConfig::libxxhash)
 coracle_embed(coracle_endpoints ${CMAKE_CURRENT_SOURCE_DIR}/openapi.json openapi_json)
 
 # Each client is served as one file.

@@ -5,6 +5,7 @@
 #include "api/parameters.h"
 #include "endpoints/endpoints.h"
 #include "endpoints/shapes.h"
+#include "endpoints/write/index.h"
 #include "store/unique.h"
 
 const struct parameter activity_parameters[] = {
@@ -130,6 +131,7 @@ static void append_indexes(const struct exchange *x, struct bytes *out) {
     field_u64(out, "uses", uses);
     field_bool(out, "unused", is_unused);
     bytes_append_string(out, "}");
+    x->call->units += LISTED_INDEX_UNITS;
   }
   bytes_append_string(out, "]");
 }

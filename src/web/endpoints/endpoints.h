@@ -49,6 +49,10 @@ endpoint schema_put, schema_get, schema_delete, schemas_get;
 extern const struct parameter schema_parameters[];
 bool schema_change_validate(struct exchange *);
 
+/* Search declarations: search.c */
+endpoint search_put, search_get, search_delete;
+bool search_change_validate(struct exchange *);
+
 /* The change feed: changes.c */
 endpoint changes_get;
 extern const struct parameter changes_parameters[];

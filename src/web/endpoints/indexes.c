@@ -21,6 +21,8 @@
 const struct parameter index_parameters[] = {
     {"unique", PARAMETER_CHOICE, .choices = "true,caseless",
      .allowed = "true or caseless. Leave it out for a plain index; to end uniqueness, delete the index"},
+    {"collation", PARAMETER_CHOICE, .choices = "caseless",
+     .allowed = "caseless. Every index has the default order; to remove the caseless one, delete the index"},
     {0},
 };
 
@@ -34,6 +36,13 @@ static bool validate_declaration(struct exchange *x) {
     return reject_request(x, PROBLEM_MALFORMED_REQUEST,
                           "An index takes no body; leave it out. To make values unique, add ?unique=true or "
                           "?unique=caseless to the URL.");
+  if (parameter_is_given(x, "collation")) {
+    if (!caseless_order_is_valid(x->id))
+      return reject_request(
+          x, PROBLEM_INVALID_MEMBER,
+          "The index of words (*) has no order, and always ignores case; leave collation out.");
+    if (!require_leader_version(x, PROTOCOL_CASELESS_ORDER, "indexes with a collation")) return false;
+  }
   if (wanted_uniqueness(x) == UNIQUE_NONE) return true;
   if (!unique_index_is_valid(x->id, wanted_uniqueness(x)))
     return reject_request(
@@ -95,6 +104,7 @@ static void append_index(struct bytes *out, const struct store *store, const str
   append_index_fields(out, index->member);
   field_u64(out, "memory_bytes", index->memory_bytes + unique.memory_bytes);
   field_uniqueness(out, unique.enforced);
+  if (index->has_caseless_order) field_text(out, "collation", "caseless");
   if (unique.checking != UNIQUE_NONE) {
     field_open_nested(out, "check", "{");
     field_uniqueness(out, unique.checking);
@@ -128,8 +138,10 @@ enum api_action indexes_get(struct exchange *x) {
   struct store_index index;
   struct bytes body = {0};
   bytes_append_string(&body, "[");
-  for (size_t i = 0; store_index_at(store, i, &index); i++)
+  for (size_t i = 0; store_index_at(store, i, &index); i++) {
     if (access_sees(x, index.collection)) append_index(&body, store, &index);
+    x->call->units += LISTED_INDEX_UNITS;
+  }
   bytes_append_string(&body, "]");
   return respond_json(&x->response, 200, &body);
 }
@@ -197,7 +209,7 @@ static enum api_action declaration_result(struct exchange *x, struct job *job, s
   const struct store_unique unique = store_find_unique(store, d->collection, d->name);
   if (!c->has_read) c->was_unique = unique.enforced;
   c->has_read = true;
-  if (d->is_proposed && c->was_unique == UNIQUE_CASELESS && d->unique == UNIQUE_EXACT)
+  if (d->is_proposed && !d->is_at_order && c->was_unique == UNIQUE_CASELESS && d->unique == UNIQUE_EXACT)
     audit_change(x, of->index, "asks to make the unique index %.*s of %.*s case-sensitive", (int)d->name.n,
                  d->name.at, (int)d->collection.n, d->collection.at);
 
@@ -255,6 +267,8 @@ static enum api_action begin_index_change(struct exchange *x, const struct job_t
   c->index = (struct index_declaration){.collection = {names, x->collection.n},
                                         .name = {names + x->collection.n, x->id.n},
                                         .unique = wanted_uniqueness(x),
+                                        .has_caseless_order = parameter_is_given(x, "collation"),
+                                        .may_raise = parameter_is_given(x, "collation"),
                                         .must_fit = true};
   c->deadline_ms = x->view->now_ms + CHECK_WAIT_MS;
   return job_begin(x, &c->job, type);

@@ -14,6 +14,7 @@
 #define PATH_TOKEN PATH_TOKENS "/{id}"
 #define PATH_INDEX PATH_COLLECTION "/indexes/{member}"
 #define PATH_SCHEMA PATH_COLLECTION "/schema/current"
+#define PATH_SEARCH PATH_COLLECTION "/search/current"
 
 #define TAKES(...) .parameters = ((const struct parameter *const[]){__VA_ARGS__, NULL})
 #define READ_PARAMETERS staleness_parameters, revision_parameters, wait_parameters
@@ -69,6 +70,12 @@ static const struct route routes[] = {
      .check = schema_change_validate},
     {"/v1/schemas", HTTP_GET_, BY_READER, NEED_READ, schemas_get, TAKES(READ_PARAMETERS),
      .produces = MEDIA_JSON},
+    {PATH_SEARCH, HTTP_GET_, BY_READER, NEED_READ, search_get, TAKES(READ_PARAMETERS),
+     .produces = MEDIA_JSON},
+    {PATH_SEARCH, HTTP_PUT_, BY_WRITER, NEED_WRITE, search_put, TAKES(wait_parameters),
+     .body_types = TYPE_JSON, .check = search_change_validate},
+    {PATH_SEARCH, HTTP_DELETE_, BY_WRITER, NEED_WRITE, search_delete, TAKES(wait_parameters),
+     .check = search_change_validate},
     {"/v1/changes", HTTP_GET_, BY_ANY, NEED_READ, changes_get,
      TAKES(wait_parameters, changes_parameters, filter_parameters),
      .produces = MEDIA_JSON | MEDIA_NDJSON | MEDIA_EVENTS, .flags = ROUTE_ENDLESS,

@@ -1,19 +1,27 @@
 #include "endpoints/shapes.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <xxhash.h>
 
+#include "base/memory.h"
 #include "query/advice.h"
 #include "query/shape.h"
 
 /* ---- The uses of indexes ---- */
 
+enum {
+  COUNTERS_MAX = 2 * STORE_INDEXES_MAX, /* dropped indexes stay until there are so many */
+  COUNTER_SLOTS = 2 * COUNTERS_MAX,
+};
+
+/* A hash table with linear probing. */
 struct index_uses {
   size_t n;
   struct index_counter {
     uint64_t hash; /* of the collection's and the index's name */
-    uint64_t uses;
-  } counters[2 * STORE_INDEXES_MAX]; /* dropped indexes stay until this is full */
+    uint64_t uses; /* 0: the slot is free */
+  } counters[COUNTER_SLOTS];
 };
 
 static const struct endpoint_state_type index_uses_type = {.bytes = sizeof(struct index_uses)};
@@ -22,36 +30,35 @@ static uint64_t hash_index(struct slice collection, struct slice name) {
   return XXH3_64bits_withSeed(name.at, name.n, XXH3_64bits(collection.at, collection.n));
 }
 
+/* Returns the counter with that hash, or the free slot where it belongs. */
 static struct index_counter *find_counter(struct index_uses *all, uint64_t hash) {
-  for (size_t i = 0; i < all->n; i++)
-    if (all->counters[i].hash == hash) return &all->counters[i];
-  return NULL;
+  size_t i = hash % COUNTER_SLOTS;
+  while (all->counters[i].uses > 0 && all->counters[i].hash != hash) i = (i + 1) % COUNTER_SLOTS;
+  return &all->counters[i];
+}
+
+static void add_uses(struct index_uses *all, uint64_t hash, uint64_t uses) {
+  struct index_counter *counter = find_counter(all, hash);
+  if (counter->uses == 0 && uses > 0) all->n++;
+  *counter = (struct index_counter){hash, counter->uses + uses};
 }
 
 uint64_t shape_index_uses(struct api *api, const struct store_index *index) {
-  const struct index_counter *counter =
-      find_counter(api_endpoint_state(api, &index_uses_type), hash_index(index->collection, index->member));
-  return counter != NULL ? counter->uses : 0;
+  struct index_uses *all = api_endpoint_state(api, &index_uses_type);
+  return find_counter(all, hash_index(index->collection, index->member))->uses;
 }
 
 static void count_use(const struct exchange *x, struct slice collection, struct slice name) {
   struct index_uses *all = api_endpoint_state(x->api, &index_uses_type);
-  const uint64_t hash = hash_index(collection, name);
-  struct index_counter *counter = find_counter(all, hash);
-  if (counter != NULL) {
-    counter->uses++;
-    return;
-  }
-  if (all->n == sizeof all->counters / sizeof *all->counters) {
-    struct index_uses declared = {0};
+  if (all->n == COUNTERS_MAX) {
+    struct index_uses *declared = memory_zalloc(sizeof *declared);
     struct store_index index;
-    for (size_t i = 0; store_index_at(replica_store(x->replica), i, &index); i++) {
-      counter = find_counter(all, hash_index(index.collection, index.member));
-      if (counter != NULL) declared.counters[declared.n++] = *counter;
-    }
-    *all = declared;
+    for (size_t i = 0; store_index_at(replica_store(x->replica), i, &index); i++)
+      add_uses(declared, hash_index(index.collection, index.member), shape_index_uses(x->api, &index));
+    *all = *declared;
+    free(declared);
   }
-  all->counters[all->n++] = (struct index_counter){hash, 1};
+  add_uses(all, hash_index(collection, name), 1);
 }
 
 /* The plan's fallback counts too: it bounds the cost of the list, so the index must not be dropped. */

@@ -49,6 +49,11 @@ static const char *kind_of(struct slice index) {
   return slice_is(field_of(index, "member"), "\"" WORDS_INDEX "\"") ? "words" : "plain";
 }
 
+/* Returns the words that follow the kind. */
+static const char *order_of(struct slice index) {
+  return json_type(field_of(index, "collation")) == JSON_STRING ? ", with caseless order" : "";
+}
+
 static void append_state(struct slice index, struct bytes *out) {
   const struct slice state = field_of(index, "state"), check = field_of(index, "check");
   if (json_type(check) == JSON_OBJECT)
@@ -85,7 +90,7 @@ static enum outcome list_indexes(struct client *client, const struct document_op
       for (size_t i = 0; i < table.columns; i++) table_cell(&table, "%s", titles[i]);
     table_text(&table, collection, SIZE_MAX);
     table_text(&table, text_of(index, "member", &text), SIZE_MAX);
-    table_cell(&table, "%s", kind_of(index));
+    table_cell(&table, "%s%s", kind_of(index), order_of(index));
     table_cell(&table, "%s", GROUPED(number_of(index, "documents")));
     table_cell(&table, "%s", GROUPED(number_of(index, "memory_bytes")));
     text.n = 0;
@@ -136,6 +141,7 @@ static enum outcome add_index(struct client *client, const struct document_optio
   struct bytes text = {0};
   bytes_append_string(&text, path);
   if (options->unique) add_parameter(&text, slice_of("unique"), options->caseless ? "caseless" : "true");
+  if (options->caseless_order) add_parameter(&text, slice_of("collation"), "caseless");
   /* A node answers when it has checked for duplicates. A repeated request waits for the same check. */
   const struct http_client_call call = {
       .method = "PUT", .url = bytes_text(&text), .timeout_ms = RETRY_ATTEMPT_MS};
@@ -159,8 +165,8 @@ static enum outcome add_index(struct client *client, const struct document_optio
     return OUTCOME_DONE;
   }
   append_state(body, &text);
-  printf("%s (%s). It is %s.\n", client->reply.status == 201 ? "Added the index" : "The index exists",
-         kind_of(body), bytes_text(&text));
+  printf("%s (%s%s). It is %s.\n", client->reply.status == 201 ? "Added the index" : "The index exists",
+         kind_of(body), order_of(body), bytes_text(&text));
   if (!slice_is(field_of(body, "state"), "\"ready\""))
     printf("%sLists work without it until 'coracle index' shows it as ready.\n",
            options->unique ? "Duplicates are rejected already. " : "");
@@ -211,6 +217,8 @@ static bool check_index(const void *values, struct bytes *why) {
   const char *fault = NULL;
   if (options->action != ADD && (options->unique || options->caseless))
     fault = "--unique and --caseless apply only to 'index add'";
+  else if (options->caseless_order && (options->action != ADD || options->words))
+    fault = "--caseless-order applies only to 'index add' with fields";
   else if (options->action == LIST)
     fault = arguments->n > 1 || options->words ? "'index list' takes only a collection" : NULL;
   else if (arguments->n == 0)
@@ -220,7 +228,7 @@ static bool check_index(const void *values, struct bytes *why) {
   else if (!options->words && arguments->n == 1)
     fault = "FIELD is missing: give fields, such as price or status,created, or --words";
   else if (options->caseless && !options->unique)
-    fault = "only a unique index can ignore case, so --caseless needs --unique";
+    fault = "--caseless needs --unique. For sorting that ignores case, use --caseless-order";
   else if (arguments->n > 1 && is_dots(arguments->at[1]))
     return reject_argument(arguments->at[1], "is not a field", why);
   else if (options->action == ADD && arguments->n > 1 && !is_list_of_fields(arguments->at[1]))
@@ -245,6 +253,9 @@ int index_command(int argc, char **argv) {
                     "Reject documents that repeat a value. The command waits for up to --timeout while the "
                     "existing documents are checked, and lists duplicates."),
       SWITCH_OPTION("caseless", caseless, "With --unique: take the letters A to Z as a to z."),
+      SWITCH_OPTION("caseless-order", caseless_order,
+                    "Also speed up lists that sort with collation=caseless. This can be added to an existing "
+                    "index, and does not affect its uniqueness."),
       SWITCH_OPTION("words", words, "In place of fields: the index of words, which speeds up --search."),
       COMMON_OPTIONS,
   };

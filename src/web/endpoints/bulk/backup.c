@@ -30,7 +30,8 @@ static bool take_until(struct slice *rest, char end, struct slice *text) {
   return true;
 }
 
-/* Reads the line of a document, index or schema. Its value is all before the last brace, unchecked. */
+/* Reads the line of a document, index, schema or search. Its value is all before the last brace, unchecked.
+ */
 static bool read_document(struct slice text, struct backup_line *line) {
   struct slice rest = text;
   if (!take(&rest, "{") || !take(&rest, "\"collection\"") || !take(&rest, ":") || !take(&rest, "\"") ||
@@ -46,14 +47,21 @@ static bool read_document(struct slice text, struct backup_line *line) {
     line->unique = take(&rest, "true") ? UNIQUE_EXACT : UNIQUE_CASELESS;
     if ((line->unique == UNIQUE_CASELESS && !take(&rest, "\"caseless\"")) || !take(&rest, ",")) return false;
   }
-  if (line->unique == UNIQUE_NONE && take(&rest, "\"document\""))
+  line->has_caseless_order = take(&rest, "\"collation\"");
+  if (line->has_caseless_order && !(take(&rest, ":") && take(&rest, "\"caseless\"") && take(&rest, ",")))
+    return false;
+  const bool expires = line->expires_in.n > 0;
+  const bool must_be_index = line->unique != UNIQUE_NONE || line->has_caseless_order;
+  if (!must_be_index && take(&rest, "\"document\""))
     line->kind = BACKUP_DOCUMENT;
-  else if (line->unique == UNIQUE_NONE && take(&rest, "\"text\""))
+  else if (!must_be_index && take(&rest, "\"text\""))
     line->kind = BACKUP_TEXT;
-  else if (line->expires_in.n == 0 && take(&rest, "\"index\""))
+  else if (!expires && take(&rest, "\"index\""))
     line->kind = BACKUP_INDEX;
-  else if (line->expires_in.n == 0 && line->unique == UNIQUE_NONE && take(&rest, "\"schema\""))
+  else if (!expires && !must_be_index && take(&rest, "\"schema\""))
     line->kind = BACKUP_SCHEMA;
+  else if (!expires && !must_be_index && take(&rest, "\"search\""))
+    line->kind = BACKUP_SEARCH;
   else
     return false;
   if (!take(&rest, ":")) return false;

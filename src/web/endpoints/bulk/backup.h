@@ -1,5 +1,5 @@
-/* A backup has the documents, indexes and schemas of all collections, a line each, and on request the
- * cluster's tokens. export.c writes it, restore.c reads it.
+/* A backup has the documents, indexes, schemas and searches of all collections, a line each, and on request
+ * the cluster's tokens. export.c writes it, restore.c reads it.
  *
  *     {"coracle_backup":1,"revision":1234,"documents":2,"time":"2027-01-15T03:00:07.123Z",
  *      "checksum":"xxh64"}
@@ -8,14 +8,15 @@
  *     {"collection":"items","expires_in":27,"document":{"id":"b"}}
  *     {"collection":"items","index":"price"}
  *     {"collection":"users","unique":"caseless","index":"email"}
+ *     {"collection":"users","collation":"caseless","index":"name"}
  *     {"collection":"users","schema":"{\"required\":[\"email\"]}"}
+ *     {"collection":"items","search":"{\"fields\":{\"name\":1},\"language\":\"none\"}"}
  *     {"token":"shop","expires_in":7776000,"expires_at_ms":1806000000000,"record":"AQQAAB..."}
  *     {"end":true,"documents":2,"checksum":"5d1c0b7e42a6f39e"}
  *
  * A document has its own bytes. A document that goes over several lines stands as a string, or it would lose
- * its line breaks; so does every schema. "expires_in" has the seconds that a document had left at the
- * backup's "time". Indexes, schemas and tokens come behind the first line. A backup without the last line was
- * cut off.
+ * its line breaks; so does every schema and search. "expires_in" has the seconds that a document had left at
+ * the backup's "time". The documents come last. A backup without the last line was cut off.
  *
  * The checksum covers all lines before the last: `head -n -1 FILE | xxhsum` prints it. The first line
  * announces it, so that its removal is noticed. Version 0.1.0 neither writes nor reads "time" and "checksum",
@@ -43,7 +44,8 @@ enum {
   BACKUP_VERSION_TOKENS = 4,
   BACKUP_VERSION_UNIQUE = 5,
   BACKUP_VERSION_SCHEMAS = 6,
-  BACKUP_VERSION = BACKUP_VERSION_SCHEMAS,
+  BACKUP_VERSION_MORE_INDEXES = 7, /* more indexes than the old limits allow, a caseless order, or a search */
+  BACKUP_VERSION = BACKUP_VERSION_MORE_INDEXES,
   BACKUP_FRAME_BYTES_MAX = 256, /* of the line of a document, beside the document */
 };
 
@@ -53,6 +55,7 @@ enum backup_kind {
   BACKUP_TEXT, /* a document as a string */
   BACKUP_INDEX,
   BACKUP_SCHEMA,
+  BACKUP_SEARCH,
   BACKUP_TOKEN,
   BACKUP_LAST,
   BACKUP_UNKNOWN,
@@ -61,13 +64,14 @@ enum backup_kind {
 /* The slices are within the text of the line, as they stand there; they were not checked. */
 struct backup_line {
   enum backup_kind kind;
-  struct slice collection; /* DOCUMENT, TEXT, INDEX, SCHEMA */
+  struct slice collection; /* DOCUMENT, TEXT, INDEX, SCHEMA, SEARCH */
   struct slice name;       /* TOKEN, in its quotes */
-  struct slice value;      /* the document; in other lines the text, field, schema or record, in quotes */
+  struct slice value;      /* the document; in other lines the last value, in quotes */
   size_t value_at;         /* offset of the value in the text */
   struct slice expires_in; /* DOCUMENT, TEXT, TOKEN; n == 0: it stays */
   uint64_t expires_at_ms;  /* TOKEN; 0: the line does not say it */
   enum uniqueness unique;  /* INDEX */
+  bool has_caseless_order; /* INDEX */
   uint64_t version;        /* FIRST */
   struct slice time;       /* FIRST, in its quotes; n == 0: the line does not say it */
   uint64_t documents;      /* FIRST, LAST; 0 if a FIRST does not say it */

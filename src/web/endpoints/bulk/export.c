@@ -43,6 +43,7 @@ struct export {
   bool is_backup;
   bool is_recorded;                  /* at its end, it becomes the last backup */
   const struct store_record *schema; /* the schema that is next; the view's; NULL: there are no more */
+  const struct store_record *search; /* likewise the search declaration */
   const struct store_record *token;  /* the token that is next; the view's; NULL: there are no more */
   bool lacks_anyone;                 /* append_closed_anyone() is still to come */
   bool as_text;                      /* this document stands as a string */
@@ -132,25 +133,25 @@ static void append_some(struct export *e, size_t room, struct bytes *out) {
   begin_document(e, next);
 }
 
-/* Returns the schema behind e->schema, or the first one, of those that the client may see. */
-static const struct store_record *next_schema(const struct export *e) {
-  const struct store_record *schema = e->schema;
-  do {
-    schema = store_view_after(e->view, slice_of(SCHEMAS_COLLECTION),
-                              schema != NULL ? store_record_id(schema) : (struct slice){0});
-  } while (schema != NULL && !grant_allows_collection(e->grant, store_record_id(schema)));
-  return schema;
+/* Returns the next schema or search declaration of those that the client may see, or NULL. */
+static const struct store_record *next_setting(const struct export *e, struct slice hidden_collection,
+                                               struct slice after) {
+  const struct store_record *setting = store_view_after(e->view, hidden_collection, after);
+  while (setting != NULL && !grant_allows_collection(e->grant, store_record_id(setting)))
+    setting = store_view_after(e->view, hidden_collection, store_record_id(setting));
+  return setting;
 }
 
-/* Appends the line of e->schema, and takes the next one. */
-static void append_schema(struct export *e, struct bytes *out) {
-  const struct slice text = store_record_body(e->schema);
+/* Appends the line of a schema or search declaration, and returns the next one of its kind. */
+static const struct store_record *append_setting(const struct export *e, const char *kind,
+                                                 const struct store_record *setting, struct bytes *out) {
+  const struct slice text = store_record_body(setting);
   bytes_append_string(out, "{");
-  field_string(out, "collection", store_record_id(e->schema));
-  bytes_append_string(out, ",\"schema\":\"");
+  field_string(out, "collection", store_record_id(setting));
+  bytes_printf(out, ",\"%s\":\"", kind);
   append_escaped(out, text.at, text.n);
   bytes_append_string(out, "\"}\n");
-  e->schema = next_schema(e);
+  return next_setting(e, store_record_collection(setting), store_record_id(setting));
 }
 
 static void append_token_line(const struct export *e, struct slice id, struct slice record,
@@ -218,6 +219,7 @@ static void append_head(struct export *e, struct bytes *out) {
   }
   bytes_append_string(out, "}\n");
   bytes_append_slice(out, slice_of_bytes(&e->indexes));
+  bytes_close(&e->indexes);
   e->is_before_head = false;
 }
 
@@ -226,7 +228,7 @@ static void record_backup(const struct exchange *x, uint64_t wall_ms) {
 }
 
 static bool is_exhausted(const struct export *e) {
-  return e->schema == NULL && !has_tokens_left(e) && e->record == NULL;
+  return e->schema == NULL && e->search == NULL && !has_tokens_left(e) && e->record == NULL;
 }
 
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
@@ -238,7 +240,9 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   while (!is_exhausted(e) && *budget > 0 && out->n + text.n < API_STREAM_BYTES) {
     const size_t before = text.n;
     if (e->schema != NULL)
-      append_schema(e, &text);
+      e->schema = append_setting(e, "schema", e->schema, &text);
+    else if (e->search != NULL)
+      e->search = append_setting(e, "search", e->search, &text);
     else if (e->lacks_anyone)
       append_closed_anyone(e, &text);
     else if (e->token != NULL)
@@ -309,6 +313,30 @@ const struct parameter backup_parameters[] = {
     {0},
 };
 
+static void raise_version(struct export *e, int version) {
+  if (version > e->version) e->version = version;
+}
+
+static void write_index_lines(const struct exchange *x, struct export *e) {
+  const struct store *store = replica_store(x->replica);
+  struct store_index index;
+  for (size_t i = 0, lines_n = 0; store_index_at(store, i, &index); i++) {
+    const struct store_unique unique = store_find_unique(store, index.collection, index.member);
+    x->call->units += LISTED_INDEX_UNITS;
+    if (!access_sees(x, index.collection) || unique.is_provisional) continue;
+    if (unique.enforced != UNIQUE_NONE) raise_version(e, BACKUP_VERSION_UNIQUE);
+    if (++lines_n > STORE_OLD_INDEXES_MAX || index.has_caseless_order ||
+        store_count_collection_indexes(store, index.collection) > STORE_OLD_INDEXES_OF_ONE_MAX)
+      raise_version(e, BACKUP_VERSION_MORE_INDEXES);
+    bytes_append_string(&e->indexes, "{");
+    field_string(&e->indexes, "collection", index.collection);
+    field_uniqueness(&e->indexes, unique.enforced);
+    if (index.has_caseless_order) field_text(&e->indexes, "collation", "caseless");
+    field_string(&e->indexes, "index", index.member);
+    bytes_append_string(&e->indexes, "}\n");
+  }
+}
+
 enum api_action backup_get(struct exchange *x) {
   const bool with_tokens = parameter_equals(x, "tokens", "true");
   const struct store *store = replica_store(x->replica);
@@ -342,18 +370,11 @@ enum api_action backup_get(struct exchange *x) {
                : may_expire                       ? BACKUP_VERSION_EXPIRY
                : store_index_at(store, 0, &index) ? BACKUP_VERSION_INDEXES
                                                   : 1;
-  for (size_t i = 0; store_index_at(store, i, &index); i++) {
-    const struct store_unique unique = store_find_unique(store, index.collection, index.member);
-    if (!access_sees(x, index.collection) || unique.is_provisional) continue;
-    if (unique.enforced != UNIQUE_NONE) e->version = BACKUP_VERSION_UNIQUE;
-    bytes_append_string(&e->indexes, "{");
-    field_string(&e->indexes, "collection", index.collection);
-    field_uniqueness(&e->indexes, unique.enforced);
-    field_string(&e->indexes, "index", index.member);
-    bytes_append_string(&e->indexes, "}\n");
-  }
-  e->schema = next_schema(e);
-  if (e->schema != NULL) e->version = BACKUP_VERSION_SCHEMAS;
+  write_index_lines(x, e);
+  e->schema = next_setting(e, slice_of(SCHEMAS_COLLECTION), (struct slice){0});
+  e->search = next_setting(e, slice_of(SEARCHES_COLLECTION), (struct slice){0});
+  if (e->schema != NULL) raise_version(e, BACKUP_VERSION_SCHEMAS);
+  if (e->search != NULL) raise_version(e, BACKUP_VERSION_MORE_INDEXES);
   begin_document(e, take_next(e));
   return job_begin(x, &e->job, &export_type);
 }

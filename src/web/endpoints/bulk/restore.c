@@ -1,10 +1,10 @@
-/* A restore stores the documents, indexes and schemas of a backup (backup.h), and its tokens.
+/* A restore stores the documents, indexes, schemas and searches of a backup (backup.h), and its tokens.
  *
  * The documents go into the log in batches, as those of an import do. But the restore has one answer for the
  * whole: when the last line has come, or at the first line that is wrong. Documents that were stored by then
  * stay, and the answer has their number. No restore deletes anything, and it may be repeated. The checksum is
- * in the last line, so a mismatch keeps only the last batch, the plain indexes, the schemas and the
- * tokens from being stored.
+ * in the last line, so a mismatch keeps only the last batch, the plain indexes, the schemas, the searches
+ * and the tokens from being stored.
  *
  * If the backup takes rights from clients without a token, that is stored before its first document. So a
  * closed cluster's documents are never open, even if the restore breaks off.
@@ -36,7 +36,7 @@
 #include "endpoints/bulk/bulk.h"
 #include "endpoints/bulk/import.h"
 #include "endpoints/bulk/restore_rejections.h"
-#include "endpoints/bulk/restore_schemas.h"
+#include "endpoints/bulk/restore_settings.h"
 #include "endpoints/write/audit.h"
 #include "endpoints/write/document.h"
 #include "endpoints/write/index.h"
@@ -53,7 +53,7 @@ enum {
 #define WHERE_TO_GET_ONE "To make a backup, GET /v1/collections as application/x-ndjson."
 
 /* The meaning of the next result. */
-enum awaited { AWAITS_BATCHES, AWAITS_LOOK, AWAITS_ROOM, AWAITS_INDEX, AWAITS_SCHEMA, AWAITS_TOKENS };
+enum awaited { AWAITS_BATCHES, AWAITS_LOOK, AWAITS_ROOM, AWAITS_INDEX, AWAITS_SETTING, AWAITS_TOKENS };
 
 enum batch_state {
   BATCH_OPEN,     /* it is empty, or is being filled */
@@ -83,13 +83,15 @@ struct restore {
   bool is_unended;              /* the body has ended within the last line that was taken */
   bool has_begun, has_ended;    /* the first line has come, and the last */
   uint64_t documents, promised; /* that have come, and that there are by the last line, or else the first */
+  uint64_t version;             /* of the backup's format */
   uint64_t time_ms;             /* Unix time of the backup; 0 if it has none */
 
   /* The document of the last line, until it is in a batch. */
   struct {
     bool is_open;                 /* there is one */
     bool is_string;               /* `text` still is the string that the document stands in */
-    bool is_schema;               /* it is no document, but the collection's schema */
+    bool is_setting;              /* it is no document, but the collection's schema or search */
+    bool is_search;
     struct bytes collection;      /* owned */
     struct bytes text;            /* owned */
     uint64_t line;                /* its number */
@@ -114,12 +116,13 @@ struct restore {
   struct restored_index {
     struct bytes collection, member; /* owned */
     enum uniqueness unique;
+    bool has_caseless_order;
     uint64_t line;
-  } indexes[STORE_INDEXES_MAX];
+  } * indexes; /* owned */
   size_t indexes_n, declared_n;
   struct index_declaration declaration; /* the one that is under way; all zero: none is */
 
-  struct restored_schemas schemas;
+  struct restored_settings settings;
 
   /* Tokens come last, when all else is stored: the client's own rights may end with them. */
   struct restored_token {
@@ -285,10 +288,12 @@ static bool has_lost_own_grant(const struct exchange *x, const struct restore *r
   return r->has_own_grant && anyone->revision > r->closed_revision && anyone->may != RIGHT_MANAGE;
 }
 
-static void begin_declaration(struct restore *r, const struct restored_index *index) {
-  r->declaration = (struct index_declaration){.collection = slice_of_bytes(&index->collection),
-                                              .name = slice_of_bytes(&index->member),
-                                              .unique = index->unique};
+static struct index_declaration declaration_of(const struct restore *r, const struct restored_index *index) {
+  return (struct index_declaration){.collection = slice_of_bytes(&index->collection),
+                                    .name = slice_of_bytes(&index->member),
+                                    .unique = index->unique,
+                                    .has_caseless_order = index->has_caseless_order,
+                                    .may_raise = r->version >= BACKUP_VERSION_MORE_INDEXES};
 }
 
 /* Continues with the index that is being declared. API_WORKING: that is done. `of` is NULL at first. */
@@ -330,7 +335,7 @@ static enum api_action respond_finished(struct exchange *x, const struct restore
   field_u64(&body, "created", r->created);
   field_u64(&body, "replaced", r->replaced);
   if (r->expired > 0) field_u64(&body, "expired", r->expired);
-  restored_schemas_append_field(&r->schemas, &body);
+  restored_settings_append_fields(&r->settings, &body);
   if (r->tokens_n > 0) {
     field_u64(&body, "tokens", r->tokens_n);
     field_open_nested(&body, "token_outcomes", "{");
@@ -375,15 +380,15 @@ static enum api_action finish(struct exchange *x, struct restore *r, size_t *bud
   }
   if (rejections_begin_round(&r->rejections, r->created + r->replaced)) return API_WORKING;
   if (r->declared_n < r->indexes_n) {
-    begin_declaration(r, &r->indexes[r->declared_n]);
+    r->declaration = declaration_of(r, &r->indexes[r->declared_n]);
     return declare(x, r, NULL);
   }
-  if (r->schemas.waiting.n == 0) return finish_tokens(x, r);
+  if (r->settings.waiting.n == 0) return finish_tokens(x, r);
   if (*budget == 0) return API_WORKING;
-  if (!restored_schemas_step(&r->schemas, x, &r->job, r->replaces, &r->rejections, budget, &error))
+  if (!restored_settings_step(&r->settings, x, &r->job, r->replaces, &r->rejections, budget, &error))
     return stop(x, r, 0, &error);
   if (r->job.proposals_n == 0) return API_WORKING;
-  r->awaited = AWAITS_SCHEMA;
+  r->awaited = AWAITS_SETTING;
   return API_WAITING;
 }
 
@@ -411,9 +416,13 @@ static bool take_first_line(const struct exchange *x, struct restore *r, struct 
     return false;
   if (line->version >= BACKUP_VERSION_SCHEMAS && !require_protocol_version(x, PROTOCOL_SCHEMAS, error))
     return false;
+  if (line->version >= BACKUP_VERSION_MORE_INDEXES &&
+      !require_protocol_version(x, PROTOCOL_MORE_INDEXES, error))
+    return false;
   if (line->time.n > 0 && !backup_time_read(line->time, &r->time_ms))
     return reject(error, "The backup's \"time\" must have the form \"2027-01-15T03:00:07.123Z\".");
   r->has_begun = true;
+  r->version = line->version;
   r->promised = line->documents;
   return true;
 }
@@ -421,7 +430,7 @@ static bool take_first_line(const struct exchange *x, struct restore *r, struct 
 /* Copies a document. continue_document() then takes it on. */
 static void open_document(struct restore *r, uint64_t line, struct slice collection, struct slice text) {
   r->document.is_open = true;
-  r->document.is_schema = false;
+  r->document.is_setting = false;
   r->document.line = line;
   r->document.collection.n = r->document.text.n = 0;
   bytes_append_slice(&r->document.collection, collection);
@@ -438,10 +447,11 @@ static bool take_document(const struct exchange *x, struct restore *r, const str
     return reject(error, "\"expires_in\" must be " EXPIRES_IN_ALLOWED ".");
   open_document(r, r->reader.number, line->collection, line->value);
   r->document.since_ms = r->time_ms;
-  r->document.is_schema = line->kind == BACKUP_SCHEMA;
+  r->document.is_search = line->kind == BACKUP_SEARCH;
+  r->document.is_setting = line->kind == BACKUP_SCHEMA || line->kind == BACKUP_SEARCH;
   r->document.is_string = line->kind != BACKUP_DOCUMENT;
   r->document.text_at = line->value_at;
-  r->documents += !r->document.is_schema;
+  r->documents += !r->document.is_setting;
   return true;
 }
 
@@ -457,7 +467,10 @@ static bool add_index(const struct exchange *x, struct restore *r, const struct 
   struct json_error syntax;
   if (r->indexes_n == STORE_INDEXES_MAX) return outcome_to_error(STORE_FULL, NULL, error);
   if (!access_check(x, NEED_WRITE, line->collection, error)) return false;
+  r->indexes = memory_realloc(r->indexes, (r->indexes_n + 1) * sizeof *r->indexes);
   struct restored_index *index = &r->indexes[r->indexes_n++];
+  *index = (struct restored_index){
+      .unique = line->unique, .has_caseless_order = line->has_caseless_order, .line = r->reader.number};
   bool is_valid = collection_name_is_valid(line->collection) &&
                   json_check(line->value, x->api->secret, &syntax) && json_type(line->value) == JSON_STRING;
   if (is_valid) {
@@ -465,16 +478,16 @@ static bool add_index(const struct exchange *x, struct restore *r, const struct 
     const struct slice name = slice_of_bytes(&index->member);
     is_valid =
         line->unique != UNIQUE_NONE ? unique_index_is_valid(name, line->unique) : index_member_is_valid(name);
+    if (line->has_caseless_order) is_valid = is_valid && caseless_order_is_valid(name);
   }
   if (!is_valid)
     return reject(
         error,
         "Invalid index in the backup: \"index\" must be the path to a field, such as \"address.city\".");
   bytes_append_slice(&index->collection, line->collection);
-  if (!index_admit_declaration(x, line->collection, slice_of_bytes(&index->member), error)) return false;
-  index->unique = line->unique;
-  index->line = r->reader.number;
-  if (line->unique != UNIQUE_NONE) begin_declaration(r, index);
+  const struct index_declaration declaration = declaration_of(r, index);
+  if (!index_admit_declaration(x, &declaration, error)) return false;
+  if (line->unique != UNIQUE_NONE) r->declaration = declaration;
   return true;
 }
 
@@ -566,6 +579,7 @@ static bool take_line(const struct exchange *x, struct restore *r, struct slice 
   case BACKUP_DOCUMENT:
   case BACKUP_TEXT:
   case BACKUP_SCHEMA:
+  case BACKUP_SEARCH:
     return take_document(x, r, &line, error);
   case BACKUP_INDEX:
     return add_index(x, r, &line, error);
@@ -629,7 +643,8 @@ static bool continue_document(struct exchange *x, struct restore *r, size_t *bud
     error->offset += r->document.text_at;
     error->has_offset = error->has_offset && r->document.text_at > 0;
   } else if (r->document.is_string && json_type(json) != JSON_STRING) {
-    reject(error, "\"text\" or \"schema\" in a backup line must be a string that contains the JSON.");
+    reject(error,
+           "\"text\", \"schema\" or \"search\" in a backup line must be a string that contains the JSON.");
   } else if (r->document.is_string) {
     struct bytes document = {0};
     if (is_long) x->call->units += text.n / DECODED_PER_UNIT;
@@ -639,8 +654,9 @@ static bool continue_document(struct exchange *x, struct restore *r, size_t *bud
     r->document.is_string = false;
     r->document.text_at = 0;
     return true;
-  } else if (r->document.is_schema) {
-    is_fine = restored_schemas_add(&r->schemas, r->document.line, collection, json, error);
+  } else if (r->document.is_setting) {
+    is_fine =
+        restored_settings_add(&r->settings, r->document.line, r->document.is_search, collection, json, error);
   } else {
     struct new_document document;
     if (is_long) x->call->units += text.n / DECODED_PER_UNIT;
@@ -760,7 +776,7 @@ static enum api_action look(struct exchange *x, struct restore *r, enum replica_
   return stop(x, r, 0, &error);
 }
 
-/* Takes the result of a batch, a schema or tokens, or that of an index that was not applied. False: the
+/* Takes the result of a batch, a setting or tokens, or that of an index that was not applied. False: the
  * restore is over, as *error says. */
 static bool take_result(struct exchange *x, struct restore *r, enum awaited awaited,
                         const struct replica_result *of, struct error *error) {
@@ -778,8 +794,8 @@ static bool take_result(struct exchange *x, struct restore *r, enum awaited awai
       if (!r->is_at_tokens) note_closed(x, r, of->index);
       return true;
     }
-    if (awaited == AWAITS_SCHEMA) {
-      restored_schemas_take_result(&r->schemas, of->store.outcome);
+    if (awaited == AWAITS_SETTING) {
+      restored_settings_take_result(&r->settings, of->store.outcome);
       return true;
     }
     audit_bulk_entry(x, (struct slice){0}, "by a restore", of->index, of->store.operations,
@@ -872,7 +888,7 @@ static enum api_action take_lines(struct exchange *x, struct restore *r, size_t 
       if (action != API_WORKING) return action;
     } else if (r->document.is_open) {
       is_fine = continue_document(x, r, budget, &error);
-      if (!is_fine && !r->document.is_schema) r->documents--;
+      if (!is_fine && !r->document.is_setting) r->documents--;
     } else if (due != NULL) {
       if (writer_is_full(batch, due->text.n)) return propose(x, r, budget);
       budget_spend(budget, IMPORT_LINE_UNITS);
@@ -892,7 +908,9 @@ static enum api_action take_lines(struct exchange *x, struct restore *r, size_t 
       r->is_unended = r->reader.bytes == r->reader.text_bytes;
       import_reader_take(&r->reader);
       text = body_without_bom(text);
+      const size_t indexes_n = r->indexes_n;
       is_fine = json_trim(text).n == 0 || take_line(x, r, text, &error);
+      if (r->indexes_n > indexes_n) *budget = 0; /* checking a token's share reads all indexes */
     }
     /* A line that was cut off is no mistake of its own: finish() says what is missing. */
     const bool is_cut_off = r->is_unended && r->has_begun && !r->has_ended;
@@ -915,7 +933,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   const enum api_action action = take_lines(x, r, budget);
   import_reader_make_room(&r->reader, x->call, action == API_NEEDS_BODY);
   job->bytes = r->document.text.capacity + r->rejections.held_bytes + r->rejections.list.capacity +
-               restored_schemas_memory_bytes(&r->schemas);
+               restored_settings_memory_bytes(&r->settings);
   for (size_t i = 0; i < BATCHES_MAX; i++) job->bytes += writer_memory_bytes(&r->batches[i]);
   return action;
 }
@@ -926,7 +944,7 @@ static void release(struct job *job) {
   bytes_close(&r->document.text);
   json_checker_free(r->document.checker);
   rejections_close(&r->rejections);
-  restored_schemas_close(&r->schemas);
+  restored_settings_close(&r->settings);
   for (size_t i = 0; i < BATCHES_MAX; i++) writer_clear(&r->batches[i]);
   for (size_t i = 0; i < r->indexes_n; i++) {
     bytes_close(&r->indexes[i].collection);
@@ -936,6 +954,7 @@ static void release(struct job *job) {
     bytes_close(&r->tokens[i].name);
     bytes_close(&r->tokens[i].record);
   }
+  free(r->indexes);
   free(r->tokens);
   free(r);
 }
@@ -953,7 +972,7 @@ enum api_action backup_post(struct exchange *x) {
   if (!import_admit_request(x, line_bytes_max(x->api))) return API_RESPONDED;
   struct restore *r = memory_zalloc(sizeof *r);
   rejections_init(&r->rejections);
-  restored_schemas_init(&r->schemas);
+  restored_settings_init(&r->settings);
   r->replaces = parameter_equals(x, "existing", "replace");
   r->skips_tokens = parameter_equals(x, "tokens", "false");
   r->is_edited = parameter_equals(x, "edited", "true");

@@ -15,58 +15,75 @@ enum { INDEXES_RESERVED = 4 }; /* indexes kept free for tokens with access to al
 
 /* A surplus index does not raise the cluster's protocol version. Released clients declare indexes that they
  * can do without, and would otherwise end the chance of a downgrade. */
-static bool has_high_limits(const struct exchange *x) {
-  return replica_protocol_version(x->replica) >= PROTOCOL_MORE_INDEXES;
+static bool has_high_limits(const struct exchange *x, const struct index_declaration *d) {
+  return d->may_raise || replica_protocol_version(x->replica) >= PROTOCOL_MORE_INDEXES;
 }
 
-bool index_admit_declaration(const struct exchange *x, struct slice collection, struct slice field,
+#define UPGRADE_ADVICE " Once all nodes run 0.4.0 or later, 'coracle upgrade --finish' raises the limits."
+
+static void explain_too_many(const struct exchange *x, const struct index_declaration *d,
                              struct error *error) {
+  if (has_high_limits(x, d))
+    outcome_to_error(STORE_FULL, NULL, error);
+  else
+    error_set(error, PROBLEM_TOO_MANY_INDEXES,
+              "A collection can have at most %d indexes, and the cluster at most %d. Delete an index that "
+              "you do not need; GET /v1/indexes lists them." UPGRADE_ADVICE,
+              STORE_OLD_INDEXES_OF_ONE_MAX, STORE_OLD_INDEXES_MAX);
+}
+
+bool index_admit_declaration(const struct exchange *x, const struct index_declaration *d,
+                             struct error *error) {
+  enum { COUNTED_INDEX_UNITS = 16 };
+  const size_t all_max = has_high_limits(x, d) ? STORE_INDEXES_MAX : STORE_OLD_INDEXES_MAX;
   size_t own_n = tally_count(x->api, TALLY_OF_INDEXES, x->call->grant->name);
   size_t all_n = tally_count(x->api, TALLY_OF_INDEXES, NULL);
   struct store_index index;
-  if (store_find_index(replica_store(x->replica), collection, field, &index)) return true;
+  if (store_find_index(replica_store(x->replica), d->collection, d->name, &index)) return true;
   if (!require_protocol_version(x, PROTOCOL_INDEXES, error)) return false;
   if (x->call->grant->collections.n == 0) return true;
   for (size_t i = 0; store_index_at(replica_store(x->replica), i, &index); i++, all_n++)
     own_n += access_sees(x, index.collection);
-  if (all_n + own_n >= STORE_INDEXES_MAX || all_n + INDEXES_RESERVED >= STORE_INDEXES_MAX)
+  x->call->units += all_n * COUNTED_INDEX_UNITS;
+  if (all_n + own_n >= all_max || all_n + INDEXES_RESERVED >= all_max)
     return error_set(
         error, PROBLEM_TOO_MANY_INDEXES,
         "This token is limited to some collections, and may create no more indexes: its collections have "
-        "%zu. Delete an index that you do not need, or use a token that is not limited to some collections.",
-        own_n);
+        "%zu. Delete an index that you do not need, or use a token that is not limited to some "
+        "collections.%s",
+        own_n, has_high_limits(x, d) ? "" : UPGRADE_ADVICE);
   tally_add(x, TALLY_OF_INDEXES);
   return true;
 }
 
 /* Checks that the index fits in the leader's memory. A follower that runs low stops building its own copy. */
-static bool index_fits_in_memory(const struct exchange *x, const struct index_declaration *d,
+static bool index_fits_in_memory(const struct exchange *x, const struct index_declaration *d, bool is_unique,
                                  struct error *error) {
   enum { MIB = 1024 * 1024 };
   const struct store *store = replica_store(x->replica);
   uint64_t bytes;
   if (x->view->memory_short != NULL) return error_set(error, PROBLEM_STORE_FULL, "%s", x->view->memory_short);
-  const bool fits = d->unique != UNIQUE_NONE
-                        ? store_unique_fits_in_memory(store, d->collection, d->name, &bytes)
-                        : store_index_fits_in_memory(store, d->collection, d->name, &bytes);
-  return fits ||
-         error_set(error, PROBLEM_STORE_FULL,
-                   "There is not enough memory for this index, which needs about %" PRIu64
-                   " MiB; delete another index or documents, or add memory.%s",
-                   bytes / MIB + 1, d->unique != UNIQUE_NONE ? "" : " Queries also work without an index.");
+  const bool fits = is_unique ? store_unique_fits_in_memory(store, d->collection, d->name, &bytes)
+                              : store_index_fits_in_memory(store, d->collection, d->name, &bytes);
+  return fits || error_set(error, PROBLEM_STORE_FULL,
+                           "There is not enough memory for this index, which needs about %" PRIu64
+                           " MiB; delete another index or documents, or add memory.%s",
+                           bytes / MIB + 1, is_unique ? "" : " Queries also work without an index.");
 }
 
 static bool propose(struct exchange *x, struct job *job, struct index_declaration *d, struct error *error) {
-  const bool is_unique = d->unique != UNIQUE_NONE;
-  const struct command command = {.type = is_unique ? COMMAND_DECLARE_UNIQUE : COMMAND_DECLARE_INDEX,
-                                  .collection = d->collection,
-                                  .id = d->name,
-                                  .unique = d->unique,
-                                  .has_high_limits = has_high_limits(x)};
+  const bool is_unique = d->unique != UNIQUE_NONE && !d->is_at_order;
+  struct command command = {
+      .type = COMMAND_DECLARE_CASELESS_ORDER, .collection = d->collection, .id = d->name};
+  if (!d->is_at_order) {
+    command.type = is_unique ? COMMAND_DECLARE_UNIQUE : COMMAND_DECLARE_INDEX;
+    command.unique = d->unique;
+    command.has_high_limits = has_high_limits(x, d);
+  }
   d->is_proposed = leader_can_write(x->view, error) &&
                    require_protocol_version(x, command_protocol(&command), error) &&
-                   index_admit_declaration(x, d->collection, d->name, error) &&
-                   (!(is_unique || d->must_fit) || index_fits_in_memory(x, d, error)) &&
+                   index_admit_declaration(x, d, error) &&
+                   (!(is_unique || d->must_fit) || index_fits_in_memory(x, d, is_unique, error)) &&
                    job_try_propose(x, job, &command, 0, error);
   return d->is_proposed;
 }
@@ -121,29 +138,33 @@ enum declaration_progress index_declaration_step(struct exchange *x, struct job 
   const bool is_stalled = result != NULL && !d->is_proposed && result->verdict != REPLICA_READABLE;
   if (result != NULL && d->is_proposed) {
     if (result->store.outcome == STORE_FULL) {
-      outcome_to_error(STORE_FULL, NULL, error);
+      explain_too_many(x, d, error);
       return DECLARATION_FAILED;
     }
-    d->is_created = result->store.outcome == STORE_CREATED;
+    const bool is_created = result->store.outcome == STORE_CREATED;
+    if (is_created) d->is_created = true;
     if (d->unique == UNIQUE_NONE) return DECLARATION_DONE;
-    if (d->is_created) d->check_at = result->index;
+    if (is_created && !d->is_at_order) d->check_at = result->index;
   }
   d->is_proposed = false;
 
   struct store_index index;
   const struct store_unique state = store_find_unique(store, d->collection, d->name);
+  const bool exists = store_find_index(store, d->collection, d->name, &index) && !state.is_provisional;
+  const bool lacks_order = d->has_caseless_order && !(exists && index.has_caseless_order);
   if (d->unique == UNIQUE_NONE) {
-    if (store_find_index(store, d->collection, d->name, &index) && !state.is_provisional)
-      return DECLARATION_DONE;
+    if (exists && !lacks_order) return DECLARATION_DONE;
   } else if (state.checking != UNIQUE_NONE) {
     if (state.checking == d->unique && d->check_at == 0) d->check_at = replica_applied(x->replica);
     return await_check(x, job, is_stalled, error) ? DECLARATION_WAITS : DECLARATION_FAILED;
   } else if (state.enforced == d->unique) {
-    return DECLARATION_DONE;
+    if (!lacks_order) return DECLARATION_DONE;
   } else if (d->check_at != 0) {
     explain_failure(x, d, error);
     return DECLARATION_FAILED;
   }
+  /* The order comes after the check, so that a request that fails leaves the index as it was. */
+  d->is_at_order = lacks_order && (d->unique == UNIQUE_NONE || state.enforced == d->unique);
   return propose(x, job, d, error) ? DECLARATION_WAITS : DECLARATION_FAILED;
 }
 

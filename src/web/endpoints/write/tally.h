@@ -5,7 +5,7 @@
 
 #include "api/exchange.h"
 
-enum tally { TALLY_OF_INDEXES, TALLY_OF_FORGETS, TALLIES_N };
+enum tally { TALLY_OF_INDEXES, TALLY_OF_SEARCHES, TALLY_OF_FORGETS, TALLIES_N };
 
 /* Counts the request until it ends. A request counts only once, and in one tally. */
 void tally_add(const struct exchange *, enum tally);

@@ -1,0 +1,129 @@
+#include "endpoints/bulk/restore_settings.h"
+
+#include "endpoints/schemas.h"
+#include "endpoints/search.h"
+
+struct waiting_setting {
+  uint64_t line;
+  bool is_search;
+  struct bytes collection, text; /* owned */
+};
+
+void restored_settings_init(struct restored_settings *s) {
+  *s = (struct restored_settings){.waiting = QUEUE_OF(struct waiting_setting)};
+}
+
+static void drop_first(struct restored_settings *s) {
+  struct waiting_setting *first = queue_at(&s->waiting, 0);
+  s->text_bytes -= first->text.capacity;
+  bytes_close(&first->collection);
+  bytes_close(&first->text);
+  queue_pop(&s->waiting);
+  schema_release(s->compiling);
+  s->compiling = NULL;
+}
+
+void restored_settings_close(struct restored_settings *s) {
+  while (s->waiting.n > 0) drop_first(s);
+  queue_close(&s->waiting);
+  bytes_close(&s->schema_outcomes);
+  bytes_close(&s->search_outcomes);
+}
+
+size_t restored_settings_memory_bytes(const struct restored_settings *s) {
+  return s->text_bytes + s->schema_outcomes.capacity + s->search_outcomes.capacity +
+         (s->compiling != NULL ? schema_memory(s->compiling) : 0);
+}
+
+bool restored_settings_add(struct restored_settings *s, uint64_t line, bool is_search,
+                           struct slice collection, struct slice text, struct error *error) {
+  if (s->waiting.n == SCHEMAS_MAX + SEARCHES_MAX || text.n > SCHEMA_BYTES_MAX)
+    return error_set(error, PROBLEM_INVALID_BACKUP,
+                     "A backup can have at most %d schemas and %d searches, each of at most %d bytes. The "
+                     "file was changed, or a newer version of Coracle wrote it.",
+                     SCHEMAS_MAX, SEARCHES_MAX, SCHEMA_BYTES_MAX);
+  struct waiting_setting *setting = queue_push(&s->waiting);
+  setting->line = line;
+  setting->is_search = is_search;
+  bytes_append_slice(&setting->collection, collection);
+  bytes_append_slice(&setting->text, text);
+  s->text_bytes += setting->text.capacity;
+  return true;
+}
+
+static void finish_first(struct restored_settings *s, const char *outcome) {
+  const struct waiting_setting *first = queue_at(&s->waiting, 0);
+  struct bytes *outcomes = first->is_search ? &s->search_outcomes : &s->schema_outcomes;
+  if (outcomes->n > 0) bytes_append_string(outcomes, ",");
+  json_append_string(outcomes, slice_of_bytes(&first->collection));
+  bytes_printf(outcomes, ":\"%s\"", outcome);
+  drop_first(s);
+}
+
+/* This function and the next return false if the setting cannot be declared, as *error says. */
+static bool declare_search(struct restored_settings *s, struct exchange *x, struct job *job, bool replaces,
+                           size_t *budget, struct error *error) {
+  const struct waiting_setting *first = queue_at(&s->waiting, 0);
+  const struct slice collection = slice_of_bytes(&first->collection);
+  const struct store_record *declared = store_search_declaration(replica_store(x->replica), collection);
+  struct bytes text = {0};
+  budget_spend(budget, IMPORT_LINE_UNITS + first->text.n);
+  if (!search_normalize_text(slice_of_bytes(&first->text), &text, error)) return false;
+  bool is_fine = true;
+  if (declared != NULL && slice_equal(store_record_body(declared), slice_of_bytes(&text)))
+    finish_first(s, "unchanged");
+  else if (declared != NULL && !replaces)
+    finish_first(s, "kept");
+  else
+    is_fine = search_propose(x, job, collection, slice_of_bytes(&text), error);
+  bytes_close(&text);
+  return is_fine;
+}
+
+static bool declare_schema(struct restored_settings *s, struct exchange *x, struct job *job, bool replaces,
+                           size_t *budget, struct error *error) {
+  const struct waiting_setting *first = queue_at(&s->waiting, 0);
+  const struct slice collection = slice_of_bytes(&first->collection), text = slice_of_bytes(&first->text);
+  const bool is_unchanged = schema_is_declared(x, collection, text);
+  if (is_unchanged || (!replaces && replica_newest_schema(x->replica, collection).revision != 0)) {
+    budget_spend(budget, IMPORT_LINE_UNITS + text.n);
+    finish_first(s, is_unchanged ? "unchanged" : "kept");
+    return true;
+  }
+  if (s->compiling == NULL) s->compiling = schema_new(text);
+  const enum schema_result compiled = schema_declaration_compile(s->compiling, budget, error);
+  if (compiled == SCHEMA_MORE) return true;
+  return compiled == SCHEMA_VALID && schema_declaration_propose(x, job, collection, text, error);
+}
+
+/* Such a problem rejects one line, and the restore continues. */
+static bool concerns_one_line(enum problem problem) {
+  return problem == PROBLEM_INVALID_SCHEMA || problem == PROBLEM_TOO_MANY_SCHEMAS ||
+         problem == PROBLEM_INVALID_SEARCH || problem == PROBLEM_TOO_MANY_SEARCHES;
+}
+
+bool restored_settings_step(struct restored_settings *s, struct exchange *x, struct job *job, bool replaces,
+                            struct rejections *rejections, size_t *budget, struct error *error) {
+  const struct waiting_setting *first = queue_at(&s->waiting, 0);
+  if ((first->is_search ? declare_search : declare_schema)(s, x, job, replaces, budget, error)) return true;
+  if (!concerns_one_line(error->problem)) return false;
+  rejections_add(rejections, first->line, slice_of_bytes(&first->collection), (struct slice){0}, error);
+  drop_first(s);
+  return true;
+}
+
+void restored_settings_take_result(struct restored_settings *s, enum store_outcome outcome) {
+  finish_first(s, outcome == STORE_CREATED ? "added" : "replaced");
+}
+
+static void append_outcomes(const char *name, const struct bytes *outcomes, struct bytes *out) {
+  if (outcomes->n == 0) return;
+  field_open_nested(out, name, "{");
+  bytes_append_slice(out, slice_of_bytes(outcomes));
+  bytes_append_string(out, "}");
+}
+
+void restored_settings_append_fields(const struct restored_settings *s, struct bytes *out) {
+  append_outcomes("schema_outcomes", &s->schema_outcomes, out);
+  append_outcomes("search_outcomes", &s->search_outcomes, out);
+}

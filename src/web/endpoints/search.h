@@ -1,0 +1,15 @@
+/* Declares a collection's search, for PUT and for restores. */
+#ifndef CORACLE_ENDPOINTS_SEARCH_H
+#define CORACLE_ENDPOINTS_SEARCH_H
+
+#include "api/job.h"
+
+enum { SEARCHES_MAX = 256 }; /* in a cluster; the leader checks this, and the store does not */
+
+/* Checks a declaration. If it is valid, appends the form in which the store keeps it. */
+bool search_normalize_text(struct slice text, struct bytes *out, struct error *);
+/* Proposes a normalized declaration. Its result is STORE_CREATED or STORE_REPLACED. */
+bool search_propose(struct exchange *, struct job *, struct slice collection, struct slice text,
+                    struct error *);
+
+#endif
