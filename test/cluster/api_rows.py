@@ -169,6 +169,22 @@ SCHEMAS = [
     Row("deletion of no schema", "DELETE", SCHEMA, 404, "schema_not_found"),
 ]  # fmt: skip
 
+SEARCH = COLLECTION + "/search/current"
+IN_N = '{"fields":{"n":1}}'
+WITH_SEARCH = [("PUT", SEARCH, IN_N, {})]
+SEARCHES = [
+    *both(
+        Row("search fields", "GET", SEARCH, 200, before=WITH_SEARCH, shows=r'"fields":\{"n":1\},"language":"none"'),
+        Row("missing search fields", "GET", SEARCH, 404, "search_not_found"),
+        Row("search fields, head", "HEAD", SEARCH, 200, before=WITH_SEARCH),
+    ),
+    Row("put of a search", "PUT", SEARCH, 201, body=IN_N, expected=NO_STORE, shows='"language":"none"'),
+    Row("put of a search again", "PUT", SEARCH, 200, body=IN_N, before=WITH_SEARCH),
+    Row("put of a search without fields", "PUT", SEARCH, 400, "invalid_search", body="{}"),
+    Row("deletion of a search", "DELETE", SEARCH, 204, before=WITH_SEARCH, shows="^$"),
+    Row("deletion of no search", "DELETE", SEARCH, 404, "search_not_found"),
+]  # fmt: skip
+
 CONDITIONED_READS = [
     Row("read if none match", "GET", DOCUMENT, 304, headers={"If-None-Match": "{etag}"},
         expected={"etag": ETAG}),
@@ -374,4 +390,4 @@ CLUSTER = [
 ]  # fmt: skip
 
 ROWS = [*READS, *INDEXES, *CONDITIONED_READS, *CREATES, *REPLACES, *PATCHES, *DELETES, *MANY, *KEYS, *ANYWHERE,
-        *CLUSTER, *SCHEMAS]
+        *CLUSTER, *SCHEMAS, *SEARCHES]

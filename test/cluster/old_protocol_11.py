@@ -10,6 +10,7 @@ from old_nodes import NDJSON, OLD_BINARY, compare_states, of_old_nodes, restart_
 from old_protocol_10 import EITHER, make_leader, start_mixed
 from process import BINARY, run
 from terminal import Terminal
+from test_declarations import NEW_DECLARATIONS, SEARCH, backup_of, declare, lines_of, restore
 from test_standby import add_standby, shown, wait_copied
 from test_undo import ITEMS, body_of, fill, ok, revision_before, undo
 
@@ -132,3 +133,49 @@ def test_neither_an_empty_nor_a_recovered_cluster_counts_as_new(make_cluster):
     write_in_every_way(node)
     recover_and_write()
     assert version(node) == 12
+
+
+def test_a_refused_ninth_index_stays_refused(make_cluster):
+    """Goal: the duplicates that followed it are replayed, and asking for it again leaves the way back open."""
+    cluster = of_old_nodes(make_cluster(1)).start()
+    node, _ = cluster.wait_formed()
+    assert [node.request("PUT", f"{ITEMS}/indexes/f{i}?unique=true").status for i in range(9)] == 8 * [201] + [409]
+    assert [node.put(id, '{"f8":1}').status for id in "ab"] == [201, 201]
+    before = lines_of(node)
+    restart_as(cluster, node, BINARY)
+    refusal = node.request("PUT", ITEMS + "/indexes/f8")
+    assert refusal.code == "too_many_indexes" and HINT in refusal.json()["detail"]
+    assert node.request("DELETE", SEARCH).status == 404
+    for binary in (OLD_BINARY, BINARY):
+        assert (lines_of(node), version(node)) == (before, 10)
+        restart_as(cluster, node, binary)
+
+    ok(node.request("POST", UPGRADE))
+    restart_as(cluster, node, BINARY)
+    old = of_old_nodes(make_cluster(1)).start().wait_leader()
+    ok(restore(old, backup_of(node)))
+    assert lines_of(old) == before
+    assert node.request("PUT", ITEMS + "/indexes/f8").status == 201
+    assert "newer version" in restore(old, backup_of(node), "?existing=replace").json()["detail"]
+
+
+def test_new_declarations_wait_for_all_nodes(make_cluster):
+    """Goal: they change nothing while a node is old, whoever leads. Then a restore of them raises the version."""
+    source = make_cluster(1).start().wait_leader()
+    declare(source, "nine")
+    cluster = start_mixed(make_cluster, BINARY, OLD_BINARY)
+    *upgraded, old = cluster.nodes
+    before = lines_of(old)
+    for leader in (old, upgraded[0]):
+        make_leader(cluster, leader)
+        for node in upgraded:
+            for request in NEW_DECLARATIONS["search"] + NEW_DECLARATIONS["order"]:
+                assert node.request("PUT", *request).code == "cluster_too_old"
+            assert node.request("DELETE", SEARCH).status == (409 if leader is old else 404)
+    assert restore(leader, backup_of(source), "?existing=replace").code == "cluster_too_old"
+    assert (lines_of(old), version(leader)) == (before, 10)
+
+    restart_as(cluster, old, BINARY)
+    wait_until("all are known", lambda: restore(old, backup_of(source), "?existing=replace").status == 200)
+    assert old.get(ITEMS + "/indexes/f8").status == 200 and version(old) == 12
+    wait_same(cluster.nodes)

@@ -17,10 +17,11 @@ FORGET, UPGRADE, BACKUPS = "/v1/cluster/forget", "/v1/cluster/upgrade", "/v1/clu
 SIZE, MEMBERS = "/v1/cluster/size", "/v1/cluster/members/"
 INDEX, INDEXES = COLLECTION + "/indexes/n", "/v1/indexes"
 SCHEMA, SCHEMAS = COLLECTION + "/schema/current", "/v1/schemas"
+SEARCH, FIELDS = COLLECTION + "/search/current", '{"fields":{"n":1}}'
 TOKENS, TOKEN = "/v1/tokens", "/v1/tokens/t"
 OF_THE_NODE = ["/", "/livez", "/readyz", "/openapi.json", "/metrics", "/v1/changes"]
 OF_THE_NODE += ["/v1/cluster", "/v1/cluster/events", "/v1/activity"]
-OF_DATA = ["/v1/collections", COLLECTION, DOCUMENT, INDEX, INDEXES, SCHEMA, SCHEMAS, TOKENS]
+OF_DATA = ["/v1/collections", COLLECTION, DOCUMENT, INDEX, INDEXES, SCHEMA, SCHEMAS, SEARCH, TOKENS]
 NDJSON = {"Content-Type": "application/x-ndjson"}
 ALL = "/v1/collections"
 BACKUP = '{"coracle_backup":1,"revision":1,"documents":1}\n{"collection":"backup","document":%s}\n'
@@ -61,6 +62,7 @@ def test_what_every_path_refuses(shared_trio, path):
     leader.put("d", "{}", "statuses")
     assert leader.request("PUT", INDEX).status in (200, 201)
     assert leader.request("PUT", SCHEMA, "true").status in (200, 201)
+    assert leader.request("PUT", SEARCH, FIELDS).status in (200, 201)
     for method in ("GET", "HEAD"):
         assert leader.request(method, path).status == 200
         assert leader.request(method, path + "?unknown=1").status == 400
@@ -109,9 +111,9 @@ def test_what_changes_of_indexes_refuse(shared_trio):
         assert leader.request(method, COLLECTION + "/indexes/none").status == 404
     for method in ("PUT", "DELETE"):
         assert leader.request(method, INDEX + "?unknown=1").status == 400
-    declared = [leader.request("PUT", f"/v1/collections/many/indexes/m{n}") for n in range(9)]
-    assert [answer.status for answer in declared] == 8 * [201] + [409] and declared[-1].code == "too_many_indexes"
-    for n in range(8):
+    declared = [leader.request("PUT", f"/v1/collections/many/indexes/m{n}") for n in range(17)]
+    assert [answer.status for answer in declared] == 16 * [201] + [409] and declared[-1].code == "too_many_indexes"
+    for n in range(16):
         assert leader.request("DELETE", f"/v1/collections/many/indexes/m{n}").status == 204
 
 
@@ -126,6 +128,16 @@ def test_what_changes_of_schemas_refuse(shared_trio):
     assert leader.request("PUT", SCHEMA, '{"title":"%s"}' % ("x" * 65536)).code == "invalid_schema"
     assert leader.request("PUT", SCHEMA, '{"title":"%s"}' % ("x" * 1048576)).status == 413
     assert leader.request("PUT", SCHEMA, "true", {"Content-Type": "text/plain"}).status == 415
+
+
+def test_what_changes_of_searches_refuse(shared_trio):
+    leader, _ = shared_trio.wait_formed()
+    assert leader.request("HEAD", "/v1/collections/none/search/current").status == 404
+    for method, body in (("PUT", FIELDS), ("DELETE", None)):
+        assert leader.request(method, SEARCH, body, {"If-Match": '"1"'}).code == "invalid_precondition"
+        assert leader.request(method, SEARCH, body, {"Origin": "https://example.org"}).status == 403
+    assert leader.request("PUT", SEARCH, '{"language":"%s"}' % ("x" * 1048576)).status == 413
+    assert leader.request("PUT", SEARCH, FIELDS, {"Content-Type": "text/plain"}).status == 415
 
 
 @pytest.mark.parametrize("path", OF_DATA)
@@ -336,6 +348,7 @@ def test_members_and_tokens_without_others(make_cluster):
     leader, (follower, other) = cluster.wait_formed()
     changes = [("PUT", SIZE, '{"size":3}'), ("DELETE", MEMBERS + other.name, None), ("POST", FORGET, None)]
     changes += [change[:3] for change in CHANGES_OF_TOKENS] + [("DELETE", SCHEMA, None), ("POST", UPGRADE, None)]
+    changes += [("PUT", SEARCH, FIELDS), ("DELETE", SEARCH, None)]
     assert follower.put("first", "{}").status == 201  # else some would wait for a connection, and never be sent
     leader.pause()
     with contextlib.ExitStack() as stack:

@@ -62,7 +62,9 @@ static void put_index_command(struct bytes *b, struct fuzz_input *in) {
   const uint8_t how = fuzz_byte(in);
   static const uint8_t types[] = {COMMAND_REMOVE_INDEX, COMMAND_DECLARE_INDEX, COMMAND_DECLARE_UNIQUE,
                                   COMMAND_CHECK_UNIQUE};
-  put_u8(b, types[how % 4]);
+  const uint8_t variant = fuzz_byte(in) % 4;
+  if (variant == 1) put_u8(b, COMMAND_MORE_INDEXES);
+  put_u8(b, variant == 2 && how % 4 < 2 ? COMMAND_DECLARE_CASELESS_ORDER : types[how % 4]);
   if (how % 4 >= 2) {
     const uint8_t step = fuzz_byte(in);
     put_u8(b, step >= 240 ? fuzz_byte(in) : UNIQUE_EXACT + step % 2);
@@ -71,6 +73,16 @@ static void put_index_command(struct bytes *b, struct fuzz_input *in) {
   put_u8(b, how >= 240 ? fuzz_byte(in) : 1);
   put_u8(b, (uint8_t)('a' + how / 4 % 2));
   bytes_append_string(b, members[how / 8 % 8]);
+  if (how >= 224) put_u8(b, fuzz_byte(in));
+}
+
+static void put_search_command(struct bytes *b, struct fuzz_input *in) {
+  static const char *const texts[] = {"", "{\"fields\":{\"a\":1}}", "{\"fields\":{\"b\":2,\"a.*\":1}}", "{"};
+  const uint8_t how = fuzz_byte(in);
+  put_u8(b, how % 4 == 0 ? COMMAND_REMOVE_SEARCH : COMMAND_DECLARE_SEARCH);
+  put_u8(b, 1);
+  put_u8(b, (uint8_t)('a' + how / 4 % 2));
+  bytes_append_string(b, texts[how % 4]);
   if (how >= 224) put_u8(b, fuzz_byte(in));
 }
 
@@ -106,6 +118,10 @@ static void put_command(struct bytes *b, struct fuzz_input *in) {
     put_u8(b, how >= 240 ? fuzz_byte(in) : (uint8_t)('a' + how / 64 % 2));
     break;
   default:
+    if (how / 32 % 2 == 1) {
+      put_search_command(b, in);
+      break;
+    }
     for (uint8_t n = fuzz_byte(in) % 40; n > 0; n--) put_u8(b, fuzz_byte(in));
   }
   if (how >= 224 && b->n > 0) b->data[fuzz_byte(in) % b->n] ^= fuzz_byte(in);

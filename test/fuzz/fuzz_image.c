@@ -23,6 +23,7 @@ struct made {
   struct bytes parts;
   uint64_t documents, bytes, keys, low, high;
   bool has_clock;      /* and documents that expire */
+  bool is_raised;      /* to protocol version 12 */
   size_t unique_bytes; /* of the first part, if there are unique indexes */
 };
 
@@ -78,14 +79,24 @@ static void put_clock(struct made *m, struct fuzz_input *in) {
   add_hash(m, XXH3_128bits(m->parts.data + at, m->parts.n - at));
 }
 
-/* Before all others: no clock, no protocol version, no forget, and an index of the collection a that is
- * unique. */
+/* Before all others: no clock, no forget, perhaps a protocol version, and an index of the collection a that
+ * is unique. */
 static void put_unique_indexes(struct made *m, struct fuzz_input *in) {
   static const char index[] = "\1\1aa";
-  for (unsigned i = 0; i < 4; i++) put_u64(&m->parts, 0);
+  const uint8_t variant = fuzz_byte(in);
+  m->is_raised = variant % 2 == 1;
+  put_u64(&m->parts, 0);
+  put_u64(&m->parts, m->is_raised ? PROTOCOL_MORE_INDEXES : 0);
+  put_u64(&m->parts, m->is_raised);
+  if (m->is_raised) add_hash(m, XXH3_128bits(m->parts.data + 8, 16));
+  put_u64(&m->parts, 0);
   put_u8(&m->parts, 1);
+  if (m->is_raised) put_u8(&m->parts, 0); /* the count has two bytes */
+  const size_t index_at = m->parts.n;
+  const uint8_t order = m->is_raised ? variant % 3 : 0;
   bytes_append_string(&m->parts, index);
-  add_hash(m, XXH3_128bits(index, strlen(index)));
+  if (m->is_raised) put_u8(&m->parts, order);
+  add_hash(m, XXH3_128bits(m->parts.data + index_at, strlen(index) + (order != 0)));
   for (unsigned n = 1 + fuzz_byte(in) % 2; n > 0; n--) {
     const size_t at = m->parts.n;
     const uint8_t how = fuzz_byte(in), cursor_n = how / 64;
@@ -108,9 +119,10 @@ static void fit_header(struct bytes *image) {
 
 static void put_image(struct bytes *image, const struct made *m, uint8_t revision) {
   bytes_append_string(image, "CRCI");
-  put_u32(image, m->unique_bytes > 0 ? IMAGE_VERSION_UNIQUE
-                 : m->has_clock      ? IMAGE_VERSION_EXPIRY
-                                     : IMAGE_VERSION);
+  put_u32(image, m->is_raised          ? IMAGE_VERSION_MORE_INDEXES
+                 : m->unique_bytes > 0 ? IMAGE_VERSION_UNIQUE
+                 : m->has_clock        ? IMAGE_VERSION_EXPIRY
+                                       : IMAGE_VERSION);
   put_u64(image, revision);
   put_u64(image, m->documents);
   put_u64(image, m->bytes);

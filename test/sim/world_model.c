@@ -321,11 +321,15 @@ static enum store_outcome apply(struct world *w, struct model *m, uint64_t index
     return apply_drop(w, m, index, c);
   case COMMAND_DECLARE_SCHEMA:
   case COMMAND_REMOVE_SCHEMA:
-    return apply_one(w, m, index,
-                     &(struct command){.type = c->body.n > 0 ? COMMAND_PUT : COMMAND_DELETE,
-                                       .collection = slice_of(SCHEMAS_COLLECTION),
-                                       .id = c->collection,
-                                       .body = c->body});
+  case COMMAND_DECLARE_SEARCH:
+  case COMMAND_REMOVE_SEARCH:
+    return apply_one(
+        w, m, index,
+        &(struct command){.type = c->body.n > 0 ? COMMAND_PUT : COMMAND_DELETE,
+                          .collection = slice_of(command_changes_schema(c->type) ? SCHEMAS_COLLECTION
+                                                                                 : SEARCHES_COLLECTION),
+                          .id = c->collection,
+                          .body = c->body});
   case COMMAND_DECLARE_UNIQUE:
   case COMMAND_CHECK_UNIQUE:
   case COMMAND_REMOVE_INDEX:

@@ -219,6 +219,11 @@ static const struct slice_request indexes[] = {
     GET(200, "/v1/indexes?" STALE),
     {200, "GET", "/v1/collections", ACCEPT_NDJSON, NULL},
     {200, "POST", "/v1/collections?existing=replace&wait_ms=5", NDJSON, "$BODY"},
+    {201, "PUT", ITEMS "/indexes/title?collation=caseless", NULL, NULL},
+    {201, "PUT", ITEMS "/search/current?wait_ms=5", JSON, "{\"fields\":{\"title\":1}}"},
+    GET(200, ITEMS "/search/current?" READ),
+    GET(200, ITEMS "/search/current?" STALE),
+    {204, "DELETE", ITEMS "/search/current?wait_ms=5", NULL, NULL},
     {204, "DELETE", ITEMS "/indexes/n?wait_ms=5", NULL, NULL},
     {0},
 };
