@@ -10,12 +10,27 @@ static int writing_leader(struct sim *s) {
   return leader >= 0 && s->written && sim_in_main(s, leader) ? leader : -1;
 }
 
+/* Turns some commands into those of protocol version 12, if the cluster has it. */
+static void vary_command(const struct replica *leader, struct command *command) {
+  if (replica_protocol_version(leader) < PROTOCOL_MORE_INDEXES) return;
+  const bool declares = command->type == COMMAND_DECLARE_INDEX;
+  const uint64_t choice = replica_applied(leader) % 4;
+  if (choice == 0 && declares) command->has_high_limits = true;
+  if (choice == 1 && declares) command->type = COMMAND_DECLARE_CASELESS_ORDER;
+  if (choice == 2) {
+    command->type = declares ? COMMAND_DECLARE_SEARCH : COMMAND_REMOVE_SEARCH;
+    if (declares) command->body = slice_of("{\"fields\":{\"v\":1},\"language\":\"none\"}");
+  }
+}
+
 bool change_index_in_storm(struct sim *s, int node) {
-  const struct command command = {.type = happens(s, 70) ? COMMAND_DECLARE_INDEX : COMMAND_REMOVE_INDEX,
-                                  .collection = slice_of(happens(s, 50) ? "c" : "bulk"),
-                                  .id = slice_of("v")};
+  struct command command = {.type = happens(s, 70) ? COMMAND_DECLARE_INDEX : COMMAND_REMOVE_INDEX,
+                            .collection = slice_of(happens(s, 50) ? "c" : "bulk"),
+                            .id = slice_of("v")};
   if (happens(s, 30)) fill_memory(s, node);
-  return world_propose(s->world, writing_leader(s), &command);
+  const int leader = writing_leader(s);
+  if (leader >= 0) vary_command(node_replica(world_node(s->world, leader)), &command);
+  return world_propose(s->world, leader, &command);
 }
 
 /* The name is written again at once, and some of the same ids. */

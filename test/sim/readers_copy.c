@@ -82,7 +82,7 @@ static const char *find_fault(const struct copy *copy, const struct model *m, ui
   struct model_look look;
   size_t wanted_n = 0;
   for (size_t i = 0; model_document_at(m, i, index, &look); i++) {
-    if (collection_is_tokens(look.collection)) continue; /* nobody follows these */
+    if (collection_is_hidden(look.collection)) continue; /* nobody follows these */
     const size_t at = place_of(copy, name_hash(look.collection, look.id));
     const struct held *held = at < copy->n ? &copy->documents[at] : NULL;
     const bool is_right = held != NULL && held->revision == look.revision && held->hash == look.hash;

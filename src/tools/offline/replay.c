@@ -5,6 +5,7 @@
 #include "base/memory.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 struct replay {
@@ -14,7 +15,7 @@ struct replay {
   uint64_t other_bytes;               /* memory that the caller holds, which counts towards the limit */
   struct change_reporter reporter;    /* it has no visitor if nobody wants the changes */
 
-  struct bytes unique_collections; /* names, each with a NUL: unique indexes read their bodies */
+  struct bytes unique_collections; /* sorted names of NAME_BYTES each: unique indexes read their bodies */
   struct image_decoder *decoder;   /* borrowed while the snapshot's unique indexes are yet to be noted */
   struct store *store;             /* owned */
   uint64_t origin;                 /* the revision at which the replay was started */
