@@ -58,10 +58,11 @@ def test_they_survive_a_drop_and_a_recovery(node):
         declare(node, kind)
     before = lines_of(node)
     assert node.put("a", "{}").status == 201 and node.request("DELETE", ITEMS).status == 204
-    assert node.stop() == 0
+    revision = node.view()["commit"]
+    assert node.put("late", "{}").status == 201 and node.stop() == 0
     history = run(node.folder, "history", "--data-dir", node.data_dir, status=0).stdout
     assert "declared the search fields" in history and "declared a caseless order for the index" in history
-    run(node.folder, "recover", node.data_dir, "--yes", status=0)
+    run(node.folder, "recover", node.data_dir, "--until", str(revision), "--yes", status=0)
     assert "1 collections have a search" in run(node.folder, "inspect", node.data_dir, status=0).stdout
     node.start().wait_ready()
     assert lines_of(node) == before
