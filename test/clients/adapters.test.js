@@ -201,8 +201,8 @@ test('a unique index that cannot be declared is an error, and a plain one a warn
   await assert.rejects(create(pairs), { code: 'not_unique' });
 
   const warn = t.mock.method(console, 'warn', () => {});
-  await create(withItems('many.', fieldsOf('abcdefgh', { index: true }), unique('ab')));
-  assert.match(warn.mock.calls[0].arguments[0], /Cannot declare the index on h of "many.item"/);
+  await create(withItems('many.', fieldsOf('abcdefghijklmnop', { index: true }), unique('ab')));
+  assert.match(warn.mock.calls[0].arguments[0], /Cannot declare the index on p of "many.item"/);
   assert.ok((await indexesOf('many.')).includes('many.item a,b unique'));
 });
 

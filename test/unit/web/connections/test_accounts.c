@@ -574,18 +574,20 @@ TEST(validators_wait_for_memory) {
   node_free(node);
 }
 
-/* Asks for 64 indexes in one turn, and returns how many were declared. */
+enum { INDEXES_LEFT = 64 };
+
+/* Asks for that many indexes in one turn, and returns how many were declared. */
 static int declare_indexes(const char *collection, const char *token) {
   const struct connection *c = &connections[connections_n];
   int declared_n = 0;
-  for (int i = 0; i < STORE_OLD_INDEXES_MAX; i++) {
+  for (int i = 0; i < INDEXES_LEFT; i++) {
     char request[200];
     snprintf(request, sizeof request, HEAD("PUT /v1/collections/%s%d/indexes/n", WITH("%s")), collection, i,
              token);
     tell(NODE_RECEIVED, come()->stream, request);
   }
   tick(1);
-  for (int i = 0; i < STORE_OLD_INDEXES_MAX; i++) {
+  for (int i = 0; i < INDEXES_LEFT; i++) {
     assert_true(c[i].status == 201 || c[i].status == 409);
     declared_n += c[i].status == 201;
   }
@@ -594,6 +596,13 @@ static int declare_indexes(const char *collection, const char *token) {
 
 TEST(tokens_share_the_indexes) {
   start_shared(CONNECTIONS_MAX);
+  const struct connection *filler = come();
+  for (int i = 0; i < STORE_INDEXES_MAX - INDEXES_LEFT; i++) {
+    char request[200];
+    snprintf(request, sizeof request, HEAD("PUT /v1/collections/other%d/indexes/n", WITH(TOKEN)), i);
+    tell(NODE_RECEIVED, filler->stream, request);
+    tick(1);
+  }
   assert_int_equal(declare_indexes("blog", BLOG), 32);
   assert_int_equal(declare_indexes("shop", SHOP), 16);
   assert_int_equal(declare_indexes("c", TOKEN), 16);
