@@ -20,6 +20,7 @@ from decimal import Decimal
 from enum import Enum
 from types import MappingProxyType
 
+import coracle
 from coracle import AsyncCoracle, Coracle, CoracleError, Row, exclude, include, increment
 
 IS_ASYNC = sys.argv[1:] == ["async"]
@@ -39,6 +40,7 @@ VALUES = {
     "$exact": lambda text: Decimal(text) if "." in text else int(text),
     "$date": date.fromisoformat,
     "$time": datetime.fromisoformat,
+    "$periods": lambda given: coracle.Periods(**given),
     "$undefined": lambda _: ...,
     "$nan": lambda _: math.nan,
     "$infinity": lambda _: math.inf,
