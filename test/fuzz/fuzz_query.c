@@ -101,7 +101,8 @@ static void write_groups(const struct grouping *grouping, struct slice document,
   groups_close(&groups);
 }
 
-/* An empty text stands for fields that the document has. */
+/* An empty text stands for fields that the document has. Totals that begin with = are edges of buckets
+ * instead. */
 static void check_groups(struct slice fields, struct slice totals, struct slice document,
                          size_t slice_units) {
   struct slice lists[COLUMN_KINDS] = {fields.n > 0 ? fields : slice_of("c:3,a.b.*")};
@@ -109,7 +110,11 @@ static void check_groups(struct slice fields, struct slice totals, struct slice 
   struct bytes message = {0}, at_once = {0}, sliced = {0};
   for (size_t kind = COLUMN_SUM; kind < COLUMN_KINDS; kind++)
     lists[kind] = totals.n > 0 ? totals : slice_of("c,a.b");
-  if (grouping_read(&grouping, lists, slice_of("-count"), &message)) {
+  const bool has_edges = totals.n > 0 && totals.at[0] == '=';
+  if (has_edges) memset(lists + COLUMN_SUM, 0, (COLUMN_KINDS - COLUMN_SUM) * sizeof *lists);
+  if (grouping_read(&grouping, lists, slice_of("-count"), &message) &&
+      (!has_edges ||
+       grouping_read_edges(&grouping, (struct slice){totals.at + 1, totals.n - 1}, seed, &message))) {
     write_groups(&grouping, document, SIZE_MAX, &at_once);
     write_groups(&grouping, document, slice_units, &sliced);
   }
