@@ -99,6 +99,7 @@ static const struct slice_request lists[] = {
     GET(200, ITEMS "?group=state,address.city&sum=n&avg=n&min=title&max=n"),
     GET(200, ITEMS "?group=tags&sort=-count&limit=2"),
     GET(200, ITEMS "?group=body:20&sum=lines.*.price&q=oar"),
+    GET(200, ITEMS "?group=n,state&buckets=0,2,5"),
     GET(400, ITEMS "?group=body"),
     GET(200, ITEMS "?_sort=n&_order=desc&_start=1&_end=4&state=open"),
     GET(200, ITEMS "?_page=2&_limit=3&body_like=fjord"),
