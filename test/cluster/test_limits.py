@@ -15,7 +15,7 @@ SOURCES = [path.read_text() for folder in ("src", "include") for path in sorted(
 PAGE = (ROOT / "docs/limits.md").read_text()
 ITEMS = "/v1/collections/items"
 ITEM = f"{ITEMS}/a"
-UNITS = {"KiB": 1024, "MiB": 1024 * 1024}
+UNITS = {"KiB": 1024, "MiB": 1024 * 1024, "GiB": 1024 ** 3}
 
 
 def put(body, path=ITEM, **headers):
