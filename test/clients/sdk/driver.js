@@ -72,7 +72,8 @@ const COMMANDS = {
     for await (const batch of db.collection(name).changes(filter, options)) say(batch);
   },
   warnings: () => warnings,
-  live: (name, filter) => db.collection(name).live(filter, (shown) => say({ shown }), { onError() {} }).done,
+  live: (name, filter, options) =>
+    db.collection(name).live(filter, (shown) => say({ shown }), { ...options, onError() {} }).done,
   transaction: (operations) => db.transaction((tx) => collect(tx, operations)),
   async read(reads) {
     const plan = (view, [method, ...rest]) => view[method](...rest);
@@ -82,7 +83,8 @@ const COMMANDS = {
   },
   transact: (options) => db.transaction(obeyingFunction(), options),
   finish_reading: () => job.finish(obeyingFunction()),
-  tx: (method, ...rest) => (method === 'holding' ? transaction.holding(lock) : transaction[method](...rest)),
+  tx: (method, ...rest) =>
+    method === 'holding' ? transaction.holding(lock) : transaction[camelCase(method)](...rest),
   async increments(name, id, n) {
     const increase = async (tx) => tx.put(name, id, { n: ((await tx.get(name, id))?.n ?? 0) + 1 });
     await Promise.all(Array.from({ length: n }, () => db.transaction(increase)));

@@ -61,8 +61,8 @@ def decode(value):
 
 
 def encode(value):
-    if isinstance(value, Row):
-        value = value._asdict()
+    if isinstance(value, Row) or type(value).__name__ in ("CursorPage", "Scored"):  # Released clients lack these.
+        value = {name: each for name, each in value._asdict().items() if name != "expanded" or each}
     if isinstance(value, dict):
         return {name: encode(each) for name, each in value.items()}
     if isinstance(value, (list, tuple)):
@@ -156,14 +156,14 @@ class Commands:
         async for batch in items_of(self.db[name].changes(conditions, **options)):
             say(**batch._asdict())
 
-    async def live(self, name, conditions, **event):
-        async for shown in items_of(self.db[name].live(conditions)):
+    async def live(self, name, conditions, event={}, **options):
+        async for shown in items_of(self.db[name].live(conditions, **options)):
             say(**event, shown=shown)
 
     async def follow(self, key, name, conditions):
         async def show():
             try:
-                await self.live(name, conditions, list=key)
+                await self.live(name, conditions, {"list": key})
             except CoracleError as error:
                 say(list=key, failed=error.code)
 
@@ -204,7 +204,7 @@ class Commands:
         return await self.transact(self.job)
 
     async def tx(self, method, *values, **options):
-        if method in ("get", "list", "count", "groups"):
+        if method in ("get", "list", "count", "groups", "first", "get_many", "delete_all", "patch_all"):
             return await result_of(getattr(self.current, method)(*values, **options))
         return self.collect(self.current, [[method, *values, options]])[0]
 
