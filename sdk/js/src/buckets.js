@@ -18,13 +18,17 @@ const PERIOD_NAME_LENGTHS = { day: 10, week: 10, month: 7, year: 4 };
 const EDGE = {
   takes: 'a number, a string or a Date',
   test: (edge) =>
-    ['string', 'bigint'].includes(typeof edge) || edge instanceof ExactNumber || Number.isFinite(isDate(edge) ? +edge : edge),
+    ['string', 'bigint'].includes(typeof edge) ||
+    edge instanceof ExactNumber ||
+    Number.isFinite(isDate(edge) ? +edge : edge),
 };
 /** @type {Kind} */
 const CALENDAR_DAY = {
   takes: "a Date or a day such as '2026-12-31'",
   test: (day) =>
-    isDate(day) ? /^\d/.test(day.toJSON()) : typeof day === 'string' && new Date(day).toJSON() === `${day}T00:00:00.000Z`,
+    isDate(day)
+      ? /^\d/.test(day.toJSON())
+      : typeof day === 'string' && new Date(day).toJSON() === `${day}T00:00:00.000Z`,
 };
 /** @type {Record<string, Kind>} */
 const PERIOD_OPTIONS = {
@@ -32,11 +36,11 @@ const PERIOD_OPTIONS = {
   timeZone: { ...TEXT, takes: "a name such as 'Europe/Berlin' or 'UTC'" },
   from: CALENDAR_DAY,
   to: CALENDAR_DAY,
-  epoch: { takes: "'seconds' or 'milliseconds'", test: (unit) => [undefined, 'seconds', 'milliseconds'].includes(unit) },
+  epoch: { takes: "'seconds' or 'milliseconds'", test: (unit) => /^(milli)?seconds$/.test(unit ?? 'seconds') },
 };
 /** @type {Kind} */
 export const BUCKETS = {
-  takes: "an array of edges such as [0, 10, 100], or { every, timeZone, from, to }",
+  takes: 'an array of edges such as [0, 10, 100], or { every, timeZone, from, to }',
   test: (value) => value === null || Array.isArray(value) || isPlainObject(value),
 };
 
@@ -126,10 +130,12 @@ export function encodeBuckets(buckets, by) {
     return { edges: stringify(Array.from(buckets, (edge) => check('An edge of buckets', EDGE, edge))) };
   }
   const names = namesOfPeriods(/** @type {api.Periods} */ (buckets));
-  return { edges: stringify([...names.keys()]), periods: { field: field[0] === '"' ? JSON.parse(field) : field, names } };
+  const periods = { field: field[0] === '"' ? JSON.parse(field) : field, names };
+  return { edges: stringify([...names.keys()]), periods };
 }
 
-/** Returns the group with its period's name in place of the edge. @param {PeriodNames} periods @param {api.Group} row */
+/** Returns the group with its period's name in place of the edge.
+ *  @param {PeriodNames} periods @param {api.Group} row */
 export function withPeriodName({ field, names }, row) {
   const name = names.get(row.group[field]);
   return name ? { ...row, group: { ...row.group, [field]: name } } : row;
