@@ -65,6 +65,8 @@ enum {
   PROTOCOL_CASELESS_ORDER = 12, /* commands and snapshots hold the caseless orders of indexes */
   PROTOCOL_SEARCH = 12,         /* commands and snapshots hold search declarations */
 
+  PROTOCOL_LARGE_TRANSACTIONS = 12, /* a transaction can have more than 128 operations */
+
   PROTOCOL_VERSION = 12, /* the protocol version of this build */
   /* A new cluster starts at PROTOCOL_VERSION, or at this version if one of its first voters is older. */
   PROTOCOL_OF_NEW_CLUSTERS = 10,

@@ -197,6 +197,19 @@ static void begin_entry(struct tail *t, const struct coracle_raft_entry *entry) 
     if (!command_next(&t->operations, &skipped)) t->command = (struct command){0}; /* no operation is left */
 }
 
+/* The store has an entry's deletions in the order of its operations, so it rarely takes a search. */
+static bool has_deleted(struct tail *t, const struct command *operation, const struct store *store) {
+  const struct deletions *deletions = store_deletions(store);
+  const uint64_t revision = t->entry->index;
+  struct deletion next;
+  if (!deletions_get(deletions, t->next_deletion, &next) || next.revision != revision)
+    t->next_deletion = deletions_find_first_after(deletions, revision - 1);
+  while (deletions_get(deletions, t->next_deletion++, &next) && next.revision == revision)
+    if (slice_equal(next.id, operation->id) && slice_equal(next.collection, operation->collection))
+      return true;
+  return deletions_contain(deletions, revision, operation->collection, operation->id);
+}
+
 /* Returns true if the operation's effect is still current, and fills in *change. Deletions are confirmed with
  * the store, because the command may have found nothing to delete. */
 static bool find_change(struct tail *t, const struct command *operation, const struct store *store,
@@ -213,8 +226,7 @@ static bool find_change(struct tail *t, const struct command *operation, const s
     return true;
   case COMMAND_DELETE:
     change->type = CHANGE_DELETED;
-    return deletions_contain(store_deletions(store), revision, operation->collection, operation->id) &&
-           !skip_deletion(t, store, operation->collection, operation->id);
+    return has_deleted(t, operation, store) && !skip_deletion(t, store, operation->collection, operation->id);
   case COMMAND_DROP:
     change->type = CHANGE_DROPPED;
     change->id = (struct slice){0};

@@ -57,6 +57,7 @@ struct tail {
   const struct coracle_raft_entry *entry;
   struct command command;
   struct slice operations;
+  uint64_t next_deletion; /* a guess: the number that the store has given to the next deletion of the entry */
 };
 
 /* Starts reporting the changes after log entry `index`. If `resets` is set, it begins as in tail_reset(). */

@@ -88,18 +88,32 @@ static struct store_record *make_record(const struct store *store, const struct 
   return r;
 }
 
-/* Makes the records of n steps that take effect together, and enters them into the unique indexes. Their
- * conditions hold. Returns n, and all steps must then be executed; or the step that a unique index rejects.
- */
-static size_t prepare(struct store *store, struct step *steps, size_t n, uint64_t revision) {
-  struct unique_change changes[COMMAND_TRANSACTION_MAX];
-  struct store_operation violation;
-  changes[0] = (struct unique_change){0}; /* gcc cannot see that n is at least 1 */
+static void make_changes(const struct store *store, const struct step *steps, size_t n, uint64_t revision,
+                         struct unique_change *changes) {
+  assert(n > 0);
   for (size_t i = 0; i < n; i++) {
-    if (steps[i].command.type == COMMAND_PUT) steps[i].record = make_record(store, &steps[i], revision);
-    changes[i] = (struct unique_change){steps[i].hash, steps[i].current, steps[i].record};
+    changes[i] = (struct unique_change){steps[i].hash, steps[i].current, NULL};
+    if (steps[i].command.type == COMMAND_PUT) changes[i].record = make_record(store, &steps[i], revision);
   }
-  const size_t rejected = unique_indexes_apply(store, changes, n, &violation);
+}
+
+/* Makes the records of n steps that take effect together, and enters them into the unique indexes, unless
+ * staging has done both. Their conditions hold, and `changes` has room for n. Returns n, and all steps must
+ * then be executed; or the step that a unique index rejects. */
+static size_t prepare(struct store *store, struct step *steps, size_t n, uint64_t revision,
+                      struct unique_change *changes) {
+  struct store_operation violation;
+  size_t rejected;
+  if (store->staged != NULL) {
+    rejected = staged_end(store, changes, &violation);
+  } else {
+    make_changes(store, steps, n, revision, changes);
+    rejected = unique_indexes_apply(store, changes, n, &violation);
+  }
+  for (size_t i = 0; i < n; i++) {
+    assert(changes[i].old == steps[i].current);
+    steps[i].record = changes[i].record;
+  }
   if (rejected == n) return n;
   for (size_t i = 0; i < n; i++) store_record_unref(steps[i].record);
   steps[rejected].outcome = violation.outcome;
@@ -135,7 +149,7 @@ static struct store_record *execute(struct store *store, const struct step *step
 static struct store_operation apply_step(struct store *store, struct step *step, uint64_t revision) {
   evaluate(store, step);
   if (!outcome_is_failure(step->outcome) && step->outcome != STORE_BASE_MOVED)
-    prepare(store, step, 1, revision);
+    prepare(store, step, 1, revision, &(struct unique_change){0});
   return (struct store_operation){step->outcome, execute(store, step, revision)};
 }
 
@@ -146,21 +160,31 @@ bool outcome_is_failure(enum store_outcome outcome) {
          outcome_is_violation(outcome);
 }
 
-/* Returns CORACLE_EMALFORMED, and changes nothing, if two operations name the same document. */
-static int apply_transaction(struct store *store, const struct command *transaction,
-                             struct store_result *result) {
-  struct step steps[COMMAND_TRANSACTION_MAX];
+/* Evaluates all operations. Returns false if two of them name the same document. */
+static bool evaluate_all(const struct store *store, const struct command *transaction, struct step *steps) {
+  uint16_t seen[2 * COMMAND_TRANSACTION_MAX]; /* a hash table of 1 + the number of a step; 0 is free */
+  const size_t places = 2 * transaction->operations_n;
   struct slice left = transaction->encoded_operations;
-  size_t n = 0;
-  for (; n < COMMAND_TRANSACTION_MAX && command_next(&left, &steps[n].command); n++) {
-    const struct command *c = &steps[n].command;
-    evaluate(store, &steps[n]);
-    for (size_t i = 0; i < n; i++)
-      if (steps[i].hash == steps[n].hash && slice_equal(steps[i].command.id, c->id) &&
-          slice_equal(steps[i].command.collection, c->collection))
-        return CORACLE_EMALFORMED;
+  memset(seen, 0, places * sizeof *seen);
+  for (size_t i = 0; i < transaction->operations_n; i++) {
+    struct command *c = &steps[i].command;
+    command_next(&left, c);
+    evaluate(store, &steps[i]);
+    size_t at = steps[i].hash % places;
+    for (; seen[at] != 0; at = (at + 1) % places) {
+      const struct command *other = &steps[seen[at] - 1].command;
+      if (slice_equal(other->id, c->id) && slice_equal(other->collection, c->collection)) return false;
+    }
+    seen[at] = (uint16_t)(i + 1);
   }
+  return true;
+}
 
+/* Executes all evaluated steps, or none. With `stages`, steps whose conditions hold are only staged, and the
+ * result is CORACLE_EBUSY. */
+static int execute_all(struct store *store, struct step *steps, size_t n, bool stages,
+                       struct store_result *result) {
+  struct unique_change changes[COMMAND_TRANSACTION_MAX];
   /* A failed condition takes precedence over an outdated base revision, because recomputing the patch is
    * pointless if the transaction would fail anyway. */
   size_t failed = n;
@@ -172,7 +196,14 @@ static int apply_transaction(struct store *store, const struct command *transact
     if (steps[i].outcome == STORE_BASE_MOVED && failed == n) failed = i;
   }
 
-  if (failed == n) failed = prepare(store, steps, n, result->revision);
+  if (failed == n && stages) {
+    make_changes(store, steps, n, result->revision, changes);
+    staged_begin(store, result->revision, changes, n);
+    return CORACLE_EBUSY;
+  }
+  store->indexes.is_ahead = store->staged != NULL;
+  if (failed == n) failed = prepare(store, steps, n, result->revision, changes);
+  assert(store->staged == NULL); /* the conditions of a staged transaction still hold */
 
   const bool is_done = failed == n;
   result->operations_n = is_done ? n : failed + 1;
@@ -182,6 +213,8 @@ static int apply_transaction(struct store *store, const struct command *transact
     operation->outcome = steps[i].outcome;
     if (is_done || i == failed) operation->record = execute(store, &steps[i], result->revision);
   }
+  store->indexes.is_ahead = false;
+  store->indexes.work += n - result->operations_n; /* those behind a failure were evaluated too */
   if (is_done) {
     result->outcome = STORE_DONE;
   } else if (steps[failed].outcome == STORE_BASE_MOVED) {
@@ -192,6 +225,17 @@ static int apply_transaction(struct store *store, const struct command *transact
     result->failed_outcome = steps[failed].outcome;
   }
   return 0;
+}
+
+/* Returns CORACLE_EMALFORMED, and changes nothing, if two operations name the same document. */
+static int apply_transaction(struct store *store, const struct command *transaction, bool stages,
+                             struct store_result *result) {
+  struct step *steps = memory_alloc(transaction->operations_n * sizeof *steps);
+  int error = CORACLE_EMALFORMED;
+  if (evaluate_all(store, transaction, steps))
+    error = execute_all(store, steps, transaction->operations_n, stages, result);
+  free(steps);
+  return error;
 }
 
 /* Stores a schema or a search declaration in its hidden collection, or removes it. */
@@ -222,7 +266,7 @@ static int apply_command(struct store *store, const struct command *command, str
     result->outcome = step.outcome;
     return 0;
   case COMMAND_TRANSACTION:
-    return apply_transaction(store, command, result);
+    return apply_transaction(store, command, false, result);
   case COMMAND_BATCH:
     result->outcome = STORE_DONE;
     result->operations = memory_zalloc(command->operations_n * sizeof *result->operations);
@@ -284,9 +328,10 @@ static int apply_command(struct store *store, const struct command *command, str
   case COMMAND_LASTING:
   case COMMAND_ORIGIN:
   case COMMAND_MORE_INDEXES:
+  case COMMAND_LARGE_TRANSACTION:
     break;
   }
-  abort(); /* command_decode() has removed these prefixes */
+  abort(); /* command_decode() returns none of these types */
 }
 
 /* Continues to scan the documents that a transaction or batch names. Returns true when all are scanned. */
@@ -314,16 +359,19 @@ int store_apply_in_steps(struct store *store, uint64_t index, const void *comman
   struct command c;
   struct command_once once;
   bool has_once;
+  if (store->staged != NULL && !staged_step(store, index, work_max)) return CORACLE_EBUSY;
   int error = command_decode(command, bytes, &c, &once, &has_once);
   if (error != 0) return error;
   assert(index > store->revision); /* each entry is applied once, in log order */
 
   if (!has_once || !store_replay_outcome(store, &once, c.shared_key, &r)) {
-    if (c.operations_n > 1 && !scan_ahead(store, &c, work_max)) return CORACLE_EBUSY;
+    const bool may_pause = c.operations_n > 1 && work_max < SIZE_MAX && store->staged == NULL;
+    const bool stages = may_pause && staged_is_needed(store, &c);
+    if (may_pause && !stages && !scan_ahead(store, &c, work_max)) return CORACLE_EBUSY;
     /* The clock is advanced first, because the command's times to live count from its own timestamp. */
     const uint64_t before_ms = store_clock_ms(store);
     if (c.clock_ms > before_ms) store_set_clock(store, c.clock_ms);
-    error = apply_command(store, &c, &r);
+    error = stages ? apply_transaction(store, &c, true, &r) : apply_command(store, &c, &r);
     declared_indexes_end_scans(&store->indexes);
     if (error != 0) {
       store_set_clock(store, before_ms);

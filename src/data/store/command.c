@@ -67,8 +67,12 @@ static uint64_t at_least(uint64_t version, uint64_t minimum) {
   return version > minimum ? version : minimum;
 }
 
+static enum command_type type_in_log(const struct command *c) {
+  return command_is_large_transaction(c) ? COMMAND_LARGE_TRANSACTION : c->type;
+}
+
 uint64_t command_protocol(const struct command *c) {
-  uint64_t version = at_least(types[c->type].protocol, c->protocol);
+  uint64_t version = at_least(types[type_in_log(c)].protocol, c->protocol);
   if (c->lasts_ms != 0) version = at_least(version, PROTOCOL_EXPIRY);
   if (c->lasts_ms & COMMAND_LASTS_IF_NEW && c->lasts_ms != COMMAND_LASTS_AS_BEFORE)
     version = at_least(version, PROTOCOL_KEPT_EXPIRY);
@@ -223,7 +227,7 @@ void command_encode(const struct command *c, uint8_t *out) {
     break;
   case LAYOUT_OPERATIONS:
     assert(count_is_valid(c));
-    out = write_uint(out, c->type, 1);
+    out = write_uint(out, type_in_log(c), 1);
     out = write_uint(out, c->operations_n, 2);
     for (size_t i = 0; i < c->operations_n; i++) {
       const struct command *operation = &c->operations[i];
@@ -305,9 +309,11 @@ static bool read_operation(struct slice *encoded, struct command *operation) {
 
 /* Reads all that follows the type. *lasts becomes true if one of the documents expires. */
 static bool read_operations(struct reader *r, struct command *c, bool *lasts) {
+  const enum command_type type = c->type;
+  if (type == COMMAND_LARGE_TRANSACTION) c->type = COMMAND_TRANSACTION;
   c->operations_n = get_u16(r);
   c->encoded_operations = read_slice(r, reader_left(r));
-  if (!reader_ok(r) || !count_is_valid(c)) return false;
+  if (!reader_ok(r) || !count_is_valid(c) || type != type_in_log(c)) return false;
   struct slice left = c->encoded_operations;
   struct command operation;
   for (size_t i = 0; i < c->operations_n; i++) {

@@ -22,6 +22,9 @@
  *           4      b = bytes of the operation
  *           b      a PUT or a DELETE as above
  *
+ * A transaction of more than COMMAND_SMALL_TRANSACTION_MAX operations has the type COMMAND_LARGE_TRANSACTION
+ * in the log. In a struct command it is a COMMAND_TRANSACTION like any other.
+ *
  * The collection may be TOKENS_COLLECTION, from PROTOCOL_TOKENS on.
  *
  * LAYOUT_COLLECTION, for a whole collection:
@@ -106,8 +109,9 @@
 enum { COLLECTION_BYTES_MAX = 128, DOCUMENT_ID_BYTES_MAX = 512, MEMBER_BYTES_MAX = 255 };
 
 enum {
-  COMMAND_TRANSACTION_MAX = 128, /* operations; no two of them on one document */
-  COMMAND_BATCH_MAX = 256,       /* operations, in order; a document may come in several */
+  COMMAND_TRANSACTION_MAX = 1000,      /* operations; no two of them on one document */
+  COMMAND_SMALL_TRANSACTION_MAX = 128, /* more operations need PROTOCOL_LARGE_TRANSACTIONS */
+  COMMAND_BATCH_MAX = 256,             /* operations, in order; a document may come in several */
   COMMAND_DIGEST_BYTES = 16,
 };
 
@@ -136,7 +140,8 @@ enum {
   X(MORE_INDEXES, 19, LAYOUT_PREFIX, PROTOCOL_MORE_INDEXES, "more-indexes")                                  \
   X(DECLARE_CASELESS_ORDER, 20, LAYOUT_INDEX, PROTOCOL_CASELESS_ORDER, "declare-caseless-order")             \
   X(DECLARE_SEARCH, 21, LAYOUT_SETTING, PROTOCOL_SEARCH, "declare-search")                                   \
-  X(REMOVE_SEARCH, 22, LAYOUT_SETTING, PROTOCOL_SEARCH, "remove-search")
+  X(REMOVE_SEARCH, 22, LAYOUT_SETTING, PROTOCOL_SEARCH, "remove-search")                                   \
+  X(LARGE_TRANSACTION, 23, LAYOUT_OPERATIONS, PROTOCOL_LARGE_TRANSACTIONS, "large-transaction")
 
 enum command_type {
 #define X(type, number, layout, protocol, name) COMMAND_##type = (number),
@@ -252,6 +257,10 @@ struct command {
   uint64_t stamp;
   struct command_origin origin; /* only if command_takes_origin(), and not in operations */
 };
+
+static inline bool command_is_large_transaction(const struct command *c) {
+  return c->type == COMMAND_TRANSACTION && c->operations_n > COMMAND_SMALL_TRANSACTION_MAX;
+}
 
 /* Returns true for a write of documents or a drop. Other commands are recognised by their first byte. */
 bool command_takes_origin(const struct command *);

@@ -230,6 +230,7 @@ struct declared_indexes {
   size_t work;        /* done since store_take_index_work_count(), in operations that would take as long */
   struct queue scans; /* of struct document_scan: documents that the next entry removes or replaces */
   size_t scanned_operations; /* of that entry, so many have been looked at */
+  bool is_ahead;             /* the indexes have got the current writes already (staged.c) */
 };
 
 /* Returns a count of 1, which its last owner frees. */
@@ -292,7 +293,7 @@ struct unique_indexes {
   uint64_t added_n;       /* so many were ever added */
   uint64_t bytes;         /* of all their claims and entries */
   struct queue discarded; /* of struct table *: owned, until they are freed */
-  struct bytes journal;   /* scratch space of unique_indexes_apply() */
+  struct bytes journal;   /* of the unique_update that is under way */
   uint64_t steps;         /* see store_unique_steps() */
   struct unique_failure failure;
 };
@@ -308,6 +309,17 @@ void unique_indexes_prefetch(const struct store *, struct slice collection, uint
  * changes. If an index rejects one, this changes nothing, fills in *violation, and returns its position. */
 MUST_CHECK size_t unique_indexes_apply(struct store *, const struct unique_change *, size_t n,
                                        struct store_operation *violation);
+
+/* unique_indexes_apply() in steps. All zero at first, except for `changes` and `n`. */
+struct unique_update {
+  const struct unique_change *changes; /* not owned */
+  size_t n, released_n, accepted_n;
+  struct store_operation violation; /* of changes[accepted_n], if it has a record */
+};
+/* Works until the store's count of index work reaches `work_max`. Returns true when all changes are accepted,
+ * or undone. Lookups find the old documents until unique_update_end(), which must follow. */
+bool unique_update_step(struct store *, struct unique_update *, size_t work_max);
+void unique_update_end(struct store *);
 
 /* Points the claims of `old` to `record`, which is the same record or a copy of it. Moves the claims
  * themselves out of draining slabs. */
@@ -335,6 +347,23 @@ bool unique_indexes_read(struct store *, struct reader *);
 /* Free the discarded tables, or everything, for about so many documents. Return whether all is done. */
 bool unique_indexes_free_tables(struct unique_indexes *, size_t documents);
 MUST_CHECK bool unique_indexes_free_step(struct store *, size_t documents);
+
+/* ---- Staged transactions (staged.c) ---- */
+
+/* Returns true for a decoded transaction whose updates of indexes would take too long for one turn. */
+bool staged_is_needed(const struct store *, const struct command *);
+/* Takes over the new records of the changes. */
+void staged_begin(struct store *, uint64_t revision, const struct unique_change *, size_t n);
+/* Returns true when the indexes are updated, or a unique index has rejected a change. */
+bool staged_step(struct store *, uint64_t revision, size_t work_max);
+/* Gives the changes back. The result and *violation are as for unique_indexes_apply(). */
+size_t staged_end(struct store *, struct unique_change *, struct store_operation *violation);
+/* Returns the indexes that agree with the documents. */
+const struct declared_indexes *store_visible_indexes(const struct store *);
+/* Frees a part of store->old_indexes. Returns true if nothing is left. */
+bool staged_free_old_indexes(struct store *, size_t operations);
+/* A part of store_free_step(), which comes before the indexes are freed. */
+MUST_CHECK bool staged_free_step(struct store *, size_t records);
 
 /* ---- Documents that expire (expiring.c) ---- */
 
@@ -448,6 +477,8 @@ struct store {
   struct keys keys;
   struct declared_indexes indexes;
   struct unique_indexes unique;
+  struct staged_transaction *staged;   /* the next entry, if its indexes are being updated; owned, or NULL */
+  struct declared_indexes old_indexes; /* from before the last staged transaction, until they are freed */
   struct expiring expiring;
   struct raised_protocol protocol;
   uint64_t forget_revision;     /* log index of the last COMMAND_FORGET; 0: there was none */

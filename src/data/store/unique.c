@@ -23,6 +23,8 @@ struct unique_index {
   uint64_t number;     /* ascends in the order of the declarations */
   struct table *table; /* of claims, which it owns; owned */
   uint64_t bytes;      /* of the claims and their entries */
+  /* The claims that a staged transaction has released, for lookups; the journal owns them. Owned, or NULL. */
+  struct table *released;
 
   /* The check. All zero once the index is enforced. */
   uint64_t since;      /* log index of the declaration */
@@ -173,6 +175,11 @@ static void add_to_journal(struct unique_indexes *m, struct journal_entry entry)
   bytes_append(&m->journal, &entry, sizeof entry);
 }
 
+static void keep_for_lookups(struct unique_index *u, struct claim *claim) {
+  if (u->released == NULL) u->released = memory_zalloc(sizeof *u->released);
+  for (size_t i = 0; i < claim->n; i++) table_insert(u->released, claim->values[i].low, claim);
+}
+
 static void release_old_values(struct store *store, const struct unique_change *change) {
   struct unique_indexes *m = &store->unique;
   const struct slice collection = store_record_collection(change->old);
@@ -182,6 +189,7 @@ static void release_old_values(struct store *store, const struct unique_change *
     if (claim == NULL && !is_unchecked(u, change->old)) continue;
     if (claim != NULL) {
       claim_unlink(m, u, change->hash, claim);
+      if (store->staged != NULL && u->kind == UNIQUE_CASELESS) keep_for_lookups(u, claim);
       store->indexes.work += claim->n;
     }
     add_to_journal(m, (struct journal_entry){u, change->hash, claim, .is_added = false});
@@ -210,35 +218,70 @@ void unique_indexes_prefetch(const struct store *store, struct slice collection,
     table_prefetch(m->all[i].table, hash);
 }
 
-size_t unique_indexes_apply(struct store *store, const struct unique_change *changes, size_t n,
-                            struct store_operation *violation) {
-  struct unique_indexes *m = &store->unique;
-  size_t accepted = 0;
-  if (m->n == 0) return n;
-  m->journal.n = 0;
-  /* All old values are released first, so that two documents can swap theirs. */
-  for (size_t i = 0; i < n; i++)
-    if (changes[i].old != NULL) release_old_values(store, &changes[i]);
-  while (accepted < n &&
-         (changes[accepted].record == NULL || claim_new_values(store, &changes[accepted], violation)))
-    accepted++;
+static struct journal_entry take_from_journal(struct unique_indexes *m) {
+  struct journal_entry entry;
+  m->journal.n -= sizeof entry;
+  memcpy(&entry, m->journal.data + m->journal.n, sizeof entry);
+  return entry;
+}
 
-  /* Complete the changes, or undo them. */
-  for (size_t at = m->journal.n; at > 0; at -= sizeof(struct journal_entry)) {
-    struct journal_entry e;
-    memcpy(&e, m->journal.data + at - sizeof e, sizeof e);
-    if (e.claim == NULL) {
-      if (accepted == n) e.index->unchecked = e.is_added ? e.index->unchecked + 1 : e.index->unchecked - 1;
-    } else if (accepted == n) {
-      if (!e.is_added) claim_free(e.claim);
-    } else if (e.is_added) {
-      claim_unlink(m, e.index, e.hash, e.claim);
-      claim_free(e.claim);
+static void undo_newest_change(struct store *store) {
+  const struct journal_entry e = take_from_journal(&store->unique);
+  if (e.claim == NULL) return;
+  store->indexes.work += e.claim->n;
+  if (e.is_added) {
+    claim_unlink(&store->unique, e.index, e.hash, e.claim);
+    claim_free(e.claim);
+  } else {
+    claim_link(&store->unique, e.index, e.hash, e.claim);
+  }
+}
+
+bool unique_update_step(struct store *store, struct unique_update *update, size_t work_max) {
+  while (store->indexes.work < work_max) {
+    if (update->violation.record != NULL) {
+      if (store->unique.journal.n == 0) return true;
+      undo_newest_change(store);
+    } else if (update->released_n < update->n) {
+      /* All old values are released first, so that two documents can swap theirs. */
+      const struct unique_change *change = &update->changes[update->released_n++];
+      if (change->old != NULL) release_old_values(store, change);
+    } else if (update->accepted_n < update->n) {
+      const struct unique_change *change = &update->changes[update->accepted_n];
+      if (change->record == NULL || claim_new_values(store, change, &update->violation)) update->accepted_n++;
     } else {
-      claim_link(m, e.index, e.hash, e.claim);
+      return true;
     }
   }
-  return accepted;
+  return false;
+}
+
+void unique_update_end(struct store *store) {
+  struct unique_indexes *m = &store->unique;
+  while (m->journal.n > 0) {
+    const struct journal_entry e = take_from_journal(m);
+    if (e.claim == NULL)
+      e.index->unchecked = e.is_added ? e.index->unchecked + 1 : e.index->unchecked - 1;
+    else if (!e.is_added)
+      claim_free(e.claim);
+  }
+  for (size_t i = 0; store->staged != NULL && i < m->n; i++) {
+    if (m->all[i].released == NULL) continue;
+    table_close(m->all[i].released);
+    free(m->all[i].released);
+    m->all[i].released = NULL;
+  }
+}
+
+size_t unique_indexes_apply(struct store *store, const struct unique_change *changes, size_t n,
+                            struct store_operation *violation) {
+  struct unique_update update = {.changes = changes, .n = n};
+  if (store->unique.n == 0) return n;
+  assert(store->unique.journal.n == 0);
+  unique_update_step(store, &update, SIZE_MAX);
+  unique_update_end(store);
+  *violation = update.violation;
+  return update.accepted_n;
 }
 
 void unique_indexes_move(struct store *store, const struct store_record *old,
@@ -497,7 +540,7 @@ bool store_next_caseless_index(const struct store *store, const struct store_vie
 
 void store_find_by_unique_values(const struct store *store, const struct caseless_index *index,
                                  const struct slice values[], size_t n, const struct store_record *found[]) {
-  const struct table *table = index->table->table;
+  const struct table *table = index->table->table, *released = index->table->released;
   struct digest digests[STORE_LOOKUPS_MAX];
   uint64_t hashes[STORE_LOOKUPS_MAX] = {0};
   assert(n <= STORE_LOOKUPS_MAX);
@@ -509,6 +552,10 @@ void store_find_by_unique_values(const struct store *store, const struct caseles
   table_prefetch_items(table, hashes, n);
   for (size_t i = 0; i < n; i++) {
     const struct claim *claim = table_search(table, hashes[i], claim_has_value, &digests[i]);
+    /* A staged transaction has not taken effect yet. */
+    if (store->staged != NULL && claim != NULL && claim->document->revision > store->revision) claim = NULL;
+    if (claim == NULL && released != NULL)
+      claim = table_search(released, hashes[i], claim_has_value, &digests[i]);
     found[i] = claim != NULL ? claim->document : NULL;
   }
 }

@@ -33,10 +33,11 @@ void store_mark_views(struct store *store) {
 /* ---- Taking and freeing ---- */
 
 static struct store_view *take(const struct store *store, bool with_index_contents) {
+  const struct declared_indexes *indexes = store_visible_indexes(store);
   struct store_view *view = memory_alloc(sizeof *view);
   *view = (struct store_view){.index = record_tree_share(&store->index),
                               .generation = store->new_views,
-                              .indexes = declared_indexes_share(&store->indexes, with_index_contents),
+                              .indexes = declared_indexes_share(indexes, with_index_contents),
                               .numbers = {.revision = store->revision,
                                           .documents = store->documents,
                                           .keys = store_idempotency_key_count(store),

@@ -94,7 +94,8 @@ int changes_apply(struct change_reporter *reporter, struct store *store, const s
   if (reports && command->type == COMMAND_DROP && subject_is_target(subject, command))
     return apply_drop(reporter, store, entry, change, fault);
 
-  struct store_record *previous[COMMAND_BATCH_MAX];
+  _Static_assert(COMMAND_TRANSACTION_MAX >= COMMAND_BATCH_MAX, "no entry has more writes");
+  struct store_record *previous[COMMAND_TRANSACTION_MAX];
   struct entry_writes writes = all;
   struct command write;
   struct store_result result;

@@ -22,7 +22,7 @@ static size_t count_full_entry(const struct store *store, const struct command *
                                struct slice collection) {
   const size_t cost = 1 + store_count_collection_indexes(store, collection);
   return smaller_of(COMMAND_BATCH_MAX / cost,
-                    command->type == COMMAND_BATCH ? SIZE_MAX : COMMAND_TRANSACTION_MAX);
+                    command->type == COMMAND_BATCH ? SIZE_MAX : COMMAND_SMALL_TRANSACTION_MAX);
 }
 
 static bool is_full(const struct store *store, const struct log_record *entry, const struct command *command,

@@ -22,6 +22,10 @@ enum { PROBLEMS_N = sizeof problems / sizeof *problems };
 /* These bytes tell the note of a refusal from other notes, such as a generated id. */
 static const uint8_t note_prefix[] = {0, 'r', 'e', 'f', 'u', 's', 'a', 'l'};
 
+/* A note has one byte for the operation, in which this value means none. An operation from this number on has
+ * that value there too, and stands in two later bytes, which are 0 otherwise. */
+enum { NOTE_NO_OPERATION = 128 };
+
 /* Returns PROBLEMS_N if the problem is not in the table. */
 static size_t problem_number(enum problem problem) {
   size_t number = 0;
@@ -39,8 +43,10 @@ static void write_note(const struct refusal *refusal, uint8_t note[COMMAND_DIGES
   memset(note, 0, COMMAND_DIGEST_BYTES);
   memcpy(note, note_prefix, sizeof note_prefix);
   uint8_t *at = write_uint(note + sizeof note_prefix, problem_number(refusal->error->problem), 1);
-  at = write_uint(at, refusal->operation, 1);
-  write_uint(at, refusal->error->has_operation ? refusal->error->operation + 1 : 0, 2);
+  at = write_uint(at, smaller_of(refusal->operation, NOTE_NO_OPERATION), 1);
+  at = write_uint(at, refusal->error->has_operation ? refusal->error->operation + 1 : 0, 2);
+  if (refusal->operation >= NOTE_NO_OPERATION && refusal->operation != REFUSAL_NO_OPERATION)
+    write_uint(at, refusal->operation, 2);
 }
 
 void refusal_read_note(const uint8_t note[COMMAND_DIGEST_BYTES], struct error *error, size_t *operation) {
@@ -50,6 +56,9 @@ void refusal_read_note(const uint8_t note[COMMAND_DIGEST_BYTES], struct error *e
   error->problem = problems[number];
   *operation = get_u8(&r);
   const size_t patch_operation = get_u16(&r);
+  const size_t high_operation = get_u16(&r);
+  if (*operation == NOTE_NO_OPERATION)
+    *operation = high_operation != 0 ? high_operation : REFUSAL_NO_OPERATION;
   error->has_operation = patch_operation > 0;
   error->operation = error->has_operation ? patch_operation - 1 : 0;
 }

@@ -13,7 +13,7 @@
 
 #include "api/job.h"
 
-enum { REFUSAL_NO_OPERATION = COMMAND_TRANSACTION_MAX };
+enum { REFUSAL_NO_OPERATION = UINT16_MAX };
 
 /* A refusal that waits for its log entry. An all-zero struct is none. */
 struct refusal {

@@ -63,12 +63,14 @@ bool transaction_check_leader(struct exchange *x) {
   if (x->view->role != CORACLE_RAFT_LEADER && x->body.n > 0 &&
       memmem(x->body.at, x->body.n, "\"check\"", strlen("\"check\"")) != NULL)
     x->call->forwarding_group = api_keyed_hash(x->api, x->call->token, sizeof x->call->token) | 1;
-  if (!read_body(x, PROTOCOL_CHECKS, &body) || json_type(body) != JSON_OBJECT ||
+  if (!read_body(x, PROTOCOL_LARGE_TRANSACTIONS, &body) || json_type(body) != JSON_OBJECT ||
       !json_member(body, "operations", &operations) || json_type(operations) != JSON_ARRAY)
     return true;
-  for (struct json_cursor cursor = json_open(operations); json_next_element(&cursor, &operation);)
+  size_t n = 0;
+  for (struct json_cursor cursor = json_open(operations); json_next_element(&cursor, &operation); n++)
     if (json_type(operation) == JSON_OBJECT && !check_operation(x, operation)) return false;
-  return true;
+  return n <= COMMAND_SMALL_TRANSACTION_MAX ||
+         require_leader_version(x, PROTOCOL_LARGE_TRANSACTIONS, "transactions of more than 128 operations");
 }
 
 bool restore_check_leader(struct exchange *x) {

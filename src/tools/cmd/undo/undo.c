@@ -179,6 +179,8 @@ static enum outcome read_cluster(struct undo *undo) {
       sodium_hex2bin(undo->cluster, CLUSTER_ID_BYTES, view.cluster_id, strlen(view.cluster_id), NULL, NULL,
                      NULL) != 0)
     outcome = fail(undo, "the server does not respond like a Coracle node; check --node");
+  undo->target.writes_max = COMMAND_SMALL_TRANSACTION_MAX;
+  if (view.protocol.n >= PROTOCOL_LARGE_TRANSACTIONS) undo->target.writes_max = COMMAND_TRANSACTION_MAX;
   undo->target.clock_ms = view.clock_ms.n;
   undo->target.clock_read_ms = clock_now_ms();
   for (size_t i = 0; i < view.options_n; i++)

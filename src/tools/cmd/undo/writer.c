@@ -10,6 +10,7 @@
 #include "terminal/signals.h"
 #include "terminal/terminal.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <jansson.h>
 #include <pthread.h>
@@ -18,6 +19,8 @@
 
 enum {
   WORKERS_N = 4,
+  /* Every leader takes so many. Only writes that must be atomic make a larger transaction. */
+  BATCH_WRITES = COMMAND_SMALL_TRANSACTION_MAX,
   TRANSACTION_BYTES = 256 * 1024, /* larger transactions would delay other clients */
   OPERATION_BYTES = 160,          /* of an operation and its transaction, without names and document */
 };
@@ -147,7 +150,7 @@ size_t undo_mark_large_groups(const struct undo_target *target, const struct und
   for (size_t i = 0; i < plan->grouped_n; i += plan->order[i]->group->n) {
     struct undo_group *group = plan->order[i]->group;
     group->is_in_parts =
-        group->n > COMMAND_TRANSACTION_MAX ||
+        group->n > target->writes_max ||
         (group->n > 1 && request_bytes_of((struct unit){group->writes, group->n}) > bytes_max);
     if (group->is_in_parts) writes_n += group->n;
   }
@@ -159,13 +162,13 @@ size_t undo_mark_large_groups(const struct undo_target *target, const struct und
 /* Adds the unit of a write, without what is finished or has expired. Returns false if the batch has no space
  * for it. */
 static bool batch_add(struct writer *writer, struct batch *batch, struct undo_write *member,
-                      uint64_t bytes_max) {
+                      size_t writes_max, uint64_t bytes_max) {
   const struct unit unit = unit_of(&member);
-  const size_t bytes = request_bytes_of(unit), before_n = batch->n;
   if (unit.n == 1 && member->state == UNDO_FINISHED) return true;
   if (batch->n > 0 && is_same_unit(batch->writes[batch->n - 1], member)) return true;
-  if (batch->n + unit.n > COMMAND_TRANSACTION_MAX || (batch->n > 0 && batch->bytes + bytes > bytes_max))
-    return false;
+  const size_t bytes = request_bytes_of(unit), before_n = batch->n;
+  if (batch->n > 0 && (batch->n + unit.n > writes_max || batch->bytes + bytes > bytes_max)) return false;
+  assert(batch->n + unit.n <= writer->target->writes_max);
   for (size_t i = 0; i < unit.n; i++) {
     struct undo_write *write = unit.writes[i];
     if (write->state == UNDO_FINISHED) continue;
@@ -346,7 +349,9 @@ static size_t batch_from_stack(struct writer *writer, const struct queue *stack,
   *batch = (struct batch){0};
   for (size_t i = stack->n - 1;; i--) {
     const struct blocked_write *blocked = blocked_at(stack, i);
-    if (!batch_add(writer, batch, blocked->write, writer->target->request_bytes_max)) return SIZE_MAX;
+    if (!batch_add(writer, batch, blocked->write, writer->target->writes_max,
+                   writer->target->request_bytes_max))
+      return SIZE_MAX;
     if (i <= from && !blocked->joins_previous) return i;
   }
 }
@@ -357,7 +362,7 @@ static bool join_circle(struct writer *writer, const struct queue *stack, const 
   struct batch batch;
   size_t at = stack->n - 1;
   while (!is_same_unit(blocked_at(stack, at)->write, blocker))
-    if (stack->n - at-- == COMMAND_TRANSACTION_MAX) return false;
+    if (stack->n - at-- == writer->target->writes_max) return false;
   if (batch_from_stack(writer, stack, at, &batch) == SIZE_MAX) return false;
   while (++at < stack->n) blocked_at(stack, at)->joins_previous = true;
   return true;
@@ -422,9 +427,9 @@ static void write_range(struct worker *worker, size_t at, size_t end) {
   while (at < end && !must_stop(writer)) {
     struct batch batch = {0};
     for (size_t i = at; i < end && batch.units_n < worker->batch_max; i++)
-      if (!batch_add(writer, &batch, order[i], bytes_max)) break;
+      if (!batch_add(writer, &batch, order[i], BATCH_WRITES, bytes_max)) break;
     if (send_batch(worker, &batch, &rejection)) {
-      worker->batch_max = smaller_of(2 * worker->batch_max, COMMAND_TRANSACTION_MAX);
+      worker->batch_max = smaller_of(2 * worker->batch_max, BATCH_WRITES);
     } else {
       /* A response names only one rejected write, so large batches would be sent many times. */
       worker->batch_max = (batch.units_n + 1) / 2;
@@ -444,9 +449,9 @@ static void *run_worker(void *argument) {
   struct writer *writer = worker->writer;
   const size_t n = writer->plan->writes_n;
   while (!must_stop(writer)) {
-    const size_t at = atomic_fetch_add(&writer->next, COMMAND_TRANSACTION_MAX);
+    const size_t at = atomic_fetch_add(&writer->next, BATCH_WRITES);
     if (at >= n) break;
-    write_range(worker, at, smaller_of(at + COMMAND_TRANSACTION_MAX, n));
+    write_range(worker, at, smaller_of(at + BATCH_WRITES, n));
   }
   return NULL;
 }
@@ -464,8 +469,8 @@ enum outcome undo_write_plan(struct client *client, const struct undo_target *ta
   size_t started_n = 1;
   signals_catch_interrupt_once(on_interrupt);
   for (size_t i = 0; i < WORKERS_N; i++) {
-    workers[i] = (struct worker){
-        .writer = &writer, .is_main = i == 0, .client = *client, .batch_max = COMMAND_TRANSACTION_MAX};
+    workers[i] =
+        (struct worker){.writer = &writer, .is_main = i == 0, .client = *client, .batch_max = BATCH_WRITES};
     workers[i].client.http = http_client_new(client->options->ca);
     workers[i].client.reply = (struct http_client_reply){0};
   }

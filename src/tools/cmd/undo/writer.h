@@ -11,6 +11,7 @@
 
 struct undo_target {
   uint64_t request_bytes_max; /* the node's --max-document-bytes, or UINT64_MAX if it is not known */
+  size_t writes_max;          /* of a transaction that does not raise the cluster's protocol version */
   uint64_t timeout_ms;        /* for the retries of one request */
   uint64_t clock_ms;          /* the cluster clock at `clock_read_ms`; 0 if the node is too old to tell it */
   uint64_t clock_read_ms;     /* by clock_now_ms() */

@@ -23,7 +23,7 @@ struct check {
 
 struct checks {
   struct check *all; /* owned */
-  size_t n;
+  size_t n, capacity;
   size_t reads_bytes; /* the memory that the parsed reads hold */
 
   /* The attempt. */
@@ -142,7 +142,10 @@ bool checks_add(struct checks **checks, const struct exchange *x, struct slice o
   struct bytes read = {0};
   if (*checks == NULL) *checks = memory_zalloc(sizeof **checks);
   struct checks *k = *checks;
-  k->all = memory_realloc(k->all, (k->n + 1) * sizeof *k->all);
+  if (k->n == k->capacity) {
+    k->capacity = 2 * k->capacity + 1;
+    k->all = memory_realloc(k->all, k->capacity * sizeof *k->all);
+  }
   struct check *check = &k->all[k->n++];
   *check = (struct check){.position = position};
   split_fields(object, &read, &if_match, &if_none_match);
@@ -164,7 +167,7 @@ void checks_append_result(const struct checks *k, size_t number, struct bytes *o
 
 size_t checks_memory_bytes(const struct checks *k) {
   if (k == NULL) return 0;
-  return sizeof *k + k->n * sizeof *k->all + k->reads_bytes + k->reading.text.capacity +
+  return sizeof *k + k->capacity * sizeof *k->all + k->reads_bytes + k->reading.text.capacity +
          footprint_memory_bytes(&k->footprint) +
          (k->result != NULL ? read_result_memory_bytes(k->result) : 0);
 }

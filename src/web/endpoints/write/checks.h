@@ -11,7 +11,10 @@
 
 #include "api/exchange.h"
 
-enum { CHECKS_EXAMINED_MAX = 100000 }; /* documents that one attempt may examine */
+enum {
+  CHECKS_MAX = 1000,            /* of one transaction */
+  CHECKS_EXAMINED_MAX = 100000, /* documents that one attempt may examine */
+};
 
 struct checks;
 

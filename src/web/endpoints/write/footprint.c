@@ -95,7 +95,7 @@ void footprint_close(struct footprint *f) {
 }
 
 size_t footprint_memory_bytes(const struct footprint *f) {
-  return f->marks_max * sizeof *f->marks + f->lists_n * sizeof *f->lists +
+  return f->marks_max * sizeof *f->marks + f->lists_max * sizeof *f->lists +
          (f->entry != NULL ? f->entry->bytes : 0) + (f->finders != NULL ? 2 * sizeof *f->finders : 0);
 }
 
@@ -120,7 +120,10 @@ void footprint_expect_documents(struct footprint *f, struct slice collection) {
 size_t footprint_add_list(struct footprint *f, struct slice collection, const struct selection *selection,
                           bool only_counts) {
   add_mark(f, hash_of_collection(f, collection), MARK_USED | MARK_LISTED);
-  f->lists = memory_realloc(f->lists, (f->lists_n + 1) * sizeof *f->lists);
+  if (f->lists_n == f->lists_max) {
+    f->lists_max = 2 * f->lists_max + 1;
+    f->lists = memory_realloc(f->lists, f->lists_max * sizeof *f->lists);
+  }
   f->lists[f->lists_n] = (struct footprint_list){.collection = collection,
                                                  .selection = selection,
                                                  .only_counts = only_counts,
@@ -262,6 +265,7 @@ static bool begin_entry(struct footprint *f, const struct exchange *x, bool is_c
   case COMMAND_DROP:
     return begin_write(f, x, is_complete, budget);
   case COMMAND_TRANSACTION:
+  case COMMAND_LARGE_TRANSACTION:
   case COMMAND_BATCH:
   /* The others change no document. They are named so that the compiler asks about a new type. */
   case COMMAND_ONCE:

@@ -32,7 +32,7 @@ struct footprint {
   struct mark *marks;           /* a hash table of collections and documents; owned */
   size_t marks_n, marks_max;    /* marks_max is a power of two */
   struct footprint_list *lists; /* owned */
-  size_t lists_n;
+  size_t lists_n, lists_max;
 
   uint64_t index;                   /* of the last entry that was begun */
   struct coracle_raft_entry *entry; /* a reference to that entry until it is done, or NULL */

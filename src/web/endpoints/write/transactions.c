@@ -47,6 +47,8 @@ enum {
   CHAIN_BYTES_MAX = 2 * 1024 * 1024, /* a patch waits while its document's pending patches are this large */
   INDEX_POLL_MS = 50,                /* between two looks at an index that the checks wait for */
   CHECK_ATTEMPTS_MAX = 64,           /* how often writes under way may make the checks start again */
+  LOOKUP_UNITS = 128,                /* cost of finding the base of one write, or of proposing it */
+  BUCKETS = 256,                     /* of the hash table that finds two writes to one document */
 };
 
 /* One write of a transaction. For a patch, the command has no body until the patch has been applied. */
@@ -55,6 +57,7 @@ struct operation {
   struct command command;       /* points into the request text, `names`, `document` and `patched` */
   struct bytes names;           /* the collection name followed by the id; owned */
   struct new_document document; /* the document of a put or post */
+  uint16_t same_bucket;         /* 1 + the index of the previous write in its bucket, or 0 */
 
   bool is_patch;                /* if so, the precondition in `command` is checked against `base` */
   enum json_patch_kind kind;    /* merge patch or JSON patch */
@@ -87,6 +90,7 @@ struct transaction {
   uint64_t pending_index;  /* the newest pending write that the last attempt built on; 0 if none */
   bool has_bases;          /* an attempt is under way */
   size_t at;               /* index of the operation being patched */
+  size_t validated_n;      /* number of writes that have passed their schemas in this attempt */
   size_t patched_bytes;    /* total size of the documents patched so far */
   struct patcher patcher;  /* applies the patch of operation `at` */
   struct conformance conformance;
@@ -98,8 +102,10 @@ struct transaction {
   uint64_t blocking_order;  /* replica_proposal_order() when it found that entry */
   uint64_t behind_until_ms; /* while the checks lag behind the log, the time to give up; otherwise 0 */
   size_t parsed_n;          /* number of writes and checks */
+  size_t parsed_bytes;      /* the memory that the parsed writes own */
   size_t operations_n, operations_max;
-  struct operation operations[]; /* the writes; has room for operations_max */
+  struct operation *operations; /* the writes; owned; has room for operations_max */
+  uint16_t buckets[];           /* only if is_transaction: 1 + the index of each bucket's last write, or 0 */
 };
 
 /* ---- Reading an operation of a transaction ----
@@ -251,9 +257,33 @@ static bool read_write(struct exchange *x, const struct slice fields[FIELDS_N], 
   return read_operation_body(x, fields[FIELD_BODY], method, op, error);
 }
 
-static bool have_same_document(const struct operation *a, const struct operation *b) {
-  return slice_equal(a->command.id, b->command.id) &&
-         slice_equal(a->command.collection, b->command.collection);
+static struct operation *add_operation(struct transaction *c) {
+  if (c->operations_n == c->operations_max) {
+    c->operations_max = 2 * c->operations_max + 1;
+    c->operations = memory_realloc(c->operations, c->operations_max * sizeof *c->operations);
+  }
+  c->operations[c->operations_n] = (struct operation){0};
+  return &c->operations[c->operations_n++];
+}
+
+/* Enters the last write into the hash table. Returns an earlier write to the same document, or NULL. */
+static const struct operation *find_duplicate(const struct exchange *x, struct transaction *c) {
+  struct operation *op = &c->operations[c->operations_n - 1];
+  const struct slice collection = op->command.collection, id = op->command.id;
+  const uint64_t hash =
+      3 * api_keyed_hash(x->api, collection.at, collection.n) + api_keyed_hash(x->api, id.at, id.n);
+  op->same_bucket = c->buckets[hash % BUCKETS];
+  c->buckets[hash % BUCKETS] = (uint16_t)c->operations_n;
+  while (op->same_bucket != 0) {
+    op = &c->operations[op->same_bucket - 1];
+    if (slice_equal(op->command.id, id) && slice_equal(op->command.collection, collection)) return op;
+  }
+  return NULL;
+}
+
+static bool reject_surplus(const char *what, unsigned limit, struct error *error) {
+  return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                   "A transaction can have at most %s %s; split it into several.", GROUPED(limit), what);
 }
 
 /* Parses the next operation from validated JSON. */
@@ -266,20 +296,25 @@ static bool read_operation(struct exchange *x, struct transaction *c, struct sli
   if (method >= METHODS_N)
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
                      "An operation's method must be \"put\", \"post\", \"patch\", \"delete\" or \"check\".");
-  if (method == METHOD_CHECK) return checks_add(&c->checks, x, value, position, budget, error);
+  if (method == METHOD_CHECK) {
+    if (position - c->operations_n == CHECKS_MAX) return reject_surplus("checks", CHECKS_MAX, error);
+    return checks_add(&c->checks, x, value, position, budget, error);
+  }
+  if (c->operations_n == COMMAND_TRANSACTION_MAX)
+    return reject_surplus("writes", COMMAND_TRANSACTION_MAX, error);
 
-  struct operation *op = &c->operations[c->operations_n++];
+  struct operation *op = add_operation(c);
   op->position = position;
   budget_spend(budget, OPERATION_UNITS);
   if (!read_write(x, fields, method, op, error)) return false;
   c->has_patches = c->has_patches || op->is_patch;
-  for (const struct operation *other = c->operations; other < op; other++)
-    if (have_same_document(other, op))
-      return error_set(error, PROBLEM_DUPLICATE_OPERATION,
-                       "Operation %zu (the first is 0) targets the same document as this operation; combine "
-                       "the two operations into one.",
-                       other->position);
-  return true;
+  c->parsed_bytes += op->names.capacity + op->document.own_id.capacity + op->document.storage.capacity;
+  const struct operation *other = find_duplicate(x, c);
+  return other == NULL ||
+         error_set(error, PROBLEM_DUPLICATE_OPERATION,
+                   "Operation %zu (the first is 0) targets the same document as this operation; combine "
+                   "the two operations into one.",
+                   other->position);
 }
 
 /* ---- Responses ---- */
@@ -398,7 +433,7 @@ static void end_attempt(struct transaction *c) {
     op->command.stamp = 0;
   }
   c->has_bases = false;
-  c->at = 0;
+  c->at = c->validated_n = 0;
 }
 
 static enum api_action start_again(struct exchange *x, struct transaction *c) {
@@ -591,8 +626,8 @@ static uint64_t growth_bytes_of(const struct exchange *x, const struct operation
   return command->body.n > op->base.body.n ? command->body.n - op->base.body.n : 0;
 }
 
-static enum api_action propose(struct exchange *x, struct transaction *c) {
-  struct command operations[COMMAND_TRANSACTION_MAX];
+/* `operations` has room for a command for each write. */
+static enum api_action propose(struct exchange *x, struct transaction *c, struct command *operations) {
   struct error error;
   uint64_t growth_bytes = 0;
   for (size_t i = 0; i < c->operations_n; i++) {
@@ -634,14 +669,26 @@ static enum api_action refuse_violation(struct exchange *x, struct transaction *
   return confirm_refusal(x, c);
 }
 
-static enum api_action validate_and_propose(struct exchange *x, struct transaction *c, size_t *budget) {
+static enum api_action validate_and_propose(struct exchange *x, struct transaction *c, bool has_old_bases,
+                                            size_t *budget) {
+  const bool is_resumed = c->validated_n > 0;
   struct error error;
-  for (struct operation *op = c->operations; op < c->operations + c->operations_n; op++) {
+  for (; c->validated_n < c->operations_n; c->validated_n++) {
+    struct operation *op = &c->operations[c->validated_n];
     const enum schema_result result = conformance_step(&c->conformance, x, &op->command, budget, &error);
     if (result == SCHEMA_MORE) return API_WORKING;
     if (result == SCHEMA_INVALID) return refuse_violation(x, c, op, &error);
   }
-  return propose(x, c);
+  /* A schema may have changed since an earlier slice. Otherwise this pass only compares stamps. */
+  c->validated_n = 0;
+  if (is_resumed) return validate_and_propose(x, c, has_old_bases, budget);
+
+  budget_spend(budget, c->operations_n * LOOKUP_UNITS);
+  if (has_old_bases && !refresh_bases(x, c)) return start_again(x, c);
+  struct command *operations = memory_alloc(c->operations_n * sizeof *operations);
+  const enum api_action action = propose(x, c, operations);
+  free(operations);
+  return action;
 }
 
 static enum api_action apply_patches(struct exchange *x, struct transaction *c, size_t *budget) {
@@ -649,12 +696,14 @@ static enum api_action apply_patches(struct exchange *x, struct transaction *c, 
   struct error error;
   if (!is_resumed) {
     const enum api_action action = begin_attempt(x, c);
+    budget_spend(budget, c->operations_n * LOOKUP_UNITS);
     if (!c->has_bases) return action;
   }
   if (x->view->memory_full && !write_require_space(x, 1)) return API_RESPONDED; /* patching needs memory */
-  for (; c->at < c->operations_n; c->at++) {
+  for (const size_t first = c->at; c->at < c->operations_n; c->at++) {
     struct operation *op = &c->operations[c->at];
     if (!op->is_patch) continue;
+    if (*budget == 0 && c->at > first) return API_WORKING;
     const struct patch_input input = {.kind = op->kind,
                                       .is_plain = op->is_plain,
                                       .patch = op->patch,
@@ -670,8 +719,7 @@ static enum api_action apply_patches(struct exchange *x, struct transaction *c, 
     c->patched_bytes += op->command.body.n; /* all results must fit into one log entry */
     if (c->patched_bytes > CORACLE_RAFT_ENTRY_BYTES_MAX) return refuse_too_large(x, c);
   }
-  if (is_resumed && c->stage == STAGE_BUILDING && !refresh_bases(x, c)) return start_again(x, c);
-  return validate_and_propose(x, c, budget);
+  return validate_and_propose(x, c, is_resumed && c->stage == STAGE_BUILDING, budget);
 }
 
 /* ---- Checks ---- */
@@ -741,7 +789,7 @@ static enum api_action check_and_write(struct exchange *x, struct transaction *c
     if (!has_writes) return respond_success(x, c, &(struct store_result){.revision = outcome.index});
   }
   if (c->has_patches) return apply_patches(x, c, budget);
-  return replay_if_key_known(x, c) ? API_RESPONDED : validate_and_propose(x, c, budget);
+  return replay_if_key_known(x, c) ? API_RESPONDED : validate_and_propose(x, c, false, budget);
 }
 
 /* ---- The job ---- */
@@ -749,15 +797,18 @@ static enum api_action check_and_write(struct exchange *x, struct transaction *c
 static enum api_action read_operations(struct exchange *x, struct transaction *c, size_t *budget) {
   struct slice value;
   struct error error;
-  while (c->parsed_n < c->operations_max && json_next_element(&c->left, &value)) {
+  while (json_next_element(&c->left, &value)) {
     if (!read_operation(x, c, value, budget, &error))
       return reject_invalid_operation(x, c, c->parsed_n - 1, &error);
     budget_spend(budget, value.n);
     if (*budget == 0) return API_WORKING;
   }
-  if (c->parsed_n == 0 || json_next_element(&c->left, &value))
-    return respond_problem(&x->response, PROBLEM_INVALID_TRANSACTION,
-                           "A transaction must have 1 to %d operations.", COMMAND_TRANSACTION_MAX);
+  if (c->parsed_n == 0)
+    return respond_problem(&x->response, PROBLEM_INVALID_TRANSACTION, "A transaction needs an operation.");
+  /* Checks count too: a retry may reach any member as its leader, and an older one would reject it. */
+  if (c->parsed_n > COMMAND_SMALL_TRANSACTION_MAX &&
+      !require_protocol_version(x, PROTOCOL_LARGE_TRANSACTIONS, &error))
+    return respond_error(&x->response, &error);
   c->stage = STAGE_BUILDING;
   return check_and_write(x, c, budget);
 }
@@ -765,7 +816,7 @@ static enum api_action read_operations(struct exchange *x, struct transaction *c
 /* Patched documents count twice: for the log and for the response. */
 static void count_memory(struct transaction *c) {
   const size_t working_bytes = c->patcher.text_bytes + 2 * c->patched_bytes;
-  c->job.bytes = c->operations_max * sizeof c->operations[0] + c->text.capacity +
+  c->job.bytes = c->operations_max * sizeof c->operations[0] + c->text.capacity + c->parsed_bytes +
                  checks_memory_bytes(c->checks) + conformance_memory_bytes(&c->conformance) +
                  (working_bytes > 2 * c->reserved_bytes ? working_bytes : 2 * c->reserved_bytes);
 }
@@ -839,6 +890,7 @@ static void release(struct job *job) {
   checks_free(c->checks, job->replica);
   refusal_close(&c->refusal);
   bytes_close(&c->text);
+  free(c->operations);
   free(c);
 }
 
@@ -846,11 +898,10 @@ static void release(struct job *job) {
 
 static const struct job_type change_type = {step, result, release};
 
-static struct transaction *transaction_new(struct exchange *x, struct slice text, size_t operations_max) {
-  struct transaction *c = memory_zalloc(sizeof *c + operations_max * sizeof c->operations[0]);
+static struct transaction *transaction_new(struct exchange *x, struct slice text, size_t buckets_n) {
+  struct transaction *c = memory_zalloc(sizeof *c + buckets_n * sizeof c->buckets[0]);
   bytes_append_slice(&c->text, text);
   c->began_ms = x->view->now_ms;
-  c->operations_max = operations_max;
   count_memory(c);
   return c;
 }
@@ -858,15 +909,15 @@ static struct transaction *transaction_new(struct exchange *x, struct slice text
 /* `text` is the patch, or the document. */
 static struct transaction *single_write_new(struct exchange *x, const struct command *command,
                                             struct slice text) {
-  struct transaction *c = transaction_new(x, text, 1);
-  struct operation *op = &c->operations[0];
+  struct transaction *c = transaction_new(x, text, 0);
+  struct operation *op = add_operation(c);
   bytes_append_slice(&op->names, command->collection);
   bytes_append_slice(&op->names, command->id);
   const char *names = (const char *)op->names.data;
   op->command = *command;
   op->command.collection = (struct slice){names, command->collection.n};
   op->command.id = (struct slice){names + command->collection.n, command->id.n};
-  c->operations_n = 1;
+  count_memory(c);
   c->stage = STAGE_BUILDING;
   return c;
 }
@@ -909,10 +960,7 @@ enum api_action transaction_post(struct exchange *x) {
                                   "if_none_match in its operations.") ||
       !body_require_json(x))
     return API_RESPONDED;
-  /* Parsing ends at the first invalid operation, and no valid one is as short as this. */
-  const size_t operations_max = x->body.n / strlen("{'method':'put','path':'c/d'}") + 1;
-  struct transaction *c =
-      transaction_new(x, json_trim(x->body), smaller_of(operations_max, COMMAND_TRANSACTION_MAX));
+  struct transaction *c = transaction_new(x, json_trim(x->body), BUCKETS);
   c->job.postpone = postpone;
   c->is_transaction = true;
   if (!find_operations(x, slice_of_bytes(&c->text), &operations) || !idempotency_claim_key(x, NULL)) {

@@ -168,7 +168,7 @@ enum writer_status writer_propose(struct bulk_writer *w, struct exchange *x, enu
   const bool is_single = type != COMMAND_BATCH && type != COMMAND_TRANSACTION;
   assert(w->ready_n > 0 && w->ready_n <= w->n && (!is_single || w->ready_n == 1));
   assert(!patcher_is_open(&w->patcher)); /* other patches would wait for the commit */
-  if (type == COMMAND_TRANSACTION) batch.operations_n = smaller_of(w->ready_n, COMMAND_TRANSACTION_MAX);
+  if (type == COMMAND_TRANSACTION) batch.operations_n = smaller_of(w->ready_n, COMMAND_SMALL_TRANSACTION_MAX);
   for (size_t i = 0; i < batch.operations_n; i++) {
     const struct write *write = &w->writes[i];
     make_command(write, &commands[i]);

@@ -1,0 +1,93 @@
+/* Updates the indexes for a large transaction in several steps, before its documents change in one.
+ *
+ * The entry is committed, and its conditions hold. No other entry is applied meanwhile, no record moves, and
+ * no index is built. Readers see nothing of the transaction: views get the indexes from before it, and
+ * lookups in unique indexes still find the old documents (unique.c). */
+#include "store/internal.h"
+
+#include "base/memory.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+struct staged_transaction {
+  uint64_t revision;
+  struct declared_indexes indexes_before;
+  struct unique_update unique;
+  size_t indexed_n;               /* changes that the other indexes have got */
+  struct unique_change changes[]; /* unique.n of them; their new records are owned */
+};
+
+bool staged_is_needed(const struct store *store, const struct command *command) {
+  enum { UPDATES_MAX = 512 }; /* one turn has time to update an index so often */
+  struct slice left = command->encoded_operations;
+  size_t updates = 0;
+  if (command->type != COMMAND_TRANSACTION || store->indexes.n == 0) return false;
+  if (command_is_large_transaction(command)) return true;
+  if (command->operations_n * STORE_INDEXES_OF_ONE_MAX <= UPDATES_MAX) return false;
+  for (struct command write; command_next(&left, &write);)
+    updates += store_count_collection_indexes(store, write.collection);
+  return updates > UPDATES_MAX;
+}
+
+void staged_begin(struct store *store, uint64_t revision, const struct unique_change *changes, size_t n) {
+  assert(store->staged == NULL && store->indexes.scans.n == 0);
+  struct staged_transaction *s = memory_zalloc(sizeof *s + n * sizeof *changes);
+  memcpy(s->changes, changes, n * sizeof *changes);
+  s->revision = revision;
+  s->indexes_before = declared_indexes_share(&store->indexes, true);
+  s->unique = (struct unique_update){.changes = s->changes, .n = n};
+  store->staged = s;
+  store->indexes.work += n;
+}
+
+bool staged_free_old_indexes(struct store *store, size_t operations) {
+  enum { RELEASED_PER_OPERATION = 16 }; /* most nodes are still shared, and only lose a reference */
+  if (store->old_indexes.n == 0) return true;
+  store->indexes.work += operations;
+  return declared_indexes_free_step(&store->old_indexes, operations * RELEASED_PER_OPERATION);
+}
+
+bool staged_step(struct store *store, uint64_t revision, size_t work_max) {
+  struct staged_transaction *s = store->staged;
+  struct declared_indexes *indexes = &store->indexes;
+  assert(s->revision == revision && work_max < SIZE_MAX);
+  /* A series of large transactions leaves no other time for freeing. */
+  if (!staged_free_old_indexes(store, work_max)) return false;
+  if (!unique_update_step(store, &s->unique, work_max)) return false;
+  for (; s->unique.violation.record == NULL && s->indexed_n < s->unique.n; s->indexed_n++) {
+    if (indexes->work >= work_max) return false;
+    declared_indexes_apply_write(indexes, s->changes[s->indexed_n].old, s->changes[s->indexed_n].record);
+  }
+  return indexes->work < work_max;
+}
+
+const struct declared_indexes *store_visible_indexes(const struct store *store) {
+  return store->staged != NULL ? &store->staged->indexes_before : &store->indexes;
+}
+
+static void end_staging(struct store *store) {
+  assert(store->old_indexes.n == 0);
+  unique_update_end(store);
+  store->old_indexes = store->staged->indexes_before;
+  free(store->staged);
+  store->staged = NULL;
+}
+
+size_t staged_end(struct store *store, struct unique_change *changes, struct store_operation *violation) {
+  const struct unique_update unique = store->staged->unique;
+  memcpy(changes, unique.changes, unique.n * sizeof *changes);
+  *violation = unique.violation;
+  end_staging(store);
+  return unique.accepted_n;
+}
+
+bool staged_free_step(struct store *store, size_t records) {
+  struct staged_transaction *s = store->staged;
+  if (!declared_indexes_free_step(&store->old_indexes, records)) return false;
+  if (s == NULL) return true;
+  for (size_t i = 0; i < s->unique.n; i++) store_record_unref(s->changes[i].record);
+  store_record_unref(s->unique.violation.record);
+  end_staging(store);
+  return declared_indexes_free_step(&store->old_indexes, records);
+}
