@@ -88,8 +88,8 @@ struct defragment_result store_defragment_step(struct store *store, struct slab_
   const size_t trees_n = RECORD_TREES + 2 * store->indexes.n;
   const uint64_t bytes_before = memory_in_use(store);
   const struct step step = {store, mover, store->indexes.work + operations, bytes_before + kept_bytes_max};
-  /* The next entry finds the documents that were scanned for it by their addresses. */
-  if (store->indexes.scans.n > 0) return (struct defragment_result){0};
+  /* The next entry finds the documents that were scanned or staged for it by their addresses. */
+  if (store->indexes.scans.n > 0 || store->staged != NULL) return (struct defragment_result){0};
 
   declared_indexes_unshare(&store->indexes);
   while (cursor->tree < trees_n && !is_over(&step)) {

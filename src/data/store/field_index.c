@@ -332,7 +332,7 @@ void declared_indexes_apply_write(struct declared_indexes *m, const struct store
                                   const struct store_record *record) {
   /* An entry is applied in one turn. Once it has taken so many operations, it leaves its words for later. */
   enum { ENTRY_WORK_MAX = 768 };
-  if (m->n == 0) return;
+  if (m->n == 0 || m->is_ahead) return;
   const struct store_record *any = old != NULL ? old : record;
   const struct slice collection = store_record_collection(any), id = store_record_id(any);
   const size_t first = find_index_position(m, collection, (struct slice){0});
@@ -450,7 +450,8 @@ size_t store_build_indexes_step(struct store *store, size_t operations) {
     m->may_have_work = false;
     return 0;
   }
-  if (operations == 0) return 0;
+  if (operations == 0 || store->staged != NULL) return 0;
+  if (!staged_free_old_indexes(store, operations)) return store_take_index_work_count(store);
   declared_indexes_unshare(m);
   const size_t until = m->work + operations;
   if (m->removed_n > 0) {
@@ -468,7 +469,7 @@ bool store_index_work_is_done(const struct store *store) {
   for (size_t i = 0; store->indexes.may_have_work && i < store->indexes.n; i++)
     if (is_building(&store->indexes.all[i]) || word_index_has_pending(&store->indexes.all[i].contents.words))
       return false;
-  return store->indexes.removed_n == 0;
+  return store->indexes.removed_n == 0 && store->old_indexes.n == 0;
 }
 
 size_t store_count_index_builds(const struct store *store) {
