@@ -9,8 +9,10 @@
  *   record_tree.c   the tree in which records lie in order
  *   field_index.c   indexes on fields: declarations, writes and memory
  *   index_build.c   builds their contents in bulk
+ *   numeric_ids.c   which collections have numbers as ids
  *   unique.c        unique indexes: their tables and checks
  *   unique_values.c the values of a document in a unique index
+ *   staged.c        updates all indexes ahead of a large transaction
  *   expiring.c      the clock, and such a tree in the order of time
  *   view.c          the whole store as of one revision
  *   defragment.c    moves records and nodes out of sparse slabs
@@ -229,8 +231,9 @@ struct declared_indexes {
   struct index_budget budget; /* less what was built since it was given */
   size_t work;        /* done since store_take_index_work_count(), in operations that would take as long */
   struct queue scans; /* of struct document_scan: documents that the next entry removes or replaces */
-  size_t scanned_operations; /* of that entry, so many have been looked at */
-  bool is_ahead;             /* the indexes have got the current writes already (staged.c) */
+  size_t scanned_operations;      /* of that entry, so many have been looked at */
+  bool is_ahead;                  /* the indexes have got the current writes already (staged.c) */
+  struct record_tree numeric_ids; /* see numeric_ids.h */
 };
 
 /* Returns a count of 1, which its last owner frees. */
@@ -443,7 +446,7 @@ void deletions_add(struct deletions *, uint64_t revision, struct slice collectio
 
 /* How far a pass has come. All zero: at its beginning. */
 struct defragment_cursor {
-  size_t tree;                 /* the trees of records come first, and then two for each index */
+  size_t tree;                 /* the trees of records come first, and then those of each index */
   struct bytes collection, id; /* in a tree of records: the last one that was passed; owned */
   uint64_t rank;               /* in a tree of an index: the next entry */
 };
