@@ -279,10 +279,21 @@ void value_key_of(struct value_key *key, struct slice value) {
     key->n = (uint8_t)(1 + json_number_key(value, key->bytes + 1, VALUE_KEY_BYTES_MAX - 1));
 }
 
+void value_key_in_order(struct value_key *key, struct slice value, bool is_caseless) {
+  if (!is_caseless || !is_string(value)) {
+    value_key_of(key, value);
+    return;
+  }
+  struct bytes folded = {0};
+  fold_beginning(value, &folded);
+  key_of_text(key, slice_of_bytes(&folded));
+  bytes_close(&folded);
+}
+
 /* Numbers out of all proportion have a power that no other number has: json_number_key(). */
 bool value_key_is_exact(struct slice key) {
   const uint8_t *bytes = (const uint8_t *)key.at;
-  if (key.n == VALUE_KEY_BYTES_MAX || bytes[0] == KEY_UNKNOWN) return false;
+  if (key.n == VALUE_KEY_BYTES_MAX || bytes[0] <= KEY_UNKNOWN) return false;
   return bytes[0] != KEY_NUMBER || key.n < 4 || bytes[2] != bytes[3] ||
          (bytes[2] != 0 && bytes[2] != UINT8_MAX);
 }
@@ -393,4 +404,45 @@ bool range_of_condition(const struct condition *c, size_t i, struct key_range *r
   *to = *from;
   if (is_least) go_to_end(to);
   return key_of_operand(o, as_text, is_least ? from : to);
+}
+
+/* ---- Ranges of caseless keys ---- */
+
+static void caseless_key_of_text(struct value_key *key, struct slice text) {
+  struct bytes folded = {0};
+  bytes_append(&folded, text.at, (size_t)smaller_of(text.n, ORDER_CASELESS_BYTES_MAX));
+  search_fold(&folded, 0);
+  key_of_text(key, slice_of_bytes(&folded));
+  bytes_close(&folded);
+}
+
+/* Returns the leading characters that fold the same whatever follows. A mark can join <, = and >, but no
+ * other character of ASCII. */
+static struct slice stable_beginning(struct slice text) {
+  size_t n = 0;
+  while (n < text.n && (uint8_t)text.at[n] < 0x80 && (text.at[n] < '<' || text.at[n] > '>')) n++;
+  return (struct slice){text.at, n};
+}
+
+size_t caseless_ranges_of_condition(const struct condition *c) {
+  if (c->op == OPERATOR_EQ_CASELESS || c->op == OPERATOR_STARTS_WITH) return c->operands_n;
+  return ranges_of_condition(c);
+}
+
+bool caseless_range_of_condition(const struct condition *c, size_t i, struct key_range *range) {
+  if (c->op != OPERATOR_EQ_CASELESS) {
+    if (!range_of_condition(c, i, range)) return false;
+    if (range->from.bytes[0] != KEY_STRING) return true;
+    i /= 2; /* an operand has one range for strings, and one for other values */
+  }
+  const bool is_equality = c->op == OPERATOR_EQ || c->op == OPERATOR_EQ_CASELESS;
+  struct slice text = slice_of_bytes(&c->operands[i].text);
+  if (c->op == OPERATOR_PREFIX || c->op == OPERATOR_STARTS_WITH)
+    text = stable_beginning(text);
+  else if (!is_equality)
+    text.n = 0; /* comparisons go by bytes, so any string may meet them */
+  caseless_key_of_text(&range->from, text);
+  range->to = range->from;
+  if (!is_equality) go_to_end(&range->to);
+  return true;
 }

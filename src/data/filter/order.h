@@ -79,7 +79,8 @@ struct value_key {
 
 /* The first byte of a key. */
 enum key_rank {
-  KEY_UNKNOWN = 1, /* the value has not been looked up, and may be any */
+  KEY_DEFERRED, /* like KEY_UNKNOWN, until the index has time for the document */
+  KEY_UNKNOWN,  /* the value has not been looked up, and may be any */
   KEY_NULL,
   KEY_FALSE,
   KEY_TRUE,
@@ -93,6 +94,8 @@ enum key_rank {
 void value_key_first(struct value_key *, enum key_rank);
 /* Makes the key of a value in a JSON text. With .at == NULL: MISSING. */
 void value_key_of(struct value_key *, struct slice value);
+/* The same for either order. Strings that are equal in the caseless order have the same caseless key. */
+void value_key_in_order(struct value_key *, struct slice value, bool is_caseless);
 
 static inline struct slice value_key_slice(const struct value_key *key) {
   return (struct slice){(const char *)key->bytes, key->n};
@@ -112,5 +115,8 @@ size_t ranges_of_condition(const struct condition *);
 /* Makes the i-th range, or returns false if there is none of that number. Ranges are in no order, and may be
  * the same. */
 bool range_of_condition(const struct condition *, size_t i, struct key_range *);
+/* The same two for caseless keys. A range of strings also has values that do not meet the operator. */
+size_t caseless_ranges_of_condition(const struct condition *);
+bool caseless_range_of_condition(const struct condition *, size_t i, struct key_range *);
 
 #endif

@@ -2,6 +2,11 @@
  * up by key, so a key must depend only on the document and the index, not on what else the scan looks for. */
 #include "index/field_entries.h"
 
+#include <assert.h>
+#include <stdlib.h>
+
+enum { OPERATION_UNITS = 256 }; /* this many units take as long as one store operation */
+
 /* ---- Values ---- */
 
 /* To keep writes fast, the scan of a document stops after WALK_STEPS_MAX steps. A step is one byte outside
@@ -55,7 +60,6 @@ static uint64_t scan_for_values(struct json_finder *finder, const char *end, siz
 
 size_t field_values_find(struct field_values *values, const struct json_paths *paths,
                          const struct store_record *record) {
-  enum { OPERATION_UNITS = 256 }; /* this many scan units take as long as one store operation */
   struct json_finder finder;
   size_t units = 0;
   values->record = record;
@@ -86,143 +90,256 @@ static bool have_same_keys(const struct field_values *a, const struct field_valu
   return true;
 }
 
+/* Returns the value at a path in which * is a name. .at is NULL if there is none. */
+static struct slice follow_names(struct slice value, struct json_path path, size_t *units) {
+  struct json_paths paths;
+  struct json_finder finder;
+  if (path.n == 0) return value;
+  if (value.at == NULL || json_type(value) < JSON_ARRAY) return (struct slice){0};
+  if (json_type(value) == JSON_ARRAY && path.steps[0].index == SIZE_MAX) return (struct slice){0};
+  paths.paths[0] = path;
+  paths.n = 1;
+  json_finder_begin(&finder, &paths, value);
+  scan_for_values(&finder, finder.end, units);
+  return finder.found[0];
+}
+
 /* ---- Keys ---- */
 
-/* The encoded values from which all keys of one document in one index are built. */
-struct key_parts {
-  struct value_key fields[INDEX_FIELDS_MAX];
-  size_t fields_n;                               /* 0 if there is no document */
-  struct value_key elements[INDEX_ELEMENTS_MAX]; /* array elements; each is the first part of one key */
-  size_t elements_n;
+/* The keys of one document in one tree, in order. In the tree of elements they differ in one part. */
+struct key_set {
+  size_t n;
+  struct value_key parts[INDEX_FIELDS_MAX];
+  size_t parts_n;
+  struct bytes elements; /* of struct value_key: that part of each key, or empty; owned */
+  size_t element_part;   /* its position */
+  enum { ARRAY_SHORT, ARRAY_LONG, ARRAY_DEFERRED } array;
+  size_t units; /* the work of finding the keys */
 };
 
-static bool parts_equal(const struct value_key *a, const struct value_key *b) {
-  return a == b || slice_equal(value_key_slice(a), value_key_slice(b));
+static struct value_key *elements_of(const struct key_set *keys) {
+  return (struct value_key *)(void *)keys->elements.data;
 }
 
-/* Returns the position of `part` in `parts`, or `n` if it is not there. */
-static size_t find_key_part(const struct value_key *parts, size_t n, const struct value_key *part) {
-  size_t i = 0;
-  while (i < n && !parts_equal(&parts[i], part)) i++;
-  return i;
+static const struct value_key *key_part(const struct key_set *keys, size_t key, size_t part) {
+  return keys->elements.n > 0 && part == keys->element_part ? &elements_of(keys)[key] : &keys->parts[part];
 }
 
-static void set_elements_unknown(struct key_parts *parts) {
-  value_key_first(&parts->elements[0], KEY_UNKNOWN);
-  parts->elements_n = 1;
+static struct slice make_key(const struct key_set *keys, size_t i, struct field_key *key) {
+  field_key_clear(key);
+  for (size_t part = 0; part < keys->parts_n; part++) field_key_append(key, key_part(keys, i, part));
+  return field_key_slice(key);
 }
 
-static void encode_array_elements(struct key_parts *parts, struct slice array) {
-  struct json_cursor cursor = json_open(array);
-  struct slice element;
-  for (size_t seen = 0; json_next_element(&cursor, &element); seen++) {
-    if (seen == INDEX_ELEMENTS_MAX) {
-      set_elements_unknown(parts);
-      return;
-    }
-    struct value_key *key = &parts->elements[parts->elements_n];
-    value_key_of(key, element);
-    const bool is_new = find_key_part(parts->elements, parts->elements_n, key) == parts->elements_n;
-    if (is_new && key->bytes[0] != KEY_CONTAINER) parts->elements_n++;
+static int compare_parts(const void *a, const void *b) {
+  return slice_compare(value_key_slice(a), value_key_slice(b));
+}
+
+/* Compares two keys as their trees do. */
+static int compare_keys(const struct key_set *a, size_t i, const struct key_set *b, size_t j) {
+  for (size_t part = 0; a != b && part < a->parts_n; part++) {
+    const int order = compare_parts(key_part(a, i, part), key_part(b, j, part));
+    if (order != 0 || !value_key_is_exact(value_key_slice(key_part(a, i, part)))) return order;
   }
+  return 0;
 }
 
-static void encode_key_parts(struct key_parts *parts, struct field_span fields,
-                             const struct field_values *values) {
-  parts->fields_n = parts->elements_n = 0;
-  if (values->record == NULL) return;
+static void key_set_init(struct key_set *keys) {
+  keys->n = keys->parts_n = keys->element_part = keys->units = 0;
+  keys->elements = (struct bytes){0};
+  keys->array = ARRAY_SHORT;
+}
+
+/* Replaces the keys with one that stands for any value: KEY_UNKNOWN or KEY_DEFERRED. */
+static void set_placeholder(struct key_set *keys, enum key_rank rank) {
+  value_key_first(&keys->parts[0], rank);
+  keys->n = keys->parts_n = 1;
+  keys->elements.n = 0;
+  if (rank == KEY_DEFERRED) keys->array = ARRAY_DEFERRED;
+}
+
+/* Adds each value that the path leads to. Returns false once there are more than `max`, or if a * meets a
+ * field of that name: a filter on the path finds that field, but `any` and `contains` do not. */
+static bool add_elements(struct key_set *keys, struct slice value, struct json_path path, size_t max) {
+  enum { BYTES_PER_UNIT = 4 };
+  size_t names = 0;
+  while (names < path.n && !slice_is(path.steps[names].name, "*")) names++;
+  value = follow_names(value, (struct json_path){path.steps, names}, &keys->units);
+  if (value.at == NULL) return true;
+  if (names == path.n) {
+    value_key_of((void *)bytes_reserve(&keys->elements, sizeof(struct value_key)), value);
+    keys->elements.n += sizeof(struct value_key);
+    return ++keys->n <= max;
+  }
+  if (json_type(value) != JSON_ARRAY)
+    return follow_names(value, (struct json_path){path.steps + names, 1}, &keys->units).at == NULL;
+  const struct json_path rest = {path.steps + names + 1, path.n - names - 1};
+  struct json_cursor cursor = json_open(value);
+  for (struct slice element; json_next_element(&cursor, &element);) {
+    keys->units += 1 + element.n / BYTES_PER_UNIT;
+    if (!add_elements(keys, element, rest, max)) return false;
+  }
+  return true;
+}
+
+size_t field_of_elements(const struct json_path *fields, size_t n) {
+  for (size_t i = 0; i < n; i++)
+    if (field_wildcard_steps(fields[i]).n > 0) return i;
+  return 0;
+}
+
+/* Finds the elements, in any order. Returns false if there are none, or a placeholder stands for them. */
+static bool find_elements(struct key_set *keys, struct field_span fields, const struct field_values *values,
+                          bool defers) {
+  keys->element_part = field_of_elements(fields.paths, fields.n);
+  const struct slice array = values->found[fields.first + keys->element_part];
+  if (array.at == NULL || json_type(array) < JSON_ARRAY) return false;
+  struct json_step wildcard = {slice_of("*"), SIZE_MAX};
+  struct json_path path = field_wildcard_steps(fields.paths[keys->element_part]);
+  if (path.n == 0) path = (struct json_path){&wildcard, 1};
+
+  const bool is_large = array.n > SHORT_ARRAY_BYTES_MAX;
+  const bool has_all =
+      !(defers && is_large) &&
+      add_elements(keys, array, path, defers ? SHORT_ARRAY_ELEMENTS_MAX : INDEX_ELEMENTS_MAX);
+  if (is_large || keys->n > SHORT_ARRAY_ELEMENTS_MAX) keys->array = ARRAY_LONG;
+  if (has_all) return keys->n > 0;
+  set_placeholder(keys, defers && keys->array == ARRAY_LONG ? KEY_DEFERRED : KEY_UNKNOWN);
+  return false;
+}
+
+static void sort_distinct_elements(struct key_set *keys) {
+  enum { ELEMENT_UNITS = 16 };
+  struct value_key *elements = elements_of(keys);
+  const size_t n = keys->n;
+  keys->n = 1;
+  for (size_t part = 0; part < keys->element_part; part++)
+    if (!value_key_is_exact(value_key_slice(&keys->parts[part]))) return; /* all keys end there */
+  qsort(elements, n, sizeof *elements, compare_parts);
+  for (size_t i = 1; i < n; i++)
+    if (compare_parts(&elements[keys->n - 1], &elements[i]) != 0) elements[keys->n++] = elements[i];
+  keys->units += n * ELEMENT_UNITS;
+}
+
+/* Initialises `keys` with a document's keys in one tree. The caller closes keys->elements. */
+static void find_keys(struct key_set *keys, enum index_tree tree, struct field_span fields,
+                      const struct field_values *values, bool defers) {
+  key_set_init(keys);
+  if (values->record == NULL || (fields.trees >> tree & 1) == 0) return;
   if (!are_field_values_known(values, fields)) {
-    value_key_first(&parts->fields[0], KEY_UNKNOWN);
-    parts->fields_n = 1;
-    set_elements_unknown(parts);
+    set_placeholder(keys, KEY_UNKNOWN);
     return;
   }
-  const struct slice *found = values->found + fields.first;
-  for (size_t i = 0; i < fields.n; i++) value_key_of(&parts->fields[i], found[i]);
-  parts->fields_n = fields.n;
-  if (found->at != NULL && json_type(*found) == JSON_ARRAY) encode_array_elements(parts, *found);
-}
-
-static struct slice make_key(const struct value_key *first, const struct key_parts *parts,
-                             struct field_key *key) {
-  field_key_clear(key);
-  field_key_append(key, first);
-  for (size_t field = 1; field < parts->fields_n; field++) field_key_append(key, &parts->fields[field]);
-  return field_key_slice(key);
+  if (tree == TREE_ELEMENTS && !find_elements(keys, fields, values, defers)) return;
+  keys->parts_n = fields.n;
+  for (size_t i = 0; i < fields.n; i++) {
+    const struct slice value =
+        follow_names(values->found[fields.first + i], field_wildcard_steps(fields.paths[i]), &keys->units);
+    value_key_in_order(&keys->parts[i], value, tree == TREE_CASELESS);
+    if (tree == TREE_CASELESS) keys->units += order_caseless_units(value);
+  }
+  if (tree == TREE_ELEMENTS)
+    sort_distinct_elements(keys);
+  else
+    keys->n = 1;
 }
 
 /* ---- Entries ---- */
 
-/* The entries of one document in one tree. Their keys differ in the first part only. */
-struct entry_set {
-  const struct store_record *record;
-  const struct key_parts *parts;
-  const struct value_key *firsts;
-  size_t n;
-};
+/* Initialises `keys` with the placeholder. Returns true if the document has that entry. */
+static bool find_deferred_key(struct key_set *keys, const struct field_entries *entries,
+                              const struct store_record *record) {
+  if (entries->deferred_n == 0 || record == NULL) return false;
+  struct field_cursor cursor = {.tree = &entries->trees[TREE_ELEMENTS]};
+  struct field_key key;
+  key_set_init(keys);
+  set_placeholder(keys, KEY_DEFERRED);
+  const uint64_t rank = field_tree_rank(cursor.tree, make_key(keys, 0, &key), store_record_id(record));
+  return rank > 0 && field_cursor_document(&cursor, rank - 1) == record;
+}
 
-/* Replaces the entries `old` with `now`, and returns the number of changes. An entry whose key is unchanged
- * is just pointed to the new record, which costs far less than removing it and adding it again. */
-static size_t replace_tree_entries(struct field_tree *tree, struct entry_set old, struct entry_set now,
-                                   struct field_batch *batch) {
-  bool is_rest_equal = old.parts->fields_n == now.parts->fields_n;
-  for (size_t i = 1; is_rest_equal && i < old.parts->fields_n; i++)
-    is_rest_equal = parts_equal(&old.parts->fields[i], &now.parts->fields[i]);
-  uint64_t kept = 0; /* bit mask of the entries in `now` whose keys were also in `old` */
-  size_t changes = old.n;
-  for (size_t i = 0; i < old.n; i++) {
-    const size_t same = is_rest_equal ? find_key_part(now.firsts, now.n, &old.firsts[i]) : now.n;
-    kept |= UINT64_C(1) << same;
-    make_key(&old.firsts[i], old.parts,
-             field_batch_add(batch, tree, old.record, same < now.n ? now.record : NULL));
-  }
-  for (size_t i = 0; i < now.n; i++) {
-    if (kept >> i & 1) continue;
-    make_key(&now.firsts[i], now.parts, field_batch_add(batch, tree, NULL, now.record));
-    changes++;
+const struct store_record *field_entries_first_deferred(const struct field_entries *entries) {
+  assert(entries->deferred_n > 0);
+  return field_cursor_document(&(struct field_cursor){.tree = &entries->trees[TREE_ELEMENTS]}, 0);
+}
+
+/* Replaces the entries of `old` with those of `record`, and returns the number of changes. An entry whose key
+ * is unchanged is just pointed to the new record, which costs far less than removing it and adding it again.
+ */
+static size_t replace_tree_entries(struct field_tree *tree, const struct store_record *old,
+                                   const struct key_set *old_keys, const struct store_record *record,
+                                   const struct key_set *keys, struct field_batch *batch) {
+  size_t changes = 0;
+  for (size_t i = 0, j = 0; i < old_keys->n || j < keys->n; changes++) {
+    int order = (i == old_keys->n) - (j == keys->n);
+    if (order == 0) order = compare_keys(old_keys, i, keys, j);
+    if (order < 0)
+      make_key(old_keys, i, field_batch_add(batch, tree, old, NULL));
+    else if (order > 0)
+      make_key(keys, j, field_batch_add(batch, tree, NULL, record));
+    else if (old != record)
+      make_key(keys, j, field_batch_add(batch, tree, old, record));
+    i += order <= 0;
+    j += order >= 0;
   }
   return changes;
 }
 
 size_t field_entries_update(struct field_entries *entries, struct field_span fields,
                             const struct field_values *before, const struct field_values *after,
-                            struct field_batch *batch) {
-  struct key_parts other, now;
-  const struct key_parts *old = have_same_keys(before, after, fields) ? &now : &other;
-  encode_key_parts(&now, fields, after);
-  if (old == &other) encode_key_parts(&other, fields, before);
-  const size_t changes = replace_tree_entries(
-      &entries->values, (struct entry_set){before->record, old, old->fields, before->record != NULL},
-      (struct entry_set){after->record, &now, now.fields, after->record != NULL}, batch);
-  if (old->elements_n == 0 && now.elements_n == 0) return changes;
-  return changes +
-         replace_tree_entries(&entries->elements,
-                              (struct entry_set){before->record, old, old->elements, old->elements_n},
-                              (struct entry_set){after->record, &now, now.elements, now.elements_n}, batch);
+                            struct field_batch *batch, bool defers) {
+  const bool is_unchanged = have_same_keys(before, after, fields);
+  size_t changes = 0, units = 0;
+  for (enum index_tree tree = 0; tree < INDEX_TREES; tree++) {
+    if ((fields.trees >> tree & 1) == 0) continue;
+    struct key_set other, now, *old = &other;
+    find_keys(&now, tree, fields, after, defers);
+    if (tree == TREE_ELEMENTS && find_deferred_key(old, entries, before->record))
+      entries->deferred_n--;
+    else if (is_unchanged && now.array != ARRAY_DEFERRED)
+      old = &now;
+    else
+      find_keys(old, tree, fields, before, false);
+    entries->long_n = entries->long_n + (now.array == ARRAY_LONG) - (old->array == ARRAY_LONG);
+    entries->deferred_n += now.array == ARRAY_DEFERRED;
+    changes += replace_tree_entries(&entries->trees[tree], before->record, old, after->record, &now, batch);
+    units += now.units;
+    bytes_close(&now.elements);
+    if (old == &now) continue;
+    units += old->units;
+    bytes_close(&old->elements);
+  }
+  return changes + units / OPERATION_UNITS;
 }
 
-size_t field_entries_collect(const struct field_sorters *sorters, struct field_span fields,
-                             const struct field_values *values) {
+size_t field_entries_collect(struct field_entries *entries, struct field_sorter *const sorters[INDEX_TREES],
+                             struct field_span fields, const struct field_values *values) {
   _Static_assert((int)INDEX_ELEMENTS_MAX <= (int)SORTER_DOCUMENT_ENTRIES_MAX, "a sorter takes all elements");
   enum { ENTRY_UNITS = 16 };
-  struct key_parts parts;
-  struct field_key key;
-  encode_key_parts(&parts, fields, values);
-  field_sorter_add(sorters->values, make_key(&parts.fields[0], &parts, &key), values->record);
-  size_t units = ENTRY_UNITS + key.n;
-  for (size_t i = 0; i < parts.elements_n; i++) {
-    field_sorter_add(sorters->elements, make_key(&parts.elements[i], &parts, &key), values->record);
-    units += ENTRY_UNITS + key.n;
+  size_t units = 0;
+  for (enum index_tree tree = 0; tree < INDEX_TREES; tree++) {
+    struct key_set keys;
+    struct field_key key;
+    find_keys(&keys, tree, fields, values, false);
+    for (size_t i = 0; i < keys.n; i++) {
+      field_sorter_add(sorters[tree], make_key(&keys, i, &key), values->record);
+      units += ENTRY_UNITS + key.n;
+    }
+    units += keys.units;
+    entries->long_n += keys.array == ARRAY_LONG;
+    bytes_close(&keys.elements);
   }
   return units;
 }
 
 uint64_t field_entries_estimate_bytes(struct field_span fields, const struct field_values *values) {
-  struct key_parts parts;
-  struct field_key key;
-  encode_key_parts(&parts, fields, values);
-  uint64_t bytes = field_tree_entry_bytes(make_key(&parts.fields[0], &parts, &key));
-  for (size_t i = 0; i < parts.elements_n; i++)
-    bytes += field_tree_entry_bytes(make_key(&parts.elements[i], &parts, &key));
+  uint64_t bytes = 0;
+  for (enum index_tree tree = 0; tree < INDEX_TREES; tree++) {
+    struct key_set keys;
+    struct field_key key;
+    find_keys(&keys, tree, fields, values, false);
+    for (size_t i = 0; i < keys.n; i++) bytes += field_tree_entry_bytes(make_key(&keys, i, &key));
+    bytes_close(&keys.elements);
+  }
   return bytes;
 }

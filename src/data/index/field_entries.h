@@ -1,20 +1,35 @@
-/* Computes and updates a document's entries in a field index. store/field_index.h describes the entries. */
+/* Computes and updates a document's entries in a field index. store/field_index.h describes the entries.
+ *
+ * A log entry is applied in one turn, and may write hundreds of documents with long arrays. So the entries
+ * for a long array can be *deferred*: the document then has the single entry KEY_DEFERRED in the tree of
+ * elements, which makes it a candidate for every value. The store adds the real entries in later turns. It
+ * also defers them ahead of a log entry that would have to remove them. */
 #ifndef CORACLE_INDEX_FIELD_ENTRIES_H
 #define CORACLE_INDEX_FIELD_ENTRIES_H
 
 #include "index/field_sorter.h"
 #include "json/paths.h"
 
-enum { INDEX_ELEMENTS_MAX = 32 }; /* most elements of one array that are indexed individually */
-
-/* The two trees of a field index. An all-zero struct is empty. */
-struct field_entries {
-  struct field_tree values, elements;
+enum {
+  INDEX_ELEMENTS_MAX = 1024,     /* most elements of one document that are indexed individually */
+  SHORT_ARRAY_ELEMENTS_MAX = 32, /* an array is long if it has more elements, ... */
+  SHORT_ARRAY_BYTES_MAX = 4096,  /* ... or more bytes */
 };
 
-/* The entries for these two trees, while an index is built. */
-struct field_sorters {
-  struct field_sorter *values, *elements;
+enum index_tree { TREE_VALUES, TREE_ELEMENTS, TREE_CASELESS, INDEX_TREES };
+/* Sets of trees have a bit for each. */
+enum {
+  TREES_ELEMENTS = 1 << TREE_ELEMENTS,
+  TREES_PLAIN = 1 << TREE_VALUES | TREES_ELEMENTS,
+  TREES_CASELESS = 1 << TREE_CASELESS,
+};
+
+/* The trees of a field index. An all-zero struct is empty. */
+struct field_entries {
+  struct field_tree trees[INDEX_TREES];
+  uint64_t long_n;     /* documents with a long array that is not deferred */
+  uint64_t deferred_n; /* documents whose elements are deferred */
+  unsigned kept_trees; /* the set of trees that stay complete while another one is built */
 };
 
 /* The values that one scan of a document found for a list of paths. */
@@ -27,16 +42,29 @@ struct field_values {
 /* The range of the scanned paths that are the fields of one index. */
 struct field_span {
   size_t first, n;
+  const struct json_path *paths; /* the n whole paths; the scanned ones end before their first * */
+  unsigned trees;                /* the set of trees to work on */
 };
+
+/* Returns the steps of a field from its first * on, if any. */
+static inline struct json_path field_wildcard_steps(struct json_path field) {
+  return json_path_split(&field);
+}
+/* Returns the position of the field whose elements an index has: the first with a *, or else the first. */
+size_t field_of_elements(const struct json_path *fields, size_t n);
 
 /* Finds the paths' values in `record`, which may be NULL. Returns the cost, counted in store operations. */
 size_t field_values_find(struct field_values *, const struct json_paths *, const struct store_record *record);
-/* Adds the changes to `batch` that replace a document's entries with those of its new version. Returns the
- * cost in store operations. */
+/* Adds the changes to `batch` that replace a document's entries with those of its new version, which may be
+ * the same record. With `defers`, a long array's entries are deferred. Returns the cost in store operations.
+ */
 size_t field_entries_update(struct field_entries *, struct field_span, const struct field_values *before,
-                            const struct field_values *after, struct field_batch *batch);
-/* Adds a document's entries to sorters that have room for them. Returns the cost in units. */
-size_t field_entries_collect(const struct field_sorters *, struct field_span, const struct field_values *);
+                            const struct field_values *after, struct field_batch *batch, bool defers);
+/* Returns a document whose elements are deferred. There must be one. */
+const struct store_record *field_entries_first_deferred(const struct field_entries *);
+/* Adds a document's entries to the trees' sorters, which have room for them. Returns the cost in units. */
+size_t field_entries_collect(struct field_entries *, struct field_sorter *const sorters[INDEX_TREES],
+                             struct field_span, const struct field_values *);
 /* Estimates the bytes that a document's entries take, assuming that no other entry shares their keys. */
 uint64_t field_entries_estimate_bytes(struct field_span, const struct field_values *);
 

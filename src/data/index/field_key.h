@@ -6,7 +6,7 @@
  * sorted. A range between exact keys holds exactly the documents with such values, so ranks can count them.
  *
  * A write scans only the start of a huge document. If the scan stops before an indexed field, the whole key
- * is the single part KEY_UNKNOWN. Such entries sort first in both trees, and are candidates for any value. */
+ * is the single part KEY_UNKNOWN. Such entries sort first in all trees, and are candidates for any value. */
 #ifndef CORACLE_INDEX_FIELD_KEY_H
 #define CORACLE_INDEX_FIELD_KEY_H
 

@@ -17,7 +17,7 @@
 enum {
   SORTER_RUN_ENTRIES = 2048, /* so many are sorted in one go, within the processor's cache */
   SORTER_FAN_IN = 128,       /* so many runs of one size are merged into a longer one */
-  SORTER_DOCUMENT_ENTRIES_MAX = 32,
+  SORTER_DOCUMENT_ENTRIES_MAX = 1024,
 };
 
 struct field_sorter;

@@ -78,7 +78,7 @@ uint64_t field_tree_prefix_begin(const struct field_tree *, struct slice prefix)
 uint64_t field_tree_prefix_end(const struct field_tree *, struct slice prefix);
 /* Returns the number of entries at or before (key, id). `key` must be a complete key, not a prefix. */
 uint64_t field_tree_rank(const struct field_tree *, struct slice key, struct slice id);
-/* Returns the number of entries with the key KEY_UNKNOWN. They sort before all others. */
+/* Returns the number of entries with the key KEY_DEFERRED or KEY_UNKNOWN. They sort before all others. */
 uint64_t field_tree_unknown_key_count(const struct field_tree *);
 
 /* Reads entries by rank, in any order. It caches the last leaf, so reading nearby ranks needs no search. To

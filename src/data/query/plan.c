@@ -1,14 +1,18 @@
 #include "query/plan.h"
 
+#include <math.h>
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "query/element_filter.h"
+#include "query/reader.h"
 
 /* A cost of 1 is the cost of reading one document during a full scan of the collection. */
 enum {
-  INDEX_WEIGHT = 3, /* cost of reading one through an index: 1 to 2 in a range, and 3 on a walk in order */
-  RANGE_WEIGHT = 4, /* cost of starting to read a range */
-  CONTAINS_MAX = 4, /* number of `contains` filters that are considered for one index */
+  INDEX_WEIGHT = 3,    /* cost of reading one through an index: 1 to 2 in a range, and 3 on a walk in order */
+  RANGE_WEIGHT = 4,    /* cost of starting to read a range */
+  ON_ELEMENTS_MAX = 4, /* number of conditions on elements that are considered for one index */
+  ENTRIES_PER_COST = 4, /* so many entries are counted at a cost of 1, if their documents are not read */
 };
 
 bool source_needs_no_sorting(const struct source *source, const struct query *query) {
@@ -19,6 +23,13 @@ bool source_needs_no_sorting(const struct source *source, const struct query *qu
 
 static double cost_per_candidate(const struct source *source) {
   return source->type == SOURCE_INDEX || source->type == SOURCE_WORDS ? INDEX_WEIGHT : 1;
+}
+
+/* Returns the cost of counting the matches. */
+static double estimate_count_cost(const struct source *source) {
+  if (source->repeatable > PLAN_REPEATABLE_MAX) return INFINITY;
+  const uint64_t read = source->candidates - source->sure - source->sure_repeatable;
+  return cost_per_candidate(source) * (double)read + (double)source->sure_repeatable / ENTRIES_PER_COST;
 }
 
 /* Returns the cost of reading a source's unordered candidates and the fraction `share` of the others. */
@@ -33,6 +44,9 @@ static double estimate_source_cost(const struct source *source, const struct que
   /* However small the share, the scan reads the first document of each range. */
   const double least = (double)smaller_of(source->ranges_n, source->ordered),
                expected = share * (double)source->ordered;
+  if (source->repeatable > PLAN_REPEATABLE_MAX &&
+      (double)(source->candidates - source->ordered) + expected > PLAN_REPEATABLE_MAX)
+    return INFINITY;
   return (double)passes * each_pass + cost_per_candidate(source) * (expected > least ? expected : least);
 }
 
@@ -53,36 +67,45 @@ static void drop_tasks_from(struct plan *plan, size_t first) {
   while (plan->tasks_n > first) lookup_close(&plan->tasks[--plan->tasks_n].lookup);
 }
 
-static bool narrows_field(const struct condition *c, const struct json_path *field) {
-  return condition_is_on_value(c) && json_path_equal(&c->field, field) && ranges_of_condition(c) > 0;
+static bool narrows_field(const struct index_use *use, const struct condition *c, size_t field) {
+  return condition_is_on_value(c) && json_path_equal(&c->field, &use->index->fields[field]) &&
+         (use->is_caseless ? caseless_ranges_of_condition(c) : ranges_of_condition(c)) > 0;
 }
 
 /* An index offers nothing unless its first field is filtered or sorted by. For an alternative, the filters
  * around it may have that field, if the alternative has a later one. */
-static bool index_helps(const struct query *query, const struct filter *filter,
-                        const struct field_index *index) {
+static bool index_helps(const struct query *query, const struct index_use *use) {
+  const struct filter *filter = use->filter;
   bool has_first = false, has_own = false;
-  if (filter == query->filter && query->keys_n > 0 && !query->is_caseless &&
-      json_path_equal(&index->fields[0], &query->paths.paths[query->keys[0].path]))
+  if (filter == query->filter && query->keys_n > 0 && query->is_caseless == use->is_caseless &&
+      json_path_equal(&use->index->fields[0], &query->paths.paths[query->keys[0].path]))
     return true;
   for (const struct condition *c = filter != NULL ? filter->conditions : NULL; c != NULL;
        c = condition_next_required(c)) {
-    has_first = has_first || narrows_field(c, &index->fields[0]);
-    for (size_t i = 0; i < index->fields_n && c->within == filter; i++)
-      has_own = has_own || narrows_field(c, &index->fields[i]);
+    has_first = has_first || narrows_field(use, c, 0);
+    for (size_t i = 0; i < use->index->fields_n && c->within == filter; i++)
+      has_own = has_own || narrows_field(use, c, i);
     if (!has_own && c->next == NULL) break;
   }
   return has_first && has_own;
 }
 
+/* Adds a search for each tree of the index that may help. */
 static void add_index_tasks(struct plan *plan, const struct filter *filter, const struct field_index *index) {
-  size_t contains_n = 0;
-  for (const struct condition *c = filter != NULL ? filter->conditions : NULL; c != NULL; c = c->next)
-    if (condition_is(c, OPERATOR_CONTAINS) && condition_is_on_value(c) &&
-        json_path_equal(&c->field, &index->fields[0]) && contains_n++ < CONTAINS_MAX)
-      add_task(plan, (struct plan_task){TASK_SEARCH_INDEX, .use = {index, c, filter}});
-  if (index_helps(plan->query, filter, index))
-    add_task(plan, (struct plan_task){TASK_SEARCH_INDEX, .use = {index, NULL, filter}});
+  const struct json_path *array = &index->fields[field_of_elements(index->fields, index->fields_n)];
+  struct plan_task task = {TASK_SEARCH_INDEX,
+                           .use = {index, .filter = filter, .has_text_ids = plan->has_text_ids}};
+  bool ignores_case = plan->query->is_caseless;
+  size_t on_elements_n = 0;
+  for (const struct condition *c = filter != NULL ? filter->conditions : NULL; c != NULL; c = c->next) {
+    ignores_case = ignores_case || c->op == OPERATOR_EQ_CASELESS || c->op == OPERATOR_STARTS_WITH;
+    task.use.on_elements = c;
+    if (elements_serve_condition(array, c) && on_elements_n++ < ON_ELEMENTS_MAX) add_task(plan, task);
+  }
+  task.use.on_elements = NULL;
+  if (index_helps(plan->query, &task.use)) add_task(plan, task);
+  task.use.is_caseless = true;
+  if (index->caseless != NULL && ignores_case && index_helps(plan->query, &task.use)) add_task(plan, task);
 }
 
 static bool has_impossible_condition(const struct filter *filter) {
@@ -143,6 +166,7 @@ void plan_open(struct plan *plan, const struct store_view *view, const struct st
       .query = query, .view = view, .collection = collection, .goal = *goal, .with_words = UINT64_MAX};
   if (add_lookup_task(plan, store, query->filter, budget)) return;
   plan->with_words = with_words;
+  plan->has_text_ids = store_view_has_text_ids(view, collection);
   plan->indexes_n = store_view_field_indexes(view, collection, plan->indexes);
   if (query->alternatives_n > 0) {
     plan->smallest_n = query->alternatives_n + 1;
@@ -215,7 +239,17 @@ static bool run_task(struct plan *plan, struct plan_task *task, size_t *budget) 
 
 /* ---- Choosing among them ---- */
 
-static void choose_sources(struct plan *plan) {
+/* Returns how many matches of the goal's offset the source can pass by their ranks. */
+static uint64_t count_skippable(const struct plan *plan, const struct source *source, size_t *budget) {
+  if (plan->goal.offset == 0 || source->ranges_n != 1 || source->sure == 0 || source->ordered == 0) return 0;
+  struct range_reader reader = {0};
+  reader_open_ordered(&reader, plan->view, plan->collection, source->ranges, plan->query, NULL);
+  const uint64_t n = reader_skip(&reader, plan->goal.offset);
+  budget_spend(budget, (1 + reader.searches) * TREE_SEARCH_UNITS);
+  return n;
+}
+
+static void choose_sources(struct plan *plan, size_t *budget) {
   const struct query *query = plan->query;
   const struct scan_goal *goal = &plan->goal;
   uint64_t matches = UINT64_MAX; /* at most */
@@ -226,11 +260,13 @@ static void choose_sources(struct plan *plan) {
   double page_cost = 0, whole_cost = 0, count_cost = 0;
   for (size_t i = 0; i < plan->sources_n; i++) {
     const struct source *source = &plan->sources[i];
-    const double page = estimate_source_cost(source, query, goal, share),
-                 whole = estimate_source_cost(source, query, goal, 1),
-                 count = cost_per_candidate(source) * (double)(source->candidates - source->sure);
+    const uint64_t skipped = count_skippable(plan, source, budget);
+    const double page = estimate_source_cost(source, query, goal, share) -
+                        cost_per_candidate(source) * (double)skipped,
+                 whole = estimate_source_cost(source, query, goal, 1), count = estimate_count_cost(source);
     if (i == 0 || page < page_cost) {
       plan->page = source;
+      plan->skipped = skipped;
       page_cost = page;
     }
     if (i == 0 || whole < whole_cost) {
@@ -245,10 +281,11 @@ static void choose_sources(struct plan *plan) {
   if (goal->counts && whole_cost < count_cost + page_cost) {
     plan->page = plan->count = plan->fallback;
     plan->counts_with_page = true;
+    plan->skipped = 0;
   }
   plan->patience = (uint64_t)(whole_cost / cost_per_candidate(plan->page));
   /* Drop the fallback if, at the point of switching, finishing the first choice would cost no more. */
-  if (plan->page == plan->fallback || goal->is_unordered ||
+  if (plan->page == plan->fallback || goal->is_unordered || plan->skipped > 0 ||
       estimate_source_cost(plan->page, query, goal, 1) <= 2 * whole_cost)
     plan->fallback = NULL;
 }
@@ -259,7 +296,7 @@ bool plan_step(struct plan *plan, size_t *budget) {
   if (plan->with_words != UINT64_MAX)
     *append_source(plan) =
         (struct source){.type = SOURCE_WORDS, .index = slice_of("*"), .candidates = plan->with_words};
-  choose_sources(plan);
+  choose_sources(plan, budget);
   return true;
 }
 

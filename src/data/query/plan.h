@@ -18,10 +18,14 @@
 /* A list in id order, even an export, must sort a source that is in another order. To bound the memory, it
  * makes several passes over the source and keeps at most this many documents in each. */
 enum { PLAN_PASS_MAX = 16384 };
+/* A scan remembers the documents of ranges that may repeat them. To limit that memory, no source is chosen
+ * for reading more of their entries than this. */
+enum { PLAN_REPEATABLE_MAX = 1 << 20 };
 
 /* Describes which part of the result the caller needs. */
 struct scan_goal {
   uint64_t first;     /* only this many matches after the cursor are needed; at least 1, or UINT64_MAX */
+  uint64_t offset;    /* the caller ignores so many of them, so the scan may only count them in `given` */
   bool counts;        /* the total number of matches is needed, including those before the cursor */
   struct slice after; /* if not empty, start after this id instead of the cursor; unsorted lists only */
   bool is_unordered;  /* the matches may come in any order; only without sort keys and a cursor */
@@ -43,6 +47,7 @@ struct plan {
   bool counts_with_page;         /* one full pass over `page` yields both the page and the count */
   const struct source *fallback; /* replaces `page` if that is too slow; may be NULL */
   uint64_t patience;             /* switch to `fallback` after reading this many candidates of `page` */
+  uint64_t skipped; /* so many matches of `page` are passed by their ranks; at most goal.offset */
 
   /* The work in progress. */
   const struct query *query;     /* not owned */
@@ -50,6 +55,7 @@ struct plan {
   struct slice collection;       /* not owned */
   struct scan_goal goal;
   uint64_t with_words;
+  bool has_text_ids; /* see store_view_has_text_ids() */
   struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
   size_t indexes_n;
   struct plan_task *tasks; /* owned; the tasks of an alternative come before its TASK_JOIN */

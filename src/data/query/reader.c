@@ -1,6 +1,8 @@
 /* Reads a range group by group, with a stack that has one level for each sort key. */
 #include "query/reader.h"
 
+#include <assert.h>
+
 enum { PREFETCHED_MAX = 8 }; /* how many documents ahead of the current one are prefetched */
 
 /* ---- Groups ---- */
@@ -45,36 +47,54 @@ static void open_level_or_group(struct range_reader *r, uint64_t at, uint64_t en
   r->searches++;
 }
 
-/* Removes the entries that share the next value from the deepest level, and passes them to enter(). */
-static void advance_to_next_value(struct range_reader *r) {
+/* Moves on to the entries that share a value with the one `distance` entries into the deepest level. Removes
+ * them from that level, with all before them, and returns the number of those before them. */
+static uint64_t advance_to_value(struct range_reader *r, uint64_t distance) {
   struct reader_level *level = &r->levels[r->depth - 1];
   const bool descends = r->descends[r->depth - 1];
-  if (level->at == level->end) {
-    const uint64_t at = level->missing_at;
-    level->missing_at = level->missing_end;
-    if (at < level->missing_end)
-      open_level_or_group(r, at, level->missing_end, true);
+  const uint64_t left = level->end - level->at;
+  if (distance >= left) {
+    const struct reader_level rest = *level;
+    *level = (struct reader_level){0};
+    if (rest.missing_at < rest.missing_end)
+      open_level_or_group(r, rest.missing_at, rest.missing_end, true);
     else
       r->depth--;
-    return;
+    return left;
   }
-  uint64_t at = descends ? level->end - 1 : level->at, end = at + 1;
+  uint64_t at = descends ? level->end - 1 - distance : level->at + distance, end = at + 1;
   struct field_key key;
   field_cursor_key(&r->cursor, at, &key);
   field_key_keep_parts(&key, r->range->fixed + r->depth);
   /* Many values occur only once. Checking the neighbouring entry first avoids a tree search for those. */
-  if (level->end - level->at > 1 && entry_has_key_prefix(r, descends ? at - 1 : end, &key)) {
-    if (descends)
-      at = clamp(field_tree_prefix_begin(r->cursor.tree, field_key_slice(&key)), level->at, at);
-    else
-      end = clamp(field_tree_prefix_end(r->cursor.tree, field_key_slice(&key)), end, level->end);
+  if (at > level->at && entry_has_key_prefix(r, at - 1, &key)) {
+    at = clamp(field_tree_prefix_begin(r->cursor.tree, field_key_slice(&key)), level->at, at);
     r->searches++;
   }
+  if (end < level->end && entry_has_key_prefix(r, end, &key)) {
+    end = clamp(field_tree_prefix_end(r->cursor.tree, field_key_slice(&key)), end, level->end);
+    r->searches++;
+  }
+  const uint64_t passed = descends ? level->end - end : at - level->at;
   if (descends)
     level->end = at;
   else
     level->at = end;
   open_level_or_group(r, at, end, key.is_exact);
+  return passed;
+}
+
+uint64_t reader_skip(struct range_reader *r, uint64_t n) {
+  uint64_t skipped = 0;
+  assert(r->batch_n == 0);
+  while (r->at == r->end && r->depth > 0) skipped += advance_to_value(r, n - skipped);
+  if (!r->is_in_order) return skipped;
+  const uint64_t in_group = smaller_of(n - skipped, r->end - r->at);
+  if (r->range->ids_descend)
+    r->end -= in_group;
+  else
+    r->at += in_group;
+  return skipped + in_group;
 }
 
 /* ---- Opening ---- */
@@ -97,6 +117,28 @@ void reader_open_unordered(struct range_reader *r, const struct store_view *view
   open_level_or_group(r, range->at, range->end, true);
 }
 
+/* Drops the entries before the cursor from the current group, which is in order. `rank` follows the cursor's
+ * id.
+ */
+static void skip_to_id(struct range_reader *r, const struct query *query, const struct place *after,
+                       uint64_t rank) {
+  if (r->range->keys_n < query->keys_n) {
+    /* The id is a sort key, and so its value in the cursor counts. That is a number if the id was one. */
+    const struct slice value = after->values[r->range->keys_n];
+    struct bytes text = {0};
+    if (value.at != NULL && json_type(value) == JSON_STRING) json_decode(value, &text);
+    const bool is_the_id = text.n > 0 && slice_equal(slice_of_bytes(&text), after->id);
+    bytes_close(&text);
+    if (!is_the_id) return;
+    /* The cursor's own document stays, since a later sort key may have changed. */
+    if (!r->range->ids_descend && rank > 0) rank--;
+  }
+  if (r->range->ids_descend)
+    r->end = clamp(rank, r->at, r->end);
+  else
+    r->at = clamp(rank, r->at, r->end);
+}
+
 /* Positions the reader at the cursor `after`, by dropping from each level the entries that sort before it. */
 static void skip_to_cursor(struct range_reader *r, const struct query *query, const struct place *after) {
   const struct range *range = r->range;
@@ -106,7 +148,7 @@ static void skip_to_cursor(struct range_reader *r, const struct query *query, co
   uint64_t at = range->at, end = range->end; /* the entries that equal the cursor in the keys so far */
   for (size_t i = 0; i < range->keys_n && at < end && key.is_exact; i++) {
     struct value_key value;
-    value_key_of(&value, after->values[i]);
+    value_key_in_order(&value, after->values[i], query->is_caseless);
     const bool is_missing = value.bytes[0] == KEY_MISSING;
     if (range->fields[i] < range->fixed + r->depth) { /* all these entries have the same value here */
       const struct value_key own = key_part_of_field(&key, range->fields[i]);
@@ -130,9 +172,9 @@ static void skip_to_cursor(struct range_reader *r, const struct query *query, co
     else
       level->at = end;
   }
-  if (key.is_exact && r->decides_order && at < end)
-    at = clamp(field_tree_rank(range->tree, field_key_slice(&key), after->id), at, end);
   open_level_or_group(r, at, end, key.is_exact);
+  if (r->at < r->end && r->is_in_order)
+    skip_to_id(r, query, after, field_tree_rank(range->tree, field_key_slice(&key), after->id));
 }
 
 /* Returns the number of listed documents up to this id. They are in id order. */
@@ -163,7 +205,8 @@ void reader_open_ordered(struct range_reader *r, const struct store_view *view, 
   } else {
     const uint64_t rank =
         record_tree_rank(r->documents, &(struct record_key){.collection = collection, .id = after->id});
-    open_level_or_group(r, clamp(rank, range->at, range->end), range->end, true);
+    open_level_or_group(r, range->at, range->end, true);
+    skip_to_id(r, query, after, rank);
   }
 }
 
@@ -177,7 +220,7 @@ static void prefetch(const struct store_record *record) {
 /* Moves the next entries of the group into the batch. */
 static void fill_batch(struct range_reader *r) {
   const size_t n = r->end - r->at < READER_BATCH_MAX ? (size_t)(r->end - r->at) : READER_BATCH_MAX;
-  const bool is_backwards = r->is_backwards && !r->is_in_order;
+  const bool is_backwards = r->is_in_order ? r->range->ids_descend : r->is_backwards;
   const uint64_t first = is_backwards ? r->end - n : r->at;
   struct store_record *const *run = NULL;
   size_t run_n = 0;
@@ -213,7 +256,7 @@ const struct store_record *reader_next(struct range_reader *r) {
   if (r->batch_at == r->batch_n) {
     while (r->at == r->end) {
       if (r->depth == 0) return NULL;
-      advance_to_next_value(r);
+      advance_to_value(r, 0);
     }
     fill_batch(r);
   }

@@ -43,6 +43,9 @@ void reader_open_unordered(struct range_reader *, const struct store_view *, con
 /* Opens a reader that follows the sort order and skips the groups before the cursor `after` (may be NULL). */
 void reader_open_ordered(struct range_reader *, const struct store_view *, struct slice collection,
                          const struct range *, const struct query *, const struct place *after);
+/* Passes the first n entries of a reader that has just been opened, by their ranks, and returns their number.
+ * It passes fewer if they end within a group that is not in order. */
+uint64_t reader_skip(struct range_reader *, uint64_t n);
 /* Returns the next document, or NULL at the end. */
 const struct store_record *reader_next(struct range_reader *);
 /* Stops the reader early: at once if the current group is in order, and otherwise after that group. */

@@ -25,6 +25,7 @@ static void begin_pass(struct scan *scan, enum scan_stage stage, const struct so
   scan->streams = scan->is_unordered || source_needs_no_sorting(source, query);
   scan->next = 0;
   scan->is_reading = false;
+  record_set_clear(&scan->seen);
   if (source->type == SOURCE_WORDS) open_word_reader(scan);
   scan->best.n = 0;
   scan->best.max = (size_t)(query->keys_n > 0 || left < PLAN_PASS_MAX ? left : PLAN_PASS_MAX);
@@ -54,6 +55,7 @@ void scan_open_view(struct scan *scan, struct store_view *view, const struct sto
       open_word_reader(scan) ? word_reader_estimate_candidates(&scan->words, &scan->units) : UINT64_MAX;
   size_t budget = SIZE_MAX;
   plan_open(&scan->plan, scan->view, store, scan->collection, query, goal, with_words, &budget);
+  if (scan->has_place) scan->plan.goal.offset = 0; /* ranks count from the start of the list */
   scan->units += SIZE_MAX - budget;
   scan->stage = selection->has_short_cursor ? SCAN_RESUMES : SCAN_PLANS;
   if (selection->has_short_cursor) scan->record = store_view_get(view, store, collection, scan->place.id);
@@ -81,6 +83,7 @@ bool scan_plan(struct scan *scan, size_t *budget) {
   const struct plan *plan = &scan->plan;
   if (scan->stage != SCAN_PLANS) return true;
   if (!plan_step(&scan->plan, budget)) return false;
+  scan->given = plan->skipped;
   scan->patience = plan->fallback != NULL ? plan->patience : UINT64_MAX;
   if (plan->count != NULL && !plan->counts_with_page) {
     scan->total = plan->count->sure;
@@ -118,12 +121,15 @@ static const struct store_record *next_candidate(struct scan *scan, size_t *budg
     if (scan->next == source->ranges_n || *budget == 0) return NULL;
     budget_spend(budget, RANGE_UNITS);
     const struct range *range = &source->ranges[scan->next++];
-    scan->is_reading = scan->stage != SCAN_COUNTS || !range->is_sure;
+    scan->is_reading = scan->stage != SCAN_COUNTS || !range->is_sure || range->may_repeat;
+    if (scan->next > 1 && range->alternative != range[-1].alternative) record_set_clear(&scan->seen);
     if (scan->is_counting)
       reader_open_unordered(reader, scan->view, range, query);
     else
       reader_open_ordered(reader, scan->view, scan->collection, range, query,
                           scan->has_place ? &scan->place : NULL);
+    if (scan->plan.skipped > 0 && !scan->is_counting && !scan->has_place)
+      reader_skip(reader, scan->plan.skipped);
   }
 }
 
@@ -158,11 +164,16 @@ static bool found_all_matches(const struct scan *scan, uint64_t matches) {
   return scan->plan.count != NULL && !scan->is_counting && matches == scan->total;
 }
 
+/* The judge has not evaluated the filters for a sure range. */
+static bool belongs_to_other_alternative(const struct range *range, const struct judge *judge) {
+  return !range->is_sure && range->alternative != NULL && !judge_chose(judge, range->alternative);
+}
+
 /* Handles the match in scan->record: counts it, returns it to the caller, or keeps it for sorting. */
 static enum scan_result handle_match(struct scan *scan, size_t *budget) {
   const struct query *query = &scan->selection->query;
   struct best *best = &scan->best;
-  if (scan->is_reading && range_repeats_document(scan->reader.range, &scan->judge)) return SCAN_MORE;
+  if (scan->is_reading && belongs_to_other_alternative(scan->reader.range, &scan->judge)) return SCAN_MORE;
   if (scan->is_counting) scan->total++;
   if (scan->stage == SCAN_COUNTS || scan->given == scan->first) return SCAN_MORE;
   struct ranked match = {.place.id = store_record_id(scan->record), .document = scan->record};
@@ -206,9 +217,13 @@ static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget
       if (is_source_at_end(scan)) end_pass(scan);
       return SCAN_MORE;
     }
-    scan->examined++;
     if (scan->stage == SCAN_LOOKS) scan->patience--;
-    if (!scan->is_reading || !scan->reader.range->is_sure)
+    if (scan->is_reading && scan->reader.range->may_repeat && !record_set_add(&scan->seen, scan->record))
+      return SCAN_MORE;
+    const bool is_sure = scan->is_reading && scan->reader.range->is_sure;
+    if (is_sure && scan->stage == SCAN_COUNTS) return handle_match(scan, budget);
+    scan->examined++;
+    if (!is_sure)
       judge_begin(&scan->judge, store_record_body(scan->record));
     else if (scan->selection->query.keys_n > 0)
       judge_begin_match(&scan->judge, store_record_body(scan->record));
@@ -265,12 +280,14 @@ void scan_want_more(struct scan *scan, uint64_t n) {
 }
 
 size_t scan_memory_bytes(const struct scan *scan) {
-  return scan->best.capacity * sizeof(struct ranked) + plan_memory_bytes(&scan->plan);
+  return scan->best.capacity * sizeof(struct ranked) + record_set_bytes(&scan->seen) +
+         plan_memory_bytes(&scan->plan);
 }
 
 struct store_view *scan_close(struct scan *scan) {
   plan_close(&scan->plan);
   best_close(&scan->best);
+  record_set_clear(&scan->seen);
   judge_close(&scan->judge);
   return scan->view;
 }

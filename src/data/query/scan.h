@@ -12,6 +12,7 @@
 #include "index/word_index.h"
 #include "query/plan.h"
 #include "query/reader.h"
+#include "query/record_set.h"
 #include "query/selection.h"
 
 enum scan_stage {
@@ -35,7 +36,7 @@ struct scan {
   struct place place;                /* sort position of the latest match, or at first of the cursor */
   bool has_place;                    /* `place` is set */
   uint64_t total;                    /* number of all matches; valid at the end if goal->counts was set */
-  uint64_t given;                    /* number of matches returned so far */
+  uint64_t given;                    /* number of matches returned so far, or skipped for goal->offset */
   uint64_t examined;                 /* number of documents that were read, for any purpose */
   uint64_t string_paths;          /* bit i: the first match had a string at path i of a `contains` filter */
   const struct source *abandoned; /* the source that was given up for plan.fallback, or NULL */
@@ -62,6 +63,7 @@ struct scan {
   size_t units;      /* work of scan_open() that is not yet charged to the budget */
   struct range_reader reader;
   struct word_reader words;
+  struct record_set seen; /* the documents of the current alternative from ranges that may repeat them */
 
   struct judge judge;
   bool has_matched; /* `judge`, which evaluates the filters, has found a match */
@@ -79,7 +81,8 @@ void scan_open(struct scan *, const struct store *, struct slice collection, con
  */
 void scan_open_view(struct scan *, struct store_view *, const struct store *, struct slice collection,
                     const struct selection *, const struct scan_goal *);
-/* Completes the plan of an unsorted scan, which scan_next() otherwise does. False: the budget ran out. */
+/* Completes the plan, which scan_next() otherwise does. A scan with a short cursor is left for that. Returns
+ * false if the budget ran out. */
 bool scan_plan(struct scan *, size_t *budget);
 /* Replaces the source that scan_plan() has just chosen by that of query/group_walk.h, which stays its owner.
  */

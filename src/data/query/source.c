@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "query/element_filter.h"
 #include "query/id_prefix.h"
 
 /* The filters on ids are planned in one step, so that work is limited. Further filters are checked on each
@@ -27,7 +28,6 @@ enum {
 struct span {
   uint64_t at, end;
   bool is_sure; /* all its entries match the filters; if false, each must be checked */
-  uint32_t key; /* number of the filter's key range that gave the span; only `contains` needs it */
 };
 
 /* Spans that are not empty, in order and without overlap. */
@@ -54,13 +54,18 @@ static int compare_spans(const void *a, const void *b) {
   return x->at < y->at ? -1 : x->at > y->at;
 }
 
-/* Sorts the spans of one filter and removes duplicates. Such spans are either identical or disjoint. */
+/* Sorts the spans, and unites those that overlap. */
 static void spans_sort(struct spans *spans) {
-  size_t n = 0;
-  if (spans->n > 1) qsort(spans->all, spans->n, sizeof *spans->all, compare_spans);
-  for (size_t i = 0; i < spans->n; i++)
-    if (n == 0 || spans->all[n - 1].at != spans->all[i].at) spans->all[n++] = spans->all[i];
-  spans->n = n;
+  if (spans->n < 2) return;
+  qsort(spans->all, spans->n, sizeof *spans->all, compare_spans);
+  struct span *last = spans->all;
+  for (size_t i = 1; i < spans->n; i++) {
+    const struct span span = spans->all[i];
+    if (span.at >= last->end) *++last = span;
+    if (span.end > last->end) last->end = span.end;
+    last->is_sure = last->is_sure && span.is_sure;
+  }
+  spans->n = (size_t)(last - spans->all) + 1;
 }
 
 /* Replaces the spans with their complement within `whole`. A span that is not `is_sure` stays in the set. */
@@ -81,10 +86,7 @@ static void spans_intersect(struct spans *spans, struct spans *other) {
   struct spans both = {0};
   for (size_t i = 0, j = 0; i < spans->n && j < other->n;) {
     const struct span a = spans->all[i], b = other->all[j];
-    spans_append(&both, (struct span){.at = a.at > b.at ? a.at : b.at,
-                                      .end = smaller_of(a.end, b.end),
-                                      .is_sure = a.is_sure && b.is_sure,
-                                      .key = b.key});
+    spans_add(&both, a.at > b.at ? a.at : b.at, smaller_of(a.end, b.end), a.is_sure && b.is_sure);
     if (a.end < b.end)
       i++;
     else
@@ -104,7 +106,9 @@ static void add_range(struct source *source, struct range range) {
     source->ranges = memory_realloc(source->ranges, (2 * source->ranges_n + 1) * sizeof range);
   source->ranges[source->ranges_n++] = range;
   source->candidates += n;
-  if (range.is_sure) source->sure += n;
+  if (range.is_sure && !range.may_repeat) source->sure += n;
+  if (range.is_sure && range.may_repeat) source->sure_repeatable += n;
+  if (range.may_repeat) source->repeatable += n;
   if (range_is_ordered(&range)) source->ordered += n;
 }
 
@@ -136,6 +140,15 @@ static bool covers_all_filters(const struct query *query, const struct filter *f
 
 static const struct filter *alternative_of(const struct filter *filter) {
   return filter != NULL && filter->choice != NULL ? filter : NULL;
+}
+
+/* The range's entries that tie on its sort keys are in the byte order of their ids. That completes the
+ * query's order if no sort key is left, or if the next one is the id, and sorts by bytes too. */
+static void order_ties_by_id(struct range *range, const struct query *query, bool has_text_ids) {
+  range->decides_order = range->keys_n == query->keys_n;
+  if (range->decides_order || !has_text_ids || !query_key_is_id(query, range->keys_n)) return;
+  range->decides_order = true;
+  range->ids_descend = query->keys[range->keys_n].descends;
 }
 
 void source_open_lookup(struct source *source, const struct lookup *lookup, const struct query *query,
@@ -270,12 +283,15 @@ void source_open_collection(struct source *source, const struct store_view *view
     source->type = SOURCE_ID_RANGES;
   }
   const bool is_covered = covers_all_filters(query, filter, answered);
-  for (size_t i = 0; i < spans.n; i++)
-    add_range(source, (struct range){.at = spans.all[i].at,
-                                     .end = spans.all[i].end,
-                                     .is_sure = spans.all[i].is_sure && is_covered,
-                                     .alternative = alternative_of(filter),
-                                     .decides_order = query->keys_n == 0});
+  const bool has_text_ids = store_view_has_text_ids(view, collection);
+  for (size_t i = 0; i < spans.n; i++) {
+    struct range range = {.at = spans.all[i].at,
+                          .end = spans.all[i].end,
+                          .is_sure = spans.all[i].is_sure && is_covered,
+                          .alternative = alternative_of(filter)};
+    order_ties_by_id(&range, query, has_text_ids);
+    add_range(source, range);
+  }
   free(spans.all);
   bytes_close(&s.id);
   budget_spend(budget, s.searches * TREE_SEARCH_UNITS);
@@ -291,7 +307,7 @@ struct search_level {
   size_t answered;                /* number of filters that have narrowed the spans so far */
   struct spans spans;             /* the parts of `whole` that pass those filters */
   const struct condition *filter; /* the current filter, or NULL after the last */
-  size_t key;                     /* number of its next key range */
+  size_t term, key;               /* number of its current term, and of that term's next key range */
   struct spans own;               /* the spans of its key ranges so far */
   size_t span;                    /* number of the next span to pass on, once all filters are done */
 };
@@ -301,12 +317,13 @@ struct index_search {
   const struct index_use *use;
   const struct field_index *index;
   const struct query *query;
-  struct field_cursor cursor;        /* a cursor in the tree being searched */
-  size_t key_ranges;                 /* how many key ranges were looked up */
-  const struct condition *yields_to; /* copied into each range that is added */
-  size_t key;                        /* likewise */
-  size_t depth;                      /* number of open levels */
+  struct field_cursor cursor; /* a cursor in the tree being searched */
+  size_t key_ranges;          /* how many key ranges were looked up */
+  size_t element_field;       /* the field whose part of a key is an element; SIZE_MAX in the other trees */
+  bool may_repeat;            /* copied into each range that is added */
+  size_t depth;               /* number of open levels */
   struct search_level levels[INDEX_FIELDS_MAX];
+  struct element_filter elements; /* of use->on_elements */
 };
 
 /* Returns the position of the query's path number `path` among the index's fields, or fields_n if absent. */
@@ -332,17 +349,20 @@ static uint64_t rank_of_value(struct index_search *s, const struct field_key *pr
 static struct span span_of_key_range(struct index_search *s, const struct field_key *prefix,
                                      const struct condition *c, size_t i, size_t *budget) {
   struct key_range range;
-  if (!range_of_condition(c, i, &range)) return (struct span){0};
+  const bool is_caseless = s->use->is_caseless;
+  if (!(is_caseless ? caseless_range_of_condition : range_of_condition)(c, i, &range))
+    return (struct span){0};
+  if (is_caseless) budget_spend(budget, order_caseless_units(value_key_slice(&range.from)));
   budget_spend(budget, 2 * (size_t)TREE_SEARCH_UNITS);
   const bool has_upper_bound = c->op == OPERATOR_LT || c->op == OPERATOR_LTE;
   bool is_sure = value_key_is_exact(value_key_slice(has_upper_bound ? &range.to : &range.from));
   /* A long starts-with operand is truncated in the key, so the range may include non-matches. */
   if (c->op == OPERATOR_STARTS_WITH && range.from.n != 1 + c->operands[0].folded.n) is_sure = false;
   if (c->op == OPERATOR_EQ_CASELESS || c->op == OPERATOR_EQ_CONTAINER) is_sure = false;
+  if (is_caseless && range.from.bytes[0] == KEY_STRING) is_sure = false;
   return (struct span){.at = rank_of_value(s, prefix, &range.from, is_sure && c->op == OPERATOR_GT),
                        .end = rank_of_value(s, prefix, &range.to, !is_sure || c->op != OPERATOR_LT),
-                       .is_sure = is_sure,
-                       .key = (uint32_t)i};
+                       .is_sure = is_sure};
 }
 
 /* Adds a span whose first `fixed` fields are constant, and records which sort keys its order satisfies. */
@@ -352,19 +372,17 @@ static void add_span_with_order(struct index_search *s, struct span span, size_t
                         .at = span.at,
                         .end = span.end,
                         .is_sure = span.is_sure && covers_all_filters(query, s->use->filter, answered),
-                        .yields_to = s->yields_to,
-                        .key = s->key,
+                        .may_repeat = s->may_repeat,
                         .alternative = alternative_of(s->use->filter),
                         .fixed = (uint8_t)fixed};
-  /* An index has its strings in the order of their bytes. */
-  for (; range.keys_n < query->keys_n && !query->is_caseless; range.keys_n++) {
+  for (; range.keys_n < query->keys_n && query->is_caseless == s->use->is_caseless; range.keys_n++) {
     const size_t field = index_field_of_path(s, query->keys[range.keys_n].path);
     if (field == s->index->fields_n || field > fixed + range.levels) break;
-    if (field == 0 && range.tree == s->index->elements) break; /* these sort by element, not by array */
+    if (field == s->element_field) break; /* these sort by element, not by array */
     range.fields[range.keys_n] = (uint8_t)field;
     if (field == fixed + range.levels) range.levels++;
   }
-  range.decides_order = range.keys_n == query->keys_n && fixed + range.levels == s->index->fields_n;
+  if (fixed + range.levels == s->index->fields_n) order_ties_by_id(&range, query, s->use->has_text_ids);
   add_range(s->source, range);
 }
 
@@ -374,8 +392,7 @@ static void add_unsure_range(struct index_search *s, const struct field_tree *tr
   add_range(s->source, (struct range){.tree = tree,
                                       .at = at,
                                       .end = end,
-                                      .yields_to = s->yields_to,
-                                      .key = s->key,
+
                                       .alternative = alternative_of(s->use->filter)});
 }
 
@@ -403,61 +420,79 @@ static void open_level(struct index_search *s, const struct field_key *prefix, s
   level->answered = answered;
   level->spans = level->own = (struct spans){0};
   level->filter = s->use->filter != NULL ? s->use->filter->conditions : NULL;
-  level->key = level->span = 0;
+  level->term = level->key = level->span = 0;
   spans_add(&level->spans, whole.at, whole.end, whole.is_sure);
 }
 
-/* The first part of the keys in the tree of elements is an array's element, and not the field's value. */
+/* Returns true if the current part of the keys is an element, and not the field's value. */
 static bool is_at_elements(const struct index_search *s) {
-  return s->depth == 1 && s->use->contains != NULL;
+  return s->depth - 1 == s->element_field;
+}
+
+/* Returns the test that one term of the level's filter makes of the keys. Only elements have several terms.
+ */
+static struct condition test_of_term(const struct index_search *s, const struct search_level *level,
+                                     size_t term) {
+  if (!is_at_elements(s)) return *level->filter;
+  if (s->elements.terms[term].test == NULL) return (struct condition){.op = OPERATOR_EQ_CONTAINER};
+  struct condition test = *s->elements.terms[term].test;
+  if (test.op == OPERATOR_CONTAINS) test.op = OPERATOR_EQ;
+  return test;
+}
+
+static size_t count_terms(const struct index_search *s, const struct condition *filter) {
+  if (is_at_elements(s)) return filter == s->use->on_elements ? s->elements.n : 0;
+  return condition_is_on_value(filter) && index_field_of_path(s, filter->path) == s->depth - 1;
+}
+
+static size_t count_key_ranges(const struct index_search *s, struct condition test) {
+  return s->use->is_caseless ? caseless_ranges_of_condition(&test) : ranges_of_condition(&test);
 }
 
 static bool is_worth_looking_up(const struct index_search *s, const struct search_level *level,
-                                size_t key_ranges) {
-  if (is_at_elements(s) || s->key_ranges + key_ranges <= KEY_RANGES_FEW) return key_ranges > 0;
+                                size_t terms) {
+  size_t key_ranges = 0;
+  for (size_t term = 0; term < terms; term++) key_ranges += count_key_ranges(s, test_of_term(s, level, term));
+  if (key_ranges == 0) return false;
+  if ((is_at_elements(s) && s->depth == 1) || s->key_ranges + key_ranges <= KEY_RANGES_FEW) return true;
   if (level->filter->within != s->use->filter) return false; /* each alternative would look it up again */
-  return key_ranges > 0 && key_ranges * ENTRIES_PER_KEY_RANGE <= level->whole.end - level->whole.at &&
+  return key_ranges * ENTRIES_PER_KEY_RANGE <= level->whole.end - level->whole.at &&
          (s->depth == 1 || s->key_ranges + key_ranges <= KEY_RANGES_MAX);
-}
-
-static bool is_on_current_field(const struct index_search *s, const struct condition *filter) {
-  if (is_at_elements(s)) return filter == s->use->contains;
-  return condition_is_on_value(filter) && index_field_of_path(s, filter->path) == s->depth - 1;
 }
 
 /* Looks up the filter's key ranges as far as the budget reaches, and then narrows the level's spans. */
 static void apply_filter(struct index_search *s, struct search_level *level, size_t *budget) {
-  struct condition c = *level->filter;
-  if (is_at_elements(s)) c.op = OPERATOR_EQ;
-  const size_t n = is_on_current_field(s, level->filter) ? ranges_of_condition(&c) : 0;
-  if (level->key > 0 || is_worth_looking_up(s, level, n)) {
-    for (; level->key < n; level->key++, s->key_ranges++) {
-      if (*budget == 0) return;
-      spans_append(&level->own, span_of_key_range(s, &level->prefix, &c, level->key, budget));
+  const size_t terms = count_terms(s, level->filter);
+  if (level->term > 0 || level->key > 0 || is_worth_looking_up(s, level, terms)) {
+    for (; level->term < terms; level->term++, level->key = 0) {
+      const struct condition test = test_of_term(s, level, level->term);
+      for (const size_t n = count_key_ranges(s, test); level->key < n; level->key++, s->key_ranges++) {
+        if (*budget == 0) return;
+        spans_append(&level->own, span_of_key_range(s, &level->prefix, &test, level->key, budget));
+      }
+      if (is_at_elements(s) && !s->elements.terms[level->term].ends_clause) continue;
+      spans_sort(&level->own);
+      if (test.is_negated) spans_negate(&level->own, level->whole);
+      budget_spend(budget, level->spans.n);
+      spans_intersect(&level->spans, &level->own);
+      level->own = (struct spans){0};
     }
-    spans_sort(&level->own);
-    if (c.is_negated) spans_negate(&level->own, level->whole);
-    spans_intersect(&level->spans, &level->own);
-    level->own = (struct spans){0};
-    level->answered++;
-    level->key = 0;
+    level->answered += !is_at_elements(s) || s->elements.is_exact;
+    level->term = 0;
   }
+  budget_spend(budget, terms);
   level->filter = condition_next_required(level->filter);
 }
 
 /* Passes the level's next span on. The next field helps only where this field has a single value. */
 static void pass_span_on(struct index_search *s, struct search_level *level) {
-  struct span span = level->spans.all[level->span++];
+  const struct span span = level->spans.all[level->span++];
   struct field_key key;
-  if (is_at_elements(s)) { /* no matching element is less than the first key, if that is exact */
-    if (level->span > 1) span.is_sure = false;
-    s->yields_to = span.is_sure ? NULL : s->use->contains;
-    s->key = span.key;
-  }
-  if (find_common_key_prefix(s, span, s->depth, &key))
+  const bool has_one_value = find_common_key_prefix(s, span, s->depth, &key);
+  if (s->use->on_elements != NULL && s->depth - 1 <= s->element_field)
+    s->may_repeat = !has_one_value || level->spans.n > 1;
+  if (has_one_value)
     open_level(s, &key, span, level->answered);
-  else if (is_at_elements(s))
-    add_unsure_range(s, s->cursor.tree, span.at, span.end);
   else
     add_span_with_order(s, span, s->depth - 1, level->answered);
 }
@@ -472,15 +507,21 @@ struct index_search *index_search_new(struct source *source, const struct index_
   s->use = use;
   s->index = index;
   s->query = query;
-  s->cursor.tree = index->values;
+  s->cursor.tree = use->is_caseless ? index->caseless : index->values;
+  s->element_field = SIZE_MAX;
   field_key_clear(&empty);
   *source = (struct source){.type = SOURCE_INDEX, .index = index->name};
-  if (use->contains != NULL) { /* the filter also matches a part of any string */
+  if (use->on_elements != NULL && use->on_elements->op == OPERATOR_CONTAINS) {
+    /* The filter also matches a part of any string. */
     struct operand no_text = {.type = JSON_STRING, .is_text = true};
     size_t uncharged = 0;
     const struct condition any_string = {.op = OPERATOR_GTE, .operands = &no_text, .operands_n = 1};
     const struct span strings = span_of_key_range(s, &empty, &any_string, 0, &uncharged);
     add_unsure_range(s, index->values, strings.at, strings.end);
+  }
+  if (use->on_elements != NULL) {
+    s->element_field = field_of_elements(index->fields, index->fields_n);
+    element_filter_of(&s->elements, use->on_elements, &index->fields[s->element_field]);
     s->cursor = (struct field_cursor){.tree = index->elements};
   }
   const uint64_t unknown = field_tree_unknown_key_count(s->cursor.tree);
@@ -513,28 +554,6 @@ void index_search_free(struct index_search *s) {
     free(s->levels[i].own.all);
   }
   free(s);
-}
-
-bool range_repeats_document(const struct range *range, const struct judge *judge) {
-  if (range->is_sure) return false; /* the judge has not evaluated the filters */
-  if (range->alternative != NULL && !judge_chose(judge, range->alternative)) return true;
-  if (range->yields_to == NULL) return false;
-  struct condition equals = *range->yields_to;
-  struct key_range own;
-  struct slice element;
-  bool has_own_key = false;
-  equals.op = OPERATOR_EQ;
-  range_of_condition(&equals, range->key, &own);
-  struct json_cursor elements = json_open(judge->finder.found[equals.path]);
-  while (json_next_element(&elements, &element)) { /* long arrays are not indexed, so this is quick */
-    struct value_key key;
-    if (!condition_has_operand(&equals, element)) continue;
-    value_key_of(&key, element);
-    const int difference = slice_compare(value_key_slice(&key), value_key_slice(&own.from));
-    if (difference < 0) return true;
-    if (difference == 0) has_own_key = true;
-  }
-  return !has_own_key; /* a long element that does not match can have the same key as an operand */
 }
 
 void field_key_keep_parts(struct field_key *key, size_t parts) {

@@ -17,11 +17,9 @@ struct range {
   const struct store_record *const *listed; /* usually NULL; else the entries are those of a lookup */
   uint64_t at, end;
   bool is_sure; /* every document in the range is known to match the query, and to belong to this range */
-  /* Usually NULL. An array can be in several ranges of a `contains` filter: 7 matches both "7" and 7, and
-   * containsAny has several operands. It belongs to the range of its least matching element. To check that,
-   * a range points to the filter, and has the number of its own key for range_of_condition(). */
-  const struct condition *yields_to;
-  size_t key;
+  /* A document has an entry for each of its elements. So it may come again in this range, or in another such
+   * range of the same alternative. */
+  bool may_repeat;
   /* Usually NULL. The range serves this alternative, and omits documents that belong to another one. */
   const struct filter *alternative;
 
@@ -30,11 +28,18 @@ struct range {
   uint8_t levels;                 /* number of index fields after the constant ones that the query sorts by */
   uint8_t keys_n;                 /* number of leading sort keys that `fixed` and `levels` cover */
   uint8_t fields[QUERY_KEYS_MAX]; /* for each of these sort keys, its position among the index fields */
-  bool decides_order;             /* entries that tie on those fields are already in the query's order */
+  bool decides_order;             /* entries that tie on those fields are already in the query's order, ... */
+  bool ids_descend;               /* ... if they are read backwards */
 };
 
 static inline bool range_is_ordered(const struct range *range) {
   return range->levels > 0 || range->decides_order;
+}
+
+/* Returns true if the query's sort key of that number is the id, with strings in the order of their bytes. */
+static inline bool query_key_is_id(const struct query *query, size_t key) {
+  const struct json_path *path = &query->paths.paths[query->keys[key].path];
+  return !query->is_caseless && path->n == 1 && slice_is(path->steps[0].name, "id");
 }
 
 enum source_type {
@@ -48,12 +53,14 @@ enum source_type {
 struct source {
   enum source_type type;
   struct slice index;   /* the index's name, or empty; owned by the store view */
-  struct range *ranges; /* owned; no document appears twice, after range_repeats_document() */
+  struct range *ranges; /* owned; those of one alternative are adjacent */
   size_t ranges_n;
-  uint64_t candidates;   /* number of candidates; an estimate for SOURCE_WORDS */
-  uint64_t sure;         /* number of candidates that are known to match */
-  uint64_t ordered;      /* number of candidates in ranges that can be read in the query's sort order */
-  uint32_t used_indexes; /* the planner sets bit i if the source has searched plan.indexes[i] */
+  uint64_t candidates;      /* number of candidates; an estimate for SOURCE_WORDS */
+  uint64_t sure;            /* number of candidates that are known to match, and to come only once */
+  uint64_t repeatable;      /* number of candidates in ranges that may repeat documents */
+  uint64_t sure_repeatable; /* number of these that are known to match */
+  uint64_t ordered;         /* number of candidates in ranges that can be read in the query's sort order */
+  uint32_t used_indexes;    /* the planner sets bit i if the source has searched plan.indexes[i] */
 };
 void source_close(struct source *);
 
@@ -73,9 +80,11 @@ size_t source_memory_bytes(const struct source *);
 /* One way to use an index for a query. */
 struct index_use {
   const struct field_index *index;
-  const struct condition *contains; /* NULL, or a `contains` filter on the first field, for array elements */
+  const struct condition *on_elements; /* NULL, or the condition for which the tree of elements is searched */
   const struct filter
-      *filter; /* its conditions narrow the search, and so do those of the filters around it */
+      *filter;       /* its conditions narrow the search, and so do those of the filters around it */
+  bool is_caseless;  /* the caseless tree is searched */
+  bool has_text_ids; /* see store_view_has_text_ids() */
 };
 
 /* Finds the ranges of an index that can satisfy the query's filters. That takes steps, since a filter may
@@ -86,8 +95,6 @@ struct index_search *index_search_new(struct source *, const struct index_use *,
 bool index_search_step(struct index_search *, size_t *budget);
 void index_search_free(struct index_search *); /* accepts NULL */
 
-/* Returns true if the document that just matched belongs to another range. */
-bool range_repeats_document(const struct range *, const struct judge *);
 /* Truncates a key to its first `parts` parts. */
 void field_key_keep_parts(struct field_key *, size_t parts);
 

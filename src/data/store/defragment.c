@@ -71,9 +71,8 @@ static bool move_next_records(const struct step *step, struct record_tree *tree)
  * shift the ranks, and declarations the numbers; a leaf that is skipped so waits for the next pass. */
 static bool move_next_index_leaf(const struct step *step, size_t number) {
   struct defragment_cursor *cursor = &step->store->defragmented;
-  struct declared_index *index = &step->store->indexes.all[number / 2];
-  struct field_entries *entries = &index->contents.entries;
-  struct field_tree *tree = number % 2 == 0 ? &entries->values : &entries->elements;
+  struct declared_index *index = &step->store->indexes.all[number / INDEX_TREES];
+  struct field_tree *tree = &index->contents.entries.trees[number % INDEX_TREES];
   if (!index->is_ready || cursor->rank >= field_tree_entry_count(tree)) return false;
   cursor->rank = field_tree_move_path(tree, cursor->rank, step->mover);
   step->store->indexes.work++;
@@ -82,10 +81,11 @@ static bool move_next_index_leaf(const struct step *step, size_t number) {
 
 struct defragment_result store_defragment_step(struct store *store, struct slab_mover *mover,
                                                size_t operations, uint64_t kept_bytes_max) {
-  enum { RECORD_TREES = 3 };
-  struct record_tree *trees[RECORD_TREES] = {&store->index, &store->collections, &store->expiring.entries};
+  enum { RECORD_TREES = 4 };
+  struct record_tree *trees[RECORD_TREES] = {&store->index, &store->collections, &store->expiring.entries,
+                                             &store->indexes.numeric_ids};
   struct defragment_cursor *cursor = &store->defragmented;
-  const size_t trees_n = RECORD_TREES + 2 * store->indexes.n;
+  const size_t trees_n = RECORD_TREES + INDEX_TREES * store->indexes.n;
   const uint64_t bytes_before = memory_in_use(store);
   const struct step step = {store, mover, store->indexes.work + operations, bytes_before + kept_bytes_max};
   /* The next entry finds the documents that were scanned or staged for it by their addresses. */

@@ -9,6 +9,7 @@
 #include "store/index_build.h"
 
 #include "base/memory.h"
+#include "store/numeric_ids.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -23,25 +24,31 @@ static uint64_t estimate_bytes_for_document(struct field_span fields, const stru
 }
 
 static uint64_t contents_bytes(const struct index_contents *c) {
-  return c->entries.values.bytes + c->entries.elements.bytes + c->words.bytes +
-         (c->build != NULL ? index_build_bytes(c->build) : 0);
+  uint64_t bytes = c->words.bytes + (c->build != NULL ? index_build_bytes(c->build) : 0);
+  for (size_t t = 0; t < INDEX_TREES; t++) bytes += c->entries.trees[t].bytes;
+  return bytes;
 }
 
-static struct index_contents contents_share(const struct index_contents *c) {
-  return (struct index_contents){
-      .entries = {field_tree_share(&c->entries.values), field_tree_share(&c->entries.elements)},
-      .words = word_index_share(&c->words)};
+/* Returns a copy of the parts of an index that are complete. */
+static struct index_contents contents_share(const struct declared_index *index) {
+  const struct index_contents *c = &index->contents;
+  struct index_contents copy = {.entries.kept_trees = c->entries.kept_trees};
+  if (index->is_ready) copy.words = word_index_share(&c->words);
+  for (size_t t = 0; t < INDEX_TREES; t++)
+    if (complete_trees(index) >> t & 1) copy.entries.trees[t] = field_tree_share(&c->entries.trees[t]);
+  return copy;
 }
 
 static bool contents_free_step(struct index_contents *c, size_t records) {
   if (c->build != NULL && !index_build_free_step(c->build, records)) return false;
   c->build = NULL;
-  return field_tree_free_step(&c->entries.values, records) &&
-         field_tree_free_step(&c->entries.elements, records) && word_index_free_step(&c->words, records);
+  for (size_t t = 0; t < INDEX_TREES; t++)
+    if (!field_tree_free_step(&c->entries.trees[t], records)) return false;
+  return word_index_free_step(&c->words, records);
 }
 
-/* Estimates the index's mean bytes per document, from samples spread over the collection. Never returns 0.
- * Adds the cost, in store operations, to *work. */
+/* Estimates the mean bytes per document of the index's unbuilt parts, from samples spread over the
+ * collection. Never returns 0. Adds the cost, in store operations, to *work. */
 static uint64_t estimate_mean_document_bytes(const struct declared_index *index,
                                              const struct record_tree *documents, size_t *work) {
   enum { SAMPLES = 16 };
@@ -49,7 +56,7 @@ static uint64_t estimate_mean_document_bytes(const struct declared_index *index,
   const uint64_t first = record_tree_rank(documents, &(struct record_key){.collection = collection});
   const uint64_t n = record_tree_count(documents, collection);
   struct json_paths paths = {0};
-  const struct field_span fields = declaration_add_fields(index->declaration, &paths);
+  const struct field_span fields = declaration_add_fields(index->declaration, unbuilt_trees(index), &paths);
   uint64_t bytes = 0;
   for (uint64_t i = 0; n > 0 && i < SAMPLES; i++) {
     struct store_record *const *records;
@@ -137,7 +144,7 @@ static struct declaration *declaration_new(struct slice collection, struct slice
 static void declaration_unref(struct declaration *d) {
   if (--d->references > 0) return;
   struct json_paths paths = {0};
-  declaration_add_fields(d, &paths);
+  declaration_add_fields(d, 0, &paths);
   json_paths_close(&paths);
   free(d);
 }
@@ -226,24 +233,14 @@ enum store_outcome store_declare_index(struct store *store, struct slice collect
   return STORE_CREATED;
 }
 
-enum store_outcome store_add_caseless_order(struct store *store, struct slice collection,
-                                            struct slice member) {
-  declared_indexes_unshare(&store->indexes);
-  struct declared_index *index = declared_indexes_find(&store->indexes, collection, member);
-  assert(index != NULL && index->declaration->fields_n > 0);
-  if (index->has_caseless_order) return STORE_EXISTS;
-  state_hash_subtract(&store->state_hash, declaration_state_hash(index));
-  index->has_caseless_order = true;
-  state_hash_add(&store->state_hash, declaration_state_hash(index));
-  return STORE_CREATED;
-}
-
 /* store_build_indexes_step() frees the contents later, in steps. Those of a few documents are freed at once,
  * because a client can fill and drop small collections faster than there are steps. A build may hold many
  * more documents than its index has. */
 static void discard_contents(struct declared_indexes *m, struct index_contents contents, uint64_t documents) {
   enum { FEW_DOCUMENTS = 512 };
-  if (documents <= FEW_DOCUMENTS &&
+  const struct field_tree *trees = contents.entries.trees;
+  if (documents <= FEW_DOCUMENTS && trees[TREE_VALUES].entries <= FEW_DOCUMENTS &&
+      trees[TREE_ELEMENTS].entries <= (uint64_t)FEW_DOCUMENTS * SHORT_ARRAY_ELEMENTS_MAX &&
       contents_free_step(&contents, contents.build != NULL ? FEW_DOCUMENTS : SIZE_MAX))
     return;
   m->removed = memory_realloc(m->removed, (m->removed_n + 1) * sizeof *m->removed);
@@ -252,6 +249,7 @@ static void discard_contents(struct declared_indexes *m, struct index_contents c
 
 static void discard_index_entries(struct declared_indexes *m, struct declared_index *index) {
   assert(*m->references == 1);
+  if (index->contents.entries.kept_trees != 0) index->entry_bytes = 0; /* that estimate was for one tree */
   discard_contents(m, index->contents, index->documents);
   *index = (struct declared_index){.declaration = index->declaration,
                                    .has_caseless_order = index->has_caseless_order,
@@ -263,6 +261,27 @@ static void discard_index_for_memory(struct declared_indexes *m, struct declared
   if (index->entry_bytes < UINT16_MAX) index->entry_bytes += index->entry_bytes / 2;
   discard_index_entries(m, index);
   index->lacks_memory = true;
+}
+
+enum store_outcome store_add_caseless_order(struct store *store, struct slice collection,
+                                            struct slice member) {
+  declared_indexes_unshare(&store->indexes);
+  struct declared_index *index = declared_indexes_find(&store->indexes, collection, member);
+  assert(index != NULL && index->declaration->fields_n > 0);
+  if (index->has_caseless_order) return STORE_EXISTS;
+  state_hash_subtract(&store->state_hash, declaration_state_hash(index));
+  if (index->is_ready) { /* its other trees serve lists while the new one is built */
+    index->contents.entries.kept_trees = TREES_PLAIN;
+    index->charged_bytes = contents_bytes(&index->contents);
+    index->is_ready = false;
+    index->documents = 0;
+  } else {
+    discard_index_entries(&store->indexes, index);
+  }
+  index->entry_bytes = 0;
+  index->has_caseless_order = store->indexes.may_have_work = true;
+  state_hash_add(&store->state_hash, declaration_state_hash(index));
+  return STORE_CREATED;
 }
 
 enum store_outcome store_remove_index(struct store *store, struct slice collection, struct slice member) {
@@ -278,6 +297,7 @@ enum store_outcome store_remove_index(struct store *store, struct slice collecti
 }
 
 void declared_indexes_clear_entries(struct declared_indexes *m, struct slice collection) {
+  numeric_ids_drop(&m->numeric_ids, collection);
   declared_indexes_unshare(m);
   for (size_t i = find_index_position(m, collection, (struct slice){0});
        is_index_on_collection(m, i, collection); i++) {
@@ -288,24 +308,44 @@ void declared_indexes_clear_entries(struct declared_indexes *m, struct slice col
 
 /* ---- Writes ---- */
 
-static bool is_built_up_to_id(const struct declared_index *index, struct slice id) {
-  return index->is_ready ||
-         (index->contents.build != NULL && index_build_has_passed(index->contents.build, id));
+/* Returns the set of trees that a write of this document must update. For words, any but 0 means the index.
+ */
+static unsigned trees_with_id(const struct declared_index *index, struct slice id) {
+  const struct index_build *build = index->contents.build;
+  return build != NULL && index_build_has_passed(build, id) ? declared_trees(index) : complete_trees(index);
 }
 
 void declared_indexes_scan_ahead(struct store *store, struct slice collection, struct slice id) {
   enum { SHORT_BYTES_MAX = 1024 }; /* one turn has time for a whole batch of these */
   struct declared_indexes *m = &store->indexes;
+  const size_t first = find_index_position(m, collection, (struct slice){0});
   struct json_paths paths;
-  paths.n = 0;
-  for (size_t i = find_index_position(m, collection, (struct slice){0});
-       is_index_on_collection(m, i, collection); i++)
-    declaration_add_fields(m->all[i].declaration, &paths);
+  struct field_span fields[STORE_INDEXES_OF_ONE_MAX];
+  size_t n = 0;
+  bool has_long_arrays = false;
+  for (paths.n = 0; is_index_on_collection(m, first + n, collection); n++) {
+    const struct declared_index *index = &m->all[first + n];
+    fields[n] = declaration_add_fields(index->declaration, trees_with_id(index, id) & TREES_ELEMENTS, &paths);
+    has_long_arrays = has_long_arrays || index->contents.entries.long_n > 0;
+  }
   struct store_record *record = paths.n > 0 ? store_get(store, collection, id) : NULL;
-  if (record == NULL || record->body_bytes <= SHORT_BYTES_MAX) return;
+  if (record == NULL || (record->body_bytes <= SHORT_BYTES_MAX && !has_long_arrays)) return;
   struct document_scan *scan = queue_push(&m->scans);
   scan->record = store_record_ref(record);
   m->work += field_values_find(&scan->values, &paths, record);
+  if (!has_long_arrays) return;
+
+  /* Deferring the document's long arrays leaves one entry of each for the write to remove. */
+  struct field_batch batch;
+  batch.n = 0;
+  declared_indexes_unshare(m);
+  for (size_t i = 0; i < n; i++) {
+    struct field_entries *entries = &m->all[first + i].contents.entries;
+    if (entries->long_n > 0)
+      m->work += field_entries_update(entries, fields[i], &scan->values, &scan->values, &batch, true);
+    if (entries->deferred_n > 0) m->may_have_work = true;
+  }
+  field_batch_apply(&batch);
 }
 
 void declared_indexes_end_scans(struct declared_indexes *m) {
@@ -330,16 +370,19 @@ static void find_old_values(struct declared_indexes *m, struct field_values *val
 
 void declared_indexes_apply_write(struct declared_indexes *m, const struct store_record *old,
                                   const struct store_record *record) {
-  /* An entry is applied in one turn. Once it has taken so many operations, it leaves its words for later. */
+  /* An entry is applied in one turn. Once it has taken so many operations, it leaves words and long arrays
+   * for later. */
   enum { ENTRY_WORK_MAX = 768 };
-  if (m->n == 0 || m->is_ahead) return;
+  if (m->is_ahead) return;
+  numeric_ids_apply_write(&m->numeric_ids, old, record);
+  if (m->n == 0) return;
   const struct store_record *any = old != NULL ? old : record;
   const struct slice collection = store_record_collection(any), id = store_record_id(any);
   const size_t first = find_index_position(m, collection, (struct slice){0});
   size_t n = 0;
   bool is_covered = false;
   for (; is_index_on_collection(m, first + n, collection); n++)
-    is_covered = is_covered || is_built_up_to_id(&m->all[first + n], id);
+    is_covered = is_covered || trees_with_id(&m->all[first + n], id) != 0;
   if (!is_covered) return;
   declared_indexes_unshare(m);
   struct declared_index *indexes = &m->all[first];
@@ -350,11 +393,12 @@ void declared_indexes_apply_write(struct declared_indexes *m, const struct store
   struct field_values before, after;
   struct field_batch batch;
   paths.n = batch.n = 0;
-  for (size_t i = 0; i < n; i++) fields[i] = declaration_add_fields(indexes[i].declaration, &paths);
+  for (size_t i = 0; i < n; i++)
+    fields[i] = declaration_add_fields(indexes[i].declaration, trees_with_id(&indexes[i], id), &paths);
   find_old_values(m, &before, &paths, old);
   m->work += field_values_find(&after, &paths, record);
   for (size_t i = 0; i < n; i++) {
-    if (!is_built_up_to_id(&indexes[i], id)) continue;
+    if (fields[i].trees == 0) continue;
     if (old == NULL && m->budget.is_used_up) {
       discard_index_for_memory(m, &indexes[i]);
       continue;
@@ -365,7 +409,7 @@ void declared_indexes_apply_write(struct declared_indexes *m, const struct store
     m->work +=
         declared_index_update(&indexes[i], fields[i], &before, &after, &batch, m->work >= ENTRY_WORK_MAX);
     m->copied_word_bytes += words->copied_bytes - copied_before;
-    if (word_index_has_pending(words)) m->may_have_work = true;
+    if (word_index_has_pending(words) || indexes[i].contents.entries.deferred_n > 0) m->may_have_work = true;
     if (record == NULL || !m->budget.is_used_up) continue;
     /* A replacement can add entries too, for the elements of an array. */
     field_batch_apply(&batch);
@@ -443,6 +487,19 @@ static void sign_pending_documents(struct declared_indexes *m, struct declared_i
   }
 }
 
+/* Deferred arrays wait while memory is used up. Lists examine their documents meanwhile. */
+static bool has_arrays_to_add(const struct declared_indexes *m, const struct declared_index *index) {
+  return index->contents.entries.deferred_n > 0 && !m->budget.is_used_up;
+}
+
+static void add_deferred_arrays(struct declared_indexes *m, struct declared_index *index, size_t until) {
+  if (m->scanned_operations > 0) return; /* some were deferred for the next entry */
+  while (m->work < until && has_arrays_to_add(m, index)) {
+    const struct store_record *record = field_entries_first_deferred(&index->contents.entries);
+    m->work += declared_index_update_trees(index, TREES_ELEMENTS, record, record);
+  }
+}
+
 size_t store_build_indexes_step(struct store *store, size_t operations) {
   enum { RELEASED_PER_OPERATION = 4 }; /* records */
   struct declared_indexes *m = &store->indexes;
@@ -459,7 +516,10 @@ size_t store_build_indexes_step(struct store *store, size_t operations) {
     if (contents_free_step(&m->removed[m->removed_n - 1], operations * RELEASED_PER_OPERATION))
       m->removed_n--;
   }
-  for (size_t i = 0; i < m->n; i++) sign_pending_documents(m, &m->all[i], until);
+  for (size_t i = 0; i < m->n; i++) {
+    sign_pending_documents(m, &m->all[i], until);
+    add_deferred_arrays(m, &m->all[i], until);
+  }
   for (size_t i = 0; i < m->n; i++)
     while (m->work < until && is_building(&m->all[i])) continue_builds(m, i, &store->index, until - m->work);
   return store_take_index_work_count(store);
@@ -467,7 +527,9 @@ size_t store_build_indexes_step(struct store *store, size_t operations) {
 
 bool store_index_work_is_done(const struct store *store) {
   for (size_t i = 0; store->indexes.may_have_work && i < store->indexes.n; i++)
-    if (is_building(&store->indexes.all[i]) || word_index_has_pending(&store->indexes.all[i].contents.words))
+    if (is_building(&store->indexes.all[i]) ||
+        word_index_has_pending(&store->indexes.all[i].contents.words) ||
+        has_arrays_to_add(&store->indexes, &store->indexes.all[i]))
       return false;
   return store->indexes.removed_n == 0 && store->old_indexes.n == 0;
 }
@@ -512,19 +574,33 @@ void store_set_index_memory_budget(struct store *store, struct index_budget budg
     if (budget.bytes == 0 && index->contents.build != NULL) discard_index_for_memory(m, index);
     if (index->lacks_memory)
       index->lacks_memory = estimate_unbuilt_bytes(index, &store->index) > budget.bytes;
-    if (is_building(index)) m->may_have_work = true;
+    if (is_building(index) || has_arrays_to_add(m, index)) m->may_have_work = true;
   }
 }
 
-bool store_index_fits_in_memory(const struct store *store, struct slice collection, struct slice member,
-                                uint64_t *bytes) {
+/* Estimates the trees that an index still lacks. With the caseless order, the index may exist already. */
+static bool fits_in_memory(const struct store *store, struct slice collection, struct slice member,
+                           bool has_caseless_order, uint64_t *bytes) {
   const struct declared_indexes *m = &store->indexes;
-  const struct declared_index index = {.declaration = declaration_new(collection, member)};
+  struct declared_index index = {.declaration = declaration_new(collection, member),
+                                 .has_caseless_order = has_caseless_order};
+  if (has_caseless_order && declared_indexes_find(m, collection, member) != NULL)
+    index.contents.entries.kept_trees = TREES_PLAIN;
   uint64_t all_bytes = *bytes = estimate_unbuilt_bytes(&index, &store->index);
   declaration_unref(index.declaration);
   for (size_t i = 0; i < m->n; i++)
     if (is_building(&m->all[i])) all_bytes += estimate_unbuilt_bytes(&m->all[i], &store->index);
   return all_bytes <= m->budget.bytes;
+}
+
+bool store_index_fits_in_memory(const struct store *store, struct slice collection, struct slice member,
+                                uint64_t *bytes) {
+  return fits_in_memory(store, collection, member, false, bytes);
+}
+
+bool store_caseless_order_fits_in_memory(const struct store *store, struct slice collection,
+                                         struct slice member, uint64_t *bytes) {
+  return fits_in_memory(store, collection, member, true, bytes);
 }
 
 /* ---- Views, and releasing ---- */
@@ -543,14 +619,18 @@ static struct declared_index share_declaration(const struct declared_index *inde
 }
 
 struct declared_indexes declared_indexes_share(const struct declared_indexes *m, bool with_contents) {
-  if (m->n == 0) return (struct declared_indexes){0};
+  struct declared_indexes view = {.n = m->n, .numeric_ids = record_tree_share(&m->numeric_ids)};
+  if (m->n == 0) return view;
   if (with_contents) {
     ++*m->references;
-    return (struct declared_indexes){.all = m->all, .n = m->n, .references = m->references};
+    view.all = m->all;
+    view.references = m->references;
+    return view;
   }
-  struct declared_index *all = memory_alloc(m->n * sizeof *all);
-  for (size_t i = 0; i < m->n; i++) all[i] = share_declaration(&m->all[i]);
-  return (struct declared_indexes){.all = all, .n = m->n, .references = reference_count_new()};
+  view.all = memory_alloc(m->n * sizeof *view.all);
+  view.references = reference_count_new();
+  for (size_t i = 0; i < m->n; i++) view.all[i] = share_declaration(&m->all[i]);
+  return view;
 }
 
 void declared_indexes_unshare(struct declared_indexes *m) {
@@ -562,9 +642,8 @@ void declared_indexes_unshare(struct declared_indexes *m) {
   for (size_t i = 0; i < m->n; i++) {
     m->all[i] = of_views[i];
     of_views[i] = share_declaration(&m->all[i]);
-    if (!m->all[i].is_ready) continue;
-    of_views[i].is_ready = true;
-    of_views[i].contents = contents_share(&m->all[i].contents);
+    of_views[i].is_ready = m->all[i].is_ready;
+    of_views[i].contents = contents_share(&m->all[i]);
   }
 }
 
@@ -575,12 +654,14 @@ size_t store_view_field_indexes(const struct store_view *view, struct slice coll
   for (size_t i = find_index_position(m, collection, (struct slice){0});
        is_index_on_collection(m, i, collection); i++) {
     const struct declared_index *index = &m->all[i];
-    if (!index->is_ready || index->declaration->fields_n == 0) continue;
+    const struct field_tree *trees = index->contents.entries.trees;
+    if (complete_trees(index) == 0 || index->declaration->fields_n == 0) continue;
     indexes[n++] = (struct field_index){.name = declaration_member(index->declaration),
                                         .fields = index->declaration->fields,
                                         .fields_n = index->declaration->fields_n,
-                                        .values = &index->contents.entries.values,
-                                        .elements = &index->contents.entries.elements};
+                                        .values = &trees[TREE_VALUES],
+                                        .elements = &trees[TREE_ELEMENTS]};
+    if (complete_trees(index) & TREES_CASELESS) indexes[n - 1].caseless = &trees[TREE_CASELESS];
   }
   return n;
 }
@@ -594,6 +675,7 @@ const struct word_index *store_view_word_index(const struct store_view *view, st
 }
 
 bool declared_indexes_free_step(struct declared_indexes *m, size_t records) {
+  if (!record_tree_free_step(&m->numeric_ids, records)) return false;
   if (m->references != NULL && --*m->references > 0) {
     m->all = NULL; /* the other owners keep it */
     m->n = 0;

@@ -13,20 +13,27 @@ size_t index_name_fields(struct slice name, struct slice fields[INDEX_FIELDS_MAX
 
 /* Returns how many indexes are being built, or are about to be. One that waits for memory is not. */
 size_t store_count_index_builds(const struct store *);
+/* Like store_index_fits_in_memory(), for an index with the caseless order. It may exist already without that.
+ */
+bool store_caseless_order_fits_in_memory(const struct store *, struct slice collection, struct slice member,
+                                         uint64_t *bytes);
 
 /* A completely built index. Its pointers stay valid as long as the store view does. */
 struct field_index {
   struct slice name; /* as declared, such as "status,created" */
   const struct json_path *fields;
   size_t fields_n;
-  /* One entry per document. An array is encoded as KEY_CONTAINER, and a missing field as KEY_MISSING. */
+  /* One entry per document. An array is encoded as KEY_CONTAINER, and a missing field as KEY_MISSING. A * is
+   * a name here, as in `sort`. */
   const struct field_tree *values;
-  /* Serves `contains` on the first field. If that field is an array, the document has one entry per distinct
-   * encoded element, except nested arrays and objects. The element is the key's first part; the other fields
-   * follow as in `values`. A document has a single KEY_UNKNOWN entry instead if its array has more than
-   * INDEX_ELEMENTS_MAX elements, or if its key in `values` is KEY_UNKNOWN. `contains` also matches
-   * substrings, but documents whose field is a string are only in `values`. */
+  /* One entry per distinct encoded element of field_of_elements(). The elements are the values that its path
+   * with * leads to, or for another path those in its array. The other parts of a key are as in `values`.
+   *
+   * A document has a single KEY_UNKNOWN entry instead if it has more than INDEX_ELEMENTS_MAX elements, if it
+   * has a field named * in place of an array's elements, or if its key in `values` is KEY_UNKNOWN. */
   const struct field_tree *elements;
+  /* Like `values`, with caseless keys in all parts. NULL unless it is declared and built. */
+  const struct field_tree *caseless;
 };
 
 /* Fills `indexes` with the collection's completely built field indexes, sorted by name. Returns how many. */
@@ -34,5 +41,7 @@ size_t store_view_field_indexes(const struct store_view *, struct slice collecti
                                 struct field_index indexes[STORE_INDEXES_OF_ONE_MAX]);
 /* Returns the collection's word index, or NULL if none is completely built. It lives as long as the view. */
 const struct word_index *store_view_word_index(const struct store_view *, struct slice collection);
+/* Returns true if all ids of the collection are known to be strings, so that they sort by their bytes. */
+bool store_view_has_text_ids(const struct store_view *, struct slice collection);
 
 #endif

@@ -19,10 +19,10 @@ enum { OPERATION_UNITS = 256 }; /* this many units take as long as one store ope
 
 struct index_build {
   enum { BUILD_READING, BUILD_ASSEMBLING, BUILD_CATCHING_UP } phase;
-  struct record_tree documents;  /* the collection when the build began */
-  struct field_sorters sorters;  /* owned; NULL for the index of words */
-  struct word_position finished; /* how far the index of words is assembled */
-  struct bytes passed_id;        /* the last id that the catch-up has passed; owned */
+  struct record_tree documents;              /* the collection when the build began */
+  struct field_sorter *sorters[INDEX_TREES]; /* owned; NULL for a tree that is not being built */
+  struct word_position finished;             /* how far the index of words is assembled */
+  struct bytes passed_id;                    /* the last id that the catch-up has passed; owned */
 };
 
 /* The units that a step may still take, and those that its last document has taken beyond them. */
@@ -41,15 +41,16 @@ void index_build_begin(struct declared_index *index, const struct record_tree *d
   build->documents = record_tree_cut(&all, declaration_collection(index->declaration));
   record_tree_close(&all);
   if (index->declaration->fields_n == 0) return;
-  build->sorters = (struct field_sorters){field_sorter_new(SORTER_RUN_ENTRIES, SORTER_FAN_IN),
-                                          field_sorter_new(SORTER_RUN_ENTRIES, SORTER_FAN_IN)};
+  for (size_t t = 0; t < INDEX_TREES; t++)
+    if (unbuilt_trees(index) >> t & 1)
+      build->sorters[t] = field_sorter_new(SORTER_RUN_ENTRIES, SORTER_FAN_IN);
 }
 
 bool index_build_free_step(struct index_build *build, size_t records) {
-  if (!field_sorter_free_step(build->sorters.values, records)) return false;
-  build->sorters.values = NULL;
-  if (!field_sorter_free_step(build->sorters.elements, records)) return false;
-  build->sorters.elements = NULL;
+  for (size_t t = 0; t < INDEX_TREES; t++) {
+    if (!field_sorter_free_step(build->sorters[t], records)) return false;
+    build->sorters[t] = NULL;
+  }
   if (!record_tree_free_step(&build->documents, records)) return false;
   bytes_close(&build->passed_id);
   free(build);
@@ -57,8 +58,10 @@ bool index_build_free_step(struct index_build *build, size_t records) {
 }
 
 uint64_t index_build_bytes(const struct index_build *build) {
-  if (build->sorters.values == NULL) return 0;
-  return field_sorter_bytes(build->sorters.values) + field_sorter_bytes(build->sorters.elements);
+  uint64_t bytes = 0;
+  for (size_t t = 0; t < INDEX_TREES; t++)
+    if (build->sorters[t] != NULL) bytes += field_sorter_bytes(build->sorters[t]);
+  return bytes;
 }
 
 bool index_build_has_passed(const struct index_build *build, struct slice id) {
@@ -69,10 +72,9 @@ bool index_build_has_passed(const struct index_build *build, struct slice id) {
 
 static bool make_room_for_document(struct declared_index *const *indexes, size_t n, size_t *budget) {
   for (size_t i = 0; i < n; i++) {
-    const struct field_sorters *sorters = &indexes[i]->contents.build->sorters;
-    if (sorters->values != NULL && !(field_sorter_make_room(sorters->values, budget) &&
-                                     field_sorter_make_room(sorters->elements, budget)))
-      return false;
+    struct field_sorter *const *sorters = indexes[i]->contents.build->sorters;
+    for (size_t t = 0; t < INDEX_TREES; t++)
+      if (sorters[t] != NULL && !field_sorter_make_room(sorters[t], budget)) return false;
   }
   return *budget > 0;
 }
@@ -89,7 +91,8 @@ static void read_documents(struct declared_index *const *indexes, size_t n, stru
   struct json_paths paths;
   struct field_span fields[STORE_INDEXES_OF_ONE_MAX];
   paths.n = 0;
-  for (size_t i = 0; i < n; i++) fields[i] = declaration_add_fields(indexes[i]->declaration, &paths);
+  for (size_t i = 0; i < n; i++)
+    fields[i] = declaration_add_fields(indexes[i]->declaration, unbuilt_trees(indexes[i]), &paths);
 
   struct store_record *const *records;
   for (size_t records_n; (records_n = record_tree_run_at(documents, indexes[0]->documents, &records)) > 0;) {
@@ -100,8 +103,9 @@ static void read_documents(struct declared_index *const *indexes, size_t n, stru
       size_t units = DOCUMENT_UNITS + OPERATION_UNITS * field_values_find(&values, &paths, records[r]);
       for (size_t i = 0; i < n; i++) {
         struct index_contents *contents = &indexes[i]->contents;
-        units += fields[i].n > 0 ? field_entries_collect(&contents->build->sorters, fields[i], &values)
-                                 : word_index_append(&contents->words, records[r]);
+        units += fields[i].n > 0
+                     ? field_entries_collect(&contents->entries, contents->build->sorters, fields[i], &values)
+                     : word_index_append(&contents->words, records[r]);
         indexes[i]->documents++;
       }
       spend(allowance, units);
@@ -112,11 +116,14 @@ static void read_documents(struct declared_index *const *indexes, size_t n, stru
 
 /* ---- Assembling ---- */
 
-static bool assemble(struct index_contents *c, size_t *budget) {
-  const struct field_sorters *sorters = &c->build->sorters;
-  if (sorters->values == NULL) return word_index_finish_step(&c->words, &c->build->finished, budget);
-  return field_sorter_finish(sorters->values, &c->entries.values, budget) &&
-         field_sorter_finish(sorters->elements, &c->entries.elements, budget);
+static bool assemble(struct declared_index *index, size_t *budget) {
+  struct index_contents *c = &index->contents;
+  struct field_sorter *const *sorters = c->build->sorters;
+  if (index->declaration->fields_n == 0)
+    return word_index_finish_step(&c->words, &c->build->finished, budget);
+  for (size_t t = 0; t < INDEX_TREES; t++)
+    if (sorters[t] != NULL && !field_sorter_finish(sorters[t], &c->entries.trees[t], budget)) return false;
+  return true;
 }
 
 /* ---- Catching up ---- */
@@ -150,14 +157,13 @@ static void walk_skip(struct walk *w, size_t n) {
   w->n -= n;
 }
 
-/* Returns the cost in store operations. */
-static size_t update_document(struct declared_index *index, const struct store_record *old,
-                              const struct store_record *record) {
+size_t declared_index_update_trees(struct declared_index *index, unsigned trees,
+                                   const struct store_record *old, const struct store_record *record) {
   struct json_paths paths;
   struct field_values before, after;
   struct field_batch batch;
   paths.n = batch.n = 0;
-  const struct field_span fields = declaration_add_fields(index->declaration, &paths);
+  const struct field_span fields = declaration_add_fields(index->declaration, trees, &paths);
   size_t work = 1 + field_values_find(&before, &paths, old) + field_values_find(&after, &paths, record);
   work += declared_index_update(index, fields, &before, &after, &batch, false);
   field_batch_apply(&batch);
@@ -193,7 +199,8 @@ static bool catch_up(struct declared_index *index, const struct record_tree *doc
     if (order >= 0) walk_skip(&now, 1);
     passed = order <= 0 ? old : record;
     spend(allowance,
-          OPERATION_UNITS * update_document(index, order <= 0 ? old : NULL, order >= 0 ? record : NULL));
+          OPERATION_UNITS * declared_index_update_trees(index, unbuilt_trees(index), order <= 0 ? old : NULL,
+                                                        order >= 0 ? record : NULL));
   }
   if (passed != NULL) {
     build->passed_id.n = 0;
@@ -215,7 +222,7 @@ bool index_build_step(struct declared_index *const *indexes, size_t n, const str
     read_documents(indexes, n, &allowance);
   else if (build->phase == BUILD_CATCHING_UP)
     has_caught_up = catch_up(index, documents, &allowance);
-  else if (assemble(&index->contents, &allowance.left))
+  else if (assemble(index, &allowance.left))
     build->phase = BUILD_CATCHING_UP;
   *work += (units - allowance.left + allowance.exceeded + OPERATION_UNITS - 1) / OPERATION_UNITS;
   return has_caught_up;

@@ -5,11 +5,24 @@
 
 #include "store/internal.h"
 
+static inline unsigned declared_trees(const struct declared_index *index) {
+  return index->has_caseless_order ? TREES_PLAIN | TREES_CASELESS : TREES_PLAIN;
+}
+static inline unsigned complete_trees(const struct declared_index *index) {
+  return index->is_ready ? declared_trees(index) : index->contents.entries.kept_trees;
+}
+static inline unsigned unbuilt_trees(const struct declared_index *index) {
+  return declared_trees(index) & ~complete_trees(index);
+}
+
 /* Appends an index's fields to the paths that a document is scanned for. `paths` only borrows them. */
-static inline struct field_span declaration_add_fields(const struct declaration *d,
+static inline struct field_span declaration_add_fields(const struct declaration *d, unsigned trees,
                                                        struct json_paths *paths) {
-  const struct field_span fields = {paths->n, d->fields_n};
-  for (size_t i = 0; i < d->fields_n; i++) paths->paths[paths->n++] = d->fields[i];
+  const struct field_span fields = {paths->n, d->fields_n, d->fields, trees};
+  for (size_t i = 0; i < d->fields_n; i++) {
+    paths->paths[paths->n] = d->fields[i];
+    json_path_split(&paths->paths[paths->n++]);
+  }
   return fields;
 }
 
@@ -20,13 +33,16 @@ static inline size_t declared_index_update(struct declared_index *index, struct 
                                            const struct field_values *after, struct field_batch *batch,
                                            bool is_hurried) {
   struct index_contents *c = &index->contents;
-  if (before->record == NULL) index->documents++;
-  if (after->record == NULL) index->documents--;
+  if ((fields.trees & ~c->entries.kept_trees) != 0) /* otherwise the build will count the document */
+    index->documents = index->documents + (before->record == NULL) - (after->record == NULL);
   if (fields.n == 0) return word_index_change(&c->words, before->record, after->record, is_hurried);
-  return field_entries_update(&c->entries, fields, before, after, batch);
+  return field_entries_update(&c->entries, fields, before, after, batch, is_hurried);
 }
+/* Does the same for these trees of one index alone, and at once. */
+size_t declared_index_update_trees(struct declared_index *, unsigned trees, const struct store_record *old,
+                                   const struct store_record *record);
 
-/* Begins to build an empty index from the documents that the store has now. */
+/* Begins to build the unbuilt trees of an index, or its words, from the documents that the store has now. */
 void index_build_begin(struct declared_index *, const struct record_tree *documents);
 /* Continues the build of the first of n indexes that began together, for about so many operations, and adds
  * their number to *work. Returns true when that index is complete; the caller then frees its build. */

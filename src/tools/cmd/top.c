@@ -53,7 +53,7 @@ static void merge_rows(json_t *merged, json_t *known, const json_t *rows) {
         if (number_field(row, name) > number_field(sum, name)) json_object_set(sum, name, value);
       } else if (json_is_integer(value)) {
         set_number(sum, name, number_field(sum, name) + number_field(row, name));
-      } else if (json_is_string(value) || json_is_false(value)) { /* missing_index, and unused */
+      } else if (json_is_string(value) || json_is_false(value)) { /* missing_*, and unused */
         json_object_set(sum, name, value);
       }
     }
@@ -235,7 +235,7 @@ static void append_load(const json_t *nodes, struct bytes *out) {
 /* Any client can choose the names of fields, so only plain ones go into a command to be pasted. */
 static bool is_plain_word(const char *word) {
   for (const char *c = word; *c != '\0'; c++)
-    if (!isalnum((unsigned char)*c) && strchr("_.,-", *c) == NULL) return false;
+    if (!isalnum((unsigned char)*c) && strchr("_.,-*", *c) == NULL) return false;
   return word[0] != '\0' && word[0] != '-';
 }
 
@@ -243,7 +243,7 @@ static void append_shapes(const json_t *shapes, size_t rows_max, struct bytes *o
   struct table table = begin_table("WORK,TOKEN,COLLECTION,MISSING INDEX,REQUEST,CALLS,MEAN,WAITED,SLOWEST,"
                                    "EXAMINED,RETURNED,ERRORS,CONFLICTS",
                                    "1000011111111", out);
-  const char *collection = "", *index = "";
+  const char *collection = "", *index = "", *collation = "";
   double work = 1;
   const json_t *row;
   size_t i;
@@ -266,12 +266,13 @@ static void append_shapes(const json_t *shapes, size_t rows_max, struct bytes *o
     if (index[0] != '\0') continue;
     collection = string_field(row, "collection");
     index = string_field(row, "missing_index");
+    collation = string_field(row, "missing_collation");
   }
   end_table(&table, shapes, i, out);
-  const bool is_of_words = strcmp(index, "*") == 0;
-  if (is_plain_word(collection) && (is_of_words || is_plain_word(index)))
-    bytes_printf(out, "To add the first missing index: coracle index add %s %s\n", collection,
-                 is_of_words ? "'*'" : index);
+  const char *quote = strchr(index, '*') != NULL ? "'" : "";
+  if (is_plain_word(collection) && strchr(collection, '*') == NULL && is_plain_word(index))
+    bytes_printf(out, "To add the first missing index: coracle index add %s %s%s%s%s\n", collection, quote,
+                 index, quote, strcmp(collation, "caseless") == 0 ? " --caseless-order" : "");
 }
 
 static void append_running(const json_t *running, size_t rows_max, struct bytes *out) {

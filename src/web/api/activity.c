@@ -116,8 +116,10 @@ static struct activity_counts *charge(struct api_call *call) {
   counts->returned += usage->returned;
   counts->waited_us += usage->waited_us;
   usage->units = usage->examined = usage->returned = usage->waited_us = 0;
-  if (usage->list != NULL && usage->list->index[0] != '\0')
+  if (usage->list != NULL && usage->list->index[0] != '\0') {
     copy_text(row->index, slice_of(usage->list->index));
+    row->needs_caseless_order = usage->list->needs_caseless_order;
+  }
   return counts;
 }
 
@@ -276,8 +278,8 @@ uint64_t activity_span_ms(const struct activity *a, uint64_t seconds, uint64_t n
 const char *activity_missing_index(const struct activity_row *row, const struct store *store) {
   struct store_index declared;
   if (row->index[0] == '\0') return NULL;
-  return store_find_index(store, slice_of(row->collection), slice_of(row->index), &declared) ? NULL
-                                                                                             : row->index;
+  if (!store_find_index(store, slice_of(row->collection), slice_of(row->index), &declared)) return row->index;
+  return row->needs_caseless_order && !declared.has_caseless_order ? row->index : NULL;
 }
 
 /* ---- Periods, and the node's load ---- */

@@ -33,6 +33,7 @@ struct activity_row {
   char token[GRANT_NAME_BYTES_MAX + 1];
   char collection[COLLECTION_BYTES_MAX + 1], query[SHAPE_QUERY_BYTES_MAX + 1]; /* each may be empty */
   char index[MEMBER_BYTES_MAX + 1]; /* the last index that was advised, or empty */
+  bool needs_caseless_order;        /* it was advised with ?collation=caseless */
   uint64_t weight;                  /* the work, of which each period forgets a part */
   uint32_t used_periods;            /* a bit for each of `periods` that is not all zero */
   struct activity_counts older;     /* from before the periods */

@@ -14,6 +14,7 @@ struct listed_shape {
   bool has_all_names;                    /* `query` hides no name of a field, so `index` may show them */
   char query[SHAPE_QUERY_BYTES_MAX + 1]; /* its fields and operators */
   char index[MEMBER_BYTES_MAX + 1];      /* the index that would help it, or empty */
+  bool needs_caseless_order;             /* that index helps only with ?collation=caseless */
 };
 
 struct usage {

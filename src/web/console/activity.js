@@ -4,8 +4,8 @@ import { askNode, cluster } from './cluster.js';
 import { isReached } from './nodes.js';
 
 /** @typedef {Record<'token' | 'method' | 'route' | 'collection' | 'query', string | null>} RequestShape */
-/** @typedef {RequestShape & {missing_index: string | null} & Record<'calls' | 'work' | 'time_us' | 'waited_us' |
- *   'slowest_us' | 'examined' | 'returned' | 'errors' | 'conflicts', number>} ShapeRow */
+/** @typedef {RequestShape & {missing_index: string | null, missing_collation?: string} & Record<'calls' | 'work' |
+ *   'time_us' | 'waited_us' | 'slowest_us' | 'examined' | 'returned' | 'errors' | 'conflicts', number>} ShapeRow */
 /** @typedef {RequestShape & {time_us: number, node: string}} RunningRow */
 /** @typedef {{collection: string, name: string, memory_bytes: number, unused: boolean}} IndexRow */
 /** @typedef {{node: string, load_percent: number, uptime_ms: number, shapes: ShapeRow[], running: RunningRow[],

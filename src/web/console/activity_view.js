@@ -38,10 +38,11 @@ function requestPart({ token, method, route, collection, query }, advice) {
 }
 
 /** @param {ShapeRow} shape */
-function indexOffer({ collection, missing_index: index }) {
+function indexOffer({ collection, missing_index: index, missing_collation: collation }) {
   if (!collection || !index) return undefined;
   const attributes = { class: 'link', 'data-key': `${collection}/${index}` };
-  const offer = button('Make this index', () => openNewIndex(collection, index), attributes);
+  const open = () => openNewIndex(collection, index, undefined, collation === 'caseless');
+  const offer = button('Make this index', open, attributes);
   return make('p', { class: 'warning' }, `An index ${indexText(index)} would help. `, offer);
 }
 

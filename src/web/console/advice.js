@@ -15,17 +15,19 @@ export class Advice {
     this.element = make('p', { class: 'advice', role: 'status' });
     /** The signal of the page that was last reported as slow. @type {AbortSignal | undefined} */
     this.reported = undefined;
-    /** @type {{list: string, index: Promise<string | undefined>} | undefined} */
+    /** @type {{list: string, index: Promise<{index?: string, isCaseless?: boolean}>} | undefined} */
     this.plan = undefined;
     const onMade = () => {
       this.plan = undefined;
       this.say('');
     };
-    this.offer = button('Make this index', () => openNewIndex(collection, this.index, onMade), { class: 'link' });
+    const open = () => openNewIndex(collection, this.index, onMade, this.needsCaselessOrder);
+    this.offer = button('Make this index', open, { class: 'link' });
   }
 
   /** @param {string} text @param {string} [index] the fields of the index to offer */
-  say(text, index) {
+  say(text, index, needsCaselessOrder = false) {
+    this.needsCaselessOrder = needsCaselessOrder;
     this.index = index;
     fill(this.element, text, index !== undefined && ' ', index !== undefined && this.offer);
   }
@@ -46,18 +48,21 @@ export class Advice {
     this.reported = signal;
     // Asking for the plan runs the list again, so further pages use the same advice.
     if (this.plan?.list !== list) this.plan = { list, index: this.askForIndex(query) };
-    const index = await this.plan.index;
+    const { index, isCaseless } = await this.plan.index;
     if (signal.aborted) return;
     const text = `This list is slow: it read ${written(examined)} documents in ${written(Math.round(ms))} ms.`;
-    this.say(index ? `${text} An index ${index === '*' ? 'of words' : `on ${index}`} would help.` : text, index);
+    const help = index ? ` An index ${index === '*' ? 'of words' : `on ${index}`} would help.` : '';
+    this.say(text + help, index, isCaseless);
   }
 
-  /** Returns the fields of the index that would help, if the node knows one. @param {Pairs} query */
+  /** Returns the index that would help, if the node knows one. @param {Pairs} query */
   async askForIndex(query) {
     /** @type {Pairs} */
     const how = [['limit', String(ROWS)], ['explain', 'true']];
     const request = askList(this.collection, [...query, ...how], { isQuiet: true });
     const advice = await request.then(({ text }) => JSON.parse(text).advice).catch(() => undefined);
-    return advice ? decodeURIComponent(advice.split('/').pop()) : undefined;
+    if (!advice) return {};
+    const [name, parameter] = advice.split('/').pop().split('?');
+    return { index: decodeURIComponent(name), isCaseless: parameter === 'collation=caseless' };
   }
 }

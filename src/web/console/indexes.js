@@ -156,16 +156,18 @@ function duplicates(collection, documents) {
 
 /** @param {string} collection @param {string} [name] of the proposed index, such as "status,created" or "*"
  * @param {() => void} [onMade] */
-export function openNewIndex(collection, name = '', onMade) {
+export function openNewIndex(collection, name = '', onMade, needsCaselessOrder = false) {
+  const offered = needsCaselessOrder ? 'order' : 'plain';
   const kind = radios(
     'Kind',
     [
       ['plain', 'Plain', 'speeds up filters and order'],
+      ['order', 'Caseless order', 'also speeds up sorting that ignores case and accents'],
       ['true', 'Unique', 'also refuses a second document with the same value'],
       ['caseless', 'Unique, ignoring case', 'for e-mail addresses and the like'],
       ['words', 'Words', 'speeds up the search in all text fields'],
     ],
-    name === WORDS ? 'words' : 'plain',
+    name === WORDS ? 'words' : offered,
   );
   const parts = name === WORDS ? [] : name.split(',');
   const fields = fieldInputs(collection, parts.length > FIELDS_MAX ? [name] : parts);
@@ -173,8 +175,12 @@ export function openNewIndex(collection, name = '', onMade) {
   kind.element.addEventListener('input', showFields);
   showFields();
   const wanted = () => (kind.value() === 'words' ? WORDS : fields.value());
-  const isUnique = () => !['plain', 'words'].includes(kind.value());
-  const path = () => indexPath(collection, wanted() || 'FIELD') + (isUnique() ? `?unique=${kind.value()}` : '');
+  const isUnique = () => !['plain', 'order', 'words'].includes(kind.value());
+  const path = () => {
+    const plain = indexPath(collection, wanted() || 'FIELD');
+    if (kind.value() === 'order') return `${plain}?collation=caseless`;
+    return isUnique() ? `${plain}?unique=${kind.value()}` : plain;
+  };
 
   /** @param {ActionDialog} dialog */
   const act = async (dialog) => {

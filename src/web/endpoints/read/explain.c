@@ -21,17 +21,18 @@ static void append_encoded_index_name(struct bytes *out, struct slice name) {
 static bool append_index_advice(const struct exchange *x, const struct scan *scan, struct slice prefix,
                                 struct bytes *out) {
   struct bytes name = {0};
-  const bool helps = advise_index(scan, replica_store(x->replica), &name);
-  if (helps) {
+  const enum advice advice = advise_index(scan, replica_store(x->replica), &name);
+  if (advice != ADVICE_NONE) {
     bytes_append_string(out, "PUT ");
     bytes_append_slice(out, prefix);
     bytes_append_string(out, "/v1/collections/");
     percent_encode(out, scan->collection);
     bytes_append_string(out, "/indexes/");
     append_encoded_index_name(out, slice_of_bytes(&name));
+    if (advice == ADVICE_CASELESS_INDEX) bytes_append_string(out, "?collation=caseless");
   }
   bytes_close(&name);
-  return helps;
+  return advice != ADVICE_NONE;
 }
 
 /* ---- Server-Timing ---- */

@@ -7,6 +7,7 @@
 #include "api/leader.h"
 #include "api/outcomes.h"
 #include "endpoints/write/tally.h"
+#include "store/field_index.h"
 #include "store/unique.h"
 
 /* The number of indexes is limited, and an index cannot be taken away when another client needs one. So an
@@ -63,8 +64,13 @@ static bool index_fits_in_memory(const struct exchange *x, const struct index_de
   const struct store *store = replica_store(x->replica);
   uint64_t bytes;
   if (x->view->memory_short != NULL) return error_set(error, PROBLEM_STORE_FULL, "%s", x->view->memory_short);
-  const bool fits = is_unique ? store_unique_fits_in_memory(store, d->collection, d->name, &bytes)
-                              : store_index_fits_in_memory(store, d->collection, d->name, &bytes);
+  bool fits;
+  if (is_unique)
+    fits = store_unique_fits_in_memory(store, d->collection, d->name, &bytes);
+  else if (d->is_at_order)
+    fits = store_caseless_order_fits_in_memory(store, d->collection, d->name, &bytes);
+  else
+    fits = store_index_fits_in_memory(store, d->collection, d->name, &bytes);
   return fits || error_set(error, PROBLEM_STORE_FULL,
                            "There is not enough memory for this index, which needs about %" PRIu64
                            " MiB; delete another index or documents, or add memory.%s",

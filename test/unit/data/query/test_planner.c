@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "api_client.h"
+#include "base/protocol.h"
 #include "unit.h"
 
 #define ORDERS "/v1/collections/orders"
@@ -39,6 +40,7 @@ static struct pair *open_orders(int n) {
   struct bytes lines = {0};
   client_open(&p->plain, LEADER, API_REDIRECT);
   client_open(&p->indexed, LEADER, API_REDIRECT);
+  replica_raise_protocol_version(p->indexed.replica, PROTOCOL_CASELESS_ORDER);
   for (int i = 0; i < n; i++)
     bytes_printf(&lines,
                  "{\"id\":\"o%05d\",\"user\":\"u%d\",\"status\":\"%s\",\"total\":%d,\"created\":%d,"
@@ -143,6 +145,104 @@ TEST(a_walk_that_finds_too_little_changes_over) {
   bytes_append_string(&early, "{\"id\":\"a\",\"created\":200000}\n");
   import(p, &early);
   assert_examines(p, "created:gte=106500", 5 * 500);
+  close_orders(p);
+}
+
+#define ANY(field, filter) "filter={%22" field "%22:{%22any%22:" filter "}}"
+
+/* Every tenth order has 100 lines. Ids begin with digits, as those of ULIDs and UUIDs do. */
+static struct pair *open_orders_with_lines(int n) {
+  struct pair *p = open_orders(1);
+  struct bytes lines = {0};
+  for (int i = 0; i < n; i++) {
+    bytes_printf(&lines, "{\"id\":\"%d\",\"name\":\"%s%d\",\"shop\":\"s%d\",\"scores\":[%d,%d],\"lines\":[",
+                 i * 7, i % 2 == 0 ? "Éva" : "eva", i, i % 3, i, i + 1);
+    for (int k = 0; k < (i % 10 == 0 ? 99 : 1); k++) bytes_printf(&lines, "{\"sku\":%d},", k);
+    bytes_printf(&lines, "{\"sku\":\"p%d\",\"n\":%d}]}\n", i % 11, i % 2);
+  }
+  import(p, &lines);
+  declare(p, "lines.*.sku");
+  declare(p, "shop,lines.*.sku");
+  declare(p, "scores");
+  declare(p, "shop");
+  declare(p, "name?collation=caseless");
+  declare(p, "shop,name?collation=caseless");
+  return p;
+}
+
+/* Returns the work of a page, in slices of 100 units. */
+static size_t work_of_page(struct pair *p, const char *query, int offset) {
+  char target[256];
+  const int query_at = snprintf(target, sizeof target, ORDERS "?limit=20&");
+  snprintf(target + query_at, sizeof target - (size_t)query_at, "%s&offset=%d", query, offset);
+  assert_examines(p, target + query_at, PAGE + 1); /* an order by id reads the cursor's document again */
+  p->indexed.budget = 100;
+  ask(&p->indexed, "GET", target, NULL, NULL);
+  return p->indexed.slices;
+}
+
+TEST(pages_and_totals_cost_the_same_with_ten_times_the_documents) {
+  enum { FEW = 300 };
+  static const struct {
+    const char *query;
+    int offset; /* among the few documents */
+  } lists[] = {{"lines.*.sku:eq=p3", 0},
+               {"lines.*.sku:eq=77", 0},
+               {"shop:eq=s1&lines.*.sku:eq=0", 70},
+               {ANY("lines", "{%22sku%22:%22p3%22}"), 0},
+               {ANY("scores", "{%22gt%22:5,%22lt%22:12}"), 0},
+               {"scores.*:in=7,8,99", 0},
+               {"sort=name&collation=caseless", 0},
+               {"sort=-name&collation=caseless", 270},
+               {"shop:eq=s1&sort=name&collation=caseless", 0},
+               {"name:inCaseless=EVA7,eva9", 0},
+               {"sort=-id", 0},
+               {"sort=id", 270},
+               {"shop:eq=s1&sort=-id", 70},
+               {"sort=-shop,-id", 190},
+               {"sort=shop,-name", 190},
+               {"count=true", 270}};
+  struct pair *few = open_orders_with_lines(FEW), *many = open_orders_with_lines(10 * FEW);
+  for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) {
+    const size_t little = work_of_page(few, lists[i].query, lists[i].offset),
+                 much = work_of_page(many, lists[i].query, 10 * lists[i].offset);
+    if (2 * much > 3 * little)
+      fail_msg("%s: %zu slices, and %zu with few documents", lists[i].query, much, little);
+  }
+  close_orders(few);
+  close_orders(many);
+}
+
+TEST(only_ranks_reach_beyond_the_limit_of_sorted_lists) {
+  struct client c;
+  struct bytes lines = {0};
+  client_open(&c, LEADER, API_REDIRECT);
+  for (int i = 0; i < 100010; i++) bytes_printf(&lines, "{\"id\":\"%06d\"}\n", i);
+  ask_bytes(&c, "POST", ORDERS, "Content-Type: " NDJSON "\r\n", slice_of_bytes(&lines));
+  ask(&c, "GET", ORDERS "?sort=-id&offset=100008", NULL, NULL);
+  assert_string_equal(c.body, "[{\"id\":\"000001\"},{\"id\":\"000000\"}]");
+  assert_header(&c, "Link", NULL);
+  ask(&c, "GET", ORDERS "?sort=n&offset=100008", NULL, NULL);
+  assert_problem(&c, 400, "invalid_parameter");
+  bytes_close(&lines);
+  client_close(&c);
+}
+
+TEST(ids_are_walked_only_while_all_are_strings) {
+  struct pair *p = open_orders(100);
+  struct client *c = &p->plain;
+  static const char *const writes[][5] = {
+      {"PUT", ORDERS "/10", "{}", "[{\"id\":\"10\"}]", "examined;desc=2"},
+      {"PUT", ORDERS "/9", "{\"a\":1,\"id\":9}", "[{\"id\":9}]", "examined;desc=102"},
+      {"PUT", ORDERS "/8", "{\"id\":8}", "[{\"id\":8}]", "examined;desc=103"},
+      {"DELETE", ORDERS "/8", NULL, "[{\"id\":9}]", "examined;desc=102"},
+      {"PUT", ORDERS "/9", "{\"id\":\"9\"}", "[{\"id\":\"10\"}]", "examined;desc=2"}};
+  for (size_t i = 0; i < sizeof writes / sizeof *writes; i++) {
+    ask(c, writes[i][0], writes[i][1], writes[i][2] != NULL ? JSON : NULL, writes[i][2]);
+    ask(c, "GET", ORDERS "?sort=id&limit=1&fields=id", NULL, NULL);
+    assert_string_equal(c->body, writes[i][3]);
+    assert_header(c, "Server-Timing", writes[i][4]);
+  }
   close_orders(p);
 }
 
@@ -323,6 +423,15 @@ TEST(explain_names_the_index_that_would_help) {
   assert_advice(c, "total:gt=5&status:in=open,paid&sort=created", "status,total");
   assert_advice(c, "total:gt=5&status:in=open,paid&sort=created&count=false", "status,created");
   assert_advice(c, "user:eq=u1&tags:contains=t1", "tags,user");
+  assert_advice(c, "lines.*.sku:eq=1&sort=created", "lines.*.sku,created");
+  assert_advice(c, "lines.*.n:gt=1", "lines.*.n");
+  assert_advice(c, "tags.*:eq=t1", "tags");
+  assert_advice(c, ANY("tags", "{%22gt%22:5}"), "tags");
+  assert_advice(c, ANY("lines", "{%22n%22:{%22gt%22:1},%22sku%22:1}"), "lines.*.sku");
+  assert_advice(c, "lines.*.sku:eq:or=1&id:eq:or=a", "lines.*.sku");
+  assert_advice(c, "lines.*.sku:ne=1", NULL);
+  assert_advice(c, "status:eq=open&sort=-id", "status");
+  assert_advice(c, "sort=total&offset=1300", "total");
   assert_advice(c, "q=u17", "*");
   assert_advice(c, "/a.b/c~1:eq=1", "%2Fa.b%2Fc~1");
   assert_advice(c, "a%22%20b:eq=1", "a%22%20b");
@@ -333,6 +442,10 @@ TEST(explain_names_the_index_that_would_help) {
   assert_advice(c, "id:in=o00001,o00002", NULL);
   declare(p, "status,created");
   assert_advice(c, "sort=-created&status:eq=open", NULL);
+  declare(p, "user");
+  assert_advice(c, "sort=user&collation=caseless", "user?collation=caseless");
+  ask(c, "PUT", ORDERS "/indexes/user?collation=caseless", NULL, NULL);
+  assert_advice(c, "sort=user&collation=caseless&status:endsWith=n", NULL);
   close_orders(p);
 }
 

@@ -1,14 +1,15 @@
 /* Goal: an index never changes an answer. Method: two nodes get the same random documents and writes, and one
  * has random indexes. Both answer the same random lists, page by page, while writes go on between the pages
- * and between the slices of a page. Ranges of ids need no index, so they are compared with a twin field. Both
- * nodes reject documents by their bytes (filter/sieve.c), so some lists are also compared with
- * documents that are too long for that.
+ * and between the slices of a page. Ranges, orders and offsets of ids need no index, so they are compared
+ * with a twin field. Both nodes reject documents by their bytes (filter/sieve.c), so some lists are also
+ * compared with documents that are too long for that.
  *
  * CORACLE_TEST_SEEDS=N runs the seeds from 1 to N, and CORACLE_TEST_SEED=N runs one seed. */
 #include <inttypes.h>
 #include <stdlib.h>
 
 #include "api_client.h"
+#include "base/protocol.h"
 #include "base/random.h"
 #include "unit.h"
 
@@ -18,13 +19,20 @@
 
 enum {
   SEEDS = SEEDS_TO_RUN(8),
-  LISTS = 250,     /* of each seed */
-  TWIN_LISTS = 60, /* likewise */
+  LISTS = 250,      /* of each seed */
+  TWIN_LISTS = 60,  /* likewise */
+  AIMED_LISTS = 24, /* for each of the ways below */
   PAGES_MAX = 4,
+  SHORT_ARRAY_ELEMENTS_MAX = 32, /* as in index/field_entries.h, whose names clash with those of jansson */
+  INDEX_ELEMENTS_MAX = 1024,
   DECLARED = 6, /* indexes at a time, beside the index of words */
 };
 
 enum { PLAIN, INDEXED, NODES };
+
+/* Ways to a page that random lists seldom take, so that some lists aim at each. */
+enum way { BY_WILDCARD, BY_ANY, BY_CASELESS_TREE, BY_INDEX_RANKS, BY_ID_ORDER, BY_COLLECTION_RANKS, WAYS };
+static size_t ways_taken[WAYS];
 
 struct world {
   uint64_t seed;
@@ -34,6 +42,7 @@ struct world {
   struct client readers[NODES];
   struct client writers[NODES]; /* second connections to the readers' nodes */
   const char *declared[DECLARED];
+  bool is_regular; /* all ids are strings, and an index finds all fields */
   size_t pages, pages_by_index;
 };
 
@@ -108,23 +117,40 @@ static void add_scalar(struct world *w, struct bytes *out) {
   }
 }
 
-/* Long arrays end around the number of elements that an index holds. */
+/* Long arrays end around the number of elements that an index holds, or that it never defers. */
 static void add_value(struct world *w, struct bytes *out, size_t one_array_in) {
   if (one_in(w, one_array_in)) {
     bytes_append_string(out, "[");
-    for (size_t n = one_in(w, 15) ? 31 + below(w, 4) : below(w, 4); n > 0; n--) {
+    static const char *const containers[] = {"[1]", "[0,1]", "{\"x\":\"oar\"}", "{\"*\":1}",
+                                             "{\"eq\":1,\"gt\":1}"};
+    size_t n = one_in(w, 15) ? SHORT_ARRAY_ELEMENTS_MAX - 1 + below(w, 4) : below(w, 4);
+    for (size_t i = n > 0 && one_in(w, 150) ? 2 : INDEX_ELEMENTS_MAX; i < INDEX_ELEMENTS_MAX; i++)
+      bytes_printf(out, "%zu,", i % 90);
+    for (; n > 0; n--) {
       if (one_in(w, 20))
-        bytes_append_string(out, one_in(w, 2) ? "[1]" : "{\"x\":\"oar\"}");
+        bytes_append_string(out, PICK(w, containers));
       else
         add_scalar(w, out);
       if (n > 1) bytes_append_string(out, ",");
     }
     bytes_append_string(out, "]");
   } else if (one_in(w, 30)) {
-    bytes_append_string(out, "{}");
+    bytes_append_string(out, one_in(w, 2) ? "{}" : "{\"*\":1}");
   } else {
     add_scalar(w, out);
   }
+}
+
+/* The field "l" is an array of objects, or seldom an object with a field named *. */
+static void add_lines(struct world *w, struct bytes *out) {
+  const bool is_object = one_in(w, 25);
+  bytes_append_string(out, is_object ? ",\"l\":{\"*\":" : ",\"l\":[");
+  for (size_t n = is_object ? 1 : below(w, one_in(w, 30) ? 50 : 4); n > 0; n--) {
+    bytes_append_string(out, one_in(w, 10) ? "{\"*\":" : "{\"x\":");
+    add_value(w, out, 8);
+    bytes_printf(out, ",\"y\":%s}%s", pick_number(w), n > 1 ? "," : "");
+  }
+  bytes_append_string(out, is_object ? "}" : "]");
 }
 
 /* ---- Writes ---- */
@@ -141,11 +167,11 @@ static bool add_id(struct bytes *out, size_t number) {
  * An index gives up on a document with many numbers before its fields, but not on one with a long text. */
 static void add_document(struct world *w, struct bytes *out, size_t number) {
   struct bytes id = {0};
-  const char *quote = add_id(&id, number) ? "" : "\"";
+  const char *quote = add_id(&id, number) && !w->is_regular ? "" : "\"";
   bytes_printf(out, "{\"id\":%s%s%s", quote, text_of(&id), quote);
   bytes_printf(out, ",\"ID\":%s%s%s", quote, text_of(&id), quote);
   bytes_close(&id);
-  if (one_in(w, 200)) {
+  if (!w->is_regular && one_in(w, 200)) {
     bytes_append_string(out, ",\"filler\":[0");
     for (size_t i = 0; i < 1100; i++) bytes_append_string(out, ",123456789012345");
     bytes_append_string(out, "]");
@@ -160,7 +186,9 @@ static void add_document(struct world *w, struct bytes *out, size_t number) {
     if (i == 3) bytes_append_string(out, "}");
   }
   if (!one_in(w, 20)) bytes_printf(out, ",\"n\":%zu", number / (1 + w->seed % 3));
-  bytes_printf(out, ",\"old\":%s}", number < w->ids_n / 8 ? "true" : "false");
+  bytes_printf(out, ",\"old\":%s", number < w->ids_n / 8 ? "true" : "false");
+  if (one_in(w, 3)) add_lines(w, out);
+  bytes_append_string(out, "}");
 }
 
 static void write_both(struct world *w, const char *method, const char *target, const char *body) {
@@ -202,19 +230,28 @@ static void change_index(struct world *w, const char *method, const char *name) 
   }
 }
 
+static void add_caseless_tree(struct world *w, const char *name) {
+  struct bytes target = {0};
+  bytes_printf(&target, "%s?collation=caseless", name);
+  change_index(w, "PUT", text_of(&target));
+  bytes_close(&target);
+}
+
 static void replace_index(struct world *w, size_t slot) {
-  static const char *const names[] = {"a",      "b",      "tags",     "c.x",         "n",   "n",     "old",
-                                      "id",     "tags.0", "tags.*",   "a,b",         "b,a", "old,n", "a,b,n",
-                                      "tags,n", "tags,a", "c.x,tags", "old,a,b,c.x", "b,id"};
+  static const char *const names[] = {"a",     "b",     "tags",    "c.x",     "n",          "n",
+                                      "old",   "id",    "tags.0",  "tags.*",  "a,b",        "b,a",
+                                      "old,n", "a,b,n", "tags,n",  "tags,a",  "c.x,tags",   "old,a,b,c.x",
+                                      "b,id",  "l.*.x", "a,l.*.x", "l.*.x,n", "l.*.x,l.*.y"};
   if (w->declared[slot] != NULL) change_index(w, "DELETE", w->declared[slot]);
   w->declared[slot] = PICK(w, names);
   change_index(w, "PUT", w->declared[slot]);
+  if (one_in(w, 2)) add_caseless_tree(w, w->declared[slot]);
 }
 
 /* ---- Lists ---- */
 
-static const char *const fields[] = {"a", "a",   "b",  "b",      "tags", "c.x",    "n",
-                                     "n", "old", "id", "tags.0", "tags", "tags.*", "tags.*.x"};
+static const char *const fields[] = {"a",   "a",  "b",      "b",    "tags",   "c.x",      "n",    "n",
+                                     "old", "id", "tags.0", "tags", "tags.*", "tags.*.x", "l.*.x"};
 
 /* Moves the text into the target, percent-encoded. */
 static void move_encoded(struct bytes *target, struct bytes *text) {
@@ -249,11 +286,13 @@ static void add_operand(struct world *w, struct bytes *out, const char *field) {
 
 static void add_filter_with(struct world *w, struct bytes *target, const char *field, const char *suffix) {
   static const char *const operators[] = {
-      "eq", "eq",  "eq",       "in",          "in",          "ne",     "notIn",      "lt",       "lte",
-      "gt", "gte", "contains", "containsAny", "notContains", "prefix", "startsWith", "endsWith", "exists"};
+      "eq",     "eq",         "eq",       "in",     "in",         "ne",          "notIn",
+      "lt",     "lte",        "gt",       "gte",    "contains",   "containsAny", "notContains",
+      "prefix", "startsWith", "endsWith", "exists", "eqCaseless", "inCaseless"};
   static const char *const for_arrays[] = {"contains", "containsAny"};
   const char *op = strcmp(field, "tags") == 0 && !one_in(w, 4) ? PICK(w, for_arrays) : PICK(w, operators);
-  const bool takes_list = strcmp(op, "in") == 0 || strcmp(op, "notIn") == 0 || strcmp(op, "containsAny") == 0;
+  const bool takes_list =
+      strncmp(op, "in", 2) == 0 || strcmp(op, "notIn") == 0 || strcmp(op, "containsAny") == 0;
   struct bytes value = {0};
   if (target->n > 4000) return; /* the URL would get too long */
   bytes_printf(target, "&%s:%s%s=", field, op, suffix);
@@ -272,6 +311,50 @@ static void add_filter(struct world *w, struct bytes *target, const char *field)
   add_filter_with(w, target, field, "");
 }
 
+/* Appends a filter in JSON for an element. `inner` names its fields, and NULL the element itself. */
+static void add_element_filter(struct world *w, struct bytes *out, const char *inner, size_t depth) {
+  static const char *const joins[] = {"$and", "$or"}, *const others[] = {"y", "*", "x.*", "x.0"};
+  static const char *const tests[] = {"\"exists\":true",
+                                      "\"isNull\":true",
+                                      "\"ne\":1",
+                                      "\"eq\":[1]",
+                                      "\"startsWith\":\"oa\"",
+                                      "\"prefix\":\"l\"",
+                                      "\"in\":[0,1,\"1\",true]",
+                                      "\"gt\":0,\"lt\":10",
+                                      "\"gt\":1",
+                                      "\"lte\":\"Oar\"",
+                                      "\"eq\":1",
+                                      "\"any\":{\"gte\":1,\"lte\":0}",
+                                      "\"any\":{\"eq\":1}"};
+  if (depth < 2 && one_in(w, 3)) {
+    bytes_printf(out, "{\"%s\":[", PICK(w, joins));
+    add_element_filter(w, out, inner, depth + 1);
+    bytes_append_string(out, ",");
+    add_element_filter(w, out, inner, depth + 1);
+    bytes_append_string(out, "]}");
+    return;
+  }
+  if (one_in(w, 6)) inner = PICK(w, others);
+  if (inner != NULL) bytes_printf(out, "{\"%s\":", inner);
+  const bool is_equality = one_in(w, 3) && out->n < 500;
+  bytes_printf(out, "{%s", is_equality ? "\"eq\":" : PICK(w, tests));
+  if (is_equality) add_scalar(w, out);
+  bytes_append_string(out, inner != NULL ? "}}" : "}");
+}
+
+static void add_any(struct world *w, struct bytes *target) {
+  static const char *const arrays[][2] = {
+      {"l", "x"}, {"l", "x"}, {"l", "x.*"}, {"tags", NULL}, {"l.*.x", NULL}};
+  const char *const *array = PICK(w, arrays);
+  struct bytes filter = {0};
+  bytes_printf(&filter, "{\"%s\":{\"any\":", array[0]);
+  add_element_filter(w, &filter, array[1], 0);
+  bytes_append_string(&filter, "}}");
+  bytes_append_string(target, "&filter=");
+  move_encoded(target, &filter);
+}
+
 static void add_search(struct world *w, struct bytes *target) {
   static const char *const parts[] = {"oard", "CAFE",        "strass", "одк",  "ラス",
                                       "ail",  "\"oar oar\"", "d77",    "lloar"};
@@ -285,6 +368,7 @@ static void add_search(struct world *w, struct bytes *target) {
 
 static void add_filters(struct world *w, struct bytes *target) {
   const size_t alternatives = one_in(w, 4) ? 1 + below(w, 3) : 0;
+  if (one_in(w, 10)) add_any(w, target);
   for (size_t n = alternatives; n > 0; n--) add_filter_with(w, target, PICK(w, fields), ":or");
   for (size_t n = one_in(w, 2) ? alternatives == 0 : below(w, 4); n > 0; n--)
     add_filter(w, target, PICK(w, fields));
@@ -379,6 +463,22 @@ static void compare_answers(struct world *w, const char *target, const char *hea
   assert_same_header(w, target, "Link");
 }
 
+static bool has_used_index(struct world *w) {
+  return strstr(header(&w->readers[INDEXED], "Server-Timing"), "index;") != NULL;
+}
+
+static void compare_linked_pages(struct world *w, struct bytes *target, size_t pages_max) {
+  for (size_t page = 0; page < pages_max && target->n > 0; page++) {
+    compare_answers(w, text_of(target), NULL, below(w, 3));
+    w->pages++;
+    w->pages_by_index += has_used_index(w);
+    struct bytes link = copy_header(&w->readers[INDEXED], "Link");
+    target->n = 0;
+    if (link.n > 0) bytes_append(target, link.data + 1, strcspn(text_of(&link), ">") - 1);
+    bytes_close(&link);
+  }
+}
+
 static void compare_pages(struct world *w, struct bytes *target) {
   bytes_printf(target, ITEMS "?limit=%zu", 1 + below(w, one_in(w, 4) ? 150 : 10));
   if (one_in(w, 2)) bytes_append_string(target, "&count=false");
@@ -391,15 +491,12 @@ static void compare_pages(struct world *w, struct bytes *target) {
     add_filters(w, target);
     add_order(w, target);
   }
-  for (size_t page = 0; page < PAGES_MAX && target->n > 0; page++) {
-    compare_answers(w, text_of(target), NULL, below(w, 3));
-    w->pages++;
-    w->pages_by_index += strstr(header(&w->readers[INDEXED], "Server-Timing"), "index;") != NULL;
-    struct bytes link = copy_header(&w->readers[INDEXED], "Link");
-    target->n = 0;
-    if (link.n > 0) bytes_append(target, link.data + 1, strcspn(text_of(&link), ">") - 1);
-    bytes_close(&link);
+  if (strstr(text_of(target), "&sort=") != NULL) {
+    if (one_in(w, 4) && strchr(strstr(text_of(target), "&sort="), ',') == NULL)
+      bytes_append_string(target, ",-id");
+    if (one_in(w, 4)) bytes_append_string(target, "&collation=caseless");
   }
+  compare_linked_pages(w, target, PAGES_MAX);
 }
 
 static void compare_exports(struct world *w, struct bytes *target) {
@@ -435,6 +532,86 @@ static void compare_id_with_twin(struct world *w, struct bytes *target) {
   assert_same_documents(w, text_of(target));
 }
 
+static unsigned long examined_with_indexes(struct world *w) {
+  return strtoul(header(&w->readers[INDEXED], "Server-Timing") + strlen("examined;desc="), NULL, 10);
+}
+
+/* Likewise, the tree of documents has neither the order of "ID", nor the ranks for a filter on it. */
+static bool compare_id_order_with_twin(struct world *w, bool has_offset) {
+  const bool sorts = !has_offset || one_in(w, 2), descends = one_in(w, 2),
+             has_cursor = !has_offset && one_in(w, 2);
+  const size_t offset = has_offset ? below(w, w->ids_n) : 0, after = below(w, w->ids_n);
+  struct bytes target = {0}, id = {0};
+  const char *quote = add_id(&id, after) && one_in(w, 2) ? "" : "%22";
+  for (size_t i = 0; i < NODES; i++) {
+    target.n = 0;
+    bytes_printf(&target, ITEMS "?limit=3&offset=%zu%s", offset, i == PLAIN ? "&ID:exists=true" : "");
+    if (sorts) bytes_printf(&target, "&sort=%s%s,n", descends ? "-" : "", i == PLAIN ? "ID" : "id");
+    if (has_cursor)
+      bytes_printf(&target, "&after=%%5B%s%s%s,20,%%22%s%%22%%5D", quote, text_of(&id), quote, text_of(&id));
+    ask(&w->readers[i], "GET", text_of(&target), NULL, NULL);
+  }
+  assert_same_documents(w, text_of(&target));
+  bytes_close(&target);
+  bytes_close(&id);
+  return examined_with_indexes(w) <= 5 && !has_used_index(w);
+}
+
+/* Only POST /v1/reads shows a list's etag. */
+static void compare_etags(struct world *w) {
+  struct bytes body = {0};
+  bytes_append_string(&body, "{\"reads\":[{\"path\":\"items\",\"limit\":5,\"filter\":{\"l\":{\"any\":");
+  add_element_filter(w, &body, "x", 0);
+  bytes_printf(&body, "}}},{\"path\":\"items\",\"limit\":5,\"filter\":{\"l.*.x\":%s},\"sort\":\"-id\"}",
+               pick_number(w));
+  bytes_printf(
+      &body, ",{\"path\":\"items\",\"limit\":5,\"sort\":\"-a\",\"collation\":\"caseless\",\"offset\":%zu}]}",
+      below(w, w->ids_n));
+  for (size_t i = 0; i < NODES; i++) ask(&w->readers[i], "POST", "/v1/reads", JSON, text_of(&body));
+  assert_same_documents(w, text_of(&body));
+  assert_non_null(strstr(w->readers[INDEXED].body, "\"etag\""));
+  bytes_close(&body);
+}
+
+/* Returns true if the list's first page has taken that way. */
+static bool compare_aimed_list(struct world *w, enum way way) {
+  static const char *const wildcards[] = {"l.*.x", "l.*.x", "l.*.x.*", "tags.*"};
+  static const char *const orders[] = {"a",    "-a",        "-a,-id", "b,-a",
+                                       "-b,a", "-b,-a,-id", "-b",     "-a&b:eq=true"};
+  if (way >= BY_ID_ORDER) return compare_id_order_with_twin(w, way == BY_COLLECTION_RANKS);
+  const size_t offset = way == BY_INDEX_RANKS ? below(w, w->ids_n * 3 / 4) : 0;
+  struct bytes target = {0};
+  bytes_printf(&target, ITEMS "?limit=%zu&offset=%zu", 1 + below(w, 8), offset);
+  if (way == BY_WILDCARD)
+    add_filter(w, &target, PICK(w, wildcards));
+  else if (way == BY_ANY)
+    add_any(w, &target);
+  else
+    bytes_printf(&target, "&sort=%s", PICK(w, orders));
+  if (way == BY_CASELESS_TREE || (way == BY_INDEX_RANKS && one_in(w, 2)))
+    bytes_append_string(&target, "&collation=caseless");
+  const bool has_other_filter = one_in(w, 3);
+  if (has_other_filter) add_filter(w, &target, "a");
+  ask(&w->readers[INDEXED], "GET", text_of(&target), NULL, NULL);
+  const bool is_taken = !has_other_filter && strstr(text_of(&target), "&b:") == NULL && has_used_index(w) &&
+                        (way != BY_INDEX_RANKS || examined_with_indexes(w) < offset);
+  compare_linked_pages(w, &target, 2);
+  bytes_close(&target);
+  return is_taken;
+}
+
+static void compare_aimed_lists(struct world *w) {
+  /* Pointers give these other names than the random indexes have. */
+  static const char *const names[] = {"%2Fa", "%2Fb,a", "%2Fl%2F*%2Fx", "l.*.x.*", "%2Ftags", "%2Fa,l.*.x"};
+  enum { NAMES = sizeof names / sizeof *names };
+  for (size_t i = 0; i < NAMES; i++) add_caseless_tree(w, names[i]);
+  for (size_t i = 0; i < AIMED_LISTS; i++) {
+    for (enum way way = 0; way < WAYS; way++) ways_taken[way] += compare_aimed_list(w, way);
+    if (i % 4 == 0) compare_etags(w);
+  }
+  for (size_t i = 0; i < NAMES; i++) change_index(w, "DELETE", names[i]);
+}
+
 /* Copies some documents to the collection "twins" of both nodes. On the plain node, white space makes each
  * too long for the sieve. */
 static void make_twins(struct world *w) {
@@ -465,9 +642,11 @@ static struct world *open_world(uint64_t seed) {
   assert_non_null(w);
   w->seed = w->random.state = seed;
   w->ids_n = sizes[seed % 5];
+  w->is_regular = seed % 2 == 0;
   w->variety = PICK(w, varieties);
   for (size_t i = 0; i < NODES; i++) {
     client_open(&w->readers[i], LEADER, API_REDIRECT);
+    replica_raise_protocol_version(w->readers[i].replica, PROTOCOL_CASELESS_ORDER);
     w->writers[i] = (struct client){.api = w->readers[i].api,
                                     .replica = w->readers[i].replica,
                                     .parser = http_parser_new(CLIENT_DOCUMENT_BYTES_MAX, API_STREAMED_TYPES),
@@ -497,6 +676,7 @@ static void run_seed(uint64_t seed) {
     if (slot == seed % DECLARED) change_index(w, "PUT", "*");
     for (size_t i = 0; i < w->ids_n / 4; i++) write_document(w);
   }
+  compare_aimed_lists(w);
   for (size_t i = 0; i < LISTS; i++) {
     struct bytes target = {0};
     if (one_in(w, 30)) replace_index(w, below(w, DECLARED));
@@ -525,4 +705,6 @@ TEST(lists_are_the_same_with_indexes) {
   const uint64_t first = only != NULL ? strtoull(only, NULL, 10) : 1;
   const uint64_t n = only != NULL ? 1 : many != NULL ? strtoull(many, NULL, 10) : SEEDS;
   for (uint64_t i = 0; i < n; i++) run_seed(first + i);
+  for (size_t way = 0; only == NULL && n > 1 && way < WAYS; way++)
+    if (ways_taken[way] < 2 * n) fail_msg("way %zu was taken only %zu times", way, ways_taken[way]);
 }

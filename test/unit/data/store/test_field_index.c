@@ -147,7 +147,7 @@ static void write_body(struct random *r, char *out) {
   if (random_below(r, 4) > 0) out += sprintf(out, "\"a\":%d,", (int)random_below(r, 20));
   if (random_below(r, 3) > 0) out += sprintf(out, "\"b\":{\"c\":\"%d\"},", (int)random_below(r, 5));
   out += sprintf(out, "\"tags\":[%d", (int)random_below(r, 3));
-  for (uint64_t n = random_below(r, random_below(r, 5) == 0 ? 2 * INDEX_ELEMENTS_MAX : 3); n > 0; n--)
+  for (uint64_t n = random_below(r, random_below(r, 5) == 0 ? 2 * SHORT_ARRAY_ELEMENTS_MAX : 3); n > 0; n--)
     out += sprintf(out, ",%d", (int)random_below(r, 9));
   out += sprintf(out, "]%*s", filler, "");
   if (random_below(r, 3) > 0) out += sprintf(out, ",\"late\":%d", (int)random_below(r, 1000));
@@ -162,6 +162,7 @@ static void change(struct store *store, struct random *r) {
   write_body(r, body);
   const uint64_t what = random_below(r, 1000);
   const struct command removal = delete_command("items", id), drop = drop_command("items");
+  store_take_index_work_count(store); /* as after each entry; otherwise long arrays would be deferred */
   if (what == 0) outcome(store, index, &drop);
   if (what > 0 && what < 10) declare(store, "items", member);
   if (what >= 10 && what < 15) undeclare(store, "items", member);
@@ -333,7 +334,7 @@ TEST(an_array_has_an_entry_for_each_different_element) {
   struct field_index index = {0};
   struct store_view *view = view_of("x,n", bodies, sizeof bodies / sizeof *bodies, &index);
   assert_ids(index.values, "cbadef");
-  assert_ids(index.elements, "fbaaeea");
+  assert_ids(index.elements, "fbaaeeaa");
   assert_int_equal(field_tree_unknown_key_count(index.values), 0);
   assert_int_equal(field_tree_unknown_key_count(index.elements), 1);
   store_view_free(view);
@@ -359,6 +360,101 @@ TEST(a_field_behind_a_long_text_is_known) {
   assert_ids(index.elements, "def");
   store_view_free(view);
   for (size_t i = 0; i < N; i++) bytes_close(&texts[i]);
+}
+
+TEST(an_index_serves_while_its_caseless_tree_is_built) {
+  static const char *const bodies[] = {"{\"s\":\"b\"}", "{\"s\":\"C\"}", "{\"s\":\"\\u00c1\"}"};
+  /* The writes come after each number of steps in turn, until the build ends before them. */
+  struct store_index status = {0};
+  for (size_t steps = 0; !status.is_ready; steps++) {
+    struct store *store = store_new(test_hash_key);
+    struct field_index index = {0};
+    declare(store, "items", "s");
+    for (size_t i = 0; i < 3; i++) put(store, 2 + i, "items", (char[]){(char)('a' + i), 0}, bodies[i]);
+    build_all(store);
+    store_add_caseless_order(store, slice_of("items"), slice_of("s"));
+    for (size_t i = 0; i < steps; i++) store_build_indexes_step(store, 1);
+    put(store, 5, "items", "a", "{\"s\":\"d\"}");
+    put(store, 6, "items", "d", "{\"s\":\"E\"}");
+    assert_true(store_index_at(store, 0, &status));
+    struct store_view *during = store_view_take_documents(store);
+    build_all(store);
+    assert_true(find_index(during, "s", &index));
+    assert_ids(index.values, "bdac");
+    assert_int_equal(index.caseless != NULL, status.is_ready);
+
+    struct store_view *after = store_view_take_documents(store);
+    struct store_index built;
+    assert_true(find_index(after, "s", &index) && store_index_at(store, 0, &built));
+    assert_ids(index.caseless, "cbad");
+    assert_int_equal(built.documents, 4);
+    assert_int_equal(built.memory_bytes, index.values->bytes + index.caseless->bytes);
+    store_view_free(during);
+    store_view_free(after);
+    store_free(store);
+  }
+}
+
+/* ---- Long arrays ---- */
+
+enum { LONG_DOCUMENTS = 40, TURN_WORK = 512, TURN_WORK_MAX = 6 * TURN_WORK };
+
+/* Checks that each document has all its elements, or is a candidate for any. Returns the number of the
+ * latter. */
+static uint64_t count_deferred(const struct store *store, uint64_t elements) {
+  struct store_view *view = store_view_take_documents(store);
+  struct field_index index = {0};
+  assert_true(find_index(view, "x", &index));
+  const uint64_t n = field_tree_unknown_key_count(index.elements);
+  assert_int_equal(field_tree_entry_count(index.elements), n + (store_documents(store) - n) * elements);
+  store_view_free(view);
+  return n;
+}
+
+/* Writes or deletes all documents in one entry, in turns as a node does. */
+static void write_in_short_turns(struct store *store, const char *body, uint64_t elements) {
+  struct command operations[LONG_DOCUMENTS];
+  char ids[LONG_DOCUMENTS][2] = {{0}};
+  for (size_t i = 0; i < LONG_DOCUMENTS; i++) {
+    ids[i][0] = (char)('A' + i);
+    operations[i] = body != NULL ? put_command("items", ids[i], body) : delete_command("items", ids[i]);
+  }
+  const struct command batch = {
+      .type = COMMAND_BATCH, .operations = operations, .operations_n = LONG_DOCUMENTS};
+  struct bytes entry = {0};
+  struct store_result result;
+  command_encode(&batch, bytes_reserve(&entry, command_size(&batch)));
+  for (int error = CORACLE_EBUSY; error != 0 || !store_index_work_is_done(store);) {
+    if (error != 0)
+      error = store_apply_in_steps(store, store_revision(store) + 1, entry.data, command_size(&batch),
+                                   TURN_WORK, &result);
+    assert_true(error == 0 || error == CORACLE_EBUSY);
+    assert_in_range(store_take_index_work_count(store), 0, TURN_WORK_MAX);
+    assert_in_range(store_build_indexes_step(store, TURN_WORK), 0, TURN_WORK_MAX);
+    count_deferred(store, elements);
+  }
+  assert_int_equal(count_deferred(store, elements), 0);
+  store_result_close(&result);
+  bytes_close(&entry);
+}
+
+/* The shorter array fits into a document that is otherwise not scanned ahead. */
+TEST(a_batch_of_long_arrays_takes_several_short_turns) {
+  for (size_t n = INDEX_ELEMENTS_MAX / 4; n <= INDEX_ELEMENTS_MAX; n *= 4) {
+    struct store *store = store_new(test_hash_key);
+    declare(store, "items", "x");
+    build_all(store);
+    for (size_t first = 0; first <= n; first += n) {
+      struct bytes body = {0};
+      for (size_t i = 0; i < n; i++) bytes_printf(&body, "%s%zu", i == 0 ? "{\"x\":[" : ",", first + i);
+      bytes_append_string(&body, "]}");
+      write_in_short_turns(store, bytes_text(&body), n);
+      bytes_close(&body);
+    }
+    write_in_short_turns(store, NULL, n);
+    assert_int_equal(store_documents(store), 0);
+    store_free(store);
+  }
 }
 
 /* ---- Memory ---- */
@@ -453,6 +549,9 @@ TEST(a_build_waits_for_memory) {
   uint64_t bytes;
   store_set_index_memory_budget(store, (struct index_budget){.bytes = MANY_BYTES});
   assert_true(store_index_fits_in_memory(store, slice_of("items"), slice_of("a"), &bytes));
+  uint64_t both_bytes;
+  store_caseless_order_fits_in_memory(store, slice_of("items"), slice_of("a"), &both_bytes);
+  assert_in_range(both_bytes, 2 * bytes, 2 * bytes + MANY);
   assert_in_range(bytes, 50 * MANY, 60 * MANY);
   declare(store, "items", "a");
   assert_false(
@@ -502,7 +601,8 @@ static void put_arrays(struct store *store, uint64_t *revision, int documents) {
     char id[16];
     struct bytes body = {0};
     snprintf(id, sizeof id, "%d", i);
-    for (int k = 0; k < INDEX_ELEMENTS_MAX; k++) bytes_printf(&body, "%s%d", k == 0 ? "{\"a\":[" : ",", k);
+    for (int k = 0; k < SHORT_ARRAY_ELEMENTS_MAX; k++)
+      bytes_printf(&body, "%s%d", k == 0 ? "{\"a\":[" : ",", k);
     bytes_append_string(&body, "]}");
     put(store, ++*revision, "items", id, bytes_text(&body));
     bytes_close(&body);
