@@ -245,12 +245,14 @@ static void begin_attempt(struct checks *k, const struct exchange *x, size_t *bu
 static enum checks_verdict reject_as_too_costly(const struct exchange *x, const struct scan *scan,
                                                 struct error *error) {
   struct bytes index = {0};
-  const bool has_advice = advise_index(scan, replica_store(x->replica), &index);
-  error_set(error, PROBLEM_CHECK_TOO_COSTLY,
-            "The checks of a transaction can examine at most %s documents. %s%s%s",
-            GROUPED(CHECKS_EXAMINED_MAX),
-            has_advice ? "Declare the index " : "Narrow the filter, or wait until its index is built",
-            has_advice ? bytes_text(&index) : "", has_advice ? ", or narrow the filter." : ".");
+  const enum advice advice = advise_index(scan, replica_store(x->replica), &index);
+  const bool has_advice = advice != ADVICE_NONE;
+  error_set(
+      error, PROBLEM_CHECK_TOO_COSTLY,
+      "The checks of a transaction can examine at most %s documents. %s%s%s%s", GROUPED(CHECKS_EXAMINED_MAX),
+      has_advice ? "Declare the index " : "Narrow the filter, or wait until its index is built",
+      has_advice ? bytes_text(&index) : "", advice == ADVICE_CASELESS_INDEX ? "?collation=caseless" : "",
+      has_advice ? ", or narrow the filter." : ".");
   error->limit = CHECKS_EXAMINED_MAX;
   if (has_advice) memcpy(error->index, index.data, index.n);
   bytes_close(&index);
