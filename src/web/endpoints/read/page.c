@@ -26,23 +26,29 @@ void page_open(struct page *p, struct reading *r, const struct exchange *x, stru
   /* Sorting keeps offset + limit documents in memory, or just one if the offset is past the end. */
   const bool is_past_end = s->offset > 0 && s->offset >= store_view_count(r->view, collection);
   const uint64_t kept = is_past_end ? 1 : s->offset + s->limit;
-  if (s->query.keys_n > 0 && kept > SELECTION_SORTED_MAX) {
-    reading_fail(
-        r,
-        "Paging by offset reaches only the first %d documents of a sorted list, but this page ends at "
-        "%" PRIu64 ". Follow the Link header from page to page, which has no such limit, or add filters.",
-        SELECTION_SORTED_MAX, kept);
-    return;
-  }
   p->listing = listing;
   p->rows = memory_alloc(rows_bytes(s, 0));
   /* Ask for one match more than the page needs, to learn whether there is a next page. */
-  const struct scan_goal goal = {.first = kept + 1, .counts = !s->is_uncounted};
+  const struct scan_goal goal = {
+      .first = kept + 1, .offset = is_past_end ? 0 : s->offset, .counts = !s->is_uncounted};
   scan_open_view(&p->scan, r->view, replica_store(x->replica), collection, s, &goal);
 }
 
+/* A sorted list keeps the matches up to the end of the page, except those that its plan skips by their ranks.
+ */
+static bool require_reachable_offset(const struct scan *scan, struct reading *r) {
+  const uint64_t end = scan->first - 1;
+  if (scan->selection->query.keys_n == 0 || end - scan->plan.skipped <= SELECTION_SORTED_MAX) return true;
+  return reading_fail(
+      r,
+      "Paging by offset reaches only the first %d documents of a sorted list, but this page ends at "
+      "%" PRIu64 ". Follow the Link header from page to page, which has no such limit, add filters, or "
+                 "declare one index for the filters and the order.",
+      SELECTION_SORTED_MAX, end);
+}
+
 bool page_find(struct page *p, struct reading *r, size_t *budget) {
-  if (r->has_failed) return false;
+  if (r->has_failed || !scan_plan(&p->scan, budget) || !require_reachable_offset(&p->scan, r)) return false;
   const struct selection *s = p->scan.selection;
   while (!p->has_rows) {
     const enum scan_result matching = scan_next(&p->scan, budget);
