@@ -58,7 +58,9 @@ static void append_shapes(const struct exchange *x, uint64_t seconds, struct byt
     if (counts.calls == 0 && counts.units == 0) continue;
     begin_shape(out, row != &a->evicted ? row->token : NULL, row->route, slice_of(row->collection),
                 row->query);
-    field_text(out, "missing_index", activity_missing_index(row, replica_store(x->replica)));
+    const char *index = activity_missing_index(row, replica_store(x->replica));
+    field_text(out, "missing_index", index);
+    if (index != NULL && row->needs_caseless_order) field_text(out, "missing_collation", "caseless");
     field_u64(out, "calls", counts.calls);
     field_u64(out, "work", counts.units);
     field_u64(out, "time_us", counts.took_us);

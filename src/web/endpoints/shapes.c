@@ -115,7 +115,9 @@ void shape_count_scan(const struct exchange *x, struct scan *scan) {
     return;
   scan->reported.has_ended = scan->stage == SCAN_IS_OVER;
   struct bytes name = {0};
-  if (!advise_index(scan, replica_store(x->replica), &name)) name.n = 0;
+  const enum advice advice = advise_index(scan, replica_store(x->replica), &name);
+  if (advice == ADVICE_NONE) name.n = 0;
+  list->needs_caseless_order = advice == ADVICE_CASELESS_INDEX;
   snprintf(list->index, sizeof list->index, "%s", bytes_text(&name));
   bytes_close(&name);
 }
