@@ -47,7 +47,11 @@ static double estimate_source_cost(const struct source *source, const struct que
   if (source->repeatable > PLAN_REPEATABLE_MAX &&
       (double)(source->candidates - source->ordered) + expected > PLAN_REPEATABLE_MAX)
     return INFINITY;
-  return (double)passes * each_pass + cost_per_candidate(source) * (expected > least ? expected : least);
+  /* Entries that tie are all read, unless they are in order too. Their number is unknown. */
+  const bool reads_ties =
+      share < 1 && source->ordered > 0 && !source->ranges[source->ranges_n - 1].decides_order;
+  return (double)passes * each_pass + (reads_ties ? RANGE_WEIGHT : 0) +
+         cost_per_candidate(source) * (expected > least ? expected : least);
 }
 
 static struct source *append_source(struct plan *plan) {
