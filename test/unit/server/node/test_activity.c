@@ -83,6 +83,11 @@ TEST(lists_that_differ_in_values_have_one_shape) {
   assert_int_equal(number(row, "returned"), 3);
   ask("PUT", ORDERS "/indexes/kind,total", NULL, 201);
   assert_string_equal(text(shape("kind:eq sort=-total"), "missing_index"), "null");
+  ask("GET", ORDERS "?sort=kind,total&collation=caseless&limit=3", NULL, 200);
+  assert_string_equal(text(find(look(0, ""), "missing_collation", "caseless"), "missing_index"),
+                      "kind,total");
+  ask("PUT", ORDERS "/indexes/kind,total?collation=caseless", NULL, 201);
+  assert_null(find(look(0, ""), "missing_index", "kind,total"));
 
   ask("GET", ORDERS "?q=secret&id:notIn=secret,b&offset=5", NULL, 200);
   shape("id:notIn q offset");
