@@ -41,6 +41,7 @@ struct scan {
   uint64_t string_paths;          /* bit i: the first match had a string at path i of a `contains` filter */
   const struct source *abandoned; /* the source that was given up for plan.fallback, or NULL */
   const char *error;              /* if not NULL, why the scan has ended without a plan or results; static */
+  uint64_t counted_runs;          /* number of runs that query/group_walk.h has counted without reading */
   bool has_group_source;          /* scan_use_group_source() was called */
   bool has_grouped_array;         /* for the advice: the caller has found an array in a field of its groups */
 
