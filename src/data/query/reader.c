@@ -217,6 +217,15 @@ static void prefetch(const struct store_record *record) {
   for (size_t i = 0; i < LINES; i++) __builtin_prefetch((const char *)record + i * LINE_BYTES);
 }
 
+/* Prefetches the rest of a long document's first KiB. It reads the length, so it must come well after
+ * prefetch(). A constant number of lines saves a mispredicted branch. Unless it is inlined, GCC may drop
+ * the call as having no effect. */
+__attribute__((always_inline)) static inline void prefetch_more(const struct store_record *record) {
+  enum { LINE_BYTES = 64, FIRST_LINE = 3, LINES = 16, LONG_BYTES = 400 };
+  if (record->body_bytes <= LONG_BYTES) return;
+  for (size_t i = FIRST_LINE; i < LINES; i++) __builtin_prefetch((const char *)record + i * LINE_BYTES);
+}
+
 /* Moves the next entries of the group into the batch. */
 static void fill_batch(struct range_reader *r) {
   const size_t n = r->end - r->at < READER_BATCH_MAX ? (size_t)(r->end - r->at) : READER_BATCH_MAX;
@@ -261,6 +270,7 @@ const struct store_record *reader_next(struct range_reader *r) {
     fill_batch(r);
   }
   if (r->batch_at + PREFETCHED_MAX < r->batch_n) prefetch(r->batch[r->batch_at + PREFETCHED_MAX]);
+  if (r->batch_at + 2 < r->batch_n) prefetch_more(r->batch[r->batch_at + 2]);
   return r->batch[r->batch_at++];
 }
 

@@ -613,13 +613,14 @@ static void compare_aimed_lists(struct world *w) {
 }
 
 /* Copies some documents to the collection "twins" of both nodes. On the plain node, white space makes each
- * too long for the sieve. */
+ * too long for the sieve. On the other, it puts the fields far into the document for every other seed. */
 static void make_twins(struct world *w) {
   ask(&w->readers[PLAIN], "GET", ITEMS "?limit=150", LINES, NULL);
   for (size_t i = 0; i < NODES; i++) {
     struct bytes lines = {0};
     for (const char *at = w->readers[PLAIN].body, *end; (end = strchr(at, '\n')) != NULL; at = end + 1)
-      bytes_printf(&lines, "%.*s%*s}\n", (int)(end - at - 1), at, i == PLAIN ? 4096 : 0, "");
+      bytes_printf(&lines, "{%*s%.*s%*s}\n", (int)(w->seed % 2) * 600, "", (int)(end - at - 2), at + 1,
+                   i == PLAIN ? 4096 : 0, "");
     ask(&w->writers[i], "POST", TWINS, "Content-Type: application/x-ndjson\r\n", text_of(&lines));
     assert_int_equal(w->writers[i].status, 200);
     bytes_close(&lines);
