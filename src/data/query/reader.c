@@ -106,7 +106,7 @@ static void open_range(struct range_reader *r, const struct store_view *view, co
   r->cursor = (struct field_cursor){.tree = range->tree};
   r->levels_n = r->depth = r->batch_at = r->batch_n = 0;
   r->at = r->end = 0;
-  r->decides_order = false;
+  r->decides_order = r->only_counts = false;
   /* Ids and values often grow together, so this finds the best matches early and rejects the rest cheaply. */
   r->is_backwards = query->keys_n > 0 && query->keys[0].descends;
 }
@@ -253,6 +253,7 @@ static void fill_batch(struct range_reader *r) {
     r->at += n;
   r->batch_at = 0;
   r->batch_n = n;
+  if (r->only_counts) return;
   for (size_t i = 0; i < n && i < PREFETCHED_MAX; i++) prefetch(r->batch[i]);
   if (r->depth == 0) return;
   /* A group is often a single document, so also prefetch from the groups that follow. */
@@ -269,6 +270,7 @@ const struct store_record *reader_next(struct range_reader *r) {
     }
     fill_batch(r);
   }
+  if (r->only_counts) return r->batch[r->batch_at++];
   if (r->batch_at + PREFETCHED_MAX < r->batch_n) prefetch(r->batch[r->batch_at + PREFETCHED_MAX]);
   if (r->batch_at + 2 < r->batch_n) prefetch_more(r->batch[r->batch_at + 2]);
   return r->batch[r->batch_at++];

@@ -33,6 +33,7 @@ struct range_reader {
   bool decides_order; /* copy of range->decides_order; false after reader_open_unordered() */
   bool is_in_order;   /* the current group is already in the requested order */
   bool is_backwards;  /* a group that is not in order is read from its end */
+  bool only_counts;   /* the caller sets this if it reads no document, so that none is prefetched */
   const struct store_record *batch[READER_BATCH_MAX]; /* the next documents of the group */
   size_t batch_at, batch_n;
 };

@@ -128,6 +128,7 @@ static const struct store_record *next_candidate(struct scan *scan, size_t *budg
     else
       reader_open_ordered(reader, scan->view, scan->collection, range, query,
                           scan->has_place ? &scan->place : NULL);
+    reader->only_counts = scan->stage == SCAN_COUNTS && range->is_sure;
     if (scan->plan.skipped > 0 && !scan->is_counting && !scan->has_place)
       reader_skip(reader, scan->plan.skipped);
   }
