@@ -11,13 +11,13 @@
 /* ---- The uses of indexes ---- */
 
 enum {
-  COUNTERS_MAX = 2 * STORE_INDEXES_MAX, /* dropped indexes stay until there are so many */
-  COUNTER_SLOTS = 2 * COUNTERS_MAX,
+  NEW_COUNTERS_MAX = 128, /* after so many, the counters of dropped indexes are removed */
+  COUNTER_SLOTS = 2 * (STORE_INDEXES_MAX + NEW_COUNTERS_MAX),
 };
 
 /* A hash table with linear probing. */
 struct index_uses {
-  size_t n;
+  size_t new_n; /* counters added since that was last done */
   struct index_counter {
     uint64_t hash; /* of the collection's and the index's name */
     uint64_t uses; /* 0: the slot is free */
@@ -39,7 +39,7 @@ static struct index_counter *find_counter(struct index_uses *all, uint64_t hash)
 
 static void add_uses(struct index_uses *all, uint64_t hash, uint64_t uses) {
   struct index_counter *counter = find_counter(all, hash);
-  if (counter->uses == 0 && uses > 0) all->n++;
+  if (counter->uses == 0) all->new_n++;
   *counter = (struct index_counter){hash, counter->uses + uses};
 }
 
@@ -50,12 +50,13 @@ uint64_t shape_index_uses(struct api *api, const struct store_index *index) {
 
 static void count_use(const struct exchange *x, struct slice collection, struct slice name) {
   struct index_uses *all = api_endpoint_state(x->api, &index_uses_type);
-  if (all->n == COUNTERS_MAX) {
+  if (all->new_n == NEW_COUNTERS_MAX) {
     struct index_uses *declared = memory_zalloc(sizeof *declared);
     struct store_index index;
     for (size_t i = 0; store_index_at(replica_store(x->replica), i, &index); i++)
       add_uses(declared, hash_index(index.collection, index.member), shape_index_uses(x->api, &index));
     *all = *declared;
+    all->new_n = 0;
     free(declared);
   }
   add_uses(all, hash_index(collection, name), 1);

@@ -213,8 +213,8 @@ TEST(an_index_is_unused_until_any_kind_of_request_uses_it) {
     ask(uses[i].method, uses[i].target, uses[i].body, 200);
     if (is_unused(uses[i].index)) fail_msg("%s has not counted", uses[i].target);
   }
-  /* Indexes that come and go do not push out the counters of the others. */
-  for (int i = 0; i < 2 * STORE_INDEXES_MAX; i++) {
+  /* Indexes that come and go do not push out the counters of the others. A node sorts them out after 128. */
+  for (int i = 0; i < 128; i++) {
     char list[80];
     snprintf(target, sizeof target, ORDERS "/indexes/f%d", i);
     snprintf(list, sizeof list, ORDERS "?f%d:eq=1", i);
