@@ -402,7 +402,6 @@ static bool begins_plainly(struct slice name) {
  * is no index of an array. */
 static bool lacks_value(struct slice document, const struct json_path *path, const struct condition *c,
                         size_t *budget) {
-  if (document.n > SIFTED_FIELD_BYTES_MAX) return false;
   const struct slice name = path->steps[path->n - 1].name;
   if (!can_sift(document, name) || !begins_plainly(name)) return false;
   budget_spend(budget, document.n / SIFTED_BYTES_PER_UNIT);
@@ -428,9 +427,11 @@ static bool needs_text(const struct condition *c) {
          (c->row->form == TAKES_STRING || c->operands[0].type == JSON_STRING);
 }
 
-static inline bool field_fails_by_bytes(const struct condition *c, struct slice document, size_t *budget) {
+static inline bool field_fails_by_bytes(const struct condition *c, struct slice document, bool is_far,
+                                        size_t *budget) {
   if (c->is_negated) return false;
   if (needs_text(c) && lacks_text(document, slice_of_bytes(&c->operands[0].folded), budget)) return true;
+  if (document.n > SIFTED_FIELD_BYTES_MAX && !is_far) return false;
   return !takes_steps(c) && lacks_value(document, &c->field, c, budget);
 }
 
@@ -441,19 +442,20 @@ static bool choice_fails_by_bytes(const struct condition *choice, struct slice d
        alternative = alternative->next) {
     const struct condition *c = alternative->conditions;
     if (++n > SIFTED_TESTS_MAX || c == NULL || c->op == OPERATOR_OR) return false;
-    if (!field_fails_by_bytes(c, document, budget)) return false;
+    if (!field_fails_by_bytes(c, document, false, budget)) return false;
   }
   return true;
 }
 
-static bool fails_by_bytes(const struct query *q, struct slice document, size_t *budget) {
+/* `is_far`: a walk would probably pass much of the document, so one search of its bytes is cheaper. */
+static bool fails_by_bytes(const struct query *q, struct slice document, bool is_far, size_t *budget) {
   if (document.n > SIFTED_BYTES_MAX) return false;
   for (size_t i = 0; i < q->words_n && i < SIFTED_TESTS_MAX; i++)
     if (lacks_text(document, q->words[i], budget)) return true;
   size_t n = 0;
   for (const struct condition *c = query_conditions(q); c != NULL && n++ < SIFTED_TESTS_MAX; c = c->next)
     if (c->op == OPERATOR_OR ? choice_fails_by_bytes(c, document, budget)
-                             : field_fails_by_bytes(c, document, budget))
+                             : field_fails_by_bytes(c, document, is_far && n == 1, budget))
       return true;
   return false;
 }
@@ -461,7 +463,9 @@ static bool fails_by_bytes(const struct query *q, struct slice document, size_t 
 /* Returns false if the document fails. Sifting is wasted on documents that pass, so it pauses after some. */
 static bool sift(struct judge *j, size_t *budget) {
   enum { PASSED_MAX = 8, PAUSE = 56 };
-  if (j->passed < PASSED_MAX && fails_by_bytes(j->query, j->document, budget)) {
+  const bool is_far =
+      j->finder.walked_bytes > SIFTED_FIELD_BYTES_MAX; /* in the last document that had a walk */
+  if (j->passed < PASSED_MAX && fails_by_bytes(j->query, j->document, is_far, budget)) {
     j->passed = 0;
     return false;
   }

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "json/internal.h"
+#include "json/skip.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -256,6 +257,25 @@ static void pass_simple_fields(struct json_finder *f, const char *stop) {
   }
 }
 
+/* Vector code passes fields several times faster still, but takes long to start at each wanted one. */
+static bool are_wanted_fields_sparse(const struct json_finder *f) {
+  enum { DISTANCE_BYTES_MIN = 160 };
+  ptrdiff_t bytes = f->end - f->at;
+  for (uint64_t left = f->missing; left != 0 && bytes > 0; left &= left - 1) bytes -= DISTANCE_BYTES_MIN;
+  return bytes > 0;
+}
+
+/* Passes the fields that no path leads to, and begins the next item, unless `stop` comes first. */
+static void pass_other_fields(struct json_finder *f, const char *stop) {
+  struct json_names names = {.is_outermost = f->depth == 1};
+  for (uint64_t left = f->levels[f->depth - 1].live & f->missing; left != 0; left &= left - 1)
+    json_names_add(&names, f->paths->paths[__builtin_ctzll(left)].steps[f->depth - 1].name);
+  if (!json_skip_fields(&f->skip, &f->at, stop, &names)) return;
+  if (f->skip.levels == 0) f->at--; /* back to the object's bracket */
+  f->place = FINDER_ITEM;
+  begin_item(f);
+}
+
 /* Walks to `stop`, or a little further. */
 static void walk(struct json_finder *f, const char *stop) {
   while (f->missing != 0 && f->depth > 0 && f->at < stop) {
@@ -266,9 +286,18 @@ static void walk(struct json_finder *f, const char *stop) {
       f->place = FINDER_ITEM;
       continue;
     }
-    if (f->place == FINDER_ITEM && f->copy == NULL && f->levels[f->depth - 1].is_object) {
-      pass_simple_fields(f, stop);
-      if (f->missing == 0) return;
+    if (f->place == FINDER_ITEM && f->levels[f->depth - 1].is_object) {
+      if (are_wanted_fields_sparse(f)) {
+        f->skip = (struct json_skip){.levels = 1};
+        f->place = FINDER_OTHER_FIELDS;
+      } else if (f->copy == NULL) {
+        pass_simple_fields(f, stop);
+        if (f->missing == 0) return;
+      }
+    }
+    if (f->place == FINDER_OTHER_FIELDS) {
+      pass_other_fields(f, stop);
+      continue;
     }
     f->at = scan_white(f->at, stop);
     if (f->at == stop) return;
@@ -291,7 +320,7 @@ void json_finder_begin(struct json_finder *f, const struct json_paths *paths, st
   f->has_begun_copy = false;
   f->end = object.at + object.n;
   f->missing = f->deeper = all;
-  f->depth = 0;
+  f->depth = f->walked_bytes = 0;
   f->ends = f->repeated = 0;
   f->value = object.at;
   enter(f);
@@ -303,6 +332,7 @@ bool json_finder_step(struct json_finder *f, size_t *budget) {
     if (*budget == 0) return false;
     const char *from = f->at;
     walk(f, f->end - from > RUN_BYTES ? from + RUN_BYTES : f->end);
+    f->walked_bytes += (size_t)(f->at - from);
     budget_spend(budget, STEP_UNITS + (size_t)(f->at - from) / BYTES_PER_UNIT);
   }
   return true;

@@ -61,9 +61,10 @@ struct json_finder {
   uint64_t missing;  /* bits: the paths that may still be found */
   uint64_t repeated; /* bits: the paths that are within such an array, and so stay missing until its end */
   size_t depth;
+  size_t walked_bytes;
 
   /* The current item. */
-  enum { FINDER_ITEM, FINDER_COLON, FINDER_VALUE, FINDER_SKIP } place;
+  enum { FINDER_ITEM, FINDER_OTHER_FIELDS, FINDER_COLON, FINDER_VALUE, FINDER_SKIP } place;
   const char *item, *value;
   uint64_t ends, deeper; /* bits: the paths that end with it; the paths that lead into it */
   struct json_skip skip;

@@ -33,46 +33,6 @@ enum json_type json_type(struct slice value) {
   }
 }
 
-bool json_skip(struct json_skip *skip, const char **place, const char *stop) {
-  const char *at = *place;
-  if (!skip->in_string && skip->levels == 0 && at < stop && *at != '"' && *at != '{' && *at != '[') {
-    while (at < stop && *at != ',' && *at != ']' && *at != '}' && !scan_is_white(*at)) at++;
-    *place = at;
-    return at < stop;
-  }
-  while (at < stop) {
-    if (skip->in_string) {
-      /* Escapes may be dense, or absent. The first quote that is not escaped is the closing one. */
-      while (at < stop && *at != '"') at = *at == '\\' ? at + 2 : scan_unescaped(at + 1, stop);
-      if (at >= stop) break;
-      at++;
-      skip->in_string = false;
-      if (skip->levels == 0) {
-        *place = at;
-        return true;
-      }
-    }
-    while (at < stop && !skip->in_string) {
-      switch (*at++) {
-      case '"':
-        skip->in_string = true;
-        break;
-      case '{':
-      case '[':
-        if (++skip->levels > skip->levels_max) skip->levels_max = skip->levels;
-        break;
-      case '}':
-      case ']':
-        if (--skip->levels > 0) break;
-        *place = at;
-        return true;
-      }
-    }
-  }
-  *place = at;
-  return false;
-}
-
 const char *scan_value(const char *at, const char *end) {
   struct json_skip skip = {0};
   json_skip(&skip, &at, end);
