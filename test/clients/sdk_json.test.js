@@ -37,6 +37,22 @@ test('a number is a double only if that keeps it', () => {
   fc.assert(property, { numRuns: 1000 });
 });
 
+test('one long number is found among look-alikes, and among few or many numbers that fit', () => {
+  const number = fc.oneof(
+    fc.stringMatching(/^-?[1-9]\d{13,17}$/),
+    fc.stringMatching(/^-?[1-9]\d{0,8}\.\d{7,16}([eE][+-]?\d\d)?$/),
+    fc.stringMatching(/^-?\d(\.\d{1,14})?[eE][+-]?0{0,2}[1-4]\d\d$/),
+  );
+  const space = fc.constantFrom('', ' ', '\r\n\t');
+  const property = fc.property(number, space, fc.nat(20), fc.constantFrom('a', ':'), (text, gap, count, start) => {
+    const others = { alike: start + text, fit: Array.from({ length: count }, (_, i) => 1 / (i + 3) / 7) };
+    const read = parse(`[${JSON.stringify(others)},{"__proto__":${gap}${text}${gap}}]`);
+    assert.deepEqual(read, [others, { ['__proto__']: expected(text) }]);
+    assert.deepEqual(parse(`[${gap}${text}]`), [expected(text)]);
+  });
+  fc.assert(property, { numRuns: 2000 });
+});
+
 test('values that JSON would lose are refused', () => {
   class Private {
     #n = 1;

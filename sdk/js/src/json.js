@@ -22,8 +22,13 @@ shareClass(ExactNumber, 'ExactNumber');
 let drawnMark = '';
 const numberMark = () => (drawnMark ||= newId());
 
-// A double keeps every number that has at most 15 digits and no exponent.
-const LONG_NUMBER = /[:,[]\s*-?(?:[\d.]{16}|[\d.]+e)/i;
+// A double keeps every number that has at most 15 digits, and at most two more in its exponent. These patterns find
+// the others, and some look-alikes in strings. They spell out their first characters, and look behind for the whole
+// number only afterwards, since V8 then leaps over most of a text.
+const DOUBTFUL_NUMBERS = [
+  new RegExp(String.raw`${'[\\d.]'.repeat(16)}(?<=[:,[]\s*-?.{16})[\d.eE+-]*(?<=([\d.eE+-]+))`, 'g'),
+  /\d[eE][\d+-]\d\d\d*(?!\w)(?<=[:,[]\s*(-?[\d.]+[eE][+-]?\d{3,}))/g,
+];
 const LONG_INTEGER = /[:,[]-?\d{16}/;
 const JSON_STRING = /"[^"\\]*(?:\\.[^"\\]*)*"/g;
 const JSON_NUMBER = /-?\d[\d.e+-]*/gi;
@@ -46,7 +51,6 @@ function fitsDouble(text) {
  *  @param {string} text @param {unknown} value what JSON.parse() has made of the text */
 function hasLostDigits(text, value) {
   const read = text.replace(JSON_STRING, '');
-  if (!LONG_NUMBER.test(read)) return false;
   const printed = JSON.stringify(value).replace(JSON_STRING, '');
   const hasLongInteger = LONG_INTEGER.test(printed); // it may be unsafe, though it is printed alike
   if (read === printed && !hasLongInteger) return false;
@@ -56,19 +60,43 @@ function hasLostDigits(text, value) {
   return read.split(',').some(isChanged);
 }
 
+/** Returns false only if no digit is lost. @param {string} text @param {unknown} value as for hasLostDigits() */
+function mayHaveLostDigits(text, value) {
+  for (const pattern of DOUBTFUL_NUMBERS) {
+    pattern.lastIndex = 0;
+    for (let count = 0, found; (found = pattern.exec(text)); count++) {
+      if (!fitsDouble(found[1])) return true;
+      const areDense = count > 8 + found.index / 64;
+      if (areDense) return hasLostDigits(text, value);
+    }
+  }
+  return false;
+}
+
+/** Turns the marked strings into numbers, several times faster than a reviver.
+ *  @param {any} holder @param {string} mark */
+function restoreNumbers(holder, mark) {
+  for (const key of Array.isArray(holder) ? holder.keys() : Object.keys(holder)) {
+    const value = holder[key];
+    if (typeof value === 'object' && value !== null) {
+      restoreNumbers(value, mark);
+    } else if (typeof value === 'string' && value.startsWith(mark)) {
+      const text = value.slice(mark.length);
+      holder[key] = /^-?\d+$/.test(text) && text.length <= 1000 ? BigInt(text) : new ExactNumber(text);
+    }
+  }
+  return holder;
+}
+
 /** @param {string} text @returns {any} */
 export function parse(text) {
   const plain = JSON.parse(text);
-  if (!LONG_NUMBER.test(text) || !hasLostDigits(text, plain)) return plain;
+  if (typeof plain !== 'object' || !mayHaveLostDigits(text, plain)) return plain;
   const mark = numberMark();
   const marked = text.replace(STRING_OR_NUMBER, (token) =>
     token[0] === '"' || fitsDouble(token) ? token : `"${mark}${token}"`,
   );
-  return JSON.parse(marked, (_, value) => {
-    if (typeof value !== 'string' || !value.startsWith(mark)) return value;
-    const number = value.slice(mark.length);
-    return /^-?\d+$/.test(number) && number.length <= 1000 ? BigInt(number) : new ExactNumber(number);
-  });
+  return marked.length === text.length ? plain : restoreNumbers(JSON.parse(marked), mark);
 }
 
 /** Returns whether JSON.stringify() needs no help with the value. The depth ends the search in a circle.

@@ -75,7 +75,11 @@ class ResponseHeaders {
 }
 
 /** @param {string} bytes @returns {string} */
-const decodeUtf8 = (bytes) => (/[^\0-\x7f]/.test(bytes) ? environment.Buffer.from(bytes, 'latin1').toString() : bytes);
+function decodeUtf8(bytes) {
+  const { Buffer } = environment;
+  const isAscii = Buffer.byteLength(bytes) === bytes.length;
+  return isAscii ? bytes : Buffer.from(bytes, 'latin1').toString();
+}
 
 export class ResponseReader {
   /** What comes next: the head, so many bytes of the body, the size of a chunk, so many bytes of a chunk, the trailer
