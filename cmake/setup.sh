@@ -86,8 +86,8 @@ debian-archive-keyring
 python3
 '
 # On each of the two processors, the package gcc has that processor's compiler.
-cross=gcc-aarch64-linux-gnu
-if [ "$(uname -m)" = aarch64 ]; then cross=gcc-x86-64-linux-gnu; fi
+cross=gcc-aarch64-linux-gnu cross_libc=libc6-dev-arm64-cross
+if [ "$(uname -m)" = aarch64 ]; then cross=gcc-x86-64-linux-gnu cross_libc=libc6-dev-amd64-cross; fi
 dist=$static$cross'
 qemu-user
 git
@@ -110,7 +110,9 @@ shellcheck
 flake8
 mypy
 '
-clients='
+clients=$cross'
+'$cross_libc'
+qemu-user
 openssl
 nginx
 chromium
