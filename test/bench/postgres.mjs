@@ -1,0 +1,250 @@
+// Fills and measures the servers that postgres.py has started. The settings come as JSON on standard input.
+
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { createRequire } from 'node:module';
+import { json } from 'node:stream/consumers';
+import { setTimeout } from 'node:timers/promises';
+import { Coracle } from '../../sdk/js/coracle.js';
+import { rowsWith } from './postgres_rows.mjs';
+
+/** @import { Collection } from '../../sdk/js/coracle.js' */
+/** @import { Row } from './postgres_rows.mjs' */
+/** @typedef {() => Promise<any>} Call */
+
+const settings = await json(process.stdin);
+const db = new Coracle(settings.url, { attemptSeconds: 120, retrySeconds: 120 });
+const PAGE = { limit: 20 };
+const ARTICLES_PER_COPY = 50000;
+const DEEP_SHARE = 0.8; // of the documents come before the deep page
+const SEARCH_TOLERANCE = 0.05; // of the matches, since the two servers have different stemmers
+
+// ---- Documents
+
+/** @param {string} paragraph of a Packages file */
+function packageOf(paragraph) {
+  const fields = {};
+  for (const [, name, value] of paragraph.replaceAll('\n ', ' ').matchAll(/^([\w-]+): (.*)/gm)) {
+    fields[name.toLowerCase().replaceAll('-', '_')] = value;
+  }
+  const items = (text = '') => text.match(/[^, ][^,]*/g) ?? [];
+  const depends = items(fields.depends).map((item) => ({
+    name: /^[^ :]+/.exec(item)[0],
+    version: /\(([^)]+)/.exec(item)?.[1] ?? null,
+  }));
+  return { ...fields, size: Number(fields.size), tag: items(fields.tag), depends };
+}
+
+function readPackageIndex() {
+  const text = execFileSync('apt-cache', ['dumpavail'], { encoding: 'utf8', maxBuffer: Infinity }).trim();
+  assert(text, "Debian's package index is empty. Run apt-get update.");
+  const all = text.split('\n\n').filter((_, i) => i % settings.every === 0).map(packageOf);
+  return [...new Map(all.map((each) => [each.package, each])).values()]; // one architecture of each
+}
+
+/** @param {any[]} packages @param {number} copies */
+function* copiesOf(packages, copies) {
+  for (let copy = 0; copy < copies; copy++) {
+    for (const each of packages) yield { id: `${each.package}~${copy}`, ...each };
+  }
+}
+
+/** Each article has one like, and as many again go mostly to a few. They fill a year. @param {number} articles */
+function* likesOf(articles) {
+  const [start, yearSeconds] = [Date.UTC(2025, 0) / 1000, 365 * 86400];
+  for (let i = 0; i < 2 * articles; i++) {
+    const article = i % 2 === 0 ? i / 2 : Math.floor(articles * ((i * Math.SQRT2) % 1) ** 4);
+    const created = start + Math.floor((yearSeconds * i) / (2 * articles));
+    yield { id: String(i).padStart(8, '0'), article: `a${article}`, user: `u${i % 9973}`, created };
+  }
+}
+
+// ---- Loading
+
+/** Coracle's fields, the same index for PostgreSQL, and Coracle's options. */
+const INDEXES = {
+  packages: [
+    [['section', 'size'], "((doc->>'section'), ((doc->'size')::bigint) DESC, id)"],
+    ['size', "(((doc->'size')::bigint), id)"],
+    ['tag', "USING gin ((doc->'tag') jsonb_path_ops)"],
+    ['depends.*.name', "USING gin ((doc->'depends') jsonb_path_ops)"],
+    ['package', "(lower(doc->>'package'), id)", { collation: 'caseless' }],
+  ],
+  likes: [
+    ['article', "((doc->>'article'))"],
+    ['created', "(((doc->'created')::bigint))"],
+  ],
+};
+
+/** @param {string} name @param {Iterable<object>} documents @param {any[][]} indexes */
+async function loadCoracle(name, documents, indexes) {
+  const collection = db.collection(name);
+  await collection.addAll(documents);
+  for (const [fields, , options] of indexes) await collection.index(fields, options);
+  await db.request('GET', '/readyz?indexes=true');
+  return collection;
+}
+
+/** @param {any} sql @param {string} table @param {object[]} documents @param {any[][]} indexes */
+async function loadPostgres(sql, table, documents, indexes) {
+  // By default, each scan would have to decompress the documents of over 2 KB.
+  await sql.unsafe(`CREATE TABLE ${table} (id text PRIMARY KEY, doc jsonb) WITH (toast_tuple_target = 8160)`);
+  for (let i = 0; i < documents.length; i += 2000) {
+    const batch = sql.json(documents.slice(i, i + 2000));
+    await sql`INSERT INTO ${sql(table)} SELECT value->>'id', value FROM jsonb_array_elements(${batch})`;
+  }
+  for (const [, definition] of indexes) await sql.unsafe(`CREATE INDEX ON ${table} ${definition}`);
+}
+
+/** @param {any} sql @param {keyof INDEXES} name @param {object[]} documents */
+async function loadBoth(sql, name, documents) {
+  await Promise.all([loadCoracle(name, documents, INDEXES[name]), loadPostgres(sql, name, documents, INDEXES[name])]);
+  const sample = documents.filter((_, i) => i % 50 === 0);
+  console.log(`${documents.length} ${name} of about ${Math.round(JSON.stringify(sample).length / sample.length)} bytes`);
+}
+
+/** @param {Collection<any>} packages */
+const searchState = async (packages) => (await db.request('GET', `${packages.path}/search/current`)).body;
+
+/** PostgreSQL's words have a table of their own, so they do not slow its scans. Its parser would keep "a/b" as one
+ *  word, so it gets no punctuation. @param {any} sql @param {Collection<any>} packages */
+async function declareSearches(sql, packages) {
+  await packages.declareSearch({ package: 3, description: 1 }, { language: 'english' });
+  const words = (field, weight) =>
+    `setweight(to_tsvector('english', regexp_replace(doc->>'${field}', '[[:punct:]]', ' ', 'g')), '${weight}')`;
+  await sql.unsafe(`CREATE TABLE search AS
+                    SELECT id, ${words('package', 'A')} || ${words('description', 'B')} AS words FROM packages`);
+  await sql`CREATE INDEX search_index ON search USING gin (words)`;
+  while ((await searchState(packages)).state === 'building') await setTimeout(100);
+}
+
+// ---- Measuring
+
+/** Returns the milliseconds for each call. @param {Call} call @param {number} atOnce */
+async function timeOf(call, atOnce) {
+  // Many callers need longer to reach a steady rate.
+  const [start, duration] = [performance.now(), 1000 * settings.seconds * Math.sqrt(atOnce)];
+  let calls = 0;
+  const repeat = async () => {
+    do {
+      await call();
+      calls++;
+    } while (performance.now() - start < duration);
+  };
+  await Promise.all(Array.from({ length: atOnce }, repeat));
+  return (performance.now() - start) / calls;
+}
+
+/** @param {number[]} values */
+function medianAndSpread(values) {
+  const sorted = [...values].sort((a, b) => a - b).map((value) => Number(value.toPrecision(value < 1 ? 2 : 3)));
+  return `${sorted[sorted.length >> 1]} (${sorted[0]}–${sorted.at(-1)})`;
+}
+
+/** @param {string} name @param {string[]} cells */
+function printRow(name, cells) {
+  console.log(`| ${[name.padEnd(30), ...cells.map((cell) => cell.padEnd(22))].join(' | ')} |`);
+}
+
+/** @param {string[]} titles */
+function printHead(titles) {
+  console.log(`\nMilliseconds for a call: the median (lowest–highest) of ${settings.rounds} rounds.\n`);
+  printRow('query', [...titles, 'ratio']);
+  console.log('|---|---|---|---|');
+}
+
+/** @param {Row} row @param {[Call, Call]} calls */
+async function measureRow({ name, atOnce = 1 }, calls) {
+  for (const call of calls) await timeOf(call, atOnce); // opens the connections, and warms the caches
+  const times = [[], []];
+  for (let round = 0; round < settings.rounds; round++) {
+    for (const side of [round % 2, 1 - (round % 2)]) times[side].push(await timeOf(calls[side], atOnce));
+  }
+  printRow(name, [...times, times[0].map((time, round) => time / times[1][round])].map(medianAndSpread));
+}
+
+/** @param {Row} row @param {any} ours @param {any[]} theirs */
+function checkAnswers({ data }, ours, theirs) {
+  const total = Number(theirs[0]?.total ?? 0);
+  if (data === 'search') {
+    assert(Math.abs(ours.total - total) <= SEARCH_TOLERANCE * total, `${ours.total} matches, but ${total} in SQL`);
+    assert.equal(ours.documents.length, Math.min(ours.total, PAGE.limit));
+  } else {
+    const documents = Array.from(theirs, ({ answer }) => answer);
+    assert.deepEqual(ours, Array.isArray(ours) ? documents : { documents, total });
+  }
+}
+
+/** @param {any} sql @param {Collection<any>} packages */
+async function describeSearches(sql, packages) {
+  const ours = await packages.list({ id: { endsWith: '~0' } }, { match: 'vim', limit: 5 }).toArray();
+  const theirs = await sql`SELECT id FROM search WHERE words @@ 'vim' AND id LIKE '%~0'
+                           ORDER BY ts_rank(words, 'vim') DESC, id LIMIT 5`;
+  console.log();
+  for (const [server, found] of Object.entries({ Coracle: ours, PostgreSQL: theirs })) {
+    const names = found.map(({ id }) => id.split('~')[0]);
+    console.log(`${server}'s first five for "vim" ${names.includes('vim') ? 'include' : 'lack'} vim: ${names.join(' ')}`);
+  }
+  const [{ text, gin, vectors }] = await sql`
+    SELECT sum(octet_length(concat(doc->>'package', doc->>'description'))) AS text,
+           pg_relation_size('search_index') AS gin, pg_table_size('search') AS vectors FROM packages`;
+  const size = (bytes) => `${(bytes / 2 ** 20).toFixed(1)} MiB (${(bytes / text).toFixed(2)} of the text)`;
+  console.log(`Coracle's index for searches takes ${size((await searchState(packages)).memory_bytes)}.`);
+  console.log(`PostgreSQL's takes ${size(gin)}, and the table that it ranks by ${size(vectors)}.`);
+}
+
+/** @param {number} documents */
+function chooseRows(documents) {
+  const all = rowsWith(Math.floor(DEEP_SHARE * documents)).filter((row) => row.isIndexedPage || !settings.growth);
+  const chosen = all.filter(({ name }) => new RegExp(settings.only).test(name));
+  assert(chosen.length > 0, `--only matches none of these rows: ${all.map(({ name }) => name).join('; ')}`);
+  return chosen;
+}
+
+/** @param {object[]} index */
+async function compareWithPostgres(index) {
+  const driver = createRequire(new URL('../clients/', import.meta.url))('postgres');
+  const sql = (driver.default ?? driver)({ ...settings.connection, max: 16 });
+  const rows = chooseRows(index.length * settings.copies);
+  const needed = new Set(rows.map(({ data }) => data));
+  const [packages, likes] = [db.collection('packages'), db.collection('likes')];
+  if (needed.has('packages') || needed.has('search')) {
+    await loadBoth(sql, 'packages', [...copiesOf(index, settings.copies)]);
+  }
+  if (needed.has('likes')) {
+    await loadBoth(sql, 'likes', [...likesOf(Math.ceil((ARTICLES_PER_COPY * settings.copies) / settings.every))]);
+  }
+  if (needed.has('search')) await declareSearches(sql, packages);
+  await sql`VACUUM (FREEZE, ANALYZE)`;
+  await sql`CHECKPOINT`;
+
+  const [{ server_version: version }] = await sql`SHOW server_version`;
+  printHead(['Coracle', `PostgreSQL ${version.split(' ')[0]}`]);
+  for (const row of rows) {
+    const ours = () => row.ask(row.data === 'likes' ? likes : packages, PAGE);
+    const theirs = () => sql.unsafe(row.sql, [], { prepare: true });
+    try {
+      checkAnswers(row, await ours(), await theirs());
+      await measureRow(row, [ours, theirs]);
+    } catch (error) {
+      console.error(`The row "${row.name}" has failed: ${error.message}`);
+      process.exitCode = 1;
+    }
+  }
+  if (needed.has('search')) await describeSearches(sql, packages);
+  await sql.end();
+}
+
+/** The pages have only ids, since the two collections give documents of different sizes. @param {object[]} index */
+async function compareSizes(index) {
+  const [largeRows, smallRows] = [chooseRows(10 * index.length), chooseRows(index.length)];
+  const large = await loadCoracle('large', copiesOf(index, 10), INDEXES.packages);
+  const small = await loadCoracle('small', copiesOf(index, 1), INDEXES.packages);
+  const page = { ...PAGE, fields: 'id' };
+  printHead([`${10 * index.length} documents`, `${index.length} documents`]);
+  for (const [i, row] of largeRows.entries()) {
+    await measureRow(row, [() => row.ask(large, page), () => smallRows[i].ask(small, page)]);
+  }
+}
+
+await (settings.growth ? compareSizes : compareWithPostgres)(readPackageIndex());

@@ -1,0 +1,93 @@
+#!/usr/bin/env python3
+"""Queries on Debian's package index from Node.js, beside PostgreSQL's jsonb.
+
+This file starts the servers. postgres.mjs fills and measures them, and postgres_rows.mjs has the queries.
+docs/internals/benchmarks.md describes the method."""
+
+import argparse
+import contextlib
+import json
+import os
+import pwd
+import re
+import shutil
+import signal
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+from measure import ClusterMaker, Failure, logs_of, parser_of, run_benchmark, wait
+
+from client import LOOPBACK
+from cluster import STEADY
+from process import Process, die_with_parent, free_port
+
+# All data and each sort fit into memory, as in Coracle. Compiling these queries takes longer than it saves.
+SETTINGS = ["shared_buffers=2GB", "work_mem=256MB", "maintenance_work_mem=512MB", "random_page_cost=1.1", "jit=off"]
+SETTINGS += ["max_wal_size=4GB", "unix_socket_directories="]
+
+
+def major_version(program: Path) -> int:
+    return int(re.findall(r"\d+", subprocess.check_output([program, "--version"], text=True))[0])
+
+
+def find_postgres() -> Path:
+    """Returns the folder with the programs of the newest PostgreSQL."""
+    programs = list(Path("/usr/lib/postgresql").glob("*/bin/postgres"))
+    if on_path := shutil.which("postgres"):
+        programs.insert(0, Path(on_path).resolve())
+    if not programs:
+        raise Failure("PostgreSQL is missing. Install Debian's package postgresql, or put `postgres` on the path.")
+    return max(programs, key=major_version).parent
+
+
+@contextlib.contextmanager
+def running_postgres() -> Iterator[dict[str, object]]:
+    """Yields the options of a connection to a new, empty server."""
+    programs, port, password = find_postgres(), free_port(), os.urandom(16).hex()
+    with tempfile.TemporaryDirectory(prefix="coracle-bench-postgres-") as folder:
+        data, password_file = Path(folder, "data"), Path(folder, "password")
+        password_file.write_text(password)
+        command = [programs / "postgres", "-D", data, "-h", LOOPBACK, "-p", str(port)]
+        server = Process(folder, "postgres", port, command + [f"--{setting}" for setting in SETTINGS])
+        if os.getuid() == 0:  # PostgreSQL refuses to run as root
+            _, _, user, group, *_ = pwd.getpwnam("nobody")
+            for path in (password_file, Path(folder)):
+                os.chown(path, user, group)
+            server.wrapper = ["setpriv", f"--reuid={user}", f"--regid={group}", "--clear-groups", "--pdeathsig=keep"]
+        initdb = [programs / "initdb", data, "--no-sync", "--encoding=UTF8", "--locale=C", "--username=postgres"]
+        initdb += ["--auth=scram-sha-256", f"--pwfile={password_file}"]
+        if subprocess.run(server.wrapper + initdb, cwd=folder, stdout=subprocess.DEVNULL, check=False).returncode:
+            raise Failure(f"initdb has failed. Under root, the user nobody must be able to read {programs}.")
+        server.start()
+        try:
+            probe = [programs / "pg_isready", "-q", "-h", LOOPBACK, "-p", str(port)]
+            wait("PostgreSQL has started", lambda: not server.is_running or subprocess.call(probe) == 0, every_s=0.1)
+            if not server.is_running:
+                raise Failure("\n".join(["PostgreSQL has not started", *logs_of([server])]))
+            yield {"host": LOOPBACK, "port": port, "user": "postgres", "password": password, "database": "postgres"}
+        finally:
+            server.stop(signal.SIGQUIT)
+
+
+def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
+    with contextlib.nullcontext() if options.growth else running_postgres() as connection:
+        leader, _ = make_cluster(1, STEADY).start().wait_formed()
+        settings = json.dumps(vars(options) | {"url": leader.url, "connection": connection})
+        command = ["node", Path(__file__).with_suffix(".mjs")]
+        if subprocess.run(command, input=settings, text=True, preexec_fn=die_with_parent, check=False).returncode:
+            raise Failure("see the messages above")
+
+
+if __name__ == "__main__":
+    parser = parser_of(__doc__, rounds=7, seconds=0.1)
+    parser.add_argument("--only", default="", help="a regular expression for the names of the rows to run")
+    parser.add_argument("--every", type=int, default=1, metavar="N", help="take only every Nth package")
+    size = parser.add_mutually_exclusive_group()
+    size.add_argument("--copies", type=int, default=4, help="of the package index (4)")
+    size.add_argument("--growth", action="store_true", help="Coracle alone: indexed pages at 10 copies and at 1")
+    chosen = parser.parse_args()
+    if min(chosen.rounds, chosen.seconds, chosen.every, chosen.copies) <= 0:
+        parser.error("all numbers must be above 0")
+    run_benchmark(measure, chosen)
