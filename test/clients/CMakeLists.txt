@@ -81,6 +81,8 @@ set(all_observers ${observers})
 coracle_suite(statuses OBSERVED COMMAND node --test statuses.js)
 set_tests_properties(clients_statuses PROPERTIES DEPENDS "${all_observers}")
 
+coracle_suite(other_processors COMMAND ../fuzz/other_processors.sh)
+
 # The longest suites begin first, so that none of them runs alone at the end.
 set_tests_properties(clients_package_bookworm clients_package_trixie clients_py_metrics clients_py_sdk_jobs
   clients_py_sdk_cases clients_old_clients_5e71778 clients_old_clients_507965b clients_console_manage

@@ -38,6 +38,7 @@ coracle_fuzz(NAME fuzz_meta MODULES disk raft base LIBRARIES coracle_fake_files 
 coracle_fuzz(NAME fuzz_snapshot MODULES disk raft base LIBRARIES coracle_fake_files PkgConfig::libxxhash)
 coracle_fuzz(NAME fuzz_http MODULES http base)
 coracle_fuzz(NAME fuzz_json_check MODULES json base LIBRARIES coracle_json_judge)
+coracle_fuzz(NAME fuzz_json_skip MODULES json base INPUTS 5000)
 coracle_fuzz(NAME fuzz_json_patch MODULES json base LIBRARIES coracle_json_judge)
 coracle_fuzz(NAME fuzz_schema MODULES schema json base LIBRARIES coracle_schema_case PkgConfig::jansson INPUTS 5000)
 target_sources(fuzz_schema PRIVATE schema_model.c)
