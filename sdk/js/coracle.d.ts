@@ -23,21 +23,21 @@ export class Coracle {
 
 export interface ClientOptions {
   /** The default is `CORACLE_TOKEN` of the environment. A function is called before each attempt. */
-  token?: string | null | (() => string | null | undefined | Promise<string | null | undefined>);
+  token?: string | null | (() => string | null | undefined | Promise<string | null | undefined>) | undefined;
   /** In Node.js, the only certificate authority to trust: a file's name, or its content. It implies sockets. Without
    *  it, sockets trust the usual authorities and the file that `CORACLE_CA` names. */
-  ca?: string | Uint8Array;
+  ca?: string | Uint8Array | undefined;
   /** No further attempt begins after this time. The default is 30. */
-  retrySeconds?: number;
+  retrySeconds?: number | undefined;
   /** How long to wait for one node. The default is 8. */
-  attemptSeconds?: number;
+  attemptSeconds?: number | undefined;
   /** The default, `auto`, uses sockets in Node.js, unless `fetch` was replaced or has a dispatcher or a proxy. */
-  transport?: 'auto' | 'sockets' | 'fetch';
+  transport?: 'auto' | 'sockets' | 'fetch' | undefined;
 }
 
 export interface Abortable {
   /** Ends the call with the signal's reason. A write that is under way may still take effect. */
-  signal?: AbortSignal;
+  signal?: AbortSignal | undefined;
 }
 
 export interface RequestOptions extends Abortable, Omit<ClientOptions, 'token' | 'transport' | 'ca'> {
@@ -68,7 +68,7 @@ export interface Problem {
 export class CoracleError extends Error {
   constructor(problem: Problem, options?: { cause?: unknown });
   /** A code of the API, or `unavailable`, `unexpected_response`, `import_incomplete`, `result_too_large`,
-   *  `transaction_conflict`, `lock_held`, `lock_lost` or `job_lost`. */
+   *  `invalid_cursor`, `transaction_conflict`, `lock_held`, `lock_lost` or `job_lost`. */
   code: string;
   status: number | undefined;
   /** The whole response, with fields such as `other_id`. */
@@ -98,6 +98,7 @@ export class ExactNumber extends Number {
 export type Numeric = number | bigint | ExactNumber;
 type Untyped = Record<string, any>;
 export type Id = string | number | bigint;
+type Ids = Iterable<Id> & object; // a string is iterable too
 /** A document as it is read. It always has an id. */
 export type Stored<T> = T & { id: 'id' extends keyof T ? NonNullable<T['id' & keyof T]> : string };
 /** A document as it is written. It may lack its id. */
@@ -122,9 +123,9 @@ export interface Conditions {
 
 export interface Expiry {
   /** The time to live in seconds. Without it, `put` makes a document permanent, and other calls keep its time. */
-  expiresIn?: number | 'keep';
+  expiresIn?: number | 'keep' | undefined;
   /** With `false`, only a new document gets `expiresIn`. */
-  renew?: boolean;
+  renew?: boolean | undefined;
 }
 
 export interface PutOptions extends Conditions, Expiry {}
@@ -145,6 +146,8 @@ export interface Collection<T, Read = T> {
   readonly name: string;
   get<E extends Expand>(id: Id, options: Expanding<T, E> & Abortable): Promise<Row<Read, E> | undefined>;
   get(id: Id, options?: Abortable): Promise<Stored<Read> | undefined>;
+  /** The document of each id, or `undefined` in its place. It takes any number of ids. */
+  getMany(ids: Ids, options?: Abortable): Promise<(Stored<Read> | undefined)[]>;
   /** Like `get`, with the revision for `ifRevision`. */
   read(id: Id, options?: Abortable): Promise<{ document: Stored<Read>; revision: number } | undefined>;
   /** The seconds until the document expires: `Infinity` if it is permanent, `undefined` if it is missing. */
@@ -166,21 +169,40 @@ export interface Collection<T, Read = T> {
   /** Returns whether the document existed. */
   delete(id: Id, options?: Pick<Conditions, 'ifRevision'> & Abortable): Promise<boolean>;
 
+  /** The first match, in the order of `sort`. */
+  first<E extends Expand>(
+    filter: Filter<T>,
+    options: FirstOptions<T> & Expanding<T, E>,
+  ): Promise<Row<Read, E> | undefined>;
+  first(filter: Filter<T>, options?: FirstOptions<T>): Promise<Stored<Read> | undefined>;
   /** All matching documents, each once. Pages are fetched as they are needed. */
+  list<E extends Expand = never>(filter: Filter<T>, options: ListOptions<T> & Scoring<T, E>): List<Scored<Read, E>>;
   list<E extends Expand>(filter: Filter<T>, options: ListOptions<T> & Expanding<T, E>): List<Row<Read, E>>;
   list(filter?: Filter<T>, options?: ListOptions<T>): List<Stored<Read>>;
   /** One page of the matches, 100 by default, and the number of all matches. */
+  page<E extends Expand = never>(
+    filter: Filter<T>,
+    options: ListOptions<T> & Scoring<T, E>,
+  ): Promise<Page<Scored<Read, E>>>;
   page<E extends Expand>(filter: Filter<T>, options: ListOptions<T> & Expanding<T, E>): Promise<Page<Row<Read, E>>>;
   page(filter?: Filter<T>, options?: ListOptions<T>): Promise<Page<Stored<Read>>>;
-  count(filter?: Filter<T>, options?: Search<T> & Abortable): Promise<number>;
+  /** One page of the matches, 100 by default, and the cursor of the next page. */
+  paginate<E extends Expand>(
+    filter: Filter<T>,
+    options: PaginateOptions<T> & Expanding<T, E>,
+  ): Promise<CursorPage<Row<Read, E>>>;
+  paginate(filter?: Filter<T>, options?: PaginateOptions<T>): Promise<CursorPage<Stored<Read>>>;
+  count(filter?: Filter<T>, options?: RankedSearch<T> & Abortable): Promise<number>;
   groups(filter: Filter<T>, options: GroupOptions<T>): Promise<Group[]>;
+  /** Runs `page` or `groups` with these arguments, and tells how the node has found the documents. */
+  explain(filter?: Filter<T>, options?: ListOptions<T> | GroupOptions<T>): Promise<QueryPlan>;
   /** The changes of matching documents, without end. The first batch comes at once, even if it has only a position. */
   changes(filter?: Filter<T>, options?: ChangesOptions<T>): AsyncGenerator<Changes<Stored<Read>>, void>;
-  /** Calls `show` with all matching documents in the order of their ids, now and after each change. */
+  /** Calls `show` with all matching documents in the order of their ids, or with a window, now and after each change. */
   live(
     filter: Filter<T>,
     show: (documents: Stored<Read>[], revisions: Map<string, number>) => void,
-    options?: Search<T> & Pick<ListOptions<T>, 'fields'> & TaskOptions,
+    options?: LiveOptions<T>,
   ): Task;
 
   /** Returns the number of changed documents. This is no transaction. Unlike other writes, it is not repeated if a
@@ -198,13 +220,34 @@ export interface Collection<T, Read = T> {
   /** Deletes all documents. */
   drop(options?: Abortable): Promise<void>;
   /** Declares an index, unless it exists. `'*'` is the index of words. */
-  index(fields: Some<Field<T> | '*'>, options?: { unique?: boolean | 'caseless' } & Abortable): Promise<void>;
+  index(fields: Some<Field<T> | '*'>, options?: IndexOptions): Promise<void>;
+  /** Declares the fields that `match` searches, each with its weight, in place of any others. */
+  declareSearch(fields: { [F in Field<T>]?: number }, options?: SearchOptions): Promise<void>;
+  getSearch(options?: Abortable): Promise<SearchDeclaration | undefined>;
+  /** Returns whether the collection had a search. */
+  removeSearch(options?: Abortable): Promise<boolean>;
   /** Declares the schema that all later writes must fit, in place of any other. If existing documents violate it, this
    *  throws `documents_violate_schema`, whose `problem` is a `SchemaCheck`. */
   schema(schema: JsonSchema | StandardJsonSchema, options?: SchemaOptions): Promise<SchemaCheck>;
   getSchema(options?: Abortable): Promise<Record<string, any> | boolean | undefined>;
   /** Returns whether the collection had a schema. */
   removeSchema(options?: Abortable): Promise<boolean>;
+}
+
+export interface IndexOptions extends Abortable {
+  unique?: boolean | 'caseless';
+  /** The index also serves lists with this collation. */
+  collation?: 'caseless';
+}
+
+export interface SearchOptions extends Abortable {
+  /** With a language, such as `'english'`, a word also finds its other forms. The default is `'none'`. */
+  language?: string;
+}
+
+export interface SearchDeclaration {
+  fields: Record<string, number>;
+  language: string;
 }
 
 // ---- Schemas ----
@@ -254,10 +297,10 @@ export interface Change<V> {
 }
 
 export interface Bounds {
-  min?: Numeric;
-  max?: Numeric;
+  min?: Numeric | undefined;
+  max?: Numeric | undefined;
   /** The value of a missing field. The default is 0. */
-  from?: Numeric;
+  from?: Numeric | undefined;
 }
 
 export function increment(value?: Numeric, bounds?: Bounds): Change<'number'>;
@@ -272,7 +315,7 @@ export function mergePatch<P extends object>(changes: P): P;
 /** New values of fields, where `null` removes a field and objects are merged; or the operations of a JSON patch. */
 export type Patch<T> = Merge<T> | readonly Operation[];
 export type Operation = { op: string; path: string; [field: string]: unknown };
-type Merge<T> = { [K in keyof T]?: NewValue<NonNullable<T[K]>> | null };
+type Merge<T> = { [K in keyof T]?: NewValue<NonNullable<T[K]>> | null | undefined };
 type NewValue<V> = V extends Numeric ? V | Change<'number'>
   : V extends readonly (infer Element)[] ? V | Change<Element[]>
   : V extends Date ? V
@@ -289,7 +332,7 @@ export type Field<T> = Name<T> | Path<T>;
 type Order<T> = Some<Field<T> | `-${Field<T>}`>;
 type Operand<V> = unknown extends V ? string | Numeric | boolean | null | Date
   : V extends Numeric ? Numeric
-  : V extends string ? string | Date
+  : V extends string | Date ? string | Date
   : Extract<V, boolean | null>;
 type Bound<V> = Exclude<Operand<V>, boolean | null>;
 type Values<V> = readonly V[] | ReadonlySet<V>;
@@ -327,7 +370,8 @@ export interface Operators<V> {
   any?: ElementFilter<V>;
 }
 
-type Condition<V> = Operand<V> | Operators<V>;
+/** Mapped so, operators are compared by their fields and not by `V`. Those for a `Date` then fit `Date | string`. */
+type Condition<V> = Operand<V> | Partial<Required<Operators<V>>>;
 type ByField<T> = { [K in keyof T]?: Condition<T[K]> } & { [P in Path<T>]?: Condition<unknown> };
 type Nested<F> = F & { $and?: readonly Nested<F>[]; $or?: readonly Nested<F>[]; $not?: Nested<F> };
 type Conditional<T> = string extends keyof T ? Record<string, unknown> : Nested<ByField<T>>;
@@ -336,20 +380,39 @@ export type Filter<T> = string extends keyof T ? Record<string, unknown> : Neste
 
 export interface Search<T> {
   /** Words that must all occur. */
-  q?: string;
+  q?: string | undefined;
   /** The fields in which to look for them. */
-  search?: Some<Field<T>>;
+  search?: Some<Field<T>> | undefined;
 }
 
-export interface ListOptions<T> extends Search<T>, Abortable {
-  sort?: Order<T>;
+export interface RankedSearch<T> extends Search<T> {
+  /** Whole words to find in the fields of `declareSearch`. Without `sort`, the best matches come first. */
+  match?: string | undefined;
+  /** Which words of `match` must occur. The default is `'all'`. With `'typing'`, the last may be a word's beginning. */
+  words?: 'all' | 'any' | 'typing' | undefined;
+}
+
+export interface ListOptions<T> extends RankedSearch<T>, Abortable {
+  sort?: Order<T> | undefined;
   /** Makes `sort` ignore case and accents. */
-  collation?: 'caseless';
+  collation?: 'caseless' | undefined;
   /** The default is all documents. */
-  limit?: number;
-  offset?: number;
+  limit?: number | undefined;
+  offset?: number | undefined;
   /** Return only these fields. The documents' type does not show that. */
-  fields?: Some<Field<T>>;
+  fields?: Some<Field<T>> | undefined;
+}
+
+export interface FirstOptions<T> extends Omit<ListOptions<T>, 'limit'> {}
+
+export interface PaginateOptions<T> extends Omit<ListOptions<T>, 'offset'> {
+  /** The `next` of the page before. It may come from a user: a bad one throws `invalid_cursor`. */
+  cursor?: string | null | undefined;
+}
+
+export interface LiveOptions<T> extends Search<T>, Pick<ListOptions<T>, 'fields'>, TaskOptions {
+  /** Shows only the first matches in this order. */
+  window?: Pick<ListOptions<T>, 'sort' | 'collation' | 'limit'>;
 }
 
 export interface List<D> extends AsyncIterable<D> {
@@ -360,6 +423,25 @@ export interface Page<D> {
   documents: D[];
   /** The number of all matches. */
   total: number;
+}
+
+export interface CursorPage<D> {
+  documents: D[];
+  /** The cursor of the next page, which needs no escaping in a URL; or `null` on the last page. */
+  next: string | null;
+}
+
+type PlanStep = { method: string; index: string | null; candidates: number };
+
+/** docs/internals/lists.md describes the fields. */
+export interface QueryPlan {
+  page: PlanStep;
+  abandoned: PlanStep | null;
+  count: PlanStep | null;
+  examined: number;
+  returned: number;
+  /** The request that declares the index that would help. */
+  advice: string | null;
 }
 
 /** For each field that holds an id, the collection in which to look it up. */
@@ -374,7 +456,11 @@ export interface Row<D, E> {
   expanded: { [F in keyof E]: PerElement<F, Stored<E[F] extends Collection<any, infer Read> ? Read : Untyped> | null> };
 }
 
-export interface GroupOptions<T> extends Search<T>, Abortable {
+type Scoring<T, E> = { withScore: true; expand?: E & Record<Exclude<keyof E, Field<T>>, never> };
+/** A document with its score for `match`. A greater score is better. */
+export type Scored<D, E = never> = { score: number } & ([E] extends [never] ? { document: Stored<D> } : Row<D, E>);
+
+export interface GroupOptions<T> extends RankedSearch<T>, Abortable {
   /** `'created:10'` uses the first ten characters. */
   by?: Some<Field<T> | `${Field<T>}:${number}`>;
   sum?: Some<Field<T>>;
@@ -409,7 +495,7 @@ export interface ClaimOptions<T> extends Omit<PatchAllOptions<T>, 'limit' | 'tim
 
 export interface ChangesOptions<T> extends Pick<ListOptions<T>, 'q' | 'search' | 'fields' | 'signal'> {
   /** The position of an earlier batch, or 0 to begin with all documents. The default is from now on. */
-  since?: string | 0 | null;
+  since?: string | 0 | null | undefined;
 }
 
 export interface Changes<D> {
@@ -450,6 +536,8 @@ type Target<T, Read = any> = string | Collection<T, Read>;
 type Given<T> = [T][T extends unknown ? 0 : never]; // keeps a wrong document from changing what T is taken to be
 /** The whole call has one signal. */
 type Inner<Options> = Given<Omit<Options, 'signal'>>;
+/** A transaction cannot check a ranked search. */
+type Unranked<Options> = Given<Omit<Options, 'signal' | 'match' | 'words'>>;
 
 declare const result: unique symbol;
 /** A read that `db.read()` is going to make. */
@@ -467,6 +555,11 @@ export interface View {
     options: Expanding<Given<T>, E>,
   ): Planned<Row<Read, E> | undefined>;
   get<T = Untyped, Read = T>(from: Target<T, Read>, id: Id): Planned<Stored<Read> | undefined>;
+  page<T = Untyped, Read = T, E extends Expand = never>(
+    from: Target<T, Read>,
+    filter: Given<Filter<T>>,
+    options: Inner<ListOptions<T>> & Scoring<Given<T>, E>,
+  ): Planned<Page<Scored<Read, E>>>;
   page<E extends Expand, T = Untyped, Read = T>(
     from: Target<T, Read>,
     filter: Given<Filter<T>>,
@@ -477,26 +570,32 @@ export interface View {
     filter?: Given<Filter<T>>,
     options?: Inner<ListOptions<T>>,
   ): Planned<Page<Stored<Read>>>;
-  count<T = Untyped>(from: Target<T>, filter?: Given<Filter<T>>, options?: Given<Search<T>>): Planned<number>;
+  count<T = Untyped>(from: Target<T>, filter?: Given<Filter<T>>, options?: Given<RankedSearch<T>>): Planned<number>;
   groups<T = Untyped>(from: Target<T>, filter: Given<Filter<T>>, options: Inner<GroupOptions<T>>): Planned<Group[]>;
 }
 
 export interface Transaction {
   /** Returns the document with the transaction's own write, if it has one. */
   get<T = Untyped, Read = T>(from: Target<T, Read>, id: Id): Promise<Stored<Read> | undefined>;
-  /** Throws after a write to the collection, as do `count` and `groups`. */
+  getMany<T = Untyped, Read = T>(from: Target<T, Read>, ids: Ids): Promise<(Stored<Read> | undefined)[]>;
+  first<T = Untyped, Read = T>(
+    from: Target<T, Read>,
+    filter: Given<Filter<T>>,
+    options?: Unranked<FirstOptions<T>>,
+  ): Promise<Stored<Read> | undefined>;
+  /** Throws after a write to the collection, as do all other reads but `get`. */
   list<E extends Expand, T = Untyped, Read = T>(
     from: Target<T, Read>,
     filter: Given<Filter<T>>,
-    options: Inner<ListOptions<T>> & Expanding<Given<T>, E>,
+    options: Unranked<ListOptions<T>> & Expanding<Given<T>, E>,
   ): Promise<Row<Read, E>[]>;
   list<T = Untyped, Read = T>(
     from: Target<T, Read>,
     filter?: Given<Filter<T>>,
-    options?: Inner<ListOptions<T>>,
+    options?: Unranked<ListOptions<T>>,
   ): Promise<Stored<Read>[]>;
   count<T = Untyped>(from: Target<T>, filter?: Given<Filter<T>>, options?: Given<Search<T>>): Promise<number>;
-  groups<T = Untyped>(from: Target<T>, filter: Given<Filter<T>>, options: Inner<GroupOptions<T>>): Promise<Group[]>;
+  groups<T = Untyped>(from: Target<T>, filter: Given<Filter<T>>, options: Unranked<GroupOptions<T>>): Promise<Group[]>;
   /** Returns the document's id. */
   add<T = Untyped>(to: Target<T>, document: Given<Draft<T>>, options?: { expiresIn?: number }): Stored<T>['id'];
   put<T = Untyped>(to: Target<T>, id: Id, document: Given<Draft<T>>, options?: PutOptions): void;
@@ -544,8 +643,8 @@ export type Handler<Data> = (data: Data, job: Job<Data>) => unknown;
 
 export interface PushOptions {
   /** While a job with this id exists, a push throws a Conflict. */
-  id?: string;
-  delaySeconds?: number;
+  id?: string | undefined;
+  delaySeconds?: number | undefined;
 }
 
 export interface WorkOptions extends Abortable {

@@ -59,6 +59,8 @@ print(coracle.__file__, coracle.__version__, coracle.Coracle("${cluster.follower
 }
 
 test('the types are right, and catch wrong fields', () => run(root, `${tools}/tsc`, '--project', 'test/clients/sdk'));
+test('the types allow exactOptionalPropertyTypes', () =>
+  run(root, `${tools}/tsc`, '--project', 'test/clients/sdk/tsconfig.exact.json'));
 test('ESLint', () => run(root, `${tools}/eslint`, '--config', 'test/clients/sdk/eslint.config.js', 'sdk/js'));
 
 test('the types are right in the joined file too, where all sources share their names', () => {

@@ -1,21 +1,24 @@
 // The documents of one collection.
 
 import { followChanges } from './changes.js';
+import { paginate } from './cursor.js';
 import { hasDottedName, rejectPathsInDocument } from './dotted.js';
 import {
   conditionHeaders, copyAsJson, documentOf, encodePatch, newDocumentOf, query, segment, writeParameters,
 } from './encode.js';
 import { hasCode, revisionOf } from './errors.js';
 import { claimMatch, deleteMatches, patchMatches } from './filtered.js';
+import { getByIds } from './ids.js';
 import { importDocuments } from './import.js';
 import { live } from './live.js';
-import { fetchPage } from './matches.js';
+import { fetchPage, tooOld } from './matches.js';
 import {
-  EXPIRY, FIELD_NAMES, FLAG, FUNCTION, NO_EXPAND, WRITE, check, checkOptions, isOn, optionsOf, orWord, refused,
+  EXPIRY, FIELD_NAMES, FLAG, FUNCTION, NO_EXPAND, SORTING, WRITE, check, checkOptions, isOn, optionsOf, orWord, refused,
 } from './options.js';
 import { READ_CALLS, allPages, countQuery, groupsQuery, listQuery, pagesOf } from './queries.js';
-import { readTogether } from './reads.js';
+import { explainRead, readTogether } from './reads.js';
 import { declareSchema, deleteSchema, readSchema } from './schema.js';
+import { declareSearch, deleteSearch, readSearch } from './search.js';
 import { Turn } from './turns.js';
 
 /** @import * as api from '../coracle.js' */
@@ -33,7 +36,7 @@ const CALLS = {
   delete: optionsOf('delete()', WRITE),
   update: optionsOf('update()', { ...EXPIRY, ifRevision: refused('Use put() to write only over one revision') }),
   drop: optionsOf('drop()', {}, 'It deletes all documents, and takes no filter. Use deleteAll() to delete some.'),
-  index: optionsOf('index()', { unique: orWord(FLAG, 'caseless') }),
+  index: optionsOf('index()', { unique: orWord(FLAG, 'caseless'), collation: SORTING.collation }),
 };
 
 /** In ids.map(collection.get, collection), an index and the array follow the first argument.
@@ -67,6 +70,12 @@ export class Collection {
     } catch (error) {
       return ignoreMissing(error);
     }
+  }
+
+  /** @type {Methods['getMany']} */
+  async getMany(ids, options) {
+    const { signal } = checkOptions(READ_CALLS.getMany, options);
+    return getByIds(ids, (filter) => this.list(filter, { signal }).toArray());
   }
 
   /** @type {Methods['read']} */
@@ -175,6 +184,21 @@ export class Collection {
     return allPages(this.#pages(listQuery('page', this, filter, options)));
   }
 
+  /** @param {unknown} filter @param {api.PaginateOptions<any>} [options] */
+  paginate(filter = {}, options = undefined) {
+    return paginate(this.#db, this, filter, options);
+  }
+
+  /** @param {unknown} filter @param {api.FirstOptions<any>} [options] */
+  async first(filter, options) {
+    return (await allPages(this.#pages(listQuery('first', this, filter, options)))).documents[0];
+  }
+
+  /** @type {Methods['explain']} */
+  explain(filter, options) {
+    return explainRead(this.#db, this, filter, options);
+  }
+
   /** @type {Methods['count']} */
   async count(filter = {}, options = undefined) {
     return (await allPages(this.#pages(countQuery(this, filter, options)))).total;
@@ -212,10 +236,30 @@ export class Collection {
 
   /** @type {Methods['index']} */
   async index(fields, options) {
-    const { unique, signal } = checkOptions(CALLS.index, options);
+    const { unique, collation, signal } = checkOptions(CALLS.index, options);
     const name = segment(String(check('The first argument of index()', FIELD_NAMES, fields)));
-    const parameters = query({ unique: unique === 'caseless' ? unique : isOn(unique) || undefined });
-    await this.#db.request('PUT', `${this.path}/indexes/${name}${parameters}`, { retry: 'plain', signal });
+    const parameters = query({ unique: unique === 'caseless' ? unique : isOn(unique) || undefined, collation });
+    try {
+      await this.#db.request('PUT', `${this.path}/indexes/${name}${parameters}`, { retry: 'plain', signal });
+    } catch (error) {
+      const isUnknown = hasCode(error, 'invalid_parameter') && error.message.startsWith('collation is not a parameter');
+      throw isUnknown ? tooOld('An index with a collation', error, '0.4.0') : error;
+    }
+  }
+
+  /** @type {Methods['declareSearch']} */
+  declareSearch(fields, options) {
+    return declareSearch(this.#db, this, fields, options);
+  }
+
+  /** @type {Methods['getSearch']} */
+  getSearch(options) {
+    return readSearch(this.#db, this, options);
+  }
+
+  /** @type {Methods['removeSearch']} */
+  removeSearch(options) {
+    return deleteSearch(this.#db, this, options);
   }
 
   /** @type {Methods['schema']} */

@@ -3,8 +3,11 @@
 import { findCurrentNode } from './cluster.js';
 import { query, searchParameters } from './encode.js';
 import { encodeFilter } from './filter.js';
-import { changesOf } from './matches.js';
-import { FIELDS, FUNCTION, NO_EXPAND, SEARCH, check, checkOptions, optionsOf } from './options.js';
+import { changesOf, fetchPage } from './matches.js';
+import {
+  ANY, FIELDS, FUNCTION, NO_EXPAND, POSITIVE, SEARCH, SORTING, check, checkOptions, optionsOf,
+} from './options.js';
+import { allPages, listQuery, pagesOf } from './queries.js';
 import { startTask } from './task.js';
 import { environment, pause } from './time.js';
 import { Watch } from './watch.js';
@@ -13,14 +16,36 @@ import { Watch } from './watch.js';
 /** @import { Coracle } from './client.js' */
 /** @import { Notice } from './watch.js' */
 
-const LIVE_OPTIONS = optionsOf('live()', { ...SEARCH, ...NO_EXPAND, fields: FIELDS, onError: FUNCTION });
+const LIVE_OPTIONS = optionsOf('live()', { ...SEARCH, ...NO_EXPAND, fields: FIELDS, window: ANY, onError: FUNCTION });
+const WINDOW = optionsOf("live()'s window", { ...SORTING, limit: POSITIVE }, 'It takes sort, collation and limit.');
+
+let hasWarnedOfWindow = false;
+
+/** These options are no error, since one object may serve list() and live(). @param {any} options */
+function warnOfIgnored(options) {
+  const ignored = ['sort', 'collation', 'limit', 'offset'].filter((name) => options[name]);
+  if (ignored.length === 0 || hasWarnedOfWindow) return;
+  hasWarnedOfWindow = true;
+  console.warn(`coracle: live() ignores ${ignored.join(' and ')}. Write { window: { sort, limit } }.`);
+}
+
+/** @param {string} collection @param {unknown} filter @param {api.LiveOptions<any>} options */
+function windowQuery(collection, filter, { window, fields, q, search }) {
+  if (!window) return undefined;
+  const { sort, collation, limit } = checkOptions(WINDOW, window);
+  const wanted = listQuery('list', collection, filter, { sort, collation, limit, q, search });
+  return { ...wanted, parameters: { ...wanted.parameters, fields: fields && `${fields},id`, with: 'revision' } };
+}
 
 /** @param {Coracle} db @param {string} collection @param {unknown} filter
  *  @param {Parameters<api.Collection<any>['live']>[1]} show
- *  @param {Parameters<api.Collection<any>['live']>[2]} options */
-export function live(db, collection, filter, show, options) {
+ *  @param {api.LiveOptions<any>} [given] */
+export function live(db, collection, filter, show, given) {
   check('The second argument of live()', FUNCTION, show);
-  const { fields, q, search, onError, signal: stop } = checkOptions(LIVE_OPTIONS, options);
+  const options = checkOptions(LIVE_OPTIONS, given);
+  const { fields, q, search, onError, signal: stop } = options;
+  warnOfIgnored(options);
+  const windowed = windowQuery(collection, filter, options);
   const [selection, words] = [encodeFilter(filter), searchParameters(q, search)];
   const fetchChanges = changesOf(db, { name: collection, selection, parameters: { ...words, fields } });
   // The poll only tells when to look, so it needs no more than the conditions that every node takes.
@@ -31,6 +56,11 @@ export function live(db, collection, filter, show, options) {
 
   /** Returns whether the documents have changed. @param {Notice} notice @param {AbortSignal} signal */
   async function catchUp({ from, to }, signal) {
+    if (windowed) {
+      // Only the node knows which document moves up when one leaves the window, so the window is read again.
+      const rows = await allPages(pagesOf(windowed, (page) => fetchPage(db, { ...page, retrySeconds, signal })));
+      return replaceWindow(rows.documents, documents, revisions);
+    }
     if (to === since || isEarlier(to, since)) return false;
     // A node that is cut off reports no changes, and no error either.
     if (!to) await findCurrentNode(db, collection, { retrySeconds, signal, lane: 'slow' });
@@ -55,7 +85,8 @@ export function live(db, collection, filter, show, options) {
           await pause(250, signal);
         }
         if (notice && ((await catchUp(notice, signal)) || !isShown)) {
-          show([...documents.keys()].sort().map((id) => documents.get(id)), new Map(revisions));
+          const ids = windowed ? [...documents.keys()] : [...documents.keys()].sort();
+          show(ids.map((id) => documents.get(id)), new Map(revisions));
         }
         watch ??= new Watch(db, collection, filters);
         if (isEarlier(since, notice?.to)) {
@@ -77,6 +108,14 @@ export function live(db, collection, filter, show, options) {
 function isEarlier(a = '', b = '') {
   const [[cluster, revision], [otherCluster, otherRevision]] = [a.split('-'), b.split('-')];
   return cluster === otherCluster && Number(revision) < Number(otherRevision);
+}
+
+/** Returns whether the documents have changed.
+ *  @param {any[]} rows @param {Map<string, unknown>} documents @param {Map<string, number>} revisions */
+function replaceWindow(rows, documents, revisions) {
+  const changes = rows.map((row) => ({ ...row, id: String(row.document.id) }));
+  const isSame = changes.length === revisions.size && changes.every((row) => revisions.get(row.id) === row.revision);
+  return !isSame && applyChanges([{ reset: true }, ...changes], documents, revisions);
 }
 
 /** Returns whether the documents have changed.

@@ -13,7 +13,7 @@ import { stringify } from './json.js';
 
 /** The documents of the collection `name` that a filter and further parameters of the API choose.
  *  @typedef {{name: string, selection: Selection, parameters: Record<string, any>, signal?: AbortSignal,
- *             attemptSeconds?: number}} Matches */
+ *             attemptSeconds?: number, retrySeconds?: number}} Matches */
 
 /** `next` is the next page's `after`, or for groups its `offset`.
  *  @typedef {{documents: any[], count: number, next: string | number | null}} Page */
@@ -23,12 +23,18 @@ const SHORT_URL_BYTES_MAX = 7000; // leaves room for the cursor in Link
 const WHERE_BYTES_MAX = 4096; // a read has 8 KiB for all but its `filter`
 // How a node of version 0.2.0 refuses these parameters, and a filter in the body.
 const OLD_REFUSAL = /^((filter|collation|expand) is not a parameter|DELETE does not accept a body)/;
+// How a node before version 0.4.0 refuses `match`, in a URL and in a read.
+const MATCH_REFUSAL = /^(match is not a parameter|A read has the unknown field "match")/;
 
 /** @param {string} what @param {unknown} cause */
-export function tooOld(what, cause) {
-  const detail = `${what} needs nodes of version 0.3.0. Upgrade all nodes.`;
+export function tooOld(what, cause, version = '0.3.0') {
+  const detail = `${what} needs nodes of version ${version}. Upgrade all nodes.`;
   return new CoracleError({ code: 'cluster_too_old', detail }, { cause });
 }
+
+/** Returns the error, or a clearer one if the node does not know `match`. @param {any} error */
+const clarifyMatch = (error) =>
+  MATCH_REFUSAL.test(error?.message) ? tooOld('The option match', error, '0.4.0') : error;
 
 /** Tells whether an older node has refused the request, and no attempt has had an effect.
  *  @param {any} error @returns {error is CoracleError} */
@@ -48,7 +54,7 @@ async function sendInAnyForm(path, matches, send, sendInBody) {
   try {
     return await (sendInBody && url.length > SHORT_URL_BYTES_MAX ? sendInBody() : send(url));
   } catch (error) {
-    if (!isTooOld(error)) throw error;
+    if (!isTooOld(error) || matches.parameters.match) throw clarifyMatch(error);
     const { selection: { released }, parameters } = matches;
     const option = ['collation', 'expand'].find((name) => parameters[name]);
     const oldUrl = released && !option && path + query(parameters, released);
@@ -85,20 +91,21 @@ export async function sendReads(db, reads, options) {
   try {
     return (await db.request('POST', '/v1/reads', { ...options, body: { reads }, lane, shape })).body.results;
   } catch (error) {
-    throw hasCode(error, 'not_found') ? tooOld('This kind of read', error) : error;
+    throw hasCode(error, 'not_found') ? tooOld('This kind of read', error) : clarifyMatch(error);
   }
 }
 
 /** @param {Coracle} db @param {Matches} matches @returns {Promise<Page>} */
 export function fetchPage(db, matches) {
-  const { name, parameters, signal, attemptSeconds } = matches;
+  const { name, parameters, signal, attemptSeconds, retrySeconds } = matches;
+  const options = { signal, attemptSeconds, retrySeconds };
   const get = async (/** @type {string} */ url) => {
-    const { body, headers } = await db.request('GET', url, { signal, attemptSeconds });
+    const { body, headers } = await db.request('GET', url, options);
     const link = /(\?[^>]*)>; rel="next"/.exec(headers.get('Link') ?? '')?.[1];
     const next = new URLSearchParams(link).get('after');
     return { documents: body, count: Number(headers.get('X-Total-Count')), next };
   };
-  const post = async () => (await sendReads(db, [readOf(matches)], { signal, attemptSeconds }))[0];
+  const post = async () => (await sendReads(db, [readOf(matches)], options))[0];
   // A GET returns at least one document.
   const inUrl = parameters.limit === 0 ? { ...matches, parameters: { ...parameters, limit: 1 } } : matches;
   return sendInAnyForm(`/v1/collections/${segment(name)}`, inUrl, get, post);

@@ -72,7 +72,14 @@ const ORDER = {
 };
 const COLLATION = orNull({ takes: "'caseless'", test: (value) => value === 'caseless' });
 export const SORTING = { sort: ORDER, collation: COLLATION };
-export const SEARCH = { q: orNull(TEXT), search: FIELDS };
+/** Nodes may stem words differently, so nothing that they must agree on takes `match`. */
+export const NO_MATCH = 'Only reads outside transactions take match. Use q, or list the matches and pass their ids';
+export const SEARCH = { q: orNull(TEXT), search: FIELDS, match: refused(NO_MATCH) };
+export const RANKED_SEARCH = {
+  ...SEARCH,
+  match: orNull(TEXT),
+  words: orNull({ takes: "'all', 'any' or 'typing'", test: (value) => ['all', 'any', 'typing'].includes(value) }),
+};
 export const NO_EXPAND = { expand: refused('Only documents from get(), list() and page() can be expanded') };
 
 /** @param {unknown} flag */
@@ -115,6 +122,8 @@ const OTHER_NAMES = {
   limit: /^(take|pagesize|perpage)$/,
   offset: /^(skip|after)$/,
   q: /^query$/,
+  withScore: /^score$/,
+  cursor: /^(after|next|pagetoken)$/,
   body: /^(json|data)$/,
   retrySeconds: /^retry(ms)?$/,
   attemptSeconds: /^attemptms$/,
@@ -128,7 +137,8 @@ const OTHER_NAMES = {
   since: /^(position|after|from)$/,
   seconds: /^ttl(seconds)?$/,
   waitSeconds: /^(wait|timeout)(ms)?$/,
-  delaySeconds: /^delay(ms)?$/,
+  id: /^(job(id|key)|singletonkey)$/,
+  delaySeconds: /^(delay(ms)?|startafter|runat)$/,
   tries: /^(max)?(retries|attempts)$/,
   signal: /^abortsignal$/,
 };
@@ -160,7 +170,9 @@ export function checkOptions(signature, options) {
     const kind = kinds.get(name);
     const value = options[name];
     if (kind) {
-      if (value !== undefined && !kind.test(value)) check(`The option ${name} of ${call}`, kind, value);
+      // With `advice`, a refused option that is undefined may be an unset variable that should have narrowed a delete.
+      const isChecked = value !== undefined || (advice && kind.test === never);
+      if (isChecked && !kind.test(value)) check(`The option ${name} of ${call}`, kind, value);
     } else if (advice) {
       // An unknown name without a value may be the field of a filter.
       if (value === undefined && knownOptions.has(name)) continue;

@@ -3,21 +3,22 @@
 import { isGiven, nameOf, searchParameters } from './encode.js';
 import { encodeFilter } from './filter.js';
 import {
-  COUNT, FIELDS, NO_EXPAND, SEARCH, SORTING, checkOptions, isPlainObject, optionsOf, orNull,
+  ANY, COUNT, FIELDS, FLAG, NO_EXPAND, POSITIVE, RANKED_SEARCH, SORTING, checkOptions, isOn, isPlainObject, optionsOf,
+  orNull, refused,
 } from './options.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Matches, Page } from './matches.js' */
 
 /** `limit` counts for all pages together. `expanded` has the collections of `expand`.
- *  @typedef {Matches & {limit: number, isGrouped?: boolean, expanded?: string[]}} Query */
+ *  @typedef {Matches & {limit: number, isGrouped?: boolean, expanded?: string[], hasScores?: boolean}} Query */
 
 const PAGE_MAX = 1000;
 const FIELDS_MAX = 64;
 const SET_SIZE_MAX = 2 ** 23; // V8 throws beyond twice that
 const HAS_ID = /(^|,)("?)\/?id\2(,|$)/;
 const RANGE = {
-  ...SEARCH,
+  ...RANKED_SEARCH,
   ...SORTING,
   limit: { ...COUNT, test: (/** @type {unknown} */ value) => value === Infinity || COUNT.test(value) },
   offset: orNull(COUNT),
@@ -27,11 +28,23 @@ const EXPAND = orNull({
   test: (value) => isPlainObject(value) && Object.keys(value).length > 0,
 });
 const TOTALS = { sum: FIELDS, min: FIELDS, max: FIELDS, avg: FIELDS };
+const LISTING = { ...RANGE, fields: FIELDS, expand: EXPAND, withScore: FLAG };
+const NO_SCORES = { withScore: refused('Only list() and page() return scores') };
+const DEFAULT_LIMITS = { list: Infinity, page: 100, paginate: 100, first: 1 };
 export const READ_CALLS = {
   get: optionsOf('get()', { expand: EXPAND }),
-  list: optionsOf('list()', { ...RANGE, fields: FIELDS, expand: EXPAND }),
-  page: optionsOf('page()', { ...RANGE, fields: FIELDS, expand: EXPAND }),
-  count: optionsOf('count()', SEARCH),
+  getMany: optionsOf('getMany()', {}, 'It returns whole documents. list({ id: { in: ids } }) takes more options.'),
+  first: optionsOf('first()', { ...LISTING, ...NO_SCORES, limit: refused('Use list() for several documents') }),
+  list: optionsOf('list()', LISTING),
+  page: optionsOf('page()', LISTING),
+  paginate: optionsOf('paginate()', {
+    ...LISTING,
+    ...NO_SCORES,
+    limit: POSITIVE,
+    offset: refused('Use page() for numbered pages'),
+    cursor: ANY,
+  }),
+  count: optionsOf('count()', RANKED_SEARCH),
   groups: optionsOf('groups()', { ...RANGE, ...TOTALS, ...NO_EXPAND, by: FIELDS }),
 };
 
@@ -45,53 +58,64 @@ export function encodeExpand(expand) {
   return expand && Object.entries(expand).map(encode).join();
 }
 
-/** @param {'list' | 'page'} call @param {unknown} collection @param {unknown} filter
- *  @param {api.ListOptions<any> & {expand?: any}} [given] @returns {Query} */
+/** An empty search box finds everything. The result then still has the key `match`, by which a transaction refuses it.
+ *  @param {api.RankedSearch<any>} options */
+function textParameters({ q, search, match, words }) {
+  const unranked = searchParameters(q, search);
+  if (typeof match !== 'string') return unranked;
+  return match.trim() ? { ...unranked, match, words } : { ...unranked, match: undefined };
+}
+
+/** @param {keyof typeof DEFAULT_LIMITS} call @param {unknown} collection @param {unknown} filter
+ *  @param {api.ListOptions<any> & {expand?: any, withScore?: boolean}} [given] @returns {Query} */
 export function listQuery(call, collection, filter, given) {
-  const { sort, collation, limit, offset, fields, expand, q, search, signal } = checkOptions(READ_CALLS[call], given);
+  const options = checkOptions(READ_CALLS[call], given);
+  const { sort, collation, limit, offset, fields, expand, match, signal } = options;
+  const hasScores = isOn(options.withScore);
   const count = call === 'page' ? undefined : false;
   const parameters = { sort, collation, offset, fields, expand: encodeExpand(expand), count };
   return {
     name: nameOf(collection),
     selection: encodeFilter(filter),
-    parameters: { ...parameters, ...searchParameters(q, search) },
-    limit: Number(limit ?? (call === 'page' ? 100 : Infinity)),
+    parameters: { ...parameters, ...textParameters(options), with: hasScores && match?.trim() ? 'score' : undefined },
+    limit: Number(limit ?? DEFAULT_LIMITS[call]),
     expanded: Object.values(expand ?? {}).map(nameOf),
+    hasScores,
     signal,
   };
 }
 
-/** @param {unknown} collection @param {unknown} filter @param {api.Search<any> & api.Abortable} [options] */
+/** @param {unknown} collection @param {unknown} filter @param {api.RankedSearch<any> & api.Abortable} [options] */
 export function countQuery(collection, filter, options) {
-  const { q, search, signal } = checkOptions(READ_CALLS.count, options);
-  return listQuery('page', collection, filter, { limit: 0, fields: 'id', q, search, signal });
+  const { q, search, match, words, signal } = checkOptions(READ_CALLS.count, options);
+  return listQuery('page', collection, filter, { limit: 0, fields: 'id', q, search, match, words, signal });
 }
 
 /** @param {unknown} collection @param {unknown} filter @param {api.GroupOptions<any>} given @returns {Query} */
 export function groupsQuery(collection, filter, given) {
   const options = checkOptions(READ_CALLS.groups, given);
-  const { by, sum, min, max, avg, sort, collation, limit = Infinity, offset, q, search, signal } = options;
+  const { by, sum, min, max, avg, sort, collation, limit = Infinity, offset, signal } = options;
   if (!(by ?? sum ?? min ?? max ?? avg)) throw new TypeError('groups() needs by, sum, min, max or avg.');
-  const parameters = { group: by, sum, min, max, avg, sort, collation, offset, ...searchParameters(q, search) };
+  const parameters = { group: by, sum, min, max, avg, sort, collation, offset, ...textParameters(options) };
   const [name, selection] = [nameOf(collection), encodeFilter(filter)];
   return { name, selection, parameters, limit: Number(limit), isGrouped: true, signal };
 }
 
 /** A write between two pages can move a document from an earlier page to a later one. @param {Query} wanted */
-const canRepeat = ({ isGrouped, limit, parameters: { sort } }) =>
-  !isGrouped && limit > 1 && isGiven('sort', sort) && !/^-?id$/.test(sort);
+const canRepeat = ({ isGrouped, limit, parameters: { sort, match } }) =>
+  !isGrouped && limit > 1 && (isGiven('sort', sort) ? !/^-?id$/.test(sort) : Boolean(match));
 
 /** The ids that a sorted list has yielded. */
 class SeenIds {
   /** @type {Set<string>[]} */
   #sets = [new Set()];
-  #isExpanded;
+  #hasRows;
   /** Asks for the id if the caller's `fields` lack it. @type {{fields: string} | undefined} */
   parameters;
 
   /** @param {Query} wanted */
-  constructor({ parameters: { fields, expand } }) {
-    this.#isExpanded = Boolean(expand);
+  constructor({ hasScores, parameters: { fields, expand, with: extras } }) {
+    this.#hasRows = Boolean(expand || extras || hasScores);
     const names = String(fields ?? '');
     const hasRoom = names.split(',').length < FIELDS_MAX;
     if (names && hasRoom && !HAS_ID.test(names)) this.parameters = { fields: `${names},id` };
@@ -99,7 +123,7 @@ class SeenIds {
 
   /** Also removes an id that the caller has not asked for. @param {any} row */
   isNew(row) {
-    const document = this.#isExpanded ? row.document : row;
+    const document = this.#hasRows ? row.document : row;
     if (document.id === undefined) return true;
     const id = String(document.id);
     if (this.parameters) delete document.id;
@@ -131,12 +155,16 @@ export function pageRequest(wanted, left, position) {
 }
 
 /** @param {Query} wanted @param {Page} page @param {number} left @returns {Page} */
-export function finishPage({ isGrouped }, page, left) {
+export function finishPage({ isGrouped, hasScores, parameters }, page, left) {
   // An average is rounded anyway, so it is a plain number.
   for (const { avg: averages = {} } of isGrouped ? page.documents : []) {
     for (const field of Object.keys(averages)) averages[field] &&= Number(averages[field]);
   }
-  return { ...page, documents: page.documents.slice(0, left) };
+  const documents = page.documents.slice(0, left);
+  if (!hasScores || parameters.match) return { ...page, documents };
+  // Without words there are no scores, but the caller expects the same shape.
+  const rows = parameters.expand ? documents : documents.map((document) => ({ document }));
+  return { ...page, documents: rows.map((row) => ({ ...row, score: 0 })) };
 }
 
 /** @param {AsyncIterable<Page>} pages */

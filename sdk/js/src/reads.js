@@ -42,13 +42,21 @@ const VIEW = Object.freeze({
   /** @param {unknown} collection @param {unknown} filter @param {api.ListOptions<any>} [options] */
   page: (collection, filter = {}, options = undefined) =>
     planPage(listQuery('page', collection, filter, options), ({ documents, count }) => ({ documents, total: count })),
-  /** @param {unknown} collection @param {unknown} filter @param {api.Search<any>} [options] */
+  /** @param {unknown} collection @param {unknown} filter @param {api.RankedSearch<any>} [options] */
   count: (collection, filter = {}, options = undefined) =>
     planPage(countQuery(collection, filter, options), ({ count }) => count),
   /** @param {unknown} collection @param {unknown} filter @param {api.GroupOptions<any>} options */
   groups: (collection, filter, options) =>
     planPage(groupsQuery(collection, filter, options), ({ documents }) => documents),
 });
+
+/** Runs a page, or groups if the options ask for them, and returns the plan.
+ *  @param {Coracle} db @param {unknown} collection @param {unknown} filter @param {any} options */
+export async function explainRead(db, collection, filter, options) {
+  const isGrouped = ['by', 'sum', 'min', 'max', 'avg'].some((name) => options?.[name]);
+  const read = { ...VIEW[isGrouped ? 'groups' : 'page'](collection, filter, options).read, explain: true };
+  return (await sendReads(db, [read], { signal: options?.signal }))[0].plan;
+}
 
 /** @param {Coracle} db @param {(view: typeof VIEW) => any} choose @param {AbortSignal} [signal]
  *  @returns {Promise<any>} */

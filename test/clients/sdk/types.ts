@@ -1,7 +1,10 @@
 // A program for tsc, which is never run. Each line after @ts-expect-error is a mistake that the types must catch.
 
 import { z } from 'zod';
-import { type Collection, Conflict, Coracle, type CoracleError, exclude, include, increment, mergePatch } from '../../../sdk/js/coracle.js';
+import {
+  type Collection, Conflict, Coracle, type CoracleError, type Filter, type ListOptions, type Patch, exclude, include,
+  increment, mergePatch,
+} from '../../../sdk/js/coracle.js';
 
 interface Ticket {
   subject: string;
@@ -92,7 +95,7 @@ const { documents, total } = await tickets.page({ id: { in: new Set(ids) } }, { 
 show(documents.slice(0, total));
 const claimed = await tickets.claim({ status: 'open' }, { status: 'waiting' }, { sort: 'created', expiresIn: 60 });
 if (claimed) await tickets.delete(claimed.document.id, { ifRevision: claimed.revision });
-await tickets.deleteAll({ team }, { q: 'spam', limit: await tickets.timeLeft(1) });
+await tickets.deleteAll({ team }, { q: 'spam', limit: (await tickets.timeLeft(1)) ?? 0 });
 for await (const { changes } of tickets.changes({ team }, { since: 0 })) changes.map(({ document: t }) => t && show(t));
 
 // A Date is written, and a string is read.
@@ -194,3 +197,44 @@ export async function patchFromUser(users: Collection<{ name: string; role: 'gue
   // @ts-expect-error
   await users.patch('ada', mergePatch({ name: 5 }));
 }
+
+// ---- Arguments that are built apart from their call, with dates and with values that may be undefined
+
+const paidOrders: Filter<Order> = { paid: { gte: new Date() }, $or: [{ paid: new Date() }, { user: 'ada' }] };
+const payment: Patch<Order> = { paid: new Date(), total: numbers[0] };
+const byPayment: ListOptions<Order> = { sort: '-paid', limit: numbers[0], q: texts[0] };
+const changed: Filter<Booking> = { changes: { any: { at: { lt: new Date() } } }, ends: { in: [new Date(), null] } };
+await orders.page(paidOrders, byPayment);
+await orders.patchAll(paidOrders, payment);
+await db.transaction((tx) => tx.list(bookings, changed));
+const soon: Filter<{ days: Date[] }> = { days: { any: { lt: new Date() }, contains: new Date() } };
+await db.collection<{ days: Date[] }>('holidays').count(soon);
+await tickets.patch(1, z.object({ subject: z.string(), replies: z.number() }).partial().parse({}));
+new Coracle('db1:8001', { token: texts[0] });
+
+// ---- First matches, cursors, windows and ranked search
+
+await orders.declareSearch({ user: 3, 'lines.*.product': 1 }, { language: (await orders.getSearch())?.language ?? 'none' });
+await orders.index('user', { collation: 'caseless' });
+texts.push((await orders.first({ user: 'ada' }, { sort: '-total' }))?.paid, (await orders.getMany(new Set(ids)))[0]?.paid);
+texts.push((await orders.first({}, { expand: { user: users } }))?.expanded.user?.name);
+texts.push(await db.transaction(async (tx) => ((await tx.first(orders, {})) ?? (await tx.getMany(orders, ids))[0])?.paid));
+const { next } = await orders.paginate({}, { cursor: texts[0], match: texts[1], words: 'typing' });
+texts.push((await orders.paginate({}, { cursor: next, expand: { user: users } })).documents[0].expanded.user?.name);
+const [hit] = await orders.list({}, { match: 'oar', withScore: true }).toArray();
+const [hits] = await db.read((view) => [view.page(orders, {}, { match: 'oar', withScore: true, expand: { user: users } })]);
+numbers.push(hit.score, hit.document.total, hits.documents[0].score, hits.documents[0].expanded.user?.name.length);
+numbers.push((await orders.explain({}, { by: 'user' })).examined);
+tickets.live({}, show, { window: { sort: '-created', limit: 10 } });
+// @ts-expect-error
+hit.expanded;
+// @ts-expect-error
+orders.getMany('ab');
+// @ts-expect-error
+orders.declareSearch({ usr: 1 });
+// @ts-expect-error
+orders.deleteAll({ user: 'ada' }, { match: 'oar' });
+// @ts-expect-error
+db.transaction((tx) => tx.list(orders, {}, { match: 'oar' }));
+// @ts-expect-error
+tickets.live({}, show, { window: { sort: 'craeted' } });

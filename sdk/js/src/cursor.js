@@ -1,0 +1,55 @@
+// paginate(): pages whose cursor may go to a browser, and come back changed.
+//
+// A cursor is the list's order, a newline and the node's `after`, in base64url. Only `after` reaches the node, as one
+// JSON string, so a forged cursor can choose nothing but a position in the caller's own list.
+
+import { CoracleError } from './errors.js';
+import { readOf, sendReads } from './matches.js';
+import { finishPage, listQuery, pageRequest } from './queries.js';
+
+/** @import * as api from '../coracle.js' */
+/** @import { Coracle } from './client.js' */
+
+const CURSOR_TEXT = /^[\w-]{1,8192}$/;
+const CURSOR_REFUSAL = /parameter after\b|^The list cannot continue/;
+const AFTER_BYTES_MAX = 2048; // a node gives no longer one
+
+/** @param {unknown} [cause] */
+function invalidCursor(cause) {
+  const detail = 'The cursor is damaged, outdated, or belongs to another order. Begin again without a cursor.';
+  return new CoracleError({ code: 'invalid_cursor', status: 400, detail }, { cause });
+}
+
+/** @param {string} text */
+function encodeCursor(text) {
+  const base64 = btoa(String.fromCharCode(...new TextEncoder().encode(text)));
+  return base64.replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
+}
+
+/** Returns the node's `after`. @param {unknown} cursor @param {string} order */
+function decodeCursor(cursor, order) {
+  if (typeof cursor !== 'string' || !CURSOR_TEXT.test(cursor) || cursor.length % 4 === 1) throw invalidCursor();
+  const bytes = Uint8Array.from(atob(cursor.replaceAll('-', '+').replaceAll('_', '/')), (byte) => byte.charCodeAt(0));
+  const after = new TextDecoder().decode(bytes).slice(order.length);
+  const isTooLong = new TextEncoder().encode(after).length > AFTER_BYTES_MAX;
+  if (isTooLong || encodeCursor(order + after) !== cursor) throw invalidCursor();
+  return after;
+}
+
+/** @param {Coracle} db @param {unknown} collection @param {unknown} filter
+ *  @param {api.PaginateOptions<any>} [options] */
+export async function paginate(db, collection, filter, options) {
+  const wanted = listQuery('paginate', collection, filter, options);
+  const { sort, collation, match } = wanted.parameters;
+  const order = `${sort || ''};${collation ?? ''};${match ? 'match' : ''}\n`;
+  const cursor = options?.cursor ?? '';
+  const after = cursor === '' ? undefined : decodeCursor(cursor, order);
+  const read = readOf(pageRequest(wanted, wanted.limit, { after }));
+  try {
+    const [page] = await sendReads(db, [read], { signal: wanted.signal });
+    const { documents, next } = finishPage(wanted, page, wanted.limit);
+    return { documents, next: next === null ? null : encodeCursor(order + next) };
+  } catch (/** @type {any} */ error) {
+    throw after && error?.status === 400 && CURSOR_REFUSAL.test(error.message) ? invalidCursor(error) : error;
+  }
+}

@@ -1,0 +1,25 @@
+// getMany(): any number of documents by their ids.
+
+import { ID, check } from './options.js';
+
+/** @import { Kind } from './options.js' */
+
+const IDS_PER_LIST = 1000; // so that the longest ids fit into one filter
+const INTEGER_ID = /^(0|-?[1-9]\d{0,254})$/; // a filter takes no longer number
+
+/** @type {Kind} */
+const IDS = { takes: 'an array of ids', test: (ids) => typeof ids === 'object' && Boolean(ids?.[Symbol.iterator]) };
+
+/** Returns the document of each id, or undefined in its place.
+ *  @param {Iterable<unknown>} given @param {(filter: object) => Promise<any>} list returns all matches */
+export async function getByIds(given, list) {
+  const ids = Array.from(check('The list of getMany()', IDS, given), (id) => String(check('An id', ID, id)));
+  // get('5') finds the document whose id is the number 5. In a filter, only the number matches both forms.
+  const values = Array.from(new Set(ids), (id) => (INTEGER_ID.test(id) ? BigInt(id) : id));
+  const found = new Map();
+  for (let start = 0; start < values.length; start += IDS_PER_LIST) {
+    const documents = await list({ id: { in: values.slice(start, start + IDS_PER_LIST) } });
+    for (const document of documents) found.set(String(document.id), document);
+  }
+  return ids.map((id) => found.get(id));
+}
