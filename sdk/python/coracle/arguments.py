@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Literal, Union
 from urllib.parse import quote
 
 from .calls import _Blocking
+from .models import _dump_model, _is_model
 from .values import _describe, _is_uuid, _stringify
 
 if TYPE_CHECKING:
@@ -52,7 +53,10 @@ def _segment(name: object) -> str:
 def _document(document: object) -> Mapping[str, Any]:
     if isinstance(document, (dict, Mapping)):
         return document
-    raise _wrong("The document", document, "a dict. add_all() stores several" if type(document) is list else "a dict")
+    if _is_model(type(document)) and isinstance(fields := _dump_model(document), dict):
+        return {name: value for name, value in fields.items() if name != "id" or value is not None}
+    advice = ". add_all() stores several" if type(document) is list else ""
+    raise _wrong("The document", document, f"a dict, or an instance of a dataclass or a pydantic model{advice}")
 
 
 def _count(what: str, value: object, word: str = "") -> int:

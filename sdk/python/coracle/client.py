@@ -16,7 +16,7 @@ from .jobs import AsyncQueue, Queue, _Queue
 from .lock import _L, AsyncLock, Lock, _wait_for_lock
 from .messages import Reply
 from .pipelines import _Pipelines
-from .queries import T
+from .queries import _D, T
 from .reads import View, _read_together
 from .runtime import _Tasks, _Threads
 from .signatures import _AsyncReadTogether, _Later, _ReadTogether
@@ -120,9 +120,13 @@ class Coracle(_Client[Lock, Queue], _Blocking):
     @overload
     def collection(self, name: Id, shape: type[T]) -> Collection[T]: ...
 
-    def collection(self, name: Id, shape: object = None) -> Collection[Any]:
-        """Like db[name]. With a TypedDict as `shape`, a type checker knows the documents' fields."""
-        return Collection(self, name)
+    @overload
+    def collection(self, name: Id, *, model: type[_D]) -> Collection[_D]: ...
+
+    def collection(self, name: Id, shape: object = None, *, model: type[Any] | None = None) -> Collection[Any]:
+        """Like db[name]. With a TypedDict as `shape`, a type checker knows the documents' fields. With a dataclass or
+        a pydantic model as `model`, documents are returned as its instances."""
+        return Collection(self, name, model)
 
     @overload
     def transaction(self) -> AbstractContextManager[Transaction]: ...
@@ -165,9 +169,13 @@ class AsyncCoracle(_Client[AsyncLock, AsyncQueue], _Awaiting):
     @overload
     def collection(self, name: Id, shape: type[T]) -> AsyncCollection[T]: ...
 
-    def collection(self, name: Id, shape: object = None) -> AsyncCollection[Any]:
-        """Like db[name]. With a TypedDict as `shape`, a type checker knows the documents' fields."""
-        return AsyncCollection(self, name)
+    @overload
+    def collection(self, name: Id, *, model: type[_D]) -> AsyncCollection[_D]: ...
+
+    def collection(self, name: Id, shape: object = None, *, model: type[Any] | None = None) -> AsyncCollection[Any]:
+        """Like db[name]. With a TypedDict as `shape`, a type checker knows the documents' fields. With a dataclass or
+        a pydantic model as `model`, documents are returned as its instances."""
+        return AsyncCollection(self, name, model)
 
     @overload
     def transaction(self) -> AbstractAsyncContextManager[AsyncTransaction]: ...

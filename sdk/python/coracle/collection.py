@@ -3,46 +3,55 @@
 from __future__ import annotations
 
 import builtins
+import copy
 import math
 import os
 import time
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable, Iterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Literal, cast
 
 from .arguments import (
-    Expiry, Fields, Id, _conditions, _count, _document, _fields, _flag, _function, _name, _query, _segment, _timeout,
-    _write_options, _wrong,
+    Expiry, Fields, Id, _conditions, _count, _document, _fields, _flag, _function, _name, _positive, _query, _segment,
+    _timeout, _write_options, _wrong,
 )
 from .calls import _Awaiting, _Blocking, _call, _loop
 from .clock import _backoff_seconds
 from .cluster import _MINIMAL, _Cluster
+from .cursors import _paginate
 from .errors import Conflict, CoracleError, Document, Unavailable, _ignoring, _is_final, _unavailable
 from .filters import Filter
 from .guards import _check_delete
+from .ids import _get_by_ids
 from .imports import _Import
 from .lists import Changes, _DistinctPages, _find_current_node, _follow, _Pages
-from .live import _live
-from .matches import _changes_query, _collection_path, _send_change
+from .live import Window, _live, _live_window, _window_query
+from .matches import _changes_query, _collection_path, _send_change, _too_old
 from .messages import Reply
+from .models import _is_model, _load_document, _merge_edits
 from .patches import Patch, _EncodedPatch, _pointer
 from .queries import (
-    Collation, Expand, Page, Row, T, _count_query, _document_path, _groups_query, _list_query, _matches,
-    _matches_to_change, _Named, _Query,
+    _D, Collation, CursorPage, Expand, Page, Row, Scored, Words, _count_query, _document_path, _first_query,
+    _groups_query, _list_query, _loader, _matches, _matches_to_change, _Named, _order, _Query, _ranked,
 )
-from .reads import _read_together
+from .reads import _explain, _read_together
 from .schemas import Schema, SchemaCheck, _json_schema, _request_schema
-from .signatures import _Get, _Later, _List
+from .signatures import _First, _Get, _Later, _List, _Paginate, _Stream
 from .turns import _Turn
 
 
-class _Collection(_Named[T]):
+class _Collection(_Named[_D]):
     """Here `list` is a method, so the type is spelt `builtins.list`."""
 
-    def __init__(self, db: _Cluster, name: Id) -> None:
-        self._db = db
+    def __init__(self, db: _Cluster, name: Id, model: type[_D] | None = None) -> None:
+        if model is not None and not _is_model(model):
+            raise _wrong("model", model, "a dataclass or a pydantic model. A TypedDict is the second argument")
+        self._db, self._model = db, model
         self.name = _name(name)
         self._path = _collection_path(name)
+
+    def _load(self, document: object) -> _D:
+        return cast(_D, _load_document(self._model, document))
 
     # ---- One document
 
@@ -52,13 +61,18 @@ class _Collection(_Named[T]):
         if expand is not None:
             return (await _read_together(self._db, lambda view: [view.get(self, id, expand=expand)]))[0]
         reply = await self._get(id)
-        return None if reply is None else reply.body
+        return None if reply is None else self._load(reply.body)
 
     @_call
-    async def read(self, id: Id) -> tuple[T, int] | None:
+    async def get_many(self, ids: Iterable[Id]) -> builtins.list[_D | None]:
+        """Returns the document of each id, or None in its place. It takes any number of ids."""
+        return await _get_by_ids(self._db, self, ids, lambda query: _Pages(self._db, query).all())
+
+    @_call
+    async def read(self, id: Id) -> tuple[_D, int] | None:
         """Returns the document and its revision, for `if_revision`."""
         reply = await self._get(id)
-        return None if reply is None else (reply.body, reply.revision)
+        return None if reply is None else (self._load(reply.body), reply.revision)
 
     @_call
     async def time_left(self, id: Id) -> float | None:
@@ -75,33 +89,35 @@ class _Collection(_Named[T]):
             return None
 
     @_call
-    async def add(self, document: T, *, expires_in: int | None = None) -> T:
+    async def add(self, document: _D, *, expires_in: int | None = None) -> _D:
         """Stores a new document, and returns it. The cluster makes an id if it has none."""
-        reply = await self._db._request("POST", self._path + _query(**_write_options(expires_in)), _document(document))
+        body = _document(document)
+        reply = await self._db._request("POST", self._path + _query(**_write_options(expires_in)), body)
         if reply.body:
-            return cast(T, reply.body)
+            return self._load(reply.body)
         # A replayed response has no body.
-        id = document.get("id")
-        return cast(T, {**document, "id": reply.headers.get("Location", "").rpartition("/")[2] if id is None else id})
+        id = body.get("id")
+        return self._load({**body, "id": reply.headers.get("Location", "").rpartition("/")[2] if id is None else id})
 
     @_call
     async def put(
-        self, id: Id, document: T, *, expires_in: Expiry = None, renew: bool | None = None,
+        self, id: Id, document: _D, *, expires_in: Expiry = None, renew: bool | None = None,
         if_revision: int | None = None, if_missing: bool = False,
-    ) -> T:
+    ) -> _D:
         """Creates or replaces the document. Without `expires_in`, it becomes permanent."""
         return await self._put(id, document, _write_options(expires_in, renew), _conditions(if_revision, if_missing))
 
-    async def _put(self, id: Id, document: T, options: Document, conditions: dict[str, str]) -> T:
+    async def _put(self, id: Id, document: object, options: Document, conditions: dict[str, str]) -> _D:
         path = f"{self._path}/{_segment(id)}{_query(**options) if options else ''}"
-        reply = await self._db._request("PUT", path, _document(document), headers=conditions)
-        return cast(T, reply.body or {"id": _name(id), **document})
+        body = _document(document)
+        reply = await self._db._request("PUT", path, body, headers=conditions)
+        return self._load(reply.body or {"id": _name(id), **body})
 
     @_call
     async def patch(
         self, id: Id, changes: Patch, *, create: bool = False, expires_in: Expiry = None, renew: bool | None = None,
         if_revision: int | None = None,
-    ) -> T | None:
+    ) -> _D | None:
         """Sets fields; None removes one. Returns the patched document, or None if the response was lost and that
         version is gone already."""
         path = f"{self._path}/{_segment(id)}{_query(**_write_options(expires_in, renew, create))}"
@@ -110,11 +126,11 @@ class _Collection(_Named[T]):
             await self._check_names(id, patch)
         reply = await self._db._request("PATCH", path, patch.body, headers=conditions)
         if reply.body:
-            return cast(T, reply.body)
+            return self._load(reply.body)
         # The response is a replay. A later version would be wrong here, such as another client's number of a counter.
         with suppress(CoracleError):
             if (current := await self._get(id)) and current.revision == reply.revision:
-                return cast(T, current.body)
+                return self._load(current.body)
         return None
 
     async def _check_names(self, id: Id, patch: _EncodedPatch) -> None:
@@ -124,8 +140,9 @@ class _Collection(_Named[T]):
 
     @_call
     async def update(
-        self, id: Id, change: Callable[[T], T | Awaitable[T]], *, expires_in: Expiry = "keep", renew: bool | None = None
-    ) -> T:
+        self, id: Id, change: Callable[[_D], _D | Awaitable[_D]], *, expires_in: Expiry = "keep",
+        renew: bool | None = None,
+    ) -> _D:
         """Replaces the document by the result of `change`, which runs again if another write came in between."""
         options = _write_options(expires_in, renew)
         _function("The second argument of update()", change, self._db)
@@ -133,9 +150,7 @@ class _Collection(_Named[T]):
         with _Turn(self._db) as turn:
             while True:
                 reply = await self._db._request("GET", f"{self._path}/{_segment(id)}")
-                document: T | None = await self._db._runtime.resolve(change(reply.body))
-                if document is None:
-                    raise TypeError("The function of update() must return the new document.")
+                document = await self._changed(reply.body, change)
                 if await turn.give_way([key]):
                     continue
                 try:
@@ -145,6 +160,15 @@ class _Collection(_Named[T]):
                 except Conflict as error:
                     if error.code != "precondition_failed" or not await turn.after_conflict(key, [], key):
                         raise
+
+    async def _changed(self, stored: Document, change: Callable[[_D], object]) -> object:
+        """Returns the document that update() stores. It keeps the fields that a model does not know."""
+        old = self._load(copy.deepcopy(stored) if self._model else stored)
+        before = _document(old)
+        new = await self._db._runtime.resolve(change(old))
+        if new is None:
+            raise TypeError("The function of update() must return the new document.")
+        return _merge_edits(stored, before, dict(_document(new))) if self._model else new
 
     @_call
     async def delete(self, id: Id, *, if_revision: int | None = None) -> bool:
@@ -160,43 +184,78 @@ class _Collection(_Named[T]):
     def list(
         self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
-        q: str | None = None, search: Fields = None,
+        q: str | None = None, search: Fields = None, match: str | None = None, words: Words = None,
+        with_score: bool = False,
     ) -> AsyncIterator[Any]:
-        """Yields all matching documents, or with `expand` a Row for each. Pages are fetched as they are needed."""
+        """Yields all matching documents, with `expand` a Row for each, and with `with_score` a Scored. Pages are
+        fetched as they are needed. `match` searches the fields of declare_search(), best matches first."""
         query = _list_query(
             self._db, self, filter, sort, collation, limit, offset, fields, expand, q, search, counts=False
         )
-        return _DistinctPages(self._db, query).each()
+        return _DistinctPages(self._db, _ranked(query, match, words, with_score)).each()
 
     @_call
     async def page(
         self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, limit: int = 100,
         offset: int | None = None, fields: Fields = None, expand: Expand | None = None, q: str | None = None,
-        search: Fields = None,
+        search: Fields = None, match: str | None = None, words: Words = None, with_score: bool = False,
     ) -> Page[Any]:
         """Returns up to `limit` matching documents or rows, and the number of all matches."""
         limit = _count("limit", limit)
         query = _list_query(
             self._db, self, filter, sort, collation, limit, offset, fields, expand, q, search, counts=True
         )
-        return await _DistinctPages(self._db, query).all()
+        return await _DistinctPages(self._db, _ranked(query, match, words, with_score)).all()
 
     @_call
-    async def count(self, filter: Filter | None = None, *, q: str | None = None, search: Fields = None) -> int:
+    async def paginate(
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, limit: int = 100,
+        cursor: str | None = None, fields: Fields = None, expand: Expand | None = None, q: str | None = None,
+        search: Fields = None, match: str | None = None, words: Words = None,
+    ) -> CursorPage[Any]:
+        """Returns a page, and the cursor of the next. `cursor` may come from a user: a bad one is invalid_cursor."""
+        limit = _positive("limit", limit)
+        query = _list_query(
+            self._db, self, filter, sort, collation, limit, None, fields, expand, q, search, counts=False
+        )
+        return await _paginate(self._db, _ranked(query, match, words), cursor)
+
+    @_call
+    async def first(
+        self, filter: Filter, *, sort: Fields = None, collation: Collation = None, offset: int | None = None,
+        fields: Fields = None, expand: Expand | None = None, q: str | None = None, search: Fields = None,
+        match: str | None = None, words: Words = None,
+    ) -> Any:
+        """Returns the first match in the order of `sort`, or None."""
+        query = _first_query(self._db, self, filter, sort, collation, offset, fields, expand, q, search)
+        return next(iter((await _Pages(self._db, _ranked(query, match, words)).all()).documents), None)
+
+    @_call
+    async def count(
+        self, filter: Filter | None = None, *, q: str | None = None, search: Fields = None, match: str | None = None,
+        words: Words = None,
+    ) -> int:
         """Returns the number of matching documents."""
-        return (await _Pages(self._db, _count_query(self._db, self, filter, q, search)).all()).total
+        query = _count_query(self._db, self, filter, q, search)
+        return (await _Pages(self._db, _ranked(query, match, words)).all()).total
 
     @_call
     async def groups(
         self, filter: Filter | None = None, *, by: Fields = None, sum: Fields = None, min: Fields = None,
         max: Fields = None, avg: Fields = None, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, q: str | None = None, search: Fields = None,
+        match: str | None = None, words: Words = None,
     ) -> builtins.list[Document]:
         """Returns the count, and the sums, extremes and averages of the matching documents, for each value of `by`."""
         query = _groups_query(
             self._db, self, filter, sort, collation, limit, offset, q, search, by=by, sum=sum, min=min, max=max, avg=avg
         )
-        return (await _Pages(self._db, query).all()).documents
+        return (await _Pages(self._db, _ranked(query, match, words)).all()).documents
+
+    @_call
+    async def explain(self, /, filter: Filter | None = None, **options: object) -> Document:
+        """Runs page() or groups() with these arguments, and tells how the node has found the documents."""
+        return await _explain(self._db, self, filter, options)
 
     @_loop
     def changes(
@@ -212,17 +271,21 @@ class _Collection(_Named[T]):
 
     @_loop
     def live(
-        self, filter: Filter | None = None, *, fields: Fields = None, q: str | None = None, search: Fields = None
-    ) -> AsyncIterator[builtins.list[T]]:
-        """Yields all matching documents in the order of their ids, now and after each change. Outages are logged."""
+        self, filter: Filter | None = None, *, fields: Fields = None, q: str | None = None, search: Fields = None,
+        window: Window | None = None,
+    ) -> AsyncIterator[builtins.list[_D]]:
+        """Yields all matching documents in the order of their ids, or those of the window, now and after each change.
+        Outages are logged."""
         query = _matches(self._db, self, filter, q, search, fields=_fields("fields", fields))
-        return _live(self._db, _changes_query(query))
+        query = query._replace(load=_loader(self, fields))
+        changes = _changes_query(query)  # A window's poll needs a filter that fits into a URL too.
+        return _live(self._db, changes) if window is None else _live_window(self._db, _window_query(query, window))
 
     # ---- Writing many
 
     @_call
     async def add_all(
-        self, documents: Iterable[T], *, expires_in: int | None = None,
+        self, documents: Iterable[_D], *, expires_in: int | None = None,
         existing: Literal["replace", "merge"] | None = None,
     ) -> builtins.list[str | int]:
         """Stores the documents, and returns their ids. This is no transaction: if some are refused, the others are
@@ -281,14 +344,14 @@ class _Collection(_Named[T]):
     async def claim(
         self, filter: Filter, changes: Patch, *, sort: Fields = None, collation: Collation = None, q: str | None = None,
         search: Fields = None, expires_in: Expiry = None, renew: bool | None = None,
-    ) -> tuple[T, int] | None:
+    ) -> tuple[_D, int] | None:
         """Patches the first matching document that no other client is about to change. Returns it with its revision,
         or None if nothing matches."""
         query = _matches_to_change(self._db, self.name, filter, q, search, sort, collation)
         query = query.with_parameters(limit=1, **_write_options(expires_in, renew))
         return await _send_change(query, await self._checked_body(query, _EncodedPatch(changes)), self._send_claim)
 
-    async def _send_claim(self, path: str, body: object) -> tuple[T, int] | None:
+    async def _send_claim(self, path: str, body: object) -> tuple[_D, int] | None:
         key = {"Idempotency-Key": os.urandom(16).hex()}
         deadline, failures = time.monotonic() + self._db.retry_seconds, 0
         while True:  # request() would repeat it too, but would not tell that it has.
@@ -303,7 +366,7 @@ class _Collection(_Named[T]):
             await self._db._runtime.sleep(_backoff_seconds(failures))
             failures += 1
         if reply.body["changed"]:
-            return reply.body["documents"][0], reply.revision
+            return self._load(reply.body["documents"][0]), reply.revision
         if failures:  # The cluster does not remember an empty result, so the lost attempt may still get a document.
             cause = ConnectionError("A response was lost, and nothing matches now.")
             raise _unavailable(f"PATCH {self._path}", cause, outcome_unknown=True)
@@ -317,11 +380,48 @@ class _Collection(_Named[T]):
         await self._db._request("DELETE", self._path)
 
     @_call
-    async def index(self, fields: str | Sequence[str], *, unique: bool | Literal["caseless"] = False) -> None:
-        """Declares an index, unless it exists. "*" is the index of words."""
+    async def index(
+        self, fields: str | Sequence[str], *, unique: bool | Literal["caseless"] = False, collation: Collation = None
+    ) -> None:
+        """Declares an index, unless it exists. "*" is the index of words. With `collation` it serves that order too."""
         name = _segment(_name(_fields("The index's list of fields", fields), "The index's list of fields"))
-        query = _query(unique=unique if unique == "caseless" else _flag("unique", unique) or None)
-        await self._db._request("PUT", f"{self._path}/indexes/{name}{query}", retry="plain")
+        uniqueness = unique if unique == "caseless" else _flag("unique", unique) or None
+        query = _query(unique=uniqueness, **_order(None, collation))
+        try:
+            await self._db._request("PUT", f"{self._path}/indexes/{name}{query}", retry="plain")
+        except CoracleError as error:
+            if str(error).startswith("collation is not a parameter"):
+                raise _too_old("An index with a collation", "0.4.0") from error
+            raise
+
+    @_call
+    async def declare_search(self, fields: Mapping[str, float], *, language: str = "none") -> None:
+        """Declares the fields that `match` searches, each with its weight, in place of any others. With a language,
+        such as "english", a word also finds its other forms."""
+        if not isinstance(fields, Mapping):
+            raise _wrong("fields", fields, 'a dict with a weight for each field, such as {"title": 3, "body": 1}')
+        await self._request_search("PUT", body={"fields": fields, "language": language})
+
+    @_call
+    async def get_search(self) -> Document | None:
+        """Returns the declared fields and language, or None."""
+        reply = await self._request_search("GET")
+        return None if reply is None else reply.body
+
+    @_call
+    async def remove_search(self) -> bool:
+        """Returns whether the collection had a search."""
+        return await self._request_search("DELETE") is not None
+
+    async def _request_search(self, method: str, **options: Any) -> Reply | None:
+        try:
+            return await self._db._request(method, f"{self._path}/search/current", retry="plain", **options)
+        except CoracleError as error:
+            if error.code == "not_found":
+                raise _too_old("Ranked search", "0.4.0") from error
+            if error.code != "search_not_found":
+                raise
+            return None
 
     @_call
     async def schema(
@@ -350,17 +450,21 @@ class _Collection(_Named[T]):
         return await _request_schema(self._db, self.name, "DELETE") is not None
 
 
-class Collection(_Collection[T], _Blocking):
+class Collection(_Collection[_D], _Blocking):
     """The documents of one collection. Get it with db[name]."""
 
-    get: _Get[T | None, Row[T] | None]  # type: ignore[assignment]
-    list: _List[Iterator[T], Iterator[Row[T]]]  # type: ignore[assignment]
-    page: _List[Page[T], Page[Row[T]]]  # type: ignore[assignment]
+    get: _Get[_D | None, Row[_D] | None]  # type: ignore[assignment]
+    list: _List[Iterator[_D], Iterator[Row[_D]], Iterator[Scored[_D]]]  # type: ignore[assignment]
+    page: _List[Page[_D], Page[Row[_D]], Page[Scored[_D]]]  # type: ignore[assignment]
+    paginate: _Paginate[CursorPage[_D], CursorPage[Row[_D]]]  # type: ignore[assignment]
+    first: _First[_D | None, Row[_D] | None]  # type: ignore[assignment]
 
 
-class AsyncCollection(_Collection[T], _Awaiting):
+class AsyncCollection(_Collection[_D], _Awaiting):
     """A Collection whose calls are awaited, and whose lists are read with `async for`."""
 
-    get: _Get[_Later[T | None], _Later[Row[T] | None]]  # type: ignore[assignment]
-    list: _List[AsyncGenerator[T, None], AsyncGenerator[Row[T], None]]  # type: ignore[assignment]
-    page: _List[_Later[Page[T]], _Later[Page[Row[T]]]]  # type: ignore[assignment]
+    get: _Get[_Later[_D | None], _Later[Row[_D] | None]]  # type: ignore[assignment]
+    list: _List[_Stream[_D], _Stream[Row[_D]], _Stream[Scored[_D]]]  # type: ignore[assignment]
+    page: _List[_Later[Page[_D]], _Later[Page[Row[_D]]], _Later[Page[Scored[_D]]]]  # type: ignore[assignment]
+    paginate: _Paginate[_Later[CursorPage[_D]], _Later[CursorPage[Row[_D]]]]  # type: ignore[assignment]
+    first: _First[_Later[_D | None], _Later[Row[_D] | None]]  # type: ignore[assignment]

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from .cluster import _Cluster
 from .errors import Document
 from .matches import _collection_path, _fetch_changes, _fetch_page
-from .queries import Page, Row, _Query
+from .queries import Page, _Query
 
 _PAGE_MAX = 1000
 _FIELDS_MAX = 64
@@ -45,8 +45,8 @@ class _Pages:
         self._left = self._left and self._left - len(documents)
         self._position = {"offset": cursor} if query.is_grouped else {"after": cursor, "offset": None, "count": False}
         self.is_complete = cursor is None or self._left == 0
-        if query.expanded:
-            documents = [Row(row["document"], row["expanded"]) for row in documents]
+        if query.load:
+            documents = [query.load(row) for row in documents]
         convert = self._db._parse_float or float  # An average is rounded anyway, so it is a float.
         for group in documents if query.parameters.get("avg") else ():
             group["avg"] = {field: None if mean is None else convert(str(mean)) for field, mean in group["avg"].items()}
@@ -74,7 +74,8 @@ class _DistinctPages(_Pages):
     def __init__(self, db: _Cluster, query: _Query) -> None:
         fields = query.parameters.get("fields") or "id"
         can_have_id = bool(_has_id(fields)) or fields.count(",") + 1 < _FIELDS_MAX
-        self._skips_repeats = can_have_id and query.parameters.get("sort") not in (None, "", "id", "-id")
+        order = query.parameters.get("sort") or ("score" if "match" in query.parameters else "id")
+        self._skips_repeats = can_have_id and order not in ("id", "-id")
         self._hides_id = self._skips_repeats and not _has_id(fields)
         self._given_ids: set[str] = set()
         super().__init__(db, query.with_parameters(fields=f"id,{fields}") if self._hides_id else query)
@@ -85,7 +86,7 @@ class _DistinctPages(_Pages):
         return super().take(result)
 
     def _is_new(self, row: Document) -> bool:
-        document = row["document"] if self._query.expanded else row
+        document = row["document"] if self._query.expanded or self._query.parameters.get("with") else row
         id = str(document.pop("id") if self._hides_id else document["id"])
         is_new = id not in self._given_ids
         self._given_ids.add(id)

@@ -2,22 +2,67 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
-from typing import Any
+from collections.abc import AsyncIterator, Mapping
+from typing import Any, TypedDict
 
-from .arguments import _query
+from .arguments import Fields, _positive, _query, _wrong
 from .cluster import _Cluster
 from .errors import Document, Unavailable, _log
-from .lists import _find_current_node
+from .lists import _DistinctPages, _find_current_node
 from .matches import _fetch_changes
-from .queries import _Query
+from .queries import Collation, _order, _Query
 from .watch import _POLL_SECONDS, _Notice, _Watch
 
 
-async def _live(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
-    # The poll only tells when to look, so it needs no more than the conditions that every node takes.
+class Window(TypedDict, total=False):
+    """A live list with a window has only the first `limit` matches in this order."""
+
+    sort: Fields
+    collation: Collation
+    limit: int
+
+
+def _watch_matches(db: _Cluster, query: _Query) -> _Watch:
+    """The poll only tells when to look, so it needs no more than the conditions that every node takes."""
     words = {name: query.parameters.get(name) for name in ("q", "search")}
-    collection, filters = query.collection, _query(query.selection.conditions, **words)[1:]
+    filters = _query(query.selection.conditions, **words)[1:]
+    return _Watch(db, query.collection, [filters] if filters else [])
+
+
+def _window_query(query: _Query, window: object) -> _Query:
+    if not isinstance(window, Mapping) or set(window) - {"sort", "collation", "limit"}:
+        raise _wrong("window", window, 'a dict with no other keys than "sort", "collation" and "limit"')
+    fields, limit = query.parameters["fields"], window.get("limit")
+    parameters = {"fields": fields and f"{fields},id", "with": "revision", "count": False}
+    query = query.with_parameters(**parameters, **_order(window.get("sort"), window.get("collation")))
+    return query._replace(limit=None if limit is None else _positive("The limit of the window", limit))
+
+
+async def _live_window(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
+    """Only the node knows which document moves up when one leaves the window, so each change reads it again."""
+    shown = None
+    watch: _Watch | None = None
+    try:
+        while True:
+            try:
+                rows = (await _DistinctPages(db, query._replace(load=None)).all()).documents
+            except Unavailable as error:
+                _log.warning("%s", error)
+                await db._runtime.sleep(1)
+                continue
+            versions = [(row["document"]["id"], row["revision"]) for row in rows]
+            if versions != shown:
+                shown = versions
+                yield [query.load(row["document"]) if query.load else row["document"] for row in rows]
+            watch = watch or _watch_matches(db, query)
+            while await watch.next(_POLL_SECONDS) is None:
+                pass
+    finally:
+        if watch:
+            watch.close()
+
+
+async def _live(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
     documents: dict[str, Any] = {}
     since = "0"
     notice: _Notice | None = _Notice()
@@ -30,7 +75,7 @@ async def _live(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
                 seconds = db.attempt_seconds + (60 if since == "0" else 5)
                 try:
                     if not notice.end:  # A node that is cut off reports no changes, and no error either.
-                        await _find_current_node(db, collection)
+                        await _find_current_node(db, query.collection)
                     news = await _fetch_changes(db, query, since, 0, attempt_seconds=seconds, lane="slow")
                 except Unavailable as error:
                     _log.warning("%s", error)
@@ -38,9 +83,9 @@ async def _live(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
                     notice = _Notice()
                     continue
                 since = news["position"]
-                if _apply_changes(news["changes"], documents):
+                if _apply_changes(query, news["changes"], documents):
                     yield [documents[id] for id in sorted(documents)]
-            watch = watch or _Watch(db, collection, [filters] if filters else [])
+            watch = watch or _watch_matches(db, query)
             if notice and _is_earlier(since, notice.end):  # This node lags behind the one that has answered the poll.
                 await db._runtime.sleep(0.05)
             else:
@@ -57,12 +102,12 @@ def _is_earlier(first: str | None, second: str | None) -> bool:
     return cluster == other_cluster and int(revision or 0) < int(other_revision or 0)
 
 
-def _apply_changes(changes: list[Document], documents: dict[str, Any]) -> bool:
+def _apply_changes(query: _Query, changes: list[Document], documents: dict[str, Any]) -> bool:
     """Returns whether the documents have changed."""
     has_changed = False
     for change in changes:
         if "document" in change:
-            documents[change["id"]] = change["document"]
+            documents[change["id"]] = query.load(change["document"]) if query.load else change["document"]
         elif "id" not in change:  # a reset, or a drop
             documents.clear()
         elif documents.pop(change["id"], None) is None:

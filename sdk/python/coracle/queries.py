@@ -2,24 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, Optional, TypeVar, Union
 from urllib.parse import unquote
 
-from .arguments import Id, _fields, _name, _optional_count, _query, _segment, _wrong
+from .arguments import Id, _fields, _flag, _name, _optional_count, _query, _segment, _wrong
 from .calls import _R
 from .cluster import _Cluster
 from .errors import Document
 from .filters import _encode_filter, _Selection
 from .guards import _check_change
+from .models import _load_document
 from .values import _kind_of, _stringify
 
-T = TypeVar("T", bound=Mapping[str, Any])
+T = TypeVar("T", bound=Mapping[str, Any])  # a document as a dict
+_D = TypeVar("_D")  # a document as a dict or a model
 
 _WHERE_BYTES_MAX = 4096  # A read has 8 KiB for all but its `filter`.
 
 
-class _Named(Generic[T]):
+class _Named(Generic[_D]):
     """A collection of either client."""
 
     _coracle_kind = "collection"
@@ -29,14 +31,24 @@ class _Named(Generic[T]):
 _Source = Union[_Named[Any], Id]
 Expand = Mapping[str, _Source]
 Collation = Optional[Literal["caseless"]]
+Words = Optional[Literal["all", "any", "typing"]]
 
 if TYPE_CHECKING:
     class Page(NamedTuple, Generic[_R]):
         documents: list[_R]
         total: int
 
-    class Row(NamedTuple, Generic[T]):
-        document: T
+    class Row(NamedTuple, Generic[_D]):
+        document: _D
+        expanded: Document
+
+    class CursorPage(NamedTuple, Generic[_R]):
+        documents: list[_R]
+        next: str | None
+
+    class Scored(NamedTuple, Generic[_D]):
+        document: _D
+        score: float
         expanded: Document
 else:
     class Page(NamedTuple):  # Before Python 3.11, a named tuple cannot be generic.
@@ -47,7 +59,17 @@ else:
         document: dict
         expanded: dict  # For each field of `expand`: a document, None, or a list of these.
 
-    Page.__class_getitem__ = Row.__class_getitem__ = classmethod(type(list[int]))
+    class CursorPage(NamedTuple):
+        documents: list
+        next: Optional[str]  # The cursor of the next page, which needs no escaping in a URL. None on the last page.
+
+    class Scored(NamedTuple):
+        document: dict
+        score: float  # A greater score is better.
+        expanded: dict  # It is empty without `expand`.
+
+    for _generic in (Page, Row, CursorPage, Scored):
+        _generic.__class_getitem__ = classmethod(type(list[int]))
 
 
 class _Query(NamedTuple):
@@ -59,6 +81,7 @@ class _Query(NamedTuple):
     limit: int | None = None  # It counts for all pages together.
     is_grouped: bool = False
     expanded: Sequence[str] = ()  # The collections that `expand` names.
+    load: Callable[[Document], Any] | None = None  # It makes a model, a Row or a Scored of each document of a page.
 
     def with_parameters(self, **more: object) -> _Query:
         return self._replace(parameters={**self.parameters, **more})
@@ -100,6 +123,27 @@ def _encode_expand(expand: object) -> tuple[str | None, list[str]]:
     return ",".join(f"{_stringify(field)}:{name}" for field, name in zip(expand, names)), names
 
 
+def _load(collection: object, found: Any) -> Any:
+    """Returns a document, or an expansion's list of them, as the collection's model if it has one."""
+    if isinstance(found, list):
+        return [_load(collection, each) for each in found]
+    return _load_document(getattr(collection, "_model", None), found)
+
+
+def _load_row(collection: object, expand: Any, row: Document) -> Row[Any]:
+    expanded = {field: _load(expand.get(field), found) for field, found in row["expanded"].items()}
+    return Row(_load(collection, row["document"]), expanded)
+
+
+def _loader(collection: object, fields: object, expand: object = None) -> Callable[[Document], Any] | None:
+    has_model = getattr(collection, "_model", None) is not None
+    if has_model and fields is not None:
+        raise TypeError("A model would show its defaults in place of the other fields. Use db[name] with `fields`.")
+    if expand is not None:
+        return lambda row: _load_row(collection, expand, row)
+    return (lambda document: _load(collection, document)) if has_model else None
+
+
 def _order(sort: object, collation: object) -> Document:
     if collation not in (None, "caseless"):
         raise _wrong("collation", collation, '"caseless" or None')
@@ -112,6 +156,24 @@ def _words(q: object, search: object) -> Document:
         raise _wrong("q", q, "a string")
     fields = _fields("search", search)
     return {"q": q, "search": fields} if q and q.strip() else {}
+
+
+def _ranked(query: _Query, match: object, words: object, with_score: object = False) -> _Query:
+    """Adds a ranked search. An empty search box finds everything, with the score 0."""
+    if match is not None and not isinstance(match, str):
+        raise _wrong("match", match, "a string")
+    if words not in (None, "all", "any", "typing"):
+        raise _wrong("words", words, '"all", "any" or "typing"')
+    has_scores, has_words = _flag("with_score", with_score), bool(match and match.strip())
+    if has_words:
+        query = query.with_parameters(match=match, words=words, **{"with": "score" if has_scores else None})
+    load: Callable[[Document], Any] = query.load or (lambda document: document)
+
+    def load_scored(row: Document) -> Scored[Any]:
+        document, expanded = load(row) if query.expanded else (load(row["document"] if has_words else row), {})
+        return Scored(document, float(row["score"]) if has_words else 0.0, expanded)
+
+    return query._replace(load=load_scored) if has_scores else query
 
 
 def _matches(
@@ -143,7 +205,18 @@ def _list_query(
         db, collection, filter, q, search, **_order(sort, collation), offset=_optional_count("offset", offset),
         fields=_fields("fields", fields), expand=encoded, count=None if counts else False,
     )
-    return query._replace(limit=_optional_count("limit", limit), expanded=expanded)
+    load = _loader(collection, fields, expand)
+    return query._replace(limit=_optional_count("limit", limit), expanded=expanded, load=load)
+
+
+def _first_query(
+    db: _Cluster, collection: object, filter: object, sort: object, collation: object, offset: object, fields: object,
+    expand: object, q: object, search: object,
+) -> _Query:
+    """An unset variable must not return an arbitrary document."""
+    if filter is None:
+        raise _wrong("The filter", filter, "a dict. {} matches all documents")
+    return _list_query(db, collection, filter, sort, collation, 1, offset, fields, expand, q, search, counts=False)
 
 
 def _count_query(db: _Cluster, collection: object, filter: object, q: object, search: object) -> _Query:

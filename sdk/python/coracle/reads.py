@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, Generic, NoReturn, TypeVar, overload
+from typing import Any, Generic, Literal, NoReturn, TypeVar, overload
 
 from .arguments import Fields, Id, _count, _wrong
 from .calls import _R
@@ -13,8 +13,8 @@ from .filters import Filter
 from .lists import _Pages
 from .matches import _send_reads
 from .queries import (
-    Collation, Expand, Page, Row, T, _count_query, _document_path, _encode_expand, _groups_query, _list_query, _Named,
-    _Query, _Source,
+    _D, Collation, Expand, Page, Row, Scored, Words, _count_query, _document_path, _encode_expand, _groups_query,
+    _list_query, _load, _load_row, _Named, _Query, _ranked, _Source,
 )
 
 _Result = TypeVar("_Result", covariant=True)
@@ -38,9 +38,9 @@ class View:
         self._db = db
 
     @overload
-    def get(self, collection: _Named[T], id: Id, *, expand: None = None) -> Read[T | None]: ...
+    def get(self, collection: _Named[_D], id: Id, *, expand: None = None) -> Read[_D | None]: ...
     @overload
-    def get(self, collection: _Named[T], id: Id, *, expand: Expand) -> Read[Row[T] | None]: ...
+    def get(self, collection: _Named[_D], id: Id, *, expand: Expand) -> Read[Row[_D] | None]: ...
     @overload
     def get(self, collection: Id, id: Id, *, expand: None = None) -> Read[Document | None]: ...
     @overload
@@ -50,56 +50,69 @@ class View:
         request = {"path": _document_path(collection, id)}
         if encoded := _encode_expand(expand)[0]:
             request["expand"] = encoded
-            return Read(request, lambda result: result["document"] and Row(result["document"], result["expanded"]))
-        return Read(request, lambda result: result["document"])
+            return Read(request, lambda result: result["document"] and _load_row(collection, expand, result))
+        return Read(request, lambda result: _load(collection, result["document"]))
 
     @overload
     def page(
-        self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        self, collection: _Named[_D], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int = 100, offset: int | None = None, fields: Fields = None, expand: None = None, q: str | None = None,
-        search: Fields = None,
-    ) -> Read[Page[T]]: ...
+        search: Fields = None, match: str | None = None, words: Words = None,
+    ) -> Read[Page[_D]]: ...
 
     @overload
     def page(
-        self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        self, collection: _Named[_D], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int = 100, offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None,
-        search: Fields = None,
-    ) -> Read[Page[Row[T]]]: ...
+        search: Fields = None, match: str | None = None, words: Words = None,
+    ) -> Read[Page[Row[_D]]]: ...
+
+    @overload
+    def page(
+        self, collection: _Named[_D], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int = 100, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
+        q: str | None = None, search: Fields = None, match: str | None = None, words: Words = None,
+        with_score: Literal[True],
+    ) -> Read[Page[Scored[_D]]]: ...
 
     @overload
     def page(
         self, collection: Id, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int = 100, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
-        q: str | None = None, search: Fields = None,
+        q: str | None = None, search: Fields = None, match: str | None = None, words: Words = None,
+        with_score: bool = False,
     ) -> Read[Page[Any]]: ...
 
     def page(
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int = 100, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
-        q: str | None = None, search: Fields = None,
+        q: str | None = None, search: Fields = None, match: str | None = None, words: Words = None,
+        with_score: bool = False,
     ) -> Read[Page[Any]]:
         limit = _count("limit", limit)
         query = _list_query(
             self._db, collection, filter, sort, collation, limit, offset, fields, expand, q, search, counts=True
         )
-        return self._one_page(query, lambda page: page)
+        return self._one_page(_ranked(query, match, words, with_score), lambda page: page)
 
     def count(
-        self, collection: _Source, filter: Filter | None = None, *, q: str | None = None, search: Fields = None
+        self, collection: _Source, filter: Filter | None = None, *, q: str | None = None, search: Fields = None,
+        match: str | None = None, words: Words = None,
     ) -> Read[int]:
-        return self._one_page(_count_query(self._db, collection, filter, q, search), lambda page: page.total)
+        query = _count_query(self._db, collection, filter, q, search)
+        return self._one_page(_ranked(query, match, words), lambda page: page.total)
 
     def groups(
         self, collection: _Source, filter: Filter | None = None, *, by: Fields = None, sum: Fields = None,
         min: Fields = None, max: Fields = None, avg: Fields = None, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, q: str | None = None, search: Fields = None,
+        match: str | None = None, words: Words = None,
     ) -> Read[list[Document]]:
         query = _groups_query(
             self._db, collection, filter, sort, collation, limit, offset, q, search,
             by=by, sum=sum, min=min, max=max, avg=avg,
         )
-        return self._one_page(query, lambda page: page.documents)
+        return self._one_page(_ranked(query, match, words), lambda page: page.documents)
 
     def _one_page(self, query: _Query, pick: Callable[[Page[Any]], _R]) -> Read[_R]:
         def finish(result: Document) -> _R:
@@ -111,6 +124,14 @@ class View:
             return pick(page)
 
         return Read(_Pages(self._db, query).next_query().as_read(), finish)
+
+
+async def _explain(db: _Cluster, collection: _Named[Any], filter: Filter | None, options: Document) -> Document:
+    is_grouped = any(options.get(name) for name in ("by", "sum", "min", "max", "avg"))
+    describe: Any = View(db).groups if is_grouped else View(db).page
+    [result] = await _send_reads(db, [{**describe(collection, filter, **options)._request, "explain": True}])
+    plan: Document = result["plan"]
+    return plan
 
 
 async def _read_together(db: _Cluster, choose: Callable[[View], object]) -> Any:

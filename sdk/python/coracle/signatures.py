@@ -3,24 +3,26 @@ types of both clients' methods from one definition, but cannot carry overloads a
 
 from __future__ import annotations
 
-from collections.abc import Callable, Coroutine, Mapping
-from typing import Any, Protocol, TypeVar, overload
+from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable, Mapping
+from typing import Any, Literal, Protocol, TypeVar, overload
 
 from .arguments import Fields, Id
 from .calls import _R
 from .errors import Document
 from .filters import Filter
-from .queries import Collation, Expand, Row, T, _Named
+from .queries import _D, Collation, Expand, Row, Words, _Named
 from .reads import Read, View
 
 _Plain = TypeVar("_Plain", covariant=True)
 _Expanded = TypeVar("_Expanded", covariant=True)
+_WithScore = TypeVar("_WithScore", covariant=True)
 _T1 = TypeVar("_T1")
 _T2 = TypeVar("_T2")
 _T3 = TypeVar("_T3")
 _T4 = TypeVar("_T4")
 _T5 = TypeVar("_T5")
 _Later = Coroutine[Any, Any, _R]
+_Stream = AsyncGenerator[_R, None]
 _Choose = Callable[[View], _R]
 
 
@@ -31,50 +33,132 @@ class _Get(Protocol[_Plain, _Expanded]):
     def __call__(self, id: Id, *, expand: Expand) -> _Expanded: ...
 
 
-class _List(Protocol[_Plain, _Expanded]):
+class _List(Protocol[_Plain, _Expanded, _WithScore]):
     @overload
     def __call__(
         self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = ..., offset: int | None = None, fields: Fields = None, expand: None = None,
-        q: str | None = None, search: Fields = None,
+        q: str | None = None, search: Fields = None, match: str | None = None, words: Words = None,
     ) -> _Plain: ...
 
     @overload
     def __call__(
         self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = ..., offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None,
-        search: Fields = None,
+        search: Fields = None, match: str | None = None, words: Words = None,
+    ) -> _Expanded: ...
+
+    @overload
+    def __call__(
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int | None = ..., offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
+        q: str | None = None, search: Fields = None, match: str | None = None, words: Words = None,
+        with_score: Literal[True],
+    ) -> _WithScore: ...
+
+
+class _First(Protocol[_Plain, _Expanded]):
+    @overload
+    def __call__(
+        self, filter: Filter, *, sort: Fields = None, collation: Collation = None,
+        offset: int | None = None, fields: Fields = None, expand: None = None, q: str | None = None,
+        search: Fields = None, match: str | None = None, words: Words = None,
+    ) -> _Plain: ...
+
+    @overload
+    def __call__(
+        self, filter: Filter, *, sort: Fields = None, collation: Collation = None,
+        offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None,
+        search: Fields = None, match: str | None = None, words: Words = None,
+    ) -> _Expanded: ...
+
+
+class _Paginate(Protocol[_Plain, _Expanded]):
+    @overload
+    def __call__(
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, limit: int = 100,
+        cursor: str | None = None, fields: Fields = None, expand: None = None, q: str | None = None,
+        search: Fields = None, match: str | None = None, words: Words = None,
+    ) -> _Plain: ...
+
+    @overload
+    def __call__(
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, limit: int = 100,
+        cursor: str | None = None, fields: Fields = None, expand: Expand, q: str | None = None,
+        search: Fields = None, match: str | None = None, words: Words = None,
     ) -> _Expanded: ...
 
 
 class _TransactionGet(Protocol):
     @overload
-    def __call__(self, collection: _Named[T], id: Id) -> T | None: ...
+    def __call__(self, collection: _Named[_D], id: Id) -> _D | None: ...
     @overload
     def __call__(self, collection: Id, id: Id) -> Document | None: ...
 
 
 class _AsyncTransactionGet(Protocol):
     @overload
-    def __call__(self, collection: _Named[T], id: Id) -> _Later[T | None]: ...
+    def __call__(self, collection: _Named[_D], id: Id) -> _Later[_D | None]: ...
     @overload
     def __call__(self, collection: Id, id: Id) -> _Later[Document | None]: ...
+
+
+class _TransactionGetMany(Protocol):
+    @overload
+    def __call__(self, collection: _Named[_D], ids: Iterable[Id]) -> list[_D | None]: ...
+    @overload
+    def __call__(self, collection: Id, ids: Iterable[Id]) -> list[Document | None]: ...
+
+
+class _TransactionFirst(Protocol):
+    @overload
+    def __call__(
+        self, collection: _Named[_D], filter: Filter, *, sort: Fields = None, collation: Collation = None,
+        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+    ) -> _D | None: ...
+
+    @overload
+    def __call__(
+        self, collection: Id, filter: Filter, *, sort: Fields = None, collation: Collation = None,
+        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+    ) -> Document | None: ...
+
+
+class _AsyncTransactionGetMany(Protocol):
+    @overload
+    def __call__(self, collection: _Named[_D], ids: Iterable[Id]) -> _Later[list[_D | None]]: ...
+    @overload
+    def __call__(self, collection: Id, ids: Iterable[Id]) -> _Later[list[Document | None]]: ...
+
+
+class _AsyncTransactionFirst(Protocol):
+    @overload
+    def __call__(
+        self, collection: _Named[_D], filter: Filter, *, sort: Fields = None, collation: Collation = None,
+        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+    ) -> _Later[_D | None]: ...
+
+    @overload
+    def __call__(
+        self, collection: Id, filter: Filter, *, sort: Fields = None, collation: Collation = None,
+        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+    ) -> _Later[Document | None]: ...
 
 
 class _TransactionList(Protocol):
     @overload
     def __call__(
-        self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        self, collection: _Named[_D], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: None = None,
         q: str | None = None, search: Fields = None,
-    ) -> list[T]: ...
+    ) -> list[_D]: ...
 
     @overload
     def __call__(
-        self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        self, collection: _Named[_D], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand,
         q: str | None = None, search: Fields = None,
-    ) -> list[Row[T]]: ...
+    ) -> list[Row[_D]]: ...
 
     @overload
     def __call__(
@@ -87,17 +171,17 @@ class _TransactionList(Protocol):
 class _AsyncTransactionList(Protocol):
     @overload
     def __call__(
-        self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        self, collection: _Named[_D], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: None = None,
         q: str | None = None, search: Fields = None,
-    ) -> _Later[list[T]]: ...
+    ) -> _Later[list[_D]]: ...
 
     @overload
     def __call__(
-        self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        self, collection: _Named[_D], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand,
         q: str | None = None, search: Fields = None,
-    ) -> _Later[list[Row[T]]]: ...
+    ) -> _Later[list[Row[_D]]]: ...
 
     @overload
     def __call__(

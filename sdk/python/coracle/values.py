@@ -15,6 +15,7 @@ from typing import Any, Literal, get_args
 
 from .clock import _new_id
 from .errors import Document
+from .models import _dump_model, _is_model
 
 
 def _kind_of(value: object) -> str | None:
@@ -85,6 +86,8 @@ def _encode_other(time_format: _TimeFormat, value: Any) -> object:
         return value.value
     if _is_uuid(value):
         return str(value)
+    if _is_model(type(value)):
+        return _dump_model(value)
     if _kind_of(value) == "change":
         raise TypeError(f"{value.operation['op']}() works only in a patch, as the value of a field.")
     raise TypeError(f"JSON cannot hold a value that is {_describe(value)}. Convert it first.")

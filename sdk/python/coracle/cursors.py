@@ -1,0 +1,53 @@
+"""paginate(): pages whose cursor may go to a browser, and come back changed.
+
+A cursor is the list's order, a newline and the node's `after`, in base64url. Only `after` reaches the node, as one JSON
+string, so a forged cursor can choose nothing but a position in the caller's own list."""
+
+from __future__ import annotations
+
+import base64
+import re
+from typing import Any
+
+from .cluster import _Cluster
+from .errors import CoracleError
+from .lists import _Pages
+from .matches import _send_reads
+from .queries import CursorPage, _Query
+
+_AFTER_BYTES_MAX = 2048  # A node gives no longer one.
+_is_cursor_text = re.compile(r"[-\w]{1,8192}", re.ASCII).fullmatch
+_is_cursor_refusal = re.compile(r"parameter after\b|^The list cannot continue").search
+
+
+def _invalid_cursor() -> CoracleError:
+    detail = "The cursor is damaged, outdated, or belongs to another order. Begin again without a cursor."
+    return CoracleError({"code": "invalid_cursor", "status": 400, "detail": detail})
+
+
+def _encode_cursor(text: str) -> str:
+    return base64.urlsafe_b64encode(text.encode()).decode().rstrip("=")
+
+
+def _decode_cursor(cursor: object, order: str) -> str:
+    """Returns the node's `after`."""
+    if not isinstance(cursor, str) or not _is_cursor_text(cursor) or len(cursor) % 4 == 1:
+        raise _invalid_cursor()
+    after = base64.urlsafe_b64decode(cursor + "=" * (-len(cursor) % 4)).decode(errors="replace")[len(order):]
+    if len(after.encode()) > _AFTER_BYTES_MAX or _encode_cursor(order + after) != cursor:
+        raise _invalid_cursor()
+    return after
+
+
+async def _paginate(db: _Cluster, query: _Query, cursor: object) -> CursorPage[Any]:
+    sort, collation, match = (query.parameters.get(name) or "" for name in ("sort", "collation", "match"))
+    order = f"{sort};{collation};{match and 'match'}\n"
+    after = None if cursor in (None, "") else _decode_cursor(cursor, order)
+    pages = _Pages(db, query.with_parameters(after=after))
+    try:
+        [result] = await _send_reads(db, [pages.next_query().as_read()])
+    except CoracleError as error:
+        if after and error.status == 400 and _is_cursor_refusal(str(error)):
+            raise _invalid_cursor() from error
+        raise
+    return CursorPage(pages.take(result).documents, result["next"] and _encode_cursor(order + result["next"]))
