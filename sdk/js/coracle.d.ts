@@ -601,6 +601,20 @@ export interface Transaction {
   put<T = Untyped>(to: Target<T>, id: Id, document: Given<Draft<T>>, options?: PutOptions): void;
   patch<T = Untyped>(to: Target<T>, id: Id, changes: Given<Patch<T>>, options?: PatchOptions): void;
   delete(from: Target<any>, id: Id, options?: Pick<Conditions, 'ifRevision'>): void;
+  /** Lists the matches, patches each, and returns their number. Like `list`, it must come before other writes to the
+   *  collection. If it fails, as with `transaction_too_large` beyond 1,000 writes, the whole transaction fails. */
+  patchAll<T = Untyped>(
+    to: Target<T>,
+    filter: Given<Filter<T>>,
+    changes: Given<Patch<T>>,
+    options?: Inner<Omit<PatchAllOptions<T>, 'timeoutSeconds'>>,
+  ): Promise<number>;
+  /** Like `patchAll`. An empty filter is an error. */
+  deleteAll<T = Untyped>(
+    from: Target<T>,
+    filter: Given<Filter<T>>,
+    options?: Inner<Omit<ChangeAllOptions<T>, 'timeoutSeconds'>>,
+  ): Promise<number>;
   queue<Data = any>(name: string): { push(data: Data, options?: PushOptions): string };
   /** The transaction fails with `lock_lost` unless the lock is still held. */
   holding(lock: Lock): void;
