@@ -460,9 +460,23 @@ type Scoring<T, E> = { withScore: true; expand?: E & Record<Exclude<keyof E, Fie
 /** A document with its score for `match`. A greater score is better. */
 export type Scored<D, E = never> = { score: number } & ([E] extends [never] ? { document: Stored<D> } : Row<D, E>);
 
+/** The periods of a calendar, from the one that has `from` to the one that has `to`. Weeks begin on Monday. */
+export interface Periods {
+  every: 'day' | 'week' | 'month' | 'year';
+  /** Such as `'Europe/Berlin'` or `'UTC'`. */
+  timeZone: string;
+  /** A moment, or a day such as `'2026-01-01'`. */
+  from: Date | string;
+  to: Date | string;
+  /** The field holds numbers since 1970. By default it holds ISO 8601 times in UTC. */
+  epoch?: 'seconds' | 'milliseconds' | undefined;
+}
+
 export interface GroupOptions<T> extends RankedSearch<T>, Abortable {
   /** `'created:10'` uses the first ten characters. */
   by?: Some<Field<T> | `${Field<T>}:${number}`>;
+  /** Divides the first field of `by` at these ascending edges, or into periods. */
+  buckets?: readonly Numeric[] | readonly (string | Date)[] | Periods;
   sum?: Some<Field<T>>;
   min?: Some<Field<T>>;
   max?: Some<Field<T>>;

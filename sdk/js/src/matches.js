@@ -4,7 +4,7 @@
 
 import { isGiven, query, segment } from './encode.js';
 import { CoracleError, hasCode } from './errors.js';
-import { stringify } from './json.js';
+import { parse, stringify } from './json.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -23,8 +23,8 @@ const SHORT_URL_BYTES_MAX = 7000; // leaves room for the cursor in Link
 const WHERE_BYTES_MAX = 4096; // a read has 8 KiB for all but its `filter`
 // How a node of version 0.2.0 refuses these parameters, and a filter in the body.
 const OLD_REFUSAL = /^((filter|collation|expand) is not a parameter|DELETE does not accept a body)/;
-// How a node before version 0.4.0 refuses `match`, in a URL and in a read.
-const MATCH_REFUSAL = /^(match is not a parameter|A read has the unknown field "match")/;
+// How a node before version 0.4.0 refuses the options of that version, in a URL and in a read.
+const OPTION_REFUSAL = /^(?:A read has the unknown field ")?(match|buckets)(?:"| is not a parameter)/;
 
 /** @param {string} what @param {unknown} cause */
 export function tooOld(what, cause, version = '0.3.0') {
@@ -32,9 +32,11 @@ export function tooOld(what, cause, version = '0.3.0') {
   return new CoracleError({ code: 'cluster_too_old', detail }, { cause });
 }
 
-/** Returns the error, or a clearer one if the node does not know `match`. @param {any} error */
-const clarifyMatch = (error) =>
-  MATCH_REFUSAL.test(error?.message) ? tooOld('The option match', error, '0.4.0') : error;
+/** Returns the error, or a clearer one if the node does not know an option. @param {any} error */
+function clarifyRefusal(error) {
+  const option = OPTION_REFUSAL.exec(error?.message)?.[1];
+  return option ? tooOld(`The option ${option}`, error, '0.4.0') : error;
+}
 
 /** Tells whether an older node has refused the request, and no attempt has had an effect.
  *  @param {any} error @returns {error is CoracleError} */
@@ -54,7 +56,7 @@ async function sendInAnyForm(path, matches, send, sendInBody) {
   try {
     return await (sendInBody && url.length > SHORT_URL_BYTES_MAX ? sendInBody() : send(url));
   } catch (error) {
-    if (!isTooOld(error)) throw clarifyMatch(error);
+    if (!isTooOld(error)) throw clarifyRefusal(error);
     const { selection: { released }, parameters } = matches;
     const option = ['collation', 'expand'].find((name) => parameters[name]);
     const oldUrl = released && !option && path + query(parameters, released);
@@ -76,6 +78,7 @@ export function readOf({ name, selection: { conditions, rest, whole }, parameter
     path: segment(name),
     ...(hasWhere ? { where: conditions.map(decodeURIComponent), filter: rest } : { filter: whole }),
     ...Object.fromEntries(given.map(([parameter, value]) => [parameter, String(value)])),
+    ...(parameters.buckets && { buckets: parse(parameters.buckets) }), // a read takes more edges in an array
   };
 }
 
@@ -91,7 +94,7 @@ export async function sendReads(db, reads, options) {
   try {
     return (await db.request('POST', '/v1/reads', { ...options, body: { reads }, lane, shape })).body.results;
   } catch (error) {
-    throw hasCode(error, 'not_found') ? tooOld('This kind of read', error) : clarifyMatch(error);
+    throw hasCode(error, 'not_found') ? tooOld('This kind of read', error) : clarifyRefusal(error);
   }
 }
 

@@ -1,5 +1,6 @@
 // The arguments and pages of lists, counts and groups. Collections, db.read() and transactions share them.
 
+import { BUCKETS, encodeBuckets, withPeriodName } from './buckets.js';
 import { isGiven, nameOf, searchParameters } from './encode.js';
 import { encodeFilter } from './filter.js';
 import {
@@ -8,10 +9,12 @@ import {
 } from './options.js';
 
 /** @import * as api from '../coracle.js' */
+/** @import { PeriodNames } from './buckets.js' */
 /** @import { Matches, Page } from './matches.js' */
 
 /** `limit` counts for all pages together. `expanded` has the collections of `expand`.
- *  @typedef {Matches & {limit: number, isGrouped?: boolean, expanded?: string[], hasScores?: boolean}} Query */
+ *  @typedef {Matches & {limit: number, isGrouped?: boolean, expanded?: string[], hasScores?: boolean,
+ *                       periods?: PeriodNames}} Query */
 
 const PAGE_MAX = 1000;
 const FIELDS_MAX = 64;
@@ -45,7 +48,7 @@ export const READ_CALLS = {
     cursor: ANY,
   }),
   count: optionsOf('count()', RANKED_SEARCH),
-  groups: optionsOf('groups()', { ...RANGE, ...TOTALS, ...NO_EXPAND, by: FIELDS }),
+  groups: optionsOf('groups()', { ...RANGE, ...TOTALS, ...NO_EXPAND, by: FIELDS, buckets: BUCKETS }),
 };
 
 /** @param {Record<string, unknown> | undefined} expand */
@@ -96,9 +99,10 @@ export function groupsQuery(collection, filter, given) {
   const options = checkOptions(READ_CALLS.groups, given);
   const { by, sum, min, max, avg, sort, collation, limit = Infinity, offset, signal } = options;
   if (!(by ?? sum ?? min ?? max ?? avg)) throw new TypeError('groups() needs by, sum, min, max or avg.');
-  const parameters = { group: by, sum, min, max, avg, sort, collation, offset, ...textParameters(options) };
+  const { edges, periods } = encodeBuckets(options.buckets, by);
+  const parameters = { group: by, buckets: edges, sum, min, max, avg, sort, collation, offset, ...textParameters(options) };
   const [name, selection] = [nameOf(collection), encodeFilter(filter)];
-  return { name, selection, parameters, limit: Number(limit), isGrouped: true, signal };
+  return { name, selection, parameters, limit: Number(limit), isGrouped: true, periods, signal };
 }
 
 /** A write between two pages can move a document from an earlier page to a later one. @param {Query} wanted */
@@ -155,12 +159,13 @@ export function pageRequest(wanted, left, position) {
 }
 
 /** @param {Query} wanted @param {Page} page @param {number} left @returns {Page} */
-export function finishPage({ isGrouped, hasScores, parameters }, page, left) {
+export function finishPage({ isGrouped, periods, hasScores, parameters }, page, left) {
   // An average is rounded anyway, so it is a plain number.
   for (const { avg: averages = {} } of isGrouped ? page.documents : []) {
     for (const field of Object.keys(averages)) averages[field] &&= Number(averages[field]);
   }
   const documents = page.documents.slice(0, left);
+  if (periods) return { ...page, documents: documents.map((row) => withPeriodName(periods, row)) };
   if (!hasScores || parameters.match) return { ...page, documents };
   // Without words there are no scores, but the caller expects the same shape.
   const rows = parameters.expand ? documents : documents.map((document) => ({ document }));

@@ -8,6 +8,7 @@ AsyncCoracle has the same calls for asyncio. docs/clients.md is the manual. Ever
 """
 
 from .arguments import Expiry as Expiry, Fields as Fields, Id as Id, Number as Number  # noqa: F401
+from .buckets import Buckets as Buckets, Periods as Periods  # noqa: F401
 from .client import AsyncCoracle, Coracle
 from .collection import AsyncCollection, Collection
 from .errors import Conflict, CoracleError, Document as Document, Unavailable, Violation as Violation  # noqa: F401

@@ -15,6 +15,7 @@ from .arguments import (
     Expiry, Fields, Id, _conditions, _count, _document, _fields, _flag, _function, _name, _positive, _query, _segment,
     _timeout, _write_options, _wrong,
 )
+from .buckets import Buckets
 from .calls import _Awaiting, _Blocking, _call, _loop
 from .clock import _backoff_seconds
 from .cluster import _MINIMAL, _Cluster
@@ -244,11 +245,12 @@ class _Collection(_Named[_D]):
         self, filter: Filter | None = None, *, by: Fields = None, sum: Fields = None, min: Fields = None,
         max: Fields = None, avg: Fields = None, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, q: str | None = None, search: Fields = None,
-        match: str | None = None, words: Words = None,
+        match: str | None = None, words: Words = None, buckets: Buckets = None,
     ) -> builtins.list[Document]:
         """Returns the count, and the sums, extremes and averages of the matching documents, for each value of `by`."""
         query = _groups_query(
-            self._db, self, filter, sort, collation, limit, offset, q, search, by=by, sum=sum, min=min, max=max, avg=avg
+            self._db, self, filter, sort, collation, limit, offset, q, search,
+            by=by, buckets=buckets, sum=sum, min=min, max=max, avg=avg,
         )
         return (await _Pages(self._db, _ranked(query, match, words)).all()).documents
 

@@ -20,8 +20,8 @@ _SHORT_URL_BYTES_MAX = 7000  # This leaves room for the cursor in Link.
 
 # A node of 0.2.0 refuses the newer forms with these words.
 _is_old_refusal = re.compile("(filter|collation|expand) is not a parameter|DELETE does not accept a body").match
-# A node before 0.4.0 refuses `match` with these, in a URL and in a read.
-_is_match_refusal = re.compile('match is not a parameter|A read has the unknown field "match"').match
+# A node before 0.4.0 refuses the options of that version with these, in a URL and in a read.
+_find_unknown_option = re.compile('(?:A read has the unknown field ")?(match|buckets)(?:"| is not a parameter)').match
 _find_cursor = re.compile(r'[?&]after=([^&>]*)[^>]*>; rel="next"').search
 
 
@@ -36,9 +36,9 @@ def _too_old(what: str, version: str = "0.3.0") -> CoracleError:
     return CoracleError({"code": "cluster_too_old", "detail": detail})
 
 
-def _raise_if_match_is_unknown(error: CoracleError) -> None:
-    if _is_match_refusal(str(error)):
-        raise _too_old("The option match", "0.4.0") from error
+def _raise_if_option_is_unknown(error: CoracleError) -> None:
+    if option := _find_unknown_option(str(error)):
+        raise _too_old(f"The option {option[1]}", "0.4.0") from error
 
 
 def _collection_path(name: object) -> str:
@@ -53,7 +53,7 @@ async def _send_in_any_form(
     try:
         return await (send_long() if send_long and len(url) > _SHORT_URL_BYTES_MAX else send(url))
     except CoracleError as error:
-        _raise_if_match_is_unknown(error)
+        _raise_if_option_is_unknown(error)
         is_unknown = error.status == 400 and _is_old_refusal(str(error))
         if error.outcome_unknown or not (is_unknown or error.code == "cluster_too_old"):
             raise
@@ -76,7 +76,7 @@ async def _send_reads(db: _Cluster, reads: Sequence[Document]) -> list[Document]
     try:
         reply = await db._request("POST", "/v1/reads", {"reads": reads}, lane="read" if are_documents else "slow")
     except CoracleError as error:
-        _raise_if_match_is_unknown(error)
+        _raise_if_option_is_unknown(error)
         if error.code == "not_found":
             raise _too_old("This kind of read") from error
         raise

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, Optional, T
 from urllib.parse import unquote
 
 from .arguments import Id, _fields, _flag, _name, _optional_count, _query, _segment, _wrong
+from .buckets import _encode_buckets
 from .calls import _R
 from .cluster import _Cluster
 from .errors import Document
@@ -225,13 +226,17 @@ def _count_query(db: _Cluster, collection: object, filter: object, q: object, se
 
 def _groups_query(
     db: _Cluster, collection: object, filter: object, sort: object, collation: object, limit: object, offset: object,
-    q: object, search: object, *, by: object, **totals: object,
+    q: object, search: object, *, by: object, buckets: object = None, **totals: object,
 ) -> _Query:
     if not (by or any(totals.values())):
         raise TypeError("groups() needs by, sum, min, max or avg.")
     totals = {name: _fields(name, fields) for name, fields in totals.items()}
+    group = _fields("by", by)
+    edges, periods = _encode_buckets(buckets, group, db._time_format)
     query = _matches(
-        db, collection, filter, q, search, group=_fields("by", by), **totals, **_order(sort, collation),
+        db, collection, filter, q, search, group=group, buckets=edges, **totals, **_order(sort, collation),
         offset=_optional_count("offset", offset),
     )
+    if periods:
+        query = query._replace(load=periods.rename)
     return query._replace(limit=None if limit == "all" else _optional_count("limit", limit), is_grouped=True)

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any, Generic, Literal, NoReturn, TypeVar, overload
 
 from .arguments import Fields, Id, _count, _wrong
+from .buckets import Buckets
 from .calls import _R
 from .cluster import _Cluster
 from .errors import CoracleError, Document
@@ -106,11 +107,11 @@ class View:
         self, collection: _Source, filter: Filter | None = None, *, by: Fields = None, sum: Fields = None,
         min: Fields = None, max: Fields = None, avg: Fields = None, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, q: str | None = None, search: Fields = None,
-        match: str | None = None, words: Words = None,
+        match: str | None = None, words: Words = None, buckets: Buckets = None,
     ) -> Read[list[Document]]:
         query = _groups_query(
             self._db, collection, filter, sort, collation, limit, offset, q, search,
-            by=by, sum=sum, min=min, max=max, avg=avg,
+            by=by, buckets=buckets, sum=sum, min=min, max=max, avg=avg,
         )
         return self._one_page(_ranked(query, match, words), lambda page: page.documents)
 
