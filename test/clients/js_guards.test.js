@@ -78,3 +78,18 @@ test('all batches of one addAll() have one change id', async (t) => {
   const ids = mock.calls.map((call) => /^change=(\w+)$/.exec(call.arguments[2].headers.Prefer)[1]);
   assert.deepEqual(ids.map((id) => ids.indexOf(id)), [0, 0, 2]);
 });
+
+test('live() warns once of an order outside its window', async (t) => {
+  const items = await filled('window', 3);
+  const warnings = [];
+  t.mock.method(console, 'warn', (text) => warnings.push(text));
+  const order = { sort: '-n', limit: 1 };
+  for (const [options, ids] of [[{ window: order, fields: 'n' }, 'd2'], [order, 'd0,d1,d2'], [order, 'd0,d1,d2']]) {
+    let list;
+    const [documents, revisions] = await new Promise((show) => (list = items.live({}, (...all) => show(all), options)));
+    await list.stop();
+    assert.equal(documents.map(({ id }) => id).join(), ids);
+    assert.equal(revisions.get('d2'), (await items.read('d2')).revision);
+  }
+  assert.deepEqual(warnings, ['coracle: live() ignores sort and limit. Write { window: { sort, limit } }.']);
+});

@@ -12,7 +12,7 @@ import { finishPage, listQuery, pageRequest } from './queries.js';
 
 const CURSOR_TEXT = /^[\w-]{1,8192}$/;
 const CURSOR_REFUSAL = /parameter after\b|^The list cannot continue/;
-const AFTER_BYTES_MAX = 2048; // a node gives no longer one
+const AFTER_BYTES_MAX = 4098; // as a JSON string; a node gives no longer one
 
 /** @param {unknown} [cause] */
 function invalidCursor(cause) {
@@ -31,7 +31,7 @@ function decodeCursor(cursor, order) {
   if (typeof cursor !== 'string' || !CURSOR_TEXT.test(cursor) || cursor.length % 4 === 1) throw invalidCursor();
   const bytes = Uint8Array.from(atob(cursor.replaceAll('-', '+').replaceAll('_', '/')), (byte) => byte.charCodeAt(0));
   const after = new TextDecoder().decode(bytes).slice(order.length);
-  const isTooLong = new TextEncoder().encode(after).length > AFTER_BYTES_MAX;
+  const isTooLong = new TextEncoder().encode(JSON.stringify(after)).length > AFTER_BYTES_MAX;
   if (isTooLong || encodeCursor(order + after) !== cursor) throw invalidCursor();
   return after;
 }

@@ -56,7 +56,7 @@ async function sendInAnyForm(path, matches, send, sendInBody) {
   try {
     return await (sendInBody && url.length > SHORT_URL_BYTES_MAX ? sendInBody() : send(url));
   } catch (error) {
-    if (!isTooOld(error)) throw clarifyRefusal(error);
+    if (!isTooOld(error) || matches.parameters.match || matches.parameters.buckets) throw clarifyRefusal(error);
     const { selection: { released }, parameters } = matches;
     const option = ['collation', 'expand'].find((name) => parameters[name]);
     const oldUrl = released && !option && path + query(parameters, released);

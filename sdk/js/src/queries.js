@@ -100,7 +100,8 @@ export function groupsQuery(collection, filter, given) {
   const { by, sum, min, max, avg, sort, collation, limit = Infinity, offset, signal } = options;
   if (!(by ?? sum ?? min ?? max ?? avg)) throw new TypeError('groups() needs by, sum, min, max or avg.');
   const { edges, periods } = encodeBuckets(options.buckets, by);
-  const parameters = { group: by, buckets: edges, sum, min, max, avg, sort, collation, offset, ...textParameters(options) };
+  const grouping = { group: by, buckets: edges, sum, min, max, avg };
+  const parameters = { ...grouping, sort, collation, offset, ...textParameters(options) };
   const [name, selection] = [nameOf(collection), encodeFilter(filter)];
   return { name, selection, parameters, limit: Number(limit), isGrouped: true, periods, signal };
 }

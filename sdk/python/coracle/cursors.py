@@ -14,8 +14,9 @@ from .errors import CoracleError
 from .lists import _Pages
 from .matches import _send_reads
 from .queries import CursorPage, _Query
+from .values import _stringify
 
-_AFTER_BYTES_MAX = 2048  # A node gives no longer one.
+_AFTER_BYTES_MAX = 4098  # This counts it as a JSON string. A node gives no longer one.
 _is_cursor_text = re.compile(r"[-\w]{1,8192}", re.ASCII).fullmatch
 _is_cursor_refusal = re.compile(r"parameter after\b|^The list cannot continue").search
 
@@ -34,7 +35,7 @@ def _decode_cursor(cursor: object, order: str) -> str:
     if not isinstance(cursor, str) or not _is_cursor_text(cursor) or len(cursor) % 4 == 1:
         raise _invalid_cursor()
     after = base64.urlsafe_b64decode(cursor + "=" * (-len(cursor) % 4)).decode(errors="replace")[len(order):]
-    if len(after.encode()) > _AFTER_BYTES_MAX or _encode_cursor(order + after) != cursor:
+    if len(_stringify(after).encode()) > _AFTER_BYTES_MAX or _encode_cursor(order + after) != cursor:
         raise _invalid_cursor()
     return after
 

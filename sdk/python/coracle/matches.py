@@ -55,7 +55,8 @@ async def _send_in_any_form(
     except CoracleError as error:
         _raise_if_option_is_unknown(error)
         is_unknown = error.status == 400 and _is_old_refusal(str(error))
-        if error.outcome_unknown or not (is_unknown or error.code == "cluster_too_old"):
+        has_no_old_form = query.parameters.get("match") or query.parameters.get("buckets")
+        if error.outcome_unknown or has_no_old_form or not (is_unknown or error.code == "cluster_too_old"):
             raise
         refusal = error
     released = query.selection.released

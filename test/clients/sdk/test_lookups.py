@@ -2,10 +2,12 @@
 would have narrowed it."""
 
 import base64
+import json
 import os
 import re
 
 import pytest
+from client import request
 from test_cases import kind, methods_of
 from test_reads import DOCUMENTS, fill, ids
 
@@ -70,6 +72,19 @@ def test_a_window_follows_its_order(connect, cluster, name):
         assert ids(live.event()["shown"]) == expected
 
 
+def test_declarations(connect, cluster, name):
+    call, fail = methods_of(connect(), name)
+    call("declare_search", {"title": 3, "notes.*.text": 1}, language="german")
+    assert "english" in fail("declare_search", {"title": 1}, language="klingon")["message"]
+    assert fail("declare_search", ["title"])["error"] == fail("index", "title", collation="german")["error"] == "misuse"
+    declared = call("get_search")
+    assert (declared["fields"], declared["language"]) == ({"title": 3, "notes.*.text": 1}, "german")
+    assert [call("remove_search"), call("remove_search"), call("get_search")] == [True, False, None]
+    call("index", "title", collation="caseless")
+    indexes = json.loads(request(cluster.leader.port, "GET", "/v1/indexes").body)
+    assert [index["collation"] for index in indexes if index["collection"] == name] == ["caseless"]
+
+
 def test_no_option_is_dropped(connect, cluster, name):
     fill(cluster.leader, name)
     call, fail = methods_of(client := connect(), name)
@@ -88,5 +103,6 @@ def test_match_between_released_and_new(connect, cluster, name):
     _, fail = methods_of(connect(), name)
     errors = [fail(method, {}, match="adam", words="any") for method in ("list", "count", "first", "paginate")]
     errors += [fail("page", {}, match="adam", with_score=True), fail("groups", {}, by="v", match="adam")]
+    errors.append(fail("list", {"id": {"in": list(range(3000))}}, match="adam"))
     errors += [fail("declare_search", {"name": 1}), fail("get_search"), fail("index", "name", collation="caseless")]
     assert {error["code"] for error in errors} == {"cluster_too_old"}, errors

@@ -1,6 +1,7 @@
 """A program for mypy, which is never run. Each ignored error is a mistake that the types must catch: with --strict,
 mypy complains about an ignore that is not needed."""
 
+from dataclasses import dataclass
 from decimal import Decimal
 from typing import TypedDict
 
@@ -90,6 +91,24 @@ print(tickets.schema(Model, dry_run=True)["documents"][0]["path"].upper())
 tickets.schema(tickets.get_schema() or {"type": "object"}, existing="keep")
 tickets.schema(Ticket)  # type: ignore
 tickets.schema({}, existing="merge")  # type: ignore
+
+
+@dataclass
+class User:
+    name: str
+
+
+users = db.collection("users", model=User)
+ada: User = users.add(User("Ada"))
+some = [users.first({"name": "Ada"}), *users.get_many([1, 2]), *users.paginate(cursor=users.paginate().next).documents]
+best: User = users.page(match="ada", words="typing", with_score=True).documents[0].document
+score: float = db.read(lambda view: [view.page(users, match="ada", with_score=True)])[0].documents[0].score
+newest: list[User] = next(users.live(window={"sort": "name", "limit": 10}))
+print(users.first({}).name)  # type: ignore
+print(users.paginate().documents[0].nmae)  # type: ignore
+users.live(window={"offset": 1})  # type: ignore
+users.delete_all({}, match="ada")  # type: ignore
+db.collection("users", User)  # type: ignore
 
 
 async def main() -> None:
