@@ -122,7 +122,6 @@ const OTHER_NAMES = {
   limit: /^(take|pagesize|perpage)$/,
   offset: /^(skip|after)$/,
   q: /^query$/,
-  withScore: /^score$/,
   cursor: /^(after|next|pagetoken)$/,
   body: /^(json|data)$/,
   retrySeconds: /^retry(ms)?$/,
