@@ -43,7 +43,7 @@ export async function openHelpDesk(db, sendMail, options = {}) {
 
   /** Returns the session, for a cookie. */
   async function signIn(email, password) {
-    const [user] = await users.list({ email: address(email) }).toArray();
+    const user = await users.first({ email: address(email) });
     if (!user || !timingSafeEqual(await hash(password, user.salt), Buffer.from(user.hash, 'hex')))
       throw new UserError('The address or the password is wrong.');
     const session = randomBytes(32).toString('base64url');
@@ -54,8 +54,7 @@ export async function openHelpDesk(db, sendMail, options = {}) {
   const signOut = (session) => sessions.delete(sessionId(session));
 
   async function userOf(session) {
-    const found = await sessions.get(sessionId(session));
-    const user = found && (await users.get(found.user));
+    const user = (await sessions.get(sessionId(session), { expand: { user: users } }))?.expanded.user;
     if (!user) throw new UserError('Please sign in.');
     return user;
   }
