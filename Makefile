@@ -9,7 +9,7 @@ NAME =
 MODULE = $(ROOM)
 
 TORTURES = processes once sale bookings unique schemas limits locks desk holders calls undo moments power sim
-PYTHON_BENCHES = abuse backup change contention export groups history_cost index_build lists overload reads restart rolling schemas sdk standby streams tls undo unique year
+PYTHON_BENCHES = abuse backup change contention export groups history_cost index_build lists overload postgres reads restart rolling schemas sdk standby streams tls undo unique year
 BENCHES = $(sort busy checks compare distance page static turns validator $(PYTHON_BENCHES))
 
 CORACLE = $(BUILD)/release/coracle
@@ -324,7 +324,7 @@ bench-static:
 	@$(MAKE) --no-print-directory bench-compare CORACLE=$(STATIC)/coracle ARGS="--beside ordinary=$(CORACLE) \
 	  --without ceiling,redis,etcd --only writes,reads,lists,changes,import --connections 1,64 $(ARGS)"
 
-bench-sdk: $(NODE_MODULES)
+bench-postgres bench-sdk: $(NODE_MODULES)
 $(PYTHON_BENCHES:%=bench-%): bench-%: build | setup-all
 	$(BENCH_PYTHON) test/bench/$*.py $(CORACLE) $(ARGS)
 
