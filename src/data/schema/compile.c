@@ -1,6 +1,7 @@
 /* Compiles a schema. The phases are: read the text onto a tape, index its names, turn each subschema into a
- * node, resolve the references, compile the patterns, and look for references that loop. */
-#include "schema/internal.h"
+ * node, resolve the references, compile the patterns, and look for references that loop. A schema that is
+ * being declared then gets its warnings and its translation. */
+#include "schema/translation.h"
 
 #include "json/paths.h"
 
@@ -33,8 +34,6 @@ static const struct {
 #undef X
 };
 
-/* Anchors and patterns are in the hash table too, as if these were their containers. */
-enum { ANCHORS = UINT16_MAX, PATTERNS = UINT16_MAX - 1 };
 enum { TOKEN_UNITS = 8, KEYWORD_UNITS = 64 };
 
 /* Tells how much a node applies to its own value. */
@@ -46,9 +45,18 @@ struct reach {
 };
 
 struct compiler {
-  enum { PHASE_READ, PHASE_INDEX, PHASE_NODES, PHASE_PATTERNS, PHASE_REACH } phase;
+  enum {
+    PHASE_COMPACT,
+    PHASE_READ,
+    PHASE_INDEX,
+    PHASE_NODES,
+    PHASE_PATTERNS,
+    PHASE_REACH,
+    PHASE_WARN,
+    PHASE_TRANSLATE
+  } phase;
   uint64_t work;
-  uint32_t token;                 /* The index is complete up to this container. */
+  uint32_t token;                 /* The index, and later the warnings, are complete up to here. */
   uint32_t node, field;           /* This node is being read, at this field. */
   uint32_t given[KEYWORDS_COUNT]; /* These are the values of its keywords so far. */
   ARRAY_OF(uint32_t) references;  /* the rules with a $ref that is not resolved yet */
@@ -260,6 +268,7 @@ static bool is_misspelling(struct slice word, struct slice keyword) {
 
 /* An unknown keyword is an annotation. A misspelt one would then check nothing, so it is refused. */
 static void read_unknown(struct schema *s, uint32_t name) {
+  s->meanings[name].ignored = IGNORED_UNKNOWN;
   for (unsigned keyword = 0; keyword < KEYWORD_DEFS; keyword++) {
     if (!is_misspelling(tape_text(&s->tape, name), keywords[keyword].name)) continue;
     refuse(s, keywords[keyword].name.at, name, "The keyword",
@@ -269,18 +278,20 @@ static void read_unknown(struct schema *s, uint32_t name) {
   }
 }
 
-static struct slice without_hash(struct slice uri) {
-  return (struct slice){uri.at, uri.n - (uri.n > 0 && uri.at[uri.n - 1] == '#')};
-}
-
 static void read_field(struct schema *s, uint32_t name) {
-  static const char draft[] = "https://json-schema.org/draft/2020-12/schema";
+  static const char draft[] = CURRENT_DRAFT_URI;
   struct compiler *c = s->compiler;
   const uint32_t value = name + 1;
   enum keyword keyword = 0;
   while (keyword < KEYWORDS_COUNT && !slice_equal(tape_text(&s->tape, name), keywords[keyword].name))
     keyword++;
   c->work += KEYWORD_UNITS;
+  if (s->translation != NULL) {
+    const enum keyword given = keyword;
+    const char *problem = translation_read_field(s, s->nodes.at[c->node].token, name, &keyword, &c->work);
+    if (problem != NULL) refuse(s, keyword_name(given), name, "The keyword", "%s", problem);
+    if (problem != NULL || keyword == KEYWORD_NONE) return;
+  }
   if (keyword == KEYWORDS_COUNT) {
     read_unknown(s, name);
     return;
@@ -374,6 +385,18 @@ static bool make_rule(struct schema *s, struct node *node, struct rule *rule) {
   return true;
 }
 
+static enum ignored why_ignored(const uint32_t *given, enum keyword keyword, unsigned types) {
+  if ((types & TYPE_INTEGER) != 0) types |= TYPE_NUMBER;
+  if (keywords[keyword].types != 0 && (keywords[keyword].types & types) == 0) return IGNORED_FOR_TYPE;
+  if ((keyword == KEYWORD_THEN || keyword == KEYWORD_ELSE) && given[KEYWORD_IF] == 0)
+    return IGNORED_WITHOUT_IF;
+  if (keyword == KEYWORD_IF && given[KEYWORD_THEN] == 0 && given[KEYWORD_ELSE] == 0)
+    return IGNORED_WITHOUT_THEN;
+  if ((keyword == KEYWORD_MIN_CONTAINS || keyword == KEYWORD_MAX_CONTAINS) && given[KEYWORD_CONTAINS] == 0)
+    return IGNORED_WITHOUT_CONTAINS;
+  return IGNORED_NOT;
+}
+
 /* Reads the next keyword of the current node. After the last one, it makes the node's rules. */
 static void step_node(struct schema *s) {
   struct compiler *c = s->compiler;
@@ -390,6 +413,8 @@ static void step_node(struct schema *s) {
     struct rule rule = {
         .keyword = (enum keyword)keyword, .types = keywords[keyword].types, .operand = c->given[keyword]};
     if (make_rule(s, node, &rule)) *ARRAY_PUSH(s->rules) = rule;
+    if (rule.operand != 0)
+      s->meanings[rule.operand - 1].ignored = why_ignored(c->given, rule.keyword, node->types);
   }
   node->n_rules = (uint8_t)(s->rules.n - node->first_rule);
   memset(c->given, 0, sizeof c->given);
@@ -453,15 +478,27 @@ static void resolve(struct schema *s, struct rule *rule) {
   c->scratch.n = 0;
   if (hash != NULL) percent_decode((struct slice){hash + 1, uri.n - document.n - 1}, &c->scratch);
   c->work += KEYWORD_UNITS + 2 * uri.n;
-  if (document.n > 0 && !slice_equal(document, c->base)) {
-    refuse(s, "$ref", rule->operand, "The reference",
-           "leads to another document, and nothing is fetched. Copy that schema into \"$defs\"");
-  } else if (!find_target(s, slice_of_bytes(&c->scratch), &rule->target)) {
-    refuse(s, "$ref", rule->operand, "The reference", "leads to no schema. Write it like \"#/$defs/name\"");
-  } else {
-    add_node(s, KEYWORD_REF, rule->target);
-    s->nodes.at[s->meanings[rule->target].node - 1].is_target = true;
+  const bool is_id = s->translation != NULL && translation_find_id(s, uri, &rule->target);
+  const char *problem = NULL;
+  if (!is_id && document.n > 0 && !slice_equal(document, c->base))
+    problem = "leads to another document, and nothing is fetched. Copy that schema into \"$defs\"";
+  else if (!is_id && !find_target(s, slice_of_bytes(&c->scratch), &rule->target))
+    problem = "leads to no schema. Write it like \"#/$defs/name\"";
+  else if (s->translation != NULL)
+    problem = translation_read_reference(s, rule->operand, rule->target);
+  if (problem != NULL) {
+    refuse(s, "$ref", rule->operand, "The reference", "%s", problem);
+    return;
   }
+  add_node(s, KEYWORD_REF, rule->target);
+  s->nodes.at[s->meanings[rule->target].node - 1].is_target = true;
+}
+
+/* Returns an $id below the top that may change where a reference leads, or 0. */
+static uint32_t find_unsupported_id(const struct schema *s) {
+  const struct translation *t = s->translation;
+  if (t != NULL && t->has_local_reference && t->inner_name != 0) return t->inner_name;
+  return s->compiler->has_references ? s->compiler->inner_id : 0;
 }
 
 /* ---- Subschemas that apply to the same value ---- */
@@ -549,9 +586,29 @@ static void compile_pattern(struct schema *s, uint32_t token) {
     refuse(s, "pattern", token, "The pattern", "%s", bytes_text(&c->scratch));
 }
 
+static void step_translation(struct schema *s) {
+  const struct translation *t = s->translation;
+  const bool is_needed = t->is_needed || (t->has_inner_id && s->compiler->has_references);
+  s->result = is_needed ? translation_write(s, &s->compiler->work) : SCHEMA_VALID;
+  if (s->result == SCHEMA_INVALID)
+    refuse(s, "limit", 0, "The schema",
+           "has more than %s bytes or %d levels in draft 2020-12. Share repeated parts with \"$ref\"",
+           GROUPED(SCHEMA_BYTES_MAX), JSON_DEPTH_MAX);
+}
+
 static void step(struct schema *s) {
   struct compiler *c = s->compiler;
   switch (c->phase) {
+  case PHASE_COMPACT:
+    c->work += translation_compact(s);
+    if (s->text.n > SCHEMA_BYTES_MAX)
+      refuse(s, "limit", 0, "The schema",
+             "has more than %s bytes without its white space. Share repeated parts with \"$ref\", or remove "
+             "descriptions",
+             GROUPED(SCHEMA_BYTES_MAX));
+    if (s->translation->spaced.n > 0) return;
+    tape_begin(&s->tape, slice_of_bytes(&s->text), false);
+    break;
   case PHASE_READ:
     c->work += tape_step(&s->tape);
     if (!tape_is_complete(&s->tape)) return;
@@ -560,14 +617,15 @@ static void step(struct schema *s) {
   case PHASE_INDEX:
     index_token(s, c->token++);
     if (c->token < s->tape.tokens.n || s->result != SCHEMA_MORE) return;
+    if (s->translation != NULL) translation_begin(s);
     add_node(s, KEYWORD_TYPE, 0);
     break;
   case PHASE_NODES:
     /* References wait until all anchors are known. One may lead to a place that has no node yet. */
     if (c->node < s->nodes.n)
       step_node(s);
-    else if (c->has_references && c->inner_id != 0)
-      refuse(s, "$id", c->inner_id, "The keyword",
+    else if (find_unsupported_id(s) != 0)
+      refuse(s, "$id", find_unsupported_id(s), "The keyword",
              "is not supported below the top of a schema with references. Replace \"$id\" with \"$anchor\"");
     else if (c->references.n > 0)
       resolve(s, &s->rules.at[c->references.at[--c->references.n]]);
@@ -587,7 +645,16 @@ static void step(struct schema *s) {
     /* Inner nodes come last, so from the end most steps measure one node. */
     if (!measure(s, --c->node, 1) || c->node > 0) return;
     s->names_id = c->reaches[0].names_id;
-    s->result = SCHEMA_VALID;
+    if (s->translation == NULL) s->result = SCHEMA_VALID;
+    c->token = 0;
+    break;
+  case PHASE_WARN:
+    warn_of_keyword(s, c->token++, &c->work);
+    if (c->token < s->tape.tokens.n) return;
+    warn_of_empty_schema(s, &c->work);
+    break;
+  case PHASE_TRANSLATE:
+    step_translation(s);
     return;
   }
   c->phase++;
@@ -604,19 +671,37 @@ static void end_compiling(struct schema *s) {
   s->compiler = NULL;
 }
 
-struct schema *schema_new(struct slice text) {
+static struct schema *new_schema(struct slice text, struct translation *translation) {
   struct schema *s = memory_zalloc(sizeof *s);
+  s->translation = translation;
   s->compiler = memory_zalloc(sizeof *s->compiler);
   text = json_trim(text);
-  if (text.n > SCHEMA_BYTES_MAX) {
+  if (text.n > SCHEMA_BYTES_MAX && translation != NULL) {
+    translation->spaced = text;
+  } else if (text.n > SCHEMA_BYTES_MAX) {
     refuse(s, "limit", 0, "The schema",
            "has %s bytes, and may have at most %s. Share repeated parts with \"$ref\"", GROUPED(text.n),
            GROUPED(SCHEMA_BYTES_MAX));
   } else {
     bytes_append_slice(&s->text, text);
     tape_begin(&s->tape, slice_of_bytes(&s->text), false);
+    s->compiler->phase = PHASE_READ;
   }
   return schema_retain(s);
+}
+
+struct schema *schema_new(struct slice text) {
+  return new_schema(text, NULL);
+}
+
+struct schema *schema_new_translating(struct slice text, bool allows_nullable) {
+  struct translation *translation = memory_zalloc(sizeof *translation);
+  translation->allows_nullable = allows_nullable;
+  return new_schema(text, translation);
+}
+
+struct slice schema_translation(const struct schema *s) {
+  return s->translation != NULL ? slice_of_bytes(&s->translation->text) : (struct slice){0};
 }
 
 enum schema_result schema_compile(struct schema *s, size_t *budget) {
@@ -646,6 +731,16 @@ void schema_release(struct schema *s) {
   free(s->slots);
   trail_close(&s->refused);
   bytes_close(&s->refusal);
+  if (s->translation != NULL) {
+    free(s->translation->edits);
+    bytes_close(&s->translation->text);
+    free(s->translation);
+  }
+  for (uint32_t i = 0; i < s->warnings.n; i++) {
+    bytes_close(&s->warnings.at[i].path);
+    bytes_close(&s->warnings.at[i].detail);
+  }
+  free(s->warnings.at);
   free(s);
 }
 
@@ -660,6 +755,10 @@ size_t schema_memory(const struct schema *s) {
                  s->refusal.capacity;
   if (s->slots != NULL)
     bytes += (s->slot_mask + 1) * sizeof *s->slots + s->tape.tokens.n * sizeof *s->meanings;
+  if (s->translation != NULL)
+    bytes += sizeof *s->translation + s->translation->text.capacity + s->tape.tokens.n * sizeof(struct edit);
+  for (uint32_t i = 0; i < s->warnings.n; i++)
+    bytes += s->warnings.at[i].path.capacity + s->warnings.at[i].detail.capacity;
   if (c != NULL)
     bytes += sizeof *c + ARRAY_BYTES(c->references) + ARRAY_BYTES(c->patterns) + c->scratch.capacity +
              s->nodes.n * sizeof *c->reaches;

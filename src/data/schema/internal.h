@@ -82,6 +82,7 @@ enum __attribute__((packed)) keyword {
   /* This rule has no keyword. It checks a field with a constant before the others, so that an alternative
    * which is not meant fails early, and for the right reason. */
   KEYWORD_TAG,
+  KEYWORD_NONE,
 };
 
 const char *keyword_name(enum keyword);
@@ -124,7 +125,24 @@ struct meaning {
   uint16_t node;    /* A subschema or its anchor has 1 + the index of the node. */
   uint16_t pattern; /* A pattern has its index in schema.patterns. */
   bool is_required; /* This name in `properties` is also in `required`. */
+  enum __attribute__((packed)) ignored {
+    IGNORED_NOT,
+    IGNORED_UNKNOWN,
+    IGNORED_FOR_TYPE,
+    IGNORED_WITHOUT_IF,
+    IGNORED_WITHOUT_THEN,
+    IGNORED_WITHOUT_CONTAINS,
+    IGNORED_WITHOUT_TUPLE,
+  } ignored; /* This name of a subschema checks nothing, for that reason. */
 };
+
+struct warning {
+  uint32_t name;             /* of the ignored keyword, or 0 */
+  struct bytes path, detail; /* owned */
+};
+
+/* Anchors, patterns and ids are in the hash table too, as if these were their containers. */
+enum { ANCHORS = UINT16_MAX, PATTERNS = UINT16_MAX - 1, IDS = UINT16_MAX - 2 };
 
 _Static_assert(SCHEMA_BYTES_MAX / 2 < UINT16_MAX - 2, "tokens, nodes and patterns have 16-bit numbers");
 
@@ -150,7 +168,14 @@ struct schema {
   struct trail refused;
   const char *refused_rule;
   struct bytes refusal;
+
+  struct translation *translation; /* owned; only schema_new_translating() makes it, and the warnings */
+  ARRAY_OF(struct warning) warnings;
 };
+
+static inline struct slice without_hash(struct slice uri) {
+  return (struct slice){uri.at, uri.n - (uri.n > 0 && uri.at[uri.n - 1] == '#')};
+}
 
 static inline const struct node *schema_node(const struct schema *schema, uint32_t token) {
   return &schema->nodes.at[schema->meanings[token].node - 1];
@@ -185,6 +210,12 @@ static inline struct slot *schema_slot(const struct schema *schema, uint32_t con
 static inline uint32_t schema_find(const struct schema *schema, uint32_t container, struct slice text) {
   return text.n < schema->text.n ? schema_slot(schema, container, text)->token : 0;
 }
+
+/* ---- Warnings: warnings.c ---- */
+
+/* Adds a warning if the token is an ignored keyword, and the first with its name. */
+void warn_of_keyword(struct schema *, uint32_t name, uint64_t *work);
+void warn_of_empty_schema(struct schema *, uint64_t *work);
 
 /* ---- Violations: violation.c ---- */
 

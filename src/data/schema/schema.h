@@ -35,6 +35,8 @@ enum {
 
   /* A check may take this many units for each byte of the document, and of 64 KiB more. */
   SCHEMA_WORK_MAX = 256,
+
+  SCHEMA_IGNORED_MAX = 20, /* So many different keywords get a warning. */
 };
 
 enum schema_result {
@@ -64,6 +66,19 @@ enum schema_result schema_compile(struct schema *, size_t *budget);
 struct schema_fault schema_refusal(const struct schema *);
 /* Returns the bytes of memory that the schema holds. */
 size_t schema_memory(const struct schema *);
+
+/* ---- Schemas as their authors write them ---- */
+
+/* Like schema_new(), but compiling also takes older drafts and any amount of white space, and collects
+ * warnings. With `allows_nullable`, OpenAPI's "nullable" allows null. `text` must stay until there is a
+ * result. */
+struct schema *schema_new_translating(struct slice text, bool allows_nullable);
+/* After SCHEMA_VALID. Returns the text for schema_new(), or an empty one if that takes the original. A schema
+ * that has a translation cannot check documents itself. */
+struct slice schema_translation(const struct schema *);
+/* After SCHEMA_VALID. Returns false behind the last warning. `path` points to the first place of an ignored
+ * keyword, or is empty. The texts live as long as the schema. */
+bool schema_warning(const struct schema *, size_t index, struct slice *path, struct slice *detail);
 
 /* ---- Documents ---- */
 

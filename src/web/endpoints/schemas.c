@@ -34,6 +34,7 @@ enum {
 const struct parameter schema_parameters[] = {
     {"existing", PARAMETER_CHOICE, .choices = "check,keep", .allowed = "check (the default) or keep"},
     {"dry_run", .kind = PARAMETER_BOOLEAN},
+    {"nullable", .kind = PARAMETER_BOOLEAN},
     {0},
 };
 
@@ -153,6 +154,7 @@ bool schema_declaration_propose(struct exchange *x, struct job *job, struct slic
 /* ---- The job of PUT and DELETE ---- */
 
 enum stage {
+  STAGE_TRANSLATING,
   STAGE_COMPILING,
   STAGE_STARTING, /* waits for a linearizable read, and for the end of another trial */
   STAGE_SETTLING, /* waits for the proposals that were made before the round */
@@ -169,6 +171,7 @@ struct schema_change {
   uint64_t began_ms;
   struct schema *schema;              /* a reference */
   struct schema_validator *validator; /* owned */
+  struct bytes ignored, warnings;     /* the items of these arrays of the response; owned */
   struct schema_trial trial;
   uint64_t term; /* in which the trial began */
 
@@ -200,17 +203,25 @@ static void release(struct job *job) {
   schema_validator_free(c->validator);
   schema_release(c->schema);
   bytes_close(&c->names);
+  bytes_close(&c->ignored);
+  bytes_close(&c->warnings);
   bytes_close(&c->suspects);
   bytes_close(&c->violations);
   free(c);
 }
 
+static void set_text(struct schema_change *c, struct slice text) {
+  c->names.n = c->collection.n;
+  bytes_append_slice(&c->names, text);
+  c->collection.at = (const char *)c->names.data;
+  c->text = (struct slice){c->collection.at + c->collection.n, text.n};
+}
+
 static struct schema_change *change_new(const struct exchange *x, struct slice text) {
   struct schema_change *c = memory_zalloc(sizeof *c);
   bytes_append_slice(&c->names, x->collection);
-  bytes_append_slice(&c->names, text);
-  c->collection = (struct slice){(const char *)c->names.data, x->collection.n};
-  c->text = (struct slice){c->collection.at + x->collection.n, text.n};
+  c->collection.n = x->collection.n;
+  set_text(c, text);
   c->began_ms = x->view->now_ms;
   return c;
 }
@@ -238,6 +249,18 @@ enum api_action schema_delete(struct exchange *x) {
 
 /* ---- The response to a declaration ---- */
 
+static void append_item(struct bytes *items, struct slice text) {
+  if (items->n > 0) bytes_append_string(items, ",");
+  json_append_string(items, text);
+}
+
+static void append_unless_empty(struct bytes *body, const char *name, const struct bytes *items) {
+  if (items->n == 0) return;
+  field_open_nested(body, name, "[");
+  bytes_append_slice(body, slice_of_bytes(items));
+  bytes_append_string(body, "]");
+}
+
 /* The right to declare a schema includes the right to read the collection, so the report holds no secret. */
 static void append_report(const struct schema_change *c, struct bytes *body) {
   field_string(body, "collection", c->collection);
@@ -246,6 +269,8 @@ static void append_report(const struct schema_change *c, struct bytes *body) {
   field_name(body, "documents");
   bytes_append_slice(body, c->violations.n > 0 ? slice_of_bytes(&c->violations) : slice_of("["));
   bytes_append_string(body, "]");
+  append_unless_empty(body, "ignored", &c->ignored);
+  append_unless_empty(body, "warnings", &c->warnings);
 }
 
 static enum api_action respond_report(const struct exchange *x, const struct schema_change *c, int status) {
@@ -391,12 +416,28 @@ static enum api_action read_document(struct exchange *x, struct schema_change *c
 
 /* ---- Declaring ---- */
 
+/* The text is compiled a second time, exactly as any later leader will compile it. */
+static void end_translation(struct schema_change *c, size_t *budget) {
+  struct slice path, detail;
+  for (size_t i = 0; schema_warning(c->schema, i, &path, &detail); i++) {
+    if (path.n > 0) append_item(&c->ignored, path);
+    append_item(&c->warnings, detail);
+  }
+  budget_spend(budget, c->ignored.n + c->warnings.n);
+  if (schema_translation(c->schema).n > 0) set_text(c, schema_translation(c->schema));
+  schema_release(c->schema);
+  c->schema = schema_new(c->text);
+  c->stage = STAGE_COMPILING;
+}
+
 static enum api_action compile(struct exchange *x, struct schema_change *c, size_t *budget) {
   struct error error;
   const enum schema_result result = schema_declaration_compile(c->schema, budget, &error);
   if (result == SCHEMA_MORE) return API_WORKING;
   if (result == SCHEMA_INVALID) return respond_error(&x->response, &error);
-  return job_await_linearizable_read(x, &c->job);
+  if (c->stage == STAGE_COMPILING) return job_await_linearizable_read(x, &c->job);
+  end_translation(c, budget);
+  return API_WORKING;
 }
 
 static enum api_action declaration_step(struct exchange *x, struct job *job, size_t *budget) {
@@ -406,12 +447,12 @@ static enum api_action declaration_step(struct exchange *x, struct job *job, siz
   if (schema_trial_has_begun(&c->trial) && (x->view->role != CORACLE_RAFT_LEADER || x->view->term != c->term))
     return respond_not_leader(&x->response);
   while (action == API_WORKING && *budget > 0)
-    action = c->stage == STAGE_COMPILING  ? compile(x, c, budget)
+    action = c->stage <= STAGE_COMPILING  ? compile(x, c, budget)
              : c->stage == STAGE_STARTING ? start(x, c)
              : c->stage == STAGE_SETTLING ? settle(x, c)
                                           : read_document(x, c, budget);
   job->bytes = sizeof *c + c->names.capacity + schema_memory(c->schema) + c->suspects.capacity +
-               c->trial.suspects.capacity +
+               c->trial.suspects.capacity + c->ignored.capacity + c->warnings.capacity +
                (c->validator != NULL ? schema_validator_memory(c->validator) : 0);
   return action;
 }
@@ -434,7 +475,7 @@ enum api_action schema_put(struct exchange *x) {
   struct schema_change *c = change_new(x, json_trim(x->body));
   c->keeps_existing = parameter_equals(x, "existing", "keep");
   c->is_dry_run = parameter_equals(x, "dry_run", "true");
-  c->schema = schema_new(c->text);
+  c->schema = schema_new_translating(c->text, parameter_equals(x, "nullable", "true"));
   x->call->job_kind = JOB_CHANGE;
   return job_begin(x, &c->job, &type);
 }
