@@ -28,6 +28,7 @@ struct import_options {
   enum import_existing existing;
   struct csv_options csv; /* its id is that of all files */
   const char *documents;
+  bool extended_json;
   bool new_ids;
   const char *first_id;
   bool yes;
@@ -98,6 +99,11 @@ static const struct option OPTIONS[] = {
                 "single dot means the whole file. The field must be an array, or an object whose keys serve "
                 "as ids for documents without an id.",
     },
+    {
+        FLAG_OPTION("extended-json", offsetof(struct import_options, extended_json)),
+        .help = "Turn the wrappers that mongoexport writes, such as $oid, $date and $numberDecimal, into "
+                "plain strings and numbers. Use it with --id=_id.",
+    },
     TABLE_OPTIONS(struct import_options),
     {
         FLAG_OPTION("yes", offsetof(struct import_options, yes)),
@@ -137,6 +143,7 @@ struct import {
   struct bytes collection; /* owned; with a NUL */
   char first_id[ULID_CHARACTERS + 1];
   uint64_t outcomes[IMPORT_OUTCOMES]; /* documents that had each */
+  unsigned wrappers;                  /* the kinds that import_find_wrappers() has found */
   struct bytes reasons;               /* owned; the first lines that were not taken */
 };
 
@@ -174,6 +181,8 @@ static bool check_form(const struct import *import) {
                          csv->separator != CSV_SEPARATOR_AUTO || csv->missing != NULL ||
                          csv->short_rows != CSV_SHORT_REFUSE || csv->exported ||
                          csv->quotes != CSV_QUOTES_AUTO;
+  if (import->source.form == IMPORT_TABLE && import->options.extended_json)
+    return refuse_file(import, "this file is CSV, but --extended-json applies only to JSON");
   if (import->source.form == IMPORT_TABLE)
     return import->options.documents == NULL ||
            refuse_file(import, "this file is CSV, but --documents applies only to JSON");
@@ -288,6 +297,21 @@ static bool choose_ids(struct import *import, bool has_id) {
   return true;
 }
 
+static bool next_document(struct import *import, struct import_document *document, struct bytes *why) {
+  if (!import_next(&import->source, document, why)) return false;
+  if (document->object.n > 0 && import->source.form != IMPORT_TABLE)
+    import->wrappers |= import_find_wrappers(document->object, slice_of_bytes(&import->ids.member));
+  return true;
+}
+
+static void tell_wrappers(const struct import *import) {
+  struct bytes text = {0};
+  if (import->wrappers == 0) return;
+  import_describe_wrappers(import->wrappers, &text);
+  fwrite(text.data, 1, text.n, stderr);
+  bytes_close(&text);
+}
+
 /* Tells what will be stored where, and asks at a terminal. */
 static bool is_wanted(struct import *import) {
   struct import_source *source = &import->source;
@@ -297,7 +321,7 @@ static bool is_wanted(struct import *import) {
     import->target.total = source->csv.documents;
     csv_describe(&source->csv, &text);
   } else if (import->asks) {
-    for (; import_next(source, &document, &text); text.n = 0) import->target.total++;
+    for (; next_document(import, &document, &text); text.n = 0) import->target.total++;
     import_rewind(source);
     bytes_printf(&text, "%s documents", GROUPED(import->target.total));
   }
@@ -312,6 +336,7 @@ static bool is_wanted(struct import *import) {
   bytes_close(&text);
   if (!import->asks) return true;
   import_preview(source);
+  tell_wrappers(import);
   if (import_ask("Store them? [Y/n] ")) return true;
   fputs("coracle import: nothing was stored\n", stderr);
   return false;
@@ -324,7 +349,7 @@ static void fill(struct import *import) {
   struct bytes why = {0}, id = {0}, json = {0};
   batch->n = batch->text.n = 0;
   while (batch->n < BATCH_DOCUMENTS && batch->text.n < BATCH_BYTES &&
-         import_next(&import->source, &document, &why)) {
+         next_document(import, &document, &why)) {
     struct import_item *item = import_batch_add(batch);
     item->line = document.line;
     item->is_unknown = document.object.n > 0 && !import_identify(&import->ids, &document, &id, &json, &why);
@@ -550,6 +575,7 @@ static int store(struct import *import) {
   const bool is_whole = is_stored && import->batch.n == 0 && import->source.error == 0;
   if (!is_stored && !import_is_ended()) client_print_error(&import->client);
   if (import->source.error != 0) refuse_file(import, strerror(import->source.error));
+  if (!import->asks) tell_wrappers(import);
   if (is_whole) tell_refused(import); /* else they are refused again */
   print_summary(import);
   if (!is_whole) tell_rest(import);
@@ -569,6 +595,7 @@ int import_command(int argc, char **argv) {
   client_choose_node(&import.client);
   import.reading.csv = import.options.csv;
   import.reading.documents = import.options.documents;
+  import.reading.is_extended_json = import.options.extended_json;
   import.asks = !import.options.yes && strcmp(import.options.file, "-") != 0 && isatty(STDIN_FILENO) &&
                 isatty(STDERR_FILENO);
   if (!open_file(&import)) goto done;

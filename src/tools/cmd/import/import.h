@@ -1,6 +1,7 @@
 /* `coracle import` stores the documents of a file in a collection.
  *
  *     source.c     reads the documents of a CSV, JSON or NDJSON file
+ *     extended_json.c  unwraps the values of a file from MongoDB
  *     ids.c        finds or makes their ids
  *     batch.c      stores them, a batch at a time, also when a node dies meanwhile
  *     refused.c    writes the documents that were not taken to a file
@@ -29,6 +30,7 @@ enum import_form {
 struct import_reading {
   struct csv_options csv; /* its id is that of all files */
   const char *documents;  /* JSON: the path of the field that has them; NULL: they are at the top */
+  bool is_extended_json;  /* MongoDB's wrappers become plain values */
   struct queue answers;   /* of owned char *; texts of `csv` that the user has chosen */
 };
 
@@ -54,6 +56,7 @@ struct import_source {
   struct json_cursor elements;          /* VALUES: the rest of an array, or of an object of documents */
   bool has_keys;                        /* VALUES: it is such an object */
   struct bytes document, row;           /* the last one, if it is not so in the file, and its row; owned */
+  struct bytes unwrapped;               /* the last one without its wrappers; owned */
 };
 
 struct import_document {
@@ -74,6 +77,14 @@ bool import_next(struct import_source *, struct import_document *, struct bytes 
 void import_offer_documents(struct slice value, struct bytes *out);
 /* Goes to the first document. Standard input and pipes can only do that while source->keeps_begin is set. */
 void import_rewind(struct import_source *);
+
+/* ---- MongoDB's wrappers: extended_json.c ---- */
+
+/* Appends the object with plain values. False: a wrapper has none, such as NaN; `why` has the reason. */
+bool import_unwrap(struct slice object, struct bytes *out, struct bytes *why);
+/* Returns a bit for each kind of wrapper in the object. An id is always unwrapped, so it does not count. */
+unsigned import_find_wrappers(struct slice object, struct slice id_field);
+void import_describe_wrappers(unsigned kinds, struct bytes *out);
 
 /* ---- Ids: ids.c ---- */
 

@@ -317,6 +317,7 @@ void import_close(struct import_source *source) {
   bytes_close(&source->text);
   bytes_close(&source->document);
   bytes_close(&source->row);
+  bytes_close(&source->unwrapped);
   *source = (struct import_source){.fd = -1};
 }
 
@@ -420,7 +421,13 @@ bool import_next(struct import_source *source, struct import_document *document,
     }
     break;
   }
-  if (json_type(document->object) == JSON_OBJECT) return true;
+  if (json_type(document->object) == JSON_OBJECT) {
+    if (!source->reading->is_extended_json) return true;
+    source->unwrapped.n = 0;
+    if (!import_unwrap(document->object, &source->unwrapped, why)) source->unwrapped.n = 0;
+    document->object = slice_of_bytes(&source->unwrapped);
+    return true;
+  }
   document->object.n = 0;
   bytes_append_string(why, "a document must be a JSON object, such as {\"name\": \"oar\"}");
   return true;
