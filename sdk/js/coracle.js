@@ -7,6 +7,6 @@
 // /client.js.
 
 export { Coracle } from './src/client.js';
-export { exclude, include, increment, mergePatch } from './src/encode.js';
+export { exclude, include, increment, mergePatch, setTo } from './src/encode.js';
 export { Conflict, CoracleError, Unavailable } from './src/errors.js';
 export { ExactNumber } from './src/json.js';

@@ -97,6 +97,12 @@ const changeOfSet = (op) => (value, ...more) => {
 export const include = changeOfSet('include');
 export const exclude = changeOfSet('exclude');
 
+/** @param {unknown} value */
+export function setTo(value) {
+  if (value !== undefined) return new Change({ op: 'add', value });
+  throw new TypeError('setTo() takes a value other than undefined. To remove a field, write null without setTo().');
+}
+
 /** @param {any} value @returns {boolean} */
 function hasChange(value) {
   if (value instanceof Change) return true;
@@ -108,15 +114,16 @@ function hasChange(value) {
 /** Appends the operations of a JSON patch that have the effect of a merge patch.
  *  @param {api.Operation[]} operations @param {Record<string, any>} changes @param {string} parent */
 function appendOperations(operations, changes, parent) {
+  const nested = parent && { parents: true }; // Nodes before 0.4.0 ignore this, and need the objects to exist.
   for (const field of Object.keys(changes)) {
     const path = `${parent}/${/[~/]/.test(field) ? field.replaceAll('~', '~0').replaceAll('/', '~1') : field}`;
     let value = changes[field];
     // An instance of a class is merged in its JSON form, as it is in a patch without changes.
     const isObject = typeof value === 'object' && !(value instanceof ExactNumber);
     if (isObject && !hasChange(value)) value = copyAsJson(value, field);
-    if (value instanceof Change) operations.push({ ...value.operation, path });
+    if (value instanceof Change) operations.push({ ...value.operation, path, ...nested });
     else if (isRecord(value)) appendOperations(operations, value, path);
-    else if (value !== undefined) operations.push({ op: 'add', path, value });
+    else if (value !== undefined) operations.push({ op: 'add', path, value, ...nested });
     // To remove a missing field is an error, so it was added first.
     if (value === null) operations.push({ op: 'remove', path });
   }
@@ -129,7 +136,7 @@ export function mergePatch(changes) {
   throw new TypeError(`The patch is ${describeValue(changes)}, but must be an object such as { status: "open" }.`);
 }
 
-/** Returns the patch itself, or a JSON patch if it has increment(), include() or exclude(). @param {any} changes */
+/** Returns the patch itself, or a JSON patch if it has a change such as increment(). @param {any} changes */
 export function encodePatch(changes) {
   if (Array.isArray(changes)) return changes;
   if (isRecord(changes)) return hasChange(changes) ? appendOperations([], changes, '') : changes;

@@ -23,6 +23,12 @@ function childOf(holder, step) {
   return canHold && Object.hasOwn(holder, step) ? holder[step] : undefined;
 }
 
+/** Like childOf(), but a missing or null field becomes an object. @param {any} holder @param {string} step */
+function parentOf(holder, step) {
+  if (isPlainObject(holder) && (childOf(holder, step) ?? null) === null) setField(holder, step, {});
+  return childOf(holder, step);
+}
+
 /** @param {string} reason @returns {never} */
 function failPatch(reason, code = 'patch_not_applicable') {
   throw new Conflict({ code, status: 422, detail: `The transaction's patch does not fit its document: ${reason}.` });
@@ -77,14 +83,14 @@ function merge(target, patch) {
 /** The place that a JSON pointer names, and its value before any change. */
 class Slot {
   /** @param {{document: unknown}} root @param {string} pointer */
-  constructor(root, pointer) {
+  constructor(root, pointer, makesParents = false) {
     if (typeof pointer !== 'string' || !POINTER.test(pointer)) {
       failPatch(`"${pointer}" is no JSON pointer`, 'invalid_patch');
     }
     const steps = `document${pointer}`.split('/').map((step) => step.replaceAll('~1', '/').replaceAll('~0', '~'));
     this.pointer = pointer;
     this.step = String(steps.pop());
-    this.holder = steps.reduce(childOf, root);
+    this.holder = steps.reduce(makesParents ? parentOf : childOf, root);
     this.value = childOf(this.holder, this.step);
   }
 
@@ -166,7 +172,8 @@ function operate(document, operations) {
     if (operation.value === undefined && !['remove', 'copy', 'move'].includes(op)) {
       failPatch(`"${op}" has no value`, 'invalid_patch');
     }
-    PATCH_OPERATIONS[op](new Slot(root, operation.path), operation, root);
+    const makesParents = operation.parents === true && op !== 'copy' && op !== 'move';
+    PATCH_OPERATIONS[op](new Slot(root, operation.path, makesParents), operation, root);
   }
   return root.document;
 }

@@ -35,6 +35,11 @@ def exclude(value: object) -> _Change:
     return _Change({"op": "exclude", "value": value})
 
 
+def set_to(value: object) -> _Change:
+    """Stores exactly this value: None does not remove the field, and a dict is not merged."""
+    return _Change({"op": "add", "value": value})
+
+
 def merge_patch(changes: object) -> Mapping[str, Any]:
     """Returns the changes if they are a dict. Use it for a user's JSON: as a list that would be a JSON patch, which can
     reach any field."""
@@ -78,8 +83,9 @@ class _EncodedPatch:
 
     def _operations(self, value: Any, steps: tuple[str, ...]) -> Iterator[Document]:
         """Yields the JSON patch that has the effect of a merge patch."""
+        nested = {"parents": True} if len(steps) > 1 else {}  # Nodes before 0.4.0 need the objects to exist.
         if _kind_of(value) == "change":
-            yield {**value.operation, "path": _pointer(steps)}
+            yield {**value.operation, "path": _pointer(steps), **nested}
         elif isinstance(value, Mapping):
             for field, inner in value.items():
                 name = _field_name(field)
@@ -87,7 +93,7 @@ class _EncodedPatch:
                     self.dotted.append(_DottedName(steps, name, path[1]))
                 yield from self._operations(inner, (*steps, name))
         else:
-            yield {"op": "add", "path": _pointer(steps), "value": value}
+            yield {"op": "add", "path": _pointer(steps), "value": value, **nested}
             if value is None:  # To remove a missing field is an error, so it was added first.
                 yield {"op": "remove", "path": _pointer(steps)}
 

@@ -58,12 +58,14 @@ def _child(holder: object, step: str) -> Any:
 class _Slot:
     """The place that a JSON pointer names, and its value before any change. `root` has the document under ""."""
 
-    def __init__(self, root: Document, pointer: object) -> None:
+    def __init__(self, root: Document, pointer: object, makes_parents: bool = False) -> None:
         if not isinstance(pointer, str) or not _is_pointer(pointer):
             raise _misfit(f"{pointer!r} is no JSON pointer", "invalid_patch")
         *parents, self._step = [step.replace("~1", "/").replace("~0", "~") for step in pointer.split("/")]
         self._holder: Any = root
         for step in parents:
+            if makes_parents and isinstance(self._holder, dict) and self._holder.get(step) is None:
+                self._holder[step] = {}
             self._holder = _child(self._holder, step)
         self.pointer, self.value = pointer, _child(self._holder, self._step)
 
@@ -119,7 +121,8 @@ def _operate(document: Document, patch: list[Any], parse: Callable[[bytes], Any]
     for operation in patch:
         if not isinstance(operation, dict):
             raise _misfit("an operation is no dict", "invalid_patch")
-        op, slot, value = operation.get("op"), _Slot(root, operation.get("path")), operation.get("value")
+        op, value = operation.get("op"), operation.get("value")
+        slot = _Slot(root, operation.get("path"), operation.get("parents") is True and op not in ("copy", "move"))
         if "value" not in operation and op not in ("remove", "copy", "move"):
             raise _misfit(f"the operation {op!r} has no value", "invalid_patch")
         if op == "add":

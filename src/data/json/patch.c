@@ -65,7 +65,7 @@ struct operations {
   size_t index;
   struct walker walker; /* over its members; in PHASE_SEEK over the array */
   struct {
-    struct slice op, path, from, value, min, max; /* .at is NULL: the operation has none */
+    struct slice op, path, from, value, min, max, parents; /* .at is NULL: the operation has none */
     struct slice misnamed[INCREMENT_FIELDS];      /* a name that resembles each of these; .at is NULL: none */
   } members;
   enum operation_type type;
@@ -255,8 +255,9 @@ static enum json_patch_progress read_members(struct json_patch *p, size_t *budge
     const char *name;
     struct slice *value;
   } known[] = {
-      {"op", &o->members.op},       {"path", &o->members.path}, {"from", &o->members.from},
-      {"value", &o->members.value}, {"min", &o->members.min},   {"max", &o->members.max},
+      {"op", &o->members.op},           {"path", &o->members.path}, {"from", &o->members.from},
+      {"value", &o->members.value},     {"min", &o->members.min},   {"max", &o->members.max},
+      {"parents", &o->members.parents},
   };
   const enum walked walked = walker_next(&o->walker, budget);
   if (walked == WALKED_MORE) return JSON_PATCH_MORE;
@@ -311,29 +312,29 @@ static enum json_patch_progress take(struct json_patch *p, size_t *budget) {
   return go_to(p, PHASE_FIND_PATH);
 }
 
-/* Puts the new value where the locator is. It replaces the value there, or an element of an array moves
- * behind it. */
-static enum json_patch_progress put(struct json_patch *p, size_t *budget) {
+/* Puts a value where the locator is. It replaces the value there, or an element of an array moves behind it.
+ */
+static enum json_patch_progress place(struct json_patch *p, struct slice value, size_t *budget) {
   struct operations *o = &p->operations;
   struct locator *l = &o->locator;
   struct tree *tree = &p->tree;
   if (l->path.depth == 0) {
-    tree->root = (struct value){.text = o->value};
+    tree->root = (struct value){.text = value};
   } else {
     struct value *around = l->path.values[l->path.depth - 1];
     struct parts *parts = around->parts;
     const size_t bytes_before = value_bytes(around);
     const bool replaces = o->type == OPERATION_REPLACE || o->type == OPERATION_INCREMENT;
     if (!parts->is_object && !replaces) {
-      parts_insert_element(tree, parts, l->part, o->value);
+      parts_insert_element(tree, parts, l->part, value);
     } else if (l->part != NULL) {
-      parts_replace(parts, l->part, o->value);
+      parts_replace(parts, l->part, value);
     } else {
       const struct slice name = slice_of_bytes(&l->token);
       o->name.n = 0;
       name_quote(name, &o->name);
-      parts_append_member(tree, parts, slice_of_bytes(&o->name), name_hash_decoded(name, tree->seed),
-                          o->value, budget);
+      l->part = parts_append_member(tree, parts, slice_of_bytes(&o->name),
+                                    name_hash_decoded(name, tree->seed), value, budget);
     }
     path_resized(&l->path, l->path.depth, bytes_before);
   }
@@ -344,7 +345,27 @@ static enum json_patch_progress put(struct json_patch *p, size_t *budget) {
     if (parts->is_object && parts->values > JSON_MEMBERS_MAX)
       return fail(p, JSON_PATCH_TOO_MANY, "The patch would give an object too many fields.");
   }
-  return next_operation(p);
+  return JSON_PATCH_MORE;
+}
+
+static enum json_patch_progress put(struct json_patch *p, size_t *budget) {
+  return place(p, p->operations.value, budget) == JSON_PATCH_FAILED ? JSON_PATCH_FAILED : next_operation(p);
+}
+
+/* The path has led nowhere. If it ended at a missing or null field, "parents" lets it continue in a new
+ * object. */
+static enum json_patch_progress make_parent(struct json_patch *p, size_t *budget) {
+  struct operations *o = &p->operations;
+  struct locator *l = &o->locator;
+  const bool is_field = l->path.depth > 0 && l->path.values[l->path.depth - 1]->parts->is_object;
+  if (!is_a(o->members.parents, JSON_TRUE) || operation_types[o->type].has_from || !is_field ||
+      (l->part != NULL && value_type(l->value) != JSON_NULL))
+    return fail(p, JSON_PATCH_NO_TARGET, l->detail);
+  if (l->path.depth == JSON_DEPTH_MAX)
+    return fail(p, JSON_PATCH_TOO_DEEP, "The document would be nested too deeply.");
+  if (place(p, slice_of("{}"), budget) == JSON_PATCH_FAILED) return JSON_PATCH_FAILED;
+  l->value = &l->part->value;
+  return JSON_PATCH_MORE;
 }
 
 /* Makes the computed text the new value. The tree keeps pointing to it, so it moves into the arena. */
@@ -444,7 +465,7 @@ static enum json_patch_progress find_path(struct json_patch *p, size_t *budget) 
   struct operations *o = &p->operations;
   const enum found found = locator_step(&o->locator, &p->tree, budget);
   if (found == FOUND_MORE) return JSON_PATCH_MORE;
-  if (found == FOUND_NOWHERE) return fail(p, JSON_PATCH_NO_TARGET, o->locator.detail);
+  if (found == FOUND_NOWHERE) return make_parent(p, budget);
   if (o->type == OPERATION_INCREMENT) return increment(p, found == FOUND_VALUE, budget);
   if (o->type == OPERATION_INCLUDE || o->type == OPERATION_EXCLUDE)
     return begin_set_operation(p, found == FOUND_VALUE);

@@ -1,5 +1,6 @@
 /* Patches of JSON documents, on texts: JSON Patch (RFC 6902) with the further operations "increment",
- * "include" and "exclude", and JSON Merge Patch (RFC 7396).
+ * "include" and "exclude", and JSON Merge Patch (RFC 7396). An operation with "parents":true first makes an
+ * object of each missing or null field that its path leads through.
  *
  * The parts of a document that a patch does not touch keep their bytes: spelling of numbers, escapes, order
  * of members, and white space within values. New values have the bytes that they have in the patch.

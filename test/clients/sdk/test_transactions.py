@@ -166,6 +166,7 @@ def test_get_after_a_random_patch_agrees_with_the_node(connect, cluster, name):
         {"op": "remove", "path": ""}, {"op": "replace", "path": "", "value": []}, None,
         {"op": "replace", "path": "", "value": {}}, {"op": "remove", "path": "/id"},
         {"op": "replace", "path": "/id", "value": "other"},
+        *({"op": "add", "path": path, "value": 1, "parents": True} for path in ("/x/y/z", "/z/y", "/t/y", "/a/4/y")),
     ]
     patches = [{"id": "other"}, {"id": None}, *([each] for each in rare)]
     patches += [[operation() for _ in range(chance.randint(1, 2))] for _ in range(100)]

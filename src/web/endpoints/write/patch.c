@@ -139,13 +139,14 @@ static void explain_fault(const struct patcher *p, enum json_patch_kind kind, st
 
 /* Fails if the result is not an object, is too large, or has a different id. */
 static bool copy_result(const struct patcher *p, const struct patch_input *input, struct bytes *document,
-                        struct error *error) {
+                        bool *has_inserted_id, struct error *error) {
   struct parsed_document parsed;
   const struct slice result = json_patch_result(p->patch);
   if (!document_parse(result, document_find_id(result), &parsed, error))
     return error_set(error, PROBLEM_PATCH_NOT_APPLICABLE,
                      "The result of the patch is not a JSON object, so it cannot be stored as a document.");
   const bool keeps_id = !parsed.has_id || slice_equal(slice_of_bytes(&parsed.id), input->id);
+  *has_inserted_id = !parsed.has_id && slice_is(input->document, "{}");
   document->n = 0;
   if (keeps_id) {
     const struct slice text = document_with_id(&parsed, input->id, input->document, document);
@@ -173,10 +174,33 @@ enum json_patch_progress patcher_step(struct patcher *p, const struct exchange *
   assert(p->text_bytes == input->document.n + input->patch.n);
   enum json_patch_progress progress = json_patch_step(p->patch, budget);
   if (progress == JSON_PATCH_MORE) return progress;
+  bool has_inserted_id = false;
   if (progress == JSON_PATCH_FAILED)
     explain_fault(p, input->kind, error);
-  else if (!copy_result(p, input, result, error))
+  else if (!copy_result(p, input, result, &has_inserted_id, error))
     progress = JSON_PATCH_FAILED;
   patcher_close(p);
+  p->has_inserted_id = has_inserted_id;
   return progress;
+}
+
+/* The clients send some merge patches as JSON patches, so this looks only for the words. */
+void patch_explain_violation(struct slice patch, struct error *error) {
+  enum { SEARCHED_BYTES_MAX = 16 * 1024 };
+  if (error->rule == NULL ||
+      (strcmp(error->rule, "required") != 0 && strcmp(error->rule, "dependentRequired") != 0))
+    return;
+  const char *slash = memrchr(error->path, '/', error->path_bytes);
+  const size_t n = smaller_of(patch.n, SEARCHED_BYTES_MAX), used = strlen(error->detail);
+  if (slash == NULL || memmem(patch.at, n, "null", strlen("null")) == NULL ||
+      memmem(patch.at, n, slash + 1, (size_t)(error->path + error->path_bytes - slash - 1)) == NULL)
+    return;
+  struct bytes advice = {0};
+  bytes_append_string(
+      &advice, " In a merge patch, null removes a field. To store null, use setTo(null) in JavaScript, "
+               "set_to(None) in Python, or the JSON patch [{\"op\":\"add\",\"path\":");
+  name_quote((struct slice){error->path, error->path_bytes}, &advice);
+  bytes_append_string(&advice, ",\"value\":null}].");
+  if (used + advice.n < sizeof error->detail) memcpy(error->detail + used, bytes_text(&advice), advice.n + 1);
+  bytes_close(&advice);
 }

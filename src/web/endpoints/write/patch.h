@@ -38,6 +38,7 @@ struct patcher {
   struct reservation memory;
   struct json_patch *patch; /* the patch in progress; NULL while closed; owned */
   size_t text_bytes;        /* size of the document and the patch together */
+  bool has_inserted_id; /* after JSON_PATCH_DONE: neither the document nor the patch has supplied the id */
 };
 
 /* Begins or continues to apply the patch. The input must not change while the patcher is open. With
@@ -51,5 +52,8 @@ enum json_patch_progress patcher_step(struct patcher *, const struct exchange *,
 bool patcher_is_open(const struct patcher *);
 /* Releases the patcher. Does nothing if it is closed. */
 void patcher_close(struct patcher *);
+
+/* Extends the error of a patch whose result lacks a required field, if the patch may have set it to null. */
+void patch_explain_violation(struct slice patch, struct error *);
 
 #endif
