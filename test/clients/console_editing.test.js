@@ -127,6 +127,12 @@ test('a schema is checked, declared, enforced and removed', { timeout: LIMIT_MS 
   await type(page, 'The schema as JSON', withZip('\n{"type": "text"}'));
   await press(page, 'Check the documents');
   await see(page, 'Line 2, character 10');
+  await type(page, 'The schema as JSON', withZip('{"nullable": true}'));
+  await press(page, 'Check the documents');
+  await see(page, 'zip/nullable is ignored');
+  await page.getByLabel('Allow null').check();
+  await see(page, 'It fits the 1 document.');
+  assert.equal(await page.getByText('is ignored').count(), 0);
   await type(page, 'The schema as JSON', withZip('true'));
   await button(page, 'Check the documents').dblclick();
   await see(page, 'It fits the 1 document.');

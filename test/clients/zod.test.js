@@ -1,9 +1,16 @@
-// Goal: with a schema from zod, a node takes exactly the documents that zod takes. The documents are random: good
-// ones, most of which then get one or two small changes. CORACLE_SCHEMA_DOCUMENTS sets their number for each schema.
+// Goal: with a schema from zod, a node takes exactly the documents that zod takes. With the draft-07 of other tools, it
+// takes those that ajv takes. The documents are random: good ones, most of which then get one or two small changes.
+// CORACLE_SCHEMA_DOCUMENTS sets their number for each schema.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import Ajv from '@redocly/ajv';
+import { Type } from '@sinclair/typebox';
+import { toJsonSchema } from '@valibot/to-json-schema';
+import * as v from 'valibot';
 import { z } from 'zod';
+import { zodToJsonSchema } from 'zod-to-json-schema';
+import { z as z3 } from 'zod/v3';
 import { Coracle } from '../../sdk/js/coracle.js';
 import { withCluster } from './lib/cluster.js';
 import { Dice, SEED } from './lib/random.js';
@@ -81,6 +88,42 @@ const MODELS = {
   ],
 };
 
+const Topic3 = z3.lazy(() => z3.object({ name: z3.string().max(5), below: z3.array(Topic3).optional() }));
+const Degrees3 = z3.number().gt(-90).max(90); // Its second use becomes a reference into the tuple.
+const TopicV = v.object({ name: v.pipe(v.string(), v.maxLength(5)), below: v.optional(v.array(v.lazy(() => TopicV))) });
+
+/** The default output of each tool, for the documents of trip(). */
+const DRAFT_7 = {
+  'zod-to-json-schema': zodToJsonSchema(z3.object({
+    place: z3.tuple([Degrees3, Degrees3]).rest(z3.string()),
+    pair: z3.tuple([z3.enum(['car', 'boat']), z3.number().int()]),
+    code: z3.string().regex(/^[a-z]+$/).nullable(),
+    seats: z3.record(z3.union([z3.boolean(), Degrees3])),
+    topic: Topic3,
+  })),
+  valibot: toJsonSchema(v.strictObject({
+    place: v.tupleWithRest([v.pipe(v.number(), v.maxValue(90)), v.number()], v.string()),
+    pair: v.strictTuple([v.picklist(['car', 'boat']), v.pipe(v.number(), v.integer())]),
+    code: v.nullable(v.pipe(v.string(), v.regex(/^[a-z]+$/))),
+    seats: v.record(v.string(), v.union([v.boolean(), v.number()])),
+    topic: TopicV,
+  })),
+  typebox: Type.Object({
+    place: Type.Array(Type.Union([Type.Number({ maximum: 90 }), Type.String()]), { minItems: 2 }),
+    pair: Type.Tuple([Type.Union([Type.Literal('car'), Type.Literal('boat')]), Type.Integer()]),
+    code: Type.Union([Type.String({ pattern: '^[a-z]+$' }), Type.Null()]),
+    seats: Type.Record(Type.String(), Type.Union([Type.Boolean(), Type.Number()])),
+    topic: Type.Recursive((Self) => Type.Object({ name: Type.String(), below: Type.Optional(Type.Array(Self)) })),
+  }),
+};
+const trip = () => ({
+  place: [dice.one([0.5, 90]), 90, ...some(1, word)],
+  pair: [dice.one(['car', 'boat']), dice.below(9)],
+  code: dice.one([word(), null]),
+  seats: { [word()]: dice.one([true, 90]) },
+  topic: topic(2),
+});
+
 /** Returns a value that is nearly this one. */
 function nearly(value) {
   if (dice.chance(15)) return dice.one([null, true, 0, 1.5, '', '7', [], {}]);
@@ -107,10 +150,11 @@ function change(holder) {
 
 const connect = (name) => new Coracle(cluster.leader.url).collection(name);
 
-for (const [name, [schema, make]] of Object.entries(MODELS)) {
-  test(`the node agrees with zod on ${name}`, async (t) => {
+/** `errorOf` returns the other validator's error for a document, or undefined. */
+function compareWith(other, name, schema, make, errorOf) {
+  test(`the node agrees with ${other} on ${name}`, async (t) => {
     const collection = connect(name);
-    await collection.schema(schema);
+    assert.equal((await collection.schema(schema)).warnings, undefined);
     let rejected = 0;
     for (let left = DOCUMENTS; left > 0; left -= BATCH) {
       const documents = Array.from({ length: Math.min(left, BATCH) }, make);
@@ -118,9 +162,9 @@ for (const [name, [schema, make]] of Object.entries(MODELS)) {
       const failures = await collection.addAll(documents).then(() => [], ({ problem }) => problem.failures);
       const byIndex = new Map(failures.map((failure) => [failure.index, failure]));
       for (const [index, document] of documents.entries()) {
-        const [ours, theirs] = [byIndex.get(index), schema.safeParse(document).error];
+        const [ours, theirs] = [byIndex.get(index), errorOf(document)];
         if (ours?.code === (theirs && 'schema_violated')) continue;
-        assert.fail(`Seed ${SEED}: ${JSON.stringify(document)}\nThe node: ${ours?.detail}\nzod: ${theirs?.message}`);
+        assert.fail(`Seed ${SEED}: ${JSON.stringify(document)}\nThe node: ${ours?.detail}\nTheirs: ${theirs?.message}`);
       }
       rejected += failures.length;
       await collection.drop();
@@ -129,6 +173,38 @@ for (const [name, [schema, make]] of Object.entries(MODELS)) {
     assert.ok(rejected > DOCUMENTS / 4 && rejected < (DOCUMENTS * 3) / 4);
   });
 }
+
+for (const [name, [schema, make]] of Object.entries(MODELS)) {
+  compareWith('zod', name, schema, make, (document) => schema.safeParse(document).error);
+}
+for (const [name, schema] of Object.entries(DRAFT_7)) {
+  const validate = new Ajv.default({ strict: false }).compile(schema);
+  compareWith('ajv', name, schema, trip, (document) => (validate(document) ? undefined : validate.errors[0]));
+}
+
+test("zod's patterns keep their flags, or are left out with a warning", async (t) => {
+  const regexes = [/^[-a-c]\x78{1,2}$/i, /^(?<x>[^a-cé])+$/i, /^é\b|^\w$/iu, /^a.[.b]$/s, /^b$/m, /b|x/y];
+  const fields = [
+    ...regexes.map((regex) => z.string().regex(regex)),
+    z.string().regex(/A/i).regex(/x/i).describe('two').nullable(),
+    z.string().includes('b', { position: 2 }),
+    z.ipv6(),
+    z.cidrv6(),
+  ];
+  const texts = ['aX', 'BXx', '-x', '_x', 'É', 'Éa', 'ſ', 'a\nb', 'a\nc', 'b', '::1', '::1.2.3.4', '::1.2.3.4/96', ''];
+  const collection = connect('flags');
+  await collection.schema(z.object({ ...fields }).partial());
+  for (const [n, field] of fields.entries()) {
+    const taken = await Promise.all(texts.map((each) => collection.add({ [n]: each }).then(Boolean, () => false)));
+    assert.deepEqual(texts.filter((_, i) => taken[i]), texts.filter((each) => field.safeParse(each).success));
+  }
+
+  const { mock } = t.mock.method(console, 'warn', () => {});
+  const { warnings } = await connect('emoji').schema(z.object({ text: z.string().regex(/^[\u0080-\uffff]+$/) }));
+  assert.match(warnings[0], /is left out/);
+  assert.ok(mock.calls[0].arguments[0].endsWith(warnings[0]));
+  await connect('emoji').add({ text: '😀' });
+});
 
 test('a zod schema describes its output, and a converted one stays as it is', async () => {
   const collection = connect('converted');
@@ -139,5 +215,5 @@ test('a zod schema describes its output, and a converted one stays as it is', as
   assert.deepEqual([await pathOf({ text: 'a' }), await pathOf({ text: 'a', stars: 1, txet: 'b' })], ['/stars', '/txet']);
   await collection.schema(z.toJSONSchema(Note, { io: 'input' }));
   assert.equal(await pathOf({ text: 'a', txet: 'b' }), 'stored');
-  await assert.rejects(collection.schema((await import('zod/v3')).z.object({})), /does not convert itself/);
+  await assert.rejects(collection.schema(z3.object({})), /does not convert itself/);
 });

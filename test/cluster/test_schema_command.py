@@ -122,3 +122,13 @@ def test_the_documents_pass_their_proposal(schema, fill, name):
     if name == "maps":
         integer = {"type": "integer"}
         assert json.loads(proposal)["properties"] == {"n": integer, "seen": {"type": "object"}, "last": integer}
+
+
+def test_warnings_and_nullable(schema, fill, tmp_path):
+    fill("notes", [{"id": "a", "text": None}])
+    file = tmp_path / "notes.json"
+    file.write_text(json.dumps({"properties": {"text": {"type": "string", "nullable": True}}, "\x1b[2J": 1}))
+    said = schema("notes", "--set", str(file), status=CONFLICT).stderr
+    assert "warning: The keyword at /properties/text/nullable is ignored" in said and "\x1b" not in said
+    assert schema("notes", "--set", str(file), "--nullable").stderr.count("warning") == 1
+    assert "needs --set" in schema("notes", "--nullable", status=USAGE).stderr

@@ -5,6 +5,7 @@ import { query } from './encode.js';
 import { hasCode } from './errors.js';
 import { tooOld } from './matches.js';
 import { FLAG, TIMEOUT, check, checkOptions, isOn, isPlainObject, optionsOf } from './options.js';
+import { correctZodPatterns } from './patterns.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -22,21 +23,23 @@ const DECLARE = optionsOf(
   {
     existing: { takes: "'check' or 'keep'", test: (value) => value === 'check' || value === 'keep' },
     dryRun: FLAG,
+    nullable: FLAG,
     timeoutSeconds: TIMEOUT,
   },
-  'It takes existing, dryRun and timeoutSeconds.', // A dry run with a misspelt option would declare the schema.
+  'It takes existing, dryRun, nullable and timeoutSeconds.', // A misspelt dry run would declare the schema.
 );
 const GET_SCHEMA = optionsOf('getSchema()', {});
 const REMOVE_SCHEMA = optionsOf('removeSchema()', {}, 'It removes the whole schema.');
 
 /** Converts a Standard Schema. Documents are what it puts out: they have its defaults, and no unknown fields.
- *  @param {any} given */
-function jsonSchemaOf(given) {
+ *  @param {any} given @param {string[]} warnings */
+function jsonSchemaOf(given, warnings) {
   // The result of z.toJSONSchema() has a hidden "~standard" too, but is meant as it is.
   if (isPlainObject(given) && !Object.keys(given).includes('~standard')) return given;
   if (!given?.['~standard']) return given;
-  const converter = given['~standard'].jsonSchema;
-  if (converter) return converter.output({ target: 'draft-2020-12' });
+  const { jsonSchema: converter, vendor } = given['~standard'];
+  const forZod = vendor === 'zod' && { libraryOptions: { override: correctZodPatterns(warnings) } };
+  if (converter) return converter.output({ target: 'draft-2020-12', ...forZod });
   throw new TypeError('This schema does not convert itself to JSON Schema. Convert it, as with z.toJSONSchema().');
 }
 
@@ -55,11 +58,23 @@ async function requestSchema(db, collection, method, options, parameters = {}) {
 /** @param {Coracle} db @param {Collection} collection @param {unknown} schema @param {api.SchemaOptions} [options]
  *  @returns {Promise<api.SchemaCheck>} */
 export async function declareSchema(db, collection, schema, options) {
-  const { existing, dryRun, timeoutSeconds = 300, signal } = checkOptions(DECLARE, options);
-  const body = check('The first argument of schema()', SCHEMA, jsonSchemaOf(schema));
+  const { existing, dryRun, nullable, timeoutSeconds = 300, signal } = checkOptions(DECLARE, options);
+  /** @type {string[]} */
+  const warnings = [];
+  const body = check('The first argument of schema()', SCHEMA, jsonSchemaOf(schema, warnings));
   await findCurrentNode(db, collection.name, { signal }); // A node that hangs must not get the long attempt.
   const request = { body, attemptSeconds: timeoutSeconds, signal };
-  return (await requestSchema(db, collection, 'PUT', request, { existing, dry_run: isOn(dryRun) || undefined }))?.body;
+  const parameters = { existing, dry_run: isOn(dryRun) || undefined, nullable: isOn(nullable) || undefined };
+  const warn = (/** @type {{warnings?: string[]} | undefined} */ report) => {
+    warnings.push(...(report?.warnings ?? []));
+    for (const warning of warnings) console.warn(`coracle: schema() of "${collection.name}": ${warning}`);
+  };
+  const reply = await requestSchema(db, collection, 'PUT', request, parameters).catch((error) => {
+    warn(error?.problem); // An ignored "nullable" may be why documents violate the schema.
+    throw error;
+  });
+  warn(reply?.body);
+  return warnings.length > 0 ? { ...reply?.body, warnings } : reply?.body;
 }
 
 /** @param {Coracle} db @param {Collection} collection @param {api.Abortable} [options] */

@@ -7,9 +7,11 @@ from typing import Any, Protocol, TypedDict, Union
 
 from .arguments import _wrong
 from .cluster import _Cluster
-from .errors import CoracleError, Violation
+from .errors import CoracleError, Violation, _log
+from .lists import _find_current_node
 from .matches import _collection_path, _too_old
 from .messages import Reply
+from .patterns import _correct_patterns
 
 
 class _Model(Protocol):
@@ -21,7 +23,14 @@ class _Model(Protocol):
 Schema = Union[Mapping[str, Any], bool, _Model]
 
 
-class SchemaCheck(TypedDict):
+class _SchemaWarnings(TypedDict, total=False):
+    """Pointers to the keywords that check nothing, and a sentence for each part of the schema that is not checked."""
+
+    ignored: list[str]
+    warnings: list[str]
+
+
+class SchemaCheck(_SchemaWarnings):
     """How many existing documents were checked, how many violate the schema, and the first ten of those."""
 
     collection: str
@@ -50,3 +59,20 @@ async def _request_schema(db: _Cluster, collection: str, method: str, query: str
         if error.code != "schema_not_found":
             raise
         return None
+
+
+async def _declare_schema(db: _Cluster, collection: str, schema: object, query: str, seconds: float) -> Any:
+    body = _json_schema(schema)
+    sentences = [] if body is schema else _correct_patterns(body, schema)
+    await _find_current_node(db, collection)  # A node that hangs must not get the long attempt.
+    try:
+        reply = await _request_schema(db, collection, "PUT", query, body=body, attempt_seconds=seconds)
+        check = reply.body if reply else {}
+        sentences += check.get("warnings", [])
+        return {**check, "warnings": sentences} if sentences else check
+    except CoracleError as error:
+        sentences += error.problem.get("warnings", [])  # An ignored "nullable" may be why documents violate it.
+        raise
+    finally:
+        for sentence in sentences:
+            _log.warning('The schema of "%s": %s', collection, sentence)

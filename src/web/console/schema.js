@@ -33,6 +33,8 @@ export class SchemaDialog {
     this.field = new JsonField('The schema as JSON', () => this.showCurl(), read);
     this.field.text.readOnly = true;
     this.field.text.addEventListener('input', () => this.offer(CHECK, '?dry_run=true'));
+    this.nullable = make('input', { type: 'checkbox', onchange: () => this.checkAgain() });
+    this.nullableLabel = make('label', { hidden: true }, this.nullable, ' Allow null where the schema says "nullable"');
     this.result = make('div', { class: 'faults', role: 'status' });
     // The second half of a double click must not declare the schema.
     const onclick = (/** @type {MouseEvent} */ { detail }) => detail < 2 && this.act(() => this.put());
@@ -41,7 +43,7 @@ export class SchemaDialog {
     this.actions = make('footer', { class: 'actions', hidden: true }, this.send, this.remove);
     this.curl = new CurlLine();
     const sides = make('div', { class: 'sides' }, this.field.element);
-    this.window.open(this.about, sides, this.result, this.actions, this.curl.element);
+    this.window.open(this.about, sides, this.result, this.nullableLabel, this.actions, this.curl.element);
     this.showCurl();
     this.act(() => this.load());
   }
@@ -49,7 +51,7 @@ export class SchemaDialog {
   /** @param {() => Promise<void>} work */
   async act(work) {
     if (this.isBusy) return;
-    this.isBusy = true;
+    this.isBusy = this.nullable.disabled = true;
     set(this.send, { 'aria-disabled': true });
     await work().catch((error) => {
       // Only an older node has no such route.
@@ -58,7 +60,7 @@ export class SchemaDialog {
       fill(this.result, make('p', { class: 'wrong' }, text));
     });
     set(this.send, { 'aria-disabled': undefined });
-    this.isBusy = false;
+    this.isBusy = this.nullable.disabled = false;
   }
 
   async load() {
@@ -85,6 +87,10 @@ export class SchemaDialog {
     fill(this.result, ...result);
   }
 
+  fullQuery() {
+    return this.nullable.checked ? `${this.query}${this.query ? '&' : '?'}nullable=true` : this.query;
+  }
+
   json() {
     const schema = this.field.document();
     return schema && compact(schema);
@@ -93,7 +99,7 @@ export class SchemaDialog {
   showCurl() {
     const json = this.field.value === this.opened ? undefined : this.json();
     const url = here().url + this.path;
-    this.curl.show(json === undefined ? curl(url) : curl(url + this.query, { method: 'PUT', json }));
+    this.curl.show(json === undefined ? curl(url) : curl(url + this.fullQuery(), { method: 'PUT', json }));
   }
 
   async put() {
@@ -101,7 +107,7 @@ export class SchemaDialog {
     if (json === undefined) return this.field.goToMistake();
     fill(this.result, 'Checking the documents…');
     try {
-      const check = await (await write('PUT', this.path + query, { json })).json();
+      const check = await (await write('PUT', this.path + this.fullQuery(), { json })).json();
       if (query !== '?dry_run=true') return this.end(`Declared the schema of ${this.collection}.`);
       if (text === this.field.value) this.showCheck(check);
     } catch (error) {
@@ -115,8 +121,9 @@ export class SchemaDialog {
     return undefined;
   }
 
-  /** @param {{checked: number, violations: number, documents: {id: string, detail: string}[]}} check */
-  showCheck({ checked, violations, documents }) {
+  /** @param {{checked: number, violations: number, documents: {id: string, detail: string}[],
+   *    ignored?: string[], warnings?: string[]}} check */
+  showCheck({ checked, violations, documents, ignored = [], warnings = [] }) {
     const { collection } = this;
     const all = counted(checked, 'document');
     // Another window keeps the schema that is being edited. With an opener it inherits the token.
@@ -130,6 +137,8 @@ export class SchemaDialog {
       const summary = make('p', { class: 'wrong' }, `It rejects ${written(violations)} of ${all}. ${advice} `, again);
       this.offer('Declare it anyway', '?existing=keep', summary, list);
     }
+    this.result.prepend(...warnings.map((warning) => make('p', { class: 'warning' }, warning)));
+    if (ignored.some((path) => path.endsWith('/nullable'))) this.nullableLabel.hidden = false;
     this.showCurl();
   }
 

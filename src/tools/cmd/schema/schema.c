@@ -26,7 +26,7 @@ struct schema_options {
   struct option_arguments arguments; /* the collection */
   uint64_t timeout_ms;
   const char *file; /* the value of --set, or NULL */
-  bool dry_run, keep_existing, remove, propose;
+  bool dry_run, keep_existing, nullable, remove, propose;
 };
 
 /* ---- JSON for people ---- */
@@ -185,6 +185,21 @@ static void print_violations(struct slice check) {
   bytes_close(&text);
 }
 
+static void print_warnings(struct slice check) {
+  struct slice warnings, warning;
+  struct bytes text = {0}, shown = {0};
+  if (!json_member(check, "warnings", &warnings) || json_type(warnings) != JSON_ARRAY) return;
+  for (struct json_cursor items = json_open(warnings); json_next_element(&items, &warning);
+       text.n = shown.n = 0) {
+    if (json_type(warning) != JSON_STRING) continue;
+    json_decode(warning, &text);
+    terminal_show(slice_of_bytes(&text), SIZE_MAX, &shown);
+    fprintf(stderr, "coracle schema: warning: %s\n", bytes_text(&shown));
+  }
+  bytes_close(&text);
+  bytes_close(&shown);
+}
+
 /* Prints the node's check of the existing documents, from a success or from a refusal. */
 static enum outcome report_check(struct client *client, const struct schema_options *options) {
   const struct slice check = json_trim(slice_of_bytes(&client->reply.body));
@@ -193,6 +208,7 @@ static enum outcome report_check(struct client *client, const struct schema_opti
   if (!output_is_json(check, JSON_OBJECT) || !read_count(check, "checked", &checked) ||
       !read_count(check, "violations", &violations))
     return fail_on_server(client);
+  print_warnings(check);
   const char *plural = checked == 1 ? "" : "s";
   if (options->client.output == CLIENT_JSON)
     print_json(client, check);
@@ -212,10 +228,14 @@ static enum outcome report_check(struct client *client, const struct schema_opti
 }
 
 static enum outcome set_schema(struct client *client, const struct schema_options *options) {
-  const char *query = options->dry_run ? "?dry_run=true" : options->keep_existing ? "?existing=keep" : "";
-  struct bytes schema = {0};
+  struct bytes query = {0}, schema = {0};
+  bytes_append_string(&query, options->keep_existing ? "?existing=keep" : "?existing=check");
+  if (options->dry_run) bytes_append_string(&query, "&dry_run=true");
+  if (options->nullable) bytes_append_string(&query, "&nullable=true");
   enum outcome outcome = read_schema(client, options->file, &schema);
-  if (outcome == OUTCOME_DONE) outcome = request_schema(client, options, "PUT", query, bytes_text(&schema));
+  if (outcome == OUTCOME_DONE)
+    outcome = request_schema(client, options, "PUT", bytes_text(&query), bytes_text(&schema));
+  bytes_close(&query);
   bytes_close(&schema);
   const bool has_check =
       outcome == OUTCOME_DONE || reply_has_error_code(&client->reply, "documents_violate_schema");
@@ -295,6 +315,8 @@ static bool check_options(const void *values, struct bytes *why) {
     bytes_append_string(why, "--set, --remove and --propose exclude each other");
   else if (options->file == NULL && (options->dry_run || options->keep_existing))
     bytes_append_string(why, "--dry-run and --keep-existing need --set");
+  else if (options->file == NULL && options->nullable)
+    bytes_append_string(why, "--nullable needs --set");
   else if (options->dry_run && options->keep_existing)
     bytes_append_string(why, "--dry-run checks the existing documents, so leave out --keep-existing");
   else
@@ -320,6 +342,7 @@ int schema_command(int argc, char **argv) {
       ACTION_FLAG("dry-run", dry_run, "With --set: only check the existing documents."),
       ACTION_FLAG("keep-existing", keep_existing,
                   "With --set: do not check the existing documents. Each must fit when it is next written."),
+      ACTION_FLAG("nullable", nullable, "With --set: allow null where the schema has OpenAPI's nullable."),
       ACTION_FLAG("remove", remove, "Remove the schema. The documents stay."),
       CLIENT_OPTIONS(struct schema_options),
       TIMEOUT_OPTION(FIELD(timeout_ms)),

@@ -44,6 +44,18 @@ static void assert_same(const struct verdict *a, struct verdict b) {
   bytes_close(&b.words);
 }
 
+/* A declaration stores each valid schema as it is, and any translation is valid JSON. */
+static void assert_declarable(struct slice text, bool is_valid, const uint8_t seed[JSON_SEED_BYTES]) {
+  struct schema *schema = schema_new_translating(text, !is_valid);
+  struct verdict verdict = compile_in_slices(schema, SIZE_MAX);
+  const struct slice translation = schema_translation(schema);
+  struct json_error error;
+  assert(!is_valid || (verdict.result == SCHEMA_VALID && translation.n == 0));
+  assert(is_valid || verdict.result == SCHEMA_INVALID || json_check(translation, seed, &error));
+  bytes_close(&verdict.words);
+  schema_release(schema);
+}
+
 struct verdict verdict_of(struct slice text, struct slice document, size_t slice_units) {
   static const uint8_t seed[JSON_SEED_BYTES] = {2, 7, 1};
   struct json_error error;
@@ -52,6 +64,7 @@ struct verdict verdict_of(struct slice text, struct slice document, size_t slice
   struct verdict verdict = compile_in_slices(schema, SIZE_MAX);
   assert_same(&verdict, compile_in_slices(sliced, slice_units));
   schema_release(sliced);
+  assert_declarable(text, verdict.result == SCHEMA_VALID, seed);
   if (verdict.result == SCHEMA_VALID) {
     /* The second check finds the validator used, and the patterns' cache filled. */
     struct schema_validator *validator = schema_validator_new(seed);
