@@ -4,15 +4,18 @@ The documents are random: good ones, most of which then get one or two small cha
 CORACLE_SCHEMA_DOCUMENTS sets their number, and CORACLE_SCHEMA_SEED the seed. Debian has pydantic 2 from release 13 on.
 """
 
+import contextlib
 import enum
 import json
 import os
 import random
+import re
 import sys
 from collections import Counter
 from datetime import date
 from decimal import Decimal
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Annotated, Literal, Optional, Union
 from uuid import UUID
 
@@ -167,3 +170,42 @@ def test_the_node_agrees_with_pydantic(pydantic, shared_trio):
             orders.drop()
     print(f"pydantic {pydantic.VERSION}: {dict(outcomes)}")
     assert min(outcomes["rejected"], outcomes["stored"]) > DOCUMENTS / 4
+
+
+PATTERNS = [r"^\w+$", r"^[\w\s-]+$", r"^[^\W\d_]+$", r"^\d\D?$", r"\A.\S", r"\bé\B", r"^(?P<x>[]a^])[\s\S]$"]
+TEXTS = ["José", "a b-c", "a\n", "\ra", "٣", "é", "éa", "aéa", "]_", "x²", "e\u0301", "a\x85", "a\x1c", "abc", "😀", ""]
+
+
+def accepted_texts(collection):
+    try:
+        collection.add_all({"name": text} for text in TEXTS)
+    except CoracleError as error:
+        assert {failure["rule"] for failure in error.problem["failures"]} == {"pattern"}
+    return {document["name"] for document in collection.list()}
+
+
+def test_patterns_keep_the_meaning_of_pydantic(pydantic, shared_trio):
+    with Coracle(shared_trio.wait_leader().url) as db:
+        for n, pattern in enumerate([*PATTERNS, "^[[:alpha:][:punct:]]+$", re.compile(r"^\w+$")]):
+            model, valid = pydantic.create_model("Named", name=(str, pydantic.Field(pattern=pattern))), set()
+            for text in TEXTS:
+                with contextlib.suppress(pydantic.ValidationError):
+                    valid.add(model(name=text).name)
+            assert "warnings" not in db[f"rust{n}"].schema(model)
+            assert accepted_texts(db[f"rust{n}"]) == valid, pattern
+
+
+def test_patterns_keep_the_meaning_of_re(shared_trio, caplog):
+    """This needs no pydantic: the model has only the two parts that the client reads."""
+    def model_of(regex):
+        schema = {"properties": {"name": {"type": "string", "pattern": regex.pattern}}}
+        core = {"type": "str", "pattern": regex}
+        return SimpleNamespace(model_json_schema=lambda: schema, __pydantic_core_schema__=core)
+
+    with Coracle(shared_trio.wait_leader().url) as db:
+        for n, regex in enumerate(map(re.compile, PATTERNS)):
+            db[f"re{n}"].schema(model_of(regex))
+            assert accepted_texts(db[f"re{n}"]) == set(filter(regex.search, TEXTS)), regex
+        [warning] = db["flags"].schema(model_of(re.compile("^j", re.IGNORECASE)))["warnings"]
+        assert "/^j/ is left out" in warning and warning in caplog.text
+        assert accepted_texts(db["flags"]) == set(TEXTS)

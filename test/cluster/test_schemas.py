@@ -150,3 +150,35 @@ def test_a_schema_survives_restarts_and_recovery(make_cluster, tmp_path):
     assert node.start().wait_ready().put("b", '{"n":4}').code == "schema_violated"
     assert node.get(SCHEMA).body.decode() == at_least(5)
     assert "\ncoracle_documents 1\n" in node.get("/metrics").body.decode()
+
+
+def test_an_inserted_id_is_an_integer_only_if_the_schema_needs_one(shared_trio):
+    leader = shared_trio.wait_leader()
+
+    def send(method, path, body):
+        return leader.request(method, f"/v1/{path}", json.dumps(body)).json()
+
+    def having(id, **more):
+        return {"properties": {"id": id, "n": {"type": "number"}}, **more}
+
+    integer = {"type": "integer", "maximum": 9}
+    union = {"anyOf": [having(integer), having(integer, required=["m"])]}
+    strings = having({"type": "string", "minLength": 2})
+    for name, schema, kind in (("ints", having(integer), int), ("union", union, int),
+                               ("either", having({"type": ["integer", "string"]}), str), ("strings", strings, str)):
+        send("PUT", f"collections/{name}/schema/current", schema)
+        results = send("POST", "transactions", {"operations": [
+            {"method": "put", "path": f"{name}/-1", "body": {"n": 1, "id": None}},
+            {"method": "patch", "path": f"{name}/-2", "create": True, "body": {}},
+        ]})["results"]
+        documents = [each["body"] for each in results]
+        documents += [send("PUT", f"collections/{name}/-3", {})]
+        documents += [send("PATCH", f"collections/{name}/-4?create=true", {})]
+        assert [each["id"] for each in documents] == [kind(id) for id in (-1, -2, -3, -4)]
+
+    for path, body, expected in (
+        ("ints/5", {"id": "5"}, "/id type"), ("ints/05", {}, "/id type"), ("ints/-0", {}, "/id type"),
+        ("ints/10", {}, "/id maximum"), ("ints/5", {"n": ""}, "/n type"), ("strings/5", {}, "/id minLength"),
+    ):
+        for method, query in (("PUT", ""), ("PATCH", "?create=true")):
+            assert "{path} {rule}".format(**send(method, f"collections/{path}{query}", body)) == expected

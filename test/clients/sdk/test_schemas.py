@@ -108,3 +108,18 @@ def test_schemas_with_released_nodes(connect, name):
     _, fail = methods_of(connect(), name)
     for error in (fail("schema", PRICED), fail("get_schema"), fail("remove_schema")):
         assert error["code"] == "cluster_too_old" and "0.3.0" in error["message"]
+
+
+def test_null_and_missing_objects(connect, name):
+    call, fail = methods_of(connect(), name)
+    schema = {"properties": {"owner": {"type": "string", "nullable": True}}, "required": ["owner"]}
+    check = call("schema", schema)
+    assert check["ignored"] == ["/properties/owner/nullable"] and len(check["warnings"]) == 1
+    assert "warnings" not in call("schema", schema, nullable=True)
+    assert "setTo" not in fail("patch", "a", {"other": None}, create=True)["message"]
+    made = call("patch", "a", {"owner": "x", "stats": {"views": increment(1)}, "seen": {"by": "y"}}, create=True)
+    assert made == {"id": "a", "owner": "x", "stats": {"views": 1}, "seen": {"by": "y"}}
+    for patch in ({"owner": None}, {"owner": None, "n": increment(1)}):
+        for method, target in (("patch", "a"), ("patch_all", {"owner": "x"})):
+            assert "setTo(null)" in fail(method, target, patch)["message"]
+    assert call("patch", "a", {"owner": {"$setTo": None}, "seen": {"$setTo": {}}}) == dict(made, owner=None, seen={})
