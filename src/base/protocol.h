@@ -66,6 +66,7 @@ enum {
   PROTOCOL_SEARCH = 12,         /* commands and snapshots hold search declarations */
 
   PROTOCOL_LARGE_TRANSACTIONS = 12, /* a transaction can have more than 128 operations */
+  PROTOCOL_NULLABLE = 12,           /* the declaration of a schema takes the parameter nullable */
 
   PROTOCOL_VERSION = 12, /* the protocol version of this build */
   /* A new cluster starts at PROTOCOL_VERSION, or at this version if one of its first voters is older. */

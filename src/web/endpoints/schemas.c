@@ -42,6 +42,7 @@ bool schema_change_validate(struct exchange *x) {
   /* Other forwarded writes must not wait while the documents are read. */
   x->call->forwards_alone = x->route->method == HTTP_PUT_;
   return require_leader_version(x, PROTOCOL_SCHEMAS, "schemas") &&
+         (!parameter_is_given(x, "nullable") || require_leader_version(x, PROTOCOL_NULLABLE, "nullable")) &&
          preconditions_require_none(x, "A schema has no ETag; leave If-Match and If-None-Match out.");
 }
 

@@ -112,7 +112,7 @@ static bool retype_id(struct bytes *text, struct command *put, enum json_type ty
   const struct slice old = document_find_id(put->body);
   const size_t before = (size_t)(old.at - put->body.at);
   struct bytes retyped = {0};
-  assert(put->body.at == (const char *)text->data);
+  assert(old.at != NULL && put->body.at == (const char *)text->data);
   if (json_type(old) == type) return false;
   bytes_reserve(&retyped, text->n + sizeof "\"\"");
   bytes_append(&retyped, text->data, before);
