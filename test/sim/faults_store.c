@@ -19,7 +19,8 @@ static void vary_command(const struct replica *leader, struct command *command) 
   if (choice == 1 && declares) command->type = COMMAND_DECLARE_CASELESS_ORDER;
   if (choice == 2) {
     command->type = declares ? COMMAND_DECLARE_SEARCH : COMMAND_REMOVE_SEARCH;
-    if (declares) command->body = slice_of("{\"fields\":{\"v\":1},\"language\":\"none\"}");
+    /* The field is a JSON pointer, since the model would take "v":1 for the value of a client. */
+    if (declares) command->body = slice_of("{\"fields\":{\"/v\":1},\"language\":\"none\"}");
   }
 }
 
