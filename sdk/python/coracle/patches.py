@@ -9,6 +9,7 @@ from typing import Any, NamedTuple, Union
 
 from .arguments import Number, _wrong
 from .errors import Document
+from .models import _dump_model, _is_model
 from .values import _Change, _kind_of, _stringify
 
 Patch = Union[Mapping[str, Any], Sequence[Mapping[str, Any]]]
@@ -86,6 +87,8 @@ class _EncodedPatch:
         nested = {"parents": True} if len(steps) > 1 else {}  # Nodes before 0.4.0 need the objects to exist.
         if _kind_of(value) == "change":
             yield {**value.operation, "path": _pointer(steps), **nested}
+        elif _is_model(type(value)):
+            yield from self._operations(_dump_model(value), steps)
         elif isinstance(value, Mapping):
             for field, inner in value.items():
                 name = _field_name(field)
