@@ -252,7 +252,7 @@ export interface SearchDeclaration {
 
 // ---- Schemas ----
 
-/** A JSON Schema of draft 2020-12. */
+/** A JSON Schema of draft 4 or later. */
 export type JsonSchema = { readonly [keyword: string]: unknown } | boolean;
 /** A schema that converts itself, such as one of zod 4.2 or later. Documents must fit its output. */
 export interface StandardJsonSchema {
@@ -262,6 +262,8 @@ export interface StandardJsonSchema {
 export interface SchemaOptions extends Abortable {
   /** With `'keep'`, existing documents are not checked. Each must fit when it is next written. */
   existing?: 'check' | 'keep';
+  /** Allow `null` where the schema has OpenAPI's `nullable: true`. */
+  nullable?: boolean;
   /** Only check the existing documents. Violations are then a result, not an error. */
   dryRun?: boolean;
   /** How long to wait for the response. The default is 300. */
@@ -276,6 +278,10 @@ export interface SchemaCheck {
   violations: number;
   /** The first ten of them. */
   documents: (Violation & { id: string })[];
+  /** JSON pointers to the keywords that check nothing. */
+  ignored?: string[];
+  /** An explanation for each part of the schema that is not checked. `schema()` prints them too. */
+  warnings?: string[];
 }
 
 export interface Violation {
@@ -308,6 +314,8 @@ export function increment(value?: Numeric, bounds?: Bounds): Change<'number'>;
 export function include<const V>(value: V): Change<V[]>;
 /** Removes the value from an array. */
 export function exclude<const V>(value: V): Change<V[]>;
+/** Stores exactly this value: `null` does not remove the field, and an object is not merged. */
+export function setTo<V>(value: V): Change<{ to: V }>;
 /** Returns `changes` if it is an object, and throws a TypeError otherwise. Pass a user's patch through it, since an
  *  array would run as a JSON patch, which can set any field. */
 export function mergePatch<P extends object>(changes: P): P;
@@ -315,7 +323,7 @@ export function mergePatch<P extends object>(changes: P): P;
 /** New values of fields, where `null` removes a field and objects are merged; or the operations of a JSON patch. */
 export type Patch<T> = Merge<T> | readonly Operation[];
 export type Operation = { op: string; path: string; [field: string]: unknown };
-type Merge<T> = { [K in keyof T]?: NewValue<NonNullable<T[K]>> | null | undefined };
+type Merge<T> = { [K in keyof T]?: NewValue<NonNullable<T[K]>> | Change<{ to: T[K] }> | null | undefined };
 type NewValue<V> = V extends Numeric ? V | Change<'number'>
   : V extends readonly (infer Element)[] ? V | Change<Element[]>
   : V extends Date ? V

@@ -18,7 +18,7 @@ from .lists import Changes
 from .live import Window as Window  # noqa: F401
 from .lock import AsyncLock, Lock
 from .messages import Reply
-from .patches import Patch as Patch, exclude, include, increment, merge_patch  # noqa: F401
+from .patches import Patch as Patch, exclude, include, increment, merge_patch, set_to as set_to  # noqa: F401
 from .queries import Collation as Collation, Expand as Expand, Page, Row as Row, T as T  # noqa: F401
 from .queries import CursorPage as CursorPage, Scored as Scored, Words as Words  # noqa: F401
 from .reads import Read as Read, View as View  # noqa: F401

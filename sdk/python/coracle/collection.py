@@ -36,7 +36,7 @@ from .queries import (
     _groups_query, _list_query, _loader, _matches, _matches_to_change, _Named, _order, _Query, _ranked,
 )
 from .reads import _explain, _read_together
-from .schemas import Schema, SchemaCheck, _json_schema, _request_schema
+from .schemas import Schema, SchemaCheck, _declare_schema, _request_schema
 from .signatures import _First, _Get, _Later, _List, _Paginate, _Stream
 from .turns import _Turn
 
@@ -428,17 +428,16 @@ class _Collection(_Named[_D]):
     @_call
     async def schema(
         self, schema: Schema, *, existing: Literal["check", "keep"] = "check", dry_run: bool = False,
-        timeout_seconds: float = 300,
+        nullable: bool = False, timeout_seconds: float = 300,
     ) -> SchemaCheck:
         """Declares the JSON Schema, or pydantic model, that all later writes must fit. If existing documents violate
-        it, this raises documents_violate_schema, unless `existing` is "keep". A dry run only checks them."""
+        it, this raises documents_violate_schema, unless `existing` is "keep". A dry run only checks them. `nullable`
+        allows None where the schema has that keyword of OpenAPI."""
         if existing not in ("check", "keep"):
             raise _wrong("existing", existing, '"check" or "keep"')
-        query = _query(existing=existing, dry_run=_flag("dry_run", dry_run) or None)
-        body, seconds = _json_schema(schema), _timeout("timeout_seconds", timeout_seconds)
-        await _find_current_node(self._db, self.name)  # A node that hangs must not get the long attempt.
-        reply = await _request_schema(self._db, self.name, "PUT", query, body=body, attempt_seconds=seconds)
-        return cast(SchemaCheck, reply and reply.body)
+        flags = {"dry_run": _flag("dry_run", dry_run) or None, "nullable": _flag("nullable", nullable) or None}
+        query, seconds = _query(existing=existing, **flags), _timeout("timeout_seconds", timeout_seconds)
+        return cast(SchemaCheck, await _declare_schema(self._db, self.name, schema, query, seconds))
 
     @_call
     async def get_schema(self) -> Document | bool | None:

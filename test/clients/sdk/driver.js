@@ -5,12 +5,13 @@ import { createInterface } from 'node:readline';
 
 // conftest.py names the joined file, since the tests in JavaScript have the sources.
 const client = process.env.CORACLE_CLIENT_JS ?? '../../../sdk/js/coracle.js';
-const { Coracle, CoracleError, ExactNumber, exclude, include, increment } = await import(client);
+const { Coracle, CoracleError, ExactNumber, exclude, include, increment, setTo } = await import(client);
 
 const VALUES = {
   $increment: ([value, bounds]) => increment(value, bounds),
   $include: include,
   $exclude: exclude,
+  $setTo: setTo,
   $exact: (text) => (text.includes('.') ? new ExactNumber(text) : BigInt(text)),
   $date: (text) => new Date(text),
   $undefined: () => undefined,

@@ -37,6 +37,7 @@ VALUES = {
     "$increment": lambda given: increment(given[0], **given[1]),
     "$include": include,
     "$exclude": exclude,
+    "$setTo": lambda value: coracle.set_to(value),
     "$exact": lambda text: Decimal(text) if "." in text else int(text),
     "$date": date.fromisoformat,
     "$time": datetime.fromisoformat,

@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import {
   type Collection, Conflict, Coracle, type CoracleError, type Filter, type ListOptions, type Patch, exclude, include,
-  increment, mergePatch,
+  increment, mergePatch, setTo,
 } from '../../../sdk/js/coracle.js';
 
 interface Ticket {
@@ -192,6 +192,9 @@ orders.schema();
 orders.schema({}, { existing: 'merge' });
 
 export async function patchFromUser(users: Collection<{ name: string; role: 'guest' | 'admin' }>, body: any) {
+  await users.patch('ada', { role: setTo('guest') });
+  // @ts-expect-error: the name cannot be null
+  await users.patch('ada', { name: setTo(null) });
   await users.patch('ada', mergePatch(body));
   await users.patch('ada', mergePatch({ role: 'guest' }));
   // @ts-expect-error
