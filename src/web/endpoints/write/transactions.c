@@ -57,6 +57,7 @@ struct operation {
   struct command command;       /* points into the request text, `names`, `document` and `patched` */
   struct bytes names;           /* the collection name followed by the id; owned */
   struct new_document document; /* the document of a put or post */
+  enum id_choice id_choice;
   uint16_t same_bucket;         /* 1 + the index of the previous write in its bucket, or 0 */
 
   bool is_patch;                /* if so, the precondition in `command` is checked against `base` */
@@ -225,6 +226,7 @@ static bool read_operation_body(struct exchange *x, struct slice value, enum met
     return false;
   op->command.id = op->document.id;
   op->command.body = op->document.text;
+  if (op->document.storage.n > 0) op->id_choice = ID_INSERTED;
   return true;
 }
 
@@ -660,8 +662,12 @@ static enum api_action propose(struct exchange *x, struct transaction *c, struct
 }
 
 /* A schema that is not applied yet may never be committed, so a refusal waits for it. */
-static enum api_action refuse_violation(struct exchange *x, struct transaction *c, const struct operation *op,
+static enum api_action refuse_violation(struct exchange *x, struct transaction *c, struct operation *op,
                                         struct error *error) {
+  struct bytes *text = c->is_transaction ? &op->document.storage : &c->text;
+  if (op->is_patch) text = &op->patched;
+  if (document_try_other_id(&op->id_choice, text, &op->command, error)) return API_WORKING;
+  if (op->is_patch) patch_explain_violation(op->patch, error);
   const struct document_version schema = replica_newest_schema(x->replica, op->command.collection);
   if (!schema.is_pending) return refuse_operation(x, c, op->position, error);
   c->blocking_index = schema.revision;
@@ -716,6 +722,7 @@ static enum api_action apply_patches(struct exchange *x, struct transaction *c, 
       return error.problem == PROBLEM_BUSY ? respond_error(&x->response, &error)
                                            : refuse_operation(x, c, op->position, &error);
     op->command.body = slice_of_bytes(&op->patched);
+    op->id_choice = c->patcher.has_inserted_id ? ID_INSERTED : ID_GIVEN;
     c->patched_bytes += op->command.body.n; /* all results must fit into one log entry */
     if (c->patched_bytes > CORACLE_RAFT_ENTRY_BYTES_MAX) return refuse_too_large(x, c);
   }
@@ -925,6 +932,7 @@ static struct transaction *single_write_new(struct exchange *x, const struct com
 enum api_action transaction_begin_put(struct exchange *x, const struct command *command) {
   struct transaction *c = single_write_new(x, command, command->body);
   c->operations[0].command.body = slice_of_bytes(&c->text);
+  if (x->body_id.at == NULL || json_type(x->body_id) == JSON_NULL) c->operations[0].id_choice = ID_INSERTED;
   return job_begin(x, &c->job, &change_type);
 }
 

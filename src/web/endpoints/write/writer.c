@@ -110,6 +110,7 @@ static enum writer_status check_write(struct bulk_writer *w, struct exchange *x,
   make_command(write, &command);
   const enum schema_result checked = conformance_step(&w->conformance, x, &command, budget, error);
   if (checked == SCHEMA_MORE) return WRITER_MORE;
+  if (checked == SCHEMA_INVALID && write->kind == WRITE_PATCH) patch_explain_violation(write->text, error);
   if (checked == SCHEMA_INVALID) return WRITER_VIOLATION;
 
   uint64_t growth_bytes = w->growth_bytes;

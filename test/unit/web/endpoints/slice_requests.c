@@ -195,6 +195,7 @@ static const struct slice_request changes_by_filter[] = {
     {200, "PATCH", ITEMS "?n:gt=6&limit=all", JSON MINIMAL, "{\"late\":\"$JSON\"}"},
     {409, "PATCH", ITEMS "?n:gt=0&sort=n&limit=all", JSON,
      "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":1,\"max\":8}]"},
+    {200, "DELETE", ITEMS "?filter=body&limit=2", JSON, "{$SPACE\"filter\":{\"title\":\"none\"}}"},
     {200, "PATCH", ITEMS "?filter=body&sort=title&collation=caseless&limit=2", JSON,
      "{\"filter\":{\"notes\":{\"any\":{\"contains\":\"note\"}}},\"patch\":{" LARGE "}}"},
     {200, "DELETE", ITEMS "?filter={\"$not\":{\"n\":{\"gt\":1}}}&sort=title&collation=caseless&limit=1", NULL,
@@ -276,6 +277,7 @@ static const struct slice_request imports[] = {
 
 static const struct slice_request schemas[] = {
     {200, "PUT", SCHEMA "?dry_run=true", JSON, TEXTS("8")},
+    {200, "PUT", SCHEMA "?dry_run=true&nullable=true", JSON, "{$SPACE\"nullable\":true,\"tpye\":1}"},
     {409, "PUT", SCHEMA "?existing=check", JSON, TEXTS("8")},
     {400, "PUT", SCHEMA, JSON, "{$SPACE\"properties\":{\"n\":{\"maximum\":\"$JSON\"}}}"},
     {201, "PUT", SCHEMA "?existing=check&wait_ms=5", "Content-Type: application/schema+json\r\n",
