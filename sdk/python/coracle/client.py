@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from typing import Any, Generic, TypeVar, overload
 
@@ -16,7 +16,7 @@ from .jobs import AsyncQueue, Queue, _Queue
 from .lock import _L, AsyncLock, Lock, _wait_for_lock
 from .messages import Reply
 from .pipelines import _Pipelines
-from .queries import _D, T
+from .queries import T
 from .reads import View, _read_together
 from .runtime import _Tasks, _Threads
 from .signatures import _AsyncReadTogether, _Later, _ReadTogether
@@ -24,6 +24,7 @@ from .sockets import _Sockets
 from .transaction import AsyncTransaction, Transaction, _run_transaction, _Transaction
 
 _Q = TypeVar("_Q", bound=_Queue[Any])
+_Shape = TypeVar("_Shape", bound=Mapping[str, Any])
 
 
 class _Client(_Cluster, Generic[_L, _Q]):
@@ -118,10 +119,10 @@ class Coracle(_Client[Lock, Queue], _Blocking):
     def collection(self, name: Id) -> Collection[Document]: ...
 
     @overload
-    def collection(self, name: Id, shape: type[T]) -> Collection[T]: ...
+    def collection(self, name: Id, shape: type[_Shape]) -> Collection[_Shape]: ...
 
     @overload
-    def collection(self, name: Id, *, model: type[_D]) -> Collection[_D]: ...
+    def collection(self, name: Id, *, model: type[T]) -> Collection[T]: ...
 
     def collection(self, name: Id, shape: object = None, *, model: type[Any] | None = None) -> Collection[Any]:
         """Like db[name]. With a TypedDict as `shape`, a type checker knows the documents' fields. With a dataclass or
@@ -167,10 +168,10 @@ class AsyncCoracle(_Client[AsyncLock, AsyncQueue], _Awaiting):
     def collection(self, name: Id) -> AsyncCollection[Document]: ...
 
     @overload
-    def collection(self, name: Id, shape: type[T]) -> AsyncCollection[T]: ...
+    def collection(self, name: Id, shape: type[_Shape]) -> AsyncCollection[_Shape]: ...
 
     @overload
-    def collection(self, name: Id, *, model: type[_D]) -> AsyncCollection[_D]: ...
+    def collection(self, name: Id, *, model: type[T]) -> AsyncCollection[T]: ...
 
     def collection(self, name: Id, shape: object = None, *, model: type[Any] | None = None) -> AsyncCollection[Any]:
         """Like db[name]. With a TypedDict as `shape`, a type checker knows the documents' fields. With a dataclass or

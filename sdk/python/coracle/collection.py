@@ -32,7 +32,7 @@ from .messages import Reply
 from .models import _is_model, _load_document, _merge_edits
 from .patches import Patch, _EncodedPatch, _pointer
 from .queries import (
-    _D, Collation, CursorPage, Expand, Page, Row, Scored, Words, _count_query, _document_path, _first_query,
+    Collation, CursorPage, Expand, Page, Row, Scored, T, Words, _count_query, _document_path, _first_query,
     _groups_query, _list_query, _loader, _matches, _matches_to_change, _Named, _order, _Query, _ranked,
 )
 from .reads import _explain, _read_together
@@ -41,18 +41,18 @@ from .signatures import _First, _Get, _Later, _List, _Paginate, _Stream
 from .turns import _Turn
 
 
-class _Collection(_Named[_D]):
+class _Collection(_Named[T]):
     """Here `list` is a method, so the type is spelt `builtins.list`."""
 
-    def __init__(self, db: _Cluster, name: Id, model: type[_D] | None = None) -> None:
+    def __init__(self, db: _Cluster, name: Id, model: type[T] | None = None) -> None:
         if model is not None and not _is_model(model):
             raise _wrong("model", model, "a dataclass or a pydantic model. A TypedDict is the second argument")
         self._db, self._model = db, model
         self.name = _name(name)
         self._path = _collection_path(name)
 
-    def _load(self, document: object) -> _D:
-        return cast(_D, _load_document(self._model, document))
+    def _load(self, document: object) -> T:
+        return cast(T, _load_document(self._model, document))
 
     # ---- One document
 
@@ -65,12 +65,12 @@ class _Collection(_Named[_D]):
         return None if reply is None else self._load(reply.body)
 
     @_call
-    async def get_many(self, ids: Iterable[Id]) -> builtins.list[_D | None]:
+    async def get_many(self, ids: Iterable[Id]) -> builtins.list[T | None]:
         """Returns the document of each id, or None in its place. It takes any number of ids."""
         return await _get_by_ids(self._db, self, ids, lambda query: _Pages(self._db, query).all())
 
     @_call
-    async def read(self, id: Id) -> tuple[_D, int] | None:
+    async def read(self, id: Id) -> tuple[T, int] | None:
         """Returns the document and its revision, for `if_revision`."""
         reply = await self._get(id)
         return None if reply is None else (self._load(reply.body), reply.revision)
@@ -90,7 +90,7 @@ class _Collection(_Named[_D]):
             return None
 
     @_call
-    async def add(self, document: _D, *, expires_in: int | None = None) -> _D:
+    async def add(self, document: T, *, expires_in: int | None = None) -> T:
         """Stores a new document, and returns it. The cluster makes an id if it has none."""
         body = _document(document)
         reply = await self._db._request("POST", self._path + _query(**_write_options(expires_in)), body)
@@ -102,13 +102,13 @@ class _Collection(_Named[_D]):
 
     @_call
     async def put(
-        self, id: Id, document: _D, *, expires_in: Expiry = None, renew: bool | None = None,
+        self, id: Id, document: T, *, expires_in: Expiry = None, renew: bool | None = None,
         if_revision: int | None = None, if_missing: bool = False,
-    ) -> _D:
+    ) -> T:
         """Creates or replaces the document. Without `expires_in`, it becomes permanent."""
         return await self._put(id, document, _write_options(expires_in, renew), _conditions(if_revision, if_missing))
 
-    async def _put(self, id: Id, document: object, options: Document, conditions: dict[str, str]) -> _D:
+    async def _put(self, id: Id, document: object, options: Document, conditions: dict[str, str]) -> T:
         path = f"{self._path}/{_segment(id)}{_query(**options) if options else ''}"
         body = _document(document)
         reply = await self._db._request("PUT", path, body, headers=conditions)
@@ -118,7 +118,7 @@ class _Collection(_Named[_D]):
     async def patch(
         self, id: Id, changes: Patch, *, create: bool = False, expires_in: Expiry = None, renew: bool | None = None,
         if_revision: int | None = None,
-    ) -> _D | None:
+    ) -> T | None:
         """Sets fields; None removes one. Returns the patched document, or None if the response was lost and that
         version is gone already."""
         path = f"{self._path}/{_segment(id)}{_query(**_write_options(expires_in, renew, create))}"
@@ -141,9 +141,9 @@ class _Collection(_Named[_D]):
 
     @_call
     async def update(
-        self, id: Id, change: Callable[[_D], _D | Awaitable[_D]], *, expires_in: Expiry = "keep",
+        self, id: Id, change: Callable[[T], T | Awaitable[T]], *, expires_in: Expiry = "keep",
         renew: bool | None = None,
-    ) -> _D:
+    ) -> T:
         """Replaces the document by the result of `change`, which runs again if another write came in between."""
         options = _write_options(expires_in, renew)
         _function("The second argument of update()", change, self._db)
@@ -162,7 +162,7 @@ class _Collection(_Named[_D]):
                     if error.code != "precondition_failed" or not await turn.after_conflict(key, [], key):
                         raise
 
-    async def _changed(self, stored: Document, change: Callable[[_D], object]) -> object:
+    async def _changed(self, stored: Document, change: Callable[[T], object]) -> object:
         """Returns the document that update() stores. It keeps the fields that a model does not know."""
         old = self._load(copy.deepcopy(stored) if self._model else stored)
         before = _document(old)
@@ -275,7 +275,7 @@ class _Collection(_Named[_D]):
     def live(
         self, filter: Filter | None = None, *, fields: Fields = None, q: str | None = None, search: Fields = None,
         window: Window | None = None,
-    ) -> AsyncIterator[builtins.list[_D]]:
+    ) -> AsyncIterator[builtins.list[T]]:
         """Yields all matching documents in the order of their ids, or those of the window, now and after each change.
         Outages are logged."""
         query = _matches(self._db, self, filter, q, search, fields=_fields("fields", fields))
@@ -287,7 +287,7 @@ class _Collection(_Named[_D]):
 
     @_call
     async def add_all(
-        self, documents: Iterable[_D], *, expires_in: int | None = None,
+        self, documents: Iterable[T], *, expires_in: int | None = None,
         existing: Literal["replace", "merge"] | None = None,
     ) -> builtins.list[str | int]:
         """Stores the documents, and returns their ids. This is no transaction: if some are refused, the others are
@@ -346,14 +346,14 @@ class _Collection(_Named[_D]):
     async def claim(
         self, filter: Filter, changes: Patch, *, sort: Fields = None, collation: Collation = None, q: str | None = None,
         search: Fields = None, expires_in: Expiry = None, renew: bool | None = None,
-    ) -> tuple[_D, int] | None:
+    ) -> tuple[T, int] | None:
         """Patches the first matching document that no other client is about to change. Returns it with its revision,
         or None if nothing matches."""
         query = _matches_to_change(self._db, self.name, filter, q, search, sort, collation)
         query = query.with_parameters(limit=1, **_write_options(expires_in, renew))
         return await _send_change(query, await self._checked_body(query, _EncodedPatch(changes)), self._send_claim)
 
-    async def _send_claim(self, path: str, body: object) -> tuple[_D, int] | None:
+    async def _send_claim(self, path: str, body: object) -> tuple[T, int] | None:
         key = {"Idempotency-Key": os.urandom(16).hex()}
         deadline, failures = time.monotonic() + self._db.retry_seconds, 0
         while True:  # request() would repeat it too, but would not tell that it has.
@@ -451,21 +451,21 @@ class _Collection(_Named[_D]):
         return await _request_schema(self._db, self.name, "DELETE") is not None
 
 
-class Collection(_Collection[_D], _Blocking):
+class Collection(_Collection[T], _Blocking):
     """The documents of one collection. Get it with db[name]."""
 
-    get: _Get[_D | None, Row[_D] | None]  # type: ignore[assignment]
-    list: _List[Iterator[_D], Iterator[Row[_D]], Iterator[Scored[_D]]]  # type: ignore[assignment]
-    page: _List[Page[_D], Page[Row[_D]], Page[Scored[_D]]]  # type: ignore[assignment]
-    paginate: _Paginate[CursorPage[_D], CursorPage[Row[_D]]]  # type: ignore[assignment]
-    first: _First[_D | None, Row[_D] | None]  # type: ignore[assignment]
+    get: _Get[T | None, Row[T] | None]  # type: ignore[assignment]
+    list: _List[Iterator[T], Iterator[Row[T]], Iterator[Scored[T]]]  # type: ignore[assignment]
+    page: _List[Page[T], Page[Row[T]], Page[Scored[T]]]  # type: ignore[assignment]
+    paginate: _Paginate[CursorPage[T], CursorPage[Row[T]]]  # type: ignore[assignment]
+    first: _First[T | None, Row[T] | None]  # type: ignore[assignment]
 
 
-class AsyncCollection(_Collection[_D], _Awaiting):
+class AsyncCollection(_Collection[T], _Awaiting):
     """A Collection whose calls are awaited, and whose lists are read with `async for`."""
 
-    get: _Get[_Later[_D | None], _Later[Row[_D] | None]]  # type: ignore[assignment]
-    list: _List[_Stream[_D], _Stream[Row[_D]], _Stream[Scored[_D]]]  # type: ignore[assignment]
-    page: _List[_Later[Page[_D]], _Later[Page[Row[_D]]], _Later[Page[Scored[_D]]]]  # type: ignore[assignment]
-    paginate: _Paginate[_Later[CursorPage[_D]], _Later[CursorPage[Row[_D]]]]  # type: ignore[assignment]
-    first: _First[_Later[_D | None], _Later[Row[_D] | None]]  # type: ignore[assignment]
+    get: _Get[_Later[T | None], _Later[Row[T] | None]]  # type: ignore[assignment]
+    list: _List[_Stream[T], _Stream[Row[T]], _Stream[Scored[T]]]  # type: ignore[assignment]
+    page: _List[_Later[Page[T]], _Later[Page[Row[T]]], _Later[Page[Scored[T]]]]  # type: ignore[assignment]
+    paginate: _Paginate[_Later[CursorPage[T]], _Later[CursorPage[Row[T]]]]  # type: ignore[assignment]
+    first: _First[_Later[T | None], _Later[Row[T] | None]]  # type: ignore[assignment]

@@ -16,13 +16,12 @@ from .guards import _check_change
 from .models import _load_document
 from .values import _kind_of, _stringify
 
-T = TypeVar("T", bound=Mapping[str, Any])  # a document as a dict
-_D = TypeVar("_D")  # a document as a dict or a model
+T = TypeVar("T", bound=Any)  # A dict or a model. With this bound, generic code may still read fields of a T.
 
 _WHERE_BYTES_MAX = 4096  # A read has 8 KiB for all but its `filter`.
 
 
-class _Named(Generic[_D]):
+class _Named(Generic[T]):
     """A collection of either client."""
 
     _coracle_kind = "collection"
@@ -39,16 +38,16 @@ if TYPE_CHECKING:
         documents: list[_R]
         total: int
 
-    class Row(NamedTuple, Generic[_D]):
-        document: _D
+    class Row(NamedTuple, Generic[T]):
+        document: T
         expanded: Document
 
     class CursorPage(NamedTuple, Generic[_R]):
         documents: list[_R]
         next: str | None
 
-    class Scored(NamedTuple, Generic[_D]):
-        document: _D
+    class Scored(NamedTuple, Generic[T]):
+        document: T
         score: float
         expanded: Document
 else:

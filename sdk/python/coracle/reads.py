@@ -14,7 +14,7 @@ from .filters import Filter
 from .lists import _Pages
 from .matches import _send_reads
 from .queries import (
-    _D, Collation, Expand, Page, Row, Scored, Words, _count_query, _document_path, _encode_expand, _groups_query,
+    Collation, Expand, Page, Row, Scored, T, Words, _count_query, _document_path, _encode_expand, _groups_query,
     _list_query, _load, _load_row, _Named, _Query, _ranked, _Source,
 )
 
@@ -39,9 +39,9 @@ class View:
         self._db = db
 
     @overload
-    def get(self, collection: _Named[_D], id: Id, *, expand: None = None) -> Read[_D | None]: ...
+    def get(self, collection: _Named[T], id: Id, *, expand: None = None) -> Read[T | None]: ...
     @overload
-    def get(self, collection: _Named[_D], id: Id, *, expand: Expand) -> Read[Row[_D] | None]: ...
+    def get(self, collection: _Named[T], id: Id, *, expand: Expand) -> Read[Row[T] | None]: ...
     @overload
     def get(self, collection: Id, id: Id, *, expand: None = None) -> Read[Document | None]: ...
     @overload
@@ -56,25 +56,25 @@ class View:
 
     @overload
     def page(
-        self, collection: _Named[_D], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int = 100, offset: int | None = None, fields: Fields = None, expand: None = None, q: str | None = None,
         search: Fields = None, match: str | None = None, words: Words = None,
-    ) -> Read[Page[_D]]: ...
+    ) -> Read[Page[T]]: ...
 
     @overload
     def page(
-        self, collection: _Named[_D], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int = 100, offset: int | None = None, fields: Fields = None, expand: Expand, q: str | None = None,
         search: Fields = None, match: str | None = None, words: Words = None,
-    ) -> Read[Page[Row[_D]]]: ...
+    ) -> Read[Page[Row[T]]]: ...
 
     @overload
     def page(
-        self, collection: _Named[_D], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int = 100, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
         q: str | None = None, search: Fields = None, match: str | None = None, words: Words = None,
         with_score: Literal[True],
-    ) -> Read[Page[Scored[_D]]]: ...
+    ) -> Read[Page[Scored[T]]]: ...
 
     @overload
     def page(

@@ -10,7 +10,7 @@ from .arguments import Fields, Id
 from .calls import _R
 from .errors import Document
 from .filters import Filter
-from .queries import _D, Collation, Expand, Row, Words, _Named
+from .queries import Collation, Expand, Row, T, Words, _Named
 from .reads import Read, View
 
 _Plain = TypeVar("_Plain", covariant=True)
@@ -91,21 +91,21 @@ class _Paginate(Protocol[_Plain, _Expanded]):
 
 class _TransactionGet(Protocol):
     @overload
-    def __call__(self, collection: _Named[_D], id: Id) -> _D | None: ...
+    def __call__(self, collection: _Named[T], id: Id) -> T | None: ...
     @overload
     def __call__(self, collection: Id, id: Id) -> Document | None: ...
 
 
 class _AsyncTransactionGet(Protocol):
     @overload
-    def __call__(self, collection: _Named[_D], id: Id) -> _Later[_D | None]: ...
+    def __call__(self, collection: _Named[T], id: Id) -> _Later[T | None]: ...
     @overload
     def __call__(self, collection: Id, id: Id) -> _Later[Document | None]: ...
 
 
 class _TransactionGetMany(Protocol):
     @overload
-    def __call__(self, collection: _Named[_D], ids: Iterable[Id]) -> list[_D | None]: ...
+    def __call__(self, collection: _Named[T], ids: Iterable[Id]) -> list[T | None]: ...
     @overload
     def __call__(self, collection: Id, ids: Iterable[Id]) -> list[Document | None]: ...
 
@@ -113,9 +113,9 @@ class _TransactionGetMany(Protocol):
 class _TransactionFirst(Protocol):
     @overload
     def __call__(
-        self, collection: _Named[_D], filter: Filter, *, sort: Fields = None, collation: Collation = None,
+        self, collection: _Named[T], filter: Filter, *, sort: Fields = None, collation: Collation = None,
         offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
-    ) -> _D | None: ...
+    ) -> T | None: ...
 
     @overload
     def __call__(
@@ -126,7 +126,7 @@ class _TransactionFirst(Protocol):
 
 class _AsyncTransactionGetMany(Protocol):
     @overload
-    def __call__(self, collection: _Named[_D], ids: Iterable[Id]) -> _Later[list[_D | None]]: ...
+    def __call__(self, collection: _Named[T], ids: Iterable[Id]) -> _Later[list[T | None]]: ...
     @overload
     def __call__(self, collection: Id, ids: Iterable[Id]) -> _Later[list[Document | None]]: ...
 
@@ -134,9 +134,9 @@ class _AsyncTransactionGetMany(Protocol):
 class _AsyncTransactionFirst(Protocol):
     @overload
     def __call__(
-        self, collection: _Named[_D], filter: Filter, *, sort: Fields = None, collation: Collation = None,
+        self, collection: _Named[T], filter: Filter, *, sort: Fields = None, collation: Collation = None,
         offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
-    ) -> _Later[_D | None]: ...
+    ) -> _Later[T | None]: ...
 
     @overload
     def __call__(
@@ -148,17 +148,17 @@ class _AsyncTransactionFirst(Protocol):
 class _TransactionList(Protocol):
     @overload
     def __call__(
-        self, collection: _Named[_D], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: None = None,
         q: str | None = None, search: Fields = None,
-    ) -> list[_D]: ...
+    ) -> list[T]: ...
 
     @overload
     def __call__(
-        self, collection: _Named[_D], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand,
         q: str | None = None, search: Fields = None,
-    ) -> list[Row[_D]]: ...
+    ) -> list[Row[T]]: ...
 
     @overload
     def __call__(
@@ -171,17 +171,17 @@ class _TransactionList(Protocol):
 class _AsyncTransactionList(Protocol):
     @overload
     def __call__(
-        self, collection: _Named[_D], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: None = None,
         q: str | None = None, search: Fields = None,
-    ) -> _Later[list[_D]]: ...
+    ) -> _Later[list[T]]: ...
 
     @overload
     def __call__(
-        self, collection: _Named[_D], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand,
         q: str | None = None, search: Fields = None,
-    ) -> _Later[list[Row[_D]]]: ...
+    ) -> _Later[list[Row[T]]]: ...
 
     @overload
     def __call__(

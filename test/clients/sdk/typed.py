@@ -6,7 +6,7 @@ from decimal import Decimal
 from typing import TypedDict
 
 from coracle import (
-    AsyncCoracle, AsyncJob, AsyncTransaction, Conflict, Coracle, Document, Job, Page, Row, Transaction, increment,
+    AsyncCoracle, AsyncJob, AsyncTransaction, Conflict, Coracle, Document, Job, Page, Row, T, Transaction, increment,
 )
 
 
@@ -91,6 +91,10 @@ print(tickets.schema(Model, dry_run=True)["documents"][0]["path"].upper())
 tickets.schema(tickets.get_schema() or {"type": "object"}, existing="keep")
 tickets.schema(Ticket)  # type: ignore
 tickets.schema({}, existing="merge")  # type: ignore
+
+
+def ids_of(name: str, shape: type[T]) -> list[str]:
+    return [each["id"] + each.get("suffix", "") for each in db.collection(name, shape).list()]
 
 
 @dataclass
