@@ -18,11 +18,13 @@ static bool has_field(const struct fields *fields, const struct json_path *path)
   return false;
 }
 
-/* Commas separate the fields of an index, so a field with a comma in its name is left out. */
-static void add_field(struct fields *fields, const struct json_path *path) {
+/* Commas separate the fields of an index, so a field with a comma in its name is left out. Returns false
+ * if the field is left out. */
+static bool add_field(struct fields *fields, const struct json_path *path) {
   for (size_t i = 0; i < path->n; i++)
-    if (memchr(path->steps[i].name.at, ',', path->steps[i].name.n) != NULL) return;
+    if (memchr(path->steps[i].name.at, ',', path->steps[i].name.n) != NULL) return false;
   if (fields->n < INDEX_FIELDS_MAX && !has_field(fields, path)) fields->paths[fields->n++] = path;
+  return has_field(fields, path);
 }
 
 /* Appends a path in dotted form, or as a JSON pointer if the dotted form would be misread. */
@@ -212,12 +214,46 @@ static bool scan_used_index_on(const struct scan *scan, const struct fields *fie
   return false;
 }
 
+/* Chooses an index whose keys would have given the groups (query/group_walk.h): the fields of all filters, of
+ * the groups, and of min or max. Returns false if there is none. */
+static bool choose_group_fields(const struct scan *scan, struct fields *fields) {
+  enum { MATCHES_MIN = 100 };
+  const struct query *query = &scan->selection->query;
+  const struct grouping *g = scan->selection->grouping;
+  const struct json_path *range = NULL, *extreme;
+  if (g == NULL || scan->given < MATCHES_MIN || scan->has_group_source || scan->has_grouped_array ||
+      (scan->source->type != SOURCE_COLLECTION && scan->source->type != SOURCE_INDEX) || query->words_n > 0 ||
+      !grouping_has_indexable_totals(g, &extreme))
+    return false;
+  for (const struct condition *c = query_conditions(query); c != NULL; c = c->next) {
+    if (!condition_is_on_value(c) || ranges_of_condition(c) == 0 || c->op == OPERATOR_EQ_CASELESS ||
+        c->op == OPERATOR_EQ_CONTAINER || c->op == OPERATOR_STARTS_WITH)
+      return false;
+    if (!names_values(c) && (range == NULL || json_path_equal(range, &c->field)))
+      range = &c->field;
+    else if (!names_values(c) || !add_field(fields, &c->field))
+      return false;
+  }
+  if (range != NULL && !add_field(fields, range)) return false;
+  bool varies_within_groups = range != NULL;
+  for (size_t i = 0; i < g->fields_n; i++) {
+    const struct json_path *field = grouping_plain_field(g, i);
+    if (field == NULL || !add_field(fields, field)) return false;
+    if (range != NULL && json_path_equal(range, field)) varies_within_groups = false;
+  }
+  if (extreme == NULL || (g->fields_n == 0 && range != NULL && json_path_equal(range, extreme))) return true;
+  return !varies_within_groups && !has_field(fields, extreme) && add_field(fields, extreme);
+}
+
 enum advice advise_index(const struct scan *scan, const struct store *store, struct bytes *name) {
   const struct query *query = &scan->selection->query;
   struct fields fields = {0};
   struct store_index declared;
   const uint64_t needed = scan->given - smaller_of(scan->given, scan->plan.goal.offset);
-  if (scan->examined <= 2 * needed || scan->source->type == SOURCE_ID_LIST) return ADVICE_NONE;
+  const bool is_for_groups = choose_group_fields(scan, &fields);
+  if (!is_for_groups) fields.n = 0;
+  if ((!is_for_groups && scan->examined <= 2 * needed) || scan->source->type == SOURCE_ID_LIST)
+    return ADVICE_NONE;
   if (query->words_n > 0) { /* a text search needs the word index, which is named "*" */
     bytes_append_string(name, "*");
     if (!store_find_index(store, scan->collection, slice_of_bytes(name), &declared)) return ADVICE_INDEX;
@@ -226,7 +262,7 @@ enum advice advise_index(const struct scan *scan, const struct store *store, str
   }
   if (query->filter != NULL) choose_field_of_alternative(scan, &fields);
   if (fields.n == 0) choose_index_fields(scan, &fields);
-  if (fields.n == 0 || scan_used_index_on(scan, &fields)) return ADVICE_NONE;
+  if (fields.n == 0 || (!is_for_groups && scan_used_index_on(scan, &fields))) return ADVICE_NONE;
   for (size_t i = 0; i < fields.n; i++) {
     if (i > 0) bytes_append_string(name, ",");
     append_path(name, fields.paths[i]);
