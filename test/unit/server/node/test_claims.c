@@ -13,7 +13,7 @@
 #include "unit.h"
 
 #define JOBS "/v1/collections/c"
-#define CLAIM JOBS "?taken:exists=false&sort=-id&limit=1"
+#define CLAIM JOBS "?taken:exists=false&sort=rank,-id&limit=1" /* no index has this order, so it scans */
 #define TAKE "{\"taken\":true}"
 #define OTHER "/v1/collections/other"
 
