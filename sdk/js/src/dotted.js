@@ -21,7 +21,7 @@ const isDotted = ({ path }) => path.includes('.') || path.includes('[');
 export const hasDottedName = (changes, patch) => patch !== changes && patch.some(isDotted);
 
 /** @param {any} document @param {api.Operation[]} patch */
-function rejectPaths(document, patch) {
+export function rejectPaths(document, patch) {
   for (const { path } of patch.filter(isDotted)) {
     let object = document;
     for (const step of path.split('/').slice(1)) {

@@ -35,10 +35,15 @@ const STRICT = 'Leave it out: a change by filter ignores no option. Conditions b
 const DELETE_ALL = optionsOf('deleteAll()', CHANGE_ALL, STRICT);
 const PATCH_ALL = optionsOf('patchAll()', { ...CHANGE_ALL, ...EXPIRY }, STRICT);
 const CLAIM = optionsOf('claim()', { ...SELECTION, ...EXPIRY }, STRICT);
+const TX_CHANGE_ALL = { ...SELECTION, limit: orWord(COUNT, 'all') };
+export const TX_CHANGES = {
+  deleteAll: optionsOf('tx.deleteAll()', TX_CHANGE_ALL, STRICT),
+  patchAll: optionsOf('tx.patchAll()', { ...TX_CHANGE_ALL, ...EXPIRY }, STRICT),
+};
 
-/** @param {Parameters<typeof guardChange>[0]} call @param {Collection} collection @param {any} filter
+/** @param {Parameters<typeof guardChange>[0]} call @param {{name: string}} collection @param {any} filter
  *  @param {api.ClaimOptions<any>} options @returns {Matches} */
-function matchesOf(call, { name }, filter, options) {
+export function matchesOf(call, { name }, filter, options) {
   const { q, search, sort, collation } = options;
   if (q?.trim() === '' || (search && !('q' in options))) {
     throw new TypeError('The option q has no words, so it selects everything. Add words, or leave out q and search.');

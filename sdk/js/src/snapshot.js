@@ -14,7 +14,7 @@ import { nextTask } from './time.js';
 
 /** @typedef {{path: string, limit?: string, count?: unknown}} Read */
 
-const READS_MAX = 100;
+const READS_MAX = 1000;
 const SHORT_PAGE_MAX = 1000;
 const LONG_PAGE_MAX = 50_000;
 const REFUSED_READS = [400, 413, 422]; // The node is too old for a long page, or lacks the memory.
@@ -50,6 +50,8 @@ export class Snapshot {
   #signal;
   /** @type {Set<ReadPromise>} */
   #pending = new Set();
+  /** @type {Promise<unknown>[]} */
+  #required = [];
   /** The errors of used reads since the function has returned. @type {unknown[] | undefined} */
   #lateErrors;
   /** @type {{read: Read, resolve: (result: any) => void, reject: (error: unknown) => void}[]} */
@@ -98,13 +100,21 @@ export class Snapshot {
     return tracked;
   }
 
+  /** Makes the commit depend on work that adds writes, even if the program does not await it, or catches its error.
+   *  @template V @param {Promise<V>} work */
+  require(work) {
+    this.#required.push(work);
+    work.catch(() => {}); // settle() throws it
+    return work;
+  }
+
   /** Waits for the reads that the function has not awaited, as in forEach(async ...), and for the writes that follow
    *  them. Those may never come if such a read fails, so its error ends the transaction. */
   async settle() {
     this.#lateErrors = [];
     for (;;) {
       await nextTask();
-      const used = [...this.#pending].filter((read) => read.isUsed);
+      const used = [...this.#required.splice(0), ...[...this.#pending].filter((read) => read.isUsed)];
       if (used.length === 0) break;
       await Promise.all(used);
     }
@@ -124,6 +134,7 @@ export class Snapshot {
     return Array.from(this.seen.values(), ({ read, etag }) => ({
       method: 'check',
       ...read,
+      guard: undefined, // The same documents have passed it, and the leader may be too old for it.
       ...(etag === null ? { if_none_match: '*' } : { if_match: etag }),
     }));
   }
@@ -164,23 +175,26 @@ export class Snapshot {
       const advice = 'One list, such as of { id: { in: ids } }, reads many documents at a time.';
       throw new TypeError(`A transaction may make ${READS_MAX} different reads. ${advice}`);
     }
-    const results = await this.#fetch([...all], keys);
+    const results = await this.#fetch([...all], new Set(keys));
     this.#requireOpen();
     const changed = earlier.findIndex(({ etag }, i) => etag !== results[i].etag);
     if (changed >= 0) throw this.outdate(changed);
-    const order = [...all.keys()];
+    const resultOf = new Map(Array.from(all.keys(), (key, i) => [key, results[i]]));
+    const given = new Set();
     return keys.map((key, i) => {
-      const result = results[order.indexOf(key)];
+      const result = resultOf.get(key);
       // This limit gives the same etag, and a check examines nothing behind the page.
       const limit = isLongRead(reads[i]) && `${Math.max(result.documents.length, SHORT_PAGE_MAX)}`;
       this.seen.set(key, { read: limit ? { ...reads[i], limit } : reads[i], etag: result.etag });
       // Two callers must not share one document, which either may change.
-      return keys.indexOf(key) === i ? result : copyAsJson(result);
+      if (given.has(key)) return copyAsJson(result);
+      given.add(key);
+      return result;
     });
   }
 
   /** Most lists fit a short page, which every node gives. A longer list is read again as a whole, since it would have
-   *  to stay unchanged between two pages. @param {[string, Read][]} all @param {string[]} wanted */
+   *  to stay unchanged between two pages. @param {[string, Read][]} all @param {Set<string>} wanted */
   async #fetch(all, wanted) {
     const isLong = all.map(([key, read]) => !this.seen.has(key) && isLongRead(read));
     const limit = `${SHORT_PAGE_MAX}`;
@@ -195,10 +209,10 @@ export class Snapshot {
   }
 
   /** Asks only for the etags of the reads that are not `wanted`. Nodes of 0.3.0 cannot do that for a list.
-   *  @param {[string, Read][]} all @param {string[]} wanted @returns {Promise<any[]>} */
+   *  @param {[string, Read][]} all @param {Set<string>} wanted @returns {Promise<any[]>} */
   async #send(all, wanted) {
     const brief = all.map(([key, read]) => {
-      if (wanted.includes(key)) return read;
+      if (wanted.has(key)) return read;
       if (read.path.includes('/')) return { ...read, fields: 'id' };
       return this.#hasOldNode ? read : { ...read, documents: false };
     });

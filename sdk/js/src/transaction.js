@@ -1,9 +1,10 @@
 // Writes that take effect together or not at all, and only if all that the transaction has read is still so.
 
 import { MINIMAL } from './cluster.js';
-import { hasDottedName, rejectPathsInDocument } from './dotted.js';
+import { hasDottedName, rejectPaths, rejectPathsInDocument } from './dotted.js';
 import { copyAsJson, documentOf, encodePatch, nameOf, segment, writeParameters } from './encode.js';
-import { Conflict, hasCode, isMismatch } from './errors.js';
+import { Conflict, CoracleError, hasCode, isMismatch } from './errors.js';
+import { TX_CHANGES, matchesOf } from './filtered.js';
 import { jobLost, newJob } from './job.js';
 import { tooOld } from './matches.js';
 import { ID, NO_EXPAND, WRITE, check, checkOptions, isOn, optionsOf } from './options.js';
@@ -30,6 +31,7 @@ const OPERATIONS = {
   delete: optionsOf('tx.delete()', WRITE),
 };
 const TX_GET = optionsOf('tx.get()', NO_EXPAND);
+const WRITES_MAX = 1000;
 // How a leader of version 0.2.0 refuses a check.
 const NO_CHECKS = /"patch" or "delete"\.$|create and body\.$/;
 
@@ -70,6 +72,8 @@ export class Transaction {
   #signal;
   /** @type {Write[]} */
   #operations = [];
+  /** The paths of the written documents and of their collections, each with a write. @type {Map<string, Write>} */
+  #written = new Map();
   /** The error to throw if the operation at an index fails. @type {Map<number, () => unknown>} */
   #errors = new Map();
   /** The patches that have names with dots. @type {{path: string, body: any}[]} */
@@ -91,7 +95,7 @@ export class Transaction {
 
   /** @param {string} path @param {string} id */
   async #get(path, id) {
-    const own = this.#operations.find((write) => documentPathOf(write) === path);
+    const own = this.#written.get(path);
     if (own && own.method !== 'patch') return own.body && { id, ...copyAsJson(own.body) };
     const document = (await this.#snapshot.read({ path })).document ?? (own?.create ? { id } : undefined);
     return own && document ? applyPatch(document, copyAsJson(own.body)) : document;
@@ -114,8 +118,7 @@ export class Transaction {
 
   /** @param {Query} wanted @param {'documents' | 'total'} part */
   #read(wanted, part) {
-    const written = this.#operations.map(({ path }) => path.split('/')[0]);
-    const name = [wanted.name, ...(wanted.expanded ?? [])].find((each) => written.includes(segment(each)));
+    const name = [wanted.name, ...(wanted.expanded ?? [])].find((each) => this.#written.has(segment(each)));
     if (name) throw new TypeError(`This read would not show the transaction's writes to "${name}". Read before them.`);
     // No write can change this result.
     if (wanted.limit === 0 && wanted.parameters.count === false) return Promise.resolve([]);
@@ -147,6 +150,42 @@ export class Transaction {
   /** @type {api.Transaction['delete']} */
   delete(collection, id, options) {
     this.#append('delete', collection, `/${segment(id)}`, undefined, options);
+  }
+
+  /** @param {unknown} collection @param {unknown} filter @param {unknown} changes @param {object} [options] */
+  patchAll(collection, filter, changes, options) {
+    return this.#snapshot.require(this.#changeAll('patchAll', collection, filter, changes, options));
+  }
+
+  /** @param {unknown} collection @param {unknown} filter @param {object} [options] */
+  deleteAll(collection, filter, options) {
+    return this.#snapshot.require(this.#changeAll('deleteAll', collection, filter, undefined, options));
+  }
+
+  /** @param {keyof typeof TX_CHANGES} call @param {unknown} collection @param {unknown} filter @param {unknown} changes
+   *  @param {api.PatchAllOptions<any>} [given] */
+  async #changeAll(call, collection, filter, changes, given) {
+    const { limit = 'all', expiresIn, renew, ...options } = checkOptions(TX_CHANGES[call], given);
+    const name = nameOf(collection);
+    const matches = matchesOf(call, { name }, filter, options);
+    const patch = call === 'patchAll' ? encodePatch(changes) : undefined;
+    const [body, isDotted] = patch ? [copyAsJson(patch), hasDottedName(changes, patch)] : [];
+    const parameters = { ...matches.parameters, fields: isDotted ? undefined : 'id', count: false, guard: true };
+    const wanted = { ...matches, parameters, limit: Math.min(limit === 'all' ? Infinity : limit, WRITES_MAX + 1) };
+    const documents = await this.#read(wanted, 'documents').catch((error) => {
+      throw String(error).includes('unknown field "guard"') ? tooOld(`tx.${call}()`, error, '0.4.0') : error;
+    });
+    if (this.#operations.length + documents.length > WRITES_MAX) {
+      const detail =
+        `With the matches in "${name}", the transaction would have more than ${WRITES_MAX} writes, so it has no ` +
+        'effect. Change them in several transactions, with the option limit.';
+      throw new CoracleError({ code: 'transaction_too_large', detail });
+    }
+    for (const document of documents) {
+      if (isDotted) rejectPaths(document, body);
+      this.#append(patch ? 'patch' : 'delete', name, `/${segment(document.id)}`, body, { expiresIn, renew });
+    }
+    return documents.length;
   }
 
   /** @type {api.Transaction['queue']} */
@@ -187,12 +226,12 @@ export class Transaction {
       ...writeParameters(options),
     };
     this.#operations.push(operation);
+    this.#written.set(documentPathOf(operation), operation).set(operation.path.split('/')[0], operation);
     return operation;
   }
 
   readsItMayChange() {
-    const paths = this.#operations.flatMap((write) => [write.path.split('/')[0], documentPathOf(write)]);
-    return [...this.#snapshot.seen].filter(([, { read }]) => paths.includes(read.path)).map(([key]) => key);
+    return [...this.#snapshot.seen].filter(([, { read }]) => this.#written.has(read.path)).map(([key]) => key);
   }
 
   /** Without writes there is nothing to send, since the last read has confirmed all others. */

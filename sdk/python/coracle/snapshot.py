@@ -6,6 +6,7 @@ state that has existed, and whatever it returns or raises rests on reads that we
 from __future__ import annotations
 
 import copy
+from collections import Counter
 from dataclasses import dataclass
 
 from .calls import _Awaiting
@@ -16,7 +17,7 @@ from .matches import _send_reads
 from .queries import _Query
 from .values import _stringify
 
-_READS_MAX = 100
+_READS_MAX = 1000
 _LONG_PAGE_MAX = 50_000
 _REFUSED = (400, 413, 422)  # The node is too old for a long page, or lacks the memory.
 _CONTINUATION_SECONDS = 1
@@ -101,8 +102,9 @@ class _Snapshot:
             for reader in readers:
                 reader.outcome = error
             return
+        readers_of = Counter(keys)
         for key, reader in zip(keys, readers):  # Two readers must not share a document, which either may change.
-            reader.outcome = copy.deepcopy(results[key]) if keys.count(key) > 1 else results[key]
+            reader.outcome = copy.deepcopy(results[key]) if readers_of[key] > 1 else results[key]
 
     async def _confirm(self, wanted: dict[str, Document]) -> dict[str, Document]:
         self.require_open()
@@ -157,9 +159,11 @@ class _Snapshot:
 
     def checks(self) -> list[Document]:
         """Returns the operations that make a commit fail if a read has changed. A missing document has no etag."""
+        # The same documents have passed the guard, and the leader may be too old for it.
+        reads = [{name: value for name, value in read.items() if name != "guard"} for read in self.reads.values()]
         return [
             {"method": "check", **read, **({"if_none_match": "*"} if etag is None else {"if_match": etag})}
-            for read, etag in zip(self.reads.values(), self.etags.values())
+            for read, etag in zip(reads, self.etags.values())
         ]
 
     def outdate(self, index: int) -> Conflict:

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import builtins
+import functools
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
 
-from .arguments import Expiry, Fields, Id, _conditions, _document, _function, _name, _segment, _write_options
+from .arguments import Expiry, Fields, Id, _conditions, _count, _document, _function, _name, _segment, _write_options
 from .calls import _Awaiting, _Blocking, _call
 from .claim import _WRITE_ATTEMPTS_MAX, _Claim, _new_job
 from .clock import _new_id
@@ -14,13 +15,14 @@ from .cluster import _MINIMAL, _Cluster
 from .collection import AsyncCollection
 from .errors import _MISMATCH, Conflict, CoracleError, Document, _is_from_signal
 from .filters import Filter
+from .guards import _check_delete
 from .lists import _Pages
 from .matches import _too_old
 from .patches import Patch, _EncodedPatch
 from .preview import _apply_patch
 from .queries import (
-    Collation, Expand, Page, _collection_name, _count_query, _document_path, _groups_query, _list_query, _Query,
-    _Source,
+    Collation, Expand, Page, _collection_name, _count_query, _document_path, _groups_query, _list_query,
+    _matches_to_change, _Query, _Source,
 )
 from .signatures import _AsyncTransactionGet, _AsyncTransactionList, _TransactionGet, _TransactionList
 from .snapshot import _LONG_PAGE_MAX, _Snapshot
@@ -32,6 +34,19 @@ if TYPE_CHECKING:
     from .lock import _Lock
 
 _NO_CHECKS = ('"patch" or "delete".', "create and body.")  # A leader of version 0.2.0 ends its refusal of a check so.
+_WRITES_MAX = 1000
+_Change = TypeVar("_Change", bound=Callable[..., Any])
+
+
+def _required(change: _Change) -> _Change:
+    """Counts a change by filter as soon as it is called, so that the commit notices a missing await."""
+
+    @functools.wraps(change)
+    def begin(tx: _Transaction, *arguments: Any, **options: Any) -> Any:
+        tx._unfinished_changes += 1
+        return change(tx, *arguments, **options)
+
+    return cast(_Change, begin)
 
 
 class _Transaction:
@@ -40,7 +55,8 @@ class _Transaction:
     def __init__(self, db: _Cluster) -> None:
         self._db, self._snapshot = db, _Snapshot(db)
         self._operations: list[str] = []  # They are encoded at once, since the caller may reuse a document.
-        self._targets: list[tuple[str, object]] = []  # The collection and the id of each operation.
+        self._targets: dict[str, dict[str, int]] = {}  # The index of each operation, by its collection and its id.
+        self._unfinished_changes = 0
         self._locks: dict[int, _Lock[Any]] = {}  # The operation at each index tests that lock.
         self._claims: dict[int, _Claim] = {}  # The operation at each index finishes that job.
         self._unchecked: list[tuple[str, Id, _EncodedPatch]] = []  # These patches have dotted names.
@@ -52,8 +68,8 @@ class _Transaction:
         """Returns the document as this transaction's own write leaves it, or None."""
         self._snapshot.require_open()
         name, id = _collection_name(collection), _name(id)
-        own = (text for text, at in zip(self._operations, self._targets) if at[0] == name and _name(at[1]) == id)
-        write = self._db._parse(next(own, "{}").encode())
+        own = self._targets.get(name, {}).get(id)
+        write = {} if own is None else self._db._parse(self._operations[own].encode())
         if write.get("method") in ("post", "put", "delete"):
             return {"id": id, **write["body"]} if "body" in write else None
         document = (await self._snapshot.read({"path": _document_path(name, id)}))["document"]
@@ -92,8 +108,8 @@ class _Transaction:
         return (await self._read(query)).documents
 
     async def _read(self, query: _Query) -> Page[Any]:
-        for name, _ in self._targets:
-            if name == query.collection or name in query.expanded:
+        for name in (query.collection, *query.expanded):
+            if name in self._targets:
                 raise TypeError(f'This read would not show the transaction\'s writes to "{name}". Read before them.')
         if query.limit == 0 and query.parameters.get("count") is False:  # No write can change this result.
             self._snapshot.require_open()
@@ -129,6 +145,56 @@ class _Transaction:
     def delete(self, collection: _Source, id: Id, *, if_revision: int | None = None) -> None:
         self._append("delete", collection, id, if_revision)
 
+    @_call
+    @_required
+    async def patch_all(
+        self, collection: _Source, filter: Filter, changes: Patch, *, sort: Fields = None, collation: Collation = None,
+        limit: int | Literal["all"] = "all", q: str | None = None, search: Fields = None, expires_in: Expiry = None,
+        renew: bool | None = None,
+    ) -> int:
+        """Lists the matches, patches each, and returns their number. Like list(), it must come before other writes to
+        the collection. If it fails, as with transaction_too_large beyond 1,000 writes, the whole transaction fails."""
+        query = _matches_to_change(self._db, _collection_name(collection), filter, q, search, sort, collation)
+        patch, options = _EncodedPatch(changes), _write_options(expires_in, renew)
+        documents = await self._list_to_change(query.with_parameters(fields=None if patch.dotted else "id"), limit)
+        for document in documents:
+            for name in patch.dotted:
+                name.check(document)
+            self._append("patch", collection, document["id"], body=patch.body, **options)
+        self._unfinished_changes -= 1
+        return len(documents)
+
+    @_call
+    @_required
+    async def delete_all(
+        self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
+        limit: int | Literal["all"] = "all", q: str | None = None, search: Fields = None,
+    ) -> int:
+        """Like patch_all(). An empty filter is an error."""
+        query = _matches_to_change(self._db, _collection_name(collection), filter, q, search, sort, collation)
+        _check_delete(query.selection.whole)
+        documents = await self._list_to_change(query.with_parameters(fields="id"), limit)
+        for document in documents:
+            self.delete(collection, document["id"])
+        self._unfinished_changes -= 1
+        return len(documents)
+
+    async def _list_to_change(self, query: _Query, limit: object) -> builtins.list[Document]:
+        most = _WRITES_MAX + 1 if limit == "all" else min(_count("limit", limit, "all"), _WRITES_MAX + 1)
+        try:
+            page = await self._read(query.with_parameters(count=False, guard=True)._replace(limit=most))
+        except CoracleError as error:
+            if 'unknown field "guard"' in str(error):
+                raise _too_old("A change by filter in a transaction", "0.4.0") from error
+            raise
+        if len(self._operations) + len(page.documents) > _WRITES_MAX:
+            detail = (
+                f'With the matches in "{query.collection}", the transaction would have more than {_WRITES_MAX} writes, '
+                "so it has no effect. Change them in several transactions, with a limit."
+            )
+            raise CoracleError({"code": "transaction_too_large", "detail": detail})
+        return page.documents
+
     def push(self, queue: Id, data: object, *, id: str | None = None, delay_seconds: float = 0) -> str:
         """Adds a job to the queue, and returns its id."""
         return str(self.add(queue, _new_job(data, id, delay_seconds)))
@@ -147,18 +213,21 @@ class _Transaction:
     def _append(self, method: str, collection: object, id: object, /, *conditions: object, **fields: Any) -> None:
         if self._snapshot.is_closed:
             raise RuntimeError("The transaction has ended. Use it only inside its function or its with block.")
-        name = _collection_name(collection)
+        name, id = _collection_name(collection), _name(id)
         self._operations.append(_stringify(_operation(method, name, id, *conditions, **fields), self._db._time_format))
-        self._targets.append((name, id))
+        self._targets.setdefault(name, {})[id] = len(self._operations) - 1
 
     # ---- The commit
 
     def _reads_it_may_change(self) -> builtins.list[str]:
-        paths = {path for name, id in self._targets for path in (_segment(name), _document_path(name, id))}
+        paths = {_document_path(name, id) for name, ids in self._targets.items() for id in ids}
+        paths.update(map(_segment, self._targets))
         return [key for key, read in self._snapshot.reads.items() if read["path"] in paths]
 
     async def _commit(self) -> None:
         """Without writes there is nothing to send, since the last read has confirmed all others."""
+        if self._unfinished_changes:
+            raise TypeError("delete_all() or patch_all() has failed or was not awaited, so nothing is committed.")
         for collection, id, patch in self._unchecked:
             await AsyncCollection[Document](self._db, collection)._check_names(id, patch)
         for attempts_left in reversed(range(_WRITE_ATTEMPTS_MAX if self._operations else 0)):
@@ -203,7 +272,7 @@ class Transaction(_Transaction, _Blocking):
 
 
 class AsyncTransaction(_Transaction, _Awaiting):
-    """A Transaction whose reads are awaited. Its writes send nothing, so they are not."""
+    """A Transaction whose reads are awaited. So are patch_all() and delete_all(), but no other writes."""
 
     get: _AsyncTransactionGet  # type: ignore[assignment]
     list: _AsyncTransactionList  # type: ignore[assignment]
