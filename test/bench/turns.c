@@ -621,6 +621,46 @@ static void transact(struct bench *b) {
   bytes_close(&body);
 }
 
+/* Checks and writes 1,000 documents. Each of their fields gets a new value, and the last one is an array. */
+static void transact_on_thousand(struct bench *b, const char *method, int fields, int version) {
+  struct bytes body = {0};
+  for (int i = 0; i < 1000; i++) {
+    bytes_printf(&body, "%s{\"method\":\"check\",\"path\":\"wide/%d\",\"%s\":\"*\"},",
+                 i == 0 ? "{\"operations\":[" : ",", i, version == 0 ? "if_none_match" : "if_match");
+    bytes_printf(&body, "{\"method\":\"%s\",\"path\":\"wide/%d\"", method, i);
+    const int value = version * 1000 + i * 7 % 1000;
+    for (int f = 0; f < fields - 1; f++) bytes_printf(&body, "%s\"f%d\":%d,", f == 0 ? ",\"body\":{" : "", f, value);
+    if (fields > 0) bytes_printf(&body, "\"f%d\":[%d,%d,%d]}", fields - 1, value, value + 1, value + 2);
+    bytes_append_string(&body, "}");
+  }
+  bytes_append_string(&body, "]}");
+  ask(b, "POST /v1/transactions", slice_of_bytes(&body), 200);
+  bytes_close(&body);
+}
+
+static void transact_under_indexes(struct bench *b, int n) {
+  char head[128];
+  for (int f = 0; f < n; f++) {
+    snprintf(head, sizeof head, "PUT /v1/collections/wide/indexes/f%d%s", f, f % 2 == 0 ? "?unique=caseless" : "");
+    ask(b, head, (struct slice){0}, 201);
+  }
+  transact_on_thousand(b, "put", n, 0);
+  transact_on_thousand(b, "patch", n, 1);
+  transact_on_thousand(b, "delete", 0, 2);
+  for (int f = 0; f < n; f++) {
+    snprintf(head, sizeof head, "DELETE /v1/collections/wide/indexes/f%d", f);
+    ask(b, head, (struct slice){0}, 204);
+  }
+}
+
+static void transact_under_eight(struct bench *b) {
+  transact_under_indexes(b, 8);
+}
+
+static void transact_under_sixteen(struct bench *b) {
+  transact_under_indexes(b, 16);
+}
+
 /* ---- Builds of indexes ---- */
 
 /* Declares the indexes, waits until they are built, and removes them. */
@@ -824,6 +864,8 @@ static const struct kind kinds[] = {
     {"a JSON patch of 4096 that moves all", put_members, patch_moves},
     {"a merge patch of a megabyte", put_members, patch_merges},
     {"a transaction of 128 operations, a megabyte", NULL, transact},
+    {"transactions of 1,000 writes, 8 indexes", NULL, transact_under_eight},
+    {"transactions of 1,000 writes, 16 indexes", NULL, transact_under_sixteen},
     {"a change by filter of up to 200,000 documents", fill_second, change_by_filter},
     {"a change by filter of large documents", put_many, change_large_by_filter},
     {"six indexes, built on all documents", NULL, build_six},

@@ -281,12 +281,12 @@ def test_unique_values_that_have_moved(node):
 def test_a_circle_that_no_transaction_holds(node):
     """Goal: the undo ends, and does not lose a document."""
     ok(node.request("PUT", ITEMS + "/indexes/n?unique=true"))
-    before = fill(node, {f"d{n}": n for n in range(130)})
+    before = fill(node, {f"d{n}": n for n in range(1002)})
     set_numbers(node, {f"d{n}": n - 1 for n in range(100)})
-    set_numbers(node, {f"d{n}": n - 1 for n in range(100, 130)} | {"d0": 129})
-    assert undo(node, "items", "--to", before, status=4)["not_unique"] == 130
+    set_numbers(node, {f"d{n}": n - 1 for n in range(100, 1002)} | {"d0": 1001})
+    assert undo(node, "items", "--to", before, status=4)["not_unique"] == 1002
     ok(node.request("DELETE", ITEMS + "/indexes/n"))
-    assert undo(node, "items", "--to", before)["written"] == 130
+    assert undo(node, "items", "--to", before)["written"] == 1002
 
 
 @pytest.mark.long

@@ -216,6 +216,15 @@ static size_t append_writes(struct sim *s, const struct booking_request *b, stru
   return 2;
 }
 
+/* Makes some transactions large, so that nodes apply them over several turns. Returns the number of writes.
+ */
+static size_t append_padding(const struct sim *s, const struct booking_request *b, struct bytes *out) {
+  if (s->plan.seed % 4 != 3 || s->plan.older != 0 || b->value % 16 != 0) return 0;
+  for (int i = 0; i < COMMAND_SMALL_TRANSACTION_MAX; i++)
+    bytes_printf(out, "{\"method\":\"put\",\"path\":\"padding/%d\",\"body\":{}},", i);
+  return COMMAND_SMALL_TRANSACTION_MAX;
+}
+
 /* Some checks ask for more than the read has shown. They hold only if a pending write makes them hold. */
 static void append_check(struct sim *s, const struct booking_request *b, struct booking_check *check,
                          struct bytes *out) {
@@ -246,7 +255,8 @@ static void append_check(struct sim *s, const struct booking_request *b, struct 
 void bookings_draw_transaction(struct sim *s, struct crowd_request *r) {
   struct booking_request *b = r->booking;
   struct bytes writes = {0}, checks = {0};
-  const size_t writes_n = append_writes(s, b, &writes);
+  size_t writes_n = append_writes(s, b, &writes);
+  if (writes_n > 0) writes_n += append_padding(s, b, &writes);
   for (size_t i = 0; i < b->checks_n; i++) append_check(s, b, &b->checks[i], &checks);
   b->first_check = happens(s, 70) ? 0 : writes_n;
   b->is_reading = false;

@@ -319,7 +319,7 @@ struct unique_update {
   size_t n, released_n, accepted_n;
   struct store_operation violation; /* of changes[accepted_n], if it has a record */
 };
-/* Works until the store's count of index work reaches `work_max`. Returns true when all changes are accepted,
+/* Works until the store's count of index work exceeds `work_max`. Returns true when all changes are accepted,
  * or undone. Lookups find the old documents until unique_update_end(), which must follow. */
 bool unique_update_step(struct store *, struct unique_update *, size_t work_max);
 void unique_update_end(struct store *);

@@ -53,13 +53,13 @@ bool staged_step(struct store *store, uint64_t revision, size_t work_max) {
   struct declared_indexes *indexes = &store->indexes;
   assert(s->revision == revision && work_max < SIZE_MAX);
   /* A series of large transactions leaves no other time for freeing. */
-  if (!staged_free_old_indexes(store, work_max)) return false;
+  if (!staged_free_old_indexes(store, work_max + 1)) return false;
   if (!unique_update_step(store, &s->unique, work_max)) return false;
   for (; s->unique.violation.record == NULL && s->indexed_n < s->unique.n; s->indexed_n++) {
-    if (indexes->work >= work_max) return false;
+    if (indexes->work > work_max) return false;
     declared_indexes_apply_write(indexes, s->changes[s->indexed_n].old, s->changes[s->indexed_n].record);
   }
-  return indexes->work < work_max;
+  return indexes->work <= work_max;
 }
 
 const struct declared_indexes *store_visible_indexes(const struct store *store) {

@@ -238,7 +238,7 @@ static void undo_newest_change(struct store *store) {
 }
 
 bool unique_update_step(struct store *store, struct unique_update *update, size_t work_max) {
-  while (store->indexes.work < work_max) {
+  while (store->indexes.work <= work_max) {
     if (update->violation.record != NULL) {
       if (store->unique.journal.n == 0) return true;
       undo_newest_change(store);

@@ -193,7 +193,7 @@ TEST(several_survive_the_round_trip) {
                                       .operations = operations,
                                       .operations_n = n,
                                       .once = k % 2 == 0 ? &once : NULL};
-      if (k / 2 > 0 || n <= COMMAND_TRANSACTION_MAX) assert_round_trip(&command);
+      assert_round_trip(&command);
     }
   static char longest[COLLECTION_BYTES_MAX];
   memset(longest, 'x', sizeof longest);
@@ -382,11 +382,15 @@ TEST(nothing_else_expires) {
 
 /* One operation over the limit, with all of them there. */
 TEST(limits_of_several_hold) {
+  static const struct {
+    uint8_t type;
+    size_t n[2]; /* at the limit, and beyond it */
+  } limits[] = {{3, {128, 129}}, {4, {256, 257}}, {23, {1000, 1001}}, {23, {129, 128}}};
   for (int over = 0; over <= 1; over++)
-    for (int batch = 0; batch <= 1; batch++) {
+    for (size_t k = 0; k < sizeof limits / sizeof *limits; k++) {
       struct bytes b = {0};
-      const size_t n = (size_t)(batch ? COMMAND_BATCH_MAX : COMMAND_TRANSACTION_MAX) + (size_t)over;
-      bytes_append(&b, (uint8_t[]){(uint8_t)(3 + batch), (uint8_t)n, (uint8_t)(n >> 8)}, 3);
+      const size_t n = limits[k].n[over];
+      bytes_append(&b, (uint8_t[]){limits[k].type, (uint8_t)n, (uint8_t)(n >> 8)}, 3);
       for (size_t i = 0; i < n; i++) bytes_append(&b, ONE, 19);
       assert_int_equal(decode_exactly(b.data, b.n), over ? CORACLE_EMALFORMED : 0);
       bytes_close(&b);

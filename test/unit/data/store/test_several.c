@@ -198,9 +198,9 @@ TEST(as_many_as_there_may_be) {
     for (size_t k = 0; k < 3; k++) ids[i][k] = (char)('0' + (i >> (3 * (2 - k))) % 8);
     operations[i] = put_command("c", ids[i], "{}");
   }
-  const struct command transaction = several(COMMAND_TRANSACTION, operations, COMMAND_TRANSACTION_MAX);
+  const struct command transaction = several(COMMAND_TRANSACTION, operations, COMMAND_SMALL_TRANSACTION_MAX);
   assert_int_equal(outcome(store, 1, &transaction), STORE_DONE);
-  assert_int_equal(store_documents(store), COMMAND_TRANSACTION_MAX);
+  assert_int_equal(store_documents(store), COMMAND_SMALL_TRANSACTION_MAX);
   const struct command batch = several(COMMAND_BATCH, operations, COMMAND_BATCH_MAX);
   assert_int_equal(outcome(store, 2, &batch), STORE_DONE);
   assert_int_equal(store_documents(store), COMMAND_BATCH_MAX);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "endpoints/write/checks.h"
 #include "transaction_case.h"
 
 #define KEY "Idempotency-Key: \"k\"\r\n"
@@ -179,10 +180,11 @@ TEST(malformed_checks_are_rejected) {
     assert_operation(&c, 1);
   }
   bytes_append_string(&many, PUT_NEW);
-  for (size_t n = 2; n <= COMMAND_TRANSACTION_MAX + 1; n++) {
+  replica_raise_protocol_version(c.replica, PROTOCOL_LARGE_TRANSACTIONS);
+  for (size_t n = 1; n <= CHECKS_MAX + 1; n++) {
     bytes_append_string(&many, quoted("," ROOM_9_IS_FREE));
-    if (n >= COMMAND_TRANSACTION_MAX) transact(&c, bytes_text(&many));
-    if (n == COMMAND_TRANSACTION_MAX) assert_int_equal(c.status, 200);
+    if (n >= CHECKS_MAX) transact(&c, bytes_text(&many));
+    if (n == CHECKS_MAX) assert_int_equal(c.status, 200);
   }
   assert_problem(&c, 400, "invalid_transaction");
   bytes_close(&many);

@@ -1,0 +1,118 @@
+/* Goal: a large transaction that is applied in steps shows nothing until its last step, and ends as if it was
+ * applied at once. Method: it passes each unique value on to the next document. */
+#include <stdio.h>
+
+#include "index/field_tree.h"
+#include "store/defragment.h"
+#include "store/field_index.h"
+#include "store/unique.h"
+#include "store_images.h"
+#include "unit.h"
+
+enum { N = COMMAND_TRANSACTION_MAX, FILLED = 2, SHIFTED = 3, WORK = 200 };
+
+static struct command writes[N];
+static char ids[N][8], bodies[N][32];
+
+static struct command shift_values(size_t by) {
+  static const struct command_once keys[] = {{.key = "fill"}, {.key = "shift"}};
+  for (size_t i = 0; i < N; i++) {
+    snprintf(ids[i], sizeof ids[i], "%zu", i);
+    snprintf(bodies[i], sizeof bodies[i], "{\"v\":\"V%zu\"}", i + by);
+    writes[i] = put_command("c", ids[i], bodies[i]);
+  }
+  return (struct command){
+      .type = COMMAND_TRANSACTION, .operations = writes, .operations_n = N, .once = &keys[by]};
+}
+
+static struct store *filled_store(void) {
+  struct store *store = store_new(test_hash_key);
+  const struct command fill = shift_values(0);
+  const struct command declare = {.type = COMMAND_DECLARE_UNIQUE,
+                                  .collection = slice_of("c"),
+                                  .id = slice_of("v"),
+                                  .unique = UNIQUE_CASELESS};
+  assert_int_equal(outcome(store, 1, &declare), STORE_CREATED);
+  assert_int_equal(outcome(store, FILLED, &fill), STORE_DONE);
+  while (!store_index_work_is_done(store)) store_build_indexes_step(store, WORK);
+  store_take_index_work_count(store);
+  return store;
+}
+
+/* Both kinds of index must have exactly the stored documents. */
+static void assert_readers_see(const struct store *store, size_t shift) {
+  struct store_view *view = store_view_take_documents(store);
+  struct field_index plain[2 * STORE_INDEXES_OF_ONE_MAX];
+  struct caseless_index unique;
+  assert_int_equal(store_view_field_indexes(view, slice_of("c"), plain), 1);
+  assert_int_equal(field_tree_entry_count(plain->values), N);
+  struct field_cursor cursor = {.tree = plain->values};
+  for (size_t i = 0; i < N; i++) {
+    const struct store_record *record = field_cursor_document(&cursor, i);
+    assert_ptr_equal(record, store_get(store, slice_of("c"), store_record_id(record)));
+  }
+  assert_true(store_next_caseless_index(store, view, slice_of("c"), &(size_t){0}, &unique));
+  for (size_t i = 0; i <= N; i++) {
+    char text[16];
+    const struct slice value = {text, (size_t)snprintf(text, sizeof text, "\"v%zu\"", i)};
+    const struct store_record *found;
+    store_find_by_unique_values(store, &unique, &value, 1, &found);
+    assert_ptr_equal(found, i - shift < N ? store_get(store, slice_of("c"), slice_of(ids[i - shift])) : NULL);
+  }
+  store_view_free(view);
+}
+
+/* Returns false if the steps were too few. */
+static bool apply_in_steps(struct store *store, const struct command *command, size_t steps,
+                           struct store_result *result) {
+  const size_t bytes = command_size(command);
+  uint8_t *entry = malloc(bytes);
+  int error = CORACLE_EBUSY;
+  command_encode(command, entry);
+  for (size_t i = 0; i < steps && error == CORACLE_EBUSY; i++) {
+    store_defragment_step(store, &(struct slab_mover){.moves_all = true}, WORK, UINT32_MAX);
+    assert_readers_see(store, 0);
+    error = store_apply_in_steps(store, SHIFTED, entry, bytes, WORK, result);
+    assert_in_range(store_take_index_work_count(store), 0, i == 0 ? N : 2 * WORK);
+  }
+  free(entry);
+  return error == 0;
+}
+
+TEST(readers_see_all_of_it_or_nothing) {
+  for (int is_rejected = 0; is_rejected <= 1; is_rejected++) {
+    struct store *store = filled_store(), *at_once = filled_store();
+    const struct command shift = shift_values(1);
+    struct store_result result;
+    if (is_rejected) writes[N - 1].body = writes[0].body;
+    assert_true(apply_in_steps(store, &shift, N, &result));
+    assert_int_equal(result.outcome, is_rejected ? STORE_REFUSED : STORE_DONE);
+    assert_int_equal(result.failed, is_rejected ? N - 1 : 0);
+    assert_readers_see(store, is_rejected ? 0 : 1);
+
+    assert_int_equal(outcome(at_once, SHIFTED, &shift), result.outcome);
+    struct bytes image = encode_store(store);
+    struct store *loaded = decode_whole(&image);
+    assert_same_stores(loaded, at_once);
+    store_result_close(&result);
+    bytes_close(&image);
+    store_free(loaded);
+    store_free(at_once);
+    store_free(store);
+  }
+}
+
+TEST(a_snapshot_can_be_taken_or_replace_the_store_in_between) {
+  for (size_t steps = 1; steps <= 16; steps += 3) {
+    struct store *store = filled_store();
+    struct bytes before = encode_store(store);
+    const struct command shift = shift_values(1);
+    if (steps % 2 == 0) writes[N - 1].body = writes[0].body;
+    assert_false(apply_in_steps(store, &shift, steps, &(struct store_result){0}));
+    struct bytes image = encode_store(store);
+    assert_true(slice_equal(slice_of_bytes(&image), slice_of_bytes(&before)));
+    bytes_close(&before);
+    bytes_close(&image);
+    store_free(store);
+  }
+}
