@@ -5,11 +5,12 @@ import { hasDottedName, rejectPaths, rejectPathsInDocument } from './dotted.js';
 import { copyAsJson, documentOf, encodePatch, nameOf, segment, writeParameters } from './encode.js';
 import { Conflict, CoracleError, hasCode, isMismatch } from './errors.js';
 import { TX_CHANGES, matchesOf } from './filtered.js';
+import { getByIds } from './ids.js';
 import { jobLost, newJob } from './job.js';
 import { tooOld } from './matches.js';
-import { ID, NO_EXPAND, WRITE, check, checkOptions, isOn, optionsOf } from './options.js';
+import { ID, NO_EXPAND, NO_MATCH, WRITE, check, checkOptions, isOn, optionsOf } from './options.js';
 import { applyPatch } from './patch.js';
-import { allPages, countQuery, groupsQuery, listQuery, pagesOf } from './queries.js';
+import { READ_CALLS, allPages, countQuery, groupsQuery, listQuery, pagesOf } from './queries.js';
 import { Snapshot } from './snapshot.js';
 import { newId } from './time.js';
 import { Turn } from './turns.js';
@@ -101,6 +102,18 @@ export class Transaction {
     return own && document ? applyPatch(document, copyAsJson(own.body)) : document;
   }
 
+  /** @param {unknown} collection @param {Iterable<api.Id>} ids @param {object} [options] */
+  getMany(collection, ids, options) {
+    checkOptions(READ_CALLS.getMany, options);
+    return this.#snapshot.track(getByIds(ids, (filter) => this.list(collection, filter)));
+  }
+
+  /** @param {unknown} collection @param {unknown} filter @param {api.FirstOptions<any>} [options] */
+  first(collection, filter, options) {
+    const found = this.#read(listQuery('first', collection, filter, options), 'documents');
+    return this.#snapshot.track(found.then((/** @type {any} */ documents) => documents[0]));
+  }
+
   /** @param {unknown} collection @param {unknown} filter @param {api.ListOptions<any>} [options] */
   list(collection, filter = {}, options = undefined) {
     return this.#read(listQuery('list', collection, filter, options), 'documents');
@@ -118,6 +131,7 @@ export class Transaction {
 
   /** @param {Query} wanted @param {'documents' | 'total'} part */
   #read(wanted, part) {
+    if ('match' in wanted.parameters) throw new TypeError(`${NO_MATCH}.`);
     const name = [wanted.name, ...(wanted.expanded ?? [])].find((each) => this.#written.has(segment(each)));
     if (name) throw new TypeError(`This read would not show the transaction's writes to "${name}". Read before them.`);
     // No write can change this result.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import builtins
 import functools
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
 
 from .arguments import Expiry, Fields, Id, _conditions, _count, _document, _function, _name, _segment, _write_options
@@ -16,15 +16,20 @@ from .collection import AsyncCollection
 from .errors import _MISMATCH, Conflict, CoracleError, Document, _is_from_signal
 from .filters import Filter
 from .guards import _check_delete
+from .ids import _get_by_ids
 from .lists import _Pages
 from .matches import _too_old
+from .models import _Storable
 from .patches import Patch, _EncodedPatch
 from .preview import _apply_patch
 from .queries import (
-    Collation, Expand, Page, _collection_name, _count_query, _document_path, _groups_query, _list_query,
-    _matches_to_change, _Query, _Source,
+    Collation, Expand, Page, _collection_name, _count_query, _document_path, _first_query, _groups_query, _list_query,
+    _load, _matches_to_change, _Query, _Source,
 )
-from .signatures import _AsyncTransactionGet, _AsyncTransactionList, _TransactionGet, _TransactionList
+from .signatures import (
+    _AsyncTransactionFirst, _AsyncTransactionGet, _AsyncTransactionGetMany, _AsyncTransactionList, _TransactionFirst,
+    _TransactionGet, _TransactionGetMany, _TransactionList,
+)
 from .snapshot import _LONG_PAGE_MAX, _Snapshot
 from .turns import _Turn
 from .values import _Encoded, _stringify
@@ -66,8 +71,10 @@ class _Transaction:
     @_call
     async def get(self, collection: _Source, id: Id) -> Any:
         """Returns the document as this transaction's own write leaves it, or None."""
+        return _load(collection, await self._get(_collection_name(collection), _name(id)))
+
+    async def _get(self, name: str, id: str) -> Any:
         self._snapshot.require_open()
-        name, id = _collection_name(collection), _name(id)
         own = self._targets.get(name, {}).get(id)
         write = {} if own is None else self._db._parse(self._operations[own].encode())
         if write.get("method") in ("post", "put", "delete"):
@@ -76,6 +83,19 @@ class _Transaction:
         if not write or (document is None and not write.get("create")):
             return document
         return _apply_patch(document or {"id": id}, write["body"], self._db._parse)
+
+    @_call
+    async def get_many(self, collection: _Source, ids: Iterable[Id]) -> builtins.list[Any]:
+        """Like list() and first(), it must come before writes to its collection."""
+        return await _get_by_ids(self._db, collection, ids, self._read)
+
+    @_call
+    async def first(
+        self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
+        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+    ) -> Any:
+        query = _first_query(self._db, collection, filter, sort, collation, offset, fields, None, q, search)
+        return next(iter((await self._read(query)).documents), None)
 
     @_call
     async def list(
@@ -118,16 +138,17 @@ class _Transaction:
 
     # ---- Writes
 
-    def add(self, collection: _Source, document: Mapping[str, Any], *, expires_in: int | None = None) -> str | int:
+    def add(self, collection: _Source, document: _Storable, *, expires_in: int | None = None) -> str | int:
         """Returns the document's id."""
-        given = _document(document).get("id")
+        document = _document(document)
+        given = document.get("id")
         id: str | int = _new_id() if given is None else given  # a replayed response would not tell the id
         body = {"id": id, **{field: value for field, value in document.items() if field != "id"}}
         self._append("post", collection, id, body=body, **_write_options(expires_in))
         return id
 
     def put(
-        self, collection: _Source, id: Id, document: Mapping[str, Any], *, expires_in: Expiry = None,
+        self, collection: _Source, id: Id, document: _Storable, *, expires_in: Expiry = None,
         renew: bool | None = None, if_revision: int | None = None, if_missing: bool = False,
     ) -> None:
         options = _write_options(expires_in, renew)
@@ -268,6 +289,8 @@ class Transaction(_Transaction, _Blocking):
     """Reads, and collects writes. Its methods are those of a Collection, with the collection or its name first."""
 
     get: _TransactionGet  # type: ignore[assignment]
+    get_many: _TransactionGetMany  # type: ignore[assignment]
+    first: _TransactionFirst  # type: ignore[assignment]
     list: _TransactionList  # type: ignore[assignment]
 
 
@@ -275,6 +298,8 @@ class AsyncTransaction(_Transaction, _Awaiting):
     """A Transaction whose reads are awaited. So are patch_all() and delete_all(), but no other writes."""
 
     get: _AsyncTransactionGet  # type: ignore[assignment]
+    get_many: _AsyncTransactionGetMany  # type: ignore[assignment]
+    first: _AsyncTransactionFirst  # type: ignore[assignment]
     list: _AsyncTransactionList  # type: ignore[assignment]
 
 
