@@ -44,7 +44,8 @@ endforeach()
 coracle_suite(old_5e71778 OLD 5e71778
   COMMAND ${pytest} ../cluster/old_protocol_10.py ../cluster/old_claims.py ../cluster/old_schemas.py
     "${nodes}::test_upgraded_and_back[forward]")
-coracle_suite(old_507965b OLD 507965b COMMAND ${pytest} ../cluster/old_protocol_11.py)
+coracle_suite(old_507965b OLD 507965b
+  COMMAND ${pytest} ../cluster/old_protocol_11.py ../cluster/old_large_transactions.py)
 foreach(release 5e71778 507965b)
   coracle_suite(old_clients_${release} OLD ${release} COMMAND ./old_clients.sh ${commit_${release}})
 endforeach()

@@ -40,10 +40,10 @@ if TYPE_CHECKING:
 
 _NO_CHECKS = ('"patch" or "delete".', "create and body.")  # A leader of version 0.2.0 ends its refusal of a check so.
 _WRITES_MAX = 1000
-_Change = TypeVar("_Change", bound=Callable[..., Any])
+_ChangeMethod = TypeVar("_ChangeMethod", bound=Callable[..., Any])
 
 
-def _required(change: _Change) -> _Change:
+def _required(change: _ChangeMethod) -> _ChangeMethod:
     """Counts a change by filter as soon as it is called, so that the commit notices a missing await."""
 
     @functools.wraps(change)
@@ -51,7 +51,7 @@ def _required(change: _Change) -> _Change:
         tx._unfinished_changes += 1
         return change(tx, *arguments, **options)
 
-    return cast(_Change, begin)
+    return cast(_ChangeMethod, begin)
 
 
 class _Transaction:
