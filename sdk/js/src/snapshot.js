@@ -102,7 +102,7 @@ export class Snapshot {
 
   /** Makes the commit depend on work that adds writes, even if the program does not await it, or catches its error.
    *  @template V @param {Promise<V>} work */
-  require(work) {
+  dependOn(work) {
     this.#required.push(work);
     work.catch(() => {}); // settle() throws it
     return work;

@@ -168,12 +168,12 @@ export class Transaction {
 
   /** @param {unknown} collection @param {unknown} filter @param {unknown} changes @param {object} [options] */
   patchAll(collection, filter, changes, options) {
-    return this.#snapshot.require(this.#changeAll('patchAll', collection, filter, changes, options));
+    return this.#snapshot.dependOn(this.#changeAll('patchAll', collection, filter, changes, options));
   }
 
   /** @param {unknown} collection @param {unknown} filter @param {object} [options] */
   deleteAll(collection, filter, options) {
-    return this.#snapshot.require(this.#changeAll('deleteAll', collection, filter, undefined, options));
+    return this.#snapshot.dependOn(this.#changeAll('deleteAll', collection, filter, undefined, options));
   }
 
   /** @param {keyof typeof TX_CHANGES} call @param {unknown} collection @param {unknown} filter @param {unknown} changes

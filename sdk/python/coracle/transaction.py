@@ -5,6 +5,7 @@ from __future__ import annotations
 import builtins
 import functools
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
 
 from .arguments import Expiry, Fields, Id, _conditions, _count, _document, _function, _name, _segment, _write_options
@@ -234,9 +235,11 @@ class _Transaction:
     def _append(self, method: str, collection: object, id: object, /, *conditions: object, **fields: Any) -> None:
         if self._snapshot.is_closed:
             raise RuntimeError("The transaction has ended. Use it only inside its function or its with block.")
-        name, id = _collection_name(collection), _name(id)
+        name = _collection_name(collection)
         self._operations.append(_stringify(_operation(method, name, id, *conditions, **fields), self._db._time_format))
-        self._targets.setdefault(name, {})[id] = len(self._operations) - 1
+        ids = self._targets.setdefault(name, {})
+        with suppress(TypeError):  # add() leaves other ids, such as a date, to the node. get() cannot name them.
+            ids[_name(id)] = len(self._operations) - 1
 
     # ---- The commit
 
