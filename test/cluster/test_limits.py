@@ -27,8 +27,8 @@ def document(size):
     return put(start + "x" * (size - len(start) - 2) + '"}')
 
 
-def transaction(size):
-    operations = [{"method": "put", "path": f"many/{number}", "body": {}} for number in range(size)]
+def transaction(size, **fields):
+    operations = [{"path": f"many/{number}", **fields} for number in range(size)]
     return request_bytes("POST", "/v1/transactions", json.dumps({"operations": operations}))
 
 
@@ -62,7 +62,8 @@ TRIED = {
     "Fields of an object": lambda size: put("{" + ",".join(f'"{n}":0' for n in range(size - 1)) + ',"id":"a"}'),
     "Characters of a collection's name": lambda size: put("{}", f"/v1/collections/{'c' * size}/a"),
     "Bytes of an id": lambda size: put("{}", f"{ITEMS}/{'i' * size}"),
-    "Operations of a transaction, checks included": transaction,
+    "Writes of a transaction": lambda size: transaction(size, method="put", body={}),
+    "Checks of a transaction": lambda size: transaction(size, method="check", path="none/a", if_none_match="*"),
     "[Reads](reads.md) of a request": lambda size: reads(*[{"path": "items/a"}] * size),
     "Fields of `expand`": lambda size: reads({"path": "items", "expand": [f"f{n}:items" for n in range(size)]}),
     "`*` in such a field": lambda size: reads({"path": "items", "expand": "a" + ".*" * size + ":items"}),

@@ -112,6 +112,8 @@ static const struct slice_request lists[] = {
     {200, "POST", "/v1/reads?" STALE, JSON,
      "{\"reads\":[{\"path\":\"items\",\"group\":\"tags\",\"sum\":\"lines.*.price\",\"offset\":1,\"limit\":2}]"
      "}"},
+    {200, "POST", "/v1/reads", JSON,
+     "{\"reads\":[{\"path\":\"items\",\"where\":\"n:lt=5\",\"fields\":\"id\",\"guard\":true}]}"},
     {400, "POST", "/v1/reads", JSON,
      "{\"reads\":[{\"path\":\"items\",\"q\":\"note2\"},{\"path\":\"items\",\"group\":\"body\"}]}"},
     GET(200, ITEMS "/3?" READ),
