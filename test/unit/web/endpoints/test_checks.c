@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "endpoints/write/checks.h"
 #include "transaction_case.h"
 
 #define KEY "Idempotency-Key: \"k\"\r\n"
@@ -181,10 +180,10 @@ TEST(malformed_checks_are_rejected) {
   }
   bytes_append_string(&many, PUT_NEW);
   replica_raise_protocol_version(c.replica, PROTOCOL_LARGE_TRANSACTIONS);
-  for (size_t n = 1; n <= CHECKS_MAX + 1; n++) {
+  for (size_t n = 1; n <= 1001; n++) {
     bytes_append_string(&many, quoted("," ROOM_9_IS_FREE));
-    if (n >= CHECKS_MAX) transact(&c, bytes_text(&many));
-    if (n == CHECKS_MAX) assert_int_equal(c.status, 200);
+    if (n >= 1000) transact(&c, bytes_text(&many));
+    if (n == 1000) assert_int_equal(c.status, 200);
   }
   assert_problem(&c, 400, "invalid_transaction");
   bytes_close(&many);
