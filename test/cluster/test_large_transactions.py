@@ -51,7 +51,8 @@ def test_outcomes_and_their_replays_through_a_follower(make_cluster):
 def test_it_is_followed_and_undone_as_one(make_cluster):
     node = make_cluster(1).start().wait_leader()
     ok(node.request("PUT", ITEMS + "/indexes/n?unique=true"))
-    before = fill(node, NUMBERS)
+    fill(node, NUMBERS)
+    before = node.get("/v1/changes?collection=items&since=0").json()["position"]
     original = export_lines(node, "items")
     deleted = ok(transact(node, DELETES)).revision
     changes = node.get(f"/v1/changes?collection=items&since={before}").json()["changes"]

@@ -181,7 +181,7 @@ TEST(malformed_checks_are_rejected) {
   bytes_append_string(&many, PUT_NEW);
   replica_raise_protocol_version(c.replica, PROTOCOL_LARGE_TRANSACTIONS);
   for (size_t n = 1; n <= 1001; n++) {
-    bytes_append_string(&many, quoted("," ROOM_9_IS_FREE));
+    bytes_append_string(&many, quoted(",{'method':'check','path':'stays','if_match':'*'}"));
     if (n >= 1000) transact(&c, bytes_text(&many));
     if (n == 1000) assert_int_equal(c.status, 200);
   }
