@@ -25,6 +25,7 @@ struct store *store_new(const uint8_t key[STORE_HASH_KEY_BYTES]) {
 
 bool store_free_step(struct store *store, size_t records) {
   if (!keys_free_step(&store->keys, records / RECORDS_PER_KEYS_CHUNK + 1)) return false;
+  if (!staged_free_step(store, records)) return false;
   if (!unique_indexes_free_step(store, records)) return false;
   declared_indexes_end_scans(&store->indexes);
   if (!declared_indexes_free_step(&store->indexes, records)) return false;

@@ -131,9 +131,9 @@ MUST_CHECK int store_apply(struct store *, uint64_t index, const void *command, 
                            struct store_result *);
 
 /* Like store_apply(), for a caller with time for about `work_max` operations. A short entry may remove many
- * long documents, and indexes have to scan each. CORACLE_EBUSY: some are scanned, and nothing has changed
- * yet. The caller then calls store_take_index_work_count(), and later repeats this call with the same entry.
- */
+ * long documents, and a transaction may update many indexes. CORACLE_EBUSY: a part of that is done, and
+ * readers see no change yet. The caller then calls store_take_index_work_count(), and later repeats this call
+ * with the same entry, or frees the store. */
 MUST_CHECK int store_apply_in_steps(struct store *, uint64_t index, const void *command, size_t bytes,
                                     size_t work_max, struct store_result *);
 
