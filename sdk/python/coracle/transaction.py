@@ -9,6 +9,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
 
 from .arguments import Expiry, Fields, Id, _conditions, _count, _document, _function, _name, _segment, _write_options
+from .buckets import Buckets
 from .calls import _Awaiting, _Blocking, _call
 from .claim import _WRITE_ATTEMPTS_MAX, _Claim, _new_job
 from .clock import _new_id
@@ -121,10 +122,11 @@ class _Transaction:
         self, collection: _Source, filter: Filter | None = None, *, by: Fields = None, sum: Fields = None,
         min: Fields = None, max: Fields = None, avg: Fields = None, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, q: str | None = None, search: Fields = None,
+        buckets: Buckets = None,
     ) -> builtins.list[Document]:
         query = _groups_query(
             self._db, collection, filter, sort, collation, limit, offset, q, search,
-            by=by, sum=sum, min=min, max=max, avg=avg,
+            by=by, buckets=buckets, sum=sum, min=min, max=max, avg=avg,
         )
         return (await self._read(query)).documents
 

@@ -274,7 +274,7 @@ static enum checks_verdict evaluate_read(struct checks *k, const struct check *c
     return CHECKS_REJECTED;
   }
   const struct scan *scan = read_result_scan(k->result);
-  if (scan != NULL && k->examined + scan->examined > CHECKS_EXAMINED_MAX)
+  if (scan != NULL && k->examined + scan->examined + scan->counted_runs > CHECKS_EXAMINED_MAX)
     return k->lacks_index ? CHECKS_LACK_INDEX : reject_as_too_costly(x, scan, error);
   if (!is_done) return CHECKS_EVALUATING;
 
@@ -285,7 +285,7 @@ static enum checks_verdict evaluate_read(struct checks *k, const struct check *c
     /* The scan has ended at the first match after the page, which shows that more follows. */
     if (s->grouping == NULL && !check->read.only_counts && scan->given > s->offset + s->limit)
       footprint_end_list_at(&k->footprint, check->list, &scan->place);
-    k->examined += scan->examined;
+    k->examined += scan->examined + scan->counted_runs;
   }
   read_result_free(k->result);
   k->result = NULL;
