@@ -35,9 +35,11 @@ def test_the_limit_counts_all_writes(connect, cluster, name):
     assert "error" in end(client), "although the function has caught the error"
     assert (client.collection(name, "count", {}), stored(cluster, f"{name}-log")) == (1001, [])
 
-    assert begin(client).tx("patch_all", name, {"n": {"gte": 0}}, {"n": increment(5)}, sort="-n", limit=1000) == 1000
+    options = {"sort": "-n", "limit": 1000, "expires_in": 3600}
+    assert begin(client).tx("patch_all", name, {"n": {"gte": 0}}, {"n": increment(5)}, **options) == 1000
     assert end(client) == {"result": None}
-    assert [each["n"] for each in stored(cluster, name)[:3]] == [0, 6, 7]
+    rows = cluster.leader.get(f"/v1/collections/{name}?limit=2&with=expires_in").json()
+    assert [(row["document"]["n"], bool(row.get("expires_in"))) for row in rows] == [(0, False), (6, True)]
 
 
 def test_it_has_the_guards_of_a_change_by_filter(connect, cluster, name):
