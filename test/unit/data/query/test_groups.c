@@ -334,6 +334,49 @@ TEST(advice_leads_to_an_index_for_each_alternative) {
   client_close(&c);
 }
 
+TEST(advice_leads_to_groups_from_an_index) {
+  static const struct {
+    const char *query, *index;
+    int examined;
+  } rows[] = {
+      {"group=team&sort=-count&limit=2", "team", 0},
+      {"min=n&max=n&n:gt=3", "n", 2},
+      {"group=n&buckets=0,50,500&n:lt=290&open:eq=1", "open,n", 0},
+      {"group=team&max=n&open:in=0,1", "open,team,n", 6},
+      {"group=team&n:gt=3", "n,team", 0},
+      {"group=team&sum=n", NULL, 0},
+      {"group=team&max=n&n:gt=3", NULL, 0},
+      {"group=tags", NULL, 0},
+  };
+  struct client c;
+  struct bytes lines = {0};
+  char query[128], text[128];
+  client_open(&c, LEADER, API_REDIRECT);
+  for (int n = 0; n < 300; n++)
+    bytes_printf(&lines, "{\"n\":%d,\"team\":%d,\"open\":%d,\"tags\":[1]}\n", n, n % 3, n % 2);
+  ask(&c, "POST", ITEMS, "Content-Type: " NDJSON, bytes_text(&lines));
+  for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+    snprintf(query, sizeof query, "%s&explain=true", rows[i].query);
+    get(&c, query, NULL);
+    if (rows[i].index != NULL) {
+      char path[64];
+      snprintf(path, sizeof path, ITEMS "/indexes/%s", rows[i].index);
+      snprintf(text, sizeof text, "\"PUT %s\"", path);
+      if (strstr(c.body, text) == NULL) fail_msg("%s: %s", query, c.body);
+      ask(&c, "PUT", path, NULL, NULL);
+      get(&c, query, NULL);
+      snprintf(text, sizeof text, "\"examined\":%d,", rows[i].examined);
+      if (strstr(c.body, text) == NULL) fail_msg("%s: %s", query, c.body);
+      assert_non_null(strstr(c.body, "\"advice\":null"));
+      ask(&c, "DELETE", path, NULL, NULL);
+    } else {
+      assert_non_null(strstr(c.body, "\"advice\":null"));
+    }
+  }
+  bytes_close(&lines);
+  client_close(&c);
+}
+
 TEST(lists_show_the_time_to_live) {
   struct client c;
   open_with(&c, "{'id':'a'}\n");
