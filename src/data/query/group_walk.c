@@ -358,6 +358,7 @@ static void add_next_run(struct group_walk *w, size_t *budget) {
   find_run(w, &run, budget);
   assert(run.ranks.at < run.ranks.end);
   add_run(w, &run, range, budget);
+  if (w->stage == WALK_RUNS && !run.has_container && w->unread_n == 0) w->scan->counted_runs++;
   w->at = run.ranks.end;
   if (w->at == range.end) w->sure_at++;
 }

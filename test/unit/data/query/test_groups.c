@@ -235,6 +235,12 @@ TEST(a_list_that_can_never_fit_is_not_told_to_retry) {
   get(&c, "group=a&sum=a&sort=-sum.a&limit=1", NULL);
   assert_string_equal(c.body, quoted("[{'group':{'a':99999},'count':1,'sum':{'a':99999}}]"));
   assert_header(&c, "X-Total-Count", "100000");
+  /* The work of checks stays bounded, although these groups read no document. */
+  ask(&c, "POST", ITEMS, JSON, "{}");
+  ask(&c, "POST", "/v1/transactions", JSON,
+      quoted("{'operations':[{'method':'check','path':'items','group':'a','limit':1,"
+             "'if_match':'00000000000000000000000000000000'},{'method':'delete','path':'items/1'}]}"));
+  assert_problem(&c, 422, "check_too_costly");
   bytes_close(&lines);
   client_close(&c);
 }
