@@ -118,6 +118,9 @@ def test_groups(coracle, tmp_path, nodes):
         coracle("put", "tickets", name, json.dumps({"team": team, "billed": billed}))
     words = ["list", "tickets", "--group", "team", "--sum", "billed"]
     assert coracle(*words, "--limit", "1") == '{"group":{"team":"a"},"count":2,"sum":{"billed":0.3}}\n'
+    assert coracle("list", "tickets", "--group", "billed", "--buckets", "0,1,50", "--limit", "5000") == (
+        '{"group":{"billed":0},"count":2}\n{"group":{"billed":1},"count":1}\n'
+    )
     assert at_a_terminal(tmp_path, nodes, *words).splitlines() == [
         "team  count  sum.billed",
         "a         2         0.3",

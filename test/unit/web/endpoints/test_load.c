@@ -51,7 +51,10 @@ TEST(groups_should_be_fast_although_they_are_streamed) {
   while (ask_on(&c)) continue;
   assert_true(api_call_should_be_fast(&c.call));
   bytes_append_slice(&cost, api_call_explain_cost(&c.call));
-  assert_string_equal(bytes_text(&cost), "it examined 1000 documents of items without an index");
+  assert_string_equal(
+      bytes_text(&cost),
+      "it examined 1000 documents of items without an index; this index would help: PUT " ITEMS
+      "/indexes/kind");
   bytes_close(&cost);
   ask_end(&c);
   client_close(&c);
