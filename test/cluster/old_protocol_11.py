@@ -179,3 +179,17 @@ def test_new_declarations_wait_for_all_nodes(make_cluster):
     wait_until("all are known", lambda: restore(old, backup_of(source), "?existing=replace").status == 200)
     assert old.get(ITEMS + "/indexes/f8").status == 200 and version(old) == 12
     wait_same(cluster.nodes)
+
+
+def test_an_old_leader_checks_a_translated_schema(make_cluster):
+    cluster = start_mixed(make_cluster, BINARY, OLD_BINARY)
+    new, _, old = cluster.nodes
+    path = "/v1/collections/items/schema/current?nullable=true"
+    pair = {"type": "array", "items": [{"type": "string"}], "additionalItems": False, "nullable": True}
+    schema = json.dumps({"$schema": "http://json-schema.org/draft-07/schema#", "properties": {"v": pair}})
+    make_leader(cluster, new)
+    wait_until("all are known", lambda: new.request("PUT", path, schema).status in (200, 201))
+    make_leader(cluster, old)
+    values = (["a"], None, [1], ["a", "b"])
+    assert [old.put(f"d{n}", json.dumps({"v": v})).status for n, v in enumerate(values)] == [201, 201, 422, 422]
+    assert new.request("PUT", path, schema).code == "cluster_too_old" and version(old) == 11
