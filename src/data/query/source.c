@@ -542,6 +542,7 @@ bool index_search_step(struct index_search *s, size_t *budget) {
       budget_spend(budget, TREE_SEARCH_UNITS);
     } else {
       free(level->spans.all);
+      free(level->own.all); /* a filter with several clauses may have paused when no span was left */
       s->depth--;
     }
   }
