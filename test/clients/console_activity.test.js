@@ -35,6 +35,12 @@ test('the first entry names the token and the cure', { timeout: LIMIT_MS }, asyn
   await first.getByText('would help').waitFor({ state: 'detached' });
   assert.equal((await ask(leader, 'GET', '/v1/collections/orders/indexes/status,total')).status, 200);
 
+  await ask(leader, 'GET', '/v1/collections/orders?sort=total&collation=caseless');
+  await press(page, 'Make this index');
+  await page.locator('dialog button.main').click();
+  await page.getByText('would help').waitFor({ state: 'detached' });
+  assert.equal((await ask(leader, 'GET', '/v1/collections/orders/indexes/total')).json().collation, 'caseless');
+
   await ask(leader, 'PUT', '/v1/tokens/anyone', { body: { may: 'read' } });
   await see(page, 'sign in with a token that may manage');
   assert.equal(await first.count(), 0);

@@ -231,17 +231,18 @@ TEST(only_ranks_reach_beyond_the_limit_of_sorted_lists) {
 TEST(ids_are_walked_only_while_all_are_strings) {
   struct pair *p = open_orders(100);
   struct client *c = &p->plain;
-  static const char *const writes[][5] = {
-      {"PUT", ORDERS "/10", "{}", "[{\"id\":\"10\"}]", "examined;desc=2"},
-      {"PUT", ORDERS "/9", "{\"a\":1,\"id\":9}", "[{\"id\":9}]", "examined;desc=102"},
-      {"PUT", ORDERS "/8", "{\"id\":8}", "[{\"id\":8}]", "examined;desc=103"},
-      {"DELETE", ORDERS "/8", NULL, "[{\"id\":9}]", "examined;desc=102"},
-      {"PUT", ORDERS "/9", "{\"id\":\"9\"}", "[{\"id\":\"10\"}]", "examined;desc=2"}};
+  static const struct {
+    const char *method, *target, *body, *first, *timing;
+  } writes[] = {{"PUT", ORDERS "/10", "{}", "[{\"id\":\"10\"}]", "examined;desc=2"},
+                {"PUT", ORDERS "/9", "{\"a\":1,\"id\":9}", "[{\"id\":9}]", "examined;desc=102"},
+                {"PUT", ORDERS "/8", "{\"id\":8}", "[{\"id\":8}]", "examined;desc=103"},
+                {"DELETE", ORDERS "/8", NULL, "[{\"id\":9}]", "examined;desc=102"},
+                {"PUT", ORDERS "/9", "{\"id\":\"9\"}", "[{\"id\":\"10\"}]", "examined;desc=2"}};
   for (size_t i = 0; i < sizeof writes / sizeof *writes; i++) {
-    ask(c, writes[i][0], writes[i][1], writes[i][2] != NULL ? JSON : NULL, writes[i][2]);
+    ask(c, writes[i].method, writes[i].target, writes[i].body != NULL ? JSON : NULL, writes[i].body);
     ask(c, "GET", ORDERS "?sort=id&limit=1&fields=id", NULL, NULL);
-    assert_string_equal(c->body, writes[i][3]);
-    assert_header(c, "Server-Timing", writes[i][4]);
+    assert_string_equal(c->body, writes[i].first);
+    assert_header(c, "Server-Timing", writes[i].timing);
   }
   close_orders(p);
 }
