@@ -38,27 +38,36 @@ struct first_and_last_bytes {
   size_t distance;
 };
 
-/* Tests the 16 positions from `at` on. Where both the first and the last byte of the wanted text match, sets
- * that position's byte in `halves`. Returns true if any position matches. */
-static inline bool match_end_bytes(const struct first_and_last_bytes *ends, const char *at,
-                                   uint64_t halves[2]) {
-  const byte_vector hits = (byte_vector)((load_vector(at) | CASE_BIT) == ends->first) &
-                           (byte_vector)((load_vector(at + ends->distance) | CASE_BIT) == ends->last);
+/* Tests the 16 positions from `at` on, and sets the byte of each at which both bytes match. */
+static inline byte_vector match_end_bytes(const struct first_and_last_bytes *ends, const char *at) {
+  return (byte_vector)((load_vector(at) | CASE_BIT) == ends->first) &
+         (byte_vector)((load_vector(at + ends->distance) | CASE_BIT) == ends->last);
+}
+
+/* Moves the vector to `halves`, and returns true if any byte is set. */
+static inline bool has_hits(byte_vector hits, uint64_t halves[2]) {
   memcpy(halves, &hits, sizeof hits);
   return (halves[0] | halves[1]) != 0;
 }
 
 const char *sieve_find_candidate(struct slice text, const char *from, struct slice wanted, size_t *tries) {
+  enum { LEAP_BYTES = 4 * sizeof(byte_vector) }; /* testing for hits costs as much as comparing */
   const byte_vector case_bits = (byte_vector){0} | CASE_BIT;
   const struct first_and_last_bytes ends = {case_bits | (uint8_t)wanted.at[0],
                                             case_bits | (uint8_t)wanted.at[wanted.n - 1], wanted.n - 1};
   const char *last_step = text.at + text.n - ends.distance - sizeof(byte_vector);
   for (const char *at = from;; at += sizeof(byte_vector)) {
     uint64_t halves[2] = {0};
-    while (at < last_step && !match_end_bytes(&ends, at, halves)) at += sizeof(byte_vector);
+    for (; last_step - at >= LEAP_BYTES; at += LEAP_BYTES) {
+      byte_vector hits = {0};
+#pragma GCC unroll 4
+      for (size_t i = 0; i < LEAP_BYTES; i += sizeof hits) hits |= match_end_bytes(&ends, at + i);
+      if (has_hits(hits, halves)) break;
+    }
+    while (at < last_step && !has_hits(match_end_bytes(&ends, at), halves)) at += sizeof(byte_vector);
     if (at >= last_step) { /* overlap the previous step, to avoid reading past the end of the text */
       at = last_step;
-      if (!match_end_bytes(&ends, at, halves)) return NULL;
+      if (!has_hits(match_end_bytes(&ends, at), halves)) return NULL;
     }
     for (size_t half = 0; half < 2; half++) {
       for (uint64_t left = le64toh(halves[half]) & SCAN_HIGHS; left != 0; left &= left - 1) {

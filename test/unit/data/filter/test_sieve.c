@@ -46,8 +46,8 @@ TEST(other_spellings_still_match) {
   for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
     struct query query = {0};
     set_query(&query, rows[i].name, rows[i].value);
-    for (int before = 0; before < 40; before++) {
-      for (int behind = 0; behind < 20; behind++) {
+    for (int before = 0; before < 140; before++) {
+      for (int behind = 0; behind < 110; behind += behind < 20 ? 1 : 40) {
         struct bytes document = {0};
         bytes_printf(&document, "{%*s%s%*s}", before, "", rows[i].fields, behind, "");
         expect(&query, slice_of_bytes(&document), rows[i].holds);
@@ -72,4 +72,27 @@ TEST(a_plain_document_fails_without_a_walk) {
   }
   bytes_close(&plain);
   bytes_close(&escaped);
+}
+
+TEST(a_long_document_is_sifted_only_after_a_long_walk) {
+  static const char *const filters[] = {"first:lt", "last:lt"};
+  struct bytes document = {0};
+  size_t units[2][2];
+  bytes_printf(&document, "{\"first\":1,\"text\":\"%2000s\",\"last\":1}", "");
+  for (size_t i = 0; i < 2; i++) {
+    struct query query = {0};
+    set_query(&query, filters[i], "0");
+    struct judge judge = {.query = &query};
+    for (size_t round = 0; round < 2; round++) {
+      size_t budget = SIZE_MAX;
+      judge_begin(&judge, slice_of_bytes(&document));
+      assert_int_equal(judge_step(&judge, &budget), JUDGEMENT_FAILS);
+      units[i][round] = SIZE_MAX - budget;
+    }
+    judge_close(&judge);
+    query_close(&query);
+  }
+  assert_int_equal(units[0][1], units[0][0]);
+  assert_true(2 * units[1][1] < units[1][0]);
+  bytes_close(&document);
 }
