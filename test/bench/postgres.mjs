@@ -100,7 +100,8 @@ async function loadPostgres(sql, table, documents, indexes) {
 async function loadBoth(sql, name, documents) {
   await Promise.all([loadCoracle(name, documents, INDEXES[name]), loadPostgres(sql, name, documents, INDEXES[name])]);
   const sample = documents.filter((_, i) => i % 50 === 0);
-  console.log(`${documents.length} ${name} of about ${Math.round(JSON.stringify(sample).length / sample.length)} bytes`);
+  const bytes = Math.round(JSON.stringify(sample).length / sample.length);
+  console.log(`${documents.length} ${name} of about ${bytes} bytes`);
 }
 
 /** @param {Collection<any>} packages */
@@ -183,7 +184,7 @@ async function describeSearches(sql, packages) {
   console.log();
   for (const [server, found] of Object.entries({ Coracle: ours, PostgreSQL: theirs })) {
     const names = found.map(({ id }) => id.split('~')[0]);
-    console.log(`${server}'s first five for "vim" ${names.includes('vim') ? 'include' : 'lack'} vim: ${names.join(' ')}`);
+    console.log(`${server} ${names.includes('vim') ? 'has' : 'lacks'} vim among its first five: ${names.join(' ')}`);
   }
   const [{ text, gin, vectors }] = await sql`
     SELECT sum(octet_length(concat(doc->>'package', doc->>'description'))) AS text,

@@ -10,7 +10,6 @@ import json
 import os
 import pwd
 import re
-import shutil
 import signal
 import subprocess
 import tempfile
@@ -34,9 +33,8 @@ def major_version(program: Path) -> int:
 
 def find_postgres() -> Path:
     """Returns the folder with the programs of the newest PostgreSQL."""
-    programs = list(Path("/usr/lib/postgresql").glob("*/bin/postgres"))
-    if on_path := shutil.which("postgres"):
-        programs.insert(0, Path(on_path).resolve())
+    folders = [*map(Path, os.get_exec_path()), *Path("/usr/lib/postgresql").glob("*/bin")]
+    programs = [(folder / "postgres").resolve() for folder in folders if os.path.isfile(folder / "postgres")]
     if not programs:
         raise Failure("PostgreSQL is missing. Install Debian's package postgresql, or put `postgres` on the path.")
     return max(programs, key=major_version).parent
