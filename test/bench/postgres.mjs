@@ -32,7 +32,7 @@ function packageOf(paragraph) {
     name: /^[^ :]+/.exec(item)[0],
     version: /\(([^)]+)/.exec(item)?.[1] ?? null,
   }));
-  return { ...fields, size: Number(fields.size), tag: items(fields.tag), depends };
+  return { ...fields, size: Number(fields.size ?? 0), tag: items(fields.tag), depends };
 }
 
 function readPackageIndex() {
