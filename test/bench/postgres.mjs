@@ -15,6 +15,7 @@ import { rowsWith } from './postgres_rows.mjs';
 const settings = await json(process.stdin);
 const db = new Coracle(settings.url, { attemptSeconds: 120, retrySeconds: 120 });
 const PAGE = { limit: 20 };
+const WARMING_ROUNDS = 3; // they open the connections, and let V8 compile both clients
 const ARTICLES_PER_COPY = 50000;
 const DEEP_SHARE = 0.8; // of the documents come before the deep page
 const SEARCH_TOLERANCE = 0.05; // of the matches, since the two servers have different stemmers
@@ -156,10 +157,12 @@ function printHead(titles) {
 
 /** @param {Row} row @param {[Call, Call]} calls */
 async function measureRow({ name, atOnce = 1 }, calls) {
-  for (const call of calls) await timeOf(call, atOnce); // opens the connections, and warms the caches
   const times = [[], []];
-  for (let round = 0; round < settings.rounds; round++) {
-    for (const side of [round % 2, 1 - (round % 2)]) times[side].push(await timeOf(calls[side], atOnce));
+  for (let round = -WARMING_ROUNDS; round < settings.rounds; round++) {
+    for (const side of round % 2 === 0 ? [0, 1] : [1, 0]) {
+      const time = await timeOf(calls[side], atOnce);
+      if (round >= 0) times[side].push(time);
+    }
   }
   printRow(name, [...times, times[0].map((time, round) => time / times[1][round])].map(medianAndSpread));
 }
