@@ -252,8 +252,8 @@ export interface SearchDeclaration {
 
 // ---- Schemas ----
 
-/** A JSON Schema of draft 4 or later. */
-export type JsonSchema = { readonly [keyword: string]: unknown } | boolean;
+/** A JSON Schema of draft 4 or later. The second form admits interfaces, such as the one of Valibot. */
+export type JsonSchema = { readonly [keyword: string]: unknown } | { readonly $schema?: string | undefined } | boolean;
 /** A schema that converts itself, such as one of zod 4.2 or later. Documents must fit its output. */
 export interface StandardJsonSchema {
   readonly '~standard': { readonly jsonSchema: { output(options: { target: 'draft-2020-12' }): object } };
