@@ -17,11 +17,12 @@ from .models import _load_document
 from .values import _kind_of, _stringify
 
 T = TypeVar("T", bound=Any)  # A dict or a model. With this bound, generic code may still read fields of a T.
+_Stored = TypeVar("_Stored", covariant=True)
 
 _WHERE_BYTES_MAX = 4096  # A read has 8 KiB for all but its `filter`.
 
 
-class _Named(Generic[T]):
+class _Named(Generic[_Stored]):
     """A collection of either client."""
 
     _coracle_kind = "collection"
