@@ -23,11 +23,18 @@ class _Dataclass(Protocol):
     __dataclass_fields__: ClassVar[dict[str, Any]]
 
 
+class _InferredDataclass(Protocol):
+    """mypy 1.0 needs this form where it infers the class from another call."""
+
+    @property
+    def __dataclass_fields__(self) -> dict[str, Any]: ...
+
+
 class _PydanticModel(Protocol):
     def json(self) -> str: ...
 
 
-_Storable = Union[abc.Mapping[str, Any], _Dataclass, _PydanticModel]
+_Storable = Union[abc.Mapping[str, Any], _Dataclass, _InferredDataclass, _PydanticModel]
 
 
 def _is_model(cls: object) -> bool:

@@ -32,6 +32,22 @@ def test_first_many_and_explain(connect, cluster, name):
     assert call("explain", {"id": {"in": [5, 6]}}, sum="n")["examined"] == 2
 
 
+def test_a_transaction_checks_its_lookups(connect, cluster, name):
+    fill(cluster.leader, name)
+    client, (other, _) = connect(), methods_of(connect(), name)
+    assert client.begin("transact").event() == {"run": 1}
+    for method, match in (("list", "oar"), ("first", "oar"), ("count", "")):
+        assert client.begin("tx", method, name, {}, match=match).error()["error"] == "misuse"
+    assert client.tx("get_many", name, ["x", 5]) == [None, DOCUMENTS[0]]
+    other("put", "x", {})
+    client.tx("delete", name, "a")
+    assert client.begin("end").event() == {"run": 2}
+    assert client.tx("first", name, {}, sort="-id") == {"id": "x"}
+    other("put", "y", {})
+    client.tx("delete", name, "a")
+    assert client.begin("end").event() == {"run": 3}
+
+
 def test_cursors(connect, cluster, name):
     titles = ["ä&mine:eq=false", "a+b %41", "😀", "x" * 3000, "x" * 3000, None]
     mine = [{"id": f"{n}é", "mine": True, "title": title} for n, title in enumerate(titles)]

@@ -104,6 +104,17 @@ def test_an_update_keeps_what_the_model_lacks(orders, plain):
     assert stored["by_year"] == {"2026": {"price": 3, "note": "kept", "kind": "line"}}
 
 
+def test_transactions_and_patches(db, orders, plain):
+    order = orders.put("a", Order(paid=NOON))
+    with db.transaction() as tx:
+        assert [tx.get(orders, "a"), tx.first(orders, {}), *tx.get_many(orders, ["a"]), *tx.list(orders)] == [order] * 4
+        id = tx.add(orders, Order(n=2))
+        assert tx.get(orders, id) == Order(id, 2)
+    for more in ({}, {"n": increment()}):
+        plain.put("b", {"line": {"note": "kept"}})
+        assert plain.patch("b", {"line": Line(1), **more})["line"] == {"note": "kept", "price": 1, "kind": "line"}
+
+
 def test_mistakes(db, orders, plain):
     for mistake in (
         lambda: db.collection("a", model=dict), lambda: orders.add(Order), lambda: orders.list(fields="n"),

@@ -108,6 +108,9 @@ some = [users.first({"name": "Ada"}), *users.get_many([1, 2]), *users.paginate(c
 best: User = users.page(match="ada", words="typing", with_score=True).documents[0].document
 score: float = db.read(lambda view: [view.page(users, match="ada", with_score=True)])[0].documents[0].score
 newest: list[User] = next(users.live(window={"sort": "name", "limit": 10}))
+with db.transaction() as tx:
+    tx.add(users, tx.first(users, {}) or tx.get_many(users, [1])[0] or ada)
+    tx.add(users, "Ada")  # type: ignore
 print(users.first({}).name)  # type: ignore
 print(users.paginate().documents[0].nmae)  # type: ignore
 users.live(window={"offset": 1})  # type: ignore
