@@ -1,0 +1,173 @@
+#include "search/inverter.h"
+
+#include <sodium.h>
+
+/* Entries and postings are numbered from 1, and 0 is none. */
+struct entry {
+  uint32_t hash, next;  /* in the hash table */
+  uint32_t at, n;       /* in `letters` */
+  uint32_t terms[2];    /* of a word: the entries of its terms, so that it is stemmed only once */
+  uint32_t first, last; /* of a term: its postings */
+};
+
+struct posting {
+  uint32_t text, count, next;
+};
+
+static struct entry *entry_at(const struct inverter *v, uint32_t number) {
+  return (struct entry *)(void *)v->entries.data + (number - 1);
+}
+
+static struct posting *posting_at(const struct inverter *v, uint32_t number) {
+  return (struct posting *)(void *)v->postings.data + (number - 1);
+}
+
+static struct slice entry_text(const struct inverter *v, uint32_t number) {
+  const struct entry *entry = entry_at(v, number);
+  return (struct slice){(const char *)v->letters.data + entry->at, entry->n};
+}
+
+/* ---- The hash table ---- */
+
+static uint32_t *bucket_of(const struct inverter *v, uint32_t hash) {
+  return (uint32_t *)(void *)v->buckets.data + (hash & (v->buckets.n / sizeof(uint32_t) - 1));
+}
+
+static void link_entry(struct inverter *v, uint32_t number) {
+  uint32_t *bucket = bucket_of(v, entry_at(v, number)->hash);
+  entry_at(v, number)->next = *bucket;
+  *bucket = number;
+}
+
+/* The table stops growing where that would make a long turn. Only a huge document has more words. */
+static void grow_table(struct inverter *v, uint32_t entries_n, size_t *budget) {
+  enum { BUCKETS_MIN = 128, BUCKETS_MAX = 128 * 1024, GROWTH = 4 };
+  const size_t buckets_n = v->buckets.n / sizeof(uint32_t);
+  if (entries_n < buckets_n || buckets_n >= BUCKETS_MAX) return;
+  const size_t bytes = sizeof(uint32_t) * (buckets_n == 0 ? BUCKETS_MIN : GROWTH * buckets_n);
+  bytes_close(&v->buckets);
+  memset(bytes_reserve(&v->buckets, bytes), 0, bytes);
+  v->buckets.n = bytes;
+  for (uint32_t number = 1; number <= entries_n; number++) link_entry(v, number);
+  budget_spend(budget, entries_n);
+}
+
+static uint32_t find_or_add_entry(struct inverter *v, struct slice text, size_t *budget) {
+  enum { HASH_UNITS = 12, CHAIN_UNITS = 8 };
+  const uint32_t entries_n = (uint32_t)(v->entries.n / sizeof(struct entry));
+  uint32_t hash[crypto_shorthash_BYTES / sizeof(uint32_t)];
+  crypto_shorthash((uint8_t *)hash, (const uint8_t *)text.at, text.n, v->seed);
+  grow_table(v, entries_n, budget);
+  budget_spend(budget, HASH_UNITS);
+  for (uint32_t number = *bucket_of(v, hash[0]); number != 0; number = entry_at(v, number)->next) {
+    if (entry_at(v, number)->hash == hash[0] && slice_equal(entry_text(v, number), text)) return number;
+    budget_spend(budget, CHAIN_UNITS);
+  }
+  const struct entry entry = {.hash = hash[0], .at = (uint32_t)v->letters.n, .n = (uint32_t)text.n};
+  bytes_append_slice(&v->letters, text);
+  bytes_append(&v->entries, &entry, sizeof entry);
+  link_entry(v, entries_n + 1);
+  return entries_n + 1;
+}
+
+/* ---- The heap ---- */
+
+static bool sorts_before(const struct inverter *v, uint32_t a, uint32_t b, size_t *budget) {
+  enum { COMPARISON_UNITS = 8 };
+  budget_spend(budget, COMPARISON_UNITS);
+  return slice_compare(entry_text(v, a), entry_text(v, b)) < 0;
+}
+
+/* Puts an entry into the free position `hole`, or above it. */
+static void raise_entry(struct inverter *v, size_t hole, uint32_t entry, size_t *budget) {
+  uint32_t *heap = (void *)v->heap.data;
+  while (hole > 0 && sorts_before(v, entry, heap[(hole - 1) / 2], budget)) {
+    heap[hole] = heap[(hole - 1) / 2];
+    hole = (hole - 1) / 2;
+  }
+  heap[hole] = entry;
+}
+
+static void remove_least_entry(struct inverter *v, size_t *budget) {
+  uint32_t *heap = (void *)v->heap.data;
+  v->heap.n -= sizeof *heap;
+  const size_t n = v->heap.n / sizeof *heap;
+  size_t hole = 0;
+  for (size_t child = 1; child < n; child = 2 * hole + 1) {
+    child += child + 1 < n && sorts_before(v, heap[child + 1], heap[child], budget);
+    heap[hole] = heap[child];
+    hole = child;
+  }
+  raise_entry(v, hole, heap[n], budget);
+}
+
+/* ---- Postings ---- */
+
+static void count_term(struct inverter *v, uint32_t number, uint32_t text, size_t *budget) {
+  struct entry *term = entry_at(v, number);
+  if (term->last != 0 && posting_at(v, term->last)->text == text) {
+    posting_at(v, term->last)->count++;
+    return;
+  }
+  bytes_append(&v->postings, &(struct posting){.text = text, .count = 1}, sizeof(struct posting));
+  const uint32_t posting = (uint32_t)(v->postings.n / sizeof(struct posting));
+  if (term->last != 0) {
+    posting_at(v, term->last)->next = posting;
+  } else {
+    term->first = posting;
+    bytes_append(&v->heap, &number, sizeof number);
+    raise_entry(v, v->heap.n / sizeof number - 1, number, budget);
+  }
+  term->last = posting;
+}
+
+void inverter_add(struct inverter *v, const struct word *word, uint32_t text, size_t *budget) {
+  const uint32_t number = find_or_add_entry(v, (struct slice){word->text, word->n}, budget);
+  if (entry_at(v, number)->terms[0] == 0) {
+    struct word_terms terms;
+    stemmer_find_terms(&v->stemmer, word, &terms, budget);
+    for (size_t i = 0; i < terms.n; i++) {
+      const uint32_t term = find_or_add_entry(v, term_text(&terms.all[i]), budget); /* may move the entries */
+      entry_at(v, number)->terms[i] = term;
+    }
+  }
+  const uint32_t *terms = entry_at(v, number)->terms;
+  count_term(v, terms[0], text, budget);
+  if (terms[1] != 0) count_term(v, terms[1], text, budget);
+}
+
+static void free_buffers(struct inverter *v) {
+  bytes_close(&v->entries);
+  bytes_close(&v->buckets);
+  bytes_close(&v->letters);
+  bytes_close(&v->postings);
+  bytes_close(&v->heap);
+}
+
+bool inverter_write(struct inverter *v, struct dictionary_writer *writer, size_t *budget) {
+  enum { POSTING_UNITS = 6 };
+  while (v->heap.n > 0) {
+    const uint32_t least = *(const uint32_t *)(void *)v->heap.data;
+    for (struct entry *term = entry_at(v, least); term->first != 0;) {
+      if (*budget == 0) return false;
+      const struct posting *posting = posting_at(v, term->first);
+      dictionary_write_posting(writer, posting->text, posting->count);
+      term->first = posting->next;
+      budget_spend(budget, POSTING_UNITS);
+    }
+    dictionary_write_term(writer, entry_text(v, least));
+    remove_least_entry(v, budget);
+  }
+  free_buffers(v);
+  return true;
+}
+
+size_t inverter_bytes(const struct inverter *v) {
+  return v->entries.capacity + v->buckets.capacity + v->letters.capacity + v->postings.capacity +
+         v->heap.capacity;
+}
+
+void inverter_close(struct inverter *v) {
+  free_buffers(v);
+  stemmer_close(&v->stemmer);
+}

@@ -1,0 +1,42 @@
+/* Finds the documents that match a search in one version of an index, and scores them with BM25, in slices.
+ *
+ * A first pass counts the documents that have each word. The second scores one segment after the other.
+ * Removed documents count for nothing, so a score depends only on the collection's documents, and not on the
+ * history of the index. The index has no positions: a phrase is looked for in the documents that have all its
+ * words. */
+#ifndef CORACLE_SEARCH_RANKING_H
+#define CORACLE_SEARCH_RANKING_H
+
+#include "search/inverted_index.h"
+#include "search/match.h"
+
+/* All that a score takes from other documents: each word's idf, and then each field's average length. */
+struct ranking_statistics {
+  float values[MATCH_WORDS_MAX + SEARCH_FIELDS_MAX];
+  size_t n;
+};
+
+/* The version, its records and the query must outlive the ranking. If `earlier` has values, the scores are
+ * computed with them. Returns NULL if they cannot be from this query and declaration. */
+struct ranking *ranking_new(const struct index_version *, const struct match_query *,
+                            const struct ranking_statistics *earlier, size_t *budget);
+void ranking_free(struct ranking *); /* accepts NULL */
+size_t ranking_memory_bytes(const struct ranking *);
+
+/* Returns the next match, in no order, or NULL if there is none or the budget ran out. */
+const struct store_record *ranking_next(struct ranking *, float *score, size_t *budget);
+bool ranking_is_at_end(const struct ranking *);
+/* Starts again at the first match. */
+void ranking_rewind(struct ranking *);
+
+/* ---- Cursors ----
+ *
+ * Any write changes all scores a little. So a cursor carries the statistics of the first page, and later
+ * pages neither repeat nor skip a document. */
+
+/* Appends the cursor for a match that the ranking has returned. */
+void ranking_write_cursor(const struct ranking *, float score, struct slice id, struct bytes *out);
+/* Returns false if the text is no cursor. *id points into it. */
+bool ranking_read_cursor(struct slice text, struct ranking_statistics *, float *score, struct slice *id);
+
+#endif

@@ -1,0 +1,87 @@
+/* Splits texts into words, in slices, and turns words into the terms that an index stores.
+ *
+ * A word is a run of letters and digits. In a script without spaces, each character begins a word of two
+ * characters, and the last one stands alone. So every character is the beginning of some word. */
+#ifndef CORACLE_SEARCH_TOKENIZER_H
+#define CORACLE_SEARCH_TOKENIZER_H
+
+#include "search/declaration.h"
+#include "json/values.h"
+
+enum { SEARCH_WORD_BYTES_MAX = 128 }; /* the rest of a longer word or term is ignored */
+
+/* ---- Words ---- */
+
+enum word_kind {
+  WORD_PLAIN,
+  WORD_PAIR,   /* two characters of a script without spaces */
+  WORD_SINGLE, /* one such character without neighbours */
+  WORD_LAST,   /* the last of several such characters */
+};
+
+struct word {
+  enum word_kind kind;
+  size_t n;
+  char text[SEARCH_WORD_BYTES_MAX + 3]; /* whole characters as they were written, but ASCII in lower case */
+};
+
+/* The caller sets the first two fields, and zeroes the others. */
+struct tokenizer {
+  struct slice rest; /* not owned; bytes that are not UTF-8 separate words */
+  bool has_escapes;  /* the text is the inside of a valid JSON string */
+  bool is_complete;  /* `word` was returned */
+  size_t second;     /* the offset of a pair's second character */
+  struct word word;
+};
+
+enum token_result { TOKEN_MORE, TOKEN_WORD, TOKEN_END };
+
+/* Finds the next word. Any budget but 0 makes progress. */
+enum token_result tokenizer_next(struct tokenizer *, size_t *budget);
+
+/* Reads the words of all strings in a document's declared fields. All zero before the first use. */
+struct document_words {
+  struct tokenizer tokenizer; /* has the latest word */
+  size_t field;               /* the number of that word's field */
+  size_t position;            /* the word's position in its string, from 1 */
+
+  const struct search_declaration *declaration; /* not owned */
+  enum { WORDS_IN_DOCUMENT, WORDS_IN_FIELD, WORDS_IN_VALUE, WORDS_IN_STRING } stage;
+  struct json_finder finder;
+  struct json_values values;
+  struct slice value; /* the unread part of the current value */
+};
+
+void document_words_begin(struct document_words *, const struct search_declaration *, struct slice document);
+enum token_result document_words_next(struct document_words *, size_t *budget);
+void document_words_close(struct document_words *);
+
+/* ---- Terms ---- */
+
+struct term {
+  uint8_t n;
+  char text[SEARCH_WORD_BYTES_MAX];
+};
+
+static inline struct slice term_text(const struct term *term) {
+  return (struct slice){term->text, term->n};
+}
+
+/* Two words match if they share a term. The stem alone would not do: "runni" is no beginning of "run", and a
+ * word that is typed without its accents may get another stem. */
+struct word_terms {
+  struct term all[2]; /* the word, and its stem if that differs; both without case and accents */
+  size_t n;
+};
+
+/* All zero except for `language` before the first use. */
+struct stemmer {
+  const char *language;        /* as in the declaration */
+  struct sb_stemmer *snowball; /* owned */
+  struct bytes folded;         /* owned */
+};
+
+void stemmer_find_terms(struct stemmer *, const struct word *, struct word_terms *, size_t *budget);
+void stemmer_close(struct stemmer *);
+
+#endif
