@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "base/node.h"
+#include "store/search.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -506,8 +507,10 @@ void replica_begin_turn(struct replica *r) {
   apply_committed(r);
   snapshots_make_room(r);
   /* A start applies its own log first. An index that came early would get those documents one by one. */
-  if (r->applied >= r->restored_index || !replica_is_behind(r))
+  if (r->applied >= r->restored_index || !replica_is_behind(r)) {
     spend_work(r, store_build_indexes_step(r->store, (r->work_left + 1) / 2));
+    spend_work(r, store_search_step(r->store, (r->work_left + 1) / 2));
+  }
   snapshots_tidy(r);
   if (r->is_emptied) return; /* there is no image of that */
   if (may_have_snapshot(r) && snapshots_are_due(r)) snapshots_take(r);

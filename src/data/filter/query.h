@@ -171,6 +171,7 @@ struct query {
   bool has_empty_word; /* the search has a needless space, or quotes around nothing, or is empty */
   struct query_field searched[QUERY_SEARCHED_MAX]; /* the words must be in these fields; none: in any */
   size_t searched_n;
+  bool has_match;           /* the documents must also match a ranked search, which a judge does not check */
   struct json_paths fields; /* the members that are wanted of a document; none: all of it */
 };
 void query_close(struct query *);
@@ -182,7 +183,12 @@ static inline const struct condition *query_conditions(const struct query *query
 
 /* True if the query may leave out documents. */
 static inline bool query_selects(const struct query *query) {
-  return query_conditions(query) != NULL || query->words_n > 0;
+  return query_conditions(query) != NULL || query->words_n > 0 || query->has_match;
+}
+
+/* True if the documents are in the order of their scores. */
+static inline bool query_is_ranked(const struct query *query) {
+  return query->has_match && query->keys_n == 0;
 }
 
 /* Raises query->protocol to at least this version. */

@@ -62,14 +62,17 @@ static bool set_language(struct search_declaration *d, struct slice value, struc
   return false;
 }
 
+static bool check_size(size_t bytes, struct bytes *fault) {
+  if (bytes <= SEARCH_DECLARATION_BYTES_MAX) return true;
+  bytes_printf(fault, "A search declaration can have at most %d KiB.", SEARCH_DECLARATION_BYTES_MAX / 1024);
+  return false;
+}
+
 bool search_declaration_parse(struct search_declaration *d, struct slice text, struct bytes *fault) {
   static const uint8_t no_seed[JSON_SEED_BYTES]; /* the text is short */
   struct json_error error;
   *d = (struct search_declaration){0};
-  if (text.n > SEARCH_DECLARATION_BYTES_MAX) {
-    bytes_printf(fault, "A search declaration can have at most %d KiB.", SEARCH_DECLARATION_BYTES_MAX / 1024);
-    return false;
-  }
+  if (!check_size(text.n, fault)) return false;
   if (!json_check(text, no_seed, &error)) {
     bytes_printf(fault, "The declaration is not valid JSON at byte %zu: %s. An example is " EXAMPLE ".",
                  error.offset, error.detail);
@@ -105,7 +108,7 @@ bool search_declaration_parse(struct search_declaration *d, struct slice text, s
   bytes_append_string(&d->text, "},");
   if (!set_language(d, language, fault)) return false;
   bytes_append_string(&d->text, "}");
-  return true;
+  return check_size(d->text.n, fault); /* each node parses this text again */
 }
 
 void search_declaration_close(struct search_declaration *d) {

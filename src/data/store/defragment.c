@@ -32,6 +32,7 @@ static struct store_record *move_record(const struct step *step, struct record_t
   if (copy == NULL) return old;
   if (is_document) {
     declared_indexes_apply_write(&store->indexes, old, copy);
+    searches_apply_write(store, old, copy);
     table_replace(&store->table, table_hash(&store->table, collection, id), old, copy);
   }
   record_tree_replace(tree, old, copy);

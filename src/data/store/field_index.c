@@ -10,6 +10,7 @@
 
 #include "base/memory.h"
 #include "store/numeric_ids.h"
+#include "store/search.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -535,7 +536,7 @@ bool store_index_work_is_done(const struct store *store) {
 }
 
 size_t store_count_index_builds(const struct store *store) {
-  size_t n = 0;
+  size_t n = store_count_search_builds(store);
   for (size_t i = 0; store->indexes.may_have_work && i < store->indexes.n; i++)
     n += is_building(&store->indexes.all[i]);
   return n;

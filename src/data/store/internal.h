@@ -13,6 +13,8 @@
  *   unique.c        unique indexes: their tables and checks
  *   unique_values.c the values of a document in a unique index
  *   staged.c        updates all indexes ahead of a large transaction
+ *   search.c        searches: their declarations, builds and memory
+ *   search_queue.c  the changes that a search has yet to index
  *   expiring.c      the clock, and such a tree in the order of time
  *   view.c          the whole store as of one revision
  *   defragment.c    moves records and nodes out of sparse slabs
@@ -368,6 +370,23 @@ bool staged_free_old_indexes(struct store *, size_t operations);
 /* A part of store_free_step(), which comes before the indexes are freed. */
 MUST_CHECK bool staged_free_step(struct store *, size_t records);
 
+/* ---- Searches (search.c) ---- */
+
+struct declared_searches {
+  struct declared_search *all; /* owned; in the order of their collections */
+  size_t n;
+  size_t turn;            /* the search that had the last step */
+  struct queue discarded; /* of struct search_queue *: references, until they are freed */
+};
+
+/* Notes that a document or a search's declaration was written in the place of another. Either may be NULL. */
+void searches_apply_write(struct store *, struct store_record *old, struct store_record *record);
+/* Discards the index of a dropped collection as a whole. */
+void searches_clear(struct store *, struct slice collection);
+/* As record_tree_free_step(). */
+MUST_CHECK bool searches_free_step(struct store *, size_t records);
+MUST_CHECK bool search_pins_free_step(struct store_view *, size_t records);
+
 /* ---- Documents that expire (expiring.c) ---- */
 
 /* All zero: none. */
@@ -482,6 +501,7 @@ struct store {
   struct unique_indexes unique;
   struct staged_transaction *staged;   /* the next entry, if its indexes are being updated; owned, or NULL */
   struct declared_indexes old_indexes; /* from before the last staged transaction, until they are freed */
+  struct declared_searches searches;
   struct expiring expiring;
   struct raised_protocol protocol;
   uint64_t forget_revision;     /* log index of the last COMMAND_FORGET; 0: there was none */
@@ -503,7 +523,8 @@ struct store_view {
   struct view_generation *generation; /* a reference */
   struct keys_view keys;
   struct declared_indexes indexes;
-  struct bytes unique; /* the unique indexes, as they stand in an image; owned */
+  struct bytes unique;            /* the unique indexes, as they stand in an image; owned */
+  struct search_pin *search_pins; /* the first, or NULL; owned */
   struct store_numbers numbers;
   uint64_t clock_ms;
   struct raised_protocol protocol;

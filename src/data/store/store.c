@@ -18,6 +18,7 @@ struct store *store_new(const uint8_t key[STORE_HASH_KEY_BYTES]) {
   store->indexes.scans = QUEUE_OF(struct document_scan);
   store->dropped = QUEUE_OF(struct record_tree);
   store->unique.discarded = QUEUE_OF(struct table *);
+  store->searches.discarded = QUEUE_OF(struct search_queue *);
   store->new_views = view_generation_new();
   store->marked_views = view_generation_new();
   return store;
@@ -29,6 +30,7 @@ bool store_free_step(struct store *store, size_t records) {
   if (!unique_indexes_free_step(store, records)) return false;
   declared_indexes_end_scans(&store->indexes);
   if (!declared_indexes_free_step(&store->indexes, records)) return false;
+  if (!searches_free_step(store, records)) return false;
   if (!record_tree_free_step(&store->expiring.entries, records)) return false;
   if (!record_tree_free_step(&store->index, records)) return false;
   if (!record_tree_free_step(&store->collections, records)) return false;
@@ -259,6 +261,7 @@ void store_insert(struct store *store, uint64_t hash, struct store_record *recor
   table_insert(&store->table, hash, record);
   record_tree_insert(&store->index, record);
   declared_indexes_apply_write(&store->indexes, NULL, record);
+  searches_apply_write(store, NULL, record);
   expiring_change(&store->expiring, NULL, record);
   count_change(store, NULL, record);
   store->documents++;
@@ -268,6 +271,7 @@ void store_replace(struct store *store, uint64_t hash, struct store_record *old,
                    struct store_record *record) {
   count_change(store, old, record);
   declared_indexes_apply_write(&store->indexes, old, record);
+  searches_apply_write(store, old, record);
   expiring_change(&store->expiring, old, record);
   table_replace(&store->table, hash, old, record);
   record_tree_replace(&store->index, old, record);
@@ -277,6 +281,7 @@ void store_remove(struct store *store, uint64_t hash, struct store_record *old) 
   store->documents--;
   count_change(store, old, NULL);
   declared_indexes_apply_write(&store->indexes, old, NULL);
+  searches_apply_write(store, old, NULL);
   expiring_change(&store->expiring, old, NULL);
   table_remove(&store->table, hash, old);
   record_tree_remove(&store->index, old);
@@ -302,6 +307,7 @@ bool store_drop(struct store *store, struct slice collection) {
   state_hash_subtract(&store->state_hash, totals.hash);
   declared_indexes_clear_entries(&store->indexes, collection);
   unique_indexes_clear(store, collection);
+  searches_clear(store, collection);
   record_tree_remove(&store->collections, entry);
   return true;
 }

@@ -64,6 +64,7 @@ struct store_view *store_view_take_documents(const struct store *store) {
 bool store_view_free_step(struct store_view *view, size_t records) {
   if (!keys_view_free_step(&view->keys, records / RECORDS_PER_KEYS_CHUNK + 1)) return false;
   if (!declared_indexes_free_step(&view->indexes, records)) return false;
+  if (!search_pins_free_step(view, records)) return false;
   if (!record_tree_free_step(&view->index, records)) return false;
   bytes_close(&view->unique);
   view_generation_unref(view->generation);

@@ -1,0 +1,46 @@
+/* The searches of a store. Only their declarations are replicated, and each node builds their indexes.
+ *
+ * A write does not wait for its text to be indexed: it leaves its change in a queue (search_queue.h). A view
+ * that is to be searched pins the end of that queue, and gets the index as it is when the queue has come that
+ * far:
+ *
+ *     view = store_view_take_documents(store);
+ *     pin = store_view_pin_search(view, store, collection);
+ *     while ((version = search_pin_step(pin, &budget)) == NULL) ...    // next turn
+ *
+ * So a search sees just the documents of its view, and later writes cannot delay it. */
+#ifndef CORACLE_STORE_SEARCH_H
+#define CORACLE_STORE_SEARCH_H
+
+#include "search/inverted_index.h"
+#include "store/view.h"
+
+enum search_state {
+  SEARCH_UNDECLARED,
+  SEARCH_UNSUPPORTED, /* this program cannot read the declaration: it lacks the language's stemmer */
+  SEARCH_LACKS_MEMORY,
+  SEARCH_BUILDING,
+  SEARCH_READY,
+};
+
+struct search_status {
+  enum search_state state;
+  uint64_t documents; /* indexed so far */
+  uint64_t memory_bytes;
+};
+
+struct search_status store_search_status(const struct store *, struct slice collection);
+size_t store_count_search_builds(const struct store *);
+
+/* Builds, updates and frees indexes for about so many store operations. Returns how many it took. */
+size_t store_search_step(struct store *, size_t operations);
+bool store_has_search_work(const struct store *);
+
+/* Returns the view's pin for a collection. At the first call, the search must be ready, and the store must
+ * not have changed since the view was taken. The view owns the pin, which stays usable whatever the store
+ * does. */
+struct search_pin *store_view_pin_search(struct store_view *, const struct store *, struct slice collection);
+/* Works off the queue up to the pin. Returns NULL if the budget ran out. */
+const struct index_version *search_pin_step(struct search_pin *, size_t *budget);
+
+#endif
