@@ -73,7 +73,7 @@ TRIED = {
         "GET", f"{ITEMS}?sort=a" + "&a:ne=1" * (size - 1)
     ),
     "Fields of `sort`": lambda size: request_bytes("GET", f"{ITEMS}?sort={names(size)}"),
-    "Fields of a search": lambda size: request_bytes("GET", f"{ITEMS}?q=a&search={names(size)}"),
+    "Fields of `search`": lambda size: request_bytes("GET", f"{ITEMS}?q=a&search={names(size)}"),
     "Fields of `group`": lambda size: request_bytes("GET", f"{ITEMS}?group={names(size)}"),
     "Fields of `sum`, `min`, `max` and `avg` together": lambda size: request_bytes(
         "GET", f"{ITEMS}?sum=f0&max={names(size - 1)}"
@@ -97,7 +97,9 @@ CONSTANTS = {
     "Columns of a CSV export": ("CSV_COLUMNS_MAX", 1),
     "Sorted documents that `offset` and `limit` reach": ("SELECTION_SORTED_MAX", 1),
     "Claims at a time on one collection": ("CLAIM_PERMITS_MAX", 1),
-    "Words of a search": ("QUERY_WORDS_MAX", 1),
+    "Words of `q`": ("QUERY_WORDS_MAX", 1),
+    "Words of [`match`](search.md)": ("MATCH_WORDS_MAX", 1),
+    "Fields of a declared search": ("SEARCH_FIELDS_MAX", 1),
     "[Groups](groups.md) of a result": ("GROUPS_MAX", 1),
     "Memory of these groups": ("GROUPS_BYTES_MAX", 1),
     "Memory of groups with a `limit`": ("GROUPS_LIMITED_BYTES_MAX", 1),

@@ -31,6 +31,7 @@ def leads(terminal):
         ("lists.md", 8),
         ("groups.md", 7),
         ("reads.md", 7),
+        ("search.md", 7),
         ("changes.md", 5),
         ("import-export.md", 7),
         ("consistency.md", 2),

@@ -80,6 +80,7 @@ def parameters_of(document, item, operation):
     """Those in the table of parameters. Lists read some more with their filters, whose names the client chooses."""
     every = [resolve(document, p) for p in item.get("parameters", []) + operation.get("parameters", [])]
     with_filters = {"where", "filter", "collation", "search", "expand", "group", "buckets", "sum", "min", "max", "avg"}
+    with_filters |= {"match", "words"}
     return {p["name"] for p in every if p["in"] == "query"} - with_filters
 
 

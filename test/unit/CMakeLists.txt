@@ -91,6 +91,7 @@ coracle_unit(MODULE filter SUPPORT condition_model.c USES filter LIBRARIES PkgCo
 coracle_unit(MODULE csv USES csv)
 coracle_unit(MODULE schema USES schema LIBRARIES coracle_schema_case)
 coracle_unit(MODULE index USES store LIBRARIES PkgConfig::libxxhash)
+coracle_unit(MODULE search USES store search LIBRARIES m)
 coracle_unit(MODULE store USES store LIBRARIES PkgConfig::libxxhash)
 coracle_unit(MODULE query USES query LIBRARIES api_client fake_replica)
 coracle_unit(MODULE auth USES auth LIBRARIES api_client fake_replica)

@@ -99,6 +99,7 @@ __attribute__((noinline)) static int compare_places_caseless(const struct query 
 
 static inline int compare_places(const struct query *q, const struct place *a, const struct place *b,
                                  size_t *budget) {
+  if (query_is_ranked(q) && a->score != b->score) return a->score < b->score ? 1 : -1;
   if (q->is_caseless) return compare_places_caseless(q, a, b, budget);
   for (size_t i = 0; i < q->keys_n; i++) {
     const int difference = order_compare_values(a->values[i], b->values[i], q->keys[i].descends);

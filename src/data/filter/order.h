@@ -18,6 +18,7 @@ struct place {
   struct slice id;
   struct slice
       values[QUERY_KEYS_MAX]; /* of the query's keys, as in the text; .at is NULL: the document has none */
+  float score;                /* in a ranked search */
 };
 
 /* These return <0, 0 or >0. A missing value has .at == NULL. */

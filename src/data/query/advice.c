@@ -110,6 +110,7 @@ static void choose_array_field(const struct plan *plan, const struct condition *
  * any. */
 static size_t count_useful_keys(const struct scan *scan, const struct fields *fields) {
   const struct query *query = &scan->selection->query;
+  if (query->has_match) return 0;                    /* its matches come in no order */
   if (query->is_caseless && fields->n > 0) return 0; /* the caseless tree has no elements */
   size_t n = 0;
   while (n < query->keys_n && !(scan->plan.has_text_ids && query_key_is_id(query, n))) n++;
@@ -254,7 +255,7 @@ enum advice advise_index(const struct scan *scan, const struct store *store, str
   if (!is_for_groups) fields.n = 0;
   if ((!is_for_groups && scan->examined <= 2 * needed) || scan->source->type == SOURCE_ID_LIST)
     return ADVICE_NONE;
-  if (query->words_n > 0) { /* a text search needs the word index, which is named "*" */
+  if (query->words_n > 0 && !query->has_match) { /* a text search needs the word index, which is named "*" */
     bytes_append_string(name, "*");
     if (!store_find_index(store, scan->collection, slice_of_bytes(name), &declared)) return ADVICE_INDEX;
     name->n = 0;

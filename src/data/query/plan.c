@@ -17,7 +17,7 @@ enum {
 
 bool source_needs_no_sorting(const struct source *source, const struct query *query) {
   const bool is_of_collection = source->type == SOURCE_COLLECTION || source->type == SOURCE_ID_RANGES;
-  return query->keys_n == 0 && source->type != SOURCE_WORDS &&
+  return query->keys_n == 0 && source->type != SOURCE_WORDS && source->type != SOURCE_SEARCH &&
          (is_of_collection || (source->ranges_n <= 1 && source->ordered == source->candidates));
 }
 
@@ -294,9 +294,31 @@ static void choose_sources(struct plan *plan, size_t *budget) {
     plan->fallback = NULL;
 }
 
+/* Only the search knows its matches, so it is the source of everything. See query/search_reader.h. */
+static void choose_search(struct plan *plan) {
+  enum { NARROWING_MAX = 128 * 1024 }; /* bounds the memory for its documents */
+  struct source *search = append_source(plan);
+  *search = (struct source){.type = SOURCE_SEARCH};
+  uint64_t least = smaller_of(NARROWING_MAX, store_view_count(plan->view, plan->collection));
+  for (const struct source *source = plan->sources; source < search; source++) {
+    if (source->candidates >= least) continue;
+    least = source->candidates;
+    plan->narrowing = source;
+    search->index = source->index;
+    search->used_indexes = source->used_indexes;
+  }
+  plan->page = search;
+  plan->counts_with_page = plan->goal.counts;
+  if (plan->goal.counts) plan->count = search;
+}
+
 bool plan_step(struct plan *plan, size_t *budget) {
   for (; plan->done_n < plan->tasks_n; plan->done_n++)
     if (*budget == 0 || !run_task(plan, &plan->tasks[plan->done_n], budget)) return false;
+  if (plan->query->has_match) {
+    choose_search(plan);
+    return true;
+  }
   if (plan->with_words != UINT64_MAX)
     *append_source(plan) =
         (struct source){.type = SOURCE_WORDS, .index = slice_of("*"), .candidates = plan->with_words};

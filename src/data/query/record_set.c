@@ -46,6 +46,13 @@ bool record_set_add(struct record_set *set, const struct store_record *record) {
   return true;
 }
 
+bool record_set_has(const struct record_set *set, const struct store_record *record) {
+  if (set->parts == NULL) return false;
+  const uint64_t hash = hash_address(record);
+  const struct record_set_part *part = &set->parts[hash >> (64 - PART_BITS)];
+  return part->n > 0 && *find_slot(part, hash) != 0;
+}
+
 size_t record_set_bytes(const struct record_set *set) {
   if (set->parts == NULL) return 0;
   return PARTS * (sizeof *set->parts + SLOTS_MIN * sizeof(uint64_t)) + 3 * set->n * sizeof(uint64_t);

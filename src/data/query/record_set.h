@@ -12,6 +12,7 @@ struct record_set {
 
 /* Returns false if the set has the record already. */
 bool record_set_add(struct record_set *, const struct store_record *);
+bool record_set_has(const struct record_set *, const struct store_record *);
 /* Returns an upper bound on the set's memory. It does not depend on the addresses. */
 size_t record_set_bytes(const struct record_set *);
 /* Frees the set's memory, and leaves it empty. */

@@ -27,6 +27,7 @@ static void begin_pass(struct scan *scan, enum scan_stage stage, const struct so
   scan->is_reading = false;
   record_set_clear(&scan->seen);
   if (source->type == SOURCE_WORDS) open_word_reader(scan);
+  if (source->type == SOURCE_SEARCH) search_reader_rewind(&scan->search);
   scan->best.n = 0;
   scan->best.max = (size_t)(query->keys_n > 0 || left < PLAN_PASS_MAX ? left : PLAN_PASS_MAX);
 }
@@ -51,6 +52,7 @@ void scan_open_view(struct scan *scan, struct store_view *view, const struct sto
   scan->has_place = selection->after.n > 0 || goal->after.n > 0;
   const struct store_record *any = store_view_after(scan->view, collection, (struct slice){0});
   if (any != NULL) scan->collection = store_record_collection(any);
+  if (query->has_match) scan->search.pin = store_view_pin_search(view, store, collection);
   const uint64_t with_words =
       open_word_reader(scan) ? word_reader_estimate_candidates(&scan->words, &scan->units) : UINT64_MAX;
   size_t budget = SIZE_MAX;
@@ -100,11 +102,37 @@ void scan_use_group_source(struct scan *scan, const struct source *source) {
   begin_pass(scan, SCAN_LOOKS, source, false);
 }
 
+static bool has_filters(const struct query *query) {
+  return query_conditions(query) != NULL || query->words_n > 0;
+}
+
+/* Most matches of a common word score too low for the page. They are passed without a look at their
+ * documents, unless the count needs the filters. */
+static const struct store_record *next_search_candidate(struct scan *scan, size_t *budget) {
+  const struct query *query = &scan->selection->query;
+  const struct best *best = &scan->best;
+  float least = 0;
+  if (query_is_ranked(query) && best->n == best->max && !(scan->is_counting && has_filters(query)))
+    least = best_last(best)->place.score;
+  for (;;) {
+    const struct store_record *record =
+        search_reader_next(&scan->search, scan->selection, &scan->plan, budget);
+    scan->error = scan->search.error;
+    if (record == NULL) return NULL;
+    if (scan->search.score >= least) {
+      budget_spend(budget, ENTRY_UNITS);
+      return record;
+    }
+    scan->total += scan->is_counting;
+  }
+}
+
 /* Returns the next candidate, or NULL if the pass has ended or the budget ran out. */
 static const struct store_record *next_candidate(struct scan *scan, size_t *budget) {
   const struct source *source = scan->source;
   const struct query *query = &scan->selection->query;
   struct range_reader *reader = &scan->reader;
+  if (source->type == SOURCE_SEARCH) return next_search_candidate(scan, budget);
   if (source->type == SOURCE_WORDS) {
     const struct store_record *record = word_reader_next(&scan->words, budget);
     if (record != NULL) budget_spend(budget, ENTRY_UNITS);
@@ -137,6 +165,7 @@ static const struct store_record *next_candidate(struct scan *scan, size_t *budg
 /* Tells why next_candidate() has returned NULL. */
 static bool is_source_at_end(const struct scan *scan) {
   if (scan->source->type == SOURCE_WORDS) return word_reader_is_at_end(&scan->words);
+  if (scan->source->type == SOURCE_SEARCH) return search_reader_is_at_end(&scan->search);
   return scan->next >= scan->source->ranges_n;
 }
 
@@ -179,6 +208,7 @@ static enum scan_result handle_match(struct scan *scan, size_t *budget) {
   if (scan->stage == SCAN_COUNTS || scan->given == scan->first) return SCAN_MORE;
   struct ranked match = {.place.id = store_record_id(scan->record), .document = scan->record};
   judge_place(&scan->judge, &match.place);
+  match.place.score = scan->search.score;
   if (scan->has_place && order_compare(query, &match.place, &scan->place) <= 0) return SCAN_MORE;
   if (scan->streams) {
     if (!scan->is_counting && (scan->given + 1 == scan->first || found_all_matches(scan, scan->given + 1)))
@@ -221,7 +251,8 @@ static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget
     if (scan->stage == SCAN_LOOKS) scan->patience--;
     if (scan->is_reading && scan->reader.range->may_repeat && !record_set_add(&scan->seen, scan->record))
       return SCAN_MORE;
-    const bool is_sure = scan->is_reading && scan->reader.range->is_sure;
+    bool is_sure = scan->is_reading && scan->reader.range->is_sure;
+    if (scan->source->type == SOURCE_SEARCH) is_sure = !has_filters(&scan->selection->query);
     if (is_sure && scan->stage == SCAN_COUNTS) return handle_match(scan, budget);
     scan->examined++;
     if (!is_sure)
@@ -282,7 +313,7 @@ void scan_want_more(struct scan *scan, uint64_t n) {
 
 size_t scan_memory_bytes(const struct scan *scan) {
   return scan->best.capacity * sizeof(struct ranked) + record_set_bytes(&scan->seen) +
-         plan_memory_bytes(&scan->plan);
+         search_reader_memory_bytes(&scan->search) + plan_memory_bytes(&scan->plan);
 }
 
 struct store_view *scan_close(struct scan *scan) {
@@ -290,5 +321,6 @@ struct store_view *scan_close(struct scan *scan) {
   best_close(&scan->best);
   record_set_clear(&scan->seen);
   judge_close(&scan->judge);
+  search_reader_close(&scan->search);
   return scan->view;
 }

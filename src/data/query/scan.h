@@ -13,6 +13,7 @@
 #include "query/plan.h"
 #include "query/reader.h"
 #include "query/record_set.h"
+#include "query/search_reader.h"
 #include "query/selection.h"
 
 enum scan_stage {
@@ -64,6 +65,7 @@ struct scan {
   size_t units;      /* work of scan_open() that is not yet charged to the budget */
   struct range_reader reader;
   struct word_reader words;
+  struct search_reader search;
   struct record_set seen; /* the documents of the current alternative from ranges that may repeat them */
 
   struct judge judge;
@@ -75,7 +77,8 @@ struct scan {
 };
 
 /* Starts a scan. The struct must not move afterwards, and goal->after must stay valid. A scan with an order
- * keeps up to goal->first documents in memory. */
+ * keeps up to goal->first documents in memory. With a ranked search, store_view_pin_search() must be
+ * possible. */
 void scan_open(struct scan *, const struct store *, struct slice collection, const struct selection *,
                const struct scan_goal *);
 /* Starts a scan of an earlier view of the store, from store_view_take_documents(). scan_close() returns it.

@@ -8,6 +8,9 @@ enum { SHORT_CURSOR_HEAD_BYTES = 1 + 2 * crypto_shorthash_BYTES };
 
 bool selection_set_after(struct selection *s, struct slice after) {
   bytes_append_slice(&s->after, after);
+  if (query_is_ranked(&s->query) && after.n > 0)
+    return ranking_read_cursor(slice_of_bytes(&s->after), &s->statistics, &s->after_place.score,
+                               &s->after_place.id);
   s->has_short_cursor = s->query.keys_n > 0 && after.n > SHORT_CURSOR_HEAD_BYTES && after.at[0] == '~';
   if (s->has_short_cursor) {
     s->after_place.id = (struct slice){(const char *)s->after.data + SHORT_CURSOR_HEAD_BYTES,
@@ -36,6 +39,7 @@ void selection_close(struct selection *s) {
   query_close(&s->query);
   if (s->grouping != NULL) grouping_close(s->grouping);
   free(s->grouping);
+  free(s->match);
   bytes_close(&s->after);
   bytes_close(&s->after_id);
 }
@@ -45,7 +49,7 @@ bool selected_row_write(struct selected_row *row, const struct selection *s,
                         size_t *budget) {
   enum { ROW_UNITS = 32, COPIED_PER_UNIT = 16 };
   const struct slice body = store_record_body(record);
-  const bool is_wrapped = s->with_revision || s->with_expiry;
+  const bool is_wrapped = selection_wraps_documents(s);
   if (!row->has_begun && s->with_revision) {
     bytes_append_string(out, "{\"revision\":");
     bytes_append_u64(out, record->revision);
@@ -55,6 +59,8 @@ bool selected_row_write(struct selected_row *row, const struct selection *s,
     bytes_append_string(out, s->with_revision ? ",\"expires_in\":" : "{\"expires_in\":");
     bytes_append_slice(out, expires_in_s > 0 ? slice_of_u64(expires_in_s, digits) : slice_of("null"));
   }
+  if (!row->has_begun && s->with_score)
+    bytes_printf(out, "%c\"score\":%.9g", s->with_revision || s->with_expiry ? ',' : '{', (double)row->score);
   if (!row->has_begun && is_wrapped) bytes_append_string(out, ",\"document\":");
   if (!row->has_begun && s->query.fields.n > 0) json_finder_begin(&row->finder, &s->query.fields, body);
   row->has_begun = true;

@@ -6,6 +6,7 @@
 
 #include "filter/order.h"
 #include "query/grouping.h"
+#include "search/ranking.h"
 #include "store/store.h"
 
 enum { SELECTION_SORTED_MAX = 100000 }; /* maximum offset + limit of a list that is sorted in memory */
@@ -17,16 +18,25 @@ struct selection {
   bool is_uncounted;         /* the total number of matches is not needed */
   bool with_revision;        /* each document is wrapped in an object with its revision */
   bool with_expiry;          /* likewise, with the seconds until it expires */
+  bool with_score;           /* likewise, with its score */
+  struct match_query *match; /* the ranked search if query.has_match, or NULL; owned */
   struct grouping *grouping; /* if not NULL, the result is groups, which offset and limit count; owned */
 
   struct bytes after;       /* the cursor after which the result starts, as the client gave it; owned */
   struct bytes after_id;    /* the decoded id in the cursor of a sorted result; owned */
   struct place after_place; /* the parsed cursor, which points into the two buffers above */
   bool has_short_cursor;    /* `after_place` has only the id; the document has the sort values */
+  struct ranking_statistics statistics; /* from the cursor of a ranked result */
 };
 
+/* Returns true if each document is the field "document" of an object. */
+static inline bool selection_wraps_documents(const struct selection *s) {
+  return s->with_revision || s->with_expiry || s->with_score;
+}
+
 /* Sets the cursor: an id, or for a sorted selection the sort values and the id, or a short cursor.
- * The sort keys must be set before this call. Returns false if the cursor does not match the sort keys. */
+ * A ranked selection has the cursors of search/ranking.h. The order must be set before this call. Returns
+ * false if the cursor does not match the sort keys. */
 bool selection_set_after(struct selection *, struct slice after);
 /* Appends a short cursor, for sort values that are too long for a URL: a digest of them, and the id. It is
  * valid as long as that document has these values. */
@@ -36,6 +46,7 @@ void selection_close(struct selection *);
 /* The state for writing one document in steps, since finding fields in a large document takes time. It must
  * be all zero before the first use. */
 struct selected_row {
+  float score; /* the caller sets it for with_score */
   bool has_begun;
   struct json_finder finder; /* finds the selected fields */
 };

@@ -101,6 +101,7 @@ bool selection_describe(const struct selection *s, char *text, size_t size) {
   struct description d = {.text = text, .n_max = size - sizeof "..."};
   if (query->filter != NULL) append_filter(&d, query->filter);
   if (query->words_n > 0) begin_word(&d, "q");
+  if (query->has_match) begin_word(&d, "match");
   if (s->grouping != NULL) append_grouping(&d, s->grouping);
   if (query->keys_n > 0) begin_word(&d, "sort=");
   for (size_t i = 0; i < query->keys_n; i++) {

@@ -132,7 +132,8 @@ size_t source_memory_bytes(const struct source *source) {
  * An alternative must be the first of its choice, since a later one omits the documents of those before it.
  * And no other condition may stand beside that choice. */
 static bool covers_all_filters(const struct query *query, const struct filter *filter, size_t answered) {
-  if (query->words_n > 0 || (filter != NULL && answered != filter->conditions_n)) return false;
+  if (query->words_n > 0 || query->has_match || (filter != NULL && answered != filter->conditions_n))
+    return false;
   for (; filter != NULL && filter->choice != NULL; filter = filter->choice->within)
     if (filter != filter->choice->filters || filter->choice->within->conditions_n > 1) return false;
   return true;

@@ -48,6 +48,7 @@ enum source_type {
   SOURCE_ID_LIST,    /* the documents whose ids a filter lists */
   SOURCE_INDEX,      /* ranges of an index on fields, a lookup in one, or the ranges of all alternatives */
   SOURCE_WORDS,      /* the word index; it has no ranges and no order */
+  SOURCE_SEARCH,     /* the matches of a ranked search; likewise */
 };
 
 struct source {

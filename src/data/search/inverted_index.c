@@ -28,7 +28,7 @@ struct inverted_index {
   unsigned field_bits;
   struct record_map locations; /* segment * SEGMENT_DOCUMENTS_MAX + document */
   uint64_t written_bytes;      /* of the segments that have a dictionary */
-  enum { INDEX_IDLE, INDEX_ADDING, INDEX_FLUSHING, INDEX_MERGING } state;
+  enum { INDEX_IDLE, INDEX_ADDING, INDEX_SPILLING, INDEX_FLUSHING, INDEX_MERGING } state;
 
   size_t open; /* the open segment, or NO_SEGMENT */
   struct inverter inverter;
@@ -257,6 +257,10 @@ static void continue_adding(struct inverted_index *index, size_t *budget) {
     const uint32_t text = s->documents_n << index->field_bits | (uint32_t)index->words.field;
     inverter_add(&index->inverter, &index->words.tokenizer.word, text, budget);
     index->lengths[index->words.field]++;
+    if (inverter_is_full(&index->inverter)) {
+      index->state = INDEX_SPILLING;
+      return;
+    }
   }
   append_document(index, index->open, index->added, index->lengths, budget);
   v->documents++;
@@ -306,7 +310,12 @@ bool inverted_index_step(struct inverted_index *index, size_t *budget) {
       continue_adding(index, budget);
     } else if (index->state == INDEX_MERGING) {
       continue_merge(index, budget);
-    } else if (inverter_write(&index->inverter, &index->writer, budget)) {
+    } else if (!inverter_write(&index->inverter, &index->writer, budget)) {
+      break;
+    } else if (index->state == INDEX_SPILLING) {
+      inverter_take_back(&index->inverter, dictionary_finish(&index->writer));
+      index->state = INDEX_ADDING;
+    } else {
       const size_t flushed = index->open;
       index->open = NO_SEGMENT;
       finish_segment(index, flushed, budget);

@@ -1,5 +1,6 @@
 #include "search/inverter.h"
 
+#include <assert.h>
 #include <sodium.h>
 
 /* Entries and postings are numbered from 1, and 0 is none. */
@@ -39,11 +40,10 @@ static void link_entry(struct inverter *v, uint32_t number) {
   *bucket = number;
 }
 
-/* The table stops growing where that would make a long turn. Only a huge document has more words. */
 static void grow_table(struct inverter *v, uint32_t entries_n, size_t *budget) {
-  enum { BUCKETS_MIN = 128, BUCKETS_MAX = 128 * 1024, GROWTH = 4 };
+  enum { BUCKETS_MIN = 128, GROWTH = 4 };
   const size_t buckets_n = v->buckets.n / sizeof(uint32_t);
-  if (entries_n < buckets_n || buckets_n >= BUCKETS_MAX) return;
+  if (entries_n < buckets_n) return;
   const size_t bytes = sizeof(uint32_t) * (buckets_n == 0 ? BUCKETS_MIN : GROWTH * buckets_n);
   bytes_close(&v->buckets);
   memset(bytes_reserve(&v->buckets, bytes), 0, bytes);
@@ -142,12 +142,36 @@ static void free_buffers(struct inverter *v) {
   bytes_close(&v->letters);
   bytes_close(&v->postings);
   bytes_close(&v->heap);
+  dictionary_close(&v->spilled);
+}
+
+enum { POSTING_UNITS = 6, TERM_UNITS = 24 };
+
+/* Writes the spilled terms before that of entry `next`, and the spilled postings of that term. If `next` is
+ * 0, it writes all. */
+static bool write_spilled(struct inverter *v, uint32_t next, struct dictionary_writer *writer,
+                          size_t *budget) {
+  for (struct term_cursor *c = &v->unwritten; c->term.n > 0; term_cursor_next(c)) {
+    const int order = next == 0 ? -1 : slice_compare(term_text(&c->term), entry_text(v, next));
+    if (order > 0) break;
+    for (struct posting_cursor *p = &c->postings; p->count > 0; posting_next(p)) {
+      if (*budget == 0) return false;
+      if (order == 0 && posting_at(v, entry_at(v, next)->first)->text == p->text)
+        posting_at(v, entry_at(v, next)->first)->count += p->count; /* the spill has cut this text */
+      else
+        dictionary_write_posting(writer, p->text, p->count);
+      budget_spend(budget, POSTING_UNITS);
+    }
+    if (order < 0) dictionary_write_term(writer, term_text(&c->term));
+    budget_spend(budget, TERM_UNITS);
+  }
+  return true;
 }
 
 bool inverter_write(struct inverter *v, struct dictionary_writer *writer, size_t *budget) {
-  enum { POSTING_UNITS = 6 };
   while (v->heap.n > 0) {
     const uint32_t least = *(const uint32_t *)(void *)v->heap.data;
+    if (!write_spilled(v, least, writer, budget)) return false;
     for (struct entry *term = entry_at(v, least); term->first != 0;) {
       if (*budget == 0) return false;
       const struct posting *posting = posting_at(v, term->first);
@@ -158,13 +182,25 @@ bool inverter_write(struct inverter *v, struct dictionary_writer *writer, size_t
     dictionary_write_term(writer, entry_text(v, least));
     remove_least_entry(v, budget);
   }
+  if (!write_spilled(v, 0, writer, budget)) return false;
   free_buffers(v);
   return true;
 }
 
 size_t inverter_bytes(const struct inverter *v) {
   return v->entries.capacity + v->buckets.capacity + v->letters.capacity + v->postings.capacity +
-         v->heap.capacity;
+         v->heap.capacity + dictionary_bytes(&v->spilled);
+}
+
+bool inverter_is_full(const struct inverter *v) {
+  enum { BUFFERED_BYTES_MAX = 4 * 1024 * 1024 };
+  return inverter_bytes(v) - dictionary_bytes(&v->spilled) > BUFFERED_BYTES_MAX;
+}
+
+void inverter_take_back(struct inverter *v, struct dictionary written) {
+  assert(inverter_bytes(v) == 0);
+  v->spilled = written;
+  term_cursor_seek(&v->unwritten, &v->spilled, slice_of(""));
 }
 
 void inverter_close(struct inverter *v) {

@@ -171,7 +171,7 @@ static void list_documents(const struct store *store, struct declared_search *se
 
 static void work_on_search(struct store *store, struct declared_search *search, size_t *budget) {
   while (*budget > 0 && has_work(store, search)) {
-    if (search->phase == PHASE_WAITING)
+    if (search->queue == NULL)
       begin_build(store, search, budget);
     else if (search->phase == PHASE_LISTING)
       list_documents(store, search, budget);

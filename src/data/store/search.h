@@ -12,7 +12,6 @@
 #ifndef CORACLE_STORE_SEARCH_H
 #define CORACLE_STORE_SEARCH_H
 
-#include "search/inverted_index.h"
 #include "store/view.h"
 
 enum search_state {

@@ -7,6 +7,7 @@
 #define CORACLE_STORE_SEARCH_QUEUE_H
 
 #include "base/list.h"
+#include "search/inverted_index.h"
 #include "search/record_map.h"
 #include "store/search.h"
 

@@ -17,6 +17,7 @@
 #include "endpoints/write/audit.h"
 #include "endpoints/write/tally.h"
 #include "search/declaration.h"
+#include "store/search.h"
 
 enum { SEARCHES_RESERVED = 16 }; /* searches kept free for tokens with access to all collections */
 
@@ -30,9 +31,18 @@ static enum api_action respond_not_found(const struct exchange *x) {
 
 static enum api_action respond_with_search(const struct exchange *x, int status, struct slice collection,
                                            struct slice text) {
+  static const char *const states[] = {[SEARCH_UNDECLARED] = "building", /* a later entry has removed it */
+                                       [SEARCH_UNSUPPORTED] = "unsupported",
+                                       [SEARCH_LACKS_MEMORY] = "memory_short",
+                                       [SEARCH_BUILDING] = "building",
+                                       [SEARCH_READY] = "ready"};
+  const struct search_status index = store_search_status(replica_store(x->replica), collection);
   struct bytes body = {0};
   bytes_append(&body, text.at, text.n - 1); /* without the closing brace */
   field_string(&body, "collection", collection);
+  field_string(&body, "state", slice_of(states[index.state]));
+  field_u64(&body, "documents", index.documents);
+  field_u64(&body, "memory_bytes", index.memory_bytes);
   bytes_append_string(&body, "}");
   return respond_json(&x->response, status, &body);
 }

@@ -370,6 +370,9 @@ enum api_action csv_export(struct exchange *x, const struct selection *s) {
     return respond_problem(
         &x->response, PROBLEM_INVALID_PARAMETER,
         "CSV has no column for the time to live; leave out with=expires_in, or ask for JSON or NDJSON.");
+  if (s->with_score)
+    return respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
+                           "CSV has no column for scores; leave out with=score, or ask for JSON or NDJSON.");
   if (x->response.head_only) {
     write_head(x, s, x->response.out);
     return API_RESPONDED;

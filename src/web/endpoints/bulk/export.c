@@ -417,6 +417,7 @@ static bool fill_line(struct selected_export *e, uint64_t clock_ms, size_t *budg
     if (e->skipped == 0) break;
     e->skipped--;
   }
+  e->row.score = e->scan.place.score;
   e->is_written = selected_row_write(&e->row, e->scan.selection, e->scan.record,
                                      seconds_until_expiry(e->scan.record, clock_ms), &e->line, budget);
   if (!e->is_written) return false;

@@ -10,6 +10,8 @@
 #include "base/memory.h"
 #include "base/node.h"
 #include "endpoints/read/result.h"
+#include "endpoints/read/search_wait.h"
+#include "store/search.h"
 
 enum { READS_MAX = 1000 };
 
@@ -54,6 +56,8 @@ struct batch {
   struct reading reading;
   bool is_stale;         /* the request has ?consistency=stale */
   uint64_t min_revision; /* the store's revision when the request had waited for it */
+  uint64_t deadline_ms;  /* until then it waits for a search index that is being built */
+  bool awaits_search;    /* the current step has found such an index */
   size_t reads_bytes;    /* the memory that the parsed reads hold */
   size_t reads_n, reads_max, done_n;
   struct named_read *reads;     /* owned; has room for reads_max */
@@ -111,7 +115,19 @@ static bool take_view(struct exchange *x, struct batch *b, size_t *budget) {
     respond_store_still_loading(x);
     return false;
   }
+  for (size_t i = 0; i < b->reads_n; i++) {
+    if (!named_read_has_match(&b->reads[i])) continue;
+    const enum search_readiness readiness =
+        search_check_index(x, b->reads[i].collection, b->deadline_ms, &r->error);
+    if (readiness == SEARCH_IS_REFUSED) return reject_read(x, i, &r->error);
+    b->awaits_search = readiness == SEARCH_MUST_WAIT;
+    if (b->awaits_search) return true;
+    x->call->job_kind = JOB_SCAN; /* a pause has given up the job slot */
+  }
   reading_open(r, x);
+  for (size_t i = 0; i < b->reads_n; i++)
+    if (named_read_has_match(&b->reads[i]))
+      store_view_pin_search(r->view, replica_store(x->replica), b->reads[i].collection);
   bytes_append_string(&r->text, "{");
   field_u64(&r->text, "revision", replica_applied(x->replica));
   field_open_nested(&r->text, "results", "[");
@@ -175,11 +191,13 @@ static enum api_action batch_step(struct exchange *x, struct job *job, size_t *b
   struct batch *b = CONTAINER_OF(job, struct batch, job);
   struct reading *r = &b->reading;
   if (x->call->streams) return reading_send(r, x, budget);
-  while (b->stage != BATCH_SENDS && *budget > 0)
+  b->awaits_search = false;
+  while (b->stage != BATCH_SENDS && *budget > 0 && !b->awaits_search)
     if (!stages[b->stage](x, b, budget)) return API_RESPONDED;
   job->bytes = sizeof *b + b->reads_max * sizeof *b->reads + b->reads_bytes + r->text.capacity;
   for (size_t i = b->done_n; i < b->reads_n; i++)
     if (b->results[i] != NULL) job->bytes += read_result_memory_bytes(b->results[i]);
+  if (b->awaits_search) return search_pause(x, job);
   if (b->stage != BATCH_SENDS) return API_WORKING;
   reading_free_view(r, x->replica);
   bytes_append_slice(x->response.out, slice_of_bytes(&b->head));
@@ -201,7 +219,8 @@ static void batch_release(struct job *job) {
 }
 
 enum api_action reads_post(struct exchange *x) {
-  static const struct job_type type = {.step = batch_step, .release = batch_release};
+  static const struct job_type type = {
+      .step = batch_step, .result = search_end_pause, .release = batch_release};
   const struct kept_body *kept =
       CONTAINER_OF(attachment_find(x->call, &kept_body_type), struct kept_body, attachment);
   struct batch *b = memory_zalloc(sizeof *b);
@@ -210,6 +229,7 @@ enum api_action reads_post(struct exchange *x) {
   b->mark_bytes = kept->text.n - b->body.n;
   b->checker = json_checker_new(b->body, x->api->secret);
   b->is_stale = x->response.stale;
+  b->deadline_ms = x->view->now_ms + x->consistency.wait_ms;
   b->min_revision = store_revision(replica_store(x->replica));
   return job_begin(x, &b->job, &type);
 }

@@ -80,6 +80,8 @@ static const char *access_method_name(const struct scan *scan, const struct sour
     return "ids";
   case SOURCE_WORDS:
     return "words";
+  case SOURCE_SEARCH:
+    return "search";
   case SOURCE_INDEX:
     break;
   }
@@ -100,7 +102,7 @@ static void append_source_field(struct bytes *out, const char *name, const struc
     field_string(out, "index", source->index);
   else
     field_null(out, "index");
-  field_u64(out, "candidates", source->candidates);
+  field_u64(out, "candidates", source->type == SOURCE_SEARCH ? scan->search.matches : source->candidates);
   bytes_append_string(out, "}");
 }
 

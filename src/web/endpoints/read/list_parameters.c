@@ -110,8 +110,10 @@ static bool read_with(struct exchange *x, struct slice name, struct slice value)
       s->with_revision = true;
     else if (slice_is(item, "expires_in"))
       s->with_expiry = true;
+    else if (slice_is(item, "score"))
+      s->with_score = true;
     else
-      return parameter_reject_value(x, name, value, "revision, expires_in, or both with a comma");
+      return parameter_reject_value(x, name, value, "revision, expires_in or score, or several with commas");
   }
   return true;
 }
@@ -166,17 +168,52 @@ bool list_has_filter_in_body(const struct exchange *x) {
   return x->route->method != HTTP_GET_ && slice_is(http_request_parameter(x->request, "filter"), "body");
 }
 
+static bool require_only_once(const struct exchange *x, struct slice name) {
+  size_t given = 0;
+  for (size_t i = 0; i < x->request->parameters_n; i++)
+    given += slice_equal(x->request->parameters[i].name, name);
+  return given == 1 ||
+         reject_request(x, PROBLEM_INVALID_PARAMETER, "The parameter %.*s is given twice; give it once.",
+                        (int)name.n, name.at);
+}
+
+/* Reads ?match= together with ?words=. They too filter on fields in a json-server request. */
+static bool read_match(struct exchange *x, struct slice name, struct slice text) {
+  enum { UNITS_PER_BYTE = 4 };
+  if (x->route->method != HTTP_GET_ || x->collection.at == NULL)
+    return reject_parameter(x,
+                            "The parameters match and words are only for reading a collection, since nodes "
+                            "of different builds may stem words differently. Use q or filters here.");
+  if (!require_only_once(x, name)) return false;
+  if (slice_is(name, "words"))
+    return parameter_is_given(x, "match") ||
+           reject_parameter(x, "The parameter words is for a search, as in match=red+lamp&words=any. To "
+                               "filter by a field of that name, write words:eq=VALUE.");
+
+  enum match_mode mode = MATCH_ALL;
+  if (parameter_equals(x, "words", "any"))
+    mode = MATCH_ANY;
+  else if (parameter_equals(x, "words", "typing"))
+    mode = MATCH_TYPING;
+  else if (parameter_is_given(x, "words") && !parameter_equals(x, "words", "all"))
+    return parameter_reject_value(x, slice_of("words"), parameter_text(x, "words"), "all, any or typing");
+  struct selection *s = &ensure_list_parameters(x)->selection;
+  s->query.has_match = true;
+  s->match = memory_alloc(sizeof *s->match);
+  x->call->units += UNITS_PER_BYTE * text.n;
+  return match_query_parse(s->match, text, mode) ||
+         reject_request(x, PROBLEM_INVALID_PARAMETER,
+                        "The parameter match can have at most %d words; in a script without spaces, each "
+                        "character counts as one. Search for a shorter text.",
+                        MATCH_WORDS_MAX);
+}
+
 /* Reads ?filter= or ?collation=. They too filter on fields in a json-server request. */
 static bool read_filter_option(struct exchange *x, struct slice name, struct slice value) {
   struct query *query = &ensure_list_parameters(x)->selection.query;
   struct bytes message = {0};
   struct json_error syntax;
-  size_t given = 0;
-  for (size_t i = 0; i < x->request->parameters_n; i++)
-    given += slice_equal(x->request->parameters[i].name, name);
-  if (given > 1)
-    return reject_request(x, PROBLEM_INVALID_PARAMETER, "The parameter %.*s is given twice; give it once.",
-                          (int)name.n, name.at);
+  if (!require_only_once(x, name)) return false;
   if (slice_is(name, "collation"))
     return parameter_is_given(x, "sort") || asks_for_groups(x)
                ? reject_unless_valid(x, query_set_collation(query, value, &message), &message)
@@ -256,6 +293,7 @@ static bool read_filter(struct exchange *x, struct slice name, struct slice valu
         x, query_add_plain(&ensure_list_parameters(x)->selection.query, name, value, &message), &message);
   if (slice_is(name, "explain") && x->collection.at != NULL) return read_explain(x, name, value);
   if (slice_is(name, "search")) return read_search(x, value);
+  if (slice_is(name, "match") || slice_is(name, "words")) return read_match(x, name, value);
   if (slice_is(name, "expand")) return read_expand(x, value);
   if (is_group_parameter(name)) return accept_group_parameter(x, name);
   if (slice_is(name, "filter") || slice_is(name, "collation")) return read_filter_option(x, name, value);
@@ -398,6 +436,20 @@ static bool read_grouping(const struct exchange *x, struct selection *s) {
   return reject_unless_valid(x, is_valid, &message) && reject_filters_on_totals(x, s->grouping);
 }
 
+static bool read_cursor(const struct exchange *x, struct selection *s) {
+  const bool is_ranked = query_is_ranked(&s->query);
+  if (is_ranked && x->media & MEDIA_EXPORTS && parameter_is_given(x, "after"))
+    return reject_parameter(x, "An export with match is in the order of the scores, so it cannot continue "
+                               "after an id. Leave out after, or use offset.");
+  if (selection_set_after(s, parameter_text(x, "after"))) return true;
+  if (is_ranked)
+    return reject_parameter(x, "In a list with match, the parameter after must come from the previous page. "
+                               "Request the first page without this parameter, then follow the Link header.");
+  return reject_parameter(x, "In a sorted list, the parameter after must hold a document's sort values and "
+                             "id, such as after=[12.5,\"grace\"]. Request the first page without this "
+                             "parameter, then follow the Link header.");
+}
+
 /* Saves the request's URL without its paging parameters, for the Link header. The non-empty pieces of the
  * query string correspond to the parsed parameters, in the same order. They are copied as they were sent,
  * except for the characters in `escaped`. */
@@ -431,6 +483,7 @@ static size_t list_parameters_memory_bytes(const struct list_parameters *listing
   enum { BYTES_PER_URL_BYTE = 32 };
   const struct selection *s = &listing->selection;
   size_t bytes = sizeof *listing + sizeof(struct judge) + (listing->link.n + s->after.n) * BYTES_PER_URL_BYTE;
+  if (s->match != NULL) bytes += sizeof *s->match;
   return bytes + s->query.filter_bytes + (s->grouping != NULL ? grouping_memory_bytes(s->grouping) : 0);
 }
 
@@ -487,10 +540,9 @@ bool list_parse_parameters(struct exchange *x) {
              filter_ids(s->query.filter) != NULL) {
     s->limit = LIMIT_MAX; /* a filter by ids should return all those documents in one page */
   }
-  if (!selection_set_after(s, parameter_text(x, "after")))
-    return reject_parameter(x, "In a sorted list, the parameter after must hold a document's sort values and "
-                               "id, such as after=[12.5,\"grace\"]. Request the first page without this "
-                               "parameter, then follow the Link header.");
+  if (s->with_score && !s->query.has_match)
+    return reject_parameter(x, "Only a search has scores. Add match=WORDS, or leave out with=score.");
+  if (!read_cursor(x, s)) return false;
   /* A strict parser of the header takes none of these characters in a URL, but only > would end it. A long
    * URL keeps the others, since their escapes could make it too long to follow. */
   const bool has_url = x->request->target.n > 0; /* a read of POST /v1/reads has none */

@@ -12,6 +12,7 @@
 #include "endpoints/endpoints.h"
 #include "endpoints/read/explain.h"
 #include "endpoints/read/page.h"
+#include "endpoints/read/search_wait.h"
 #include "endpoints/shapes.h"
 
 static enum api_action begin_selection_page(struct exchange *, const struct list_parameters *);
@@ -52,7 +53,9 @@ enum api_action collection_get(struct exchange *x) {
   const struct list_parameters *listing = list_parameters_of(x);
   if (listing != NULL) {
     const struct selection *s = &listing->selection;
+    enum api_action action;
     shape_name_list(x, s);
+    if (s->query.has_match && !search_require_index(x, &action)) return action;
     x->call->job_kind = x->media & MEDIA_EXPORTS ? JOB_EXPORT : JOB_SCAN;
     if (s->grouping != NULL) return begin_groups(x, s);
     if (x->media == MEDIA_CSV) return csv_export(x, s);
@@ -122,19 +125,16 @@ struct page_job {
 
 /* Appends the position of a page's last document. It gets the short form if the URL would be too long
  * otherwise. An offset is no way out, since a write between two pages would repeat or skip documents. */
-static void append_cursor(const struct selection *s, const struct place *last, struct bytes *link) {
-  if (s->query.keys_n == 0) {
-    percent_encode(link, last->id);
-    return;
-  }
+static void append_cursor(const struct page *page, struct bytes *link) {
+  const struct selection *s = page->scan.selection;
   const size_t before = link->n;
   struct bytes cursor = {0};
-  order_write(&s->query, last, &cursor);
+  page_write_cursor(page, &cursor);
   percent_encode(link, (struct slice){(const char *)cursor.data, smaller_of(cursor.n, LINK_BYTES_MAX)});
-  if (link->n > LINK_BYTES_MAX) {
+  if (link->n > LINK_BYTES_MAX && s->query.keys_n > 0) {
     link->n = before;
     cursor.n = 0;
-    selection_write_short_cursor(s, last, &cursor);
+    selection_write_short_cursor(s, page_next_after(page), &cursor);
     percent_encode(link, slice_of_bytes(&cursor));
   }
   bytes_close(&cursor);
@@ -152,7 +152,7 @@ static void write_selection_page_link(const struct page *page, const struct list
     bytes_append_string(&link, "limit=");
     bytes_append_u64(&link, s->limit);
     bytes_append_string(&link, "&after=");
-    append_cursor(s, page_next_after(page), &link);
+    append_cursor(page, &link);
   }
   write_next_link_header(a, &link);
 }

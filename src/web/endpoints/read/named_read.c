@@ -37,7 +37,7 @@ static const struct field {
     {"q", FIELD_SCALAR, false},      {"search", FIELD_LIST, false},      {"group", FIELD_LIST, false},
     {"sum", FIELD_LIST, false},      {"min", FIELD_LIST, false},         {"max", FIELD_LIST, false},
     {"avg", FIELD_LIST, false},      {"explain", FIELD_SCALAR, false},   {"documents", FIELD_SCALAR, false},
-    {"guard", FIELD_SCALAR, false},
+    {"match", FIELD_SCALAR, false},  {"words", FIELD_SCALAR, false},     {"guard", FIELD_SCALAR, false},
 };
 enum { FIELDS_N = sizeof fields / sizeof *fields };
 
@@ -200,6 +200,8 @@ static bool check_guarded_list(const struct named_read *read, struct error *erro
   struct bytes message = {0};
   if (s->grouping != NULL || read->only_counts)
     return error_set(error, PROBLEM_INVALID_READ, "Only a list of documents takes the field guard.");
+  if (s->query.has_match)
+    return error_set(error, PROBLEM_INVALID_READ, "A change by filter cannot have match. Use q or filters.");
   if (!query_overreaches(&s->query, &message) && !query_selects(&s->query))
     bytes_append_string(&message,
                         "it has no filter. To select all documents, write {\"id\":{\"exists\":true}}.");
@@ -246,6 +248,10 @@ bool named_read_parse(struct named_read *read, const struct exchange *x, struct 
                expansions_check_access(read->listing->expansions, x, error);
   bytes_close(&p.text);
   return is_valid && (!read->is_guarded || check_guarded_list(read, error));
+}
+
+bool named_read_has_match(const struct named_read *read) {
+  return read->listing != NULL && read->listing->selection.query.has_match;
 }
 
 void named_read_close(struct named_read *read) {

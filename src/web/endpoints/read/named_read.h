@@ -24,6 +24,7 @@ struct named_read {
  * all zero before, and be closed even if this fails. It keeps no pointer into `object`. */
 bool named_read_parse(struct named_read *, const struct exchange *, struct slice object, size_t *budget,
                       struct error *);
+bool named_read_has_match(const struct named_read *);
 void named_read_close(struct named_read *);
 
 #endif

@@ -43,7 +43,7 @@ static bool require_reachable_offset(const struct scan *scan, struct reading *r)
       r,
       "Paging by offset reaches only the first %d documents of a sorted list, but this page ends at "
       "%" PRIu64 ". Follow the Link header from page to page, which has no such limit, add filters, or "
-                 "declare one index for the filters and the order.",
+      "declare one index for the filters and the order.",
       SELECTION_SORTED_MAX, end);
 }
 
@@ -66,10 +66,11 @@ static bool write_row(struct page *p, const struct store_record *record, struct 
                       const struct exchange *x, size_t *budget) {
   const struct selection *s = p->scan.selection;
   const struct expansions *expansions = p->listing->expansions;
-  const bool is_wrapped = s->with_revision || s->with_expiry;
+  const bool is_wrapped = selection_wraps_documents(s);
   if (!p->is_expanding) {
     if (!p->row.has_begun) {
       reading_digest_document(r, record, budget);
+      if (s->with_score) reading_digest_number(r, (uint64_t)(p->row.score * 0x1p23F));
       if (expansions != NULL && !is_wrapped) bytes_append_string(&r->text, "{\"document\":");
     }
     if (!selected_row_write(&p->row, s, record, seconds_until_expiry(record, x->response.clock_ms), &r->text,
@@ -91,6 +92,7 @@ bool page_write(struct page *p, struct reading *r, const struct exchange *x, siz
     if (!has_begun_row && r->text.n - p->text_from >= PAGE_BYTES_MAX) break;
     if (*budget == 0 || !reading_require_space(r)) return false;
     if (!has_begun_row) bytes_append_string(&r->text, p->written_n == 0 ? "[" : ",");
+    p->row.score = p->rows[p->written_n].place.score;
     if (!write_row(p, p->rows[p->written_n].document, r, x, budget)) return false;
     x->call->usage.returned++;
   }
@@ -101,6 +103,17 @@ bool page_write(struct page *p, struct reading *r, const struct exchange *x, siz
 const struct place *page_next_after(const struct page *p) {
   const bool has_more = p->written_n > 0 && p->scan.given > p->scan.selection->offset + p->written_n;
   return has_more ? &p->rows[p->written_n - 1].place : NULL;
+}
+
+void page_write_cursor(const struct page *p, struct bytes *out) {
+  const struct query *query = &p->scan.selection->query;
+  const struct place *last = page_next_after(p);
+  if (query_is_ranked(query))
+    ranking_write_cursor(p->scan.search.ranking, last->score, last->id, out);
+  else if (query->keys_n > 0)
+    order_write(query, last, out);
+  else
+    bytes_append_slice(out, last->id);
 }
 
 size_t page_memory_bytes(const struct page *p) {

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "store/search.h"
 
 enum { PROPOSALS_MAX = 128, FIRST_INDEX = 17 };
 
@@ -100,6 +101,7 @@ bool fake_replica_finish(struct replica *replica, enum replica_verdict verdict,
     assert(error == 0);
     while (store_is_busy(replica->store)) store_step(replica->store, 1);
     while (!store_index_work_is_done(replica->store)) store_build_indexes_step(replica->store, 1);
+    while (store_count_search_builds(replica->store) > 0) store_search_step(replica->store, 1);
   }
   coracle_raft_entry_unref(entry);
   return true;

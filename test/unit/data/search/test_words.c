@@ -1,0 +1,97 @@
+/* Goal: a search finds what a person means, in several languages and spellings. Method: each case stores one
+ * JSON value, and searches it in the smallest slices. */
+#include "search_case.h"
+
+static bool finds(const char *language, const char *value, const char *text, enum match_mode mode) {
+  struct bytes json = {0};
+  bytes_printf(&json, "{\"fields\":{\"t\":1},\"language\":\"%s\"}", language);
+  struct store *store = store_with_search(bytes_text(&json));
+  json.n = 0;
+  bytes_printf(&json, "{\"other\":\"elsewhere\",\"t\":%s}", value);
+  write_document(store, 0, bytes_text(&json));
+  const size_t n = count_matches(store, text, mode);
+  store_free(store);
+  bytes_close(&json);
+  return n == 1;
+}
+
+#define FINDS(language, string, text) assert_true(finds(language, "\"" string "\"", text, MATCH_ALL))
+#define MISSES(language, string, text) assert_false(finds(language, "\"" string "\"", text, MATCH_ALL))
+
+TEST(english) {
+  FINDS("english", "A replicated Database", "databases replication");
+  MISSES("none", "A replicated Database", "databases");
+  MISSES("english", "trust", "rust");
+  FINDS("english", "Ada’s e-mail_address, v2", "ada's MAIL address v2");
+  FINDS("english", "one\\ntwo caf\\u00e9 \\ud835\\udc00", "two cafe a");
+}
+
+TEST(german) {
+  FINDS("german", "Die Häuser an der Straße", "haus STRASSEN");
+  FINDS("german", "Öllampe", "ollampen");
+  FINDS("german", "Ha\\u0308user mit Dach\\u00adfenstern", "Häuser Dachfenster");
+  MISSES("german", "Öllampe", "lampe");
+  FINDS("german", "ein rotes Boot", "„rote Boote“");
+  MISSES("german", "ein Boot, ein rotes", "„rote Boote“");
+}
+
+TEST(russian) {
+  FINDS("russian", "Красный флаг над ЛОДКОЙ", "красная лодка");
+  FINDS("russian", "красныи\\u0306", "красного");
+  FINDS("russian", "ёлки", "елка");
+  MISSES("russian", "подлодка", "лодка");
+}
+
+TEST(a_word_is_found_without_the_accent_that_its_stem_depends_on) {
+  FINDS("spanish", "información", "informacion");
+  FINDS("spanish", "informacion", "información");
+}
+
+TEST(japanese_and_other_scripts_without_spaces) {
+  FINDS("none", "東京タワーの黒猫", "東京 タワー");
+  FINDS("none", "東京タワーの黒猫", "猫 京");
+  MISSES("none", "東京タワーの黒猫", "京都");
+  FINDS("english", "新しいiPhonesのケース", "iphone ケース");
+  FINDS("none", "ﾃﾞｰﾀ", "データ");
+  FINDS("none", "テ\\u3099ータ", "データ");
+  MISSES("none", "データ", "テータ");
+  FINDS("none", "東京と京都", "東京都");
+  MISSES("none", "東京と京都", "\"東京都\"");
+  FINDS("none", "東京都庁、新宿", "\"京都庁 新宿\"");
+  FINDS("none", "서울에서", "서울");
+  FINDS("none", "ฉันกินข้าวผัด", "ข้าว");
+}
+
+TEST(every_beginning_of_a_word_finds_it_while_typing) {
+  char typed[] = "boats generalizations";
+  for (size_t n = strlen(typed); n > 0; typed[--n] = '\0')
+    assert_true(finds("english", "\"Generalizations about boats\"", typed, MATCH_TYPING));
+  assert_false(finds("english", "\"red boats\"", "bo red", MATCH_TYPING));
+  assert_true(finds("english", "\"red boats\"", "\"red bo", MATCH_TYPING));
+  assert_false(finds("english", "\"red boats\"", "\"red bo\"", MATCH_TYPING));
+}
+
+TEST(only_the_strings_of_a_field_count) {
+  const char *value = "[\"red\",{\"name\":\"boat\",\"n\":17}]";
+  assert_true(finds("none", value, "red boat", MATCH_ALL));
+  assert_false(finds("none", value, "\"red boat\" name 17 elsewhere", MATCH_ANY));
+}
+
+TEST(no_text_is_a_syntax_error) {
+  FINDS("none", "a and b", "(a AND -b*) \"\" \\ \xff\xc3 \"");
+  MISSES("none", "?!", "?!");
+  MISSES("none", "a", "");
+}
+
+TEST(a_query_may_have_64_words_of_any_length) {
+  struct bytes text = {0};
+  struct match_query query;
+  bytes_append_string(&text, "\"");
+  for (int i = 0; i < MATCH_WORDS_MAX; i++) bytes_printf(&text, "w%d%0*dé ", i, 100 + i, 0);
+  bytes_append_string(&text, "\"");
+  const char *phrase = bytes_text(&text);
+  assert_true(finds("english", phrase, phrase, MATCH_ALL));
+  bytes_append_string(&text, "more");
+  assert_false(match_query_parse(&query, slice_of_bytes(&text), MATCH_ALL));
+  bytes_close(&text);
+}
