@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 enum { OPERATION_UNITS = 192 }; /* this many units take as long as one store operation */
+enum { NEGLIGIBLE_BYTES = 1024 * 1024 };
 
 struct declared_search {
   struct bytes collection; /* owned */
@@ -56,7 +57,10 @@ static struct declared_search *find_search(const struct store *store, struct sli
 
 /* store_search_step() frees the index later, and builds a new one. */
 static void discard_index(struct store *store, struct declared_search *search) {
-  if (search->queue != NULL) *(struct search_queue **)queue_push(&store->searches.discarded) = search->queue;
+  if (search->queue != NULL) {
+    search->queue->bytes_max = search->allowed_bytes + NEGLIGIBLE_BYTES;
+    *(struct search_queue **)queue_push(&store->searches.discarded) = search->queue;
+  }
   bytes_close(&search->listed_id);
   *search = (struct declared_search){.collection = search->collection, .phase = PHASE_WAITING};
 }
@@ -117,7 +121,6 @@ static bool lacks_memory(const struct store *store, const struct declared_search
 /* A build takes its growth off the budget. Nothing can replace a search, so an index that is ready stays
  * until it grows while the memory is used up. */
 static void limit_memory(struct store *store, struct declared_search *search) {
-  enum { NEGLIGIBLE_BYTES = 1024 * 1024 };
   struct index_budget *budget = &store->indexes.budget;
   const uint64_t bytes = search_queue_bytes(search->queue);
   const uint64_t growth = bytes - smaller_of(bytes, search->allowed_bytes);
@@ -170,6 +173,7 @@ static void list_documents(const struct store *store, struct declared_search *se
 }
 
 static void work_on_search(struct store *store, struct declared_search *search, size_t *budget) {
+  if (search->queue != NULL) limit_memory(store, search); /* searches work off the queue too */
   while (*budget > 0 && has_work(store, search)) {
     if (search->queue == NULL)
       begin_build(store, search, budget);

@@ -36,10 +36,12 @@ size_t store_search_step(struct store *, size_t operations);
 bool store_has_search_work(const struct store *);
 
 /* Returns the view's pin for a collection. At the first call, the search must be ready, and the store must
- * not have changed since the view was taken. The view owns the pin, which stays usable whatever the store
- * does. */
+ * not have changed since the view was taken. The view owns the pin, which may outlive the store. */
 struct search_pin *store_view_pin_search(struct store_view *, const struct store *, struct slice collection);
 /* Works off the queue up to the pin. Returns NULL if the budget ran out. */
 const struct index_version *search_pin_step(struct search_pin *, size_t *budget);
+/* Returns true if the store has discarded the index, and reaching the pin would make it grow much. Nothing
+ * limits its memory any more, so search_pin_step() only uses up the budget then. */
+bool search_pin_is_lost(const struct search_pin *);
 
 #endif

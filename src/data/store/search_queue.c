@@ -158,8 +158,13 @@ struct search_pin *search_pin_new(struct search_queue *q) {
   return pin;
 }
 
+bool search_pin_is_lost(const struct search_pin *pin) {
+  return list_is_linked(&pin->link) && search_queue_bytes(pin->queue) > pin->queue->bytes_max;
+}
+
 const struct index_version *search_pin_step(struct search_pin *pin, size_t *budget) {
   while (list_is_linked(&pin->link)) {
+    if (search_pin_is_lost(pin)) *budget = 0;
     if (*budget == 0) return NULL;
     search_queue_step(pin->queue, budget);
   }
@@ -186,6 +191,7 @@ struct search_queue *search_queue_new(struct slice declaration, const uint8_t se
     return NULL;
   }
   q->references = 1;
+  q->bytes_max = UINT64_MAX;
   q->index = inverted_index_new(&q->declaration, seed);
   q->blocks = QUEUE_OF(struct change *);
   list_init(&q->pins);

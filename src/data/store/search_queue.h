@@ -20,6 +20,7 @@ struct search_queue {
   size_t references; /* of the store and of pins */
   struct search_declaration declaration;
   struct inverted_index *index; /* owned */
+  uint64_t bytes_max;           /* pins do not make the queue and its index larger than this */
   struct queue blocks;          /* of arrays of changes; one array would take long to grow */
   uint64_t first, end;          /* the positions of the oldest change, and after the newest */
   struct record_map waiting;    /* the low bits of the position at which a record waits to be added */

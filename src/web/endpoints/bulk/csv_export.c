@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "csv/csv.h"
 #include "endpoints/bulk/bulk.h"
+#include "endpoints/read/search_wait.h"
 #include "endpoints/shapes.h"
 #include "query/scan.h"
 
@@ -314,6 +315,7 @@ static void begin_response(struct exchange *x, struct csv_export *e, struct byte
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct csv_export *e = CONTAINER_OF(job, struct csv_export, job);
   struct bytes *out = x->response.out, text = {0};
+  if (!search_require_scan(x, &e->scans[0]) || !search_require_scan(x, &e->scans[1])) return API_RESPONDED;
   while (e->stage != CSV_IS_OVER && e->error == NULL && *budget > 0 && out->n + text.n < API_STREAM_BYTES) {
     const size_t before = text.n;
     if (e->stage < CSV_COLLECTS) {

@@ -17,6 +17,7 @@
 #include "base/memory.h"
 #include "endpoints/bulk/backup.h"
 #include "endpoints/bulk/bulk.h"
+#include "endpoints/read/search_wait.h"
 #include "endpoints/shapes.h"
 #include "endpoints/write/index.h"
 #include "query/scan.h"
@@ -431,6 +432,7 @@ static bool fill_line(struct selected_export *e, uint64_t clock_ms, size_t *budg
 static enum api_action selected_step(struct exchange *x, struct job *job, size_t *budget) {
   struct selected_export *e = CONTAINER_OF(job, struct selected_export, job);
   struct bytes *out = x->response.out, text = {0};
+  if (!search_require_scan(x, &e->scan)) return API_RESPONDED;
   while (!e->is_over && out->n + text.n < API_STREAM_BYTES) {
     if (!e->is_written && (*budget == 0 || !fill_line(e, x->response.clock_ms, budget))) break;
     if (!e->is_written) continue;

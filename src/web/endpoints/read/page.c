@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "endpoints/read/search_wait.h"
 
 /* Ends a scan of the reading's view, which the reading frees. */
 static void close_scan(struct scan *scan) {
@@ -48,6 +49,7 @@ static bool require_reachable_offset(const struct scan *scan, struct reading *r)
 }
 
 bool page_find(struct page *p, struct reading *r, size_t *budget) {
+  if (!search_check_scan(&p->scan, &r->error)) r->has_failed = true;
   if (r->has_failed || !scan_plan(&p->scan, budget) || !require_reachable_offset(&p->scan, r)) return false;
   const struct selection *s = p->scan.selection;
   while (!p->has_rows) {
@@ -144,7 +146,8 @@ void group_page_open(struct group_page *p, struct reading *r, const struct excha
 bool group_page_find(struct group_page *p, struct reading *r, size_t *budget) {
   const struct selection *s = p->scan.selection;
   if (p->is_computed) return true;
-  if (!group_walk_step(p->walk, budget)) return false;
+  if (!search_check_scan(&p->scan, &r->error)) r->has_failed = true;
+  if (r->has_failed || !group_walk_step(p->walk, budget)) return false;
   if (p->groups.error.n > 0) return reading_fail(r, "%s", bytes_text(&p->groups.error));
   if (!groups_sort(&p->groups, budget)) return false;
   p->first = smaller_of(s->offset, p->groups.n);

@@ -54,6 +54,23 @@ enum api_action search_end_pause(struct exchange *x, struct job *job, struct rep
   return job_respond_read_failed(x, result->verdict);
 }
 
+bool search_check_scan(const struct scan *scan, struct error *error) {
+  return scan->search.pin == NULL || !search_pin_is_lost(scan->search.pin) ||
+         error_set(error, PROBLEM_NOT_READY,
+                   "This node has discarded the search index while this search waited for it: memory ran "
+                   "out, or the collection or its search was replaced. Try again.");
+}
+
+bool search_require_scan(struct exchange *x, const struct scan *scan) {
+  struct error error;
+  if (search_check_scan(scan, &error)) return true;
+  if (x->call->streams) /* the response has begun, so only closing the connection shows that it is cut off */
+    x->call->keep_alive = x->response.keep_alive = false;
+  else
+    respond_error(&x->response, &error);
+  return false;
+}
+
 /* ---- A GET ---- */
 
 struct waiting_get {

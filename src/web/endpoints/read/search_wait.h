@@ -4,6 +4,7 @@
 #define CORACLE_ENDPOINTS_READ_SEARCH_WAIT_H
 
 #include "api/job.h"
+#include "query/scan.h"
 
 enum search_readiness { SEARCH_MAY_RUN, SEARCH_MUST_WAIT, SEARCH_IS_REFUSED };
 
@@ -17,5 +18,10 @@ enum api_action search_end_pause(struct exchange *, struct job *, struct replica
 /* For a GET. Returns true if x->collection can be searched now. Otherwise the endpoint returns *action, and
  * runs again if the index is ready within ?wait_ms=. */
 bool search_require_index(struct exchange *, enum api_action *action);
+
+/* Each step of a scan that may have `match` needs one of these. They return false if its index is lost (see
+ * search_pin_is_lost()). The first sets *error, and the second ends the response. */
+bool search_check_scan(const struct scan *, struct error *error);
+bool search_require_scan(struct exchange *, const struct scan *);
 
 #endif

@@ -161,6 +161,44 @@ TEST_WITH(a_search_waits_for_its_index_and_then_gets_503, set_up, tear_down) {
   }
 }
 
+static void use_up_memory(struct client *client) {
+  struct store *store = (struct store *)(uintptr_t)replica_store(client->replica);
+  store_set_index_memory_budget(store, (struct index_budget){.is_used_up = true});
+  store_search_step(store, 1);
+}
+
+TEST(a_search_does_not_go_on_with_an_index_that_the_memory_cannot_hold) {
+  static const char *const requests[][2] = {{ITEMS "?match=oar"},
+                                            {ITEMS "?match=oar&group=team"},
+                                            {ITEMS "?match=oar", "Accept: text/csv\r\n"},
+                                            {ITEMS "?match=oar", ACCEPT_NDJSON}};
+  struct bytes text = {0};
+  bytes_append_string(&text, "{\"body\":\"");
+  for (int i = 0; i < 40000; i++) bytes_printf(&text, "%d ", i);
+  bytes_append_string(&text, "\"}");
+  for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) {
+    set_up(state);
+    fake_replica_write(c.replica, &(struct command){.type = COMMAND_PUT,
+                                                    .collection = slice_of("items"),
+                                                    .id = slice_of("long"),
+                                                    .body = slice_of_bytes(&text)});
+    c.budget = 10000;
+    c.between = use_up_memory;
+    ask_begin(&c, "GET", requests[i][0], requests[i][1], (struct slice){0});
+    while (ask_on(&c)) continue;
+    if (c.call.streams) { /* it ends without its last chunk */
+      assert_false(c.call.keep_alive);
+      assert_null(strstr(bytes_text(&c.answer), "\r\n0\r\n"));
+      api_call_close(&c.call);
+    } else {
+      ask_end(&c);
+      assert_problem(&c, 503, "not_ready");
+    }
+    tear_down(state);
+  }
+  bytes_close(&text);
+}
+
 TEST_WITH(a_language_of_another_build_only_stops_the_search, set_up, tear_down) {
   fake_replica_write(
       c.replica, &(struct command){.type = COMMAND_DECLARE_SEARCH,
