@@ -343,7 +343,8 @@ pictures:
 	python3 -B docs/pictures/draw.py
 
 format:
-	clang-format -i $$(find src include test docs/examples -name '*.[ch]')
+	@command -v clang-format-14 >/dev/null || { echo 'clang-format-14 is missing; CONTRIBUTING.md says where to get it' >&2; exit 1; }
+	clang-format-14 -i $$(find src include test docs/examples -name '*.[ch]')
 
 clean:
 	rm -rf $(BUILD)/release $(BUILD)/debug $(BUILD)/asan $(BUILD)/tsan $(BUILD)/jitter $(BUILD)/fuzz $(BUILD)/coverage \
