@@ -31,7 +31,8 @@ export async function openHelpDesk(db, sendMail, options = {}) {
   const { sessionSeconds = 1800, remindAfterSeconds = 86400, seconds = 30, log = console.error } = options;
   const [users, sessions, tickets] = ['users', 'sessions', 'tickets'].map((name) => db.collection(name));
   await users.index('email', { unique: true });
-  await Promise.all(['email,created', 'status,reminded,created', '*'].map((fields) => tickets.index(fields)));
+  await Promise.all(['email,created', 'status,reminded,created'].map((fields) => tickets.index(fields)));
+  await tickets.declareSearch({ subject: 3, body: 1 }, { language: 'english' });
 
   async function signUp(email, password) {
     const salt = randomBytes(16).toString('hex');
@@ -81,9 +82,8 @@ export async function openHelpDesk(db, sendMail, options = {}) {
   }
 
   async function search(session, words) {
-    const q = text('search', words, 1, 100);
-    const filter = visibleTo(await userOf(session));
-    return tickets.list(filter, { q, search: ['subject', 'body'], sort: '-created', limit: 20 }).toArray();
+    const match = text('search', words, 1, 100);
+    return tickets.list(visibleTo(await userOf(session)), { match, limit: 20 }).toArray();
   }
 
   /** Counts the tickets of each day and status. */

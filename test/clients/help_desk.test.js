@@ -41,7 +41,7 @@ async function visit(nodes) {
   const id = await desk.openTicket(ada, subject, 'They break.');
   const other = await desk.openTicket(bo, 'Sail', 'It may break.');
   const found = async (session, words) => (await desk.search(session, words)).map((ticket) => ticket.subject);
-  for (const words of ['BREAK', '100% & +', '<b>', '"oars', subject])
+  for (const words of ['BREAK', 'breaking', '100% & +', '<b>', '"oars', subject])
     assert.deepEqual(await found(ada, words), [subject]);
   await fails(desk.closeTicket(ada, other), /no such ticket/);
   await fails(desk.closeTicket(ada, { ne: '' }), /id must have/);
