@@ -224,6 +224,13 @@ static enum candidate_result check_candidate(struct ranking *r, const struct sto
   return CANDIDATE_FAILS;
 }
 
+static void prefetch_candidate(const struct ranking *r, uint16_t document) {
+  enum { LINE_BYTES = 64, LINES = 8 };
+  if (!has_words_of_a_phrase(r->query, r->accumulators[document].words)) return;
+  const char *record = (const char *)segment_record(r->version->segments[r->segment], document);
+  for (size_t i = 0; i < LINES; i++) __builtin_prefetch(record + i * LINE_BYTES);
+}
+
 /* ---- Reading the matches ---- */
 
 /* Returns the last candidate if it matches. It stays in the list until that is decided. */
@@ -232,6 +239,8 @@ static const struct store_record *take_candidate(struct ranking *r, float *score
   const uint16_t document = r->candidates[r->candidates_n - 1];
   const struct store_record *record = segment_record(r->version->segments[r->segment], document);
   struct accumulator *a = &r->accumulators[document];
+  if (r->query->in_phrases != 0 && r->candidates_n > 1)
+    prefetch_candidate(r, r->candidates[r->candidates_n - 2]);
   const enum candidate_result result = check_candidate(r, record, a->words, budget);
   budget_spend(budget, CANDIDATE_UNITS);
   r->is_reading_text = result == CANDIDATE_MORE;

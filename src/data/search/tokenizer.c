@@ -97,6 +97,16 @@ static bool accept_character(struct tokenizer *t, int32_t c) {
   return true;
 }
 
+/* Does what accept_character() would for the ASCII that continues a plain word. Returns its length. */
+static size_t accept_ascii(struct word *word, struct slice text) {
+  if (word->n == 0 || word->kind != WORD_PLAIN) return 0;
+  size_t taken = 0, n = word->n;
+  while (taken < text.n && n < SEARCH_WORD_BYTES_MAX && is_ascii_letter_or_digit((uint8_t)text.at[taken]))
+    word->text[n++] = (char)(text.at[taken++] | 0x20);
+  word->n = n;
+  return taken;
+}
+
 enum token_result tokenizer_next(struct tokenizer *t, size_t *budget) {
   enum { BYTE_UNITS = 2 };
   struct word *word = &t->word;
@@ -112,8 +122,9 @@ enum token_result tokenizer_next(struct tokenizer *t, size_t *budget) {
     if (*budget == 0) return TOKEN_MORE;
     struct slice rest = t->rest;
     if (!accept_character(t, take_character(&rest, t->has_escapes))) break;
-    budget_spend(budget, BYTE_UNITS * (t->rest.n - rest.n));
-    t->rest = rest;
+    const size_t ascii = accept_ascii(word, rest);
+    budget_spend(budget, BYTE_UNITS * (t->rest.n - rest.n) + ascii);
+    t->rest = (struct slice){rest.at + ascii, rest.n - ascii};
   }
   if (word->n == 0) return TOKEN_END;
   t->is_complete = true;

@@ -142,14 +142,19 @@ static struct slice log_advice_text(struct attachment *attachment) {
 void explain_save_log_advice(const struct exchange *x, const struct scan *scan) {
   enum { EXAMINED_MIN = 1000 }; /* below this, a missing index is not what makes a list slow */
   static const struct attachment_type type = {.release = log_advice_release, .explain_cost = log_advice_text};
-  if (scan->examined < EXAMINED_MIN) return;
+  const bool searches = scan->selection->query.has_match;
+  if (scan->examined < EXAMINED_MIN && !searches) return;
   struct log_advice *advice = memory_zalloc(sizeof *advice);
   struct bytes *line = &advice->line;
   attachment_add(x->call, &advice->attachment, &type);
   bytes_printf(line, "it examined %" PRIu64 " documents of %.*s ", scan->examined, (int)scan->collection.n,
                scan->collection.at);
-  bytes_append_string(line, scan->source->index.n > 0 ? "with the index " : "without an index");
-  append_encoded_index_name(line, scan->source->index);
+  if (searches) {
+    bytes_append_string(line, "for a search, which also waits until earlier writes are indexed");
+  } else {
+    bytes_append_string(line, scan->source->index.n > 0 ? "with the index " : "without an index");
+    append_encoded_index_name(line, scan->source->index);
+  }
   const size_t before = line->n;
   bytes_append_string(line, "; this index would help: ");
   if (!append_index_advice(x, scan, (struct slice){0}, line)) line->n = before;
