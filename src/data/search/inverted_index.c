@@ -359,7 +359,7 @@ uint64_t inverted_index_documents(const struct inverted_index *index) {
 }
 
 uint64_t inverted_index_bytes(const struct inverted_index *index) {
-  const uint64_t bytes = sizeof *index + index->written_bytes + index->locations.bytes;
+  const uint64_t bytes = sizeof *index + index->written_bytes + record_map_bytes(&index->locations);
   if (index->open == NO_SEGMENT) return bytes;
   return bytes + segment_bytes(index->current.segments[index->open]) + inverter_bytes(&index->inverter);
 }

@@ -38,22 +38,21 @@ static struct record_map_slot *find_slot(const struct record_map_part *part,
   return slot;
 }
 
-static void resize(struct record_map *map, struct record_map_part *part) {
+static void resize(struct record_map_part *part) {
   const struct record_map_part old = *part;
   part->capacity = CAPACITY_MIN + 2 * part->n;
   part->slots = memory_zalloc(part->capacity * sizeof *part->slots);
   for (size_t i = 0; i < old.capacity; i++)
     if (old.slots[i].record != NULL) *find_slot(part, old.slots[i].record) = old.slots[i];
   free(old.slots);
-  map->bytes += part->capacity * sizeof *part->slots;
-  map->bytes -= old.capacity * sizeof *part->slots;
 }
 
 void record_map_set(struct record_map *map, const struct store_record *record, uint32_t number) {
   struct record_map_part *part = part_of(map, record);
-  if (4 * part->n >= 3 * part->capacity) resize(map, part);
+  if (4 * part->n >= 3 * part->capacity) resize(part);
   struct record_map_slot *slot = find_slot(part, record);
   part->n += slot->record == NULL;
+  map->n += slot->record == NULL;
   *slot = (struct record_map_slot){record, number};
 }
 
@@ -73,16 +72,20 @@ bool record_map_take(struct record_map *map, const struct store_record *record, 
   }
   hole->record = NULL;
   part->n--;
-  if (part->capacity > CAPACITY_MIN + 6 * part->n) resize(map, part);
+  map->n--;
+  if (part->capacity > CAPACITY_MIN + 4 * part->n) resize(part);
   return true;
 }
 
+size_t record_map_bytes(const struct record_map *map) {
+  return (CAPACITY_MIN * smaller_of(map->n, RECORD_MAP_PARTS) + 2 * map->n) * sizeof(struct record_map_slot);
+}
+
 bool record_map_free_step(struct record_map *map, size_t *budget) {
-  for (struct record_map_part *part = map->parts; map->bytes > 0 && *budget > 0; part++) {
-    budget_spend(budget, part->capacity);
-    map->bytes -= part->capacity * sizeof *part->slots;
-    free(part->slots);
-    *part = (struct record_map_part){0};
+  for (; map->freed_parts_n < RECORD_MAP_PARTS; map->freed_parts_n++) {
+    if (*budget == 0) return false;
+    free(map->parts[map->freed_parts_n].slots);
+    budget_spend(budget, map->n / RECORD_MAP_PARTS);
   }
-  return map->bytes == 0;
+  return true;
 }

@@ -216,6 +216,6 @@ bool search_queue_unref_step(struct search_queue *q, size_t *budget) {
 }
 
 uint64_t search_queue_bytes(const struct search_queue *q) {
-  return sizeof *q + q->blocks.n * BLOCK_CHANGES * sizeof(struct change) + q->waiting.bytes +
+  return sizeof *q + q->blocks.n * BLOCK_CHANGES * sizeof(struct change) + record_map_bytes(&q->waiting) +
          inverted_index_bytes(q->index);
 }
