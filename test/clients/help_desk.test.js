@@ -52,7 +52,7 @@ async function visit(nodes) {
   assert.deepEqual(sent, ['ada@example.org', 'agents@example.org']);
 
   await db.collection('users').patch(users[0].id, { agent: true });
-  assert.deepEqual(await found(ada, 'break'), ['Sail', subject]);
+  assert.deepEqual(await found(ada, 'break'), [subject, 'Sail']); // the shorter text ranks higher
   await desk.closeTicket(ada, other);
   await desk.closeTicket(bo, other);
   const counts = async (session) =>
