@@ -122,6 +122,7 @@ caddy
 prometheus
 rclone
 python3-requests
+tzdata
 python3-pip
 python3-setuptools
 python3-wheel
