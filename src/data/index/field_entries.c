@@ -189,15 +189,20 @@ size_t field_of_elements(const struct json_path *fields, size_t n) {
 }
 
 /* Finds the elements, in any order. Returns false if there are none, or a placeholder stands for them. */
-static bool find_elements(struct key_set *keys, struct field_span fields, const struct field_values *values,
-                          bool defers) {
-  keys->element_part = field_of_elements(fields.paths, fields.n);
+static bool find_elements(struct key_set *keys, enum index_tree tree, struct field_span fields,
+                          const struct field_values *values, bool defers) {
+  keys->element_part = tree == TREE_ELEMENTS ? field_of_elements(fields.paths, fields.n) : 0;
   const struct slice array = values->found[fields.first + keys->element_part];
   if (array.at == NULL || json_type(array) < JSON_ARRAY) return false;
   struct json_step wildcard = {slice_of("*"), SIZE_MAX};
   struct json_path path = field_wildcard_steps(fields.paths[keys->element_part]);
   if (path.n == 0) path = (struct json_path){&wildcard, 1};
 
+  if (tree == TREE_FIRST_ELEMENTS) { /* it has few entries for a document, and so defers none */
+    if (add_elements(keys, array, path, SHORT_ARRAY_ELEMENTS_MAX)) return keys->n > 0;
+    set_placeholder(keys, KEY_UNKNOWN);
+    return false;
+  }
   const bool is_large = array.n > SHORT_ARRAY_BYTES_MAX;
   const bool has_all =
       !(defers && is_large) &&
@@ -230,7 +235,8 @@ static void find_keys(struct key_set *keys, enum index_tree tree, struct field_s
     set_placeholder(keys, KEY_UNKNOWN);
     return;
   }
-  if (tree == TREE_ELEMENTS && !find_elements(keys, fields, values, defers)) return;
+  const bool has_elements = tree == TREE_ELEMENTS || tree == TREE_FIRST_ELEMENTS;
+  if (has_elements && !find_elements(keys, tree, fields, values, defers)) return;
   keys->parts_n = fields.n;
   for (size_t i = 0; i < fields.n; i++) {
     const struct slice value =
@@ -238,7 +244,7 @@ static void find_keys(struct key_set *keys, enum index_tree tree, struct field_s
     value_key_in_order(&keys->parts[i], value, tree == TREE_CASELESS);
     if (tree == TREE_CASELESS) keys->units += order_caseless_units(value);
   }
-  if (tree == TREE_ELEMENTS)
+  if (has_elements)
     sort_distinct_elements(keys);
   else
     keys->n = 1;

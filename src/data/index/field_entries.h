@@ -16,11 +16,10 @@ enum {
   SHORT_ARRAY_BYTES_MAX = 4096,  /* ... or more bytes */
 };
 
-enum index_tree { TREE_VALUES, TREE_ELEMENTS, TREE_CASELESS, INDEX_TREES };
+enum index_tree { TREE_VALUES, TREE_ELEMENTS, TREE_CASELESS, TREE_FIRST_ELEMENTS, INDEX_TREES };
 /* Sets of trees have a bit for each. */
 enum {
   TREES_ELEMENTS = 1 << TREE_ELEMENTS,
-  TREES_PLAIN = 1 << TREE_VALUES | TREES_ELEMENTS,
   TREES_CASELESS = 1 << TREE_CASELESS,
 };
 

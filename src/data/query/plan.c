@@ -96,7 +96,7 @@ static bool index_helps(const struct query *query, const struct index_use *use) 
 
 /* Adds a search for each tree of the index that may help. */
 static void add_index_tasks(struct plan *plan, const struct filter *filter, const struct field_index *index) {
-  const struct json_path *array = &index->fields[field_of_elements(index->fields, index->fields_n)];
+  const size_t array = field_of_elements(index->fields, index->fields_n);
   struct plan_task task = {TASK_SEARCH_INDEX,
                            .use = {index, .filter = filter, .has_text_ids = plan->has_text_ids}};
   bool ignores_case = plan->query->is_caseless;
@@ -104,7 +104,10 @@ static void add_index_tasks(struct plan *plan, const struct filter *filter, cons
   for (const struct condition *c = filter != NULL ? filter->conditions : NULL; c != NULL; c = c->next) {
     ignores_case = ignores_case || c->op == OPERATOR_EQ_CASELESS || c->op == OPERATOR_STARTS_WITH;
     task.use.on_elements = c;
-    if (elements_serve_condition(array, c) && on_elements_n++ < ON_ELEMENTS_MAX) add_task(plan, task);
+    task.use.element_field = c->op == OPERATOR_CONTAINS ? 0 : array;
+    if (elements_serve_condition(&index->fields[task.use.element_field], c) &&
+        on_elements_n++ < ON_ELEMENTS_MAX)
+      add_task(plan, task);
   }
   task.use.on_elements = NULL;
   if (index_helps(plan->query, &task.use)) add_task(plan, task);

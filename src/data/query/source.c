@@ -390,11 +390,9 @@ static void add_span_with_order(struct index_search *s, struct span span, size_t
 /* Adds a span whose documents must all be checked against the filters and then sorted. */
 static void add_unsure_range(struct index_search *s, const struct field_tree *tree, uint64_t at,
                              uint64_t end) {
-  add_range(s->source, (struct range){.tree = tree,
-                                      .at = at,
-                                      .end = end,
-
-                                      .alternative = alternative_of(s->use->filter)});
+  add_range(
+      s->source,
+      (struct range){.tree = tree, .at = at, .end = end, .alternative = alternative_of(s->use->filter)});
 }
 
 /* Sets *key to the first `parts` fields of the span's keys. Returns false if they vary or are truncated. */
@@ -521,9 +519,11 @@ struct index_search *index_search_new(struct source *source, const struct index_
     add_unsure_range(s, index->values, strings.at, strings.end);
   }
   if (use->on_elements != NULL) {
-    s->element_field = field_of_elements(index->fields, index->fields_n);
+    s->element_field = use->element_field;
     element_filter_of(&s->elements, use->on_elements, &index->fields[s->element_field]);
     s->cursor = (struct field_cursor){.tree = index->elements};
+    if (s->element_field < field_of_elements(index->fields, index->fields_n))
+      s->cursor.tree = index->first_elements;
   }
   const uint64_t unknown = field_tree_unknown_key_count(s->cursor.tree);
   add_unsure_range(s, s->cursor.tree, 0, unknown);

@@ -82,6 +82,7 @@ size_t source_memory_bytes(const struct source *);
 struct index_use {
   const struct field_index *index;
   const struct condition *on_elements; /* NULL, or the condition for which the tree of elements is searched */
+  size_t element_field;                /* the position of the field that has those elements */
   const struct filter
       *filter;       /* its conditions narrow the search, and so do those of the filters around it */
   bool is_caseless;  /* the caseless tree is searched */

@@ -137,6 +137,8 @@ static struct declaration *declaration_new(struct slice collection, struct slice
     (void)fault;
     d->fields[i] = paths.paths[i];
   }
+  d->plain_trees = 1 << TREE_VALUES | TREES_ELEMENTS;
+  if (field_of_elements(d->fields, d->fields_n) > 0) d->plain_trees |= 1 << TREE_FIRST_ELEMENTS;
   memcpy(d->data, collection.at, collection.n);
   memcpy(d->data + collection.n, member.at, member.n);
   return d;
@@ -272,7 +274,7 @@ enum store_outcome store_add_caseless_order(struct store *store, struct slice co
   if (index->has_caseless_order) return STORE_EXISTS;
   state_hash_subtract(&store->state_hash, declaration_state_hash(index));
   if (index->is_ready) { /* its other trees serve lists while the new one is built */
-    index->contents.entries.kept_trees = TREES_PLAIN;
+    index->contents.entries.kept_trees = index->declaration->plain_trees;
     index->charged_bytes = contents_bytes(&index->contents);
     index->is_ready = false;
     index->documents = 0;
@@ -586,7 +588,7 @@ static bool fits_in_memory(const struct store *store, struct slice collection, s
   struct declared_index index = {.declaration = declaration_new(collection, member),
                                  .has_caseless_order = has_caseless_order};
   if (has_caseless_order && declared_indexes_find(m, collection, member) != NULL)
-    index.contents.entries.kept_trees = TREES_PLAIN;
+    index.contents.entries.kept_trees = index.declaration->plain_trees;
   uint64_t all_bytes = *bytes = estimate_unbuilt_bytes(&index, &store->index);
   declaration_unref(index.declaration);
   for (size_t i = 0; i < m->n; i++)
@@ -661,7 +663,8 @@ size_t store_view_field_indexes(const struct store_view *view, struct slice coll
                                         .fields = index->declaration->fields,
                                         .fields_n = index->declaration->fields_n,
                                         .values = &trees[TREE_VALUES],
-                                        .elements = &trees[TREE_ELEMENTS]};
+                                        .elements = &trees[TREE_ELEMENTS],
+                                        .first_elements = &trees[TREE_FIRST_ELEMENTS]};
     if (complete_trees(index) & TREES_CASELESS) indexes[n - 1].caseless = &trees[TREE_CASELESS];
   }
   return n;

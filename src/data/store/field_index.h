@@ -32,6 +32,9 @@ struct field_index {
    * A document has a single KEY_UNKNOWN entry instead if it has more than INDEX_ELEMENTS_MAX elements, if it
    * has a field named * in place of an array's elements, or if its key in `values` is KEY_UNKNOWN. */
   const struct field_tree *elements;
+  /* Like `elements`, for up to SHORT_ARRAY_ELEMENTS_MAX elements of the first field. It is empty unless
+   * `elements` is for a later field, as in tags,lines.*.sku. */
+  const struct field_tree *first_elements;
   /* Like `values`, with caseless keys in all parts. NULL unless it is declared and built. */
   const struct field_tree *caseless;
 };

@@ -6,7 +6,7 @@
 #include "store/internal.h"
 
 static inline unsigned declared_trees(const struct declared_index *index) {
-  return index->has_caseless_order ? TREES_PLAIN | TREES_CASELESS : TREES_PLAIN;
+  return index->declaration->plain_trees | (index->has_caseless_order ? TREES_CASELESS : 0U);
 }
 static inline unsigned complete_trees(const struct declared_index *index) {
   return index->is_ready ? declared_trees(index) : index->contents.entries.kept_trees;

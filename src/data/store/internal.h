@@ -184,6 +184,7 @@ struct declaration {
   uint32_t references;
   uint8_t collection_bytes, member_bytes;
   uint8_t fields_n;                          /* 0: the index of words */
+  uint8_t plain_trees;                       /* the set of its trees, without the caseless one */
   struct json_path fields[INDEX_FIELDS_MAX]; /* owned */
   char data[];                               /* collection, member */
 };

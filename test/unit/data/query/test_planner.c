@@ -170,6 +170,20 @@ static struct pair *open_orders_with_lines(int n) {
   return p;
 }
 
+TEST(an_index_with_a_later_wildcard_serves_contains_on_its_first_field) {
+  struct pair *p = open_orders(1000);
+  struct bytes line = {0};
+  declare(p, "tags,lines.*.sku");
+  assert_examines(p, "tags:contains=t7", 10);
+  bytes_append_string(&line, "{\"id\":\"o00001\",\"tags\":[");
+  for (int i = 0; i < 40; i++) bytes_printf(&line, "%d,", i);
+  bytes_append_string(&line, "\"t7\"],\"lines\":[{\"sku\":1}]}\n");
+  import(p, &line);
+  assert_examines(p, "tags:contains=t7", 11);
+  assert_examines(p, "tags:contains=t7&lines.*.sku:eq=1", 1);
+  close_orders(p);
+}
+
 /* Returns the work of a page, in slices of 100 units. */
 static size_t work_of_page(struct pair *p, const char *query, int offset) {
   char target[256];

@@ -238,10 +238,10 @@ static void add_caseless_tree(struct world *w, const char *name) {
 }
 
 static void replace_index(struct world *w, size_t slot) {
-  static const char *const names[] = {"a",     "b",     "tags",    "c.x",     "n",          "n",
-                                      "old",   "id",    "tags.0",  "tags.*",  "a,b",        "b,a",
-                                      "old,n", "a,b,n", "tags,n",  "tags,a",  "c.x,tags",   "old,a,b,c.x",
-                                      "b,id",  "l.*.x", "a,l.*.x", "l.*.x,n", "l.*.x,l.*.y"};
+  static const char *const names[] = {"a",     "b",     "tags",    "c.x",     "n",           "n",
+                                      "old",   "id",    "tags.0",  "tags.*",  "a,b",         "b,a",
+                                      "old,n", "a,b,n", "tags,n",  "tags,a",  "c.x,tags",    "old,a,b,c.x",
+                                      "b,id",  "l.*.x", "a,l.*.x", "l.*.x,n", "l.*.x,l.*.y", "tags,l.*.x"};
   if (w->declared[slot] != NULL) change_index(w, "DELETE", w->declared[slot]);
   w->declared[slot] = PICK(w, names);
   change_index(w, "PUT", w->declared[slot]);
