@@ -334,15 +334,23 @@ static int apply_command(struct store *store, const struct command *command, str
   abort(); /* command_decode() returns none of these types */
 }
 
-/* Continues to scan the documents that a transaction or batch names. Returns true when all are scanned. */
+/* Continues to scan the documents that a command names. Returns true when all are scanned. */
 static bool scan_ahead(struct store *store, const struct command *command, size_t work_max) {
   struct declared_indexes *m = &store->indexes;
   struct slice left = command->encoded_operations;
   struct command operation;
-  for (size_t i = 0; m->n > 0 && command_next(&left, &operation); i++) {
+  if (command->operations_n == 1) {
+    command_next(&left, &operation);
+    command = &operation;
+  }
+  /* Deferring an array costs more than updating it, so a single write rarely does it. */
+  if (command->type == COMMAND_PUT || command->type == COMMAND_DELETE)
+    return !declared_indexes_have_many_arrays(m, command->collection) ||
+           declared_indexes_scan_ahead(store, command->collection, command->id, work_max);
+  for (size_t i = 0; command_next(&left, &operation); i++) {
     if (i < m->scanned_operations) continue;
     if (m->work > work_max) return false;
-    declared_indexes_scan_ahead(store, operation.collection, operation.id);
+    if (!declared_indexes_scan_ahead(store, operation.collection, operation.id, work_max)) return false;
     m->scanned_operations++;
   }
   return true;
@@ -365,7 +373,7 @@ int store_apply_in_steps(struct store *store, uint64_t index, const void *comman
   assert(index > store->revision); /* each entry is applied once, in log order */
 
   if (!has_once || !store_replay_outcome(store, &once, c.shared_key, &r)) {
-    const bool may_pause = c.operations_n > 1 && work_max < SIZE_MAX && store->staged == NULL;
+    const bool may_pause = store->indexes.n > 0 && work_max < SIZE_MAX && store->staged == NULL;
     const bool stages = may_pause && staged_is_needed(store, &c);
     if (may_pause && !stages && !scan_ahead(store, &c, work_max)) return CORACLE_EBUSY;
     /* The clock is advanced first, because the command's times to live count from its own timestamp. */

@@ -318,37 +318,39 @@ static unsigned trees_with_id(const struct declared_index *index, struct slice i
   return build != NULL && index_build_has_passed(build, id) ? declared_trees(index) : complete_trees(index);
 }
 
-void declared_indexes_scan_ahead(struct store *store, struct slice collection, struct slice id) {
+static size_t count_indexes_with_long_arrays(const struct declared_indexes *m, struct slice collection) {
+  size_t n = 0;
+  for (size_t i = find_index_position(m, collection, (struct slice){0});
+       is_index_on_collection(m, i, collection); i++)
+    n += m->all[i].contents.entries.long_n + m->all[i].contents.entries.deferred_n > 0;
+  return n;
+}
+
+bool declared_indexes_have_many_arrays(const struct declared_indexes *m, struct slice collection) {
+  enum { FEW_ARRAYS = 2 };
+  return m->n > FEW_ARRAYS && count_indexes_with_long_arrays(m, collection) > FEW_ARRAYS;
+}
+
+bool declared_indexes_scan_ahead(struct store *store, struct slice collection, struct slice id,
+                                 size_t work_max) {
   enum { SHORT_BYTES_MAX = 1024 }; /* one turn has time for a whole batch of these */
   struct declared_indexes *m = &store->indexes;
-  const size_t first = find_index_position(m, collection, (struct slice){0});
   struct json_paths paths;
-  struct field_span fields[STORE_INDEXES_OF_ONE_MAX];
-  size_t n = 0;
-  bool has_long_arrays = false;
-  for (paths.n = 0; is_index_on_collection(m, first + n, collection); n++) {
-    const struct declared_index *index = &m->all[first + n];
-    fields[n] = declaration_add_fields(index->declaration, trees_with_id(index, id) & TREES_ELEMENTS, &paths);
-    has_long_arrays = has_long_arrays || index->contents.entries.long_n > 0;
-  }
+  paths.n = 0;
+  for (size_t i = find_index_position(m, collection, (struct slice){0});
+       is_index_on_collection(m, i, collection); i++)
+    declaration_add_fields(m->all[i].declaration, 0, &paths);
   struct store_record *record = paths.n > 0 ? store_get(store, collection, id) : NULL;
-  if (record == NULL || (record->body_bytes <= SHORT_BYTES_MAX && !has_long_arrays)) return;
-  struct document_scan *scan = queue_push(&m->scans);
-  scan->record = store_record_ref(record);
-  m->work += field_values_find(&scan->values, &paths, record);
-  if (!has_long_arrays) return;
-
-  /* Deferring the document's long arrays leaves one entry of each for the write to remove. */
-  struct field_batch batch;
-  batch.n = 0;
-  declared_indexes_unshare(m);
-  for (size_t i = 0; i < n; i++) {
-    struct field_entries *entries = &m->all[first + i].contents.entries;
-    if (entries->long_n > 0)
-      m->work += field_entries_update(entries, fields[i], &scan->values, &scan->values, &batch, true);
-    if (entries->deferred_n > 0) m->may_have_work = true;
+  if (record == NULL) return true;
+  const bool has_long_arrays = count_indexes_with_long_arrays(m, collection) > 0;
+  if (record->body_bytes <= SHORT_BYTES_MAX && !has_long_arrays) return true;
+  struct document_scan *scan = m->scans.n > 0 ? queue_at(&m->scans, m->scans.n - 1) : NULL;
+  if (scan == NULL || scan->record != record) {
+    scan = queue_push(&m->scans);
+    scan->record = store_record_ref(record);
+    m->work += field_values_find(&scan->values, &paths, record);
   }
-  field_batch_apply(&batch);
+  return !has_long_arrays || declared_indexes_defer_arrays(m, record, work_max);
 }
 
 void declared_indexes_end_scans(struct declared_indexes *m) {
@@ -369,6 +371,35 @@ static void find_old_values(struct declared_indexes *m, struct field_values *val
     return;
   }
   m->work += field_values_find(values, paths, old);
+}
+
+bool declared_indexes_defer_arrays(struct declared_indexes *m, const struct store_record *record,
+                                   size_t work_max) {
+  const struct slice collection = store_record_collection(record), id = store_record_id(record);
+  const size_t first = find_index_position(m, collection, (struct slice){0});
+  struct json_paths paths;
+  struct field_span fields[STORE_INDEXES_OF_ONE_MAX];
+  struct field_values values;
+  size_t n = 0;
+  for (paths.n = 0; is_index_on_collection(m, first + n, collection); n++) {
+    const struct declared_index *index = &m->all[first + n];
+    fields[n] = declaration_add_fields(index->declaration, trees_with_id(index, id) & TREES_ELEMENTS, &paths);
+  }
+  find_old_values(m, &values, &paths, record);
+  declared_indexes_unshare(m);
+  for (size_t i = 0; i < n; i++) {
+    struct field_entries *entries = &m->all[first + i].contents.entries;
+    if (entries->long_n == 0) continue;
+    const uint64_t deferred_before = entries->deferred_n;
+    struct field_batch batch;
+    batch.n = 0;
+    m->work += field_entries_update(entries, fields[i], &values, &values, &batch, true);
+    field_batch_apply(&batch);
+    if (entries->deferred_n == deferred_before) continue; /* each call must make progress */
+    m->may_have_work = true;
+    if (m->work > work_max) return false;
+  }
+  return true;
 }
 
 void declared_indexes_apply_write(struct declared_indexes *m, const struct store_record *old,
@@ -496,7 +527,7 @@ static bool has_arrays_to_add(const struct declared_indexes *m, const struct dec
 }
 
 static void add_deferred_arrays(struct declared_indexes *m, struct declared_index *index, size_t until) {
-  if (m->scanned_operations > 0) return; /* some were deferred for the next entry */
+  if (m->scans.n > 0) return; /* some were deferred for the next entry */
   while (m->work < until && has_arrays_to_add(m, index)) {
     const struct store_record *record = field_entries_first_deferred(&index->contents.entries);
     m->work += declared_index_update_trees(index, TREES_ELEMENTS, record, record);

@@ -257,8 +257,14 @@ enum store_outcome store_add_caseless_order(struct store *, struct slice collect
 enum store_outcome store_remove_index(struct store *, struct slice collection, struct slice member);
 
 /* Scans a long document now that the next entry may remove or replace, so that the entry need not do it. The
- * result is kept until declared_indexes_end_scans(), which must follow that entry. */
-void declared_indexes_scan_ahead(struct store *, struct slice collection, struct slice id);
+ * result is kept until declared_indexes_end_scans(), which must follow that entry. Its long arrays are
+ * deferred too; if that returns false, so does this, and the call must be repeated. */
+bool declared_indexes_scan_ahead(struct store *, struct slice collection, struct slice id, size_t work_max);
+/* Returns true if so many indexes have long arrays that one turn may be too short to replace one document. */
+bool declared_indexes_have_many_arrays(const struct declared_indexes *, struct slice collection);
+/* Defers a document's long arrays, which leaves one entry of each for a write to remove. Returns false if it
+ * has stopped beyond `work_max`; the next call continues. */
+bool declared_indexes_defer_arrays(struct declared_indexes *, const struct store_record *, size_t work_max);
 void declared_indexes_end_scans(struct declared_indexes *);
 /* Notes that a document was written in the place of another. Either may be NULL. */
 void declared_indexes_apply_write(struct declared_indexes *, const struct store_record *old,

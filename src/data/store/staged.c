@@ -22,7 +22,7 @@ bool staged_is_needed(const struct store *store, const struct command *command) 
   enum { UPDATES_MAX = 512 }; /* one turn has time to update an index so often */
   struct slice left = command->encoded_operations;
   size_t updates = 0;
-  if (command->type != COMMAND_TRANSACTION || store->indexes.n == 0) return false;
+  if (command->type != COMMAND_TRANSACTION) return false;
   if (command_is_large_transaction(command)) return true;
   if (command->operations_n * STORE_INDEXES_OF_ONE_MAX <= UPDATES_MAX) return false;
   for (struct command write; command_next(&left, &write);)
@@ -57,7 +57,11 @@ bool staged_step(struct store *store, uint64_t revision, size_t work_max) {
   if (!unique_update_step(store, &s->unique, work_max)) return false;
   for (; s->unique.violation.record == NULL && s->indexed_n < s->unique.n; s->indexed_n++) {
     if (indexes->work > work_max) return false;
-    declared_indexes_apply_write(indexes, s->changes[s->indexed_n].old, s->changes[s->indexed_n].record);
+    const struct store_record *old = s->changes[s->indexed_n].old;
+    if (old != NULL && declared_indexes_have_many_arrays(indexes, store_record_collection(old)) &&
+        !declared_indexes_defer_arrays(indexes, old, work_max))
+      return false;
+    declared_indexes_apply_write(indexes, old, s->changes[s->indexed_n].record);
   }
   return indexes->work <= work_max;
 }

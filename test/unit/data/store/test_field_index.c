@@ -406,9 +406,28 @@ static uint64_t count_deferred(const struct store *store, uint64_t elements) {
   struct field_index index = {0};
   assert_true(find_index(view, "x", &index));
   const uint64_t n = field_tree_unknown_key_count(index.elements);
-  assert_int_equal(field_tree_entry_count(index.elements), n + (store_documents(store) - n) * elements);
+  assert_int_equal(field_tree_entry_count(index.elements),
+                   n + (store_count(store, slice_of("items")) - n) * elements);
   store_view_free(view);
   return n;
+}
+
+static void apply_in_short_turns(struct store *store, const struct command *command, uint64_t elements) {
+  struct bytes entry = {0};
+  struct store_result result;
+  command_encode(command, bytes_reserve(&entry, command_size(command)));
+  for (int error = CORACLE_EBUSY; error != 0 || !store_index_work_is_done(store);) {
+    if (error != 0)
+      error = store_apply_in_steps(store, store_revision(store) + 1, entry.data, command_size(command),
+                                   TURN_WORK, &result);
+    assert_true(error == 0 || error == CORACLE_EBUSY);
+    assert_in_range(store_take_index_work_count(store), 0, TURN_WORK_MAX);
+    assert_in_range(store_build_indexes_step(store, TURN_WORK), 0, TURN_WORK_MAX);
+    count_deferred(store, elements);
+  }
+  assert_int_equal(count_deferred(store, elements), 0);
+  store_result_close(&result);
+  bytes_close(&entry);
 }
 
 /* Writes or deletes all documents in one entry, in turns as a node does. */
@@ -421,21 +440,7 @@ static void write_in_short_turns(struct store *store, const char *body, uint64_t
   }
   const struct command batch = {
       .type = COMMAND_BATCH, .operations = operations, .operations_n = LONG_DOCUMENTS};
-  struct bytes entry = {0};
-  struct store_result result;
-  command_encode(&batch, bytes_reserve(&entry, command_size(&batch)));
-  for (int error = CORACLE_EBUSY; error != 0 || !store_index_work_is_done(store);) {
-    if (error != 0)
-      error = store_apply_in_steps(store, store_revision(store) + 1, entry.data, command_size(&batch),
-                                   TURN_WORK, &result);
-    assert_true(error == 0 || error == CORACLE_EBUSY);
-    assert_in_range(store_take_index_work_count(store), 0, TURN_WORK_MAX);
-    assert_in_range(store_build_indexes_step(store, TURN_WORK), 0, TURN_WORK_MAX);
-    count_deferred(store, elements);
-  }
-  assert_int_equal(count_deferred(store, elements), 0);
-  store_result_close(&result);
-  bytes_close(&entry);
+  apply_in_short_turns(store, &batch, elements);
 }
 
 /* The shorter array fits into a document that is otherwise not scanned ahead. */
@@ -455,6 +460,42 @@ TEST(a_batch_of_long_arrays_takes_several_short_turns) {
     assert_int_equal(store_documents(store), 0);
     store_free(store);
   }
+}
+
+static struct store *store_with_most_indexes(void) {
+  struct store *store = store_new(test_hash_key);
+  for (int i = 0; i < STORE_INDEXES_OF_ONE_MAX; i++) {
+    char name[16];
+    sprintf(name, "x,%c", 'a' + i);
+    assert_int_equal(store_declare_index(store, slice_of("items"), slice_of(i == 0 ? "x" : name), true),
+                     STORE_CREATED);
+  }
+  build_all(store);
+  return store;
+}
+
+/* Alone, in a transaction of one, in a small transaction, and in one that is staged. */
+TEST(one_document_with_long_arrays_in_all_indexes_takes_several_short_turns) {
+  static const size_t sizes[] = {0, 1, 2, COMMAND_SMALL_TRANSACTION_MAX + 1};
+  struct command operations[COMMAND_SMALL_TRANSACTION_MAX + 1];
+  char ids[COMMAND_SMALL_TRANSACTION_MAX + 1][4];
+  struct store *store = store_with_most_indexes();
+  struct bytes body = {0};
+  for (size_t i = 0; i < INDEX_ELEMENTS_MAX; i++) bytes_printf(&body, "%s%zu", i == 0 ? "{\"x\":[" : ",", i);
+  bytes_append_string(&body, "]}");
+  operations[0] = put_command("items", "long", bytes_text(&body));
+  for (int i = 1; i <= COMMAND_SMALL_TRANSACTION_MAX; i++) {
+    sprintf(ids[i], "%d", i);
+    operations[i] = put_command("others", ids[i], "{}");
+  }
+  apply_in_short_turns(store, operations, INDEX_ELEMENTS_MAX);
+  for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
+    const struct command all = {
+        .type = COMMAND_TRANSACTION, .operations = operations, .operations_n = sizes[i]};
+    apply_in_short_turns(store, sizes[i] == 0 ? operations : &all, INDEX_ELEMENTS_MAX);
+  }
+  bytes_close(&body);
+  store_free(store);
 }
 
 /* ---- Memory ---- */
