@@ -107,6 +107,18 @@ static void propose(struct replica *r, const struct command *command) {
   replica_propose(r, entry, 0, &r->expiry);
 }
 
+/* Every node applies a batch in one turn, so documents with many indexes go in shorter batches. */
+static size_t count_one_batch(const struct store *store, struct store_record *const *documents, size_t n) {
+  enum { UPDATES_MAX = 2048 };
+  struct store_index index;
+  size_t taken = 0;
+  for (size_t updates = 0; taken < n && updates < UPDATES_MAX; taken++)
+    for (size_t i = 0; store_collection_index_at(store, store_record_collection(documents[taken]), i, &index);
+         i++)
+      updates += 1U + index.has_caseless_order;
+  return taken;
+}
+
 static void propose_deletion(struct replica *r, struct store_record *const *documents, size_t n) {
   /* Each delete names the revision, so a document that was written again in the meantime stays. */
   struct command *operations = memory_zalloc(n * sizeof *operations);
@@ -145,7 +157,7 @@ void replica_expire(struct replica *r, uint64_t now_ms, bool takes_writes) {
     propose(r, &(struct command){.type = COMMAND_CLOCK, .clock_ms = clock_ms});
     return;
   }
-  propose_deletion(r, documents, n);
+  propose_deletion(r, documents, count_one_batch(r->store, documents, n));
 }
 
 void replica_expire_tokens(struct replica *r, uint64_t now_ms) {

@@ -105,6 +105,29 @@ static bool exists(const struct scene *s, const char *id) {
   return store_get(replica_store(s->replica), slice_of("c"), slice_of(id)) != NULL;
 }
 
+TEST(documents_with_many_indexes_expire_in_short_batches) {
+  struct scene s = founder();
+  const struct store *store = replica_store(s.replica);
+  char name[8];
+  for (int i = 0; i < STORE_INDEXES_OF_ONE_MAX; i++) {
+    sprintf(name, "f%d", i);
+    const struct command index = {
+        .type = COMMAND_DECLARE_CASELESS_ORDER, .collection = slice_of("c"), .id = slice_of(name)};
+    replica_propose(s.replica, entry_of(&index), 0, &s);
+    turn(&s, true);
+  }
+  for (int i = 0; i < COMMAND_BATCH_MAX; i++) {
+    sprintf(name, "%d", i);
+    write_lasting(&s, name, LOCK_MS);
+  }
+  s.now_ms += LOCK_MS + 1000;
+  turn(&s, true);
+  assert_int_equal(store_documents(store), COMMAND_BATCH_MAX - 64);
+  pass_time(&s, 1);
+  assert_int_equal(store_documents(store), 0);
+  replica_free(s.replica);
+}
+
 /* OTHER leads that term, and commits one command. Then it is gone. */
 static void other_writes(struct scene *s, uint64_t term, const struct command *command) {
   struct coracle_raft_entry *entry = entry_of(command);
