@@ -541,7 +541,7 @@ size_t store_build_indexes_step(struct store *store, size_t operations) {
     m->may_have_work = false;
     return 0;
   }
-  if (operations == 0 || store->staged != NULL) return 0;
+  if (operations == 0) return 0;
   if (!staged_free_old_indexes(store, operations)) return store_take_index_work_count(store);
   declared_indexes_unshare(m);
   const size_t until = m->work + operations;
@@ -550,6 +550,7 @@ size_t store_build_indexes_step(struct store *store, size_t operations) {
     if (contents_free_step(&m->removed[m->removed_n - 1], operations * RELEASED_PER_OPERATION))
       m->removed_n--;
   }
+  if (store->staged != NULL) return store_take_index_work_count(store);
   for (size_t i = 0; i < m->n; i++) {
     sign_pending_documents(m, &m->all[i], until);
     add_deferred_arrays(m, &m->all[i], until);
@@ -566,6 +567,11 @@ bool store_index_work_is_done(const struct store *store) {
         has_arrays_to_add(&store->indexes, &store->indexes.all[i]))
       return false;
   return store->indexes.removed_n == 0 && store->old_indexes.n == 0;
+}
+
+bool store_has_index_work(const struct store *store) {
+  if (store->staged == NULL) return !store_index_work_is_done(store);
+  return store->indexes.removed_n > 0 || store->old_indexes.n > 0;
 }
 
 size_t store_count_index_builds(const struct store *store) {

@@ -11,6 +11,9 @@
  * has no fields. Any other name is a single field. */
 size_t index_name_fields(struct slice name, struct slice fields[INDEX_FIELDS_MAX]);
 
+/* Returns true if store_build_indexes_step() can do anything now. Builds wait for a staged
+ * transaction, and a follower that lacks memory may stop in the middle of one. */
+bool store_has_index_work(const struct store *);
 /* Returns how many indexes are being built, or are about to be. One that waits for memory is not. */
 size_t store_count_index_builds(const struct store *);
 /* Like store_index_fits_in_memory(), for an index with the caseless order. It may exist already without that.

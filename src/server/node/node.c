@@ -3,6 +3,7 @@
 #include "base/protocol.h"
 #include "endpoints/routes.h"
 #include "node/internal.h"
+#include "store/field_index.h"
 #include "store/search.h"
 
 #include <assert.h>
@@ -477,7 +478,7 @@ static void set_wake(struct node *node) {
   at_ms = smaller_of(at_ms, forget_wakeup_ms(node));
   at_ms = smaller_of(at_ms, connections_wakeup_ms(node->connections));
   const struct store *store = replica_store(node->replica);
-  const bool builds_index = !store_index_work_is_done(store) || store_has_search_work(store);
+  const bool builds_index = store_has_index_work(store) || store_has_search_work(store);
   if (replica_is_behind(node->replica) || replica_is_releasing(node->replica) || builds_index ||
       connections_have_work(node->connections))
     at_ms = node->outbox.now_ms;

@@ -500,6 +500,37 @@ TEST(one_document_with_long_arrays_in_all_indexes_takes_several_short_turns) {
 
 /* ---- Memory ---- */
 
+/* A follower that lacks memory stops there. It must get the memory back, and must not turn in vain. */
+TEST(a_store_that_stops_in_a_staged_transaction_frees_removed_indexes_and_rests) {
+  enum { DOCUMENTS = 600 };
+  static struct command operations[DOCUMENTS];
+  char ids[DOCUMENTS][4];
+  struct store *store = store_new(test_hash_key);
+  for (int i = 0; i < DOCUMENTS; i++) {
+    sprintf(ids[i], "%d", i);
+    put(store, store_revision(store) + 1, "items", ids[i], "{}");
+    operations[i] = delete_command("items", ids[i]);
+  }
+  declare(store, "items", "removed");
+  build_all(store);
+  undeclare(store, "items", "removed");
+  declare(store, "items", "unbuilt");
+  const struct command all = {
+      .type = COMMAND_TRANSACTION, .operations = operations, .operations_n = DOCUMENTS};
+  struct bytes entry = {0};
+  struct store_result result;
+  command_encode(&all, bytes_reserve(&entry, command_size(&all)));
+  assert_int_equal(store_apply_in_steps(store, store_revision(store) + 1, entry.data, command_size(&all),
+                                        TURN_WORK, &result),
+                   CORACLE_EBUSY);
+  assert_int_equal(store->indexes.removed_n, 1);
+  while (store_has_index_work(store)) assert_true(store_build_indexes_step(store, TURN_WORK) > 0);
+  assert_int_equal(store->indexes.removed_n, 0);
+  assert_false(store_index_work_is_done(store));
+  bytes_close(&entry);
+  store_free(store);
+}
+
 /* The batch replaces the first document twice, so only its first version was scanned ahead. */
 TEST(an_entry_waits_until_its_long_documents_are_scanned) {
   struct store *store = store_new(test_hash_key);
