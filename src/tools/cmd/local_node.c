@@ -70,13 +70,16 @@ static int find_directory(struct local_node *node, const uint8_t *cluster, struc
   char *own_folder = files_default_path("XDG_DATA_HOME", "/.local/share", "");
   if (own_folder != NULL) search_folder(&search, own_folder);
   const bool needs_root = search_folder(&search, SERVICE_FOLDER) == -EACCES;
+  const char *remedy = "run this on a node's host";
+  if (getenv("SUDO_USER") != NULL)
+    remedy = "if you started the nodes yourself, run this without sudo. Otherwise run it on a node's host";
+  else if (needs_root)
+    remedy = "run this on a node's host with sudo";
   if (node->path == NULL)
-    disk_fault_set(fault,
-                   "found no data directory%s in %s%s" SERVICE_FOLDER
-                   "%s: run this on a node's host%s, or pass --data-dir",
+    disk_fault_set(fault, "found no data directory%s in %s%s" SERVICE_FOLDER "%s: %s, or pass --data-dir",
                    cluster != NULL ? " of this cluster" : "", own_folder != NULL ? own_folder : "",
                    own_folder != NULL ? " or " : "", needs_root ? ", which this user may not read" : "",
-                   needs_root ? " with sudo" : "");
+                   remedy);
   else if (search.is_unclear)
     disk_fault_set(fault,
                    "this host has data directories of several clusters: pass --data-dir with one of %s",

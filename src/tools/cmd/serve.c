@@ -206,21 +206,21 @@ static const struct option serve_table[] = {
                 "between this value and twice this value.",
     },
     {
-        NUMBER_OPTION("max-document-bytes", "BYTES", FIELD(settings.document_bytes_max)),
+        SIZE_OPTION("max-document-bytes", FIELD(settings.document_bytes_max)),
         .initial = "1048576",
         .min = 1024,
         .max = 4000000, /* a document and its metadata must fit in CORACLE_RAFT_ENTRY_BYTES_MAX */
         .help = "The maximum size of a document. Must be the same on all nodes.",
     },
     {
-        NUMBER_OPTION("max-data-bytes", "BYTES", FIELD(settings.data_bytes_max)),
+        SIZE_OPTION("max-data-bytes", FIELD(settings.data_bytes_max)),
         .initial_help = "0, which sets the limit to three quarters of the memory that the process may use",
         .max = 1ull << 50,
         .help = "The maximum total size of all documents, including their collection names and ids. At this "
                 "limit the leader rejects writes that would increase the size.",
     },
     {
-        NUMBER_OPTION("compact-bytes", "BYTES", FIELD(settings.compact_bytes)),
+        SIZE_OPTION("compact-bytes", FIELD(settings.compact_bytes)),
         .initial = "67108864",
         .min = 4096,
         .max = 1ull << 40,
@@ -239,7 +239,7 @@ static const struct option serve_table[] = {
                 "it deletes them.",
     },
     {
-        NUMBER_OPTION("history-bytes", "BYTES", FIELD(history_bytes)),
+        SIZE_OPTION("history-bytes", FIELD(history_bytes)),
         .initial_help = "a tenth of the disk, up to 4 GiB",
         .min = 1 << 20,
         .max = 1ull << 50,

@@ -311,7 +311,11 @@ int status_command(int argc, char **argv) {
       .name = "status",
       .summary = "Shows a cluster's health: whether it accepts writes, the state of each node as seen from "
                  "this host and by the leader, and any problems with their fixes. The exit status is 0 if "
-                 "the cluster accepts writes, otherwise 1. For ids and addresses, see 'coracle members'.",
+                 "the cluster accepts writes, otherwise 1. For ids and addresses, see 'coracle members'. "
+                 "In the first line, 'writes are taken, a leads' means that the cluster accepts writes, and "
+                 "that the node named a is its leader. 'size 3, 3 voters' means that the cluster should have "
+                 "three voting nodes, and has three. '1 may fail' is the number of voters that it can lose "
+                 "and still accept writes.",
       OPTION_TABLE(table),
   };
   struct status_options options = {0};

@@ -69,6 +69,13 @@ static void append_allowed(struct bytes *out, const struct option *option) {
   case OPTION_NUMBER:
     bytes_printf(out, "a number from %" PRIu64 " to %" PRIu64, option->min, option->max);
     break;
+  case OPTION_SIZE:
+    bytes_printf(out,
+                 "a size from %" PRIu64 " to %" PRIu64
+                 " bytes, as a whole number with an optional unit: K, M, G or T for powers of 1024, or kB, "
+                 "MB, GB or TB for powers of 1000",
+                 option->min, option->max);
+    break;
   case OPTION_DURATION:
     bytes_append_string(out, "a duration from ");
     duration_append(out, option->min);
@@ -77,6 +84,7 @@ static void append_allowed(struct bytes *out, const struct option *option) {
     bytes_append_string(out, ", such as 90s, 30m or 24h; a number without a unit means seconds");
     break;
   case OPTION_TEXT:
+  case OPTION_TEXTS:
     if (option->allowed != NULL)
       bytes_append_string(out, option->allowed);
     else
@@ -110,6 +118,28 @@ static void append_allowed(struct bytes *out, const struct option *option) {
     bytes_append_string(out, option->choices);
     break;
   }
+}
+
+/* The units are those of GNU's tools: 1K and 1KiB are 1024 bytes, and 1kB is 1000. Kubernetes writes 1Ki. */
+static bool size_parse(const char *text, uint64_t *bytes) {
+  static const char prefixes[] = "KMGT";
+  const size_t digits_n = strspn(text, "0123456789");
+  const char *unit = text + digits_n;
+  if (!slice_to_u64((struct slice){text, digits_n}, bytes)) return false;
+  if (*unit == '\0') return true;
+  const char *prefix = strchr(prefixes, toupper((unsigned char)*unit));
+  const struct slice rest = slice_of(unit + 1);
+  const bool is_binary = rest.n == 0 || slice_is_caseless(rest, "i") || slice_is_caseless(rest, "ib");
+  if (prefix == NULL || (!is_binary && !slice_is_caseless(rest, "b"))) return false;
+  for (const char *power = prefixes; power <= prefix; power++)
+    if (__builtin_mul_overflow(*bytes, is_binary ? 1024U : 1000U, bytes)) return false;
+  return true;
+}
+
+static bool parse_number(enum option_kind kind, const char *text, uint64_t *number) {
+  if (kind == OPTION_SIZE) return size_parse(text, number);
+  if (kind == OPTION_DURATION) return duration_parse(text, number);
+  return slice_to_u64(slice_of(text), number);
 }
 
 /* Reads an address, or a name where the option takes names; a name becomes its key in `names`. `why` may get
@@ -184,11 +214,11 @@ static bool store_value(const struct option *option, const char *text, void *fie
     *(bool *)field = slice_is(value, "1");
     return slice_is(value, "1") || slice_is(value, "0");
   case OPTION_NUMBER:
+  case OPTION_SIZE:
   case OPTION_DURATION: {
     uint64_t number;
-    const bool is_parsed =
-        option->kind == OPTION_NUMBER ? slice_to_u64(value, &number) : duration_parse(text, &number);
-    if (!is_parsed || number < option->min || number > option->max) return false;
+    if (!parse_number(option->kind, text, &number) || number < option->min || number > option->max)
+      return false;
     *(uint64_t *)field = number;
     return true;
   }
@@ -201,6 +231,15 @@ static bool store_value(const struct option *option, const char *text, void *fie
     for (size_t i = 0; option->kind == OPTION_NAME && i < value.n; i++)
       if (!isalnum((unsigned char)text[i]) && strchr("-_.", text[i]) == NULL) return false;
     return value.n >= option->min && value.n <= option->max;
+  case OPTION_TEXTS: {
+    struct option_arguments *texts = field;
+    if (texts->n == OPTION_ARGUMENTS_MAX) {
+      bytes_printf(why, " is one too many: the option can be given %d times", OPTION_ARGUMENTS_MAX);
+      return false;
+    }
+    texts->at[texts->n++] = text;
+    return value.n > 0;
+  }
   case OPTION_ADDRESS:
     return store_address(option, text, names, field, why);
   case OPTION_HOST: {
@@ -348,7 +387,7 @@ static bool read_option(const struct option_command *command, int argc, char **a
     unknown_option(command, name, argument, error);
     return false;
   }
-  if (given[option - command->options]) {
+  if (given[option - command->options] && option->kind != OPTION_TEXTS) {
     bytes_printf(error, "--%s is given twice", option->name);
     return false;
   }

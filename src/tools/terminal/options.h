@@ -15,10 +15,12 @@
 enum option_kind {
   OPTION_FLAG,      /* bool; takes no value on the command line, 1 or 0 in the environment */
   OPTION_NUMBER,    /* uint64_t, min to max */
+  OPTION_SIZE,      /* uint64_t, min to max bytes; the value may have a unit */
   OPTION_DURATION,  /* uint64_t, min to max milliseconds */
   OPTION_TEXT,      /* const char *, min to max bytes; points into argv or the environment */
   OPTION_PATH,      /* the same, 1 to 4000 bytes */
   OPTION_NAME,      /* a text of letters, digits, '-', '_' and '.' only */
+  OPTION_TEXTS,     /* struct option_arguments: the option may be repeated; it needs `allowed` */
   OPTION_ADDRESS,   /* struct address, its port min to max */
   OPTION_HOST,      /* the same; the port may be missing, and is 0 then */
   OPTION_ADDRESSES, /* struct address_list: with commas between them, each once, their ports min to max */
@@ -48,9 +50,11 @@ struct option {
 #define FLAG_OPTION(name, offset) OPTION_OF(OPTION_FLAG, name, NULL, offset)
 #define CHOICE_OPTION(name, offset) OPTION_OF(OPTION_CHOICE, name, NULL, offset)
 #define NUMBER_OPTION(name, value, offset) OPTION_OF(OPTION_NUMBER, name, value, offset)
+#define SIZE_OPTION(name, offset) OPTION_OF(OPTION_SIZE, name, "BYTES", offset)
 #define DURATION_OPTION(name, offset) OPTION_OF(OPTION_DURATION, name, "DURATION", offset)
 #define PATH_OPTION(name, value, offset) OPTION_OF(OPTION_PATH, name, value, offset)
 #define TEXT_OPTION(name, value, offset) OPTION_OF(OPTION_TEXT, name, value, offset), .min = 1
+#define TEXTS_OPTION(name, value, offset) OPTION_OF(OPTION_TEXTS, name, value, offset)
 #define NAME_OPTION(name, value, offset) OPTION_OF(OPTION_NAME, name, value, offset), .min = 1
 #define ADDRESS_OPTION(name, value, offset) OPTION_OF(OPTION_ADDRESS, name, value, offset), .max = UINT16_MAX
 #define HOST_OPTION(name, value, offset) OPTION_OF(OPTION_HOST, name, value, offset), .max = UINT16_MAX

@@ -1,6 +1,8 @@
 #include "cmd/documents/command.h"
 
+#include "cmd/documents/hints.h"
 #include "cmd/documents/output.h"
+#include "csv/csv.h"
 #include "filter/query.h"
 #include "http/response.h"
 
@@ -32,6 +34,47 @@ static enum outcome check_fields(struct client *client, const struct document_op
   return OUTCOME_DONE;
 }
 
+/* No command declares a search, so the message has the request for curl. */
+static void explain_undeclared_search(struct client *client, const char *collection) {
+  struct bytes url = {0}, curl = {0};
+  const bool needs_token = client->credentials.authorization[0] != '\0' || client->credentials.is_needed;
+  const bool has_demanded_tls = strcmp(client->credentials.encrypted, client->current) == 0;
+  const bool has_scheme = strstr(client->current, "://") != NULL;
+  if (!has_scheme) bytes_append_string(&url, has_demanded_tls ? "https://" : "http://");
+  bytes_printf(&url, "%s/v1/collections/%s/search/current", client->current, collection);
+  bytes_append_string(&curl, needs_token ? "--location-trusted --oauth2-bearer \"$CORACLE_TOKEN\" " : "-L ");
+  csv_shell_word(slice_of_bytes(&url), &curl);
+  if (client->options->ca != NULL) {
+    bytes_append_string(&curl, " --cacert ");
+    csv_shell_word(slice_of(client->options->ca), &curl);
+  }
+  client_fail(client,
+              "--match needs a declared search, and %s has none; --search works without one. To declare one, "
+              "run this with your own fields, their weights and their language: "
+              "curl -X PUT --json '{\"fields\":{\"title\":3,\"body\":1},\"language\":\"english\"}' %s",
+              collection, bytes_text(&curl));
+  bytes_close(&url);
+  bytes_close(&curl);
+}
+
+/* Rewords a 400 whose advice would mislead at a command line. An older node takes a parameter that it does
+ * not know for a mistyped filter. */
+static enum outcome explain_rejection(struct client *client, const struct document_options *options) {
+  if (strstr(client->error, "filter is not a parameter of") != NULL) {
+    client_fail_node_too_old(client, "a filter as JSON; write FIELD:OPERATOR=VALUE, such as name:eq=Ada");
+    return OUTCOME_FAILED;
+  }
+  if (options->match == NULL) return OUTCOME_INVALID;
+  if (strstr(client->error, "match is not a") != NULL ||
+      strstr(client->error, "unknown field \"match\"") != NULL) {
+    client_fail_node_too_old(client, "--match; use --search");
+    return OUTCOME_FAILED;
+  }
+  if (strstr(client->error, "needs a declared search") != NULL)
+    explain_undeclared_search(client, options->arguments.at[0]);
+  return OUTCOME_INVALID;
+}
+
 int run_command(struct option_command command, int argc, char **argv,
                 enum outcome (*run)(struct client *, const struct document_options *)) {
   struct document_options options = {.client.output = isatty(STDOUT_FILENO) ? CLIENT_TEXT : CLIENT_JSON};
@@ -44,13 +87,10 @@ int run_command(struct option_command command, int argc, char **argv,
   client_open(&client, command.name, &options.client);
   enum outcome outcome = check_fields(&client, &options);
   if (outcome == OUTCOME_DONE) outcome = run(&client, &options);
-  /* A node of 0.2.0 takes the parameter for a mistyped filter, and gives misleading advice. */
-  if (outcome == OUTCOME_INVALID && strstr(client.error, "filter is not a parameter of") != NULL) {
-    client_fail_node_too_old(&client, "a filter as JSON; write FIELD:OPERATOR=VALUE, such as name:eq=Ada");
-    outcome = OUTCOME_FAILED;
-  }
+  if (outcome == OUTCOME_INVALID) outcome = explain_rejection(&client, &options);
   if (!client_flush_stdout(&client)) outcome = OUTCOME_FAILED;
   if (outcome != OUTCOME_DONE) client_print_error(&client);
+  if (outcome == OUTCOME_MISSING) hint_about_collection(&client, &options);
   client_close(&client);
   return (int)outcome;
 }
@@ -79,11 +119,22 @@ bool is_json_filter(const char *argument) {
   return output_is_json(json_trim(slice_of(argument)), JSON_OBJECT);
 }
 
+const char *filter_at(const struct document_options *options, size_t index) {
+  const size_t unnamed_n = options->arguments.n > 0 ? options->arguments.n - 1 : 0;
+  if (index < unnamed_n) return options->arguments.at[index + 1];
+  return index - unnamed_n < options->where.n ? options->where.at[index - unnamed_n] : NULL;
+}
+
+const char *words_parameter(const struct document_options *options) {
+  static const char *const values[] = {[WORDS_ANY] = "any", [WORDS_TYPING] = "typing"};
+  return values[options->match_words];
+}
+
 bool check_filters(const void *values, struct bytes *why) {
-  const struct option_arguments *arguments = &((const struct document_options *)values)->arguments;
+  const char *filter;
   size_t json_n = 0;
-  for (size_t i = 1; i < arguments->n; i++) {
-    const char *filter = arguments->at[i], *equals = strchr(filter, '=');
+  for (size_t i = 0; (filter = filter_at(values, i)) != NULL; i++) {
+    const char *equals = strchr(filter, '=');
     if (is_json_filter(filter)) {
       if (++json_n > 1)
         return reject_argument(filter, "is a second filter as JSON: join the two with \"$and\"", why);
@@ -106,7 +157,10 @@ bool check_filters(const void *values, struct bytes *why) {
 }
 
 bool check_selection(const void *values, struct bytes *why) {
-  const struct option_arguments *arguments = &((const struct document_options *)values)->arguments;
+  const struct document_options *options = values;
+  const struct option_arguments *arguments = &options->arguments;
+  if (options->match == NULL && (options->with_score || options->match_words != WORDS_ALL))
+    return reject_argument(options->with_score ? "--with-score" : "--words", "needs --match", why);
   if (arguments->n == 0)
     return reject_argument("COLLECTION", "is missing; 'coracle list' shows the collections", why);
   return check_collection(arguments->at[0], why) && check_filters(values, why);
@@ -121,8 +175,8 @@ void add_parameter(struct bytes *path, struct slice name, const char *value) {
 }
 
 void add_selection(struct bytes *path, const struct document_options *options) {
-  for (size_t i = 1; i < options->arguments.n; i++) {
-    const char *filter = options->arguments.at[i];
+  const char *filter;
+  for (size_t i = 0; (filter = filter_at(options, i)) != NULL; i++) {
     const size_t name_n = strcspn(filter, "=");
     if (is_json_filter(filter))
       add_parameter(path, slice_of("filter"), filter);
@@ -130,6 +184,8 @@ void add_selection(struct bytes *path, const struct document_options *options) {
       add_parameter(path, (struct slice){filter, name_n}, filter + name_n + 1);
   }
   add_parameter(path, slice_of("q"), options->search);
+  add_parameter(path, slice_of("match"), options->match);
+  add_parameter(path, slice_of("words"), words_parameter(options));
   add_parameter(path, slice_of("fields"), options->fields);
 }
 

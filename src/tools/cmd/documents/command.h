@@ -9,16 +9,21 @@
 enum { PARAMETER_BYTES_MAX = 4000 };
 
 enum export_format { FORMAT_AUTO, FORMAT_NDJSON, FORMAT_CSV };
+enum match_words { WORDS_ALL, WORDS_ANY, WORDS_TYPING };
 
 /* The options of all these commands. A number is 0, and a text NULL, if its option was not given. */
 struct document_options {
   struct client_options client;
   struct option_arguments arguments; /* the first is the collection */
+  struct option_arguments where;     /* further filters: see filter_at() */
   size_t action;
   uint64_t timeout_ms, if_revision, expires_in_ms, limit;
-  bool if_missing, with_revision, create, unique, caseless, caseless_order, words, overwrite;
+  bool if_missing, with_revision, with_score, explain, create, unique, caseless, caseless_order, words,
+      overwrite;
   enum export_format format;
-  const char *sort, *fields, *search, *group, *buckets, *sum, *min, *max, *avg, *since, *file;
+  enum match_words match_words;
+  const char *sort, *collation, *fields, *expand, *search, *match;
+  const char *group, *buckets, *sum, *min, *max, *avg, *since, *file;
 };
 
 #define FIELD(name) offsetof(struct document_options, name)
@@ -34,7 +39,22 @@ struct document_options {
                                             .help = (text)                                                   \
   }
 #define FIELDS_OPTION PARAMETER_OPTION(fields, "FIELD,...", "Print only these fields of each document.")
-#define SEARCH_OPTION PARAMETER_OPTION(search, "WORDS", "Select only documents that contain all these words.")
+#define FILTER_OPTIONS                                                                                       \
+  {TEXTS_OPTION("where", "FILTER", FIELD(where)), .has_no_variable = true,                                   \
+   .allowed = "FIELD:OPERATOR=VALUE, or a filter in JSON",                                                   \
+   .help = "Another way to give a FILTER. The option may be repeated."},                                     \
+      PARAMETER_OPTION(search, "WORDS",                                                                      \
+                       "Select only documents that contain all these words, even as parts of longer words.")
+#define MATCH_OPTIONS                                                                                        \
+  PARAMETER_OPTION(match, "TEXT",                                                                            \
+                   "Select documents by ranked search, with the best match first. Double quotes make a "     \
+                   "phrase. The collection needs a declared search."),                                       \
+  {                                                                                                          \
+    CHOICE_OPTION("words", FIELD(match_words)),                                                              \
+        .choices = "all|any|typing", .initial = "all", .has_no_variable = true,                              \
+        .help = "With --match: whether a document needs all words, or any one. typing is like all, but the " \
+                "last word may be incomplete."                                                               \
+  }
 #define LIMIT_OPTION(text)                                                                                   \
   {                                                                                                          \
     NUMBER_OPTION("limit", "N", FIELD(limit)), .initial_help = "all of them", .min = 1, .max = INT64_MAX,    \
@@ -55,19 +75,24 @@ int run_command(struct option_command, int argc, char **argv,
 /* Always returns false. The reason is the argument, followed by the text. */
 bool reject_argument(const char *argument, const char *text, struct bytes *why);
 bool check_collection(const char *name, struct bytes *why);
-/* Checks the arguments after the collection. `values` is a struct document_options. */
+/* Checks the filters. `values` is a struct document_options. */
 bool check_filters(const void *values, struct bytes *why);
 /* Checks the arguments COLLECTION [FILTER]... */
 bool check_selection(const void *values, struct bytes *why);
 
 bool is_dots(const char *segment);
 bool is_json_filter(const char *argument);
+/* Returns a filter, or NULL after the last one. The filters are the arguments after the collection, followed
+ * by the values of --where. */
+const char *filter_at(const struct document_options *, size_t index);
+/* Returns the value of the parameter `words`, or NULL for its default. */
+const char *words_parameter(const struct document_options *);
 
 /* ---- Requests ---- */
 
 /* Adds a parameter to the path's query, unless the value is NULL. */
 void add_parameter(struct bytes *path, struct slice name, const char *value);
-/* Adds the filters, --search and --fields. */
+/* Adds the filters, --search, --match and --fields. */
 void add_selection(struct bytes *path, const struct document_options *);
 /* Returns the time for one attempt of a read that may scan a collection. */
 long scan_attempt_ms(const struct document_options *);

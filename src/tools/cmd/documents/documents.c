@@ -1,6 +1,7 @@
 /* `coracle get`, `add`, `put`, `patch`, `delete`, `list`, `count` and `watch`. */
 #include "cmd/commands.h"
 #include "cmd/documents/command.h"
+#include "cmd/documents/hints.h"
 #include "cmd/documents/output.h"
 #include "cmd/documents/repeats.h"
 #include "http/response.h"
@@ -119,7 +120,7 @@ static enum outcome get_document(struct client *client, const struct document_op
   if (options->client.output == CLIENT_JSON)
     output_json(document, false);
   else
-    output_fields(document, options->with_revision ? OUTPUT_REVISIONS : OUTPUT_DOCUMENTS);
+    output_fields(document, options->with_revision ? OUTPUT_WRAPPED : OUTPUT_DOCUMENTS);
   bytes_close(&wrapped);
   return OUTCOME_DONE;
 }
@@ -351,6 +352,15 @@ static bool asks_for_groups(const struct document_options *options) {
          options->avg != NULL || options->buckets != NULL;
 }
 
+static bool asks_for_wrappers(const struct document_options *options) {
+  return options->with_revision || options->with_score || options->expand != NULL;
+}
+
+static const char *with_parameter(const struct document_options *options) {
+  if (options->with_revision) return options->with_score ? "revision,score" : "revision";
+  return options->with_score ? "score" : NULL;
+}
+
 static void first_page_path(const struct document_options *options, struct bytes *path) {
   const bool has_groups = asks_for_groups(options);
   char limit[U64_DIGITS_MAX + 1];
@@ -364,13 +374,16 @@ static void first_page_path(const struct document_options *options, struct bytes
   snprintf(limit, sizeof limit, "%" PRIu64, is_paged ? (uint64_t)PAGE_DOCUMENTS : options->limit);
   const char *const parameters[][2] = {
       {"sort", options->sort},
+      {"collation", options->collation},
       {"group", options->group},
       {"buckets", options->buckets},
       {"sum", options->sum},
       {"min", options->min},
       {"max", options->max},
       {"avg", options->avg},
-      {"with", options->with_revision ? "revision" : NULL},
+      {"with", with_parameter(options)},
+      {"expand", options->expand},
+      {"explain", options->explain ? "true" : NULL},
       {"limit", has_limit ? limit : NULL},
       {"count", has_groups ? NULL : "false"},
   };
@@ -387,17 +400,35 @@ static bool next_page_path(struct http_client_reply *reply, struct bytes *path) 
   return true;
 }
 
+static enum outcome explain_list(struct client *client, const struct document_options *options) {
+  struct bytes path = {0};
+  first_page_path(options, &path);
+  const struct http_client_call call = {
+      .method = "GET", .url = bytes_text(&path), .timeout_ms = scan_attempt_ms(options)};
+  const enum outcome outcome = retry_request(client, call, options->timeout_ms);
+  bytes_close(&path);
+  if (outcome != OUTCOME_DONE) return outcome;
+  const struct slice plan = json_trim(slice_of_bytes(&client->reply.body));
+  if (!output_is_json(plan, JSON_OBJECT)) return fail_on_response(client);
+  if (options->client.output == CLIENT_JSON)
+    output_json(plan, true);
+  else
+    output_fields(plan, OUTPUT_PLAN);
+  return OUTCOME_DONE;
+}
+
 static enum outcome list_documents(struct client *client, const struct document_options *options) {
-  const enum output_rows kind = asks_for_groups(options) ? OUTPUT_GROUPS
-                                : options->with_revision ? OUTPUT_REVISIONS
-                                                         : OUTPUT_DOCUMENTS;
+  if (options->explain) return explain_list(client, options);
+  enum output_rows kind = asks_for_wrappers(options) ? OUTPUT_WRAPPED : OUTPUT_DOCUMENTS;
+  if (asks_for_groups(options)) kind = OUTPUT_GROUPS;
   struct http_client_call call = {.method = "GET", .timeout_ms = scan_attempt_ms(options)};
-  uint64_t left = options->limit != 0 ? options->limit : UINT64_MAX;
+  const uint64_t limit = options->limit != 0 ? options->limit : UINT64_MAX;
+  uint64_t left = limit;
   struct bytes path = {0};
   enum outcome outcome;
   bool is_whole = true;
-  const bool may_repeat = options->sort != NULL && kind != OUTPUT_GROUPS;
-  struct repeats repeats = {.with_revision = options->with_revision};
+  const bool may_repeat = (options->sort != NULL || options->match != NULL) && kind != OUTPUT_GROUPS;
+  struct repeats repeats = {.is_wrapped = kind == OUTPUT_WRAPPED};
   struct document_options requested = *options;
   if (may_repeat) requested.fields = repeats_fields(&repeats, options->fields);
   first_page_path(&requested, &path);
@@ -408,13 +439,15 @@ static enum outcome list_documents(struct client *client, const struct document_
     if (outcome == OUTCOME_DONE && !output_is_json(page, JSON_ARRAY)) outcome = fail_on_response(client);
     if (outcome != OUTCOME_DONE) break;
     if (may_repeat) page = repeats_remove(&repeats, page);
-    if (options->client.output == CLIENT_TEXT && !output_table(page, left, kind)) is_whole = false;
+    if (options->client.output == CLIENT_TEXT && !output_table(page, left, kind, options->fields))
+      is_whole = false;
     struct slice row;
     for (struct json_cursor rows = json_open(page); left > 0 && json_next_element(&rows, &row); left--)
       if (options->client.output == CLIENT_JSON) output_json(row, true);
   } while (fflush(stdout) == 0 && left > 0 && next_page_path(&client->reply, &path));
   if (!is_whole)
     fputs("Some fields are not shown. Choose them with --fields, or use --output json.\n", stderr);
+  if (outcome == OUTCOME_DONE && left == limit) hint_about_selection(client, options);
   repeats_close(&repeats);
   bytes_close(&path);
   return outcome;
@@ -423,19 +456,31 @@ static enum outcome list_documents(struct client *client, const struct document_
 static bool check_list(const void *values, struct bytes *why) {
   const struct document_options *options = values;
   if (options->arguments.n > 0) return check_selection(values, why);
-  return !(asks_for_groups(options) || options->with_revision || options->sort != NULL ||
-           options->fields != NULL || options->search != NULL) ||
+  return !(asks_for_groups(options) || asks_for_wrappers(options) || options->sort != NULL ||
+           options->collation != NULL || options->explain || options->where.n > 0 || options->match != NULL ||
+           options->match_words != WORDS_ALL || options->fields != NULL || options->search != NULL) ||
          reject_argument("COLLECTION", "is missing: these options apply to documents", why);
 }
 
 int list_command(int argc, char **argv) {
   static const struct option table[] = {
-      SEARCH_OPTION,
+      FILTER_OPTIONS,
+      MATCH_OPTIONS,
+      SWITCH_OPTION("with-score", with_score,
+                    "With --match: print each document's score too. JSON output then has the fields score "
+                    "and document."),
       PARAMETER_OPTION(sort, "FIELD,...",
                        "Order by these fields. A minus sign before a field reverses its order."),
+      PARAMETER_OPTION(collation, "caseless", "With --sort: ignore case and accents."),
       LIMIT_OPTION("Print at most this many documents or groups."),
       FIELDS_OPTION,
+      PARAMETER_OPTION(expand, "FIELD:COLLECTION,...",
+                       "Also print the document of COLLECTION whose id is in FIELD. JSON output then has the "
+                       "fields document and expanded."),
       WITH_REVISION_OPTION,
+      SWITCH_OPTION("explain", explain,
+                    "Instead of the documents, print how the node finds the first page of them, and which "
+                    "index would help."),
       PARAMETER_OPTION(group, "FIELD,...",
                        "Count the documents for each combination of these fields' values."),
       PARAMETER_OPTION(buckets, "EDGE,...",
@@ -466,8 +511,8 @@ int list_command(int argc, char **argv) {
 static void append_count_request(const struct document_options *options, struct bytes *body) {
   struct bytes where = {0};
   bytes_printf(body, "{\"reads\":[{\"path\":\"%s\",\"limit\":0", options->arguments.at[0]);
-  for (size_t i = 1; i < options->arguments.n; i++) {
-    const char *filter = options->arguments.at[i];
+  const char *filter;
+  for (size_t i = 0; (filter = filter_at(options, i)) != NULL; i++) {
     if (is_json_filter(filter)) {
       bytes_printf(body, ",\"filter\":%s", filter);
     } else {
@@ -476,9 +521,12 @@ static void append_count_request(const struct document_options *options, struct 
     }
   }
   if (where.n > 0) bytes_printf(body, ",\"where\":[%s]", bytes_text(&where));
-  if (options->search != NULL) {
-    bytes_append_string(body, ",\"q\":");
-    name_quote(slice_of(options->search), body);
+  const char *const texts[][2] = {
+      {"q", options->search}, {"match", options->match}, {"words", words_parameter(options)}};
+  for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+    if (texts[i][1] == NULL) continue;
+    bytes_printf(body, ",\"%s\":", texts[i][0]);
+    name_quote(slice_of(texts[i][1]), body);
   }
   bytes_append_string(body, "}]}");
   bytes_close(&where);
@@ -504,11 +552,12 @@ static enum outcome count_documents(struct client *client, const struct document
       !json_member(result, "count", &count))
     return fail_on_response(client);
   output_json(count, true);
+  if (slice_is(count, "0")) hint_about_selection(client, options);
   return OUTCOME_DONE;
 }
 
 int count_command(int argc, char **argv) {
-  static const struct option table[] = {SEARCH_OPTION, COMMON_OPTIONS};
+  static const struct option table[] = {FILTER_OPTIONS, MATCH_OPTIONS, COMMON_OPTIONS};
   static const struct option_command command = {
       .name = "count",
       .summary = "Prints the number of documents that match all filters, and nothing else. Filters are as "
@@ -596,7 +645,7 @@ int watch_command(int argc, char **argv) {
           since, "POSITION",
           "Continue from a position in earlier JSON output. 0 begins with all documents. Without "
           "this option, only changes from now on are printed."),
-      SEARCH_OPTION,
+      FILTER_OPTIONS,
       FIELDS_OPTION,
       COMMON_OPTIONS,
   };

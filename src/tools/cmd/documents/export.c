@@ -5,6 +5,7 @@
  * exit status. */
 #include "cmd/commands.h"
 #include "cmd/documents/command.h"
+#include "cmd/documents/hints.h"
 #include "cmd/whole_file.h"
 #include "disk/files.h"
 #include "terminal/clock.h"
@@ -151,6 +152,7 @@ static enum outcome export_to_file(struct client *client, const struct document_
   else
     printf("Exported %s document%s.%s\n", GROUPED(documents), documents == 1 ? "" : "s",
            sink.is_csv && documents > 0 ? " 'coracle import --exported' reads this table." : "");
+  if (documents == 0) hint_about_selection(client, options);
   return OUTCOME_DONE;
 }
 
@@ -160,6 +162,7 @@ static enum outcome export_to_stdout(struct client *client, const struct documen
       .fd = STDOUT_FILENO, .is_csv = wants_csv(options), .is_terminal = isatty(STDOUT_FILENO)};
   const enum outcome outcome = fetch(client, options, path, &sink);
   bytes_close(&sink.line);
+  if (outcome == OUTCOME_DONE && count_documents(&sink) == 0) hint_about_selection(client, options);
   if (outcome == OUTCOME_DONE || sink.bytes == 0 || sink.error != 0) return outcome;
   if (!sink.is_terminal)
     printf("%s%s\"This export is incomplete\n", sink.is_in_quotes ? "\"" : "", sink.is_in_line ? "\n" : "");
@@ -217,7 +220,8 @@ int export_command(int argc, char **argv) {
               "NDJSON is an exact copy, with one document on each line, and CSV is for spreadsheets. auto "
               "means CSV if the name of FILE ends with .csv, and otherwise NDJSON.",
       },
-      SEARCH_OPTION,
+      FILTER_OPTIONS,
+      MATCH_OPTIONS,
       PARAMETER_OPTION(fields, "FIELD,...", "Export only these fields of each document."),
       PARAMETER_OPTION(
           sort, "FIELD,...",

@@ -2,6 +2,7 @@
  * to repeat. */
 #include "cmd/commands.h"
 #include "cmd/documents/command.h"
+#include "cmd/documents/hints.h"
 #include "cmd/documents/output.h"
 #include "http/response.h"
 #include "store/field_index.h"
@@ -194,6 +195,13 @@ static enum outcome remove_index(struct client *client, const struct document_op
   return OUTCOME_DONE;
 }
 
+static void hint_about_index(struct client *client, const struct document_options *options) {
+  if (hint_about_collection(client, options) || options->words) return;
+  struct slice fields[INDEX_FIELDS_MAX];
+  const size_t n = index_name_fields(slice_of(options->arguments.at[1]), fields);
+  for (size_t i = 0; i < n; i++) hint_about_field(client, options, fields[i]);
+}
+
 static enum outcome run(struct client *client, const struct document_options *options) {
   if (options->action == LIST) return list_indexes(client, options);
   struct bytes path = {0};
@@ -202,6 +210,7 @@ static enum outcome run(struct client *client, const struct document_options *op
   const enum outcome outcome =
       (options->action == ADD ? add_index : remove_index)(client, options, bytes_text(&path));
   bytes_close(&path);
+  if (options->action == ADD && outcome == OUTCOME_DONE) hint_about_index(client, options);
   return outcome;
 }
 
@@ -252,10 +261,11 @@ int index_command(int argc, char **argv) {
       SWITCH_OPTION("unique", unique,
                     "Reject documents that repeat a value. The command waits for up to --timeout while the "
                     "existing documents are checked, and lists duplicates."),
-      SWITCH_OPTION("caseless", caseless, "With --unique: take the letters A to Z as a to z."),
-      SWITCH_OPTION("caseless-order", caseless_order,
-                    "Also speed up lists that sort with collation=caseless. This can be added to an existing "
-                    "index, and does not affect its uniqueness."),
+      SWITCH_OPTION("caseless", caseless, "With --unique: ignore the case of the letters A to Z."),
+      SWITCH_OPTION(
+          "caseless-order", caseless_order,
+          "Also speed up lists that sort with --collation caseless. This can be added to an existing "
+          "index, and does not affect its uniqueness."),
       SWITCH_OPTION("words", words, "In place of fields: the index of words, which speeds up --search."),
       COMMON_OPTIONS,
   };

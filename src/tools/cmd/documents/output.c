@@ -1,6 +1,7 @@
 #include "cmd/documents/output.h"
 
 #include "client/client.h"
+#include "filter/query.h"
 #include "terminal/signals.h"
 #include "terminal/terminal.h"
 
@@ -70,18 +71,104 @@ void output_json(struct slice value, bool as_one_line) {
 
 /* ---- The cells of a row ---- */
 
-/* Walks over the fields of a row. The parts of a group, and a wrapped document, count as fields of the row.
- */
+/* Walks over the cells of a row. */
 struct cells {
-  enum output_rows kind;
-  struct json_cursor row, part;
-  struct slice part_name;  /* with its quotes; empty outside of a part */
-  struct bytes name, text; /* of the current cell */
+  const struct json_paths *fields; /* of --fields; not owned */
+  struct bytes flat;               /* the row as a JSON object with one field for each cell */
+  struct json_cursor cursor;       /* in `flat` */
+  struct bytes name, text;         /* of the current cell */
   bool is_number;
 };
 
-static struct cells cells_open(struct slice row, enum output_rows kind) {
-  return (struct cells){.kind = kind, .row = json_open(json_type(row) == JSON_OBJECT ? row : slice_of("{}"))};
+/* Adds a cell with the current name. */
+static void add_cell(struct cells *cells, struct slice value) {
+  if (cells->flat.n > 1) bytes_append_string(&cells->flat, ",");
+  name_quote(slice_of_bytes(&cells->name), &cells->flat);
+  bytes_append_string(&cells->flat, ":");
+  bytes_append_slice(&cells->flat, value);
+}
+
+/* Adds a cell for each field of the object, with the current name as a prefix. `paths` has a bit for each
+ * path of --fields whose first `depth` steps lead to the object. A field that these paths only pass through
+ * is replaced by its own fields. */
+static void add_fields(struct cells *cells, struct slice object, uint64_t paths, size_t depth) {
+  if (depth > 0) bytes_append_string(&cells->name, ".");
+  const size_t prefix_n = cells->name.n;
+  struct slice name, value;
+  for (struct json_cursor fields = json_open(object); json_next_member(&fields, &name, &value);) {
+    cells->name.n = prefix_n;
+    json_decode(name, &cells->name);
+    const struct slice step = {bytes_text(&cells->name) + prefix_n, cells->name.n - prefix_n};
+    uint64_t deeper = 0;
+    bool is_whole = json_type(value) != JSON_OBJECT;
+    for (size_t i = 0; i < cells->fields->n; i++) {
+      const struct json_path *path = &cells->fields->paths[i];
+      if ((paths >> i & 1) == 0 || depth >= path->n || !slice_equal(path->steps[depth].name, step)) continue;
+      deeper |= UINT64_C(1) << i;
+      if (path->n == depth + 1) is_whole = true;
+    }
+    if (is_whole || deeper == 0)
+      add_cell(cells, value);
+    else
+      add_fields(cells, value, deeper, depth + 1);
+  }
+}
+
+/* Adds a value as one cell, or an object as a cell for each field, such as sum.billed. */
+static void add_part(struct cells *cells, struct slice name, struct slice value) {
+  cells->name.n = 0;
+  json_decode(name, &cells->name);
+  if (json_type(value) == JSON_OBJECT)
+    add_fields(cells, value, 0, 1);
+  else
+    add_cell(cells, value);
+}
+
+/* The columns have the names that `sort` takes: team, and group.count for a field named count. */
+static void add_group_key(struct cells *cells, struct slice key) {
+  struct slice name, value;
+  for (struct json_cursor fields = json_open(key); json_next_member(&fields, &name, &value);) {
+    cells->name.n = 0;
+    if (slice_is(name, "\"count\"")) bytes_append_string(&cells->name, "group.");
+    json_decode(name, &cells->name);
+    add_cell(cells, value);
+  }
+}
+
+static void add_wrapper_field(struct cells *cells, struct slice name, struct slice value) {
+  struct slice field, referenced;
+  cells->name.n = 0;
+  if (json_type(value) != JSON_OBJECT) {
+    bytes_printf(&cells->name, "(%.*s)", (int)name.n - 2, name.at + 1);
+    add_cell(cells, value);
+  } else if (slice_is(name, "\"document\"")) {
+    add_fields(cells, value, UINT64_MAX, 0);
+  } else {
+    for (struct json_cursor expanded = json_open(value); json_next_member(&expanded, &field, &referenced);)
+      if (json_type(referenced) != JSON_NULL) add_part(cells, field, referenced);
+  }
+}
+
+static struct cells cells_open(struct slice row, enum output_rows kind, const struct json_paths *fields) {
+  struct cells cells = {.fields = fields};
+  struct slice name, value;
+  if (json_type(row) != JSON_OBJECT) row = slice_of("{}");
+  bytes_append_string(&cells.flat, "{");
+  if (kind == OUTPUT_DOCUMENTS) {
+    add_fields(&cells, row, UINT64_MAX, 0);
+  } else {
+    for (struct json_cursor parts = json_open(row); json_next_member(&parts, &name, &value);) {
+      if (kind == OUTPUT_WRAPPED)
+        add_wrapper_field(&cells, name, value);
+      else if (kind == OUTPUT_GROUPS && slice_is(name, "\"group\"") && json_type(value) == JSON_OBJECT)
+        add_group_key(&cells, value);
+      else
+        add_part(&cells, name, value);
+    }
+  }
+  bytes_append_string(&cells.flat, "}");
+  cells.cursor = json_open(slice_of_bytes(&cells.flat));
+  return cells;
 }
 
 /* Appends a string without its quotes, and any other value as it is written. */
@@ -95,29 +182,14 @@ static void append_value(struct slice value, struct bytes *out) {
 /* Moves to the next cell. After the last one it releases the walk's memory, and returns false. */
 static bool cells_next(struct cells *cells) {
   struct slice name, value;
-  while (cells->part_name.n == 0 || !json_next_member(&cells->part, &name, &value)) {
-    cells->part_name.n = 0;
-    if (!json_next_member(&cells->row, &name, &value)) {
-      bytes_close(&cells->name);
-      bytes_close(&cells->text);
-      return false;
-    }
-    if (cells->kind == OUTPUT_DOCUMENTS || json_type(value) != JSON_OBJECT) break;
-    cells->part_name = name;
-    cells->part = json_open(value);
+  if (!json_next_member(&cells->cursor, &name, &value)) {
+    bytes_close(&cells->flat);
+    bytes_close(&cells->name);
+    bytes_close(&cells->text);
+    return false;
   }
   cells->name.n = cells->text.n = 0;
-  /* Columns have the names that `sort` takes: team, count, sum.billed, and group.count for a field `count`.
-   */
-  if (cells->kind == OUTPUT_GROUPS && cells->part_name.n > 0 &&
-      (!slice_is(cells->part_name, "\"group\"") || slice_is(name, "\"count\""))) {
-    json_decode(cells->part_name, &cells->name);
-    bytes_append_string(&cells->name, ".");
-  }
-  if (cells->kind == OUTPUT_REVISIONS && cells->part_name.n == 0)
-    bytes_append_string(&cells->name, "(revision)");
-  else
-    json_decode(name, &cells->name);
+  json_decode(name, &cells->name);
   append_value(value, &cells->text);
   cells->is_number = json_type(value) == JSON_NUMBER;
   return true;
@@ -126,9 +198,10 @@ static bool cells_next(struct cells *cells) {
 /* ---- Tables ---- */
 
 void output_fields(struct slice object, enum output_rows kind) {
+  static const struct json_paths no_fields;
   struct table table = {.columns = 2, .right = "00"};
   struct bytes out = {0};
-  for (struct cells cells = cells_open(object, kind); cells_next(&cells);) {
+  for (struct cells cells = cells_open(object, kind, &no_fields); cells_next(&cells);) {
     table_text(&table, slice_of_bytes(&cells.name), CELL_COLUMNS_MAX);
     table_text(&table, slice_of_bytes(&cells.text), SIZE_MAX);
   }
@@ -168,14 +241,15 @@ static size_t choose_limit(const struct column *columns, size_t n) {
   return limit;
 }
 
-bool output_table(struct slice array, uint64_t rows_max, enum output_rows kind) {
+static bool print_table(struct slice array, uint64_t rows_max, enum output_rows kind,
+                        const struct json_paths *fields) {
   struct column columns[TABLE_COLUMNS_MAX] = {0};
   size_t n = 0;
   bool is_whole = true;
   struct slice row;
   struct json_cursor rows = json_open(array);
   for (uint64_t r = 0; r < rows_max && json_next_element(&rows, &row); r++) {
-    for (struct cells cells = cells_open(row, kind); cells_next(&cells);) {
+    for (struct cells cells = cells_open(row, kind, fields); cells_next(&cells);) {
       const size_t i = find_column(columns, n, &cells.name);
       if (i == TABLE_COLUMNS_MAX) {
         is_whole = false;
@@ -202,7 +276,7 @@ bool output_table(struct slice array, uint64_t rows_max, enum output_rows kind) 
   }
   rows = json_open(array);
   for (uint64_t r = 0; r < rows_max && json_next_element(&rows, &row); r++) {
-    for (struct cells cells = cells_open(row, kind); cells_next(&cells);) {
+    for (struct cells cells = cells_open(row, kind, fields); cells_next(&cells);) {
       const size_t i = find_column(columns, n, &cells.name);
       if (i < n && columns[i].cell.n == 0) bytes_append_slice(&columns[i].cell, slice_of_bytes(&cells.text));
     }
@@ -217,6 +291,17 @@ bool output_table(struct slice array, uint64_t rows_max, enum output_rows kind) 
     bytes_close(&columns[i].name);
     bytes_close(&columns[i].cell);
   }
+  return is_whole;
+}
+
+bool output_table(struct slice array, uint64_t rows_max, enum output_rows kind, const char *fields) {
+  struct query query = {0};
+  struct bytes fault = {0};
+  if (fields != NULL)
+    (void)query_set_fields(&query, slice_of(fields), &fault); /* the node has accepted them */
+  const bool is_whole = print_table(array, rows_max, kind, &query.fields);
+  query_close(&query);
+  bytes_close(&fault);
   return is_whole;
 }
 

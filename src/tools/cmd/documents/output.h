@@ -20,14 +20,16 @@ void output_json(struct slice value, bool as_one_line);
 /* The kind of JSON value that each row of a table shows. */
 enum output_rows {
   OUTPUT_DOCUMENTS,
-  OUTPUT_REVISIONS, /* {"revision":17,"document":{...}} */
+  OUTPUT_WRAPPED, /* {"revision":17,"score":1.5,"document":{...},"expanded":{...}}, or a part of that */
   OUTPUT_GROUPS,
+  OUTPUT_PLAN, /* the response to explain=true */
 };
 
 /* Prints an object with a line for each field. */
 void output_fields(struct slice object, enum output_rows);
-/* Prints up to `rows_max` objects of an array as a table. Returns false if it had to leave out fields. */
-bool output_table(struct slice array, uint64_t rows_max, enum output_rows);
+/* Prints up to `rows_max` objects of an array as a table. `fields` is the value of --fields, or NULL: a
+ * nested field in it gets a column of its own. Returns false if it had to leave out fields. */
+bool output_table(struct slice array, uint64_t rows_max, enum output_rows, const char *fields);
 /* Prints an event of GET /v1/changes as a line for people, unless it is a position. */
 void output_event(struct slice event);
 

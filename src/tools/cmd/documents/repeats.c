@@ -63,7 +63,7 @@ struct slice repeats_remove(struct repeats *r, struct slice page) {
   for (struct json_cursor rows = json_open(page); json_next_element(&rows, &row);) {
     struct slice document = row, id;
     const bool has_id =
-        (!r->with_revision || find_field(row, "document", &document)) && find_field(document, "id", &id);
+        (!r->is_wrapped || find_field(row, "document", &document)) && find_field(document, "id", &id);
     if (has_id && is_repeat(r, id)) continue;
     if (r->page.n > 1) bytes_append_string(&r->page, ",");
     if (has_id && r->hides_id)

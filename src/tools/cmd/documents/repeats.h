@@ -6,9 +6,9 @@
 
 #include "base/bytes.h"
 
-/* All zero except for `with_revision` before the first use. */
+/* All zero except for `is_wrapped` before the first use. */
 struct repeats {
-  bool with_revision;        /* each row is {"revision":17,"document":{...}} */
+  bool is_wrapped;           /* each row is {"revision":17,"document":{...}} */
   bool hides_id;             /* the id is requested only to find repeats */
   void *ids;                 /* the ids so far, as a tree of tsearch(); owned */
   struct bytes fields, page; /* the results of the functions below; owned */

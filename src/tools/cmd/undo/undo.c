@@ -113,6 +113,14 @@ static bool read_filter(const char *text, const struct undo_rules *rules, struct
   return !query_has_mistaken_value(query, why);
 }
 
+static void point_to_history(const struct option_arguments *arguments, struct bytes *why) {
+  bytes_append_string(why, "--change or --to is missing. For --to, give " MOMENT_FORMS
+                           ". To see the changes and their revisions, run: coracle history");
+  if (arguments->n > 0 && (arguments->at[0][0] == '-' || arguments->at[arguments->n - 1][0] == '-'))
+    bytes_append_string(why, " --");
+  for (size_t i = 0; i < arguments->n; i++) append_shell_word(why, slice_of(arguments->at[i]));
+}
+
 static bool check_options(const void *values, struct bytes *why) {
   const struct undo_options *options = values;
   struct past_subject subject;
@@ -126,8 +134,7 @@ static bool check_options(const void *values, struct bytes *why) {
     bytes_append_string(
         why, "--change finds the writes by itself: leave out --to, --until, --token and --only-bulk");
   else if (options->change == 0 && options->to == NULL)
-    bytes_append_string(why, "--change or --to is missing. 'coracle history' lists the changes, and proposes "
-                             "a command. For --to, give " MOMENT_FORMS);
+    point_to_history(&options->arguments, why);
   else if (options->rules.only_bulk && options->until == NULL)
     bytes_append_string(why, "--only-bulk needs --until: give the last revision of the bulk change");
   else if (options->keep_new && options->rules.delete_new)

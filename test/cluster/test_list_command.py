@@ -1,0 +1,161 @@
+"""The options of `coracle list`, sizes with units, and the hints that commands give about mistakes."""
+
+import json
+import subprocess
+
+import pytest
+from client import DEADLINE_S
+from fake_node import ok, problem
+from process import begin, clean_environment, run
+from terminal import Terminal
+
+USAGE, MISSING = 2, 3
+
+
+@pytest.fixture(scope="module")
+def node(shared_trio, tmp_path_factory):
+    """The address of a follower."""
+    _, (follower, _) = shared_trio.wait_formed()
+    for collection, document in (
+        ("users", {"id": "ada", "name": "Ada"}),
+        ("orders", {"id": "a", "n": 1, "user": "ada", "to": {"name": "Bea", "at": {"city": "Ulm"}}, "l": [{"p": 1}]}),
+        ("orders", {"id": "b", "n": 2, "user": "eve", "to": {"name": "adam"}}),
+        ("posts", {"id": "a", "title": "Lamps", "body": "Lights for a small boat"}),
+        ("posts", {"id": "b", "title": "Rowing boats", "body": "Small and cheap"}),
+    ):
+        run(tmp_path_factory.getbasetemp(), "add", collection, json.dumps(document), "--node", follower.address,
+            status=0)  # fmt: skip
+    return follower.address
+
+
+@pytest.fixture
+def coracle(tmp_path, node):
+    return lambda *words, status=0: run(tmp_path, *words, status=status, CORACLE_NODE=node)
+
+
+def rows(done):
+    return [json.loads(line) for line in done.stdout.splitlines()]
+
+
+def cells(done):
+    return [line.split() for line in done.stdout.splitlines()]
+
+
+def test_where_adds_filters(coracle):
+    for command in ("list", "export"):
+        found = coracle(command, "--where", "n:gt=1", "orders", "--where", "n:lt=9", "--fields", "id")
+        assert rows(found) == [{"id": "b"}]
+    assert rows(coracle("count", "orders", "n:gt=1", "--where", '{"user":"ada"}')) == [0]
+    assert "FIELD:OPERATOR=VALUE" in coracle("list", "orders", "--where", "n>1", status=USAGE).stderr
+    assert "COLLECTION" in coracle("list", "--where", "n:gt=1", status=USAGE).stderr
+    assert "64 times" in coracle("list", "orders", *["--where=n:gt=1"] * 65, status=USAGE).stderr
+
+
+def test_nested_fields_are_columns(coracle):
+    words = ["list", "orders", "--output", "text", "--sort", "to.name", "--collation", "caseless", "--fields"]
+    assert cells(coracle(*words, "to.name,/to/at/city")) == [["to.name", "to.at.city"], ["adam"], ["Bea", "Ulm"]]
+    assert cells(coracle(*words, "to,to.name,l.*.p"))[0] == ["to", "l"]
+    assert cells(coracle(*words, "to.name", "--with-revision"))[0] == ["(revision)", "to.name"]
+
+
+def test_expand(coracle):
+    words = ["list", "orders", "--expand", "user:users", "--fields", "n", "--sort", "-n"]
+    assert rows(coracle(*words)) == [
+        {"document": {"n": 2}, "expanded": {"user": None}},
+        {"document": {"n": 1}, "expanded": {"user": {"id": "ada", "name": "Ada"}}},
+    ]
+    assert cells(coracle(*words, "--output", "text")) == [["n", "user.id", "user.name"], ["2"], ["1", "ada", "Ada"]]
+
+
+def test_explain(coracle):
+    words = ["list", "orders", "user:eq=eve", "--explain"]
+    assert [plan["returned"] for plan in rows(coracle(*words))] == [1]
+    assert ["page.method", "scan"] in cells(coracle(*words, "--output", "text"))
+
+
+def test_match_after_the_proposed_declaration(coracle, tmp_path):
+    def ids(command, *words):
+        return [row["id"] for row in rows(coracle(command, "posts", "--match", *words))]
+
+    (curl,) = {
+        coracle(command, "posts", "--match", "boat", status=USAGE).stderr.partition(": curl ")[2]
+        for command in ("list", "count", "export")
+    }
+    subprocess.run(f"curl -fsS --retry 3 {curl}", shell=True, check=True, env=clean_environment(tmp_path))
+    assert ids("list", "small boat") == ids("export", "small boat") == ["b", "a"]
+    assert ids("list", "cheap ro") == [] and ids("list", "cheap ro", "--words", "typing") == ["b"]
+    assert rows(coracle("count", "posts", "--match", "cheap sail", "--words", "any")) == [1]
+    words = ["list", "posts", "--match", "boat", "--with-score", "--fields", "title"]
+    best, other = rows(coracle(*words, "--with-revision"))
+    assert best["score"] > other["score"] and other["document"] == {"title": "Lamps"} and other["revision"] > 0
+    assert cells(coracle(*words, "--output", "text"))[0] == ["(score)", "title"]
+
+
+def test_match_is_refused_where_it_has_no_meaning(coracle):
+    for words in (["delete", "posts", "a"], ["patch", "posts", "a", "{}"], ["watch", "posts"], ["undo", "posts"]):
+        assert "unknown option --match" in coracle(*words, "--match", "boat", status=USAGE).stderr
+    for option in ("--with-score", "--words=any"):
+        assert "needs --match" in coracle("list", "posts", option, status=USAGE).stderr
+
+
+@pytest.mark.parametrize(
+    "words, status, output",
+    [(["list"], 0, ""), (["count"], 0, "0\n"), (["export"], 0, ""), (["get", "a"], MISSING, "")],
+)
+def test_people_get_a_hint_about_a_misspelt_collection(coracle, words, status, output):
+    words = [words[0], "ordres", *words[1:]]
+    script, person = (coracle(*words, "--output", form, status=status) for form in ("json", "text"))
+    assert script.stdout == person.stdout == output
+    assert person.stderr == script.stderr + "hint: the collection ordres has no documents; did you mean orders?\n"
+
+
+def test_hints_about_fields(coracle, tmp_path, node):
+    hint = "hint: no document of orders has the field to.nmae; check its spelling"
+    added = coracle("index", "add", "orders", "n,to.nmae")
+    assert added.stderr == hint + "\n" and rows(added)[0]["member"] == "n,to.nmae"
+    assert coracle("index", "add", "orders", "l.*.p").stderr == coracle("index", "add", "new", "n").stderr == ""
+    assert coracle("list", "orders", "to.name:eq=x", "--output", "text").stderr == ""
+    terminal = Terminal(tmp_path, "list", "orders", "to.nmae:eq=x", "--output", "json", "--node", node)
+    assert (terminal.end(b"")[0], terminal.text.strip()) == (0, hint)
+
+
+def test_a_hint_that_fails_changes_nothing(coracle, fake_node):
+    node, path = fake_node("a"), "/v1/collections/a?limit=1&count=false"
+    node.replies["GET", path] = ok([])
+    node.replies["GET", f"{path}&fields=id&id:exists=true"] = problem(403, "forbidden", "No.")
+    done = coracle("list", "a", "--limit", 1, "--output", "text", "--node", node.address)
+    assert (done.stdout, done.stderr, len(node.asked)) == ("", "", 2)
+
+
+def test_history_and_undo_name_the_next_step(coracle, tmp_path, node):
+    assert coracle("undo", "users", "a b", status=USAGE).stderr.endswith("run: coracle history users 'a b'\n")
+    under_sudo = run(tmp_path, "undo", "users", "--to", 1, "--node", node, SUDO_USER="ada", status=1)
+    assert "run this without sudo" in under_sudo.stderr
+
+
+def test_sizes_take_units(tmp_path):
+    def is_accepted(option, size):
+        done = run(tmp_path, "serve", f"--{option}-bytes", size, "--help")
+        assert done.returncode == 0 or "is not a size" in done.stderr
+        return done.returncode == 0
+
+    for option, inside, outside in (
+        ("max-document", "1K", "1kB"), ("max-document", "4MB", "4MiB"), ("history", "1m", "1023Ki"),
+        ("compact", "1024GiB", "1025G"), ("max-data", "1024T", "1025T"),
+    ):  # fmt: skip
+        assert is_accepted(option, inside) and not is_accepted(option, outside)
+    assert not any(is_accepted("max-data", size) for size in ("G", "1.5G", "1X", "1GG", "-1G", "16777216T"))
+    with begin(tmp_path, "serve", "--temporary", "--max-data-bytes", "1K") as server:
+        try:
+            words = ["put", "a", "b", "--node", server.stdout.readline().strip()]
+            run(tmp_path, *words, json.dumps({"text": "x" * 900}), status=0)
+            run(tmp_path, *words, json.dumps({"text": "x" * 1100}), status=1)
+        finally:
+            server.terminate()
+            server.wait(DEADLINE_S)
+
+
+def test_completion_and_the_man_page_have_the_search(coracle):
+    for form in ("words", "man"):
+        shown = coracle("list", f"--help={form}").stdout.replace("\\", "")
+        assert all(word in shown for word in ("--match", "typing", "--with-score", "--where"))
