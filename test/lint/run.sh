@@ -45,7 +45,7 @@ fi
 if command -v clang-format-14 >/dev/null; then
   clang-format-14 --dry-run --Werror "${c[@]}" "${headers[@]}" || status=1
 else
-  echo "lint: the formatting is not checked, since clang-format-14 is missing"
+  echo "lint: the formatting is not checked, since clang-format-14 is missing; CONTRIBUTING.md says where to get it"
 fi
 if [ ${#shell[@]} -gt 0 ]; then shellcheck "${shell[@]}" || status=1; fi
 if [ ${#python[@]} -gt 0 ]; then flake8 --max-line-length=120 "${python[@]}" || status=1; fi
