@@ -218,7 +218,7 @@ static bool read_filter_option(struct exchange *x, struct slice name, struct sli
     return parameter_is_given(x, "sort") || asks_for_groups(x)
                ? reject_unless_valid(x, query_set_collation(query, value, &message), &message)
                : reject_parameter(x, "The parameter collation is for the order, as in sort=name&collation="
-                                     "caseless. To filter in any case, use the operator eqCaseless.");
+                                     "caseless. To ignore case in a filter, use eqCaseless.");
   if (list_has_filter_in_body(x)) {
     query_require_protocol(query, PROTOCOL_JSON_FILTERS);
     return true;
