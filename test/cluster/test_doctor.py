@@ -286,6 +286,5 @@ def test_beside_nodes_that_run(make_cluster, patience, tmp_path):
     assert found["HTTP port"][1].startswith(f"the node {leader.name} (version ")
     assert found["data directory"][:2] == ("ok", f"{leader.data_dir} is in use by a node")
     assert found["cluster"][0] == "ok"
-    summary = f"healthy: the cluster accepts writes, and its leader is {leader.name}; intended size "
-    assert found["cluster"][1].startswith(summary)
+    assert found["cluster"][1].startswith(f"healthy: writes are taken, {leader.name} leads; ")
     assert found["reach"][1] == f"a, b, c respond to this host, and are in contact with the leader {leader.name}"

@@ -147,16 +147,6 @@ static void check_cluster(struct examination *e) {
   if (e->survey.n == 0 || e->survey.nodes[0].fault != NULL) return;
   health_merge(&e->survey, &health);
   const struct cluster_view *view = health.view;
-  /* `coracle status` keeps its terse line, since scripts search for it. */
-  const struct cluster_member *leader = cluster_view_member(view, view->leader);
-  if (health.verdict != HEALTH_NO_WRITES && leader != NULL) {
-    health.summary.n = 0;
-    bytes_printf(&health.summary, "the cluster accepts writes, and its leader is %s%s; intended ",
-                 leader->name,
-                 survey_find(&e->survey, leader->id) == NULL ? ", which cannot be reached from here" : "");
-    cluster_text_summary(view, &health.summary); /* "size 3, 3 voters; 1 may fail\n" */
-    health.summary.n--;
-  }
   findings_add(&e->findings, verdicts[health.verdict], "cluster", NULL, "%s: %.*s",
                health_verdict_text(health.verdict), (int)health.summary.n, (const char *)health.summary.data);
   check_reach(e, view);
