@@ -8,8 +8,8 @@ NAME =
 # ROOM is the former name of MODULE.
 MODULE = $(ROOM)
 
-TORTURES = processes once sale bookings unique schemas limits locks desk holders calls undo moments power sim
-PYTHON_BENCHES = abuse backup change contention export groups history_cost index_build lists overload postgres reads restart rolling schemas sdk standby streams tls undo unique year
+TORTURES = processes once sale bookings unique schemas search limits locks desk holders calls undo moments power sim
+PYTHON_BENCHES = abuse backup change contention export groups history_cost index_build lists overload postgres reads restart rolling schemas sdk search standby streams tls undo unique year
 BENCHES = $(sort busy checks compare distance page static turns validator $(PYTHON_BENCHES))
 
 CORACLE = $(BUILD)/release/coracle
@@ -267,6 +267,9 @@ torture-bookings: everything
 torture-schemas: KILLS = 20
 torture-schemas: everything
 	CORACLE_TORTURE_ROUNDS=$(KILLS) CORACLE_SCHEMA_CLIENTS=64 $(CLUSTER_TEST) test/cluster/test_schemas.py -k killed
+
+torture-search: everything
+	CORACLE_SEARCH_SEEDS=30 $(CLUSTER_TEST) test/cluster/test_search_model.py
 
 torture-limits: everything
 	CORACLE_AT_ONCE=32 $(CLUSTER_TEST) -s test/cluster/test_routes_at_limits.py
