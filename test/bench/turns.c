@@ -817,6 +817,32 @@ static void remove_largest(struct bench *b) {
   ask(b, "DELETE /v1/collections/texts/indexes/n", (struct slice){0}, 204);
 }
 
+/* ---- Ranked search ---- */
+
+static void search_texts(struct bench *b) {
+  ask(b, "GET /v1/collections/texts?match=%22w3+w0%22+w&words=typing&fields=id", (struct slice){0}, 200);
+}
+
+/* The texts repeat a few thousand words. Then one gets all different words, which makes the largest
+ * dictionary. A search waits until the texts are indexed. A run with few documents has shorter texts. */
+static void index_largest(struct bench *b) {
+  const size_t bytes = (size_t)smaller_of(b->documents, BODY_BYTES);
+  struct bytes text = {0}, body = {0};
+  while (text.n < bytes / 50) bytes_printf(&text, "w%zx ", text.n);
+  ask(b, "PUT /v1/collections/texts/search/current",
+      slice_of("{\"fields\":{\"text\":1},\"language\":\"english\"}"), 201);
+  put_texts(b, bytes_text(&text), bytes, "");
+  while (text.n < bytes) bytes_printf(&text, "w%zx ", text.n);
+  append_text(&body, 0, bytes_text(&text), bytes);
+  ask(b, "PUT /v1/collections/texts/0", slice_of_bytes(&body), 200);
+  search_texts(b);
+  transact_on_texts(b, NULL, 0);
+  search_texts(b);
+  ask(b, "DELETE /v1/collections/texts/search/current", (struct slice){0}, 204);
+  bytes_close(&text);
+  bytes_close(&body);
+}
+
 /* ---- Drops ---- */
 
 static void drop_all(struct bench *b) {
@@ -879,6 +905,7 @@ static const struct kind kinds[] = {
     {"128 texts removed, with an index on an array", NULL, remove_elements},
     {"128 texts removed, with a unique index", NULL, remove_unique},
     {"128 texts of a megabyte removed, with an index", NULL, remove_largest},
+    {"128 texts of a megabyte, with a ranked search", NULL, index_largest},
     {"dropping up to 200,000 documents", fill_second, empty_second},
 };
 
