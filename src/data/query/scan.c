@@ -106,24 +106,30 @@ static bool has_filters(const struct query *query) {
   return query_conditions(query) != NULL || query->words_n > 0;
 }
 
-/* Most matches of a common word score too low for the page. They are passed without a look at their
- * documents, unless the count needs the filters. */
+/* Returns the scores with which a match can still get onto the page. */
+static struct score_range scores_of_page(const struct scan *scan) {
+  struct score_range range = ALL_SCORES;
+  if (!query_is_ranked(&scan->selection->query)) return range;
+  if (scan->best.n == scan->best.max) range.least = best_last(&scan->best)->place.score;
+  if (scan->has_place) range.most = scan->place.score;
+  return range;
+}
+
+/* Most matches of a common word belong to other pages. They are passed without a look at their documents,
+ * unless the count needs the filters or the phrases. */
 static const struct store_record *next_search_candidate(struct scan *scan, size_t *budget) {
-  const struct query *query = &scan->selection->query;
-  const struct best *best = &scan->best;
-  float least = 0;
-  if (query_is_ranked(query) && best->n == best->max && !(scan->is_counting && has_filters(query)))
-    least = best_last(best)->place.score;
+  const struct score_range page = scores_of_page(scan), wanted = scan->is_counting ? ALL_SCORES : page;
   for (;;) {
     const struct store_record *record =
-        search_reader_next(&scan->search, scan->selection, &scan->plan, budget);
+        search_reader_next(&scan->search, scan->selection, &scan->plan, wanted, budget);
     scan->error = scan->search.error;
     if (record == NULL) return NULL;
-    if (scan->search.score >= least) {
+    const float score = scan->search.score;
+    if ((score >= page.least && score <= page.most) || has_filters(&scan->selection->query)) {
       budget_spend(budget, ENTRY_UNITS);
       return record;
     }
-    scan->total += scan->is_counting;
+    scan->total++;
   }
 }
 

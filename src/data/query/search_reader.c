@@ -28,8 +28,10 @@ static void collect_next_allowed(struct search_reader *r, const struct plan *pla
 }
 
 const struct store_record *search_reader_next(struct search_reader *r, const struct selection *s,
-                                              const struct plan *plan, size_t *budget) {
+                                              const struct plan *plan, struct score_range wanted,
+                                              size_t *budget) {
   if (r->ranking == NULL && !open_ranking(r, s, budget)) return NULL;
+  ranking_limit_scores(r->ranking, wanted);
   while (*budget > 0) {
     if (plan->narrowing != NULL && !r->has_all_allowed &&
         r->matches >= plan->narrowing->candidates / COLLECTED_PER_CHECK) {

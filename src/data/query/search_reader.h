@@ -17,7 +17,7 @@ struct search_reader {
   struct search_pin *pin;  /* the plan's view owns it */
   struct ranking *ranking; /* owned; NULL until the index has caught up with the view */
   float score;             /* of the latest candidate */
-  uint64_t matches;        /* number of the search's matches so far in this pass, whatever the filters say */
+  uint64_t matches;        /* number of the ranking's matches so far in this pass, whatever the filters say */
   const char *error;       /* if not NULL, why the reader has ended without results; static */
 
   struct record_set allowed; /* the documents of plan->narrowing */
@@ -26,9 +26,9 @@ struct search_reader {
   struct range_reader range;
 };
 
-/* Returns the next candidate, or NULL if the pass has ended or the budget ran out. */
+/* Returns the next candidate with such a score, or NULL if the pass has ended or the budget ran out. */
 const struct store_record *search_reader_next(struct search_reader *, const struct selection *,
-                                              const struct plan *, size_t *budget);
+                                              const struct plan *, struct score_range, size_t *budget);
 bool search_reader_is_at_end(const struct search_reader *);
 /* Begins a pass. */
 void search_reader_rewind(struct search_reader *);

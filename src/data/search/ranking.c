@@ -31,6 +31,7 @@ struct ranking {
   struct word_terms terms[MATCH_WORDS_MAX];
   uint64_t documents_with[MATCH_WORDS_MAX];
   struct ranking_statistics statistics; /* empty during the first pass */
+  struct score_range wanted;
 
   size_t segment, word, term; /* the numbers of those that are being read */
   bool has_cursor;
@@ -239,9 +240,12 @@ static const struct store_record *take_candidate(struct ranking *r, float *score
   const uint16_t document = r->candidates[r->candidates_n - 1];
   const struct store_record *record = segment_record(r->version->segments[r->segment], document);
   struct accumulator *a = &r->accumulators[document];
-  if (r->query->in_phrases != 0 && r->candidates_n > 1)
-    prefetch_candidate(r, r->candidates[r->candidates_n - 2]);
-  const enum candidate_result result = check_candidate(r, record, a->words, budget);
+  enum candidate_result result = CANDIDATE_FAILS;
+  if (a->score >= r->wanted.least && a->score <= r->wanted.most) {
+    if (r->query->in_phrases != 0 && r->candidates_n > 1)
+      prefetch_candidate(r, r->candidates[r->candidates_n - 2]);
+    result = check_candidate(r, record, a->words, budget);
+  }
   budget_spend(budget, CANDIDATE_UNITS);
   r->is_reading_text = result == CANDIDATE_MORE;
   if (r->is_reading_text) return NULL;
@@ -269,6 +273,10 @@ const struct store_record *ranking_next(struct ranking *r, float *score, size_t 
   return match;
 }
 
+void ranking_limit_scores(struct ranking *r, struct score_range wanted) {
+  r->wanted = wanted;
+}
+
 bool ranking_is_at_end(const struct ranking *r) {
   return r->statistics.n > 0 && r->segment == r->version->segments_n;
 }
@@ -288,6 +296,7 @@ struct ranking *ranking_new(const struct index_version *version, const struct ma
   r->version = version;
   r->query = query;
   r->statistics = *earlier;
+  r->wanted = ALL_SCORES;
   r->stemmer.language = version->declaration->language;
   for (size_t i = 0; i < query->words_n; i++)
     stemmer_find_terms(&r->stemmer, &query->words[i], &r->terms[i], budget);

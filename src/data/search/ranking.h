@@ -10,11 +10,19 @@
 #include "search/inverted_index.h"
 #include "search/match.h"
 
+#include <float.h>
+
 /* All that a score takes from other documents: each word's idf, and then each field's average length. */
 struct ranking_statistics {
   float values[MATCH_WORDS_MAX + SEARCH_FIELDS_MAX];
   size_t n;
 };
+
+/* Both ends belong to the range. */
+struct score_range {
+  float least, most;
+};
+#define ALL_SCORES ((struct score_range){0, FLT_MAX})
 
 /* The version, its records and the query must outlive the ranking. If `earlier` has values, the scores are
  * computed with them. Returns NULL if they cannot be from this query and declaration. */
@@ -25,6 +33,8 @@ size_t ranking_memory_bytes(const struct ranking *);
 
 /* Returns the next match, in no order, or NULL if there is none or the budget ran out. */
 const struct store_record *ranking_next(struct ranking *, float *score, size_t *budget);
+/* From now on, leaves out the documents with other scores, before their texts are searched for phrases. */
+void ranking_limit_scores(struct ranking *, struct score_range);
 bool ranking_is_at_end(const struct ranking *);
 /* Starts again at the first match. */
 void ranking_rewind(struct ranking *);
