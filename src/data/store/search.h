@@ -29,7 +29,10 @@ struct search_status {
 };
 
 struct search_status store_search_status(const struct store *, struct slice collection);
-size_t store_count_search_builds(const struct store *);
+size_t store_count_searches_in_state(const struct store *, enum search_state);
+static inline size_t store_count_search_builds(const struct store *store) {
+  return store_count_searches_in_state(store, SEARCH_BUILDING);
+}
 
 /* Builds, updates and frees indexes for about so many store operations. Returns how many it took. */
 size_t store_search_step(struct store *, size_t operations);

@@ -13,6 +13,7 @@
 #include "coracle/version.h"
 #include "endpoints/endpoints.h"
 #include "store/field_index.h"
+#include "store/search.h"
 
 enum api_action root_get(struct exchange *x) {
   static const struct {
@@ -182,13 +183,16 @@ enum api_action cluster_get(struct exchange *x) {
   char cluster[CLUSTER_ID_TEXT_BYTES];
   struct error error;
   const bool leads = view->role == CORACLE_RAFT_LEADER, sees_all = x->call->grant->collections.n == 0;
+  const struct store *store = replica_store(x->replica);
   const struct health_report_inputs facts = {
       .writes_refused = leads ? writes_refused_reason(x, &error) : NULL,
-      .data_bytes = sees_all ? store_bytes(replica_store(x->replica)) : 0,
+      .data_bytes = sees_all ? store_bytes(store) : 0,
       .data_bytes_max = x->api->data_bytes_max,
       .token_expiry_s = next_token_expiry_s(x),
       .anyone = x->api->grants.anyone->may,
       .is_busy = activity_is_busy(x->api->activity),
+      .search_lacks_memory = sees_all && store_count_searches_in_state(store, SEARCH_LACKS_MEMORY) > 0,
+      .search_lacks_language = sees_all && store_count_searches_in_state(store, SEARCH_UNSUPPORTED) > 0,
       .is_reachable = !x->api->loopback};
   bytes_append_string(&body, "{");
   field_text(&body, "cluster_id", view->has_cluster ? cluster_id_to_hex(view->cluster, cluster) : NULL);
@@ -305,7 +309,8 @@ static enum api_action respond_ready(struct exchange *x) {
   struct bytes body = {0};
   if (parameter_equals(x, "indexes", "true") && store_count_index_builds(replica_store(x->replica)) > 0)
     return respond_not_ready(&x->response,
-                             "This node is still building indexes; GET /v1/indexes shows which.");
+                             "This node is still building indexes. GET /v1/indexes shows which, and "
+                             "GET /v1/collections/NAME/search/current shows the index of a search.");
   bytes_append_string(&body, "{\"status\":\"ok\"");
   append_storage_field(&body, x->view->storage);
   bytes_append_string(&body, "}");

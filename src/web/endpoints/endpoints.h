@@ -130,6 +130,8 @@ struct health_report_inputs {
   enum right anyone;          /* the right of requests without a token */
   bool is_reachable;          /* other hosts can reach this node's HTTP port */
   bool is_busy;               /* the event loop has had almost no rest lately */
+  bool search_lacks_memory;   /* for some collection; false if the client may not see all collections */
+  bool search_lacks_language; /* likewise */
 };
 
 /* Appends the field `health` to the JSON object that is open in `out`. */

@@ -200,6 +200,11 @@ static void add_local_findings(struct bytes *out, const struct api_view *view,
                 "Node %s would reject new documents if it became leader: the documents take %" PRIu64
                 " bytes, and its --max-data-bytes is %" PRIu64 ". Raise that limit.",
                 view->name, facts->data_bytes, facts->data_bytes_max);
+  if (facts->search_lacks_memory || facts->search_lacks_language)
+    add_finding(out, "search_unavailable", WARNING, view->name,
+                "Node %s cannot build a search index, so it rejects match in that collection. %s", view->name,
+                facts->search_lacks_memory ? "Add memory, delete documents, or search fewer fields."
+                                           : "It lacks the language: install the same build on all nodes.");
   if (view->forget_lacks_space || view->forget_keeps_history || view->forget_finds_hidden)
     add_finding(out, "forget_stuck", WARNING, view->name, "Node %s cannot finish 'coracle forget'. %s",
                 view->name,

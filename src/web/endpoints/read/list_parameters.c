@@ -528,7 +528,7 @@ bool list_parse_parameters(struct exchange *x) {
     return false;
   if (x->media == MEDIA_NDJSON && s->query.keys_n > 0)
     return reject_parameter(
-        x, "An NDJSON export is always in id order. Leave out sort, or request pages with Accept: "
+        x, "An NDJSON export cannot be sorted. Leave out sort, or request pages with Accept: "
            "application/json.");
 
   listing->has_json_server_page = has_json_server_page(x);

@@ -109,6 +109,16 @@ TEST_WITH(pages_continue_although_writes_change_all_scores, set_up, tear_down) {
   assert_problem(&c, 400, "invalid_parameter");
 }
 
+TEST_WITH(a_page_without_a_count_reads_no_text_of_an_earlier_page, set_up, tear_down) {
+  char next[256];
+  assert_list(ITEMS "?match=%22of+wood%22+oar+steel&words=any&limit=3&count=false", "ceb", NULL);
+  assert_int_equal(sscanf(header(&c, "Link"), "<%200[^>]", next), 1);
+  assert_list(next, "d", NULL);
+  snprintf(next + strlen(next), sizeof next - strlen(next), "&explain=true");
+  ask(&c, "GET", next, NULL, NULL);
+  assert_body_has("\"candidates\":2}"); /* b has the score of d */
+}
+
 static void toggle_item(struct client *client) {
   put_item("c", client->slices % 2 == 0 ? "Oar" : "Sail", "", "y");
 }
@@ -123,6 +133,11 @@ TEST_WITH(all_reads_of_a_request_search_one_moment, set_up, tear_down) {
   ask(&c, "POST", "/v1/reads", JSON, bytes_text(&reads));
   assert_ids("c");
   bytes_close(&reads);
+}
+
+static bool warns_of_search(void) {
+  ask(&c, "GET", "/v1/cluster", NULL, NULL);
+  return strstr(c.body, "\"search_unavailable\",\"severity\":\"warning\"") != NULL;
 }
 
 static void let_time_pass(struct client *client) {
@@ -146,6 +161,7 @@ TEST_WITH(a_search_waits_for_its_index_and_then_gets_503, set_up, tear_down) {
     ask(&c, "DELETE", ITEMS "/search/current", NULL, NULL);
     ask(&c, "PUT", ITEMS "/search/current", JSON, DECLARATION);
     assert_body_has("\"state\":\"memory_short\"");
+    assert_true(warns_of_search());
     ask(&c, r[0], r[1], r[2], r[3]);
     assert_problem(&c, 503, "not_ready");
     assert_body_has("too little memory");
@@ -158,6 +174,7 @@ TEST_WITH(a_search_waits_for_its_index_and_then_gets_503, set_up, tear_down) {
     c.between = build_a_little;
     ask(&c, r[0], r[1], r[2], r[3]);
     assert_ids("c");
+    assert_false(warns_of_search());
   }
 }
 
@@ -208,6 +225,7 @@ TEST_WITH(a_language_of_another_build_only_stops_the_search, set_up, tear_down) 
   ask(&c, "GET", ITEMS "?match=boat", NULL, NULL);
   assert_problem(&c, 503, "not_ready");
   assert_body_has("lacks the language");
+  assert_true(warns_of_search());
 }
 
 TEST_WITH(refusals_name_their_cause, set_up, tear_down) {
