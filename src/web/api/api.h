@@ -144,6 +144,7 @@ struct api_call {
    * endpoint reads belongs in its job, or in an attachment. */
   struct attachment *attachments; /* the endpoint's own state (api/call.h); owned */
   enum job_kind job_kind;         /* the limit that the next step of the job counts against */
+  bool has_awaited_search;        /* the read has waited for the build of a search index */
   bool forwards_alone;            /* a follower forwards this long write on a new connection */
   /* A write that may be slow, but is too frequent for a new connection, has a group. A follower forwards it
    * only together with writes of the same group. Group 0 has all quick writes. */

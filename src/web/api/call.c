@@ -23,6 +23,7 @@ bool api_call_get_route(const struct api_call *call, const char **method, const 
 
 bool api_call_should_be_fast(const struct api_call *call) {
   if (call->route == NULL || call->forwards_alone || call->read.min_revision != 0) return false;
+  if (call->has_awaited_search) return false; /* the log would blame the leader for that time */
   /* Groups and large pages are streamed too, but only after their scan. */
   if (call->streams && api_call_explain_cost(call).n == 0) return false;
   return call->route->responder == BY_READER || call->route->responder == BY_WRITER;

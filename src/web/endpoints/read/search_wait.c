@@ -45,6 +45,7 @@ enum search_readiness search_check_index(const struct exchange *x, struct slice 
 enum api_action search_pause(struct exchange *x, struct job *job) {
   enum { PAUSE_MS = 20 };
   x->call->job_kind = JOB_UNLIMITED;
+  x->call->has_awaited_search = true;
   return job_await_next_entry(x, job, PAUSE_MS);
 }
 

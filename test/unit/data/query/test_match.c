@@ -172,7 +172,10 @@ TEST_WITH(a_search_waits_for_its_index_and_then_gets_503, set_up, tear_down) {
     assert_problem(&c, 503, "not_ready");
     assert_body_has("0 of 5 documents");
     c.between = build_a_little;
-    ask(&c, r[0], r[1], r[2], r[3]);
+    ask_begin(&c, r[0], r[1], r[2], r[3] != NULL ? slice_of(r[3]) : (struct slice){0});
+    while (ask_on(&c)) continue;
+    assert_false(api_call_should_be_fast(&c.call));
+    ask_end(&c);
     assert_ids("c");
     assert_false(warns_of_search());
   }
