@@ -28,6 +28,7 @@ for (const [page, language, run, skip] of [
   ['docs/client-transactions.md', 'python', runPython],
   ['docs/client-queues.md', 'js', runNode],
   ['docs/client-queues.md', 'python', runPython],
+  ['docs/client-failures.md', 'js', runNode],
   ['docs/python.md', 'python', runPython],
   ['docs/recipes.md', 'js', runNode],
   ['docs/adapters.md', 'js', runNode, NO_ADAPTERS],
