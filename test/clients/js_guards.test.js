@@ -84,12 +84,40 @@ test('live() warns once of an order outside its window', async (t) => {
   const warnings = [];
   t.mock.method(console, 'warn', (text) => warnings.push(text));
   const order = { sort: '-n', limit: 1 };
-  for (const [options, ids] of [[{ window: order, fields: 'n' }, 'd2'], [order, 'd0,d1,d2'], [order, 'd0,d1,d2']]) {
+  const ignored = [{ ...order, window: 10 }, 'd0,d1,d2'];
+  for (const [options, ids] of [[{ window: order, fields: 'n' }, 'd2'], ignored, [order, 'd0,d1,d2']]) {
     let list;
     const [documents, revisions] = await new Promise((show) => (list = items.live({}, (...all) => show(all), options)));
     await list.stop();
     assert.equal(documents.map(({ id }) => id).join(), ids);
     assert.equal(revisions.get('d2'), (await items.read('d2')).revision);
   }
-  assert.deepEqual(warnings, ['coracle: live() ignores sort and limit. Write { window: { sort, limit } }.']);
+  const warning = 'coracle: live() ignores sort and limit and this window. Write { window: { sort, limit } }.';
+  assert.deepEqual(warnings, [warning]);
+});
+
+test("shared options may have the program's own words, window or cursor", async () => {
+  const items = await filled('shared', 2);
+  const shared = [{ match: undefined }, { match: null }, { words: ['red', 'oar'] }, { word: 'oar' }, { cursor: 7 }];
+  for (const options of [...shared, { window: '5m' }, { window: { from: 1, to: 2 } }]) {
+    assert.equal((await items.page({}, options)).documents.length, 2);
+    assert.equal(await items.count({}, options), 2);
+    let list;
+    const documents = await new Promise((show) => (list = items.live({}, show, options)));
+    await list.stop();
+    assert.equal(documents.length, 2);
+  }
+  await assert.rejects(items.page({}, { match: 'oar', words: 'some' }), /must be 'all', 'any' or 'typing'/);
+  await assert.rejects(items.count({}, { match: 'oar', word: 'any' }), /Did you mean words/);
+  for (const match of [undefined, null]) await assert.rejects(items.deleteAll({ n: 0 }, { match }), TypeError);
+  await assert.rejects(items.first(undefined), TypeError);
+});
+
+test('tx.deleteAll() takes its limit in each form of a whole number', async () => {
+  const db = new Coracle(cluster.leader.url);
+  const items = await filled('limits', 7, db);
+  for (const limit of [2, '2', 2n, '0']) {
+    assert.equal(await db.transaction((tx) => tx.deleteAll(items, { n: { gte: 0 } }, { limit })), Number(limit));
+  }
+  assert.equal(await items.count(), 1);
 });

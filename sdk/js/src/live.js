@@ -18,12 +18,17 @@ import { Watch } from './watch.js';
 
 const LIVE_OPTIONS = optionsOf('live()', { ...SEARCH, ...NO_EXPAND, fields: FIELDS, window: ANY, onError: FUNCTION });
 const WINDOW = optionsOf("live()'s window", { ...SORTING, limit: POSITIVE }, 'It takes sort, collation and limit.');
+const RANGE_OPTIONS = ['sort', 'collation', 'limit', 'offset'];
 
 let hasWarnedOfWindow = false;
 
+/** Any other `window` in shared options, such as a span of time, belongs to the program. @param {any} window */
+const isListWindow = (window) => !Array.isArray(window) && RANGE_OPTIONS.some((name) => name in Object(window));
+
 /** These options are no error, since one object may serve list() and live(). @param {any} options */
 function warnOfIgnored(options) {
-  const ignored = ['sort', 'collation', 'limit', 'offset'].filter((name) => options[name]);
+  const ignored = RANGE_OPTIONS.filter((name) => options[name]);
+  if (options.window && !isListWindow(options.window)) ignored.push('this window');
   if (ignored.length === 0 || hasWarnedOfWindow) return;
   hasWarnedOfWindow = true;
   console.warn(`coracle: live() ignores ${ignored.join(' and ')}. Write { window: { sort, limit } }.`);
@@ -31,7 +36,7 @@ function warnOfIgnored(options) {
 
 /** @param {string} collection @param {unknown} filter @param {api.LiveOptions<any>} options */
 function windowQuery(collection, filter, { window, fields, q, search }) {
-  if (!window) return undefined;
+  if (!isListWindow(window)) return undefined;
   const { sort, collation, limit } = checkOptions(WINDOW, window);
   const wanted = listQuery('list', collection, filter, { sort, collation, limit, q, search });
   return { ...wanted, parameters: { ...wanted.parameters, fields: fields && `${fields},id`, with: 'revision' } };

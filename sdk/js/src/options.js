@@ -75,9 +75,9 @@ export const SORTING = { sort: ORDER, collation: COLLATION };
 /** Nodes may stem words differently, so nothing that they must agree on takes `match`. */
 export const NO_MATCH = 'Only reads outside transactions take match. Use q, or list the matches and pass their ids';
 export const SEARCH = { q: orNull(TEXT), search: FIELDS, match: refused(NO_MATCH) };
-export const RANKED_SEARCH = {
-  ...SEARCH,
-  match: orNull(TEXT),
+export const RANKED_SEARCH = { ...SEARCH, match: orNull(TEXT) };
+/** These are checked only beside `match`. Without it, `words` in shared options belongs to the program. */
+export const MATCHING = {
   words: orNull({ takes: "'all', 'any' or 'typing'", test: (value) => ['all', 'any', 'typing'].includes(value) }),
 };
 export const NO_EXPAND = { expand: refused('Only documents from get(), list() and page() can be expanded') };
@@ -155,6 +155,10 @@ export function optionsOf(call, kinds, advice) {
   return { call, kinds: new Map(Object.entries({ ...kinds, signal: SIGNAL })), advice };
 }
 
+/** A list takes a `match` of null as none, so calls that share its options do too.
+ *  @param {string} name @param {unknown} value */
+const isLeftOut = (name, value) => value === undefined || (value === null && name === 'match');
+
 /** Returns the options, unless one has a wrong value or seems to be misspelt.
  *  @template {object} O @param {Signature} signature @param {O | undefined} options @returns {Partial<O>} */
 export function checkOptions(signature, options) {
@@ -170,7 +174,7 @@ export function checkOptions(signature, options) {
     const value = options[name];
     if (kind) {
       // With `advice`, a refused option that is undefined may be an unset variable that should have narrowed a delete.
-      const isChecked = value !== undefined || (advice && kind.test === never);
+      const isChecked = !isLeftOut(name, value) || (advice && kind.test === never);
       if (isChecked && !kind.test(value)) check(`The option ${name} of ${call}`, kind, value);
     } else if (advice) {
       // An unknown name without a value may be the field of a filter.

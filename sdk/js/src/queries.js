@@ -4,8 +4,8 @@ import { BUCKETS, encodeBuckets, withPeriodName } from './buckets.js';
 import { isGiven, nameOf, searchParameters } from './encode.js';
 import { encodeFilter } from './filter.js';
 import {
-  ANY, COUNT, FIELDS, FLAG, NO_EXPAND, POSITIVE, RANKED_SEARCH, SORTING, checkOptions, isOn, isPlainObject, optionsOf,
-  orNull, refused,
+  ANY, COUNT, FIELDS, FLAG, MATCHING, NO_EXPAND, POSITIVE, RANKED_SEARCH, SORTING, checkOptions, isOn, isPlainObject,
+  optionsOf, orNull, refused,
 } from './options.js';
 
 /** @import * as api from '../coracle.js' */
@@ -34,6 +34,7 @@ const TOTALS = { sum: FIELDS, min: FIELDS, max: FIELDS, avg: FIELDS };
 const LISTING = { ...RANGE, fields: FIELDS, expand: EXPAND, withScore: FLAG };
 const NO_SCORES = { withScore: refused('Only list() and page() return scores') };
 const DEFAULT_LIMITS = { list: Infinity, page: 100, paginate: 100, first: 1 };
+const WITH_MATCH = optionsOf('a search with match', MATCHING);
 export const READ_CALLS = {
   get: optionsOf('get()', { expand: EXPAND }),
   getMany: optionsOf('getMany()', {}, 'It returns whole documents. list({ id: { in: ids } }) takes more options.'),
@@ -63,9 +64,11 @@ export function encodeExpand(expand) {
 
 /** An empty search box finds everything. The result then still has the key `match`, by which a transaction refuses it.
  *  @param {api.RankedSearch<any>} options */
-function textParameters({ q, search, match, words }) {
+function textParameters(options) {
+  const { q, search, match } = options;
   const unranked = searchParameters(q, search);
   if (typeof match !== 'string') return unranked;
+  const { words } = checkOptions(WITH_MATCH, options);
   return match.trim() ? { ...unranked, match, words } : { ...unranked, match: undefined };
 }
 
@@ -88,10 +91,11 @@ export function listQuery(call, collection, filter, given) {
   };
 }
 
-/** @param {unknown} collection @param {unknown} filter @param {api.RankedSearch<any> & api.Abortable} [options] */
-export function countQuery(collection, filter, options) {
-  const { q, search, match, words, signal } = checkOptions(READ_CALLS.count, options);
-  return listQuery('page', collection, filter, { limit: 0, fields: 'id', q, search, match, words, signal });
+/** @param {unknown} collection @param {unknown} filter @param {api.RankedSearch<any> & api.Abortable} [given] */
+export function countQuery(collection, filter, given) {
+  const options = checkOptions(READ_CALLS.count, given);
+  const wanted = listQuery('page', collection, filter, { limit: 0, fields: 'id', signal: options.signal });
+  return { ...wanted, parameters: { ...wanted.parameters, ...textParameters(options) } };
 }
 
 /** @param {unknown} collection @param {unknown} filter @param {api.GroupOptions<any>} given @returns {Query} */

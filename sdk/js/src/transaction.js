@@ -185,7 +185,8 @@ export class Transaction {
     const patch = call === 'patchAll' ? encodePatch(changes) : undefined;
     const [body, isDotted] = patch ? [copyAsJson(patch), hasDottedName(changes, patch)] : [];
     const parameters = { ...matches.parameters, fields: isDotted ? undefined : 'id', count: false, guard: true };
-    const wanted = { ...matches, parameters, limit: Math.min(limit === 'all' ? Infinity : limit, WRITES_MAX + 1) };
+    const most = limit === 'all' ? Infinity : Number(limit);
+    const wanted = { ...matches, parameters, limit: Math.min(most, WRITES_MAX + 1) };
     /** @type {any} */
     const documents = await this.#read(wanted, 'documents').catch((error) => {
       throw String(error).includes('unknown field "guard"') ? tooOld(`tx.${call}()`, error, '0.4.0') : error;

@@ -72,10 +72,11 @@ def test_cursors(connect, cluster, name):
     assert fail("paginate", {}, offset=1)["error"] == fail("paginate", {}, limit=0)["error"] == "misuse"
 
 
-def test_a_window_follows_its_order(connect, cluster, name):
+def test_a_window_follows_its_order(connect, cluster, name, language):
     fill(cluster.leader, name, [{"id": id, "n": n, "text": id} for n, id in enumerate("abcd")])
     call, _ = methods_of(client := connect(), name)
-    for wrong in ({"limit": 0}, {"offset": 1}, 10):
+    numbers = [10] if language == "python" else []  # JavaScript warns, since its calls may share their options.
+    for wrong in ({"limit": 0}, {"offset": 1}, *numbers):
         assert client.begin("live", name, {}, window=wrong).error()["error"] == "misuse"
     live = connect().begin("live", name, {"n": {"gte": 0}}, window={"sort": "-n", "limit": 2}, fields=["n", "id"])
     assert live.event()["shown"] == [{"id": "d", "n": 3}, {"id": "c", "n": 2}]
