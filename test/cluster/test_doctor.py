@@ -219,7 +219,7 @@ def test_what_the_unit_allows(service):
 
 def test_variables_that_a_node_refuses_or_ignores(host):
     """Also those of options that the doctor does not have."""
-    host.check_wrong("settings", "CORACLE_MAX_DATA_BYTES=1G is not a number", CORACLE_MAX_DATA_BYTES="1G")
+    host.check_wrong("settings", "CORACLE_MAX_DATA_BYTES=1X is not a size", CORACLE_MAX_DATA_BYTES="1X")
     host.check_wrong("settings", "--heartbeat-ms 900 must be less than", CORACLE_HEARTBEAT_MS="900")
     code, found = host.examine(CORACLE_DATADIR="/srv")
     assert (code, found["settings"][0]) == (0, "look") and "did you mean CORACLE_DATA_DIR?" in found["settings"][1]

@@ -344,10 +344,10 @@ TEST(a_scan_gives_way_after_a_short_request) {
   import(w, 3000, 2000);
   talk_open(&t, w, 0);
   assert_int_equal(world_status(w, 0, "GET", "/v1/collections/c/d000001", NULL), 200);
-  say(&t, "GET /v1/collections/c?y:exists=true HTTP/1.1\r\nHost: x\r\n\r\n");
+  say(&t, "GET /v1/collections/c?y:exists=false&limit=1 HTTP/1.1\r\nHost: x\r\n\r\n");
   assert_in_range(answer_all(w, &t, 1, 1), SLICE_UNITS, 3 * SLICE_UNITS);
   talk_open(&t, w, 0);
-  say(&t, "GET /v1/collections/c?y:exists=true HTTP/1.1\r\nHost: x\r\n\r\n");
+  say(&t, "GET /v1/collections/c?y:exists=false&limit=1 HTTP/1.1\r\nHost: x\r\n\r\n");
   assert_true(answer_all(w, &t, 1, 1) >= NODE_TURN_UNITS);
   world_free(w);
 }
