@@ -43,8 +43,8 @@ test('a leader dies that had served the page', { timeout: LIMIT_MS }, async (t) 
     .waitFor();
 
   // The page is whole without the node that served it.
-  await page.getByLabel('Name of a collection').fill('after');
-  await press(page, 'Open');
+  await page.getByLabel('New collection').fill('after');
+  await press(page, 'Add the collection');
   await press(page, 'New');
   await editor(page).fill('{"id": "a", "n": 0.10}');
   await press(page, 'Create');

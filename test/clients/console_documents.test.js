@@ -28,13 +28,13 @@ test('conditions, a search, an order and pages', { timeout: LIMIT_MS }, async (t
   const page = await open(t, cluster.leader.url);
   await page.getByRole('link', { name: 'things 120' }).click();
   await shows(page, ids(0, 49));
-  await page.getByRole('link', { name: 'Next' }).click();
+  await page.getByRole('link', { name: 'Next' }).first().click();
   await shows(page, ids(50, 99));
-  await page.getByRole('link', { name: 'Next' }).press('Enter');
+  await page.getByRole('link', { name: 'Next' }).first().press('Enter');
   await shows(page, ids(100, 119));
   await page.reload();
   await shows(page, ids(100, 119));
-  await page.getByRole('link', { name: 'Previous' }).click();
+  await page.getByRole('link', { name: 'Previous' }).first().click();
   await shows(page, ids(50, 99));
 
   for (const order of ['ascending', 'descending']) {
@@ -131,7 +131,7 @@ test('finding one document, and its nested fields', { timeout: LIMIT_MS }, async
   await shows(page, ['7', '007', 'a, "b"']);
   await press(page, 'Reset');
   await row(page, '7').getByText('Kiel').waitFor();
-  assert.equal(await page.evaluate(() => localStorage.length), 0);
+  assert.deepEqual(await page.evaluate(() => Object.keys(localStorage)), ['sort orders']);
 
   // Selecting a word, or the row, opens nothing. Else the dialog would cover the row, and the next step would fail.
   const { x, y, width, height } = await row(page, '7').getByText('Kiel').boundingBox();
@@ -246,11 +246,11 @@ test('a million documents', { timeout: 2 * LIMIT_MS }, async (t) => {
     if (response.url().includes('/collections/many')) bytes += (await response.body().catch(() => '')).length;
   });
   await page.getByRole('link', { name: 'many 1,000,000' }).click();
-  await page.getByText('1 to 50').waitFor();
-  await page.getByRole('link', { name: 'Next' }).click();
-  await page.getByText('51 to 100').waitFor();
+  await see(page, '1 to 50');
+  await page.getByRole('link', { name: 'Next' }).first().click();
+  await see(page, '51 to 100');
   await page.goto(`${cluster.leader.url}/#/c/many?offset=999950`);
-  await page.getByText('999,951 to 1,000,000').waitFor();
+  await see(page, '999,951 to 1,000,000');
   await page.goto(`${cluster.leader.url}/#/c/many?sort=-n`);
   await shows(
     page,

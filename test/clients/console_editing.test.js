@@ -17,8 +17,8 @@ const openItem = (page, id) => page.getByRole('link', { name: id, exact: true })
 
 test('a document is made, changed, deleted and put back', { timeout: LIMIT_MS }, async (t) => {
   const page = await open(t, cluster.followers[0].url);
-  await type(page, 'Name of a collection', 'items');
-  await press(page, 'Open');
+  await type(page, 'New collection', 'items');
+  await press(page, 'Add the collection');
   await press(page, 'New');
   await editor(page).fill('{\n  "id": "oar",\n  "price": 12.50,\n}');
   await page.getByText('Remove the trailing comma').waitFor();

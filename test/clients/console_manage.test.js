@@ -100,9 +100,9 @@ for (const [by, colorScheme] of Object.entries({ mouse: 'light', keyboard: 'dark
     await examine(page, 'tokens');
     assert.deepEqual([await isValid(''), await isValid(token)], [false, true]);
     assert.ok(![await page.content(), page.url(), ...urls].some((text) => text.includes(token)));
-    await field('Name of a collection').focus();
+    await field('New collection').focus();
     await page.keyboard.press('Control+v');
-    assert.equal(await field('Name of a collection').inputValue(), token);
+    assert.equal(await field('New collection').inputValue(), token);
   });
 
   test(`making, limiting, renewing and removing a token, by ${by}`, { timeout: LIMIT_MS }, async (t) => {

@@ -100,13 +100,13 @@ test('ids sort as numbers, and chosen rows stay chosen from page to page', OPTIO
   await page.keyboard.press('Shift+ArrowDown');
   await button(page, 'Delete 13 chosen').waitFor();
   for (const first of [51, 101, 151]) {
-    await page.getByRole('link', { name: 'Next' }).click();
+    await page.getByRole('link', { name: 'Next' }).first().click();
     await shows(page, range(first, Math.min(160, first + 49)));
     await label(page, 'Choose all rows of this page').check();
   }
   await send('DELETE', 'numbers/10'); // on another page
   await button(page, 'Delete 122 chosen').waitFor();
-  await page.getByRole('link', { name: 'First' }).click();
+  await page.getByRole('link', { name: 'First' }).first().click();
   await box(page, 22).click();
   await box(page, 30).click({ modifiers: ['Shift'] });
   await send('PATCH', 'numbers/11', { status: 'saved' });
@@ -134,10 +134,10 @@ test('conditions on null and case, and the caseless order', OPTIONS, async (t) =
   await fillWith(cluster.leader, 'names', names.length, (id) => ({ id, name: names[id - 1] }));
   const page = await view(t, 'names');
   await shows(page, range(1, 6));
-  assert.equal(await button(page, 'Sort in any case').count(), 0);
+  assert.equal(await button(page, 'Ignore case when sorting').count(), 0);
   await press(page, 'name');
   await shows(page, ['5', '2', '3', '4', '1', '6']);
-  await press(page, 'Sort in any case');
+  await press(page, 'Ignore case when sorting');
   await shows(page, ['5', '4', '1', '2', '3', '6']);
   await press(page, 'name');
   await shows(page, ['3', '1', '2', '4', '5', '6']);
@@ -150,8 +150,8 @@ test('conditions on null and case, and the caseless order', OPTIONS, async (t) =
   for (const [words, value, ids] of [
     ['is null or missing', '', ['5', '6']],
     ['has a value', '', range(1, 4)],
-    ['is, in any case,', 'BEA', ['1', '2']],
-    ['is, in any case, any of', 'ADAM, cy', ['3', '4']],
+    ['is, ignoring case,', 'BEA', ['1', '2']],
+    ['is, ignoring case, any of', 'ADAM, cy', ['3', '4']],
   ]) {
     await type(page, 'Field', 'name');
     await label(page, 'Operator').selectOption({ label: words });

@@ -4,7 +4,8 @@
 // reached, and it may even continue. So the console uses it only for edits that do no harm when they are repeated.
 //
 // Chosen rows, and edits such as an increment, go in transactions. Each write is conditional on a revision, and each
-// transaction has an idempotency key. So every document is changed once, whichever node dies.
+// transaction has an idempotency key. So every document is changed once, whichever node dies. The matches of a ranked
+// search go in transactions too, because a change by filter refuses `match`.
 
 import { curl } from './curl.js';
 import { valueAt } from './fields.js';
@@ -12,6 +13,7 @@ import { askList, filterFor, rowsOf } from './list.js';
 import { here } from './nodes.js';
 import { ask, newKey, pathOf, Problem, write } from './request.js';
 import { queryText } from './route.js';
+import { hasMatch } from './search.js';
 
 const OPERATIONS_MAX = 128; // of a transaction
 const LISTED_MAX = 1000; // documents of a page
@@ -78,7 +80,8 @@ export class Transactions {
   constructor(collection, { rows = [], filters }, limit, edit, changeId) {
     this.headers = preferences(changeId);
     this.collection = collection;
-    this.filters = filters;
+    /** @type {Pairs | undefined} */
+    this.filters = filters && edit.needs ? [...filters, [`${edit.needs}:exists`, 'true']] : filters;
     this.limit = limit;
     this.edit = edit;
     this.queue = concerned(rows, edit);
@@ -114,10 +117,20 @@ export class Transactions {
       this.queue = (await this.list([filterFor(this.contested.slice(0, 1))])).rows;
       return void this.contested.shift();
     }
+    if (this.filters && hasMatch(this.filters)) return this.queueAll(this.filters);
     const { rows, next } = await this.list(this.after ? [['after', this.after]] : []);
     this.queue = rows;
     this.after = next ? rows.at(-1)?.id : undefined;
     return undefined;
+  }
+
+  /** Lists all matches at one moment. A change moves a document in the ranking, so pages could have it twice.
+   * @param {Pairs} filters */
+  async queueAll(filters) {
+    const headers = { Accept: 'application/x-ndjson' };
+    const { text } = await askList(this.collection, [...filters, ['fields', 'id'], ['with', 'revision']], { headers });
+    this.queue = rowsOf(`[${text.trim().replaceAll('\n', ',')}]`);
+    this.after = undefined;
   }
 
   /** @param {Pairs} more */

@@ -10,6 +10,7 @@ import { button, fill, make, say, set } from './dom.js';
 import { count } from './list.js';
 import { PatchForm } from './patch_form.js';
 import { mayHaveHappened, messageOf, newKey, Problem } from './request.js';
+import { hasMatch } from './search.js';
 import { lastRevision, revisionBefore, tellUndo } from './undo_line.js';
 import { written } from './written.js';
 
@@ -125,7 +126,7 @@ export class ChangeDialog {
     let line = '';
     try {
       if (target.rows) line = curlForRows(collection, target.rows, this.edit());
-      else if (n) line = curlByFilter(collection, this.filters, n, this.edit());
+      else if (n && !hasMatch(this.filters)) line = curlByFilter(collection, this.filters, n, this.edit());
     } catch {
       // The form is incomplete, which preview() says.
     }
@@ -162,7 +163,8 @@ export class ChangeDialog {
     }
     this.excess = Math.max(0, this.count - seen);
     this.count = seen;
-    return edit.isRepeatable ? this.runByFilter(edit, seen, revision) : this.runTransactions(edit, seen);
+    if (edit.isRepeatable && !hasMatch(this.filters)) return this.runByFilter(edit, seen, revision);
+    return this.runTransactions(edit, seen);
   }
 
   /** @param {number | undefined} before the revision before a request's first write, if it is known */

@@ -5,20 +5,22 @@ import { Advice } from './advice.js';
 import { ChangeDialog } from './change_dialog.js';
 import { clusterId } from './cluster.js';
 import { countOf, documents, onCounts } from './collections.js';
-import { ColumnChooser, listOf, rememberedColumns, TTL } from './columns.js';
+import { ColumnChooser, listOf, TTL } from './columns.js';
 import { conditionOf, fitted, pairOf } from './conditions.js';
 import { button, fill, make, say, set } from './dom.js';
 import { follow, publish } from './feed.js';
 import { Fields } from './fields.js';
 import { Filters, toggleFor } from './filters.js';
 import { openIndexes } from './indexes.js';
-import { count, load, withFound } from './list.js';
+import { askRows, changedRow, count, filterFor, firstForFilter, load, ROWS, withFound } from './list.js';
 import { couldShow, showPages } from './pages.js';
 import { Refresher } from './refresher.js';
+import { remember, withRemembered } from './remembered.js';
 import { isRefusal, messageOf, needsNewerNode, pathOf, pause, Problem } from './request.js';
 import { may, onRights } from './rights.js';
 import { conditionsOf, go, hashOf, queryText, rowsKey, sorted, valueOf, withValue } from './route.js';
 import { SchemaDialog } from './schema.js';
+import { hasMatch, withoutMatch } from './search.js';
 import { Selection } from './selection.js';
 import { Summary } from './summary.js';
 import { DocumentTable } from './table.js';
@@ -41,6 +43,9 @@ export class CollectionView {
     /** The rowsKey() of that page. @type {string | undefined} */
     this.shown = undefined;
     this.unseen = 0;
+    this.wasOpened = false;
+    /** Changes of documents that a ranked search may or may not find, by id. @type {Map<string, Change>} */
+    this.unchecked = new Map();
     /** @type {Route} */
     this.route = { collection: name, query: [] };
     this.fields = new Fields(name);
@@ -55,9 +60,13 @@ export class CollectionView {
     this.advice = new Advice(name);
     this.summary = new Summary(this.fields, goTo);
     const inAddress = (/** @type {string} */ parameter) => valueOf(this.route.query, parameter);
-    const sort = (/** @type {string} */ order) => goTo(sorted(this.route.query, order, inAddress('collation')));
-    const flipCase = () => goTo(sorted(this.route.query, inAddress('sort'), inAddress('collation') ? '' : 'caseless'));
-    this.caseless = button('Sort in any case', flipCase, { class: 'toggle' });
+    const sort = (/** @type {string | undefined} */ order, collation = inAddress('collation')) => {
+      remember(name, 'sort', order);
+      remember(name, 'collation', order && collation);
+      goTo(sorted(this.route.query, order, collation));
+    };
+    const flipCase = () => sort(inAddress('sort'), inAddress('collation') ? '' : 'caseless');
+    this.caseless = button('Ignore case when sorting', flipCase, { class: 'toggle' });
     this.table = new DocumentTable(this.fields, this.selection, sort, (id) => hashOf({ ...this.route, id }));
     this.buttons = {
       create: button('New', acts.create, { class: 'main' }),
@@ -70,17 +79,19 @@ export class CollectionView {
     this.filters.toggles.append(this.summary.toggle, toggleFor('Columns', this.chooser.element), this.caseless);
 
     this.total = make('p', { class: 'total', role: 'status' });
-    this.tools = make('div', { class: 'tools' }, this.bar.element, this.advice.element);
+    // The keyboard reaches the links above the table without passing every row.
+    this.pages = ['above', 'below'].map((side) => make('nav', { class: 'pages', 'aria-label': `Pages, ${side}` }));
+    this.tools = make('div', { class: 'tools' }, this.bar.element, this.advice.element, this.pages[0]);
     const region = { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': 'The documents' };
     this.scroll = make('div', region, this.table.element);
     this.message = make('p', { class: 'message' });
     this.news = button('', () => this.reload(), { class: 'news', hidden: true });
-    this.pages = make('nav', { class: 'pages', 'aria-label': 'Pages' });
     const back = make('a', { href: '#/', class: 'back' }, 'Collections');
     const actions = make('div', { class: 'actions' }, ...Object.values(this.buttons));
     const head = make('header', {}, back, make('h1', { title: name }, name), this.total, actions);
     const above = [head, this.filters.element, this.chooser.element, this.summary.element, this.tools, this.message];
-    this.element = make('section', { class: 'collection', tabindex: -1 }, ...above, this.scroll, this.news, this.pages);
+    const below = [this.news, this.pages[1]];
+    this.element = make('section', { class: 'collection', tabindex: -1 }, ...above, this.scroll, ...below);
     onCounts(() => this.showTotal(), this.closing.signal);
     onRights(() => this.showActions(), this.closing.signal);
     this.table.countDown(name, this.closing.signal);
@@ -97,7 +108,7 @@ export class CollectionView {
     return withFound(conditionsOf(this.route.query), this.page?.found);
   }
 
-  /** Only the loaded list tells whether a search is an id, so an action on its matches waits. A second click replaces
+  /** Only the loaded list tells how a search is sent, so an action on its matches waits. A second click replaces
    * the first, and another list cancels it. @param {() => void} act */
   afterSearch(act) {
     if (!valueOf(this.route.query, 'q') || this.shown === rowsKey(this.route.query)) act();
@@ -131,10 +142,13 @@ export class CollectionView {
 
   /** @param {Route} route */
   show(route) {
-    // Remembered columns go into the address, so that it shows the same to others.
-    const columns = valueOf(route.query, 'columns') ? '' : rememberedColumns(this.name);
-    if (columns) {
-      go({ ...route, query: withValue(route.query, 'columns', columns) }, true);
+    // Remembered choices go into the address, so that it shows the same to others. The order is added only when the
+    // collection is opened, so that Back and a shared link lead to the rows that they had.
+    const parameters = !this.wasOpened && route.query.length === 0 ? ['sort', 'collation', 'columns'] : ['columns'];
+    const query = parameters.reduce((pairs, name) => withRemembered(this.name, pairs, name), route.query);
+    this.wasOpened = true;
+    if (query !== route.query) {
+      go({ ...route, query }, true);
       return;
     }
     const before = this.route.query;
@@ -153,6 +167,7 @@ export class CollectionView {
   async reload() {
     this.loading.abort();
     this.loading = new AbortController();
+    this.unchecked.clear();
     const { signal } = this.loading;
     const { query } = this.route;
     set(this.scroll, { 'aria-busy': true });
@@ -165,7 +180,7 @@ export class CollectionView {
       if (page.total === undefined) this.counter.request(signal);
       this.fitFilters(signal);
       const since = `${await clusterId()}-${page.revision}`;
-      const filters = conditionsOf(page.query);
+      const filters = withoutMatch(conditionsOf(page.query));
       await follow([['collection', this.name], ...filters], since, signal, (change) => this.take(change));
     } catch (error) {
       if (signal.aborted) return;
@@ -219,7 +234,7 @@ export class CollectionView {
     this.advice.showOrder(page);
     if (page.rows.length > 0) this.say('');
     else if (page.offset > 0) this.say('This page of the list has no documents any more.');
-    else if (!page.found && /^[-\d.,\s]+$/.test(valueOf(query, 'q') ?? '')) this.say(NO_NUMBER);
+    else if (!page.found?.isId && /^[-\d.,\s]+$/.test(valueOf(query, 'q') ?? '')) this.say(NO_NUMBER);
     else if (this.conditions.length > 0) this.say('No document matches the filters.');
     else this.say(`This collection has no documents.${may('write', this.name) ? ' Add one with New or Import.' : ''}`);
   }
@@ -230,7 +245,7 @@ export class CollectionView {
     this.table.show(page, query);
     this.chooser.show(this.table.columns, valueOf(query, 'columns') !== undefined);
     this.summary.show(query, this.conditions);
-    if (this.page) showPages(this.pages, this.page, this.route);
+    if (this.page) for (const links of this.pages) showPages(links, this.page, this.route);
     this.showCurl();
   }
 
@@ -251,8 +266,9 @@ export class CollectionView {
     this.buttons.drop.hidden = !mayWrite || isFiltered; // it would also take the documents that are not shown
     this.advice.offer.hidden = !mayWrite;
     this.table.element.classList.toggle('choosable', mayWrite);
-    this.bar.element.hidden = !mayWrite || !this.page || this.scroll.hidden;
-    this.bar.show(isFiltered ? this.matches : (countOf(this.name) || this.matches), isFiltered);
+    const total = isFiltered ? this.matches : countOf(this.name) || this.matches;
+    this.bar.element.hidden = !mayWrite || !this.page || this.scroll.hidden || total === 0;
+    this.bar.show(total, isFiltered);
   }
 
   /** @param {'change' | 'delete'} action @param {boolean} isForAll */
@@ -277,20 +293,52 @@ export class CollectionView {
   take(change) {
     publish(change);
     this.summary.outdate();
-    if (change.reset || (change.document && this.page?.rows.length === 0)) {
+    if (change.dropped) this.selection.reset();
+    if (change.reset || change.dropped) {
       this.reload();
       return false;
     }
-    if (this.conditions.length > 0) this.counter.request(this.loading.signal);
-    if (this.table.take(change) || !this.page || !couldShow(this.page, change.id ?? '')) return true;
+    const { id = '' } = change;
+    const { signal } = this.loading;
+    this.unchecked.delete(id);
+    if (!change.document || !hasMatch(this.conditions)) this.showChange(change);
+    else if (this.unchecked.size < ROWS || this.table.shown.has(id)) this.unchecked.set(id, change);
+    else this.countUnseen();
+    if (this.conditions.length > 0 || change.deleted) this.counter.request(signal);
+    return !signal.aborted;
+  }
+
+  /** @param {Change} change */
+  showChange(change) {
+    if (change.document && this.page?.rows.length === 0) this.reload();
+    else if (!this.table.take(change) && this.page && couldShow(this.page, change.id ?? '')) this.countUnseen();
+  }
+
+  countUnseen() {
     this.unseen++;
     say(this.news, `Show ${written(this.unseen)} more ${this.unseen === 1 ? 'change' : 'changes'}`);
     this.news.hidden = false;
-    return true;
+  }
+
+  /** /v1/changes refuses `match`, so a list tells which of the changed documents match. @param {AbortSignal} signal */
+  async checkMatches(signal) {
+    const rest = Array.from(this.unchecked.values(), changedRow);
+    while (rest.length > 0) {
+      const asked = rest.splice(0, firstForFilter(rest).length);
+      const request = { signal, isQuiet: true };
+      const { rows } = await askRows(this.name, [...this.conditions, filterFor(asked), ['fields', 'id']], request);
+      for (const { id, revision } of asked) {
+        const change = this.unchecked.get(id);
+        if (change?.revision !== revision) continue; // it has changed again, or the list is another one
+        this.unchecked.delete(id);
+        this.showChange(rows.some((row) => row.id === id) ? change : { id, revision, left: true });
+      }
+    }
   }
 
   /** @param {AbortSignal} signal */
   async recount(signal) {
+    await this.checkMatches(signal);
     const { total, cost } = await count(this.name, this.conditions, { signal, isQuiet: true });
     this.matches = total;
     this.showTotal();

@@ -2,6 +2,7 @@
 
 import { button, byId, fill, make, say, set } from './dom.js';
 import { askText, isRefusal, nextOf, rest } from './request.js';
+import { may, onRights } from './rights.js';
 import { go, hashOf, route } from './route.js';
 import { counted, written } from './written.js';
 
@@ -24,6 +25,8 @@ export const documents = (n) => counted(n, 'document');
 
 /** How many documents a collection has; undefined before that is known. @param {string} name */
 export const countOf = (name) => known && (known.find((other) => other.name === name)?.count ?? 0);
+
+export const collectionNames = () => (known ?? []).map(({ name }) => name);
 
 /** @param {() => void} listener @param {AbortSignal} signal */
 export const onCounts = (listener, signal) => news.addEventListener('counts', listener, { signal });
@@ -104,6 +107,7 @@ export async function watchCollections() {
     go({ collection: String(new FormData(form).get('name')), query: [] });
     form.reset();
   });
+  onRights(() => (form.hidden = !may('write')));
   for (;;) {
     const problem = document.hidden ? undefined : await load().catch((error) => error);
     if (isRefusal(problem)) refuse(problem.message); // of anything else the head of the page tells

@@ -3,6 +3,7 @@
 
 import { button, make, renew } from './dom.js';
 import { itemOf, itemsOf, pathTo, stepsOf, unquoted, valueAt } from './fields.js';
+import { remember } from './remembered.js';
 import { counted, SECOND, spanOf } from './written.js';
 
 const COLUMNS_MAX = 11; // beside the id; all other fields are counted in the last column
@@ -52,25 +53,6 @@ export function columnsOf(rows, chosen) {
   const kept = new Set(often.map(([name]) => name));
   const paths = unfolded(rows, [...times.keys()].filter((name) => kept.has(name)).map((name) => pathTo(name)));
   return rows.some(({ expires }) => expires) ? [TTL, ...paths] : paths;
-}
-
-/** Returns the columns that were last chosen for a collection in this browser, or ''. @param {string} collection */
-export function rememberedColumns(collection) {
-  try {
-    return localStorage.getItem(`columns ${collection}`) ?? '';
-  } catch {
-    return '';
-  }
-}
-
-/** @param {string} collection @param {string} list '' forgets them */
-function remember(collection, list) {
-  try {
-    localStorage.removeItem(`columns ${collection}`);
-    if (list) localStorage.setItem(`columns ${collection}`, list);
-  } catch {
-    // The browser keeps nothing for this page. The address still has the columns.
-  }
 }
 
 /** @param {Row[]} rows @param {string} path */
@@ -146,7 +128,7 @@ export class ColumnChooser {
 
   /** @param {string} list */
   choose(list) {
-    remember(this.fields.collection, list);
+    remember(this.fields.collection, 'columns', list);
     this.onChoice(list);
   }
 

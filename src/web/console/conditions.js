@@ -13,8 +13,8 @@ const OPERATORS = [
   ['ne', 'is not', 'string number boolean date'],
   ['in', 'is any of', 'string number'],
   ['notIn', 'is none of', 'string number'],
-  ['eqCaseless', 'is, in any case,', 'string'],
-  ['inCaseless', 'is, in any case, any of', 'string'],
+  ['eqCaseless', 'is, ignoring case,', 'string'],
+  ['inCaseless', 'is, ignoring case, any of', 'string'],
   ['lt', 'is before', 'date'],
   ['gte', 'is from', 'date'],
   ['lt', 'is less than', 'number string'],
@@ -81,6 +81,7 @@ export function operandFor(operator, typed) {
 /** @param {Pair} pair @param {import('./fields.js').Fields} fields */
 export function sentenceOf(pair, fields) {
   if (pair[0] === 'q') return `some text contains ${pair[1]}`;
+  if (pair[0] === 'match') return `the search finds ${pair[1]}`;
   const { path, operator, value } = conditionOf(pair);
   const steps = stepsOf(path);
   const array = steps.length > 1 && steps.at(-1) === '0' && pathTo(...steps.slice(0, -1));
@@ -96,6 +97,6 @@ export function sentenceOf(pair, fields) {
 /** Groups filters into those that must all match. The alternatives are one group. @param {Pairs} filters */
 export function clausesOf(filters) {
   const alternatives = filters.filter((pair) => conditionOf(pair).isAlternative);
-  const others = filters.filter((pair) => !alternatives.includes(pair)).map((pair) => [pair]);
+  const others = filters.filter((pair) => !alternatives.includes(pair) && pair[0] !== 'words').map((pair) => [pair]);
   return alternatives.length > 0 ? [...others, alternatives] : others;
 }

@@ -2,8 +2,8 @@
 
 import { asAlternative, clausesOf, conditionOf, fitted, pairOf, sentenceOf } from './conditions.js';
 import { operandFor, operatorsFor, takesList } from './conditions.js';
-import { button, fill, make, set } from './dom.js';
-import { changed, valueOf } from './route.js';
+import { button, fill, make, renew, set } from './dom.js';
+import { changed, sorted, valueOf } from './route.js';
 
 const TYPING_MS = 250;
 
@@ -79,9 +79,9 @@ export class Filters {
     if (words !== (valueOf(this.query, 'q') ?? '')) this.onQuery(changed(this.query, 'q', words), true);
   }
 
-  /** Says that the search was taken as an id. Words in quotes are no id, so they find the text. @param {Page} [page] */
+  /** Says how the search was understood. Words in quotes are no id, so they find the text. @param {Page} [page] */
   showFound(page) {
-    if (!page?.found) return fill(this.found);
+    if (!page?.found?.isId) return this.showSearched(page?.searched ?? []);
     const searchText = () => {
       this.search.value = page.found?.search.replace(/[^\s"]+/g, '"$&"') ?? '';
       this.search.focus();
@@ -90,6 +90,18 @@ export class Filters {
     const isLeftOut = page.rows.length === 0 && page.offset === 0;
     const text = isLeftOut ? 'A document has this id, but does not meet the conditions. ' : 'Found by its id. ';
     return fill(this.found, text, button('Search the text instead', searchText, { class: 'link' }));
+  }
+
+  /** @param {string[]} fields of the collection's declared search */
+  showSearched(fields) {
+    if (fields.length === 0) return fill(this.found);
+    const offer = (/** @type {string} */ text, /** @type {() => Pairs} */ query) =>
+      button(text, () => this.onQuery(query(), false), { class: 'link', 'data-key': 'search' });
+    if (valueOf(this.query, 'text'))
+      return renew(this.found, 'Searched in all text. ', offer('Use ranked search', () => changed(this.query, 'text')));
+    const all = offer('Search all text instead', () => changed(this.query, 'text', 'all'));
+    const rank = valueOf(this.query, 'sort') && offer('Show the best first', () => sorted(this.query, '', ''));
+    return renew(this.found, `Searched for words in ${fields.join(', ')}. `, all, rank && ' · ', rank);
   }
 
   get conditions() {
@@ -125,6 +137,10 @@ export class Filters {
       const blank = path ? this.value : this.field;
       blank.value = '';
       blank.reportValidity();
+      return;
+    }
+    if (this.fields.hasOnly(path, 'number') && !takesList(operator) && /^-?[\d.]+,[\d.,]+$/.test(value)) {
+      fill(this.found, `${value} is not a number. Write it like 1234.50.`);
       return;
     }
     const isAlternative = this.joint.value === 'or' && this.conditions.length > 0;

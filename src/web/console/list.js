@@ -4,12 +4,14 @@
 import { read } from './json.js';
 import { askText, isOldNode, nextOf, pathOf, Problem } from './request.js';
 import { conditionsOf, queryText, sorted, valueOf } from './route.js';
+import { searchedFields } from './search.js';
 import { SECOND } from './written.js';
 
 export const ROWS = 50;
 const SAMPLE_ROWS = 10;
 const SMALL_MAX = 20000; // documents; sorting so many by id costs no noticeable time
 const ID_LENGTH_MAX = 512;
+const FILTER_LENGTH_MAX = 600; // characters; escaped, they still fit into a URL
 const DIGITS = /^\d{1,30}$/;
 
 /** The `after` parameter of each page that was seen to follow another, by offset and list.
@@ -41,6 +43,9 @@ export function rowOf(value, revision) {
   return { id: id?.text ?? id?.source ?? '', revision, members };
 }
 
+/** @param {Change} change with a document */
+export const changedRow = ({ line = '', revision = 0 }) => rowOf(read(line, 1).members?.get('document'), revision);
+
 /** Reads a list that was requested `with` revisions. @param {string} text @returns {Row[]} */
 export const rowsOf = (text) =>
   (read(text, 3).items ?? []).map(({ members }) => {
@@ -51,6 +56,12 @@ export const rowsOf = (text) =>
 
 /** Returns the filter for exactly these documents. @param {Row[]} rows @returns {Pair} */
 export const filterFor = (rows) => ['id:in', rows.map(({ members }) => members.get('id')?.source).join(',')];
+
+/** Returns the first rows, as many as one filter can name. @param {Row[]} rows */
+export function firstForFilter(rows) {
+  let length = 0;
+  return rows.filter(({ id }, n) => (length += id.length) <= FILTER_LENGTH_MAX || n === 0);
+}
 
 /** Returns a few documents that match. @param {string} collection @param {Pairs} filters */
 export async function sample(collection, filters) {
@@ -127,19 +138,30 @@ function sortFor(sort, { kind, isSmall, index }) {
   return isSmall && !/^-?id$|,/.test(sort) ? `${sort},id` : sort;
 }
 
-/** Returns the query with the filter for an id in place of the search for it.
+/** Returns the query with the filters that are sent in place of its search.
  * @param {Pairs} query @param {Page['found']} found @returns {Pairs} */
 export const withFound = (query, found) =>
-  query.map((pair) => (found && pair[0] === 'q' && pair[1] === found.search ? found.filter : pair));
+  query.flatMap((pair) => (found && pair[0] === 'q' && pair[1] === found.search ? found.filters : [pair]));
 
-/** Loads a page. A search for exactly an id lists that document, and any other search looks in the text.
+/** Loads a page. A search for exactly an id lists that document. Any other search is ranked if the collection declares
+ * a search, and else looks in all text.
  * @param {string} collection @param {Pairs} address the query of the view @param {AbortSignal} signal
  * @returns {Promise<Page>} */
 export async function load(collection, address, signal) {
   const search = valueOf(address, 'q') ?? '';
-  const [order, filter] = await Promise.all([idOrderOf(collection, signal), findId(collection, search.trim(), signal)]);
-  const found = filter && { search, filter };
-  return { ...(await loadInOrder(collection, withFound(address, found), order, signal)), found };
+  const [order, id, searched] = await Promise.all([
+    idOrderOf(collection, signal),
+    findId(collection, search.trim(), signal),
+    search ? searchedFields(collection, signal) : [],
+  ]);
+  /** @type {Page['found']} */
+  let found;
+  if (id) found = { search, filters: [id], isId: true };
+  else if (searched.length > 0 && !valueOf(address, 'text')) {
+    found = { search, filters: [['match', search], ['words', 'typing']], isId: false };
+    if (!valueOf(address, 'sort')) order.kind = 'text'; // sorting numeric ids would replace the ranking
+  }
+  return { ...(await loadInOrder(collection, withFound(address, found), order, signal)), found, searched };
 }
 
 /** @param {string} collection @param {Pairs} address @param {IdOrder} order @param {AbortSignal} signal

@@ -3,6 +3,7 @@
 import { make, renew } from './dom.js';
 import { compareDigits, ROWS } from './list.js';
 import { changed, hashOf, valueOf } from './route.js';
+import { hasMatch } from './search.js';
 import { written } from './written.js';
 
 /** @param {HTMLElement} element @param {Page} page @param {Route} route */
@@ -25,7 +26,7 @@ export function showPages(element, { rows, offset, isLast }, { collection, query
 /** Whether a document that is new to the table may belong on this page. @param {Page} page @param {string} id */
 export function couldShow({ rows, offset, isLast, order, query }, id) {
   const sort = valueOf(query, 'sort');
-  if ((sort && sort !== 'id') || valueOf(query, 'collation')) return true;
+  if ((sort && sort !== 'id') || valueOf(query, 'collation') || hasMatch(query)) return true;
   const isByNumber = order.kind === 'numbers' ? sort === 'id' : order.kind === 'digits' && order.isSmall;
   /** @type {(a: string, b: string) => boolean} */
   const isBefore = (a, b) => (isByNumber ? compareDigits(a, b) < 0 : a < b);

@@ -1,7 +1,7 @@
 // The form that says how to change several documents. It makes a patch of what the user has entered.
 
 import { make, set } from './dom.js';
-import { pointerTo, stepsOf } from './fields.js';
+import { looksLikeJson, pointerTo, stepsOf } from './fields.js';
 import { suggest } from './filters.js';
 import { compact, read } from './json.js';
 
@@ -53,8 +53,8 @@ export class PatchForm {
     suggest(this.values, this.action.value === 'increment' ? [] : (this.fields.known.get(this.path)?.values ?? []));
   }
 
-  /** Reads the value as JSON. Other text is a string, and so is 123 in a field that has only strings.
-   * @returns {Value} */
+  /** Reads the value as JSON. Other text is a string, and so is 123 in a field that has only strings. In a field
+   * of numbers or booleans, such text is more likely a slip: 12,50 or True. @returns {Value} */
   readValue() {
     const typed = this.value.value.trim();
     if (!typed) throw new Error('Enter a value. The empty string is written "".');
@@ -64,7 +64,10 @@ export class PatchForm {
       return read(typed);
     } catch (error) {
       if (/^["[{]/.test(typed)) throw error;
-      return asString;
+      const seen = [...(this.fields.known.get(this.path)?.values ?? [])].filter((value) => value !== 'null');
+      if (seen.length === 0 || !seen.every(looksLikeJson) || this.fields.has(this.path, 'string')) return asString;
+      const wanted = /\d/.test(seen[0]) ? 'a number, such as 1234.50' : 'true or false';
+      throw new Error(`Enter ${wanted}. To store a string in this field, write ${asString.source}.`);
     }
   }
 

@@ -5,11 +5,12 @@
 //     #/c/items?price:lt=5&sort=-price          documents; the parameters are those of the API
 //     #/c/items?columns=id,price                with these columns
 //     #/c/items?group=kind&sum=price            with a summary
+//     #/c/items?q=oar&text=all                  searched in all text, although a search is declared
 //     #/c/items/ID?…                            and one of them, open
 
 /** A blank search is no filter. @param {[string, string]} pair */
 const isUsed = ([name, value]) =>
-  name === 'q' ? value.trim() !== '' : /^(sort|collation|offset|columns|group|sum)$|:/.test(name);
+  name === 'q' ? value.trim() !== '' : /^(sort|collation|offset|columns|group|sum|text)$|:/.test(name);
 
 /** Of a query, as people would write it. @param {string} text */
 const escaped = (text) => encodeURIComponent(text).replace(/%(3A|2C|2F)/g, decodeURIComponent);
@@ -39,7 +40,7 @@ export const sorted = (query, sort, collation) =>
   withValue(changed(query, 'sort', sort), 'collation', sort && collation);
 
 /** Those that make a list smaller. @param {Pairs} query */
-export const conditionsOf = (query) => query.filter(([name]) => name === 'q' || name.includes(':'));
+export const conditionsOf = (query) => query.filter(([name]) => /^(q|match|words)$|:/.test(name));
 
 /** @param {Route} route */
 export function hashOf({ collection, id, query }) {

@@ -30,8 +30,10 @@ interface Page {
   rows: Row[];
   /** The filters and the order that were sent. */
   query: Pairs;
-  /** The search, if it is the id of a document, and the filter that was sent in its place. */
-  found?: { search: string; filter: Pair };
+  /** The search, if it is an id or is ranked, and the filters that were sent in its place. */
+  found?: { search: string; filters: Pairs; isId: boolean };
+  /** The fields of the collection's declared search. They are asked for only if the list has a search. */
+  searched?: string[];
   order: IdOrder;
   /** The offset of its first row. */
   offset: number;

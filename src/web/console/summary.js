@@ -10,6 +10,7 @@ import { here } from './nodes.js';
 import { Refresher } from './refresher.js';
 import { messageOf, pathOf, Problem } from './request.js';
 import { conditionsOf, queryText, withValue } from './route.js';
+import { asInAddress } from './search.js';
 import { written } from './written.js';
 
 const DAY = 10; // characters of an ISO 8601 time
@@ -166,7 +167,7 @@ export class Summary {
     try {
       const filters = await filtersFor(this.fields, this.filters, grouping, group, groups, signal);
       const rest = this.query.filter((pair) => !conditionsOf([pair]).length && pair[0] !== 'offset');
-      this.onQuery([...filters, ...rest], false);
+      this.onQuery([...asInAddress(filters), ...rest], false);
     } catch (error) {
       if (!signal.aborted) say(this.state, messageOf(error));
     }

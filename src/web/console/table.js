@@ -3,15 +3,13 @@
 import { cell, columnsOf, isNumeric, restOf, titleOf, TTL, ttlOf } from './columns.js';
 import { button, make, renew, say, set } from './dom.js';
 import { itemOf, valueAt } from './fields.js';
-import { read } from './json.js';
-import { askRows, filterFor, ROWS, rowOf } from './list.js';
+import { askRows, changedRow, filterFor, firstForFilter, ROWS } from './list.js';
 import { pause } from './request.js';
 import { valueOf } from './route.js';
 import { SECOND } from './written.js';
 
 const MARKED_MS = 2500;
 const DOUBLE_CLICK_MS = 300;
-const FILTER_LENGTH_MAX = 600; // characters; escaped, they still fit into a URL
 
 export class DocumentTable {
   /**
@@ -138,11 +136,6 @@ export class DocumentTable {
   /** Returns false if the table cannot show the change. @param {Change} change */
   take(change) {
     const { id = '', revision = 0 } = change;
-    if (change.dropped) {
-      for (const other of this.shown.keys()) this.strike(other, 'The collection was dropped');
-      this.selection.reset();
-      return true;
-    }
     const shown = this.shown.get(id);
     if (shown && revision <= shown.row.revision) return true;
     if (!change.document) {
@@ -150,7 +143,7 @@ export class DocumentTable {
       return true;
     }
     if (!shown && (!this.isAll || this.shown.size === ROWS)) return false;
-    const row = rowOf(read(change.line ?? '', 1).members?.get('document'), revision);
+    const row = changedRow(change);
     if (shown) {
       row.expires = shown.row.expires;
       this.unsure.delete(shown.row);
@@ -170,8 +163,7 @@ export class DocumentTable {
   async countDown(collection, signal) {
     for (; !signal.aborted; await pause(SECOND)) {
       if (!this.columns.includes(TTL) || document.hidden) continue;
-      let length = 0;
-      const asked = [...this.unsure].filter(({ id }, n) => (length += id.length) <= FILTER_LENGTH_MAX || n === 0);
+      const asked = firstForFilter([...this.unsure]);
       if (asked.length > 0) {
         const request = askRows(collection, [filterFor(asked), ['fields', 'id']], { signal, isQuiet: true });
         const { rows } = await request.catch(() => ({ rows: [] }));

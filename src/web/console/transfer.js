@@ -10,6 +10,7 @@ import { here } from './nodes.js';
 import { tell } from './notices.js';
 import { ask, messageOf, pathOf, write } from './request.js';
 import { queryText, route, withValue } from './route.js';
+import { hasMatch } from './search.js';
 import { revisionBefore, tellUndo } from './undo_line.js';
 import { sizeOf } from './written.js';
 
@@ -60,10 +61,11 @@ export function openExport(collection, { filters, order, fields, areChosen }) {
     button('Download', () => download(wholePath, NDJSON, `${collection}.ndjson`), { class: 'main' }),
     button('Download as CSV', () => download(tablePath(), CSV, `${collection}.csv`)),
   ];
+  const sequence = hasMatch(filters) ? 'the best match first' : 'in the order of their ids';
   showLines();
   window.open(
     make('p', {}, `The file has all documents${filters.length > 0 ? ' that match the filters' : ''}, as of one moment.`),
-    make('p', {}, make('b', {}, 'NDJSON'), ' has whole documents, one per line, in the order of their ids.'),
+    make('p', {}, make('b', {}, 'NDJSON'), ` has whole documents, one per line, ${sequence}.`),
     make('div', { class: 'actions' }, starts[0]),
     wholeLine.element,
     make('p', {}, make('b', {}, 'CSV'), ' is for spreadsheets, and is sorted like the table.'),

@@ -1,0 +1,25 @@
+// Ranked search. The address has the search as `q`, which is sent as `match` if the collection declares a search.
+
+import { askText, pathOf, Problem } from './request.js';
+
+/** @param {Pairs} query as it is sent */
+export const hasMatch = (query) => query.some(([name]) => name === 'match');
+
+/** @param {Pairs} query */
+export const withoutMatch = (query) => query.filter(([name]) => name !== 'match' && name !== 'words');
+
+/** Writes the filters that were sent as the address has them. @param {Pairs} query @returns {Pairs} */
+export const asInAddress = (query) =>
+  query.filter(([name]) => name !== 'words').map(([name, value]) => [name === 'match' ? 'q' : name, value]);
+
+/** Returns the fields of the collection's search, or none if the node cannot answer `match` now.
+ * @param {string} collection @param {AbortSignal} signal */
+export async function searchedFields(collection, signal) {
+  try {
+    const { state, fields } = JSON.parse((await askText(`${pathOf(collection)}/search/current`, { signal })).text);
+    return state === 'ready' ? Object.keys(fields) : [];
+  } catch (error) {
+    if (error instanceof Problem && [400, 403, 404].includes(error.status)) return []; // also an older node, or a proxy
+    throw error;
+  }
+}
