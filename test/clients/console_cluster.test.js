@@ -16,7 +16,7 @@ test('a leader dies that had served the page', { timeout: LIMIT_MS }, async (t) 
   const old = cluster.leader;
   const page = await open(t, old.url);
   const node = (name) => page.getByRole('row').filter({ has: page.locator('b', { hasText: name }) });
-  await page.getByRole('heading', { name: `healthy: writes are taken, ${old.name} leads` }).waitFor();
+  await page.getByRole('heading', { name: `healthy: accepts writes, the leader is ${old.name}` }).waitFor();
   for (const { name } of cluster.nodes) await node(name).getByText('up to date').waitFor();
   assert.equal(await page.getByTitle('Step 1').first().isVisible(), false);
   await page.getByRole('heading', { name: 'Elections' }).click();
@@ -27,7 +27,7 @@ test('a leader dies that had served the page', { timeout: LIMIT_MS }, async (t) 
   await cluster.tell('kill', old.name);
   const next = cluster.leader;
   await page.getByText(`${old.name} does not answer any more. The console now uses`).waitFor();
-  await page.getByRole('heading', { name: `attention: writes are taken, ${next.name} leads` }).waitFor();
+  await page.getByRole('heading', { name: `attention: accepts writes, the leader is ${next.name}` }).waitFor();
   await node(old.name)
     .getByText(/silent for \d+ s, since/)
     .waitFor();

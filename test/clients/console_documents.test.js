@@ -164,6 +164,65 @@ test('what others change is seen where it stands', { timeout: LIMIT_MS }, async 
   await shows(page, ['a', 'b']);
 });
 
+test('a ranked search is live, and its buttons act on its matches', { timeout: LIMIT_MS }, async (t) => {
+  const path = '/v1/collections/texts';
+  await ask(cluster.leader, 'PUT', `${path}/search/current`, { body: { fields: { title: 1 } } });
+  const titles = ['rust on an old boat', 'trust', 'rust'];
+  await put('texts', titles.map((title, i) => ({ id: i + 1, title, ...(i > 0 && { old: true }) })));
+  assert.equal((await ask(cluster.leader, 'GET', `${path}?match=rust`)).status, 200); // it waits for the index
+  const page = await open(t, `${cluster.leader.url}/#/c/texts?q=rus`);
+  await shows(page, ['3', '1']);
+  assert.deepEqual(JSON.parse(await runLine(page)).map((text) => text.id), [3, 1]);
+  await press(page, 'Search all text instead');
+  await shows(page, ['1', '2', '3']);
+  await press(page, 'Use ranked search');
+  await shows(page, ['3', '1']);
+
+  await put('texts', [{ id: 4, title: 'crust' }, { id: 1, title: 'a boat' }, { id: 5, title: 'more rust' }]);
+  await shows(page, ['3', '1', '5']);
+  await page.locator('tr.gone').getByText('1', { exact: true }).waitFor();
+  await press(page, 'Export');
+  const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download')]);
+  assert.deepEqual(readFileSync(await download.path(), 'utf8').match(/"id":\d/g), ['"id":3', '"id":5']);
+  await press(page, 'Change all 2');
+  await label(page, 'Action').selectOption('Remove a field');
+  await type(page.getByRole('dialog'), 'Field', 'old');
+  await press(page, 'Change 2 documents');
+  await see(page, 'Changed 1 of 2 documents.');
+  await shows(page, ['3', '5']);
+  await press(page, 'Delete all 2');
+  await press(page, 'Delete 2 documents');
+  await see(page, 'No document matches the filters.');
+  const rest = await ask(cluster.leader, 'GET', `${path}?fields=id,old`);
+  assert.deepEqual(rest.json(), [{ id: 1 }, { id: 2, old: true }, { id: 4 }]);
+});
+
+test('the order is remembered, 12,50 is no price, and a drop empties the view', { timeout: LIMIT_MS }, async (t) => {
+  await put('prices', [{ id: 'a', price: 2 }, { id: 'b', price: 1 }]);
+  const page = await open(t, `${cluster.leader.url}/#/c/prices`);
+  await press(page, 'price');
+  await shows(page, ['b', 'a']);
+  await page.getByRole('link', { name: 'Coracle' }).click();
+  await page.getByRole('heading', { name: 'Elections' }).waitFor();
+  await page.getByRole('link', { name: 'prices 2' }).click();
+  await shows(page, ['b', 'a']);
+
+  await press(page, 'Change all 2');
+  await type(page.getByRole('dialog'), 'Field', 'price');
+  await type(page.getByRole('dialog'), 'Value', '12,50');
+  await see(page, 'Enter a number, such as 1234.50. To store a string in this field, write "12,50".');
+  await press(page, 'Close');
+  await press(page, 'Add a condition');
+  await type(page, 'Field', 'price');
+  await type(page, 'Value', '12,50');
+  await press(page, 'Add');
+  await see(page, '12,50 is not a number.');
+
+  await ask(cluster.leader, 'DELETE', '/v1/collections/prices');
+  await see(page, 'This collection has no documents.');
+  assert.equal(await page.getByRole('button', { name: 'Change all' }).count(), 0);
+});
+
 const NASTY = [
   '<img src=x onerror="document.title=1"><script>document.title = 1</script>',
   'it\'s $(touch x) `id` \\ !! "',

@@ -1,6 +1,6 @@
 # Every picture and style sheet in this folder is part of the program, and every module that main.js or documents.js
-# needs: a new file needs no line here. The modules come in three files: what the first view needs, documents, and the
-# import. The style sheets come as one. A browser shows nothing before it has that, so index.html has it inside too.
+# needs: a new file needs no line here. The modules come in three files: what the first view needs, documents, and some
+# dialogs. The style sheets come as one. A browser shows nothing before it has that, so index.html has it inside too.
 file(GLOB files CONFIGURE_DEPENDS *.svg)
 file(GLOB sheets CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.css)
 list(PREPEND sheets style.css) # the others build on it
@@ -17,9 +17,9 @@ string(REPLACE "<link rel=\"stylesheet\" href=\"./style.css\">" "<style>${style}
 file(CONFIGURE OUTPUT index.html CONTENT "${page}" @ONLY)
 coracle_join(main.js ${CMAKE_CURRENT_SOURCE_DIR}/main.js)
 coracle_join(documents.js ${CMAKE_CURRENT_SOURCE_DIR}/documents.js ${CMAKE_CURRENT_SOURCE_DIR}/main.js)
-coracle_join(import_dialog.js ${CMAKE_CURRENT_SOURCE_DIR}/import_dialog.js ${CMAKE_CURRENT_SOURCE_DIR}/main.js
+coracle_join(dialogs.js ${CMAKE_CURRENT_SOURCE_DIR}/dialogs.js ${CMAKE_CURRENT_SOURCE_DIR}/main.js
   ${CMAKE_CURRENT_SOURCE_DIR}/documents.js)
-foreach(name index.html style.css main.js documents.js import_dialog.js)
+foreach(name index.html style.css main.js documents.js dialogs.js)
   list(APPEND files ${CMAKE_CURRENT_BINARY_DIR}/${name})
 endforeach()
 foreach(file IN LISTS files)

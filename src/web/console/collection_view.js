@@ -19,11 +19,11 @@ import { remember, withRemembered } from './remembered.js';
 import { isRefusal, messageOf, needsNewerNode, pathOf, pause, Problem } from './request.js';
 import { may, onRights } from './rights.js';
 import { conditionsOf, go, hashOf, queryText, rowsKey, sorted, valueOf, withValue } from './route.js';
-import { SchemaDialog } from './schema.js';
 import { hasMatch, withoutMatch } from './search.js';
 import { Selection } from './selection.js';
 import { Summary } from './summary.js';
 import { DocumentTable } from './table.js';
+import { openSchema } from './transfer.js';
 import { written } from './written.js';
 
 const AGAIN_MS = 2000;
@@ -73,7 +73,7 @@ export class CollectionView {
       import: button('Import', acts.import),
       export: button('Export', () => this.afterSearch(acts.export)),
       indexes: button('Indexes', () => openIndexes(name)),
-      schema: button('Schema', () => new SchemaDialog(name)),
+      schema: button('Schema', () => openSchema(name)),
       drop: button('Drop', acts.drop),
     };
     this.filters.toggles.append(this.summary.toggle, toggleFor('Columns', this.chooser.element), this.caseless);

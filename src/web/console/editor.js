@@ -1,12 +1,12 @@
-// One document, new or old: changed as JSON, saved on condition that nobody else has changed it, and
+// One document, new or old: changed as JSON or in a form, saved on condition that nobody else has changed it, and
 // compared if somebody has.
 
 import { curl } from './curl.js';
 import { CurlLine } from './curl_line.js';
 import { Dialog } from './dialog.js';
-import { button, fill, make } from './dom.js';
+import { button, fill, make, refresh } from './dom.js';
 import { onChange } from './feed.js';
-import { compact, inLines, read } from './json.js';
+import { compact, inLines, read, withField } from './json.js';
 import { JsonField } from './json_field.js';
 import { differences } from './lines.js';
 import { count } from './list.js';
@@ -29,18 +29,31 @@ const inField = (text) => (text.includes('\n') ? text : inLines(read(text)));
 const isClash = (error) => error instanceof Problem && error.status === 412;
 
 export class Editor {
-  /** @param {string} collection @param {string | undefined} id undefined: a new document */
-  constructor(collection, id) {
+  /** @param {string} collection @param {string | undefined} id undefined: a new document
+   * @param {string} [copy] the text with which a new document begins */
+  constructor(collection, id, copy) {
     this.collection = collection;
     this.id = id;
     /** What the text in the field was made of. @type {Stored | undefined} */
     this.base = undefined;
     this.opened = NEW;
+    /** The document in its own bytes. It is saved like this as long as the field has the text `shown`. */
+    this.exact = { json: '{}', shown: NEW };
+    /** The field that the form has set last, and the document before that.
+     * @type {{key: string, json: string} | undefined} */
+    this.lastSet = undefined;
+    /** @type {import('./document_form.js').DocumentForm | undefined} */
+    this.form = undefined;
+    /** @type {(copy: Editor) => void} */
+    this.onDuplicate = () => {};
+    this.linking = new AbortController();
     this.sent = { json: '', etag: '', key: '' };
     this.window = new Dialog(id ?? 'New document', 'editor');
     this.window.mayLeave = () => this.mayLeave();
     this.window.hasUnsaved = () => this.isLoaded && this.isDirty;
     this.field = new JsonField('The document as JSON', () => this.look());
+    this.field.text.addEventListener('input', () => this.showForm());
+    this.links = make('ul', { class: 'links', 'aria-label': 'Documents that this one names' });
     this.about = make('p', { class: 'about', role: 'status' });
     this.theirs = make('div', {
       class: 'theirs',
@@ -54,11 +67,13 @@ export class Editor {
       class: 'main',
     });
     this.remove = id !== undefined && button('Delete', () => this.act(() => this.delete()));
-    this.actions = make('footer', { class: 'actions' }, this.save, this.remove);
+    const duplicate = id !== undefined && button('Duplicate', () => this.act(async () => this.duplicate()));
+    this.actions = make('footer', { class: 'actions' }, this.save, duplicate, this.remove);
     this.isLoaded = false;
     this.window.open(
       this.about,
       make('div', { class: 'sides' }, this.field.element, this.theirs),
+      this.links,
       this.actions,
       this.curl.element,
     );
@@ -67,17 +82,18 @@ export class Editor {
     });
     onChange((change) => this.hear(change), this.window.closing.signal);
     onRights(() => this.showRights(), this.window.closing.signal);
-    this.act(() => this.begin());
+    this.act(() => this.begin(copy));
   }
 
   /** Changes that are not saved keep their button, which asks for another token if this one has ended. */
   showRights() {
     this.actions.hidden = !may('write', this.collection) && !(this.isLoaded && this.isDirty);
     this.field.text.readOnly = this.actions.hidden || !this.isLoaded; // what is typed too early would be lost
+    if (this.form?.isReadOnly !== this.field.text.readOnly) this.form?.show();
   }
 
   get isDirty() {
-    return this.field.value !== this.opened;
+    return this.field.value !== this.opened || Boolean(this.form?.mistyped.size);
   }
 
   /** Does something, and says what went wrong. @param {() => Promise<void>} work */
@@ -100,12 +116,16 @@ export class Editor {
     fill(this.about, ...children);
   }
 
-  async begin() {
+  /** @param {string} [copy] */
+  async begin(copy) {
     this.showRights();
     const seen = this.id === undefined ? undefined : await stored(this.collection, this.id);
     this.isLoaded = true;
     if (seen) this.show(seen);
-    else {
+    else if (copy) {
+      this.showText(copy);
+      this.say('This copy is not saved yet, and has no time to live. If you leave out "id", an id is generated.');
+    } else {
       this.field.value = NEW;
       this.field.text.setSelectionRange(4, 4);
       this.say(
@@ -116,23 +136,87 @@ export class Editor {
     }
     this.showRights();
     this.field.text.focus();
-    this.showCurl();
+    this.look();
+    this.addForm().catch(() => {}); // there is no schema, or the node that served the console is down
+  }
+
+  async addForm() {
+    const form = await (await import('./dialogs.js')).formFor(this);
+    if (!form) return;
+    const isUntouched = this.field.value === this.exact.shown;
+    if (!this.base && this.field.value === NEW) this.opened = this.showText(form.template());
+    form.show();
+    this.form = form;
+    this.field.element.before(form.element);
+    if (isUntouched && matchMedia('(width < 48rem)').matches) form.element.focus(); // it is above the JSON
+  }
+
+  /** After the text has changed in another way than by the form. */
+  showForm() {
+    this.lastSet = undefined;
+    this.form?.mistyped.clear();
+    this.form?.show();
+  }
+
+  /** Returns the text as the field shows it. @param {string} json */
+  showText(json) {
+    this.field.value = inField(json);
+    this.field.text.setSelectionRange(0, 0);
+    this.exact = { json, shown: this.field.value };
+    return this.field.value;
+  }
+
+  /** For the form. Each key that is typed into one input starts from the same document, so a field that was empty for a
+   * moment keeps its place. @param {string[]} steps @param {string | undefined} value */
+  setField(steps, value) {
+    const key = JSON.stringify(steps);
+    const { scrollTop } = this.field.text;
+    if (this.lastSet?.key !== key) this.lastSet = { key, json: this.json() ?? '' };
+    this.showText(withField(this.lastSet.json, steps, value));
+    this.field.text.scrollTop = scrollTop;
+    this.field.afterPause();
+  }
+
+  async showLinks() {
+    this.linking.abort();
+    this.linking = new AbortController();
+    const signal = AbortSignal.any([this.linking.signal, this.window.closing.signal]);
+    const { linksOf } = await import('./dialogs.js');
+    refresh(this.links, ...(await linksOf(this.collection, read(this.field.value), signal)));
+  }
+
+  /** The copy takes the changes that are not saved, and this document stays as it is stored. */
+  duplicate() {
+    const json = this.checkedJson();
+    if (json === undefined) return;
+    this.window.close();
+    this.onDuplicate(new Editor(this.collection, undefined, withField(json, ['id'], undefined)));
   }
 
   /** @param {Stored} seen */
   show(seen) {
     this.base = seen;
-    this.opened = this.field.value = inField(seen.text);
-    this.field.text.setSelectionRange(0, 0);
+    this.opened = this.showText(seen.text);
     this.theirs.hidden = true;
+    this.showForm();
+    this.look();
     const end = seen.expires ? `, to be deleted at ${new Date(seen.expires).toLocaleString('en-GB')}` : '';
     this.say(`As of ${revision(seen)}${end}.`);
   }
 
-  /** The text as it is stored: on one line, unless it was in lines before. */
+  /** The text to store. JSON that was typed goes on one line, unless the document was in lines before. */
   json() {
     const document = this.field.document();
+    if (this.field.value === this.exact.shown) return this.exact.json;
     return document && (this.base?.text.includes('\n') ? this.field.value : compact(document));
+  }
+
+  /** Returns the text to store, or goes to the mistake in the JSON or the form. */
+  checkedJson() {
+    const json = this.json();
+    if (json === undefined) this.field.goToMistake();
+    else if (this.form?.check() === false) return undefined;
+    return json;
   }
 
   /** Where it is written. */
@@ -143,6 +227,7 @@ export class Editor {
   /** After each pause in typing. */
   look() {
     this.showCurl();
+    this.showLinks().catch(() => {}); // the last links stay
     if (!this.theirs.hidden) this.markDifferences();
   }
 
@@ -157,8 +242,8 @@ export class Editor {
   }
 
   async write() {
-    const json = this.json();
-    if (json === undefined) return this.field.goToMistake();
+    const json = this.checkedJson();
+    if (json === undefined) return undefined;
     if (this.base && !this.isDirty) return this.done('Nothing was changed.');
     const etag = this.base?.etag ?? '';
     // Whoever presses Save again after an answer was lost means the same write.
@@ -190,7 +275,9 @@ export class Editor {
   showViolation({ body, message }, json) {
     if (body.path === undefined || json !== this.json()) return this.say(message);
     this.say("Not saved: the document does not fit the collection's schema.");
-    return this.field.showRefusal(body.path, message);
+    this.field.showRefusal(body.path, message);
+    const isTyped = this.field.value !== this.exact.shown;
+    return isTyped ? this.form?.showError(body.path, message) : this.form?.showRefusal(body.path, message);
   }
 
   /** @param {string} news */

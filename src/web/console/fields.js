@@ -1,6 +1,7 @@
 // The fields of a collection: how the API writes their paths, and which kinds of values they have. Documents have no
 // schema, so the console learns the fields from the documents that it loads.
 
+import { partAt, stepsIn } from './json.js';
 import { sample } from './list.js';
 
 const FIELDS_MAX = 300;
@@ -20,10 +21,7 @@ export const pathTo = (...steps) =>
     : pointerTo(steps);
 
 /** @param {string} path */
-export const stepsOf = (path) =>
-  path.startsWith('/')
-    ? path.slice(1).split('/').map((step) => step.replaceAll('~1', '/').replaceAll('~0', '~'))
-    : path.split('.');
+export const stepsOf = (path) => (path.startsWith('/') ? stepsIn(path) : path.split('.'));
 
 /** Returns the name that people see. @param {string} path */
 export const labelOf = (path) => stepsOf(path).join('.') || '""';
@@ -31,7 +29,7 @@ export const labelOf = (path) => stepsOf(path).join('.') || '""';
 /** @param {Row} row @param {string} path @returns {Value | undefined} */
 export function valueAt({ members }, path) {
   const [first, ...rest] = stepsOf(path);
-  return rest.reduce((value, step) => value?.members?.get(step) ?? value?.items?.[Number(step)], members.get(first));
+  return partAt(members.get(first), rest);
 }
 
 /** Writes a path as an item of `sort`, `group` or a similar parameter. @param {string} path */

@@ -98,7 +98,7 @@ function partialView({ leader, members, self }, notes) {
   const advice =
     `Only the leader knows whether all nodes are running. Open the console of ${leader.name}, or run ` +
     "'coracle status' on the host of a node.";
-  const summary = `writes are taken, ${leader.name} leads; the console reaches only ${reached}, and cannot check the others`;
+  const summary = `accepts writes, the leader is ${leader.name}; the console reaches only ${reached}, and cannot check the others`;
   return { verdict: 'partial view', summary, notes: [advice, ...notes] };
 }
 
@@ -123,10 +123,10 @@ export function mergeHealth(best, answers) {
   if (isWell && leader && !answers.has(leader.id)) return partialView(view, notes);
   if (isWell && view.members.length === 1)
     return { verdict: 'healthy', summary: `one node, ${view.members[0].name}, takes reads and writes`, notes };
-  const leads = leader && `, ${leader.name} leads${answers.has(leader.id) ? '' : ' but cannot be reached from here'}`;
+  const leads = leader && `, the leader is ${leader.name}${answers.has(leader.id) ? '' : ' but cannot be reached from here'}`;
   return {
     verdict: isWell ? 'healthy' : 'attention',
-    summary: `writes are taken${leads ?? ''}; ${healthOf(view).summary}`,
+    summary: `accepts writes${leads ?? ''}; ${healthOf(view).summary.replace(/^size/, 'intended size')}`,
     notes,
   };
 }

@@ -120,7 +120,7 @@ class Reader {
       if (members.has(name)) this.fail(`Duplicate field ${JSON.stringify(name)}`, start);
       if (this.next() !== ':') this.fail('A colon is missing after the field name');
       this.at++;
-      members.set(name, this.value(level + 1));
+      members.set(name, Object.assign(this.value(level + 1), { nameStart: start }));
     });
     return members;
   }
@@ -142,12 +142,42 @@ export function readDocument(text) {
   return { ...value, members: value.members };
 }
 
+/** @param {string} pointer */
+export const stepsIn = (pointer) =>
+  pointer.split('/').slice(1).map((step) => step.replaceAll('~1', '/').replaceAll('~0', '~'));
+
+/** @param {Value | undefined} whole @param {string[]} steps */
+export const partAt = (whole, steps) =>
+  steps.reduce((value, step) => value?.members?.get(step) ?? value?.items?.[Number(step)], whole);
+
+/** Sets or removes one field of an object that exists. All other characters of the text stay as they are.
+ * @param {string} text @param {string[]} steps @param {string | undefined} json undefined removes the field */
+export function withField(text, steps, json) {
+  const name = steps[steps.length - 1];
+  const parent = /** @type {Required<Value>} */ (partAt(read(text), steps.slice(0, -1)));
+  const fields = /** @type {Required<Value>[]} */ ([...parent.members.values()]);
+  const n = [...parent.members.keys()].indexOf(name);
+  const end = (/** @type {Required<Value>} */ value) => value.start + value.source.length;
+  const splice = (from = 0, to = 0, part = '') => text.slice(0, from) + part + text.slice(to);
+  if (json === undefined) {
+    if (n < 0) return text;
+    if (fields[n + 1]) return splice(fields[n].nameStart, fields[n + 1].nameStart);
+    return splice(n > 0 ? end(fields[n - 1]) : parent.start + 1, end(fields[n]));
+  }
+  if (n >= 0) return splice(fields[n].start, end(fields[n]), json);
+  // A new field is indented like the first one.
+  const space = text.slice(parent.start + 1, fields[0]?.nameStart ?? 0);
+  const field = `${space}${JSON.stringify(name)}:${space && ' '}${json}`;
+  const last = fields.at(-1);
+  return last ? splice(end(last), end(last), `,${field}`) : splice(parent.start + 1, parent.start + 1, field);
+}
+
 /** Returns the offset of the value that a JSON pointer names, or of its nearest parent if it is missing.
  * @param {Value} whole @param {string} pointer */
 export function offsetOf(whole, pointer) {
   let value = whole;
-  for (const step of pointer.split('/').slice(1)) {
-    const part = value.members?.get(step.replaceAll('~1', '/').replaceAll('~0', '~')) ?? value.items?.[Number(step)];
+  for (const step of stepsIn(pointer)) {
+    const part = partAt(value, [step]);
     if (!part) break;
     value = part;
   }

@@ -14,6 +14,7 @@ export class JsonField {
    * @param {(text: string) => Value} reader throws a Mistake for a text that the field does not take */
   constructor(label, onChange, reader = readDocument) {
     this.reader = reader;
+    this.onChange = onChange;
     /** A node's objection stays until the text changes. @type {{text: string, mistake: Mistake} | undefined} */
     this.refusal = undefined;
     this.lines = 0;
@@ -40,12 +41,16 @@ export class JsonField {
     this.text.addEventListener('keydown', (event) => this.indent(event));
     this.text.addEventListener('input', () => {
       this.number();
-      clearTimeout(this.typing);
-      this.typing = setTimeout(() => {
-        this.document();
-        onChange();
-      }, TYPING_MS);
+      this.afterPause();
     });
+  }
+
+  afterPause() {
+    clearTimeout(this.typing);
+    this.typing = setTimeout(() => {
+      this.document();
+      this.onChange();
+    }, TYPING_MS);
   }
 
   get value() {
@@ -125,10 +130,20 @@ export class JsonField {
     fill(this.mistake, there, `: ${message}${/[.?]$/.test(message) ? '' : '.'}`);
   }
 
+  /** @param {string} pointer */
+  goTo(pointer) {
+    this.select(offsetOf(this.reader(this.value), pointer), 0);
+  }
+
   goToMistake() {
-    const { text, offset } = this;
+    this.select(this.offset, 1);
+  }
+
+  /** @param {number} offset @param {number} length */
+  select(offset, length) {
+    const { text } = this;
     text.focus();
-    text.setSelectionRange(offset, Math.min(offset + 1, text.value.length));
+    text.setSelectionRange(offset, Math.min(offset + length, text.value.length));
     const line = linesIn(text.value.slice(0, offset));
     text.scrollTop = (line / linesIn(text.value)) * text.scrollHeight - text.clientHeight / 2;
   }

@@ -86,6 +86,7 @@ function newList(name, { CollectionView, Editor, openDrop, openExport, openImpor
 function edit(editor) {
   const { collection, id } = editor;
   opened = { editor, collection, id };
+  editor.onDuplicate = edit;
   editor.window.closing.signal.addEventListener('abort', () => {
     opened = undefined;
     const now = route();

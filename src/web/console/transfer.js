@@ -1,4 +1,4 @@
-// The windows for what concerns a whole collection: import, export, drop.
+// The windows for what concerns a whole collection: import, schema, export, drop.
 
 import { ActionDialog, VERBATIM } from './action_dialog.js';
 import { documents, load } from './collections.js';
@@ -18,18 +18,21 @@ export const NDJSON = 'application/x-ndjson';
 const CSV = 'text/csv';
 const PROGRESS_MS = 500;
 
-/** The import is a file of its own, which comes before anybody needs it: the node that has it may die. */
-const importing = () => import('./import_dialog.js');
-const prepare = () => void (route().collection !== undefined && importing().catch(() => {}));
+/** Some dialogs are a file of their own, which comes before anybody needs it: the node that has it may die. */
+const prepare = () => void (route().collection !== undefined && import('./dialogs.js').catch(() => {}));
 addEventListener('hashchange', prepare);
 prepare();
 
+/** @param {(dialogs: typeof import('./dialogs.js')) => void} open */
+const withDialogs = (open) =>
+  import('./dialogs.js').then(open, () =>
+    tell(`Cannot load this dialog: the node that served the console is down. Open ${here().url}/ instead.`));
+
 /** @param {string} collection */
-export async function openImport(collection) {
-  const parts = await importing().catch(() => undefined);
-  if (parts) new parts.ImportDialog(collection).open();
-  else tell(`Cannot load the import dialog: the node that served the console is down. Open ${here().url}/ instead.`);
-}
+export const openImport = (collection) => withDialogs(({ ImportDialog }) => new ImportDialog(collection).open());
+
+/** @param {string} collection */
+export const openSchema = (collection) => withDialogs(({ SchemaDialog }) => new SchemaDialog(collection));
 
 /** NDJSON has whole documents, so that it can be imported again. CSV is for reading, and follows the table.
  * @param {string} collection @param {ExportedView} view */

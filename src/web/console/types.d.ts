@@ -174,6 +174,8 @@ interface Value {
   source: string;
   /** Its offset in the text that it was read from. */
   start?: number;
+  /** The offset of its name, if it is a field. */
+  nameStart?: number;
   /** What a string says. */
   text?: string;
   members?: Map<string, Value>;

@@ -1,0 +1,73 @@
+// What a JSON Schema says about the fields of a form. The node checks documents, so this file reads only the keywords
+// that choose an input. Values stay JSON text, so that no digit is lost.
+
+import { compact, partAt, stepsIn } from './json.js';
+
+const REFERENCES_MAX = 16; // that lead to the rules of one field
+const TEMPLATE_FIELDS_MAX = 200;
+const TEMPLATE_LEVELS_MAX = 8; // a schema may require itself
+const EMPTY = new Map([['string', '""'], ['number', '0'], ['integer', '0'], ['boolean', 'false'], ['array', '[]']]);
+
+/** @param {Value | undefined} value one value, or an array of them */
+const valuesOf = (value) => value?.items ?? (value ? [value] : []);
+
+/** Collects the keywords of a schema, and of the one schema that its $ref, allOf, anyOf or oneOf leads to.
+ * @param {Value} root @param {Value | undefined} first */
+function keywordsOf(root, first) {
+  /** @type {Map<string, Value>} */
+  let keywords = new Map();
+  let hasNull = false;
+  let members = first?.members;
+  for (let n = 0; members && n < REFERENCES_MAX; n++) {
+    keywords = new Map([...members, ...keywords]);
+    const reference = members.get('$ref')?.text;
+    const all = valuesOf(members.get('anyOf') ?? members.get('oneOf') ?? members.get('allOf'));
+    const others = all.filter((one) => one.members?.get('type')?.text !== 'null');
+    hasNull ||= others.length < all.length;
+    if (/^#(\/|$)/.test(reference ?? '')) members = partAt(root, stepsIn(decodeURIComponent(`${reference}`)))?.members;
+    else members = others.length === 1 ? others[0].members : undefined;
+  }
+  return { keywords, hasNull };
+}
+
+/** The rules for one value. */
+export class Rules {
+  /** @param {Value} root the whole schema @param {Value} [schema] its part for this value */
+  constructor(root, schema, isRequired = false) {
+    const { keywords, hasNull } = keywordsOf(root, schema);
+    const types = valuesOf(keywords.get('type')).map(({ text }) => text);
+    const others = types.filter((type) => type !== 'null');
+    const constant = keywords.get('const');
+    const initial = keywords.get('default');
+    this.root = root;
+    this.isRequired = isRequired;
+    this.isNullable = hasNull || types.includes('null');
+    this.properties = keywords.get('properties')?.members;
+    this.required = new Set(valuesOf(keywords.get('required')).map(({ text }) => text));
+    /** Undefined if the value may have several types. */
+    this.type = others.length === 1 ? others[0] : undefined;
+    this.choices = constant ? [constant] : keywords.get('enum')?.items;
+    this.default = initial && compact(initial);
+    this.description = keywords.get('description')?.text;
+    this.format = keywords.get('format')?.text;
+  }
+
+  /** @returns {Generator<[name: string, rules: Rules]>} */
+  *fields() {
+    for (const [name, part] of this.properties ?? []) yield [name, new Rules(this.root, part, this.required.has(name))];
+  }
+
+  /** Returns a value to begin with. An object gets the fields that are required or have a default. @returns {string} */
+  template(level = 0, budget = { fields: TEMPLATE_FIELDS_MAX }) {
+    if (this.choices?.length) return compact(this.choices[0]);
+    if (!this.properties && this.type !== 'object') return EMPTY.get(this.type ?? '') ?? 'null';
+    const fields = [];
+    for (const [name, rules] of this.fields()) {
+      if (level === TEMPLATE_LEVELS_MAX || budget.fields-- <= 0) break;
+      if (!rules.isRequired && (rules.default ?? 'null') === 'null') continue;
+      const json = rules.default ?? (rules.isNullable ? 'null' : rules.template(level + 1, budget));
+      fields.push(`${JSON.stringify(name)}:${json}`);
+    }
+    return `{${fields.join(',')}}`;
+  }
+}
