@@ -294,6 +294,7 @@ export class Editor {
     this.save.textContent = 'Save mine';
     this.look();
     if (!theirs) return this.say('Somebody has deleted this document. "Save mine" creates it again.');
+    this.theirs.scrollIntoView({ block: 'nearest' }); // on a phone it is below the form
     const take = button('take theirs', () => this.show(theirs), { class: 'link' });
     const text =
       'Somebody else has changed this document. Merge their changes into your version and save it, or ';
