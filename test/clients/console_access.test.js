@@ -133,7 +133,7 @@ test('by the keyboard alone', { timeout: LIMIT_MS }, async (t) => {
     for (let i = 0; i < 60; i++) {
       await keys.press('Tab');
       const [text, isSeen] = await focused();
-      if (text?.startsWith(name)) return assert.ok(isSeen, `the focus on ${name} is not seen`);
+      if (text?.split('\n')[0] === name) return assert.ok(isSeen, `the focus on ${name} is not seen`);
     }
     return assert.fail(`Tab does not lead to ${name}`);
   };
