@@ -67,9 +67,8 @@ export async function openHelpDesk(db, sendMail, options = {}) {
   async function openTicket(session, subject, body) {
     const { email } = await userOf(session);
     const ticket = { email, subject: text('subject', subject, 1, 200), body: text('text', body, 0, 10000) };
-    const created = new Date().toISOString();
     return db.transaction((tx) => {
-      const id = tx.add(tickets, { ...ticket, created, status: 'open', reminded: false, mails: 0 });
+      const id = tx.add(tickets, { ...ticket, created: new Date(), status: 'open', reminded: false, mails: 0 });
       tx.queue('mail').push({ ticket: id, to: email, text: `We have received your request: ${subject}` });
       return id;
     });
@@ -77,8 +76,8 @@ export async function openHelpDesk(db, sendMail, options = {}) {
 
   async function closeTicket(session, id) {
     const filter = { ...visibleTo(await userOf(session)), id: text('id', id, 1, 64) };
-    if ((await tickets.count(filter)) === 0) throw new UserError('There is no such ticket.');
-    await tickets.patch(id, { status: 'closed' });
+    const closed = await db.transaction((tx) => tx.patchAll(tickets, filter, { status: 'closed' }));
+    if (closed === 0) throw new UserError('There is no such ticket.');
   }
 
   async function search(session, words) {
@@ -100,7 +99,7 @@ export async function openHelpDesk(db, sendMail, options = {}) {
   /** Reminds the agents once of each ticket that has been open for too long. */
   async function remind(lock) {
     for (; lock.held; await sleep(1000)) {
-      const created = { lt: new Date(Date.now() - remindAfterSeconds * 1000).toISOString() };
+      const created = { lt: new Date(Date.now() - remindAfterSeconds * 1000) };
       for await (const { id, subject } of tickets.list({ status: 'open', reminded: false, created })) {
         await db.transaction((tx) => {
           tx.holding(lock); // a scheduler that has been replaced writes nothing
