@@ -33,7 +33,7 @@ test('a renamed collection keeps its declarations and deadlines', { timeout: 600
   await jobs.put('a', { title: 'Row', collection: 'jobs' }, { expiresIn: 3600 });
   await other.put('b', {});
 
-  const commands = /^## Renaming a collection\n[^]*?^```\n([^]*?)^```$/m.exec(page)[1].replace(/^\$ /gm, '');
+  const commands = /^## Renaming a collection\n[^]*?^```\n([^]*?)^```$/m.exec(page)[1].replace(/^(\$ |…$)/gm, '');
   const options = { cwd: newProject(t), env: { ...env, CORACLE_NODE: cluster.leader.url }, signal: t.signal };
   await promisify(execFile)('sh', ['-ec', commands], options);
 
