@@ -49,6 +49,9 @@ set(CORACLE_THREAD_TESTS test_net_disk_thread test_net_serve test_client_http_cl
 # A LONG test runs only with `ctest -C all`, and has the label "long" too. A test that exits with 77 was skipped.
 # A test with CONFIGURATION NAME runs only with `ctest -C NAME`.
 set(CORACLE_TEST_SECONDS_MAX 900)
+if(CORACLE_SANITIZE)
+  set(CORACLE_TEST_SECONDS_MAX 2400) # CI runs these at the lowest priority, so they may wait for all its other stages
+endif()
 function(coracle_test)
   cmake_parse_arguments(PARSE_ARGV 0 arg "LONG" "NAME;LABEL;CONFIGURATION" "COMMAND")
   if(arg_UNPARSED_ARGUMENTS OR NOT arg_NAME OR NOT arg_LABEL OR NOT arg_COMMAND)
