@@ -32,12 +32,14 @@ test('the first entry names the token and the cure', { timeout: LIMIT_MS }, asyn
 
   await press(page, 'Make this index');
   await page.locator('dialog button.main').click();
+  await page.getByRole('dialog').waitFor({ state: 'detached' });
   await first.getByText('would help').waitFor({ state: 'detached' });
   assert.equal((await ask(leader, 'GET', '/v1/collections/orders/indexes/status,total')).status, 200);
 
   await ask(leader, 'GET', '/v1/collections/orders?sort=total&collation=caseless');
   await press(page, 'Make this index');
   await page.locator('dialog button.main').click();
+  await page.getByRole('dialog').waitFor({ state: 'detached' }); // the advice also goes while its node is slow
   await page.getByText('would help').waitFor({ state: 'detached' });
   assert.equal((await ask(leader, 'GET', '/v1/collections/orders/indexes/total')).json().collation, 'caseless');
 

@@ -70,6 +70,7 @@ test('an older leader, which reports no health', { timeout: LIMIT_MS }, async (t
   });
   await page.getByRole('heading', { name: /^attention: .*; 0 may fail$/ }).waitFor();
   await page.getByText(`Node ${lacking.name} has a problem (memory_short).`).waitFor();
+  await page.unrouteAll({ behavior: 'ignoreErrors' }); // closing the window would fail a route.fetch() under way
 });
 
 test('the findings of the nodes, and those that only a client can make', { timeout: LIMIT_MS }, async (t) => {

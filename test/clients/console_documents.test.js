@@ -237,6 +237,7 @@ test('texts stay texts, whatever is in them', { timeout: LIMIT_MS }, async (t) =
   await put('nasty', documents);
   const page = await open(t, `${cluster.leader.url}/#/c/nasty`);
   await page.getByText('6 documents').waitFor();
+  await page.locator('tbody th a').first().waitFor(); // the count may come before the rows
   assert.equal(await page.locator('main img, main script, nav script').count(), 0);
   for (const document of documents) {
     await page
@@ -248,8 +249,9 @@ test('texts stay texts, whatever is in them', { timeout: LIMIT_MS }, async (t) =
     await press(page, 'Close');
   }
   for (const text of NASTY.slice(0, 3)) {
-    await page.getByRole('columnheader', { name: text }).getByRole('button').click();
-    await page.locator('[aria-sort=ascending]').waitFor();
+    const heading = page.getByRole('columnheader', { name: text });
+    await heading.getByRole('button').click();
+    await heading.and(page.locator('[aria-sort=ascending]')).waitFor();
     assert.equal(JSON.parse(await runLine(page))[0].id, text); // the only one that has the member
   }
   assert.equal(await page.title(), 'nasty · Coracle');

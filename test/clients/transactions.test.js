@@ -91,13 +91,27 @@ test('a burst takes few runs: of nested transactions, of transfers, and of diffe
 test('a stuck function loses its turn, and a waiting transaction can be aborted', async () => {
   const [db, controller] = [connect(), new AbortController()];
   let runs = 0;
+  // A turn ends after a second. So the transaction that has to wait for it does its read beforehand.
+  let aborted, resume;
+  const prepare = (hasRead) => {
+    const build = async (tx) => {
+      await addTo(tx, 'stuck', 'a');
+      await new Promise(hasRead);
+      setImmediate(() => setImmediate(() => controller.abort())); // it begins to wait one task after this function
+    };
+    aborted = db.transaction(build, { signal: controller.signal });
+  };
   await db.transaction(async (tx) => {
+    if (++runs === 2) {
+      resume();
+      await assert.rejects(aborted, { name: 'AbortError' });
+    }
     await addTo(tx, 'stuck', 'a');
-    if (++runs === 1) await db.collection('stuck').put('a', { n: 0 });
-    if (runs !== 2) return;
-    const aborted = async (inner) => [await addTo(inner, 'stuck', 'a'), setTimeout(() => controller.abort(), 0)];
-    await assert.rejects(db.transaction(aborted, { signal: controller.signal }), { name: 'AbortError' });
-    await db.transaction((inner) => addTo(inner, 'stuck', 'a', 10));
+    if (runs === 1) {
+      await db.collection('stuck').put('a', { n: 0 });
+      resume = await new Promise(prepare);
+    }
+    if (runs === 2) await db.transaction((inner) => addTo(inner, 'stuck', 'a', 10));
   });
   assert.deepEqual([runs, (await db.collection('stuck').get('a')).n], [3, 11]);
 });
