@@ -11,6 +11,7 @@ from contextlib import ExitStack
 
 import pytest
 from client import document_path, request_bytes
+from cluster import STEADY
 from process import is_sanitized
 
 ROUNDS = int(os.environ.get("CORACLE_BUSY_ROUNDS", "3"))
@@ -38,12 +39,12 @@ def crowd(node, connections_n, request, rounds):
 def cluster(make_cluster):
     hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
-    return make_cluster(3, ("--follower-writes", "forward")).start()
+    return make_cluster(3, [*STEADY, "--follower-writes", "forward"]).start()
 
 
 def test_a_thousand_connections_and_a_transaction_over_two_documents(cluster):
     """Goal: at 1,000 connections to all nodes every patch counts once, and so does every transaction over both."""
-    leader = cluster.wait_leader()
+    leader, _ = cluster.wait_formed()
     for name in "ab":
         assert leader.put(name, '{"n":0}').status == 201
     operations = [{"method": "patch", "path": f"items/{name}", "body": INCREMENT} for name in "ab"]
@@ -59,7 +60,7 @@ def test_a_thousand_connections_and_a_transaction_over_two_documents(cluster):
 @pytest.mark.long
 def test_a_busy_document_of_a_megabyte(cluster, measured):
     """Goal: 120 waiting patches do not put 120 copies of their document into the leader's memory."""
-    leader = cluster.wait_leader()
+    leader, _ = cluster.wait_formed()
     assert leader.put("large", json.dumps({"n": 0, "text": "x" * 1_000_000})).status == 201
     before = leader.memory_bytes("VmHWM")
     patch, rounds = patch_of("large", {"Prefer": "return=minimal"}), max(1, ROUNDS // 20)

@@ -4,7 +4,7 @@ import json
 import time
 
 import pytest
-from client import wait_until
+from client import DEADLINE_S, wait_until
 from lines import import_lines
 
 ITEMS = "/v1/collections/items"
@@ -17,20 +17,32 @@ def wait_gone(node, document_id):
     return time.monotonic()
 
 
+def within_its_second(node, document_id, method, body=None, query=""):
+    """Stores a document for one second, and returns the response to a request within that second. A busy machine can
+    miss the second. Only the clock decides on another attempt, never the response."""
+    path, deadline = f"{ITEMS}/{document_id}", time.monotonic() + DEADLINE_S
+    while (begin := time.monotonic()) < deadline:
+        created = node.request("PUT", f"{path}?expires_in=1", "{}")
+        answer = node.request(method, path + query, body)
+        if time.monotonic() < begin + 1:
+            assert (created.status, created.header(LEFT), answer.status) == (201, "1", 200), (created, answer)
+            return answer
+        assert node.request("DELETE", path).status in (204, 404)
+    pytest.fail("two requests never fitted into one second")
+
+
 def test_what_expires_and_what_stays(trio):
     """Goal: whichever way a document was written, it is there for all of its second, and gone some time later, for
     readers of a follower too; one that was written or renewed since is not."""
     leader, (follower, _) = trio.wait_formed()
     begin = time.monotonic()
-    for document_id in ("put", "patched", "renewed", "replaced"):
-        answer = leader.request("PUT", f"{ITEMS}/{document_id}?expires_in=1", "{}")
-        assert (answer.status, answer.header(LEFT)) == (201, "1"), answer
+    assert within_its_second(leader, "patched", "PATCH", '{"n":1}').header(LEFT) == "1"
+    assert within_its_second(leader, "renewed", "PATCH", "{}", "?expires_in=100").header(LEFT) == "100"
+    assert within_its_second(leader, "replaced", "PUT", "{}").header(LEFT) is None
+    assert within_its_second(leader, "put", "GET").header(LEFT) == "1"
     operation = {"method": "post", "path": "items", "expires_in": 1, "body": {"id": "of a transaction"}}
     assert leader.request("POST", "/v1/transactions", json.dumps({"operations": [operation]})).status == 200
     import_lines(leader, "items", b'{"id":"imported"}\n', "expires_in=1")
-    assert leader.request("PATCH", f"{ITEMS}/patched", '{"n":1}').header(LEFT) == "1"
-    assert leader.request("PATCH", f"{ITEMS}/renewed?expires_in=100", "{}").header(LEFT) == "100"
-    assert leader.put("replaced", "{}").header(LEFT) is None
     for document_id in ("put", "patched", "of%20a%20transaction", "imported"):
         assert wait_gone(follower, document_id) >= begin + 1, document_id
     assert [document["id"] for document in follower.get(ITEMS).json()] == ["renewed", "replaced"]
