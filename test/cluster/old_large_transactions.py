@@ -4,14 +4,14 @@ run as old_protocol_11.py is."""
 from client import wait_until
 from documents import wait_same
 from old_nodes import OLD_BINARY
-from old_protocol_10 import make_leader, start_mixed
+from old_protocol_10 import PATIENT, make_leader, start_mixed
 from process import BINARY
 from test_large_transactions import CHECKS, DELETES, NUMBERS, SHIFTS, transact
 from test_undo import ITEMS, fill, ok, undo
 
 
 def test_the_gate(make_cluster):
-    cluster = start_mixed(make_cluster, BINARY, OLD_BINARY)
+    cluster = start_mixed(make_cluster, BINARY, OLD_BINARY, PATIENT)
     new, _, old = cluster.nodes
     ok(new.request("PUT", ITEMS + "/indexes/n?unique=true"))
     fill(new, NUMBERS)

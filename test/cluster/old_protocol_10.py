@@ -13,12 +13,14 @@ from test_standby import add_standby, wait_copied
 CLAIM = "/v1/collections/jobs?state:eq=ready&limit=1"
 SELL = '[{"op": "increment", "path": "/left", "value": -1, "min": 0}]'
 EITHER = pytest.mark.parametrize("founder, other", [(OLD_BINARY, BINARY), (BINARY, OLD_BINARY)], ids=["old", "new"])
+# Keeps the chosen leader on a busy machine. STEADY would be slow: replacing a node takes one election timeout.
+PATIENT = ["--election-timeout-ms", "3000"]
 
 
-def start_mixed(make_cluster, founder, other):
+def start_mixed(make_cluster, founder, other, options=()):
     """The founder's version forms the cluster, with an old c that keeps the cluster's version low. Then the other
     version replaces c, and joins without any data."""
-    cluster = make_cluster(3, ["--follower-writes", "forward", "--compact-bytes", "20000"])
+    cluster = make_cluster(3, ["--follower-writes", "forward", "--compact-bytes", "20000", *options])
     for node, binary in zip(cluster.nodes, (founder, founder, OLD_BINARY)):
         node.binary = binary
     cluster.wait_leader([cluster.nodes[0].start()])

@@ -7,7 +7,7 @@ from client import wait_until
 from documents import wait_same
 from lines import import_lines
 from old_nodes import NDJSON, OLD_BINARY, compare_states, of_old_nodes, restart_as
-from old_protocol_10 import EITHER, make_leader, start_mixed
+from old_protocol_10 import EITHER, PATIENT, make_leader, start_mixed
 from process import BINARY, run
 from terminal import Terminal
 from test_declarations import NEW_DECLARATIONS, SEARCH, backup_of, declare, lines_of, restore
@@ -41,7 +41,7 @@ def write_in_every_way(node):
 @EITHER
 def test_each_version_leads(make_cluster, founder, other):
     """Goal: all writes work through each node under either leader, and the upgrade cannot be finished."""
-    cluster = start_mixed(make_cluster, founder, other)
+    cluster = start_mixed(make_cluster, founder, other, PATIENT)
     for leader in (cluster.nodes[0], cluster.nodes[2]):
         make_leader(cluster, leader)
         for node in cluster.nodes:
@@ -60,7 +60,7 @@ def test_each_version_leads(make_cluster, founder, other):
 
 def test_it_can_go_back_until_the_upgrade_is_finished(make_cluster):
     """Goal: a cluster with a schema and a standby keeps its version, and its older history, through all writes."""
-    cluster = of_old_nodes(make_cluster(3)).start()
+    cluster = of_old_nodes(make_cluster(3, PATIENT)).start()
     leader, _ = cluster.wait_formed()
     voters, standby = list(cluster.nodes), add_standby(cluster)
     standby.binary = OLD_BINARY
@@ -163,7 +163,7 @@ def test_new_declarations_wait_for_all_nodes(make_cluster):
     """Goal: they change nothing while a node is old, whoever leads. Then a restore of them raises the version."""
     source = make_cluster(1).start().wait_leader()
     declare(source, "nine")
-    cluster = start_mixed(make_cluster, BINARY, OLD_BINARY)
+    cluster = start_mixed(make_cluster, BINARY, OLD_BINARY, PATIENT)
     *upgraded, old = cluster.nodes
     before = lines_of(old)
     for leader in (old, upgraded[0]):
@@ -182,7 +182,7 @@ def test_new_declarations_wait_for_all_nodes(make_cluster):
 
 
 def test_an_old_leader_checks_a_translated_schema(make_cluster):
-    cluster = start_mixed(make_cluster, BINARY, OLD_BINARY)
+    cluster = start_mixed(make_cluster, BINARY, OLD_BINARY, PATIENT)
     new, _, old = cluster.nodes
     path = "/v1/collections/items/schema/current?nullable=true"
     pair = {"type": "array", "items": [{"type": "string"}], "additionalItems": False, "nullable": True}
