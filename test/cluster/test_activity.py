@@ -83,6 +83,8 @@ def test_an_older_node_is_named_and_a_field_name_stays_text(fake_node, tmp_path)
 def test_requests_and_replicated_writes_are_logged(make_cluster, patience):
     cluster = make_cluster(3, [*patience, "--log-requests", "--log-level", "warn"]).start()
     leader, (follower, other) = cluster.wait_formed()
+    for node in (follower, other):
+        node.wait_ready()  # A node that is still catching up logs no writes.
     token = add_token(leader, "shop", "write")
     for node in (follower, other):
         node.wait_logged(r"replicated revision \d+: created the token shop\n")
