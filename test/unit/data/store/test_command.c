@@ -21,7 +21,7 @@ static int decode(const void *data, size_t n, struct command *command) {
 
 /* A decoded command as one that can be encoded: with the operations that it has. */
 struct decoded {
-  struct command command, operations[COMMAND_BATCH_MAX];
+  struct command command, operations[COMMAND_TRANSACTION_MAX];
   struct command_once once;
 };
 
