@@ -88,9 +88,9 @@ struct restore {
 
   /* The document of the last line, until it is in a batch. */
   struct {
-    bool is_open;                 /* there is one */
-    bool is_string;               /* `text` still is the string that the document stands in */
-    bool is_setting;              /* it is no document, but the collection's schema or search */
+    bool is_open;    /* there is one */
+    bool is_string;  /* `text` still is the string that the document stands in */
+    bool is_setting; /* it is no document, but the collection's schema or search */
     bool is_search;
     struct bytes collection;      /* owned */
     struct bytes text;            /* owned */

@@ -58,7 +58,7 @@ struct operation {
   struct bytes names;           /* the collection name followed by the id; owned */
   struct new_document document; /* the document of a put or post */
   enum id_choice id_choice;
-  uint16_t same_bucket;         /* 1 + the index of the previous write in its bucket, or 0 */
+  uint16_t same_bucket; /* 1 + the index of the previous write in its bucket, or 0 */
 
   bool is_patch;                /* if so, the precondition in `command` is checked against `base` */
   enum json_patch_kind kind;    /* merge patch or JSON patch */

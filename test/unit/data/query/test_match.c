@@ -248,10 +248,10 @@ TEST_WITH(refusals_name_their_cause, set_up, tear_down) {
       {"stem", "GET", "/v1/changes?collection=items&match=a"},
       {"Nothing was deleted", "DELETE", ITEMS "?match=boat"},
       {"stem", "DELETE", ITEMS "?match=boat&team:eq=x&limit=all"},
-      {"stem", "PATCH", ITEMS "?match=boat&limit=1", JSON, "{}"},
+      {"stem", "PATCH", (ITEMS "?match=boat&limit=1"), JSON, "{}"},
       {"stem", "POST", "/v1/transactions", JSON,
-       "{\"operations\":[{\"method\":\"check\",\"path\":\"items\",\"match\":\"a\",\"if_none_match\":\"*\"}]"
-       "}"},
+       ("{\"operations\":[{\"method\":\"check\",\"path\":\"items\",\"match\":\"a\","
+        "\"if_none_match\":\"*\"}]}")},
   };
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
     ask(&c, cases[i][1], cases[i][2], cases[i][3], cases[i][4]);
