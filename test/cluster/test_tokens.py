@@ -11,6 +11,7 @@ import json
 import os
 import re
 import shutil
+import socket
 import sys
 import threading
 import time
@@ -170,7 +171,12 @@ class Client:
 
     def ask(self, method, path, body=None, headers=None, kind=JSON):
         sent = self.headers | ({"Content-Type": kind} if body is not None else {}) | (headers or {})
+        if self.connection.sock is None:
+            self.connection.connect()
+        # Head and body leave together. If a head comes alone, a follower checks its rights before its form.
+        self.connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
         self.connection.request(method, path, body, sent)
+        self.connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 0)
         response = self.connection.getresponse()
         client.observe(method, path, response.status)
         return Answer(response.status, {k.lower(): v for k, v in response.getheaders()}, response.read())

@@ -39,5 +39,8 @@ def write_a_segment(leader, nodes):
     large = json.dumps({"filler": "x" * 900_000})
     with leader.connect() as connection:
         puts = [("PUT", f"/v1/collections/items/{i % 20}", large if i % 10 == 0 else "{}", {}) for i in range(250)]
-        assert {answer.status for answer in connection.pipeline(puts)} <= {200, 201}
+        # A response repeats its document, and a node stops reading while a large response is unread. So only one
+        # large request is under way.
+        for start in range(0, len(puts), 10):
+            assert {answer.status for answer in connection.pipeline(puts[start:start + 10])} <= {200, 201}
     wait_until("the earlier segments are gone", lambda: not any(segment.exists() for segment in before))
