@@ -231,9 +231,12 @@ static void inspect_text(const struct inspection *inspection, FILE *out) {
           report->files_n);
   append_next_start(report, &start);
   print(slice_of_bytes(&start), out);
-  if (report->start_error == 0 && report->start.last_index > 0)
+  if (report->start_error == 0 && report->start.last_index > 0) {
+    fprintf(out, "\nlast entry    term %" PRIu64 ", index %" PRIu64, state_last_term(&report->start),
+            report->start.last_index);
     fprintf(out, "\nrevisions     %" PRIu64 " to %" PRIu64 " are available to 'coracle recover --until'",
             first_revision(report), report->start.last_index);
+  }
   if (report->rights.anyone != NULL) {
     start.n = 0;
     state_rights_text(&report->rights, &start);
@@ -478,6 +481,7 @@ static json_t *next_start(const struct directory_report *report) {
   set(object, "new", json_boolean(starts && start->made));
   set(object, "cuts_torn_frame", json_boolean(*start->cut != '\0'));
   set(object, "last_index", number_or_null(starts, start->last_index));
+  set(object, "last_term", starts ? number(state_last_term(start)) : json_null());
   set(object, "first_revision", number_or_null(starts && start->last_index > 0, first_revision(report)));
   set(object, "commit_index", number_or_null(start->commit_index > 0, start->commit_index));
   set(object, "acknowledged_index", number_or_null(acknowledged->index > 0, acknowledged->index));

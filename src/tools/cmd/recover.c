@@ -198,13 +198,12 @@ static int try_load_data(const struct files *files, const struct recovery_reques
                                 .term = found.raft.term,
                                 .last_index = found.last_index,
                                 .snapshot_index = found.snapshot.index,
-                                .last_term = found.snapshot.term,
+                                .last_term = state_last_term(&found),
                                 .has_damaged_snapshot = lacks_image(&found),
                                 .until = request->until == UINT64_MAX ? found.last_index : request->until,
                                 .configuration = found.snapshot.configuration};
   memcpy(recovery->cluster, found.cluster, sizeof recovery->cluster);
   memcpy(recovery->cut, found.cut, sizeof recovery->cut);
-  if (found.last_index > found.snapshot.index) recovery->last_term = found.entries[found.entries_n - 1]->term;
   memcpy(recovery->fence.cluster, found.cluster, CLUSTER_ID_BYTES);
   (void)!fence_file_read(files, &recovery->fence, &ignored); /* the documents do not depend on it */
   for (size_t i = found.entries_n; i-- > 0 && found.entries[i]->index > found.snapshot.index;) {
@@ -413,7 +412,7 @@ static void append_data_summary(const struct recover_options *options, const str
                  member->id == recovery->id ? ", this node" : "");
   }
   bytes_printf(out, "  log        up to entry %" PRIu64 ", term %" PRIu64 "\n", recovery->last_index,
-               recovery->term);
+               recovery->last_term);
   if (recovery->until < recovery->last_index)
     bytes_printf(out, "and as of revision %" PRIu64 "\n", recovery->until);
   bytes_printf(out,

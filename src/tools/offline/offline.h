@@ -40,6 +40,9 @@ const char *state_entry_error(uint8_t entry_type, const void *data, size_t n);
 /* Returns the oldest revision that the directory can rebuild: 1 if it has the whole log, or else the
  * snapshot's index. */
 uint64_t state_first_revision(const struct disk_found *);
+/* Returns the term of the entry at last_index. This term tells which of two logs is newer. The node's current
+ * term does not, since a vote raises it without adding an entry. */
+uint64_t state_last_term(const struct disk_found *);
 /* Builds the store as of the log index `until`, from the snapshot and the entries after it, committed or not.
  * `until` is at least state_first_revision(); UINT64_MAX means the whole log. */
 MUST_CHECK int state_build(const struct disk_found *, uint64_t until, const uint8_t key[STORE_HASH_KEY_BYTES],

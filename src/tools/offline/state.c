@@ -129,6 +129,11 @@ uint64_t state_first_revision(const struct disk_found *found) {
   return found->image == NULL || has_whole_log ? 1 : found->snapshot.index;
 }
 
+uint64_t state_last_term(const struct disk_found *found) {
+  if (found->last_index <= found->snapshot.index) return found->snapshot.term;
+  return found->entries[found->entries_n - 1]->term;
+}
+
 int state_build(const struct disk_found *found, uint64_t until, const uint8_t key[STORE_HASH_KEY_BYTES],
                 struct store **built, struct disk_fault *fault) {
   uint64_t after = 0; /* this entry the store has all */

@@ -121,6 +121,27 @@ TEST(test_all_is_told) {
   scene_close(&scene);
 }
 
+/* Operators choose the node to recover from by this term. */
+TEST(test_a_vote_does_not_raise_the_term_of_the_last_entry) {
+  const struct inspect_options options = {.path = "DATA", .to = UINT64_MAX};
+  for (int shape = 0; shape < SCENE_SHAPES_N; shape++) {
+    struct scene scene = scene_new((enum scene_shape)shape, 1);
+    const int term = (int)scene.term;
+    char line[64];
+    snprintf(line, sizeof line, "\nlast entry    term %d, index %d\n", term, (int)scene.last_index);
+    scene_vote(&scene);
+    enum inspect_status status;
+    char *text = printed(scene.table, &options, &status);
+    assert_non_null(strstr(text, line));
+    json_t *json = as_json(scene.table, &status), *next = json_object_get(json, "next_start");
+    assert_int_equal(json_integer_value(json_object_get(json, "term")), term + 1);
+    assert_int_equal(json_integer_value(json_object_get(next, "last_term")), term);
+    json_decref(json);
+    free(text);
+    scene_close(&scene);
+  }
+}
+
 /* Also those that are in the log alone. */
 TEST(test_tokens_are_told) {
   struct scene scene = scene_new(SCENE_BOTH, 4);

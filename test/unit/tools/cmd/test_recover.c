@@ -102,6 +102,21 @@ static void assert_tidy(const struct scene *scene, const struct fake_files *file
 
 /* ---- Without a fault ---- */
 
+TEST(test_the_description_has_the_term_of_the_last_entry) {
+  struct scene scene = scene_new(SCENE_BOTH, 1);
+  struct recovery recovery;
+  struct disk_fault fault;
+  struct bytes text = {0};
+  char line[64];
+  snprintf(line, sizeof line, "up to entry %d, term %d\n", (int)scene.last_index, (int)scene.term);
+  scene_vote(&scene);
+  assert_int_equal(recovery_plan(scene.table, &newest, scene_key, &recovery, &fault), 0);
+  recovery_append_description(&(struct recover_options){.path = "DATA"}, &recovery, &text);
+  assert_non_null(strstr(bytes_text(&text), line));
+  bytes_close(&text);
+  scene_close(&scene);
+}
+
 TEST(test_it_holds_all_that_it_held) {
   for (int shape = 0; shape < SCENE_SHAPES_N; shape++) {
     struct scene scene = scene_new((enum scene_shape)shape, 1);

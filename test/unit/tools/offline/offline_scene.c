@@ -220,6 +220,14 @@ void scene_write(struct scene *scene, const struct command *command) {
   disk_free(w.disk);
 }
 
+void scene_vote(struct scene *scene) {
+  struct writing w = start(scene);
+  scene->term++;
+  const struct coracle_raft_persist vote = {.vote_changed = true, .term = scene->term, .voted_for = 0x2222};
+  write_item(&w, &vote, false);
+  disk_free(w.disk);
+}
+
 void scene_close(struct scene *scene) {
   fake_files_free(scene->files);
   store_free(scene->store);

@@ -34,6 +34,8 @@ void scene_close(struct scene *);
 void scene_go_on(struct scene *);
 /* Starts it, and writes this one. */
 void scene_write(struct scene *, const struct command *);
+/* Starts it, and votes in the next term without getting an entry of that term. */
+void scene_vote(struct scene *);
 
 /* Adds a token, or changes what may be done without one. */
 void scene_write_token(struct scene *, const char *name, enum right may);
