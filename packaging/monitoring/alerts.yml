@@ -241,4 +241,4 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its connection limit in use"
-          description: "New clients replace idle ones, or are rejected. Raise --max-connections, or find out why clients keep so many connections."
+          description: "New clients replace idle ones, or are rejected. Raise --max-connections, add memory if it is low, or find out why clients keep so many connections."

@@ -233,7 +233,7 @@ const struct api_view *node_view(struct node *node) {
                         .report.drops_n = DATAGRAM_FAULTS_N - 1,
                         .report.undecrypted_n = peers_faults(node->peers)[DATAGRAM_SEAL],
                         .report.connections = connections_numbers(node->connections)->connections,
-                        .connections_max = node->options.settings.connections_max,
+                        .connections_max = connections_numbers(node->connections)->slots_max,
                         .is_transferring = replica_hands_on(node->replica, raft),
                         .is_stopping = node->stop_deadline_ms != 0,
                         .committed_own_term = raft->committed_own_term && replica_knows_clock(node->replica),

@@ -87,8 +87,8 @@ bool api_reject_connection(struct api *api, const struct api_view *view, const s
   char detail[PROBLEM_DETAIL_BYTES_MAX];
   if (header_has_item(http_request_header(request, HTTP_ACCEPT), slice_of("text/event-stream"))) return false;
   snprintf(detail, sizeof detail,
-           "This node has reached its connection limit, which is --max-connections (%zu), or less if memory "
-           "is low. The request was not processed. Try again, or use another node.",
+           "This node has reached its connection limit of %zu, which is --max-connections, or less if "
+           "memory is low. The request was not processed. Try again, or use another node.",
            view->connections_max);
   reject_head(api, view, request, PROBLEM_TOO_MANY_CONNECTIONS, detail, out);
   return true;

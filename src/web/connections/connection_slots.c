@@ -35,7 +35,7 @@ static size_t count_taken(const struct connections *c) {
 }
 
 bool slots_are_free(const struct connections *c) {
-  return count_taken(c) < c->slots_max;
+  return count_taken(c) < c->numbers.slots_max;
 }
 
 void slots_end_guest(struct connections *c, struct client *client) {
@@ -79,8 +79,8 @@ static void slots_refuse(struct connections *c, struct client *client) {
     outbox_log(
         c->outbox, NODE_LOG_WARN,
         "new clients are refused: %zu clients are connected, and none is idle. To allow more connections, %s",
-        c->slots_max,
-        c->slots_max < c->connections_max ? "give the node more memory" : "raise --max-connections");
+        c->numbers.slots_max,
+        c->numbers.slots_max < c->connections_max ? "give the node more memory" : "raise --max-connections");
   }
   struct call *call = call_new(client);
   if (api_reject_connection(c->api, c->view, client->request, &call->answer)) {
@@ -183,7 +183,7 @@ static struct client *first_for(const struct connections *c, const struct list *
 /* Returns the oldest client that has sent nothing, or NULL. A new one may be about to ask, and is spared
  * unless there are many of them. */
 static struct client *first_silent(const struct connections *c) {
-  const size_t many = c->slots_max / 8 + 2;
+  const size_t many = c->numbers.slots_max / 8 + 2;
   struct client *client = first_for(c, &c->silent, ASKS_AGAIN_MS);
   size_t n = 0;
   if (client != NULL) return client;
@@ -222,11 +222,11 @@ void slots_limit_memory(struct connections *c, uint64_t bytes) {
   /* An open connection can take so much at any time, which no account counts. */
   enum { PLAIN_BYTES = 8 * 1024, TLS_BYTES = 64 * 1024, SLOTS_MIN = 128 };
   const uint64_t n = bytes / (api_has_tls(c->api) ? TLS_BYTES : PLAIN_BYTES);
-  c->slots_max = n > SLOTS_MIN ? n : SLOTS_MIN;
-  if (c->slots_max >= c->connections_max)
-    c->slots_max = c->connections_max;
+  c->numbers.slots_max = n > SLOTS_MIN ? n : SLOTS_MIN;
+  if (c->numbers.slots_max >= c->connections_max)
+    c->numbers.slots_max = c->connections_max;
   else
-    while (count_taken(c) > c->slots_max && make_room(c)) continue;
+    while (count_taken(c) > c->numbers.slots_max && make_room(c)) continue;
 }
 
 void connection_slots_end_turn(struct connections *c) {

@@ -30,7 +30,7 @@ struct connections *connections_new(const struct connections_options *options) {
   c->outbox = options->outbox;
   c->api = options->api;
   c->slice_units = options->slice_units;
-  c->slots_max = c->connections_max = options->connections_max;
+  c->numbers.slots_max = c->connections_max = options->connections_max;
   c->numbers.bytes_max = CLIENTS_BYTES_DEFAULT;
   c->document_bytes_max = options->document_bytes_max;
   c->give_up_ms = c->again_ms = UINT64_MAX;

@@ -80,6 +80,7 @@ void connections_await_snapshot(struct connections *, bool awaits);
 
 struct connections_numbers {
   size_t connections;      /* open ones, of clients */
+  size_t slots_max;        /* their limit: connections_max, or fewer while memory is short */
   size_t followers;        /* open ones of followers, which pass writes on */
   size_t bytes, bytes_max; /* of memory that clients hold, and its bound */
   size_t queued;           /* jobs that wait for a slot or for memory */

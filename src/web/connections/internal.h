@@ -230,7 +230,6 @@ struct connections {
   bool abandoning; /* during connections_abandon(): no request waits */
 
   /* Connections and their slots. The lists are of struct client, linked by `idle`. */
-  size_t slots_max;        /* connections_max, or fewer while memory is short */
   size_t left_n, guests_n; /* of numbers.connections, those without a slot */
   size_t reserved_n;       /* of the guests */
   struct list idle;        /* answered, and waiting for nothing but a next request */

@@ -395,7 +395,8 @@ enum api_action metrics_get(struct exchange *x) {
   append_document_metrics(x, &text);
   append_gauge(&text, "coracle_connections", "Number of open client connections.", view->report.connections);
   append_gauge(&text, "coracle_connections_limit",
-               "Maximum number of client connections (--max-connections).", view->connections_max);
+               "Maximum number of client connections: --max-connections, or fewer if memory is low.",
+               view->connections_max);
   append_gauge(&text, "coracle_change_streams", "Number of open change streams (GET /v1/changes).",
                changes_count_open_streams(x->api));
   if (view->report.requests != NULL) append_request_metrics(view->report.requests, &text);

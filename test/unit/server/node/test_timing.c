@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "node/internal.h"
 #include "unit.h"
 
 #define DOCUMENT "/v1/collections/c/x"
@@ -137,5 +138,15 @@ TEST(counters_outlive_an_identity) {
     world_run(w, 20);
   }
   WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
+  world_free(w);
+}
+
+TEST(the_connection_limit_falls_and_rises_with_the_free_memory) {
+  enum { MIB = 1024 * 1024, GIB = 1024 * MIB };
+  struct world *w = formed((struct world_options){.seed = 1, .nodes = 1, .connections_max = 2000});
+  connections_limit_memory(world_node(w, 0)->connections, GIB, MIB);
+  assert_int_equal(metric(w, 0, "coracle_connections_limit"), 128);
+  connections_limit_memory(world_node(w, 0)->connections, GIB, GIB);
+  assert_int_equal(metric(w, 0, "coracle_connections_limit"), 2000);
   world_free(w);
 }
