@@ -91,6 +91,7 @@ endpoint openapi_get, page_get, page_file_get, client_js_get, client_py_get;
 
 enum { MEDIA_EXPORTS = MEDIA_NDJSON | MEDIA_CSV }; /* lists in these formats are streamed, not paged */
 
+enum { LIST_LIMIT_MAX = 1000 };                             /* most documents in a page */
 enum { LINK_BYTES_MAX = HTTP_REQUEST_LINE_BYTES_MAX - 32 }; /* longest URL that a node accepts */
 
 extern const struct parameter paging_parameters[], order_parameters[], change_parameters[],

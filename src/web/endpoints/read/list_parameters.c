@@ -11,7 +11,7 @@
 #include "endpoints/endpoints.h"
 #include "endpoints/read/expansion.h"
 
-enum { LIMIT_DEFAULT = 100, LIMIT_MAX = 1000, JSON_SERVER_LIMIT_DEFAULT = 10 };
+enum { LIMIT_DEFAULT = 100, JSON_SERVER_LIMIT_DEFAULT = 10 };
 enum { CURSOR_BYTES_USUAL = 1024 }; /* space that a link leaves for its paging parameters, if it can */
 
 static void list_parameters_release(struct attachment *attachment) {
@@ -86,7 +86,7 @@ static bool asks_for_groups(const struct exchange *x) {
 static bool read_limit(struct exchange *x, struct slice name, struct slice value) {
   const bool is_export = x->media & MEDIA_EXPORTS || asks_for_groups(x);
   uint64_t limit;
-  return (slice_to_u64(value, &limit) && limit >= 1 && (is_export || limit <= LIMIT_MAX)) ||
+  return (slice_to_u64(value, &limit) && limit >= 1 && (is_export || limit <= LIST_LIMIT_MAX)) ||
          parameter_reject_value(x, name, value, is_export ? "a number from 1 on" : "a number from 1 to 1000");
 }
 
@@ -376,20 +376,20 @@ static bool read_json_server_page(const struct exchange *x, struct selection *s)
   if (has_page || has_limit) {
     const uint64_t page = parameter_number(x, "_page", 1);
     s->limit = parameter_number(x, "_limit", JSON_SERVER_LIMIT_DEFAULT);
-    if (s->limit < 1 || s->limit > LIMIT_MAX || page < 1 || page > UINT32_MAX)
+    if (s->limit < 1 || s->limit > LIST_LIMIT_MAX || page < 1 || page > UINT32_MAX)
       return reject_request(x, PROBLEM_INVALID_PARAMETER,
                             "The parameter _limit can be 1 to %d, and _page must be 1 or greater.",
-                            LIMIT_MAX);
+                            LIST_LIMIT_MAX);
     s->offset += (page - 1) * s->limit;
   }
   if (!has_end) return true;
   const uint64_t end = parameter_number(x, "_end", 0);
   s->limit = end - s->offset;
-  if (end > s->offset && (s->limit <= LIMIT_MAX || x->media & MEDIA_EXPORTS)) return true;
+  if (end > s->offset && (s->limit <= LIST_LIMIT_MAX || x->media & MEDIA_EXPORTS)) return true;
   return reject_request(x, PROBLEM_INVALID_PARAMETER,
                         "The parameter _end is %" PRIu64
                         "; it must exceed _start by 1 to %d, and _start is %" PRIu64 ".",
-                        end, LIMIT_MAX, s->offset);
+                        end, LIST_LIMIT_MAX, s->offset);
 }
 
 /* A filter such as count:gt=1 is meant as SQL's HAVING, but would look for a field of the documents. */
@@ -538,7 +538,7 @@ bool list_parse_parameters(struct exchange *x) {
     if (!read_grouping(x, s)) return false;
   } else if (!parameter_is_given(x, "limit") && !(x->media & MEDIA_EXPORTS) &&
              filter_ids(s->query.filter) != NULL) {
-    s->limit = LIMIT_MAX; /* a filter by ids should return all those documents in one page */
+    s->limit = LIST_LIMIT_MAX; /* a filter by ids should return all those documents in one page */
   }
   if (s->with_score && !s->query.has_match)
     return reject_parameter(x, "Only a search has scores. Add match=WORDS, or leave out with=score.");

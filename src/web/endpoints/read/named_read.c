@@ -135,10 +135,8 @@ static bool add_field(struct parameters *p, const struct field *field, struct sl
 
 /* Parses the parameters that a GET would refuse, and hides them from it. *limit stays 0 unless the read's own
  * limit is to replace that of the GET. */
-static bool take_own_parameters(struct named_read *read, const struct exchange *x, struct parameters *p,
-                                uint64_t *limit, struct error *error) {
-  /* The read may come back as a check, which an older leader would refuse. */
-  const bool takes_long_pages = replica_protocol_version(x->replica) >= PROTOCOL_LONG_READS;
+static bool take_own_parameters(struct named_read *read, struct parameters *p, uint64_t *limit,
+                                struct error *error) {
   size_t kept_n = 0;
   for (size_t i = 0; i < p->n; i++) {
     struct http_field field = p->all[i];
@@ -153,8 +151,7 @@ static bool take_own_parameters(struct named_read *read, const struct exchange *
       if (read->is_guarded || slice_is(field.value, "false")) continue;
       return error_set(error, PROBLEM_INVALID_READ, "The field guard of a read must be true or false.");
     }
-    if (slice_is(field.name, "limit") && slice_to_u64(field.value, &number) &&
-        (number == 0 || (takes_long_pages && number <= READ_LIMIT_MAX))) {
+    if (slice_is(field.name, "limit") && slice_to_u64(field.value, &number)) {
       read->only_counts = number == 0;
       *limit = number;
       field.value = slice_of("1");
@@ -165,6 +162,18 @@ static bool take_own_parameters(struct named_read *read, const struct exchange *
   return true;
 }
 
+static bool check_page_limit(const struct exchange *x, uint64_t limit, struct error *error) {
+  if (limit > READ_LIMIT_MAX)
+    return error_set(error, PROBLEM_INVALID_PARAMETER, "The limit of a read can be at most %d.",
+                     READ_LIMIT_MAX);
+  /* The read may come back as a check, which an older leader would refuse. */
+  if (limit > LIST_LIMIT_MAX && replica_protocol_version(x->replica) < PROTOCOL_LONG_READS)
+    return error_set(error, PROBLEM_INVALID_PARAMETER,
+                     "The limit of a read can be at most %d, until you run 'coracle upgrade --finish'.",
+                     LIST_LIMIT_MAX);
+  return true;
+}
+
 /* Validates and parses the parameters as if they were those of a GET of the collection. */
 static bool parse_as_get(struct named_read *read, const struct exchange *x, struct parameters *p,
                          size_t *budget, struct error *error) {
@@ -172,7 +181,7 @@ static bool parse_as_get(struct named_read *read, const struct exchange *x, stru
                                                    NULL};
   static const struct route route = {.method = HTTP_GET_, .responder = BY_READER, .parameters = tables};
   uint64_t limit = 0;
-  if (!take_own_parameters(read, x, p, &limit, error)) return false;
+  if (!take_own_parameters(read, p, &limit, error)) return false;
   const struct http_request request = {.method = HTTP_GET_, .parameters = p->all, .parameters_n = p->n};
   struct api_call call = {.route = &route};
   struct exchange get = {.api = x->api,
@@ -184,7 +193,8 @@ static bool parse_as_get(struct named_read *read, const struct exchange *x, stru
                          .media = MEDIA_JSON,
                          .rejection = error};
   read->listing = ensure_list_parameters(&get);
-  const bool is_valid = parameters_check(&get) && list_parse_parameters(&get);
+  const bool is_valid = parameters_check(&get) && list_parse_parameters(&get) &&
+                        (read->listing->selection.grouping != NULL || check_page_limit(x, limit, error));
   if (limit > 0) read->listing->selection.limit = limit;
   read->bytes = read->listing->attachment.bytes + p->text.n * MEMORY_PER_BYTE;
   budget_spend(budget, call.units + p->text.n * MEMORY_PER_BYTE);

@@ -207,6 +207,13 @@ static json_t *etag_of(struct client *c, const char *read) {
   return etag;
 }
 
+static void assert_limit_rejected(struct client *c, const char *words) {
+  assert_read_rejected(c, 400, "invalid_parameter", 0);
+  json_t *body = body_json(c);
+  assert_non_null(strstr(json_string_value(json_object_get(body, "detail")), words));
+  json_decref(body);
+}
+
 TEST(a_long_page_needs_protocol_12_and_has_its_etag_without_documents) {
   enum { DOCUMENTS = 2050 };
   struct client c;
@@ -214,10 +221,10 @@ TEST(a_long_page_needs_protocol_12_and_has_its_etag_without_documents) {
   open_shop(&c, FOLLOWER);
   for (int i = 0; i < DOCUMENTS; i++) {
     snprintf(text, sizeof text, "%d", i);
-    store(&c, "many", text, "{}");
+    store(&c, "many", text, i % 2 == 0 ? "{}" : "{'odd':true}");
   }
   read_as(&c, JSON, "{'path':'many','limit':50000}");
-  assert_read_rejected(&c, 400, "invalid_parameter", 0);
+  assert_limit_rejected(&c, "at most 1000, until you run 'coracle upgrade --finish'");
   replica_raise_protocol_version(c.replica, PROTOCOL_LONG_READS);
   read_as(&c, JSON, "{'path':'many','limit':50000},{'path':'many','limit':2050,'documents':false}");
   json_t *body = body_json(&c), *results = json_object_get(body, "results");
@@ -226,7 +233,12 @@ TEST(a_long_page_needs_protocol_12_and_has_its_etag_without_documents) {
   assert_true(json_equal(json_array_get(results, 0), json_array_get(results, 1)));
   json_decref(body);
   read_as(&c, JSON, "{'path':'many','limit':50001}");
-  assert_read_rejected(&c, 400, "invalid_parameter", 0);
+  assert_limit_rejected(&c, "at most 50000");
+  read_as(&c, JSON, "{'path':'many','group':'odd','limit':50001}");
+  body = body_json(&c);
+  results = json_object_get(body, "results");
+  assert_int_equal(json_array_size(json_object_get(json_array_get(results, 0), "documents")), 2);
+  json_decref(body);
   read_as(&c, JSON, "{'path':'many','documents':0}");
   assert_read_rejected(&c, 400, "invalid_read", 0);
   client_close(&c);
