@@ -285,6 +285,19 @@ void fencing_on_follower_connected(struct node *node) {
   node->fencing.next_routine_ms = 0;
 }
 
+/* After an outage, voters at one site elect a leader sooner than the notice of a distant standby can arrive.
+ * So the first writes wait for a silent standby. Once the leader has accepted writes, only another outage
+ * begins that wait again: a standby that joins or leaves must not interrupt a running import. */
+static bool awaits_standby(struct node *node, const struct api_view *view) {
+  struct fencing *f = &node->fencing;
+  if (f->majority.is_unbroken && f->majority.age_ms >= heartbeats_ms(node, ANSWER_HEARTBEATS)) return false;
+  if (view->now_ms < f->no_wait_until_ms) return false;
+  for (size_t i = 0; i < view->members_n; i++)
+    if (view->members[i].standby && !view->members[i].up) return true;
+  f->no_wait_until_ms = view->now_ms + timeouts_ms(node, OUTAGE_TIMEOUTS);
+  return false;
+}
+
 void fencing_fill_view(struct node *node, struct api_view *view) {
   const struct fencing *f = &node->fencing;
   if (node->options.level < PROTOCOL_FENCING) return;
@@ -293,11 +306,6 @@ void fencing_fill_view(struct node *node, struct api_view *view) {
   if (f->has_notice) view->replaced = f->alarm;
   if (view->role != CORACLE_RAFT_LEADER || view->writes_stopped != NULL) return;
   view->writes_stopped = view->replaced;
-
-  /* Voters at one site elect a leader sooner than the notice of a distant standby can arrive. */
-  if (f->has_notice ||
-      (f->majority.is_unbroken && f->majority.age_ms >= heartbeats_ms(node, ANSWER_HEARTBEATS)))
-    return;
-  for (size_t i = 0; i < view->members_n; i++)
-    if (view->members[i].standby && !view->members[i].up) view->committed_own_term = false;
+  if (!f->has_notice && view->committed_own_term && awaits_standby(node, view))
+    view->committed_own_term = false;
 }

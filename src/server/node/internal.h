@@ -202,6 +202,7 @@ struct fencing {
   struct join_fence notice;
   uint64_t notice_ms;            /* when it came */
   uint64_t unopposed_heartbeats; /* for which this leader has repeated it */
+  uint64_t no_wait_until_ms;     /* until then, writes do not wait for a silent standby */
   uint64_t next_routine_ms;
   char alarm[SENTENCE_BYTES_MAX];
   uint64_t alarm_until_ms, next_log_ms;

@@ -114,6 +114,23 @@ TEST(the_first_write_waits_for_a_distant_notice) {
   assert_stops(&s);
 }
 
+TEST(a_standby_that_joins_or_leaves_a_new_cluster_interrupts_no_writes) {
+  struct world *w = world_new(&(struct world_options){
+      .seed = 1, .nodes = VOTERS + 1, .durable = true, .has_standby = true, .peers = true});
+  for (int i = 0; i < VOTERS; i++) world_start(w, i);
+  WORLD_UNTIL(w, world_leader(w) >= 0, FORM_MS);
+  struct node *leader = world_node(w, world_leader(w));
+  WORLD_UNTIL(w, node_view(leader)->writes_stopped == NULL, FORM_MS);
+  assert_answer(w, world_leader(w), "PUT", "/v1/collections/c/x", "{}", 201, NULL);
+  world_start(w, STANDBY);
+  for (const uint64_t end_ms = world_now_ms(w) + ELECTION_TIMEOUT_MS; world_step(w, end_ms);) {
+    assert_true(node_view(leader)->committed_own_term);
+    if (node_view(leader)->members_n > VOTERS && world_is_running(w, STANDBY)) world_kill(w, STANDBY);
+  }
+  assert_false(world_is_running(w, STANDBY));
+  world_free(w);
+}
+
 TEST(voters_that_were_frozen_stop) {
   struct site s = recovered_site((struct world_options){.seed = 3});
   for (int i = 0; i < VOTERS; i++) world_pause(s.w, i);
