@@ -18,6 +18,18 @@ const folder = process.env.SCREENSHOTS;
 const only = new RegExp(process.env.ONLY ?? '');
 const cluster = withCluster();
 
+const REPLY_SCHEMA = {
+  type: 'object',
+  properties: {
+    ticket_id: { type: 'integer' },
+    user_id: { type: 'string' },
+    channel: { enum: ['mail', 'phone'] },
+    text: { type: 'string' },
+    minutes: { type: ['number', 'null'], description: 'Time spent on the reply.' },
+  },
+  required: ['ticket_id', 'text'],
+};
+
 /** By name: the view's address behind #, and what is done there before the picture is taken. */
 const VIEWS = {
   home: ['/', (page) => see(page, 'up to date')],
@@ -58,6 +70,7 @@ const VIEWS = {
   summary: ['/c/tickets?group=status&sum=billed', (page) => see(page, 'sum of billed')],
   days: ['/c/tickets?status:eq=closed&group=created:10', (page) => see(page, 'highest')],
   editor: ['/c/tickets/17', (page) => see(page, 'As of revision')],
+  form: ['/c/replies/r1', (page) => Promise.all(['Time spent', 'tickets/17'].map((text) => see(page, text)))],
   indexes: ['/c/tickets', (page) => press(page, 'Indexes').then(() => see(page, 'compound'))],
   schema: ['/c/tickets', (page) => press(page, 'Schema').then(() => see(page, 'no schema'))],
   duplicates: [
@@ -89,6 +102,9 @@ test('the data', async () => {
   mkdirSync(folder, { recursive: true });
   await fillHelpDesk(cluster.leader);
   await fillOrders(cluster.leader, 4000);
+  const reply = { ticket_id: 17, user_id: 'u2', channel: 'mail', text: 'We have refunded it.', minutes: 7.5 };
+  await ask(cluster.leader, 'PUT', '/v1/collections/replies/schema/current', { body: REPLY_SCHEMA });
+  await ask(cluster.leader, 'PUT', '/v1/collections/replies/r1', { body: reply });
   const post = (path, body) => ask(cluster.leader, 'POST', `/v1/tokens${path}`, { body });
   await post('', { name: 'help-desk', may: 'write', collections: ['tickets', 'users', 'sessions', 'mail*'] });
   await post('', { name: 'dashboard', may: 'read', collections: ['tickets'], expires_in: 90 * 86400 });
