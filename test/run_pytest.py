@@ -22,6 +22,9 @@ class Passes:
 
 if "CORACLE_TESTED" in os.environ:
     os.environ["CORACLE_BIN"] = os.environ["CORACLE_TESTED"]
+# Every test file imports the harness, so its bytecode is kept in the build folder, where ctest runs this.
+sys.pycache_prefix = os.path.abspath("bytecode")
+sys.dont_write_bytecode = False
 passes = Passes()
 status = pytest.main(["-q", "-rfEs", "-p", "no:cacheprovider", *sys.argv[1:]], plugins=[passes])
 sys.exit(SKIPPED if status == pytest.ExitCode.OK and passes.count == 0 else status)

@@ -189,7 +189,8 @@ def number_of(text):
 
 
 def constant(name):
-    (value,) = {match[1] for source in SOURCES if (match := re.search(rf"\b{name} = ([\d *-]+)", source))}
+    sources = [source for source in SOURCES if name in source]  # much faster than the pattern
+    (value,) = {match[1] for source in sources if (match := re.search(rf"\b{name} = ([\d *-]+)", source))}
     return eval(value)  # arithmetic with numbers only
 
 

@@ -10,6 +10,9 @@
 
 add_custom_target(fuzz_targets) # builds them all
 
+# As in the unit tests, this shortens the build. The modules under test keep their options.
+add_compile_options("$<$<CONFIG:RelWithDebInfo>:-O1;-g1>")
+
 function(coracle_fuzz)
   cmake_parse_arguments(PARSE_ARGV 0 arg "" "NAME;INPUTS" "MODULES;LIBRARIES")
   if(arg_UNPARSED_ARGUMENTS OR NOT arg_NAME OR NOT arg_MODULES)

@@ -199,19 +199,24 @@ static struct fake_node *file_of(const struct fake_files *f, const char *name) {
   return i == NO_NODE || f->nodes[i]->is_directory ? NULL : f->nodes[i];
 }
 
-bool fake_files_content(const struct fake_files *f, const char *name, struct bytes *content) {
+bool fake_files_head(const struct fake_files *f, const char *name, size_t limit, struct bytes *content) {
   const struct fake_node *node = file_of(f, name);
   if (node == NULL) return false;
-  uint8_t *at = bytes_reserve(content, (size_t)node->size + 1);
-  memset(at, 0, (size_t)node->size);
+  const size_t size = node->size < limit ? (size_t)node->size : limit;
+  uint8_t *at = bytes_reserve(content, size + 1);
+  memset(at, 0, size);
   for (size_t i = 0; i < node->blocks_n; i++) {
     const uint64_t from = (uint64_t)i * FAKE_BLOCK_BYTES;
-    if (node->blocks[i] == NULL || from >= node->size) continue;
-    const uint64_t left = node->size - from;
+    if (node->blocks[i] == NULL || from >= size) continue;
+    const uint64_t left = size - from;
     memcpy(at + from, node->blocks[i]->data, left < FAKE_BLOCK_BYTES ? (size_t)left : FAKE_BLOCK_BYTES);
   }
-  content->n += (size_t)node->size;
+  content->n += size;
   return true;
+}
+
+bool fake_files_content(const struct fake_files *f, const char *name, struct bytes *content) {
+  return fake_files_head(f, name, SIZE_MAX, content);
 }
 
 bool fake_files_is_durable(const struct fake_files *f, const char *name) {

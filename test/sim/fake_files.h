@@ -110,6 +110,8 @@ uint64_t fake_files_failed(const struct fake_files *); /* so many have been give
 bool fake_files_exists(const struct fake_files *, const char *name);
 /* Appends all of it. False: there is none. */
 bool fake_files_content(const struct fake_files *, const char *name, struct bytes *);
+/* Appends at most the first `limit` bytes of the file. */
+bool fake_files_head(const struct fake_files *, const char *name, size_t limit, struct bytes *);
 /* Is all of it durable, with its name? */
 bool fake_files_is_durable(const struct fake_files *, const char *name);
 /* Makes it, durably, in place of any other. */

@@ -400,7 +400,7 @@ bool directory_load(struct world *w, int node, struct coracle_raft_position firs
 static uint64_t begins_after(struct world *w, int node, const char *segment) {
   enum { LAST_INDEX_OFFSET = 64 };
   struct bytes content = {0};
-  WORLD_CHECK(w, fake_files_content(directory_of(w, node)->files, segment, &content));
+  WORLD_CHECK(w, fake_files_head(directory_of(w, node)->files, segment, FAKE_BLOCK_BYTES, &content));
   struct reader r = reader_of(content.data + LAST_INDEX_OFFSET, sizeof(uint64_t));
   const uint64_t index = get_u64(&r);
   bytes_close(&content);
