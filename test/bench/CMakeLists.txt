@@ -5,7 +5,7 @@ coracle_compile(coracle-bench-turns)
 set_target_properties(coracle-bench-turns PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
 
 # No turn of a node may take more units of work than it has, whatever it is asked for.
-coracle_test(NAME turns LABEL bench COMMAND coracle-bench-turns 5000 1)
+coracle_test(NAME turns LABEL bench LONG COMMAND coracle-bench-turns 5000 1)
 
 # `make bench NAME=validator`: the schema validator alone.
 add_executable(coracle-bench-validator validator.c)

@@ -172,6 +172,7 @@ def history(tmp_path_factory):
 
 @pytest.mark.limit_s(900)
 @pytest.mark.parametrize("call, effect", [case for case in CASES if case[0] != "renameat"])
+@pytest.mark.long
 def test_recovery(make_cluster, history, call, effect, measured):
     """Goal: a node that dies at any call of its recovery can be started again, and has lost nothing."""
     kept, load = history

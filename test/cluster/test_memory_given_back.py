@@ -33,6 +33,7 @@ def test_deleting_nine_in_ten(make_cluster, size, is_capped):
     wait_until("most of the 36 MiB are given back", lambda: memory() < full - 24 * MIB)
 
 
+@pytest.mark.long
 def test_growing_documents_leave_no_trail(make_cluster):
     """Method: in each round a few documents stop growing. They would keep all 60 MiB of slabs alive."""
     node, memory = start(make_cluster, True)

@@ -17,6 +17,8 @@ from client import wait_until
 from lines import NDJSON, export_lines
 from process import run
 
+pytestmark = pytest.mark.long
+
 FIRST, LAST = map(int, os.environ.get("CORACLE_CHANGE_SEEDS", "21..26").split(".."))
 SEEDS_PER_CLUSTER = 2  # each undo replays the whole log
 MISTAKES = [

@@ -62,6 +62,7 @@ def test_no_build_in_the_source(source, place):
     assert {name: text for name, text in after.items() if "CMakeFiles" not in name} == before
 
 
+@pytest.mark.long
 def test_all_missing_libraries_are_named(tmp_path):
     environment = hiding(tmp_path / "libraries", "libuv", "libsodium", "libutf8proc")
     printed = run(CMAKE, "-S", SOURCE, "-B", tmp_path / "build", status=1, **environment)
@@ -69,6 +70,7 @@ def test_all_missing_libraries_are_named(tmp_path):
     assert "Failed" not in printed
 
 
+@pytest.mark.long
 def test_without_what_the_tests_need(tmp_path):
     """Goal: the program can be built, and ctest fails with what it lacks."""
     environment = hiding(tmp_path / "libraries", "cmocka") | {"PYTHONPATH": str(tmp_path)}
@@ -109,6 +111,7 @@ def test_without_apt_the_packages_of_other_systems_are_named(tmp_path):
 # ---- Installing
 
 
+@pytest.mark.long
 def test_secrets_stay_in_the_source(source, tmp_path):
     """Goal: the secrets that the manual's steps make are neither committed nor installed, and all pages are."""
     for name in ("packaging/containers/.env", "docs/shop.token", "packaging/proxies/db1.key"):
