@@ -60,6 +60,7 @@ struct disk_thread {
   bool added;               /* since the last hand-over */
   struct disk_commit noted; /* the last one that it was given */
   struct history_sampler sampler;
+  bool end_reported;
 
   /* Shared: under the mutex. */
   uv_mutex_t mutex;
@@ -450,6 +451,8 @@ static void run(void *argument) {
 
 static void on_news(uv_async_t *async) {
   struct disk_thread *t = async->data;
+  /* An earlier wake-up may have seen the end before the thread sent its last one. */
+  if (t->end_reported) return;
   uv_mutex_lock(&t->mutex);
   const struct disk_fault why = t->why;
   const struct histogram writes = t->writes;
@@ -471,6 +474,7 @@ static void on_news(uv_async_t *async) {
   t->forget_remainder = FORGET_REMAINDER_NONE;
   t->loaded = (struct bytes){0};
   uv_mutex_unlock(&t->mutex);
+  t->end_reported = news.ended;
   t->tell(t->argument, &news);
   bytes_close(&loaded);
 }

@@ -224,9 +224,17 @@ static void wait_full(struct scene *scene, bool full) {
   while (scene->news.full != full) turn(scene);
 }
 
+static void wake(uv_handle_t *handle, void *argument) {
+  (void)argument;
+  if (handle->type == UV_ASYNC) uv_async_send((uv_async_t *)handle);
+}
+
 static void end(struct scene *scene) {
   disk_thread_end(scene->thread);
   while (!scene->news.ended) turn(scene);
+  /* The thread's last wake-up may arrive this late. It must not report the end again. */
+  uv_walk(&scene->loop, wake, NULL);
+  uv_run(&scene->loop, UV_RUN_NOWAIT);
   disk_thread_close(scene->thread);
   uv_run(&scene->loop, UV_RUN_DEFAULT);
   assert_int_equal(uv_loop_close(&scene->loop), 0);
