@@ -49,6 +49,8 @@ void reads_refused(struct replica *, uint64_t now_ms);
 void reads_outcome(struct replica *, const struct coracle_raft_read *);
 /* More of the log was applied. */
 void reads_applied(struct replica *);
+/* Makes the readable reads whose results were not taken yet wait for the snapshot. */
+void reads_store_emptied(struct replica *);
 /* Ends all reads. */
 void reads_abandon(struct replica *);
 /* The next read that is done, oldest first, or NULL. It belongs to the caller again. */

@@ -34,12 +34,31 @@ static void wait_until(struct reads_until *until, struct replica_read *read, uin
   list_append(&until->list, &read->link);
 }
 
-/* The read lacks nothing but perhaps its min_revision. */
+/* The read needs no more from the leader. It may still lack its min_revision, or a store: an emptied store
+ * applies nothing, so the next index comes with the snapshot. */
 static void wait_for_revision(struct replica *r, struct replica_read *read) {
-  if (read->min_revision <= r->applied)
-    finish(&r->reads, read, REPLICA_READABLE);
-  else
+  if (read->min_revision > r->applied)
     wait_until(&r->reads.revision, read, read->min_revision);
+  else if (r->is_emptied)
+    wait_until(&r->reads.revision, read, r->applied + 1);
+  else
+    finish(&r->reads, read, REPLICA_READABLE);
+}
+
+void reads_store_emptied(struct replica *r) {
+  struct reads *reads = &r->reads;
+  struct list_link *next;
+  assert(r->is_emptied);
+  for (struct list_link *at = list_first(&reads->done); at != NULL; at = next) {
+    struct replica_read *read = read_of(at);
+    next = list_next(&reads->done, at);
+    if (read->verdict != REPLICA_READABLE) continue;
+    list_remove(at);
+    read->is_done = false;
+    reads->waiting++;
+    if (read->deadline_ms < reads->deadline_min_ms) reads->deadline_min_ms = read->deadline_ms;
+    wait_for_revision(r, read);
+  }
 }
 
 void replica_read(struct replica *r, struct replica_read *read) {

@@ -123,6 +123,10 @@ void replica_limit_indexes(struct replica *, struct index_budget);
 uint64_t replica_evicted_bytes(const struct replica *);
 /* The same for documents that the snapshot on the disk has beyond those of the store. */
 uint64_t replica_shrunk_bytes(const struct replica *);
+/* Whether the documents were dropped to make room for an image that is not installed yet. replica_store() is
+ * empty then, while replica_applied() keeps its value. No read gets the result READABLE meanwhile, and a
+ * caller that has kept such a result from earlier must check this before it uses the store. */
+bool replica_is_emptied(const struct replica *);
 /* Whether the documents were dropped for an image that will not come, since another leader continues without
  * it. The node still keeps its log, but applies nothing until it starts again. */
 bool replica_is_lost(const struct replica *);

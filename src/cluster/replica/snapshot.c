@@ -429,6 +429,7 @@ static void drop_store(struct replica *r) {
   r->store = store_new(s->store_key);
   r->is_emptied = true;
   s->emptied_commit = r->committed;
+  reads_store_emptied(r);
 }
 
 /* A node without any memory takes no chunk, so it has to make room before the first. */
@@ -451,6 +452,10 @@ void snapshots_make_room(struct replica *r) {
   /* In memory a document takes a little more than in the image. Unique indexes are assumed to stay alike. */
   const uint64_t unique_percent = 100 * store_unique_memory_bytes(r->store) / (store_bytes(r->store) + 1);
   if (rest + rest / 4 + rest / 100 * unique_percent > s->left_bytes) drop_store(r);
+}
+
+bool replica_is_emptied(const struct replica *r) {
+  return r->is_emptied;
 }
 
 bool replica_is_lost(const struct replica *r) {

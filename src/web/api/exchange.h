@@ -87,6 +87,13 @@ void *api_endpoint_state(struct api *, const struct endpoint_state_type *);
 /* Hashes client input with a random key, so that clients cannot provoke hash collisions. */
 uint64_t api_keyed_hash(const struct api *, const void *data, size_t n);
 
+/* Updates the grants from the store's tokens. An emptied store would revoke the token of each running
+ * request, and give "anyone" its default rights, so the last known grants stay until the snapshot is
+ * installed. */
+static inline void api_refresh_grants(struct api *api, const struct replica *replica) {
+  if (!replica_is_emptied(replica)) grants_refresh(&api->grants, replica_store(replica));
+}
+
 /* Returns true if other hosts can reach the HTTP port, and have full access without a token. */
 static inline bool api_is_open_without_token(const struct api *api) {
   return !api->loopback && api->grants.anyone->may == RIGHT_MANAGE;

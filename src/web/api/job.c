@@ -6,6 +6,7 @@
 
 #include "api/access.h"
 #include "api/call.h"
+#include "api/leader.h"
 #include "api/proposals.h"
 #include "api/reads.h"
 #include "watch/watchers.h"
@@ -103,6 +104,20 @@ static enum api_action end_unauthorized_job(struct exchange *x, struct job *job)
   return API_RESPONDED;
 }
 
+/* A write can outlive this node's leadership, and then its store. It would find no documents, and might
+ * respond with 404, or that nothing matches. An import succeeds only by proposals, and reports its own
+ * progress when one is refused. */
+static bool write_has_lost_store(const struct exchange *x) {
+  return x->route->responder == BY_WRITER && replica_is_emptied(x->replica) && !x->call->streams &&
+         x->call->job_kind != JOB_IMPORT;
+}
+
+static enum api_action end_write_without_store(struct exchange *x, const struct job *job) {
+  if (job->proposals_n > 0) return API_WAITING;
+  if (respond_if_partly_done(&x->response, x->call, NULL)) return API_RESPONDED;
+  return job->has_proposed ? respond_outcome_unknown(&x->response) : respond_not_leader(&x->response);
+}
+
 bool job_reserve(const struct exchange *x, struct reservation *r, size_t bytes, size_t *budget) {
   assert(r->call == NULL);
   if (x->call->job != NULL && bytes > x->call->reservable_bytes) { /* only a job can wait */
@@ -154,6 +169,7 @@ enum api_action api_step_job(struct api *api, const struct api_view *view, struc
   struct job *job = call->job;
   if (job->is_denied || !access_is_still_valid(&x))
     return close_job_if_responded(&x, end_unauthorized_job(&x, job));
+  if (write_has_lost_store(&x)) return close_job_if_responded(&x, end_write_without_store(&x, job));
   enum api_action action = job->type->step(&x, job, budget);
   if ((action == API_WORKING || action == API_NEEDS_BODY) && !require_job_fits(&x)) action = API_RESPONDED;
   return close_job_if_responded(&x, action);
@@ -161,11 +177,14 @@ enum api_action api_step_job(struct api *api, const struct api_view *view, struc
 
 enum api_action job_deliver_replica_result(struct exchange *x, struct replica_result *result) {
   struct job *job = x->call->job;
-  if (job->is_reading)
+  const bool was_reading = job->is_reading;
+  if (was_reading)
     job->is_reading = false;
   else
     job->proposals_n--;
   if (job->is_denied) return close_job_if_responded(x, end_unauthorized_job(x, job));
+  if (was_reading && write_has_lost_store(x))
+    return close_job_if_responded(x, end_write_without_store(x, job));
   if (!job->abandoned) return close_job_if_responded(x, job->type->result(x, job, result));
   return close_job_if_responded(x, job->proposals_n > 0 ? API_WAITING : API_RESPONDED);
 }
@@ -185,7 +204,7 @@ bool api_watchers_are_due(const struct api *api, const struct replica *replica, 
 }
 
 void api_poll_watchers(struct api *api, const struct api_view *view, const struct replica *replica) {
-  grants_refresh(&api->grants, replica_store(replica));
+  api_refresh_grants(api, replica);
   watchers_poll(api->watchers, replica, store_has_finished_loading(view), view->now_ms);
 }
 

@@ -19,6 +19,9 @@
  *
  * A job may have several proposals pending while it continues. It must not respond before all have results.
  *
+ * The node may empty its store between two steps, to make room for a snapshot. The framework then ends a
+ * write. A read keeps its view; if it takes the view in a step, it must check replica_is_emptied() first.
+ *
  * connections/admission.c delays a step until the node has room for it. For that, an endpoint sets
  * call->job_kind, and keeps job->bytes true. A read with such a kind may be released before anything of its
  * response has left, and its endpoint then runs again. */

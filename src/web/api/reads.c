@@ -1,8 +1,12 @@
 /* A stale read is served at once, unless it asks for a revision that this node has not applied yet. Any other
  * read waits. The request data that its endpoint needs is copied, and the endpoint runs when the replica
- * reports that the store is current. */
+ * reports that the store is current.
+ *
+ * The endpoint may run long after that report, for example behind a client that reads slowly. If the node has
+ * emptied its store for a snapshot by then, the read waits again. */
 #include "api/reads.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -69,6 +73,7 @@ enum api_action respond_read_failed(const struct exchange *x, enum replica_verdi
                            "This node is at revision %" PRIu64 ", and did not reach revision %" PRIu64
                            " within %" PRIu64 " ms; try again, wait longer with wait_ms, or ask the leader.",
                            x->view->applied, wanted->min_revision, wanted->wait_ms);
+  if (replica_is_emptied(x->replica)) return respond_store_still_loading(x);
   return respond_problem(&x->response, PROBLEM_READ_TIMED_OUT,
                          "The leader did not confirm the read within %" PRIu64
                          " ms; try again, or read with consistency=stale.",
@@ -82,6 +87,7 @@ static enum api_action run_read(struct exchange *x, endpoint *run) {
   const struct read_consistency *wanted = &x->consistency;
   const struct api_view *view = x->view;
   x->response.stale = wanted->stale;
+  assert(wanted->stale || !replica_is_emptied(x->replica));
   if (!wanted->stale) return run(x);
   if (view->incomplete) return respond_store_still_loading(x);
   if (!wanted->bounded || (view->freshness_known && view->staleness_ms <= wanted->stale_ms_max))
@@ -195,7 +201,17 @@ enum api_action read_run_or_wait(struct exchange *x, endpoint *run) {
   return read_wait_until_current(x, run, respond_read_failed);
 }
 
+/* The snapshot is newer than the store that the read was confirmed for, so the leader is not asked again. */
+static enum api_action await_snapshot(struct exchange *x) {
+  struct replica_read *read = &x->call->read;
+  *read = (struct replica_read){
+      .waiter = x->waiter, .min_revision = read->min_revision, .deadline_ms = read->deadline_ms};
+  replica_read(x->replica, read);
+  return API_WAITING;
+}
+
 enum api_action read_resume_after_wait(struct exchange *x, enum replica_verdict verdict) {
+  if (verdict == REPLICA_READABLE && replica_is_emptied(x->replica)) return await_snapshot(x);
   struct saved_read *saved = x->call->saved;
   struct http_request request = {.path = saved->path,
                                  .parameters = saved->fields + saved->headers_n,

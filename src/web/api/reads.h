@@ -10,14 +10,15 @@ enum api_action read_run_or_wait(struct exchange *, endpoint *);
  * fails. */
 typedef enum api_action read_failure_handler(const struct exchange *, enum replica_verdict);
 enum api_action read_wait_until_current(struct exchange *, endpoint *, read_failure_handler *);
-/* Continues a read after its wait: runs the endpoint, or the failure handler if the wait failed. */
+/* Continues a read after its wait: runs the endpoint, or the failure handler if the wait failed. If the store
+ * was emptied meanwhile, the read waits again until its first deadline. */
 enum api_action read_resume_after_wait(struct exchange *, enum replica_verdict);
 /* Runs the endpoint of a read again, after its job was closed. The read first waits as a new one does. */
 enum api_action read_run_again(struct exchange *);
 
 uint64_t known_commit_index(const struct api_view *);
 enum api_action respond_read_failed(const struct exchange *, enum replica_verdict);
-/* Rejects a ?consistency=stale read because the store is still being loaded after a join or a restart. */
+/* Rejects a read because the store is still being loaded: after a join or a restart, or from a snapshot. */
 enum api_action respond_store_still_loading(const struct exchange *);
 /* Responds with 503 not_ready, the given detail, and this node's applied and commit indexes. */
 enum api_action respond_not_ready(const struct response *, const char *detail);

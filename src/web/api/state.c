@@ -106,7 +106,7 @@ void api_look_at_openness(struct api *api, const struct api_view *view, const st
                           struct bytes *out) {
   /* A node that has just started or joined does not know yet whether the cluster requires tokens. */
   if (api->loopback || view->leader == NULL || view->lacks_tokens || !view->freshness_known) return;
-  grants_refresh(&api->grants, replica_store(replica));
+  api_refresh_grants(api, replica);
   if (api_is_open_without_token(api) && !api->has_logged_open)
     bytes_printf(out,
                  "anyone who can reach port %u may read and write everything; to require tokens, run "
@@ -129,6 +129,6 @@ struct exchange exchange_new(struct api *api, const struct api_view *view, struc
       .arrival = &no_arrival,
   };
   x.response.clock_ms = replica_clock_ms(replica, view->now_ms);
-  grants_refresh(&api->grants, replica_store(replica));
+  api_refresh_grants(api, replica);
   return x;
 }

@@ -130,7 +130,7 @@ struct api_view {
   uint64_t commit, applied;                   /* the Raft commit index, and the last applied log index */
   uint64_t leader_commit;                     /* on a follower, the leader's last known commit index */
   uint64_t snapshot_bytes, snapshot_received; /* size and progress of an incoming snapshot, or 0 */
-  bool incomplete;                            /* the store is still being loaded after a join or a restart */
+  bool incomplete;                            /* the store was emptied, or is loading after a start */
   uint64_t complete_at;                       /* the log index that completes that loading; 0 if unknown */
   bool freshness_known;                       /* the node has learned the commit index at least once */
   uint64_t staleness_ms;       /* how far the store may lag behind the leader, if `freshness_known` */

@@ -446,6 +446,12 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   if (watcher_is_queued(&f->watcher))
     watchers_cancel_wait(f->api->watchers, &f->watcher); /* call->must_finish */
   if (x->view->is_stopping && f->is_stream) return response_end_stream(&x->response);
+  /* The store may be emptied in the middle of a document, where no position or comment may stand. */
+  if (!store_has_finished_loading(x->view) && f->is_begun) {
+    write_document(f, f->selection, &text, API_STREAM_BYTES, budget);
+    send_text(x, f, &text);
+    return API_WORKING;
+  }
   if (!store_has_finished_loading(x->view) || (!f->reads && !begin_reading(x, f))) return wait_for_node(x, f);
   follow_grant(x, f);
   const enum tail_result result = write_changes(x, f, &text, budget);

@@ -55,7 +55,6 @@ struct batch {
   struct bytes head;            /* the response's status line and headers, written when the view was taken */
   struct reading reading;
   bool is_stale;         /* the request has ?consistency=stale */
-  uint64_t min_revision; /* the store's revision when the request had waited for it */
   uint64_t deadline_ms;  /* until then it waits for a search index that is being built */
   bool awaits_search;    /* the current step has found such an index */
   size_t reads_bytes;    /* the memory that the parsed reads hold */
@@ -110,11 +109,6 @@ static bool open_reads(struct exchange *x, struct batch *b, size_t *budget) {
  * index only while the store has not changed since the view. */
 static bool take_view(struct exchange *x, struct batch *b, size_t *budget) {
   struct reading *r = &b->reading;
-  if (store_revision(replica_store(x->replica)) <
-      b->min_revision) { /* the node has dropped it for a snapshot */
-    respond_store_still_loading(x);
-    return false;
-  }
   for (size_t i = 0; i < b->reads_n; i++) {
     if (!named_read_has_match(&b->reads[i])) continue;
     const enum search_readiness readiness =
@@ -191,6 +185,11 @@ static enum api_action batch_step(struct exchange *x, struct job *job, size_t *b
   struct batch *b = CONTAINER_OF(job, struct batch, job);
   struct reading *r = &b->reading;
   if (x->call->streams) return reading_send(r, x, budget);
+  if (b->stage < BATCH_EVALUATES && replica_is_emptied(x->replica)) { /* there is no view yet */
+    x->call->job_kind = JOB_UNLIMITED;
+    job_close(x->replica, x->call);
+    return read_run_again(x);
+  }
   b->awaits_search = false;
   while (b->stage != BATCH_SENDS && *budget > 0 && !b->awaits_search)
     if (!stages[b->stage](x, b, budget)) return API_RESPONDED;
@@ -230,6 +229,5 @@ enum api_action reads_post(struct exchange *x) {
   b->checker = json_checker_new(b->body, x->api->secret);
   b->is_stale = x->response.stale;
   b->deadline_ms = x->view->now_ms + x->consistency.wait_ms;
-  b->min_revision = store_revision(replica_store(x->replica));
   return job_begin(x, &b->job, &type);
 }

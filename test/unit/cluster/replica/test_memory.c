@@ -113,6 +113,28 @@ TEST(old_documents_make_room_for_an_image) {
   scene_free(s);
 }
 
+/* One read is readable, but its result is not taken, when the documents go. The other comes afterwards. */
+TEST(no_read_is_readable_while_the_store_is_emptied) {
+  struct scene *s = scene_new();
+  struct replica_read reads[2] = {{.waiter = &reads[0], .deadline_ms = UINT64_MAX},
+                                  {.waiter = &reads[1], .deadline_ms = UINT64_MAX}};
+  struct replica_result result;
+  fall_behind(s);
+  replica_limit_memory(s->replicas[2], 2000, 1000);
+  replica_read(s->replicas[2], &reads[0]);
+  link_up(s, 1, 2, true);
+  while (!replica_is_emptied(s->replicas[2])) run(s, 1);
+  replica_read(s->replicas[2], &reads[1]);
+  assert_false(replica_next_result(s->replicas[2], &result));
+  settle(s);
+  for (size_t i = 0; i < 2; i++) {
+    assert_true(replica_next_result(s->replicas[2], &result));
+    assert_ptr_equal(result.waiter, &reads[i]);
+    assert_int_equal(result.verdict, REPLICA_READABLE);
+  }
+  scene_free(s);
+}
+
 /* Another leader has the log that goes on after them. */
 TEST(documents_that_went_in_vain_are_missed) {
   struct scene *s = scene_new();

@@ -10,6 +10,7 @@ enum { PROPOSALS_MAX = 128, FIRST_INDEX = 17 };
 
 struct replica {
   struct store *store;
+  struct store *emptied; /* stands in for `store` while it is not NULL; owned */
   uint64_t applied;
   struct coracle_raft_entry **log; /* [i]: that of index FIRST_INDEX + i, once it is applied; owned */
   size_t log_begin;                /* those before were dropped */
@@ -63,7 +64,23 @@ void fake_replica_restart(struct replica *replica) {
   store_restart_deletion_history(replica->store, replica->applied);
 }
 
+void fake_replica_empty(struct replica *replica) {
+  static const uint8_t key[STORE_HASH_KEY_BYTES] = {7};
+  replica->emptied = store_new(key);
+}
+
+void fake_replica_install(struct replica *replica) {
+  store_free(replica->emptied);
+  replica->emptied = NULL;
+  fake_replica_advance(replica, 1);
+}
+
+bool replica_is_emptied(const struct replica *replica) {
+  return replica->emptied != NULL;
+}
+
 void fake_replica_free(struct replica *replica) {
+  if (replica->emptied != NULL) store_free(replica->emptied);
   fake_replica_compact(replica);
   free(replica->log);
   pending_clear(&replica->pending);
@@ -255,7 +272,7 @@ void replica_retire_view(struct replica *replica, struct store_view *view) {
 }
 
 const struct store *replica_store(const struct replica *replica) {
-  return replica->store;
+  return replica->emptied != NULL ? replica->emptied : replica->store;
 }
 
 uint64_t replica_applied(const struct replica *replica) {

@@ -38,5 +38,8 @@ void fake_replica_advance(struct replica *, uint64_t entries);
 /* Drops what is applied from the log; and, as if it were made anew from an image, the deletions too. */
 void fake_replica_compact(struct replica *);
 void fake_replica_restart(struct replica *);
+/* Empties the store, as for a snapshot; and brings the same documents back at the next index. */
+void fake_replica_empty(struct replica *);
+void fake_replica_install(struct replica *);
 
 #endif
