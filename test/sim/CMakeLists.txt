@@ -69,6 +69,7 @@ add_executable(coracle-sim
   readers_copy.c
   restarts.c
   run.c
+  slow_reads.c
   tokens.c
   workload.c
   workload_answer.c
@@ -88,5 +89,6 @@ endforeach()
 coracle_test(NAME sim_standby LABEL sim COMMAND coracle-sim --seeds 2000000..2000002)
 coracle_test(NAME sim_standby_long LABEL sim LONG COMMAND coracle-sim --seeds 2000003..2000012)
 coracle_test(NAME sim_schemas LABEL sim COMMAND coracle-sim --workload schemas --first 3)
+coracle_test(NAME sim_reads LABEL sim COMMAND coracle-sim --workload reads --first 20)
 coracle_test(NAME sim_same_seed_same_trace LABEL sim LONG
   COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/same_seed.sh $<TARGET_FILE:coracle-sim>)

@@ -226,12 +226,24 @@ static void draw_standby(struct plan *plan) {
   plan->upgrades = true;
 }
 
+/* slow_reads.c makes its own faults. Small slices let a store be emptied in the middle of a job. */
+static void draw_slow_reads(struct plan *plan, struct random *random) {
+  static const unsigned slices[] = {0, 0, 400, 20000};
+  plan->nodes = 3;
+  plan->durable = true;
+  plan->disk_us = 300;
+  plan->chunk_bytes_max = between(random, 4000, 64000);
+  plan->slice_units = slices[random_below(random, sizeof slices / sizeof *slices)];
+}
+
 /* Tests and mutants name low seeds, so those keep the mixed workload. Of the others, half have a crowd of
- * the first three kinds, and every third of the rest has bookings or schemas. */
+ * the first three kinds, and every third of the rest has bookings or schemas. Slow reads take a few of the
+ * seeds above all that tests name. */
 enum workload workload_of_seed(uint64_t seed) {
-  enum { CROWD_SEED_MIN = 1000000 };
+  enum { CROWD_SEED_MIN = 1000000, READS_SEED_MIN = 3000000 };
   struct random random = {.state = seed * 0xff51afd7ed558ccdu + 1};
   if (seed < CROWD_SEED_MIN) return WORKLOAD_MIXED;
+  if (seed >= READS_SEED_MIN && seed % 25 == 1) return WORKLOAD_READS;
   if (one_in(&random, 2))
     return one_in(&random, 3) ? (enum workload)between(&random, WORKLOAD_BOOKINGS, WORKLOAD_SCHEMAS)
                               : WORKLOAD_MIXED;
@@ -241,7 +253,8 @@ enum workload workload_of_seed(uint64_t seed) {
 const char *workload_name(enum workload workload) {
   static const char *const names[WORKLOADS_N] = {
       [WORKLOAD_MIXED] = "mixed",     [WORKLOAD_STOCK] = "stock",       [WORKLOAD_JOBS] = "jobs",
-      [WORKLOAD_SIGNUPS] = "signups", [WORKLOAD_BOOKINGS] = "bookings", [WORKLOAD_SCHEMAS] = "schemas"};
+      [WORKLOAD_SIGNUPS] = "signups", [WORKLOAD_BOOKINGS] = "bookings", [WORKLOAD_SCHEMAS] = "schemas",
+      [WORKLOAD_READS] = "reads"};
   return names[workload];
 }
 
@@ -250,6 +263,10 @@ void plan_draw(struct plan *plan, uint64_t seed, enum workload workload) {
   static const unsigned disks_us[] = {100, 300, 300, 1000, 5000, 20000};
   struct random random = {.state = seed * 0x9e3779b97f4a7c15u + 1};
   *plan = (struct plan){.seed = seed, .workload = workload};
+  if (workload == WORKLOAD_READS) {
+    draw_slow_reads(plan, &random);
+    return;
+  }
   plan->nodes = sizes[random_below(&random, sizeof sizes / sizeof sizes[0])];
   plan->durable = !one_in(&random, 6);
   plan->peers = one_in(&random, 2);
@@ -341,7 +358,7 @@ void plan_print(const struct plan *plan, struct bytes *out) {
                plan->clients, plan->keys, plan->think_ms, plan->readers);
   bytes_printf(out, "  of the writes %u %% have a key; %u %% transactions, %u %% patches, %u %% drops\n",
                plan->keyed_percent, plan->transactions_percent, plan->patches_percent, plan->drops_percent);
-  if (plan->workload != WORKLOAD_MIXED)
+  if (plan->rush_ms > 0)
     bytes_printf(out, "  workload %s: a rush every %u ms\n", workload_name(plan->workload), plan->rush_ms);
   if (plan->workload == WORKLOAD_BOOKINGS)
     bytes_printf(out, "  %u %% of the requests have no checks; %s indexes\n", plan->unchecked_percent,

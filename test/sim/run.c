@@ -74,10 +74,6 @@ static void begin(struct sim *s, uint64_t seed, enum workload workload) {
   current_world = s->world;
   for (int i = 0; i < s->plan.nodes; i++) world_set_drift(s->world, i, s->plan.drift_ppm[i]);
   s->history = client_history_new();
-  readers_begin(s);
-  locks_begin(s);
-  tokens_begin(s);
-  crowd_begin(s);
 }
 
 static void run_until(struct sim *s, uint64_t ms) {
@@ -354,6 +350,15 @@ static void end(struct sim *s, struct sim_result *result) {
 void sim_run(uint64_t seed, enum workload workload, struct sim_result *result) {
   struct sim *s = memory_alloc(sizeof *s);
   begin(s, seed, workload);
+  if (workload == WORKLOAD_READS) {
+    slow_reads_run(s);
+    end(s, result);
+    return;
+  }
+  readers_begin(s);
+  locks_begin(s);
+  tokens_begin(s);
+  crowd_begin(s);
   storm_phase(s);
   faults_end(s);
   converge(s);

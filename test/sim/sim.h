@@ -18,6 +18,7 @@
  *   locks.c      clients that take a lock in turn
  *   tokens.c     clients that change the tokens, and others that come with one or without
  *   restarts.c   a lock that is to expire in time while nodes are restarted
+ *   slow_reads.c  reads of every kind that wait at a node while it empties its store, in place of both phases
  *   run.c        the two phases
  *   coracle_sim.c  the program */
 #ifndef CORACLE_SIM_SIM_H
@@ -73,7 +74,8 @@ enum fault {
   FAULTS_N,
 };
 
-/* A workload is the mix of requests that the clients of a seed send. The crowd runs all but the first. */
+/* A workload is the mix of requests that the clients of a seed send. The crowd runs all but the first
+ * and the last. */
 enum workload {
   WORKLOAD_MIXED,    /* reads and writes of every kind, readers of changes, locks and tokens */
   WORKLOAD_STOCK,    /* patches and transactions on one or two documents */
@@ -81,6 +83,7 @@ enum workload {
   WORKLOAD_SIGNUPS,  /* few addresses, and a unique index that comes and goes */
   WORKLOAD_BOOKINGS, /* reads, and transactions that check them, beside writes of every kind */
   WORKLOAD_SCHEMAS,  /* writes of every kind, and a schema that keeps changing */
+  WORKLOAD_READS,    /* pipelined reads of slow clients, at nodes that lack the memory for two stores */
   WORKLOADS_N,
 };
 
@@ -195,6 +198,9 @@ enum count {
   COUNT_SCHEMAS,
   COUNT_CONFORMING, /* documents that were written behind a schema */
   COUNT_VIOLATIONS, /* refused writes and declarations */
+  /* Of slow reads that had no response when their node emptied its store. */
+  COUNT_SLOW_RIGHT,
+  COUNT_SLOW_REFUSED,
   COUNTS_N,
 };
 
@@ -331,6 +337,9 @@ void restarts_check(struct sim *, void (*converge)(struct sim *));
 
 /* lists.c: on each node, when nothing is written any more */
 void lists_check(struct sim *);
+
+/* slow_reads.c: runs a whole seed of WORKLOAD_READS */
+void slow_reads_run(struct sim *);
 
 /* run.c */
 /* Time passes, with all that is due in it. */

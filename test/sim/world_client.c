@@ -135,11 +135,12 @@ static void check(struct client *client, const struct asked *asked, const struct
   if (asked->read && strncmp(target, "/v1/collections", 15) == 0 && strchr(target, '?') == NULL &&
       (answer->status == 200 || answer->status == 404))
     check_read(w, asked->cluster, target, answer);
-  if (asked->read || answer->status < 200 || answer->status > 201) return;
+  if (asked->read || asked->head || answer->status < 200 || answer->status > 201) return;
   if (strncmp(target, "/v1/collections/", 16) != 0)
     return;                                        /* a transaction names none, or one several times */
   if (strstr(target, "/indexes/") != NULL) return; /* nor has an index a revision */
   if (strstr(target, "/schema/") != NULL) return;  /* nor has a schema */
+  if (strstr(target, "/search/") != NULL) return;  /* nor has a search */
   if (strstr(target, "existing=") != NULL) return; /* an import has many */
   if (strstr(target, "limit=") != NULL) return;    /* so has a change by filter */
   WORLD_CHECK(w, tag != NULL && tag[0] == '"');
