@@ -182,7 +182,7 @@ test-clients: everything $(NODE_MODULES)
 
 test-surroundings: everything $(FRAMEWORKS)
 	@sh cmake/setup.sh servers
-	$(CLUSTER_TEST) test/cluster/surroundings.py $(ARGS)
+	$(CLUSTER_TEST) test/cluster/clients/surroundings.py $(ARGS)
 
 setup-ci: setup-all
 	@for list in clients old debian lint; do sh cmake/setup.sh $$list || exit; done
@@ -249,63 +249,63 @@ torture:
 	@$(MAKE) --no-print-directory -j1 $(addprefix torture-,$(call chosen,$(TORTURES),$(TORTURES)))
 
 torture-processes: everything
-	CORACLE_TORTURE_ROUNDS=$(ROUNDS) $(CLUSTER_TEST) test/cluster/test_torture.py
-	CORACLE_CALLS=all $(CLUSTER_TEST) test/cluster/test_disk_calls.py
+	CORACLE_TORTURE_ROUNDS=$(ROUNDS) $(CLUSTER_TEST) test/cluster/storage/test_torture.py
+	CORACLE_CALLS=all $(CLUSTER_TEST) test/cluster/storage/test_disk_calls.py
 
 torture-once: everything
-	CORACLE_TORTURE_ROUNDS=$(KILLS) $(CLUSTER_TEST) test/cluster/test_exactly_once.py
+	CORACLE_TORTURE_ROUNDS=$(KILLS) $(CLUSTER_TEST) test/cluster/transactions/test_exactly_once.py
 
 torture-sale: KILLS = 50
 torture-sale: CLIENTS = 256
 torture-sale: everything
-	CORACLE_SALE='$(ITEMS) $(CLIENTS) $(KILLS)' $(CLUSTER_TEST) test/cluster/test_sale.py
+	CORACLE_SALE='$(ITEMS) $(CLIENTS) $(KILLS)' $(CLUSTER_TEST) test/cluster/transactions/test_sale.py
 
 torture-bookings: KILLS = 50
 torture-bookings: everything
-	CORACLE_TORTURE_ROUNDS=$(KILLS) $(CLUSTER_TEST) test/cluster/test_bookings.py
+	CORACLE_TORTURE_ROUNDS=$(KILLS) $(CLUSTER_TEST) test/cluster/transactions/test_bookings.py
 
 torture-schemas: KILLS = 20
 torture-schemas: everything
-	CORACLE_TORTURE_ROUNDS=$(KILLS) CORACLE_SCHEMA_CLIENTS=64 $(CLUSTER_TEST) test/cluster/test_schemas.py -k killed
+	CORACLE_TORTURE_ROUNDS=$(KILLS) CORACLE_SCHEMA_CLIENTS=64 $(CLUSTER_TEST) test/cluster/data/test_schemas.py -k killed
 
 torture-search: everything
-	CORACLE_SEARCH_SEEDS=30 $(CLUSTER_TEST) test/cluster/test_search_model.py
+	CORACLE_SEARCH_SEEDS=30 $(CLUSTER_TEST) test/cluster/data/test_search_model.py
 
 torture-limits: everything
-	CORACLE_AT_ONCE=32 $(CLUSTER_TEST) -s test/cluster/test_routes_at_limits.py
+	CORACLE_AT_ONCE=32 $(CLUSTER_TEST) -s test/cluster/api/test_routes_at_limits.py
 
 torture-unique: KILLS = 20
 torture-unique: everything
 	CORACLE_TORTURE_ROUNDS=$(KILLS) CORACLE_UNIQUE_CLIENTS=64 CORACLE_UNIQUE_ADDRESSES=1000 \
-	  $(CLUSTER_TEST) test/cluster/test_unique.py -k sign_ups
+	  $(CLUSTER_TEST) test/cluster/data/test_unique.py -k sign_ups
 
 torture-locks: KILLS = 20
 torture-locks: everything
-	CORACLE_TORTURE_ROUNDS=$(KILLS) CORACLE_LOCK_CLIENTS=$(CLIENTS) $(CLUSTER_TEST) test/cluster/test_locks.py
+	CORACLE_TORTURE_ROUNDS=$(KILLS) CORACLE_LOCK_CLIENTS=$(CLIENTS) $(CLUSTER_TEST) test/cluster/transactions/test_locks.py
 
 torture-desk: PART = help_desk
 torture-holders: PART = shared_lock
 torture-desk torture-holders: KILLS = 50
 torture-desk torture-holders: everything $(NODE_MODULES)
-	CORACLE_TORTURE_ROUNDS=$(KILLS) $(CLUSTER_TEST) test/cluster/clients_under_faults.py -k $(PART)
+	CORACLE_TORTURE_ROUNDS=$(KILLS) $(CLUSTER_TEST) test/cluster/clients/clients_under_faults.py -k $(PART)
 
 torture-calls: CALLS = 100000
 torture-calls: KILLS = 10
 torture-calls: everything $(NODE_MODULES)
-	CORACLE_CALLS_AT_ONCE='$(CALLS) $(KILLS)' $(CLUSTER_TEST) -s test/clients/calls_at_once.py
+	CORACLE_CALLS_AT_ONCE='$(CALLS) $(KILLS)' $(CLUSTER_TEST) -s test/clients/javascript/calls_at_once.py
 
 torture-undo: DOCUMENTS = 1000000
 torture-undo: everything
-	CORACLE_UNDO_DOCUMENTS=$(DOCUMENTS) $(CLUSTER_TEST) test/cluster/test_undo.py -k wrong_patch
-	CORACLE_UNDO_SEEDS=1..500 $(CLUSTER_TEST) test/cluster/test_undo_model.py
-	CORACLE_CHANGE_SEEDS=1..300 $(CLUSTER_TEST) test/cluster/test_undo_change_model.py
+	CORACLE_UNDO_DOCUMENTS=$(DOCUMENTS) $(CLUSTER_TEST) test/cluster/recovery/test_undo.py -k wrong_patch
+	CORACLE_UNDO_SEEDS=1..500 $(CLUSTER_TEST) test/cluster/recovery/test_undo_model.py
+	CORACLE_CHANGE_SEEDS=1..300 $(CLUSTER_TEST) test/cluster/recovery/test_undo_change_model.py
 
 torture-moments: MOMENTS = 200
 torture-moments: everything
-	CORACLE_MOMENTS=$(MOMENTS) $(CLUSTER_TEST) test/cluster/test_moments.py
+	CORACLE_MOMENTS=$(MOMENTS) $(CLUSTER_TEST) test/cluster/recovery/test_moments.py
 
 torture-power: everything
-	CORACLE_POWER_CUTS=$(CUTS) $(CLUSTER_TEST) test/cluster/test_power_cuts.py
+	CORACLE_POWER_CUTS=$(CUTS) $(CLUSTER_TEST) test/cluster/storage/test_power_cuts.py
 
 torture-sim: everything
 	$(BUILD)/release/coracle-sim --minutes $(MINUTES) --jobs $(JOBS)

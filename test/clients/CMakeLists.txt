@@ -24,41 +24,42 @@ endfunction()
 
 # ---- Older releases, which are built from the repository's history ----
 
+set(upgrade ../cluster/upgrade)
 foreach(commit 229a7cd16eea11ed7bfa739fa89012bf5a7d0bd5 69435ae02df2983bc9675d74591e11168df30c8a
     e6aa1d3800cfe67668da38a831c79bd56bcda1b5 5e7177867a0fa613fda4c4633909c9f52ca4cedd
     507965b31faf81428d21f9bb298a391c29ab7c55)
   string(SUBSTRING ${commit} 0 7 release)
   set(commit_${release} ${commit})
-  coracle_suite(build_${release} COMMAND ./old_binary.sh ${PROJECT_BINARY_DIR} ${commit})
+  coracle_suite(build_${release} COMMAND ${upgrade}/old_binary.sh ${PROJECT_BINARY_DIR} ${commit})
   set_tests_properties(clients_build_${release} PROPERTIES FIXTURES_SETUP ${release} RESOURCE_LOCK old_binary)
 endforeach()
 
-set(nodes ../cluster/old_nodes.py)
+set(nodes ${upgrade}/old_nodes.py)
 coracle_suite(old_229a7cd OLD 229a7cd COMMAND ${pytest} ${nodes})
 coracle_suite(old_69435ae OLD 69435ae COMMAND ${pytest} ${nodes} -k upgraded)
 coracle_suite(old_e6aa1d3 OLD e6aa1d3
   COMMAND ${pytest} ${nodes}::test_upgraded_and_back ${nodes}::test_changes_by_filter_while_some_are_upgraded)
 foreach(name closed_nodes commands forget history sale unique)
-  coracle_suite(old_${name} OLD e6aa1d3 COMMAND ${pytest} ../cluster/old_${name}.py)
+  coracle_suite(old_${name} OLD e6aa1d3 COMMAND ${pytest} ${upgrade}/old_${name}.py)
 endforeach()
 coracle_suite(old_5e71778 OLD 5e71778
-  COMMAND ${pytest} ../cluster/old_protocol_10.py ../cluster/old_claims.py ../cluster/old_schemas.py
+  COMMAND ${pytest} ${upgrade}/old_protocol_10.py ${upgrade}/old_claims.py ${upgrade}/old_schemas.py
     "${nodes}::test_upgraded_and_back[forward]")
 coracle_suite(old_507965b OLD 507965b
-  COMMAND ${pytest} ../cluster/old_protocol_11.py ../cluster/old_large_transactions.py)
+  COMMAND ${pytest} ${upgrade}/old_protocol_11.py ${upgrade}/old_large_transactions.py)
 foreach(release 5e71778 507965b)
-  coracle_suite(old_clients_${release} OLD ${release} COMMAND ./old_clients.sh ${commit_${release}})
+  coracle_suite(old_clients_${release} OLD ${release} COMMAND ${upgrade}/old_clients.sh ${commit_${release}})
 endforeach()
 foreach(release bookworm trixie)
-  coracle_suite(package_${release} OLD 229a7cd COMMAND ./debian_package.sh ${PROJECT_BINARY_DIR} ${release})
+  coracle_suite(package_${release} OLD 229a7cd COMMAND ../debian/debian_package.sh ${PROJECT_BINARY_DIR} ${release})
   set_tests_properties(clients_package_${release} PROPERTIES RESOURCE_LOCK debian)
 endforeach()
 
 # ---- Today's nodes ----
 
 file(GLOB files CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} sdk/test_*.py)
-foreach(file ${files} backup_with_rclone.py behind_nginx.py calls_at_once.py metrics.py ../cluster/in_a_browser.py
-    ../cluster/clients_under_faults.py)
+foreach(file ${files} operations/backup_with_rclone.py operations/behind_nginx.py operations/metrics.py
+    javascript/calls_at_once.py ../cluster/api/in_a_browser.py ../cluster/clients/clients_under_faults.py)
   cmake_path(GET file STEM name)
   string(REPLACE test_ sdk_ name ${name})
   coracle_suite(py_${name} COMMAND ${pytest} ${file})
@@ -68,18 +69,18 @@ set(observed ${CMAKE_CURRENT_BINARY_DIR}/observed)
 coracle_suite(clear_statuses COMMAND sh -c "rm -rf \"$0\" && mkdir \"$0\"" ${observed})
 set_tests_properties(clients_clear_statuses PROPERTIES FIXTURES_SETUP observed)
 
-file(GLOB files CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.test.js)
+file(GLOB files CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */*.test.js)
 foreach(file ${files})
-  string(REPLACE .test.js "" name ${file})
+  cmake_path(GET file STEM name)
   coracle_suite(${name} OBSERVED COMMAND node --test ${file})
 endforeach()
 
 # Every status in openapi.json must be seen in some test. These provoke those that need followers, dead nodes or full disks.
-file(GLOB files CONFIGURE_DEPENDS ../cluster/test_api_*.py)
+file(GLOB files CONFIGURE_DEPENDS ../cluster/api/test_api_*.py)
 coracle_suite(provoke_statuses OBSERVED
-  COMMAND ${pytest} ${files} "../cluster/test_disk_full.py::test_all_are_full[SIGKILL]")
+  COMMAND ${pytest} ${files} "../cluster/storage/test_disk_full.py::test_all_are_full[SIGKILL]")
 set(all_observers ${observers})
-coracle_suite(statuses OBSERVED COMMAND node --test statuses.js)
+coracle_suite(statuses OBSERVED COMMAND node --test api/statuses.js)
 set_tests_properties(clients_statuses PROPERTIES DEPENDS "${all_observers}")
 
 coracle_suite(other_processors COMMAND ../fuzz/other_processors.sh)

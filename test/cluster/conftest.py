@@ -2,8 +2,8 @@
 
     export CORACLE_BIN=BUILD/coracle
     python3 -B -m pytest test/cluster                                   # all of them
-    python3 -B -m pytest test/cluster/test_failover.py -k thousand -x   # one
-    CORACLE_RACES=100 python3 -B -m pytest test/cluster/test_start_races.py   # the long races
+    python3 -B -m pytest test/cluster/members/test_failover.py -k thousand -x   # one
+    CORACLE_RACES=100 python3 -B -m pytest test/cluster/members/test_start_races.py   # the long races
 
 A failed test prints the log of each of its nodes. At the end of every test its nodes are sent SIGTERM and
 must exit with 0, so each test is a test for leaks as well when CORACLE_BIN was built with the asan preset.

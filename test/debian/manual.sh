@@ -4,7 +4,7 @@
 #     manual.sh BUILD [OPTIONS OF PYTEST]
 #
 # BUILD is the folder of a finished build. The hosts have this machine's release of Debian, which is installed in
-# BUILD/debian. The tests are those of test/cluster/test_manual_operations.py. Takes root, through sudo where one is not.
+# BUILD/debian. The tests are those of test/cluster/manual/test_manual_operations.py. Takes root, through sudo where one is not.
 set -eu
 
 if [ "$(id -u)" != 0 ]; then exec sudo "$0" "$@"; fi
@@ -60,4 +60,4 @@ sed -i 's/^Version: .*/&~first/' "$folder/package/first/DEBIAN/control"
 dpkg-deb -Znone -b "$folder/package/first" "$system/root/coracle_first.deb"
 
 CORACLE_DEBIAN=$system CORACLE_BIN=$build/coracle /usr/bin/python3 -B -m pytest -p no:cacheprovider \
-  "$source/test/cluster/test_manual_operations.py" -k a_cluster "$@"
+  "$source/test/cluster/manual/test_manual_operations.py" -k a_cluster "$@"

@@ -59,7 +59,7 @@ boot() {
 
 # check_service ROOT: installs systemd there, and tries ROOT/packages/new.deb as a service, from installing to purging.
 check_service() {
-  cp "$source/test/clients/in_debian.sh" "$1/packages/"
+  cp "$source/test/debian/in_debian.sh" "$1/packages/"
   # shellcheck disable=SC2016 # the page's own
   sed -n '/^```sh debian$/,/^```$/{/^```/!p}' "$source/docs/operations.md" >"$1/packages/manual.sh"
   run_in "$1" bash /packages/in_debian.sh systemd
@@ -79,7 +79,7 @@ last_commit() {
 # tries the completion for zsh and fish with that build.
 take_package() {
   run_in "$1" sh -c 'apt-get -qq install --no-install-recommends zsh fish >/dev/null' &&
-    run_in "$1" sh "$2/test/clients/completion.sh" "$2" &&
+    run_in "$1" sh "$2/test/debian/completion.sh" "$2" &&
     mv "$1$2"/build/package/coracle_*.deb "$3"
 }
 

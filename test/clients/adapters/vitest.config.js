@@ -1,4 +1,4 @@
-// The suites of better-auth and Keyv are written for vitest. ../adapters_suites.test.js runs them, with CORACLE_NODES.
+// The suites of better-auth and Keyv are written for vitest. adapters_suites.test.js runs them, with CORACLE_NODES.
 
 export default {
   // The adapter lies outside this folder, where it would not find better-auth.

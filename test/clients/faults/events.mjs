@@ -1,4 +1,4 @@
-// What the programs of this folder tell test/cluster/clients_under_faults.py: one JSON object a line, with the time of
+// What the programs of this folder tell clients_under_faults.py: one JSON object a line, with the time of
 // CLOCK_MONOTONIC.
 
 import { writeSync } from 'node:fs';

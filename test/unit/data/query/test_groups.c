@@ -1,5 +1,6 @@
 /* Goal: groups have the right counts and exact totals in every format, whatever the slices; each limit holds;
- * and a wrong request is told the right form. test/cluster/test_groups.py compares random ones with SQLite.
+ * and a wrong request is told the right form. test/cluster/data/test_groups.py compares random ones with
+ * SQLite.
  */
 #include <stdio.h>
 

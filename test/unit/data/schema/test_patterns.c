@@ -1,5 +1,5 @@
-/* Patterns: their meaning, their refusals, and the cache. test/clients/patterns.test.js compares random ones
- * with Node.js. */
+/* Patterns: their meaning, their refusals, and the cache. test/clients/api/patterns.test.js compares random
+ * ones with Node.js. */
 #include "base/random.h"
 #include "schema_expect.h"
 

@@ -1,0 +1,219 @@
+// Documents are made, changed, deleted, imported and exported by clicking and typing; what two people
+// change at the same time is put side by side.
+
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { ask } from '../lib/client.js';
+import { withCluster } from '../lib/cluster.js';
+import { button, editor, label, LIMIT_MS, open, press, row, see, shows, type } from './browser.js';
+
+const cluster = withCluster();
+const ITEMS = '/v1/collections/items';
+const stored = async (path) => (await ask(cluster.leader, 'GET', path)).text;
+const put = (id, body) => ask(cluster.leader, 'PUT', `${ITEMS}/${id}`, { body });
+const openItem = (page, id) => page.getByRole('link', { name: id, exact: true }).click();
+
+test('a document is made, changed, deleted and put back', { timeout: LIMIT_MS }, async (t) => {
+  const page = await open(t, cluster.followers[0].url);
+  await type(page, 'New collection', 'items');
+  await press(page, 'Add the collection');
+  await press(page, 'New');
+  await editor(page).fill('{\n  "id": "oar",\n  "price": 12.50,\n}');
+  await page.getByText('Remove the trailing comma').waitFor();
+  await press(page, 'Create');
+  await press(page, 'Line 3, character 17');
+  await editor(page).press('Delete');
+  await press(page, 'Create');
+  await shows(page, ['oar']);
+  assert.equal(await stored(`${ITEMS}/oar`), '{"id":"oar","price":12.50}');
+
+  await openItem(page, 'oar');
+  await page.getByText(/As of revision/).waitFor();
+  await editor(page).fill('{"id": "oar", "price": 12345678901234567890.10}');
+  await press(page, 'Save');
+  await row(page, 'oar').getByText('12345678901234567890.10').waitFor();
+
+  await openItem(page, 'oar');
+  await page.getByText(/As of revision/).waitFor();
+  await press(page, 'Delete');
+  await page.locator('tr.gone').waitFor();
+  assert.equal((await ask(cluster.leader, 'GET', `${ITEMS}/oar`)).status, 404);
+  await press(page, 'Undo');
+  await page.getByText('Restored oar.').waitFor();
+  assert.equal(await stored(`${ITEMS}/oar`), '{"id":"oar","price":12345678901234567890.10}');
+});
+
+test('two pages change the same document', { timeout: LIMIT_MS }, async (t) => {
+  await put('sail', { price: 80, left: 3 });
+  const pages = [];
+  for (const { url } of cluster.followers) pages.push(await open(t, `${url}/#/c/items/sail`));
+  for (const page of pages) await page.getByText(/As of revision/).waitFor();
+  const [one, other] = pages;
+  await other.getByText(/As of revision/).waitFor();
+  await one.route('**/v1/changes*', (route) => route.abort()); // it hears nothing before it saves
+  await editor(one).fill('{"id": "sail", "price": 85, "left": 3}');
+  await editor(other).fill('{"id": "sail", "price": 80, "left": 2}');
+  await press(other, 'Save');
+  await other.getByText('Saved sail.').waitFor();
+  await press(one, 'Save');
+  const theirs = one.getByRole('region', { name: 'The document as it is now' });
+  await theirs.getByText('"left": 2').waitFor();
+  assert.deepEqual(await theirs.locator('.other').allTextContents(), [
+    '{',
+    '  "id": "sail",',
+    '  "price": 80,',
+    '  "left": 2',
+    '}',
+  ]);
+  assert.equal(await stored(`${ITEMS}/sail`), '{"id":"sail","price":80,"left":2}');
+  await editor(one).fill('{"id": "sail", "price": 85, "left": 2}');
+  await press(one, 'Save mine');
+  await one.getByText('Saved sail.').waitFor();
+  assert.equal(await stored(`${ITEMS}/sail`), '{"id":"sail","price":85,"left":2}');
+
+  // Whoever has a document open is told, and loses nothing.
+  await openItem(other, 'sail');
+  await other.getByText(/As of revision/).waitFor();
+  await editor(other).fill('{"id": "sail", "mine": true}');
+  await put('sail', { price: 1 });
+  await press(other, 'Show it');
+  await press(other, 'take theirs');
+  assert.deepEqual(JSON.parse(await editor(other).inputValue()), { id: 'sail', price: 1 });
+  await ask(cluster.leader, 'DELETE', `${ITEMS}/sail`);
+  await press(other, 'Show it');
+  await other.getByText('Somebody has deleted this document').waitFor();
+  await press(other, 'Save mine');
+  await other.getByRole('dialog').waitFor({ state: 'detached' });
+  assert.equal(await stored(`${ITEMS}/sail`), '{"id":"sail","price":1}');
+});
+
+test('a document that expires keeps its time', { timeout: LIMIT_MS }, async (t) => {
+  await put('lamp?expires_in=3600', { lit: true });
+  const page = await open(t, `${cluster.leader.url}/#/c/items/lamp`);
+  await page.getByText(/, to be deleted at/).waitFor();
+  await editor(page).fill('{"id": "lamp", "lit": false}');
+  await press(page, 'Save');
+  await page.getByText('Saved lamp.').waitFor();
+  const { headers } = await ask(cluster.leader, 'GET', `${ITEMS}/lamp`);
+  const left = Number(headers['coracle-expires-in']);
+  assert.ok(left > 3000 && left <= 3600, `${left} s`);
+});
+
+test('the line for curl saves the same', { timeout: LIMIT_MS }, async (t) => {
+  const id = "it's $(x) `y` \\ é";
+  await put(encodeURIComponent(id), { n: 1 });
+  const page = await open(t, `${cluster.leader.url}/#/c/items/${encodeURIComponent(id)}`);
+  await page.getByText(/As of revision/).waitFor();
+  await editor(page).fill(JSON.stringify({ id, n: 2, text: '\'\n" $HOME !!' }));
+  const line = page.getByLabel('The same request with curl').last();
+  await line.getByText('-X PUT').waitFor();
+  const answer = execFileSync('sh', ['-c', `${await line.textContent()} --silent`], {
+    encoding: 'utf8',
+    timeout: LIMIT_MS,
+  });
+  assert.deepEqual(JSON.parse(answer), { id, n: 2, text: '\'\n" $HOME !!' });
+});
+
+test('a schema is checked, declared, enforced and removed', { timeout: LIMIT_MS }, async (t) => {
+  const shops = '/v1/collections/shops';
+  const schemaStatus = async () => (await ask(cluster.leader, 'GET', `${shops}/schema/current`)).status;
+  const withZip = (zip) => `{"properties": {"a/b": {"items": {"properties": {"zip": ${zip}}, "required": ["zip"]}}}}`;
+  await ask(cluster.leader, 'PUT', `${shops}/old`, { body: '{"a/b":[{"zip":"01067"},{"zip":80331}]}' });
+  const page = await open(t, `${cluster.followers[0].url}/#/c/shops`);
+  await press(page, 'Schema');
+  await see(page, 'This collection has no schema.');
+  await type(page, 'The schema as JSON', withZip('\n{"type": "text"}'));
+  await press(page, 'Check the documents');
+  await see(page, 'Line 2, character 10');
+  await type(page, 'The schema as JSON', withZip('{"nullable": true}'));
+  await press(page, 'Check the documents');
+  await see(page, 'zip/nullable is ignored');
+  await page.getByLabel('Allow null').check();
+  await see(page, 'It fits the 1 document.');
+  assert.equal(await page.getByText('is ignored').count(), 0);
+  await type(page, 'The schema as JSON', withZip('true'));
+  await button(page, 'Check the documents').dblclick();
+  await see(page, 'It fits the 1 document.');
+  await type(page, 'The schema as JSON', withZip('{"type": "string"}'));
+  await press(page, 'Check the documents');
+  await see(page, 'It rejects 1 of 1 document.');
+  await page.getByRole('dialog').getByRole('link', { name: 'old' }).waitFor();
+  assert.equal(await schemaStatus(), 404);
+  await press(page, 'Declare it anyway');
+  await see(page, 'Declared the schema of shops.');
+
+  await openItem(page, 'old');
+  await see(page, /As of revision/);
+  for (const [second, place] of [['{}', 'Line 2, character 1'], ['{\n"zip": 1}', 'Line 3, character 8']]) {
+    await editor(page).fill(`{"a/b": [{"zip": "01067"},\n${second}]}`);
+    await press(page, 'Save');
+    await page.locator('.mistake').getByText(place).waitFor();
+    assert.match(await page.locator('.mistake').textContent(), /zip/);
+  }
+
+  const other = await page.context().newPage();
+  await other.goto(`${cluster.leader.url}/#/c/shops`);
+  await press(other, 'Schema');
+  await see(other, 'Every write must fit');
+  const shown = await label(other, 'The schema as JSON').inputValue();
+  assert.deepEqual(JSON.parse(shown), JSON.parse(withZip('{"type": "string"}')));
+  await press(other, 'Remove');
+  await press(other, 'Remove it');
+  await see(other, 'Removed the schema of shops.');
+  assert.equal(await schemaStatus(), 404);
+  // The same text is a new write, not a repetition of the rejected one.
+  await page.bringToFront();
+  await press(page, 'Save');
+  await see(page, 'Saved old.');
+});
+
+test('import, export and drop', { timeout: LIMIT_MS }, async (t) => {
+  const page = await open(t, `${cluster.followers[1].url}/#/c/fleet`);
+  const lines = Array.from({ length: 5000 }, (_, i) => `{"id":"b${i}","n":${i}.0}`);
+  lines[2] = '{"id":"b2","n":}';
+  lines[3] = '{"id":"b0"}';
+  const choose = (name, text) =>
+    page
+      .getByLabel('File', { exact: true })
+      .setInputFiles({ name, mimeType: 'text/plain', buffer: Buffer.from(text) });
+  await press(page, 'Import');
+  await choose('fleet.ndjson', lines.join('\n'));
+  await press(page.getByRole('dialog'), 'Import');
+  await page.getByText('5,000 documents read: 4,998 new, 2 rejected.').waitFor();
+  await page.getByText(/^Document 3: Expected a value/).waitFor();
+  await page.getByText('Document 4: b0 exists already').waitFor();
+  await choose('fleet.json', '[{"n": 1},\n {"id": "b0", "n": 7}]');
+  const existing = page.getByLabel('If an id exists already');
+  const line = () => page.getByLabel('The same request with curl').last().textContent();
+  await existing.selectOption('Replace the document');
+  assert.match(await line(), /fleet\?existing=replace'$/);
+  await press(page.getByRole('dialog'), 'Import');
+  await page.getByText('2 documents read: 1 new, 1 replaced.').waitFor();
+  await choose('fleet.csv', 'id,name\nb0,Puffin\n');
+  await page.getByRole('dialog').getByRole('cell', { name: 'Puffin' }).waitFor();
+  await existing.selectOption('Merge the new fields into it');
+  assert.match(await line(), /fleet\?existing=merge\b/);
+  await press(page.getByRole('dialog'), 'Import');
+  await page.getByText('1 document read: 0 new, 1 merged.').waitFor();
+  assert.deepEqual(JSON.parse(await stored('/v1/collections/fleet/b0')), { id: 'b0', n: 7, name: 'Puffin' });
+  await press(page, 'Close');
+
+  await page.goto(`${cluster.followers[1].url}/#/c/fleet?n:lt=3`);
+  await press(page, 'Export');
+  const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download')]);
+  assert.equal(download.suggestedFilename(), 'fleet.ndjson');
+  const exported = readFileSync(await download.path(), 'utf8');
+  assert.match(exported, /^\{"id":"[0-9A-Z]{26}","n": 1\}\n\{"id":"b1","n":1\.0\}\n$/);
+
+  await press(page, 'Remove: n is less than 3'); // a part of a collection has no Drop
+  await press(page, 'Drop');
+  await type(page, 'Type the collection name to confirm', 'fleets');
+  await press(page, 'Drop it');
+  await page.getByText('The name does not match').waitFor();
+  await type(page, 'Type the collection name to confirm', 'fleet');
+  await press(page, 'Drop it');
+  await page.getByText('Dropped fleet.').waitFor();
+  assert.equal(await stored('/v1/collections/fleet'), '[]');
+});

@@ -1,0 +1,143 @@
+// The editor's form, Duplicate and links. The form changes only the bytes of the values that it sets.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { z } from 'zod';
+import { Rules } from '../../../src/web/console/form_schema.js';
+import { read, withField } from '../../../src/web/console/json.js';
+import { ask } from '../lib/client.js';
+import { withCluster } from '../lib/cluster.js';
+import { examine } from './axe.js';
+import { button, editor, label, LIMIT_MS, open, press, see } from './browser.js';
+
+const cluster = withCluster();
+const input = (page, name) => label(page.getByRole('dialog'), name);
+const orNull = (schema) => ({ anyOf: [schema, { type: 'null' }], default: null });
+
+/** In the form that pydantic writes. */
+const ORDER = {
+  $defs: {
+    Address: { type: 'object', properties: { city: { type: 'string' } }, required: ['city'] },
+    Status: { enum: ['open', 'paid'], type: 'string' },
+  },
+  type: 'object',
+  properties: {
+    id: orNull({ type: 'string' }),
+    customer_id: { type: 'integer' },
+    status: { $ref: '#/$defs/Status', default: 'open' },
+    total: { type: 'number', minimum: 0, description: 'In euros, with tax.' },
+    gift: { type: 'boolean' },
+    note: orNull({ type: 'string' }),
+    address: orNull({ $ref: '#/$defs/Address' }),
+    lines: { type: 'array' },
+  },
+  required: ['customer_id', 'total'],
+};
+const STORED = '{"id": "o1", "total": 1.50,  "gr\\u00fc\\u00df": 12345678901234567890.10, "customer_id": 7, ' +
+  '"note": "Ring\\r\\ntwice", "lines": [ {"item": "oar", "n": 7} ]}';
+
+async function send(method, path, body) {
+  const answer = await ask(cluster.leader, method, `/v1/collections/${path}`, { body });
+  assert.ok(answer.status < 300, answer.text);
+  return answer.text;
+}
+
+async function orders(name) {
+  await send('PUT', `${name}/schema/current`, ORDER);
+  await send('PUT', `${name}/o1`, STORED);
+  await send('PUT', 'customers/7', { name: 'Ada' });
+  await send('PUT', 'products/oar', { price: 1 });
+  return `${cluster.leader.url}/#/c/${name}/o1`;
+}
+
+test('a field is set or removed, and all else stays', () => {
+  for (const [text, steps, json, expected] of [
+    ['{ "a" : 1.0 , "b":2 }', ['a'], '"$&"', '{ "a" : "$&" , "b":2 }'],
+    ['{ "a" : 1.0 , "b":2 }', ['a'], undefined, '{ "b":2 }'],
+    ['{ "a" : 1.0 , "b":2 }', ['b'], undefined, '{ "a" : 1.0 }'],
+    ['{"a":{"\\u0062":2}}', ['a', 'b'], undefined, '{"a":{}}'],
+    ['{"a":{ }}', ['a', '"'], '1', '{"a":{"\\"":1 }}'],
+    ['{\r\n\t"a": 1\r\n}', ['b'], '2', '{\r\n\t"a": 1,\r\n\t"b": 2\r\n}'],
+    ['{}', ['a'], undefined, '{}'],
+  ])
+    assert.equal(withField(text, steps, json), expected);
+});
+
+test('a new document has the required fields and the defaults', () => {
+  const template = (schema) => {
+    const root = read(JSON.stringify(schema));
+    return JSON.parse(new Rules(root, root).template());
+  };
+  const place = z.object({ city: z.string(), zip: z.int().nullable() });
+  const trip = z.object({ from: place, to: place.optional(), by: z.enum(['oar', 'sail']), n: z.int().default(2) });
+  assert.deepEqual(template(z.toJSONSchema(trip, { reused: 'ref' })), { from: { city: '', zip: null }, by: 'oar', n: 2 });
+  const endless = { properties: { a: { $ref: '#' }, b: { $ref: '#' } }, required: ['a', 'b'] };
+  assert.ok(JSON.stringify(template(endless)).length < 2000);
+});
+
+test('a document is changed in the form, duplicated, and made', { timeout: LIMIT_MS }, async (t) => {
+  const page = await open(t, await orders('orders'));
+  await input(page, 'total').fill('12,50');
+  await press(page, 'Save');
+  await see(page, 'Enter a number');
+  await page.getByRole('link', { name: 'customers/7' }).click();
+  await see(page, 'You have changes that are not saved.');
+  assert.deepEqual(await page.locator('.links li').allTextContents(), ['customer_id customers/7', 'lines.item products/oar']);
+  await input(page, 'total').fill('-1');
+  await press(page, 'Save');
+  await page.locator('.form input[aria-invalid]:focus').waitFor();
+  await input(page, 'total').fill('');
+  await input(page, 'total').fill('9007199254740993.10');
+  await input(page, 'status').selectOption('paid');
+  await press(page, 'Add address');
+  await input(page, 'city').fill('<b>"Kiel"');
+  await examine(page, 'the form');
+  await press(page, 'Save');
+  await see(page, 'Saved o1.');
+  const saved = STORED.replace('1.50', '9007199254740993.10')
+    .replace(/}$/, ',"status":"paid","address":{"city":"<b>\\"Kiel\\""}}');
+  assert.equal(await send('GET', 'orders/o1'), saved);
+
+  await page.getByRole('link', { name: 'o1' }).click();
+  await input(page, 'note').fill('');
+  await press(page, 'Duplicate');
+  await input(page, 'id').fill('o2');
+  await press(page, 'Create');
+  await see(page, 'Created o2.');
+  const copy = saved.replace('"id": "o1", ', '').replace(/"Ring.*twice"/, 'null').replace(/}$/, ',"id":"o2"}');
+  assert.deepEqual([await send('GET', 'orders/o1'), await send('GET', 'orders/o2')], [saved, copy]);
+
+  await page.getByRole('link', { name: 'o2' }).click();
+  await input(page, 'total').fill('2');
+  await send('PATCH', 'orders/o2', { total: 3 });
+  await press(page, 'Show it');
+  await see(page, /^Theirs/);
+  assert.equal(await input(page, 'total').inputValue(), '2');
+  await press(page, 'take theirs');
+  assert.equal(await input(page, 'total').inputValue(), '3');
+  await press(page, 'Close');
+
+  await press(page, 'New');
+  await input(page, 'total').waitFor();
+  assert.deepEqual(JSON.parse(await editor(page).inputValue()), { customer_id: 0, status: 'open', total: 0 });
+  await editor(page).fill('{"total": 4');
+  assert.ok(await input(page, 'total').isDisabled());
+  await editor(page).fill('{"total": 4}');
+  assert.equal(await input(page, 'total').inputValue(), '4');
+});
+
+test('on a phone, a reader sees the form and follows a link', { timeout: LIMIT_MS }, async (t) => {
+  const url = await orders('archive');
+  const boss = await ask(cluster.leader, 'POST', '/v1/tokens', { body: { name: 'boss', may: 'manage' } });
+  const headers = { authorization: `Bearer ${boss.json().token}` };
+  await ask(cluster.leader, 'PUT', '/v1/tokens/anyone', { body: { may: 'read' }, headers });
+  const page = await open(t, url, { viewport: { width: 360, height: 740 }, colorScheme: 'dark' });
+  await page.locator('#new-collection[hidden]').waitFor({ state: 'attached' }); // the rights are known
+  await page.getByRole('link', { name: 'products/oar' }).waitFor();
+  assert.equal(await input(page, 'total').isEditable(), false);
+  assert.ok(await input(page, 'status').isDisabled());
+  assert.equal(await button(page, 'Duplicate').or(button(page, 'Add address')).count(), 0);
+  await examine(page, 'the form of a reader');
+  await page.getByRole('link', { name: 'products/oar' }).click();
+  await page.getByRole('dialog', { name: 'oar' }).waitFor();
+});

@@ -1,0 +1,195 @@
+// The page's import: a node reads its tables, and it asks the node's questions and shows what it will store.
+
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { JsonFile } from '../../../src/web/console/json_file.js';
+import { ask } from '../lib/client.js';
+import { withCluster } from '../lib/cluster.js';
+import { LIMIT_MS, open, press, type } from './browser.js';
+
+const cluster = withCluster();
+const CASES = JSON.parse(readFileSync(new URL('../../tables/cases.json', import.meta.url), 'utf8'));
+const { signal } = new AbortController();
+
+async function documentsOf(source, options) {
+  assert.deepEqual(await source.open(options, 1, signal), []);
+  const documents = [];
+  for await (const items of source.documents(signal))
+    documents.push(...items.map((item) => JSON.parse(source.documentOf(item))));
+  return documents;
+}
+
+test('a dry run reads each form of a table as coracle csv does', async () => {
+  for (const { what, text, bytes, options = {}, documents, asks } of CASES) {
+    const query = new URLSearchParams({ ...options, dry_run: true, rows: 1000 });
+    const request = { headers: { 'content-type': 'text/csv' }, body: Buffer.from(text ?? bytes, bytes ? 'latin1' : 'utf8') };
+    const response = await ask(cluster.leader, 'POST', `/v1/collections/cases?${query}`, request);
+    if (response.status === 400 && !documents) continue; // a wrong option
+    const [{ questions }, ...rows] = response.text.trim().split('\n').map((line) => JSON.parse(line));
+    assert.equal(questions.length === 0, documents !== undefined, what);
+    if (documents) assert.deepEqual(rows.map(({ document }) => document), documents, what);
+    if (asks) assert.ok(questions.some(({ choices }) => choices.some(({ parameter }) => parameter === asks)), what);
+  }
+});
+
+test('documents as JSON, and what is around them', async () => {
+  const two = [{ id: 'a', n: 1 }, { id: 'b', of: [{}] }]; // prettier-ignore
+  const [one, other] = two.map((document) => JSON.stringify(document));
+  const files = [`${one}\n${other}\n`, JSON.stringify(two, null, 2), `\ufeff{"items": [${one},\n${other}]}`, `// why\n${one}\n${other}`];
+  files.push(...files.slice(0, 2).map((file) => Buffer.from(`\ufeff${file}`, 'utf16le'))); // as PowerShell saves it
+  for (const file of files) assert.deepEqual(await documentsOf(new JsonFile(new Blob([file])), {}), two, file);
+  assert.deepEqual(await documentsOf(new JsonFile(new Blob([one])), {}), [two[0]]);
+
+  const order = { no: 7, lines: two, total: 12 };
+  const file = new JsonFile(new Blob([JSON.stringify(order)]));
+  const [{ choices }] = await file.open({}, 1, signal);
+  assert.deepEqual(choices.map(({ parameter, value }) => `${parameter}=${value}`), ['member=lines', 'member=']);
+  assert.deepEqual(await documentsOf(file, { member: 'lines' }), two);
+  assert.deepEqual(await documentsOf(file, { member: '', id: 'no' }), [{ id: 7, lines: two, total: 12 }]);
+
+  const mongo = new JsonFile(new Blob(['{"_id": {"$oid": "65a1"}}']));
+  assert.deepEqual(await documentsOf(mongo, { id: '_id' }), [{ id: '65a1' }]);
+  const latin = new JsonFile(new Blob([Buffer.from('[{"n": "é"}]', 'latin1')]));
+  assert.match((await latin.open({}, 1, signal))[0].detail, /not utf-8/);
+  assert.deepEqual(await documentsOf(latin, { encoding: 'windows-1252' }), [{ n: 'é' }]);
+});
+
+const choose = (page, name, text) =>
+  page
+    .getByLabel('File', { exact: true })
+    .setInputFiles({ name, mimeType: 'text/plain', buffer: Buffer.from(text, 'latin1') });
+
+/** `times` is how often its last line is there, with the number of each for `#`. */
+const drop = (dialog, name, text, times = 1) =>
+  dialog.evaluate(
+    (element, [file, first, count]) => {
+      const [last] = first.match(/.*$/);
+      const lines = Array.from({ length: count }, (_, i) => last.replaceAll('#', i));
+      const dataTransfer = new DataTransfer();
+      dataTransfer.items.add(new File([first.slice(0, first.length - last.length), lines.join('\n')], file));
+      element.dispatchEvent(new DragEvent('drop', { dataTransfer, bubbles: true, cancelable: true }));
+    },
+    [name, text, times],
+  );
+const get = async (path) => (await ask(cluster.leader, 'GET', `/v1/collections${path && `/${path}`}`)).json();
+
+test('a table, its questions, and what was refused', { timeout: LIMIT_MS }, async (t) => {
+  const page = await open(t, `${cluster.followers[0].url}/#/c/goods`);
+  const dialog = page.getByRole('dialog');
+  const rows = () => dialog.locator('tbody tr').allInnerTexts();
+  await press(page, 'Import');
+  await choose(page, 'goods.csv', 'SKU;Name;Kg;Price\r\nA1;S\xe4ge;1.234;9,50 \x80\r\nA2;"Mod\xe8le";9.500;7 \x80\r\n');
+  await press(dialog, '“Modèle” (windows-1252)');
+  await press(dialog, '“1.234” is 1234');
+  await press(dialog, 'Store Price as numbers, without units or symbols');
+  await dialog.getByRole('cell', { name: '9.50', exact: true }).waitFor();
+  assert.deepEqual(await rows(), ['A1\tSäge\t1234\t9.50', 'A2\tModèle\t9500\t7']);
+  assert.deepEqual(await get('goods'), []); // nothing is stored before the button is pressed
+  await press(dialog, 'Import');
+  await page.getByText('Done. 2 documents read: 2 new.').waitFor();
+  const saw = { id: 'A1', Name: 'Säge', Kg: 1234, Price: 9.5 };
+  assert.deepEqual(await get('goods/A1'), saw);
+
+  await choose(page, 'more.csv', 'SKU;Name;Left\nA3;Rope;1\nA1;"Saw; long";2\n');
+  await dialog.getByRole('cell', { name: 'Rope' }).waitFor();
+  await press(dialog, 'Import');
+  await page.getByText('Line 3: A1 exists already').waitFor();
+  const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download rejected documents')]);
+  assert.equal(download.suggestedFilename(), 'goods.refused.csv');
+  const refused = readFileSync(await download.path(), 'utf8');
+  const lines = ['\ufeff"refused because";"SKU";"Name";"Left"', '"A1 exists already";A1;"Saw; long";2', ''];
+  assert.deepEqual(refused.split('\n'), lines);
+  await choose(page, 'goods.refused.csv', Buffer.from(refused.replace(';A1;', ';A4;')).toString('latin1'));
+  await dialog.getByRole('cell', { name: 'A4' }).waitFor();
+  await press(dialog, 'Import');
+  await page.getByText('Done. 1 document read: 1 new.').waitFor();
+  assert.deepEqual(await get('goods/A4'), { id: 'A4', Name: 'Saw; long', Left: 2 });
+  assert.deepEqual(await get('goods/A1'), saw);
+});
+
+test('what is pasted or dropped, and new ids', { timeout: LIMIT_MS }, async (t) => {
+  const page = await open(t, `${cluster.leader.url}/#/c/pasted`);
+  const dialog = page.getByRole('dialog');
+  await press(page, 'Import');
+  await type(page, 'Documents', 'id\tname');
+  await dialog.getByText('The input contains no documents.').waitFor();
+  await type(page, 'Documents', 'id\tname\n7\tOar\n');
+  await dialog.getByRole('cell', { name: 'Oar' }).waitFor();
+  await dialog.getByLabel('Field to use as id').selectOption('generate ids');
+  await dialog.getByRole('cell', { name: 'new' }).waitFor();
+  await press(dialog, 'Import');
+  await page.getByText('Done. 1 document read: 1 new.').waitFor();
+  const [{ id, ...oar }] = await get('pasted');
+  assert.match(id, /^\w{26}$/);
+  assert.deepEqual(oar, { 'id 2': 7, name: 'Oar' });
+
+  await drop(dialog, 'dropped', '[{\n "id": "y",\r\n "n": "\\"}"}, {"id": "y",\n "n": 2}]');
+  await dialog.getByRole('cell', { name: '"}' }).waitFor();
+  await press(dialog, 'Import');
+  await page.getByText('Done. 2 documents read: 1 new, 1 rejected.').waitFor();
+  assert.deepEqual(await get('pasted/y'), { id: 'y', n: '"}' });
+  const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download rejected documents')]);
+  assert.equal(readFileSync(await download.path(), 'utf8'), '// y exists already\n{"id": "y",  "n": 2}\n');
+
+  await drop(dialog, 'dropped.json', '{"data": [\n {\n  "_id": "x",\n  "n": 1.0}]}');
+  await dialog.getByRole('cell', { name: '1.0' }).waitFor();
+  await press(dialog, 'Import');
+  await page.getByText('Done. 1 document read: 1 new.').waitFor();
+  assert.deepEqual(await get('pasted/x'), { id: 'x', n: 1 });
+});
+
+/** What a browser gets of an answer: nothing, or that the leader was lost before it knew the outcome. */
+const LOSSES = {
+  node: (route) => route.abort(),
+  leader: (route) => route.fulfill({ body: '{"line":2,"status":504}\n{"summary":{"created":0,"replaced":0}}\n' }),
+};
+for (const [lost, answer] of Object.entries(LOSSES)) {
+  test(`a ${lost} is lost, and what it has stored is not refused`, { timeout: LIMIT_MS }, async (t) => {
+    const page = await open(t, `${cluster.leader.url}/#/c/lost-${lost}`);
+    await press(page, 'Import');
+    await type(page, 'Documents', '{"id": "a"}\n{"id": "b", "n": 1}');
+    await page.getByRole('dialog').getByRole('cell', { name: 'b' }).waitFor();
+    if (lost === 'node') await ask(cluster.leader, 'PUT', `/v1/collections/lost-${lost}/a`, { body: { other: 1 } });
+    const once = async (route) => {
+      await route.fetch();
+      await answer(route);
+    };
+    await page.route('**/v1/collections/lost-*?summary=true', once, { times: 1 });
+    await press(page.getByRole('dialog'), 'Import');
+    await page.getByText(/^Done\. 2 documents read: 1 new/).waitFor();
+    assert.equal(await page.getByText('Document 1: a exists already').count(), lost === 'node' ? 1 : 0);
+  });
+}
+
+test('a large import is cancelled', { timeout: LIMIT_MS }, async (t) => {
+  const page = await open(t, `${cluster.leader.url}/#/c/large`);
+  const dialog = page.getByRole('dialog');
+  await press(page, 'Import');
+  await drop(dialog, 'large.csv', `id;text\nA#;${'x'.repeat(100)}`, 100000);
+  await dialog.getByRole('cell', { name: 'A9', exact: true }).waitFor();
+  await press(dialog, 'Import');
+  await dialog.getByText(/ documents read: [\d,]{4,} new/).waitFor();
+  await press(dialog, 'Cancel');
+  await dialog.getByText(/^Stopped\. /).waitFor();
+  const said = await dialog.getByText(/^Stopped\. /).innerText();
+  const there = (await get('')).find(({ name }) => name === 'large').count;
+  assert.equal(/read: ([\d,]+) new/.exec(said)[1].replaceAll(',', ''), String(there));
+  await dialog.getByRole('button', { name: 'Import' }).waitFor();
+});
+
+test('a table over the limit, one with a title, and one with markup', { timeout: LIMIT_MS }, async (t) => {
+  const page = await open(t, `${cluster.followers[0].url}/#/c/limit`);
+  const dialog = page.getByRole('dialog');
+  await press(page, 'Import');
+  await drop(dialog, 'large.csv', `id;text\nA#;${'x'.repeat(1000)}`, 17000);
+  await dialog.getByText('The console imports CSV files up to 16 MiB.').waitFor();
+  await choose(page, 'title.csv', 'Report,2024\nSKU,Name,Price\nA1,Saw,3\n');
+  await press(dialog, 'Use line 2 as header: SKU,Name,Price');
+  await dialog.getByRole('cell', { name: 'Saw' }).waitFor();
+  await choose(page, 'tags.csv', '<i>n</i>,m\n1,<b>x</b>\n2,y\n3,y\n<img src=x>,y\n');
+  await dialog.getByRole('alert').filter({ hasText: '<img src=x>' }).waitFor();
+  await dialog.locator('.choices').getByRole('button', { name: /text/ }).click();
+  await dialog.getByRole('cell', { name: '<b>x</b>' }).waitFor();
+  assert.equal(await dialog.locator('.reading').locator('i, b, img').count(), 0);
+});

@@ -1,0 +1,328 @@
+// Working with rows: filters that fit a field, columns, the order of ids, and changes of chosen rows or of all matches.
+
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { test } from 'node:test';
+import { ask } from '../lib/client.js';
+import { withCluster } from '../lib/cluster.js';
+import { examine } from './axe.js';
+import { button, fillWith, label, LIMIT_MS, open, press, row, runLine, see, shows, type } from './browser.js';
+import { HANDS } from './hands.js';
+
+const cluster = withCluster();
+const OPTIONS = { timeout: LIMIT_MS };
+
+const send = (method, path, body) => ask(cluster.leader, method, `/v1/collections/${path}`, { body });
+const list = async (path) => (await send('GET', path)).json();
+const count = async (path) => Number((await send('GET', `${path}&limit=1`)).headers['x-total-count']);
+const range = (from, to) => Array.from({ length: to - from + 1 }, (_, i) => String(from + i));
+const view = (t, address, node = cluster.leader) => open(t, `${node.url}/#/c/${address}`);
+const box = (page, id) => label(page, `Choose ${id}`);
+const dialog = (page) => page.getByRole('dialog');
+
+/** Runs the command that the page shows, on the leader's files. */
+async function undo(page) {
+  const line = await label(page, 'The command that undoes it').textContent();
+  const { url, data } = cluster.leader;
+  const command = line.replace(/^coracle undo/, `"$CORACLE_BIN" undo --yes --node ${url} --data-dir '${data}'`);
+  execFileSync('sh', ['-c', command], { timeout: LIMIT_MS, stdio: 'pipe' });
+}
+
+/** Every third ticket is closed, and every fourth is a bug. */
+const tickets = (collection, n) =>
+  fillWith(cluster.leader, collection, n, (id) => ({
+    id,
+    status: id % 3 ? 'open' : 'closed',
+    tags: id % 4 ? ['idea'] : ['bug', 'vip'],
+    n: 0,
+  }));
+
+for (const [name, handsOf] of Object.entries(HANDS)) {
+  test(`filters, columns, and changes by the ${name}`, OPTIONS, async (t) => {
+    await tickets(name, 12);
+    const page = await view(t, name, cluster.followers[0]);
+    const hands = handsOf(page);
+    const addCondition = async (field, operator, value) => {
+      await hands.enter(label(page, 'Field'), field);
+      if (operator) await hands.select(label(page, 'Operator'), operator);
+      await hands.enter(label(page, 'Value'), value);
+      await hands.use(button(page, 'Add'));
+    };
+    await shows(page, range(1, 12));
+
+    await hands.check(box(page, 2));
+    await hands.check(box(page, 5));
+    await hands.use(button(page, 'Change 2 chosen'));
+    await hands.select(label(dialog(page), 'Action'), 'Add to a number');
+    await hands.enter(label(dialog(page), 'Field'), 'n');
+    await hands.enter(label(dialog(page), 'Value'), '9007199254740993');
+    await examine(page, 'changing chosen rows');
+    await hands.use(button(page, 'Change 2 documents'));
+    await see(page, 'Changed 2 documents.');
+    assert.match((await send('GET', `${name}/5`)).text, /"n":9007199254740993}/);
+    await row(page, '2').getByText('9007199254740993').waitFor();
+
+    await hands.use(page.getByText('Add a condition'));
+    await addCondition('tags', '', 'bug');
+    await shows(page, ['4', '8', '12']);
+    await hands.select(label(page, 'And or or'), 'or');
+    await addCondition('id', 'is any of', '1, 2');
+    await shows(page, ['1', '2', '4', '8', '12']);
+    await hands.use(button(page, 'Columns'));
+    await hands.check(label(page, 'time to live'));
+    await row(page, '4').getByText('never expires').waitFor();
+    assert.match(page.url(), /\?tags:contains:or=bug&id:in:or=1,2&columns=id,status,tags,n,%40ttl$/);
+    assert.equal(await button(page, 'Drop').count(), 0);
+
+    await hands.use(button(page, 'Delete all 5'));
+    await dialog(page).getByText('tags has bug or id is any of 1, 2').waitFor();
+    await button(page, 'Delete 5 documents').waitFor();
+    await hands.use(button(page, 'Delete 5 documents'));
+    await see(page, 'No document matches the filters.');
+    assert.deepEqual((await list(`${name}?sort=id`)).map(({ id }) => id), [3, 5, 6, 7, 9, 10, 11]);
+    await examine(page, 'filters, columns and the undo line');
+    await send('PATCH', `${name}/3`, { n: 3 });
+    await undo(page);
+    assert.deepEqual([await count(`${name}?id:exists=true`), (await list(`${name}/3`)).n], [12, 3]);
+  });
+}
+
+test('ids sort as numbers, and chosen rows stay chosen from page to page', OPTIONS, async (t) => {
+  await fillWith(cluster.leader, 'strings', 160, (n) => ({ id: String(n) }));
+  await tickets('numbers', 160);
+  const page = await view(t, 'strings?offset=50');
+  await shows(page, range(51, 100));
+  await page.goto(`${cluster.leader.url}/#/c/numbers`);
+  await shows(page, range(1, 50));
+  assert.deepEqual(JSON.parse(await runLine(page)).slice(8, 11).map(({ id }) => id), [9, 10, 11]);
+  await box(page, 9).click();
+  await box(page, 20).click({ modifiers: ['Shift'] });
+  await page.keyboard.press('Shift+ArrowDown');
+  await button(page, 'Delete 13 chosen').waitFor();
+  for (const first of [51, 101, 151]) {
+    await page.getByRole('link', { name: 'Next' }).first().click();
+    await shows(page, range(first, Math.min(160, first + 49)));
+    await label(page, 'Choose all rows of this page').check();
+  }
+  await send('DELETE', 'numbers/10'); // on another page
+  await button(page, 'Delete 122 chosen').waitFor();
+  await page.getByRole('link', { name: 'First' }).first().click();
+  await box(page, 22).click();
+  await box(page, 30).click({ modifiers: ['Shift'] });
+  await send('PATCH', 'numbers/11', { status: 'saved' });
+  await row(page, '11').getByText('saved').waitFor();
+  await page.keyboard.press('Delete');
+  await press(page, 'Delete 131 documents'); // more than one transaction takes
+  await see(page, 'Deleted 130 of 131 documents. Left out, because they have changed meanwhile: 11.');
+  await shows(page, [...range(1, 8), '11', ...range(31, 50)]);
+  await undo(page);
+  assert.equal(await count('numbers?id:exists=true'), 159);
+  await press(page, 'Delete 1 chosen');
+  await runLine(page);
+  assert.equal((await send('GET', 'numbers/11')).status, 404);
+  await press(page, 'Close');
+  await press(page, 'Drop');
+  await type(page, 'Type the collection name to confirm', 'numbers');
+  await press(page, 'Drop it');
+  await see(page, 'Dropped numbers.');
+  await undo(page);
+  assert.equal(await count('numbers?id:exists=true'), 158);
+});
+
+test('conditions on null and case, and the caseless order', OPTIONS, async (t) => {
+  const names = ['bea', 'Bea', 'Cy', 'adam', null, undefined];
+  await fillWith(cluster.leader, 'names', names.length, (id) => ({ id, name: names[id - 1] }));
+  const page = await view(t, 'names');
+  await shows(page, range(1, 6));
+  assert.equal(await button(page, 'Ignore case when sorting').count(), 0);
+  await press(page, 'name');
+  await shows(page, ['5', '2', '3', '4', '1', '6']);
+  await press(page, 'Ignore case when sorting');
+  await shows(page, ['5', '4', '1', '2', '3', '6']);
+  await press(page, 'name');
+  await shows(page, ['3', '1', '2', '4', '5', '6']);
+  await examine(page, 'the caseless order');
+  await press(page, 'name');
+  await shows(page, range(1, 6));
+  assert.match(page.url(), /names$/);
+
+  await press(page, 'Add a condition');
+  for (const [words, value, ids] of [
+    ['is null or missing', '', ['5', '6']],
+    ['has a value', '', range(1, 4)],
+    ['is, ignoring case,', 'BEA', ['1', '2']],
+    ['is, ignoring case, any of', 'ADAM, cy', ['3', '4']],
+  ]) {
+    await type(page, 'Field', 'name');
+    await label(page, 'Operator').selectOption({ label: words });
+    if (value) await type(page, 'Value', value);
+    await press(page, 'Add');
+    await shows(page, ids);
+    await press(page, `Remove: name ${words} ${value}`.trim());
+    await shows(page, range(1, 6));
+  }
+
+  // From the first request for changes on, the console is at a node of 0.2.0.
+  const json = { code: 'invalid_parameter', detail: 'The filter name:isNull has an unknown operator after its last colon.' };
+  let isOld = false;
+  await page.route(/isNull/, (route) => {
+    isOld ||= route.request().url().includes('/v1/changes');
+    return isOld ? route.fulfill({ status: 400, headers: { Server: 'coracle/0.2.0' }, json }) : route.continue();
+  });
+  await page.goto(`${cluster.leader.url}/#/c/names?name:isNull=true`);
+  await see(page, 'This node runs Coracle 0.2, which lacks this condition or order.');
+});
+
+test('a change has the filters and the count that it shows', OPTIONS, async (t) => {
+  await tickets('counted', 12);
+  const page = await view(t, 'counted?tags:eq=bug'); // no array equals a string
+  await shows(page, ['4', '8', '12']);
+  await page.getByText('Add a condition').click();
+  await type(page, 'Field', 'status');
+  await type(page, 'Value', ' ');
+  await press(page, 'Add');
+  await press(page, 'Delete all 3');
+  await button(page, 'Delete 3 documents').waitFor();
+  await send('PATCH', 'counted/1', { tags: ['bug'] });
+  await button(page, 'Delete 3 documents').dblclick({ delay: 50 });
+  await see(page, 'The count has changed from 3 to 4.');
+  assert.equal(await count('counted?id:exists=true'), 12);
+  await send('PATCH', 'counted/9', { tags: ['bug'] }); // the line has the count as its limit
+  assert.deepEqual(JSON.parse(await runLine(page)).documents.map(({ id }) => id), [1, 12, 4, 8]);
+  await press(page, 'Close');
+
+  await page.goto(`${cluster.leader.url}/#/c/counted?status:ne=`); // as if a variable was not set
+  await press(page, 'Delete all 8');
+  await press(page, 'Delete 8 documents');
+  await see(page, 'Nothing was changed: the filter on status has an empty or blank value');
+  assert.equal(await count('counted?id:exists=true'), 8);
+});
+
+test('each action of the form, with odd names of fields', OPTIONS, async (t) => {
+  const odd = '<i>a.b,c:d</i>';
+  await fillWith(cluster.leader, 'forms', 2, (id) => ({ id, [odd]: `${id}`, at: { city: 'x', zip: 1 }, tags: ['a'] }));
+  const page = await view(t, 'forms');
+  await shows(page, ['1', '2']);
+  for (const order of ['ascending', 'descending']) {
+    await press(page, odd);
+    await page.locator(`[aria-sort=${order}]`).waitFor();
+  }
+  await shows(page, ['2', '1']);
+  const changes = [
+    ['Set a field', { Field: odd, Value: '007' }],
+    ['Set a field', { Field: 'at.city', Value: 'null' }],
+    ['Remove a field', { Field: 'at.zip' }],
+    ['Remove a field', { Field: 'no.such' }],
+    ['Add to an array', { Field: 'tags', Value: 'b, c' }],
+    ['Remove from an array', { Field: 'tags', Value: 'a' }],
+    ['Apply a patch', { 'Merge patch or JSON patch': '[{"op": "copy", "from": "/id", "path": "/n"}]' }],
+    ['Set the time to live', { 'Seconds from now': '7200' }],
+  ];
+  for (const [action, inputs] of changes) {
+    await press(page, 'Change all 2');
+    await label(page, 'Action').selectOption(action);
+    for (const [name, text] of Object.entries(inputs)) await label(dialog(page), name).fill(text);
+    await press(page, 'Change 2 documents');
+    await dialog(page).waitFor({ state: 'detached' });
+  }
+  assert.deepEqual(await list('forms/2'), { id: 2, [odd]: '007', at: { city: null }, tags: ['b, c'], n: 2 });
+  await row(page, '1').getByText('2 hours').waitFor();
+  await undo(page);
+  await row(page, '1').getByText('never expires').waitFor();
+  assert.equal(await page.locator('main i').count(), 0);
+});
+
+async function restartLeader() {
+  const { name } = cluster.leader;
+  await cluster.tell('kill', name);
+  await cluster.tell('start', name);
+}
+
+test('the leader is killed in the middle of an increment by filter', OPTIONS, async (t) => {
+  await tickets('once', 1800);
+  await send('PATCH', 'once/998', { n: 'text' });
+  const page = await view(t, 'once?status:eq=open', cluster.followers[0]);
+  let sent = 0;
+  await page.route('**/v1/transactions', async (route) => {
+    if (++sent === 1) await send('PATCH', 'once/1', { status: 'open', other: true }); // after it was listed
+    if (sent !== 4) return route.continue();
+    await route.fetch(); // it takes effect, but its response is lost
+    await restartLeader();
+    return route.abort();
+  });
+  await press(page, 'Change all 1,200');
+  await label(page, 'Action').selectOption('Add to a number');
+  await label(dialog(page), 'Field').fill('n');
+  await label(dialog(page), 'Value').fill('1');
+  await press(page, 'Change 1,200 documents');
+  await see(page, 'The document 998 cannot be changed.');
+  await press(page, 'Continue');
+  await see(page, 'Changed 1,199 of 1,200 documents. Left out, because the change does not fit: 998.');
+  const groups = (await list('once?group=status,n')).map(({ group, count: n }) => [group.status, group.n, n]);
+  assert.deepEqual(groups, [['closed', 0, 600], ['open', 1, 1199], ['open', 'text', 1]]);
+});
+
+test('a slow list offers an index; the leader is killed in the middle of a change by filter', OPTIONS, async (t) => {
+  await tickets('large', 45000);
+  const page = await view(t, 'large', cluster.followers[0]);
+  await see(page, 'The ids sort as text.');
+  await press(page, 'Make this index');
+  await press(page, 'Make it');
+  await see(page, 'Made the index on id.');
+  while (!(await ask(cluster.followers[0], 'GET', '/v1/indexes')).text.includes('"ready"'));
+  await page.reload();
+  await shows(page, range(1, 50));
+  await page.goto(`${cluster.followers[0].url}/#/c/large?status:eq=open`);
+  await see(page, /This list is slow: it read 45,\d+ documents in \d+ ms. An index on status,id would help./);
+
+  // The leader is killed as soon as it has changed the first document. If it has finished by then, that is repeated.
+  const safe = page.getByText('It is safe to continue.');
+  let round = 0;
+  while (!(await safe.isVisible())) {
+    await press(page, 'Change all 30,000');
+    await label(dialog(page), 'Field').fill('n');
+    await label(dialog(page), 'Value').fill(String(++round));
+    await button(page, 'Change 30,000 documents').waitFor();
+    const pressed = press(page, 'Change 30,000 documents');
+    while ((await list('large/1')).n !== round);
+    await Promise.all([pressed, restartLeader()]);
+    await safe.or(page.locator('body:not(:has(dialog))')).waitFor();
+  }
+  const done = (await count(`large?n:eq=${round}`)).toLocaleString('en');
+  await see(page, `interrupted, because a node was lost. ${done} of 30,000 documents are changed`);
+  await press(page, 'Continue');
+  await dialog(page).waitFor({ state: 'detached' });
+  const line = await label(page, 'The command that undoes it').textContent();
+  assert.match(line, /^coracle undo --change \d+$/);
+  assert.equal(await count(`large?n:eq=${round}`), 30000);
+});
+
+test('a token is offered only what it may do', OPTIONS, async (t) => {
+  await tickets('own', 3);
+  await tickets('other', 3);
+  const tokens = (method, path, body, headers) => ask(cluster.leader, method, `/v1/tokens${path}`, { body, headers });
+  const make = async (body) => (await tokens('POST', '', body)).json().token;
+  const boss = await make({ name: 'boss', may: 'manage' });
+  const writer = await make({ name: 'writer', may: 'write', collections: ['own'] });
+  const reader = await make({ name: 'reader', may: 'read', collections: ['own'] });
+  await tokens('PUT', '/anyone', { may: 'nothing' }, { authorization: `Bearer ${boss}` });
+  for (const token of [reader, writer]) {
+    const page = await view(t, 'own?status:eq=open', cluster.followers[0]);
+    await type(page, 'Token', token);
+    await page.keyboard.press('Enter');
+    await shows(page, ['1', '2']);
+    await button(page, 'Export').waitFor();
+    if (token === reader) {
+      assert.equal(await page.getByRole('button', { name: /^(Change|Delete|New|Import|Drop)/ }).count(), 0);
+      assert.equal(await page.getByRole('checkbox').count(), 0);
+      continue;
+    }
+    await box(page, 1).check();
+    await press(page, 'Delete 1 chosen');
+    await press(page, 'Delete 1 document');
+    await shows(page, ['2']);
+    await press(page, 'Delete all 1');
+    await button(page, 'Delete 1 document').waitFor();
+    assert.match(await runLine(page, { CORACLE_TOKEN: token }), /^{"changed":1,/);
+  }
+});

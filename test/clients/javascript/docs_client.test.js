@@ -1,0 +1,46 @@
+// The manual's examples in JavaScript and Python. The blocks of one language on a page are one program. It runs on an
+// empty cluster, and prints what its comments say.
+
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { ask } from '../lib/client.js';
+import { withCluster } from '../lib/cluster.js';
+import { NO_ADAPTERS, newProject, runNode, runPython } from '../lib/project.js';
+
+const BLOCK = /^```(\w*)\n([^]*?)^```$/gm;
+const PRINTS = /^ *(?:console\.log|print)\(.*\);? +(?:\/\/|#) (.*)$/gm;
+const cluster = withCluster();
+
+function blocksOf(page, language) {
+  const text = readFileSync(new URL(`../../../${page}`, import.meta.url), 'utf8');
+  const blocks = [...text.matchAll(BLOCK)].flatMap(([, kind, block]) => (kind === language ? [block] : []));
+  if (text.includes('continue the first program')) blocks.unshift(blocksOf('docs/clients.md', language)[0]);
+  return blocks;
+}
+
+for (const [page, language, run, skip] of [
+  ['README.md', 'js', runNode],
+  ['docs/clients.md', 'js', runNode],
+  ['docs/clients.md', 'python', runPython],
+  ['docs/client-lists.md', 'js', runNode],
+  ['docs/client-transactions.md', 'js', runNode],
+  ['docs/client-transactions.md', 'python', runPython],
+  ['docs/client-queues.md', 'js', runNode],
+  ['docs/client-queues.md', 'python', runPython],
+  ['docs/client-failures.md', 'js', runNode],
+  ['docs/python.md', 'python', runPython],
+  ['docs/recipes.md', 'js', runNode],
+  ['docs/adapters.md', 'js', runNode, NO_ADAPTERS],
+]) {
+  test(`${language} in ${page}`, { timeout: 120000, skip }, async (t) => {
+    const source = blocksOf(page, language)
+      .join('')
+      .replace(/127\.0\.0\.1:800([123])/g, (_, number) => cluster.nodes[number - 1].url);
+    const expected = [...source.matchAll(PRINTS)].map(([, line]) => `${line}\n`).join('');
+    assert.notEqual(expected, '');
+    for (const { name } of (await ask(cluster.leader, 'GET', '/v1/collections')).json())
+      await ask(cluster.leader, 'DELETE', `/v1/collections/${name}`);
+    assert.equal(await run(t, newProject(t), source), expected);
+  });
+}

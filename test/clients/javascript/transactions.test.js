@@ -1,0 +1,138 @@
+// Goal: what only JavaScript has in a transaction that reads: aborts, reads that run side by side or are not awaited,
+// and turns. sdk/test_transactions.py has what all clients share.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Coracle } from '../../../sdk/js/coracle.js';
+import { Turn } from '../../../sdk/js/src/turns.js';
+import { withCluster } from '../lib/cluster.js';
+
+const cluster = withCluster();
+const connect = () => new Coracle(cluster.nodes.map((node) => node.url));
+
+test('an abort ends a transaction that keeps conflicting', async () => {
+  const [db, controller] = [connect(), new AbortController()];
+  let runs = 0;
+  const lose = async (tx) => {
+    await tx.get('aborted', 'a');
+    await db.collection('aborted').put('a', { runs: ++runs });
+    tx.put('aborted', 'b', {});
+    if (runs === 3) controller.abort(new Error('Enough.'));
+  };
+  await assert.rejects(db.transaction(lose, { signal: controller.signal }), /Enough/);
+  assert.deepEqual(await db.collection('aborted').list().toArray(), [{ id: 'a', runs: 3 }]);
+});
+
+test('reads side by side share a request, and a conflict in them leaves no unhandled rejection', async (t) => {
+  const db = connect();
+  await db.collection('sides').addAll([{ id: 'a' }, { id: 'b' }]);
+  const request = t.mock.method(db, 'request');
+  let runs = 0;
+  const found = await db.transaction(async (tx) => {
+    await tx.get('sides', 'a');
+    if (++runs === 1) await db.collection('sides').delete('a');
+    const [first, second, count] = [tx.get('sides', 'b'), tx.get('sides', 'b'), tx.count('sides')];
+    (await first).isChanged = true;
+    return [await second, await count];
+  });
+  assert.deepEqual([found, runs], [[{ id: 'b' }, 1], 2]);
+  assert.equal(request.mock.calls.filter((call) => call.arguments[1] === '/v1/reads').length, 4);
+});
+
+test('writes that follow a read which was not awaited are committed too, or nothing is', async () => {
+  const db = connect();
+  await db.collection('late').addAll([{ id: 'a', next: 'b' }, { id: 'b', n: 1 }]);
+  await db.transaction((tx) => {
+    tx.put('late', 'first', {});
+    ['a'].forEach(async (id) => tx.put('late', 'second', { n: (await tx.get('late', (await tx.get('late', id)).next)).n }));
+  });
+  assert.equal((await db.collection('late').get('second')).n, 1);
+
+  const badRead = (tx) => tx.list('other', {}, { sort: [...'abcde'] });
+  const halfOf = (tx) => {
+    tx.delete('late', 'first');
+    badRead(tx).then(() => tx.delete('late', 'second')).catch(() => {});
+  };
+  await assert.rejects(db.transaction(halfOf), { code: 'invalid_parameter' });
+  assert.equal(await db.collection('late').count(), 4);
+  await db.transaction((tx) => {
+    tx.delete('late', 'first');
+    badRead(tx);
+  });
+  assert.equal(await db.collection('late').count(), 3, 'an unused read is harmless');
+});
+
+test('an earlier list is not fetched again', async (t) => {
+  const db = connect();
+  const request = t.mock.method(db, 'request');
+  await db.transaction(async (tx) => [await tx.list('earlier'), await tx.get('earlier', 'a')]);
+  assert.deepEqual(Object.keys((await request.mock.calls[1].result).body.results[0]), ['status', 'count', 'etag', 'next']);
+});
+
+const atOnce = (length, call) => Promise.all(Array.from({ length }, (_, i) => call(i)));
+const addTo = async (tx, name, id, n = 1) => tx.put(name, id, { n: ((await tx.get(name, id))?.n ?? 0) + n });
+
+test('a burst takes few runs: of nested transactions, of transfers, and of different lists', async () => {
+  const db = connect();
+  const bursts = [
+    async (tx) => [await addTo(tx, 'burst', 'a'), await db.transaction((inner) => inner.get('burst', 'a'))],
+    async (tx, i) => [await addTo(tx, 'burst', i % 3, -1), await addTo(tx, 'burst', (i + 1) % 3)],
+    async (tx, i) => tx.put('seats', await tx.count('seats', { owner: { ne: i } }), { owner: i }),
+  ];
+  for (const build of bursts) {
+    let runs = 0;
+    await atOnce(30, (i) => db.transaction((tx) => (runs++, build(tx, i))));
+    assert.ok(runs < 6 * 30, `${runs} runs of ${build}`);
+  }
+  assert.deepEqual((await db.collection('burst').list().toArray()).map(({ n }) => n), [0, 0, 0, 30]);
+  assert.equal(await db.collection('seats').count(), 30);
+});
+
+test('a stuck function loses its turn, and a waiting transaction can be aborted', async () => {
+  const [db, controller] = [connect(), new AbortController()];
+  let runs = 0;
+  // A turn ends after a second. So the transaction that has to wait for it does its read beforehand.
+  let aborted, resume;
+  const prepare = (hasRead) => {
+    const build = async (tx) => {
+      await addTo(tx, 'stuck', 'a');
+      await new Promise(hasRead);
+      setImmediate(() => setImmediate(() => controller.abort())); // it begins to wait one task after this function
+    };
+    aborted = db.transaction(build, { signal: controller.signal });
+  };
+  await db.transaction(async (tx) => {
+    if (++runs === 2) {
+      resume();
+      await assert.rejects(aborted, { name: 'AbortError' });
+    }
+    await addTo(tx, 'stuck', 'a');
+    if (runs === 1) {
+      await db.collection('stuck').put('a', { n: 0 });
+      resume = await new Promise(prepare);
+    }
+    if (runs === 2) await db.transaction((inner) => addTo(inner, 'stuck', 'a', 10));
+  });
+  assert.deepEqual([runs, (await db.collection('stuck').get('a')).n], [3, 11]);
+});
+
+test('the oldest goes first, and a read that stays unchanged soon holds nobody back', async () => {
+  const db = { retrySeconds: 600 };
+  const [turns, started] = [Array.from({ length: 8 }, () => new Turn(db)), []];
+  const finish = async (i, etag) => {
+    turns[i].succeed(() => etag);
+    turns[i].leave();
+    for (let step = 0; step < 10; step++) await undefined;
+    return started.splice(0);
+  };
+  await turns[0].afterConflict('c/a');
+  turns[7].giveWay(['c/a']).then(() => started.push(7));
+  for (const i of [6, 2, 4, 1, 5, 3]) turns[i].afterConflict('c/a').then(() => started.push(i));
+  const other = new Turn(db);
+  assert.equal(await other.giveWay(['c/b']), false);
+  other.leave();
+  const order = [];
+  for (const [i, etag] of [...'xyzzzzzz'].entries()) order.push(await finish(i, etag));
+  assert.deepEqual(order, [[1], [2], [3], [4, 5], [6, 7], [], [], []]);
+  assert.equal(turns[0].isContended, false);
+});

@@ -1,0 +1,44 @@
+"""The program says which version it is: its number, its commit and its protocol version."""
+
+import json
+import re
+import subprocess
+from pathlib import Path
+
+from process import BINARY, run
+
+SOURCE = Path(__file__).resolve().parents[3]
+# The protocol version of each release. A line that is here never changes: a new protocol version needs a new number.
+PROTOCOLS = {"0.2.0": 10, "0.3.0": 11, "0.4.0": 12}
+
+
+def version():
+    """Returns the number, the commit or None, and the protocol version."""
+    line = subprocess.run([BINARY, "version"], capture_output=True, text=True, check=True).stdout
+    match = re.fullmatch(r"coracle (\d+\.\d+\.\d+) \((?:commit ([0-9a-f]{8}(?:-modified)?), )?protocol (\d+)\)\n", line)
+    assert match, line
+    return match[1], match[2], int(match[3])
+
+
+def test_a_new_protocol_has_a_new_number():
+    number, _, protocol = version()
+    assert PROTOCOLS.get(number) == protocol, "raise the version in CMakeLists.txt, and add it to PROTOCOLS"
+    assert f"\n## {number}" in (SOURCE / "CHANGELOG.md").read_text()
+
+
+def test_all_places_tell_the_same(trio, tmp_path):
+    """Goal: GET /, GET /v1/cluster, the metrics and `coracle status` agree with `coracle version`."""
+    number, commit, protocol = version()
+    leader, _ = trio.wait_formed()
+    told = {"version": number, "commit": commit, "protocol_version": protocol}
+    assert told.items() <= leader.about().items()
+    assert [member["protocol_version"] for member in leader.view()["members"]] == [protocol] * 3
+    assert leader.view()["protocol_version"] == protocol
+    labels = f'version="{number}",commit="{commit or ""}",protocol_version="{protocol}"'
+    assert f"\ncoracle_build_info{{{labels}}} 1\n" in leader.get("/metrics").body.decode()
+
+    nodes = json.loads(run(tmp_path, "status", "--node", leader.address, "--output", "json").stdout)["nodes"]
+    assert [told.items() <= node.items() for node in nodes] == [True] * 3
+    page = run(tmp_path, "status", "--node", leader.address).stdout
+    assert page.count(f"  {number} ({f'commit {commit}, ' if commit else ''}protocol {protocol})  ") == 3
+    assert "differ" not in page

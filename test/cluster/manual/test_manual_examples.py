@@ -1,0 +1,104 @@
+"""The examples of the pages about the API and of the README: each command line is run, in order, on a cluster of
+three at the pages' ports, and prints what is shown."""
+
+import re
+from pathlib import Path
+
+import pytest
+from client import wait_until
+from pages import ULID, commands_of, open_terminal, run_page
+
+ROOT = Path(__file__).resolve().parents[3]
+TRIES = 3
+START = [
+    "coracle serve --name a --http 127.0.0.1:8001 2>a.log &",
+    "curl -fs -o /dev/null --retry 20 --retry-connrefused http://127.0.0.1:8001/readyz",
+    "coracle serve --name b --http 127.0.0.1:8002 2>b.log &",
+    "coracle serve --name c --http 127.0.0.1:8003 2>c.log &",
+    """until [ "$(curl -s http://127.0.0.1:8001/v1/cluster | grep -o '"voter"' | wc -l)" = 3 ]; do :; done""",
+    "curl -fs -o /dev/null --retry 20 http://127.0.0.1:8002/readyz http://127.0.0.1:8003/readyz",
+]
+
+
+def leads(terminal):
+    return '"role":"leader"' in terminal.run("curl -s http://127.0.0.1:8001/")[0]
+
+
+@pytest.mark.parametrize(
+    ("page", "least"),
+    [
+        ("api.md", 23),
+        ("lists.md", 8),
+        ("groups.md", 7),
+        ("reads.md", 7),
+        ("search.md", 7),
+        ("changes.md", 5),
+        ("import-export.md", 7),
+        ("consistency.md", 2),
+        ("cluster-api.md", 6),
+        ("unique.md", 7),
+        ("schemas.md", 6),
+        ("locks.md", 8),
+        ("terminal.md", 9),
+        ("recipes.md", 17),
+    ],
+)
+def test_page(tmp_path, page, least):
+    """Goal: whoever types what a page about the API says sees what it shows, with `a` as the leader; where a
+    slow machine has made another one lead, all is done again."""
+    shown = commands_of(ROOT / "docs" / page)
+    assert len(shown) >= least
+    for number in range(TRIES):
+        with open_terminal(tmp_path / str(number)) as terminal:
+            for command in START:
+                terminal.run(command)
+            try:
+                run_page(terminal, shown)
+                return
+            except AssertionError:
+                if leads(terminal):
+                    raise
+    pytest.fail(f"a did not lead in {TRIES} tries")
+
+
+def prints(output, shown):
+    """What is shown, with any id for an id; no line: no output is shown."""
+    lines = "\n".join(ULID.sub("ID", line) for line in shown)
+    pattern = re.escape(lines).replace("…", ".*") + "\n?"
+    return not shown or re.fullmatch(pattern, ULID.sub("ID", output)) is not None
+
+
+def test_readme(tmp_path):
+    """Goal: the same of the README, whose nodes have no options: first one alone, and then two more."""
+    lines = (ROOT / "README.md").read_text().splitlines()
+    serve = next(line.strip() for line in lines if line.startswith("    ") and line.endswith("coracle serve"))
+    shown, three = commands_of(ROOT / "README.md"), lines.index("### Three nodes")
+    ready = "curl -fs http://127.0.0.1:%d/readyz"
+    with open_terminal(tmp_path / "here") as terminal:
+        terminal.run('mkdir -p build/release && ln -s "$(command -v coracle)" build/release/')
+        terminal.run("export CORACLE_ELECTION_TIMEOUT_MS=10000")  # the first node stays the leader on a busy machine
+        for ports, part in (
+            ([8001], [one for one in shown if one.number < three]),
+            ([8002, 8003], [one for one in shown if one.number > three]),
+        ):
+            assert part
+            for port in ports:
+                terminal.run(f"{serve} 2>{port}.log &")
+                wait_until(f"{port} is ready", lambda: terminal.run(ready % port)[1] == 0)
+            for one in part:
+                output, status = terminal.run(one.command)
+                told = f"{one}\nprints\n{output}\nand the page has\n" + "\n".join(one.output)
+                assert status == 0 and prints(output, one.output), told
+        wait_until("all three vote", lambda: "3 voters" in terminal.run("coracle members")[0])
+        logs = re.sub(r"\S+(?=-800\d)", "pc", terminal.run("cat 8001.log 8002.log")[0])
+        steps = [re.sub("[0-9a-f]{32}", "[0-9a-f]+", re.escape(line)) for line in lines if ": step " in line]
+        assert len(steps) == 8 and [step for step in steps if not re.search(step + "\n", logs)] == []
+
+
+def test_the_background_between_two_commands(tmp_path):
+    """What a node in the background logs while nobody types is no output of the command before, nor of the next."""
+    with open_terminal(tmp_path / "here") as terminal:
+        assert terminal.run("until [ -e go ]; do sleep 0.01; done && echo late && touch gone &") == ("", 0)
+        (tmp_path / "here/go").touch()
+        wait_until("it is said", (tmp_path / "here/gone").exists)
+        assert terminal.run("echo next; false") == ("next\n", 1)

@@ -1,0 +1,184 @@
+"""Goal: an operator who types what docs/operations.md, security.md and backups.md say gets what they promise.
+Method: their blocks of "sh" and "console" are typed as they stand, on the hosts of harness/machines.py.
+
+The paragraph before a block says where: "On db2 and db3", or "On every host" for all that run a node. The default is
+db1. If "new" follows the names, those hosts are replaced first. test/debian/in_debian.sh types the block "sh debian".
+
+All other pages are only read: each command that they name must exist, with its options, variables and targets."""
+
+import contextlib
+import functools
+import http.client
+import json
+import re
+import ssl
+import subprocess
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+from client import wait_until
+from machines import DEBIAN, Machines
+from pages import Shown, commands_of
+from process import BINARY
+
+ROOT = Path(__file__).resolve().parents[3]
+PAGE, BACKUPS, SECURITY = (ROOT / "docs" / name for name in ("operations.md", "backups.md", "security.md"))
+PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
+
+BY_HAND = ["Set up by hand", "Make an authority", "Add TLS to a running cluster", "Connect an application"]
+ONLY_BY_HAND = {"Set up by hand", "Add TLS to a running cluster"}
+
+
+def sections():
+    """Returns {heading: [(Shown, the paragraph before its block)]}, in the order of the pages."""
+    found = {}
+    for page in (PAGE, SECURITY, BACKUPS):
+        text = page.read_text()
+        blocks = [
+            Shown(text.count("\n", 0, match.start()) + 2, match[1])
+            for match in re.finditer(r"^```sh\n(.*?)^```$", text, re.M | re.S)
+        ]
+        for step in sorted(blocks + commands_of(page), key=lambda step: step.number):
+            before = "\n".join(text.splitlines()[: step.number]).rpartition("\n\n```")[0]
+            heading = re.findall(r"^##+ (.*)", before, re.M)[-1]
+            found.setdefault(heading, []).append((step, " ".join(before.rpartition("\n\n")[2].split())))
+    return found
+
+
+def follow(machines, heading):
+    revision, running = "", []
+    for step, paragraph in sections()[heading]:
+        paragraph += " On db1"
+        where = re.search(r"\bOn (every host|every other host|db\d(?:(?:,| and) db\d)*)(, (?:a|the) new)?", paragraph)
+        if where[1] == "every host":
+            running = machines.running()
+        groups = {"every host": running, "every other host": running[1:]}
+        for name in groups.get(where[1]) or re.findall(r"db\d", where[1]):
+            host = machines.replace(name) if where[2] else machines[name]
+            if heading == "Upgrade":
+                host.download_upgrade()
+            # The page can only have an example of a revision, and nobody is there to confirm the undo.
+            output = host.type(re.sub(r"--to \d+", f"--to {revision} --yes", step.command))
+            revision = "".join(re.findall(r"Coracle-Revision-Before: (\d+)", output))
+            if step.output:
+                step.output = [re.sub(" +", " ", line) for line in step.output]
+                wait_until(str(step), lambda: step.pattern().fullmatch(re.sub(" +", " ", host.type(step.command))))
+
+
+@contextlib.contextmanager
+def client_without_token(machines):
+    """Tries to read and to write at every host during the block, with and without TLS. It must never succeed."""
+    has_ended, statuses = threading.Event(), set()
+    with_tls = functools.partial(http.client.HTTPSConnection, context=ssl._create_unverified_context())
+    requests = ("GET", "/v1/collections/items?consistency=stale", None), ("PUT", "/v1/collections/items/x", "{}")
+
+    def keep_trying(address):
+        while not has_ended.wait(0.7):
+            for connect in (http.client.HTTPConnection, with_tls):
+                for request in requests:
+                    with contextlib.suppress(OSError, http.client.HTTPException):
+                        with contextlib.closing(connect(address, 8001, timeout=2)) as connection:
+                            connection.request(*request, {"Content-Type": "application/json"})
+                            statuses.add(connection.getresponse().status)
+
+    with ThreadPoolExecutor(len(machines.network.hosts)) as pool:
+        clients = pool.map(keep_trying, [host.address for host in machines.network.hosts])
+        try:
+            yield
+        finally:
+            has_ended.set()
+        list(clients)
+    assert 401 in statuses and min(statuses) >= 401, statuses
+
+
+def check_document(host, token):
+    items = f"https://{host.name}:8001/v1/collections/items"
+    output = host.type(f"curl -fs --retry 20 --cacert /etc/coracle/authority.pem --oauth2-bearer {token} {items}")
+    assert json.loads(output) == [{"id": "oar", "price": 12.5}]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("early", [["A standby", "Every night"], []] if DEBIAN else [["A standby", "Every night"]])
+def test_the_life_of_a_cluster(tmp_path, early):
+    """One cluster goes through all sections in order. Those in `early` come right after the set-up, so that each later
+    step meets them. In the end, both the standby and the backup have given back the first document and token."""
+    headings = [heading for heading in sections() if heading not in {*ONLY_BY_HAND, *early}]
+    with Machines(tmp_path, 7) as machines, client_without_token(machines):
+        for heading in headings[:2]:
+            follow(machines, heading)
+        token = machines["db1"].type("coracle token add test --may read").strip()
+        for heading in early + headings[2:]:
+            follow(machines, heading)
+        for name in ("db4", "db6", "db7"):
+            check_document(machines[name], token)
+        for name in ("db1", "db2", "db3"):  # The old hosts have returned, and are fenced.
+            assert machines[name].run("coracle put items late {} --timeout 1s").returncode == 5  # unavailable
+        assert "3 voters; 1 may fail" in machines["db4"].type("coracle status")
+        assert '"oar"' in machines["db1"].type("cat /var/lib/offsite/coracle/*")
+
+
+@pytest.mark.long
+def test_a_cluster_by_hand(tmp_path):
+    """It gets TLS while it runs. Its backups continue, and `coracle setup` can then add a standby."""
+    with Machines(tmp_path, 4) as machines, client_without_token(machines):
+        for heading in [*BY_HAND, "A standby"]:
+            follow(machines, heading)
+        check_document(machines["db4"], machines["db1"].type("cat shop.token").strip())
+        machines["db1"].type("systemctl stop coracle; systemctl start coracle-backup")
+        assert '"oar"' in machines["db1"].type("cat /var/lib/coracle-backup/*")
+
+
+def test_the_number_of_commands():
+    """From installed packages, three nodes take five commands. A standby and off-site backups take five more."""
+
+    def count(*headings):
+        text = "".join(step.command for heading in headings for step, _ in sections()[heading])
+        text = re.sub(r"<<'END'.*?\nEND|sudo apt install [^\n]*\n", "", text, flags=re.S)
+        return len(re.findall(r"\n|\||;|&&", text))
+
+    assert count("Set up") <= 5 and count("Set up", "A standby", "Every night") <= 10
+
+
+@functools.cache
+def help_of(*command):
+    return subprocess.run([BINARY, *command, "--help"], capture_output=True, text=True, check=True).stdout
+
+
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
+def test_commands_are_there(page):
+    """Goal: no page names a command or an option that Coracle does not have."""
+    commands = re.findall(r"^  (\w+) ", help_of(), re.M)
+    for command, rest in re.findall(r"(?<!-u )(?<!chgrp )\bcoracle ([a-z]+)\b([^`|;&\n]*)", page.read_text()):
+        assert command in commands, f"coracle {command}{rest}"
+        for option in re.findall(r" (--[a-z-]+)", rest):
+            assert re.search(rf"{option}\b", help_of(command)), f"coracle {command}{rest}"
+
+
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
+def test_targets_are_there(page):
+    """Goal: the same of what is made with `make`."""
+    targets = re.findall(r"^([a-z-]+):", (ROOT / "Makefile").read_text(), re.M)
+    assert set(re.findall(r"(?:`|^    |sudo )make ([a-z-]+)", page.read_text(), re.M)) <= set(targets)
+
+
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
+def test_curl_that_retries_prints_no_refusal(page):
+    """Goal: each curl with --retry has -f. Without it, the body of every 503 is printed before the answer, and ends
+    up in the reader's file. A run of the page shows that only when a node is slow to start."""
+    for options in re.findall(r"\bcurl( [^|\n]*--retry\b[^|\n]*)", page.read_text()):
+        assert re.search(r" -[a-zA-Z]*f| --fail\s", options), f"curl{options}"
+
+
+def test_all_commands_are_listed():
+    """Goal: the table at the head of docs/options.md has the commands of `coracle help`, and no others."""
+    listed = re.findall(r"^\| `(\w+)` \|", (ROOT / "docs/options.md").read_text(), re.M)
+    assert listed[1:] == re.findall(r"^  (\w+) ", help_of(), re.M)
+
+
+def test_variables_are_there():
+    """Goal: the same of the settings in the operators' pages."""
+    known = "".join(help_of(command) for command in ("serve", "status", "backup"))
+    for variable in re.findall(r"\bCORACLE_\w+", PAGE.read_text() + BACKUPS.read_text()):
+        assert re.search(rf"\b{variable}\b", known), variable

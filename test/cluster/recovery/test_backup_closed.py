@@ -1,0 +1,71 @@
+"""Goal: a backup that saved nothing does not count, and a restore never opens a closed cluster's documents."""
+
+import os
+import pty
+import socket
+
+import pytest
+from client import DEADLINE_S, LOOPBACK, wait_until
+from cluster import STEADY
+from process import run
+from members.test_standby import command
+
+
+@pytest.fixture
+def source(make_cluster):
+    cluster = make_cluster(1, STEADY).start()
+    node, _ = cluster.wait_formed()
+    for name in "a", "b":
+        assert node.put(name, "{}").status == 201
+    return cluster, node
+
+
+def test_only_a_saved_backup_counts(source, tmp_path):
+    cluster, node = source
+    screen, terminal = pty.openpty()
+    with open(screen), open(terminal, "w") as shown, open(os.devnull, "w") as discarded:
+        for output in shown, discarded:
+            done = run(tmp_path, "backup", "--node", node.address, stdout=output, status=0)
+            assert "nothing was saved" in done.stderr
+    assert "status 7" in command(cluster, node, "backup", "--then", "exit 7 | cat", tmp_path / "a", status=1).stderr
+    assert not node.view().get("last_backup")
+    command(cluster, node, "backup", "--then", 'cat "$CORACLE_BACKUP_FILE" | wc', tmp_path / "b")
+    assert node.view()["last_backup"]
+
+
+@pytest.mark.parametrize("end, status", [("whole", 200), ("at a follower", 200), ("broken", None), ("revoked", 401)])
+def test_a_restore_closes_the_cluster_first(source, make_cluster, tmp_path, end, status):
+    command(*source, "token", "set", "anyone", "--may", "nothing", "--yes")
+    command(*source, "backup", "--tokens", tmp_path / "all")
+    lines = (tmp_path / "all").read_bytes().splitlines(keepends=True)
+    cluster = make_cluster(3 if end == "at a follower" else 1, STEADY).start()
+    leader, followers = cluster.wait_formed()
+    with socket.create_connection((LOOPBACK, [*followers, leader][0].port), DEADLINE_S) as upload:
+        upload.sendall(
+            b"POST /v1/collections HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/x-ndjson\r\n"
+            b"Content-Length: %d\r\n\r\n%s" % (sum(map(len, lines)), b"".join(lines[:-2]))
+        )
+        wait_until("a document", lambda: command(cluster, leader, "get", "items", "a", status=None).returncode == 0)
+        assert leader.get("/v1/collections/items/a").status == 401
+        if end == "revoked":
+            command(cluster, leader, "token", "set", "anyone", "--may", "watch", "--yes")
+        if status:
+            upload.sendall(b"".join(lines[-2:]))
+            assert upload.recv(4096).startswith(b"HTTP/1.1 %d " % status)
+    assert leader.get("/v1/collections/items/a").status == 401
+    assert "2 documents" in command(cluster, leader, "restore", tmp_path / "all", "--existing", "replace").stdout
+
+
+def test_the_option_closed_holds_in_backups_and_restores(source, make_cluster, tmp_path):
+    cluster = make_cluster(1, ["--closed"]).start()
+    closed = (cluster, cluster.nodes[0])
+    wait_until("it serves", lambda: closed[1].get("/readyz").status == 200)
+    command(*source, "token", "set", "anyone", "--may", "write", "--yes")
+    command(*source, "backup", "--tokens", tmp_path / "open")
+    assert "--closed" in command(*closed, "restore", tmp_path / "open", "--existing", "replace", status=1).stderr
+    assert closed[1].get("/v1/collections/items/a").status == 401
+
+    command(*closed, "backup", "--tokens", tmp_path / "closed")
+    for place in source, closed:
+        command(*place, "restore", tmp_path / "closed", "--existing", "replace")
+        assert place[1].get("/v1/collections/items/a").status == 401

@@ -1,0 +1,37 @@
+#!/bin/sh
+# Prints where the program of an older version is, which it builds, once, from this repository's history:
+#
+#     old_binary.sh BUILD [COMMIT [optimised]]
+#
+# COMMIT is the first release if it is not given; 69435ae is the second, e6aa1d38 the third, 5e717786 is 0.2.0, and
+# 507965b3 is 0.3.0. With `optimised` the program is compiled as a release is, for benchmarks.
+#
+# Everything is made in a folder of its own in BUILD. What is printed while it is built goes to stderr.
+set -eu
+
+commit=${2:-229a7cd16eea11ed7bfa739fa89012bf5a7d0bd5}
+mkdir -p "$1"
+folder=$(cd "$1" && pwd)/old-$commit${3:+-optimised}
+flags=-Og # a third of the time of -O2 -g
+if [ $# = 3 ]; then flags=-O2; fi
+program=$folder/build/coracle
+cd "$(dirname "$0")/../../.."
+
+if [ ! -x "$program" ]; then
+  if ! git cat-file -e "$commit^{tree}"; then
+    echo "There is no commit $commit here, whose nodes are tried together with today's: this takes a clone" >&2
+    echo "of the repository with all of its history. 'git fetch --unshallow' completes a shallow one." >&2
+    exit 1
+  fi
+  sh cmake/setup.sh old >&2
+  rm -rf "$folder"
+  mkdir -p "$folder/source"
+  git archive --output="$folder/source.tar" "$commit"
+  tar -x -f "$folder/source.tar" -C "$folder/source"
+  {
+    cmake -G Ninja -S "$folder/source" -B "$folder/build" -DBUILD_TESTING=OFF -DCMAKE_BUILD_TYPE=RelWithDebInfo \
+      -DCMAKE_C_FLAGS_RELWITHDEBINFO=$flags
+    cmake --build "$folder/build" --target coracle
+  } >&2
+fi
+echo "$program"

@@ -1,0 +1,40 @@
+#!/bin/sh
+# Runs the cases that a release had for its clients (sdk/test_cases.py) twice, side by side: with that release's clients
+# against today's nodes, and with today's clients against that release's nodes.
+#
+#     CORACLE_BIN=BUILD/coracle CORACLE_OLD_BIN=$(old_binary.sh BUILD COMMIT) old_clients.sh COMMIT
+set -eu
+
+commit=$1
+source=$(cd "$(dirname "$0")/../../.." && pwd)
+folder=$(mktemp -d)
+trap 'rm -rf "$folder"' EXIT
+
+# The cases find their clients in the folder sdk of the tree that they are in.
+mkdir "$folder/old-clients" "$folder/new-clients"
+git -C "$source" archive --output="$folder/old.tar" "$commit" sdk test/clients test/harness
+tar -x -f "$folder/old.tar" -C "$folder/old-clients"
+tar -x -f "$folder/old.tar" -C "$folder/new-clients" test
+ln -s "$source/sdk" "$folder/new-clients/sdk"
+
+# run_cases TREE PROGRAM
+run_cases() {
+  CORACLE_BIN=$2 "${CORACLE_PYTHON:-python3}" -B -m pytest -q -p no:cacheprovider "$folder/$1/test/clients/sdk" \
+    >"$folder/$1.log" 2>&1
+}
+
+status=0
+run_cases old-clients "$CORACLE_BIN" &
+old_clients=$!
+run_cases new-clients "$CORACLE_OLD_BIN" || status=1
+wait "$old_clients" || status=1
+echo "The clients of $commit, with today's nodes:"
+cat "$folder/old-clients.log"
+echo "Today's clients, with the nodes of $commit:"
+cat "$folder/new-clients.log"
+echo "Today's filters, and today's workers beside those of $commit, with its nodes:"
+chosen=released_and_new
+case $commit in 5e717786*) chosen=released ;; esac # the other cases are about what 0.2.0 lacks
+CORACLE_OLD_TREE=$folder/old-clients CORACLE_BIN=$CORACLE_OLD_BIN "${CORACLE_PYTHON:-python3}" -B -m pytest -q \
+  -p no:cacheprovider "$source/test/clients/sdk" -k $chosen || status=1
+exit $status

@@ -1,0 +1,238 @@
+"""Makes what test_old_data.py reads: data directories as the version of a commit leaves them, and what was in
+them.
+
+    git archive COMMIT | tar -x -C OLD; make -C OLD build
+    CORACLE_BIN=OLD/build/release/coracle python3 -B test/cluster/upgrade/old_data/make.py NAME...
+
+Writes to this folder, of a node that was alone:
+
+    log        of 229a7cd: the data is in the log only
+    snapshot   of 229a7cd: the log goes on behind a snapshot, whose image is of version 2
+    indexes    of 69435ae: likewise, with an index: the image is of version 3
+    expiring   of 69435ae: likewise, with documents that expire in ten years: the image is of version 4
+    tokens     of the first version with tokens: likewise, with two names: the image is of version 5
+    history    of 5e717786: likewise, with a unique index, claims with keys, and a history that alone has the first
+               writes. history.backup is a backup of it
+
+and of three nodes with certificates, each in a folder of its name:
+
+    closed     of e6aa1d38: all of the above, and requests without a token may do nothing
+
+and of a voter and its standby:
+
+    standby    of 507965b3: one schema is in the snapshot, and one in the log. standby.backup is a backup of it
+
+A node of 69435ae that wrote snapshots under load left members_lost.tar.xz behind: see test_damaged_member_list.py.
+
+NAME.tar.xz is the directory; NAME.json has each document with its bytes and ETag, and each write with an idempotency
+key and how that version answers it when it is sent again."""
+
+import json
+import sys
+import tarfile
+import tempfile
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+sys.path.insert(0, str(HERE.parents[2] / "harness"))
+
+from certificates import Authority  # noqa: E402
+from client import JSON, LOOPBACK, Answer, document_path, wait_until  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from documents import documents, wait_same  # noqa: E402
+from node import Node  # noqa: E402
+from process import run  # noqa: E402
+
+SMALL_LOG = ["--compact-bytes", "16384"]
+OPTIONS: dict[str, list[str]] = {"log": [], "snapshot": SMALL_LOG, "indexes": SMALL_LOG, "expiring": SMALL_LOG}
+OPTIONS["tokens"] = OPTIONS["closed"] = OPTIONS["history"] = OPTIONS["standby"] = SMALL_LOG
+TOKEN = "made-elsewhere-for-a-test-of-old-data"
+MANAGER = "made-elsewhere-to-manage-the-old-data"
+TEN_YEARS_S = 315_360_000
+FILLER = "x" * 400  # of documents that make the log long enough for a snapshot
+NDJSON = {"Content-Type": "application/x-ndjson"}
+PATCH = {"Content-Type": "application/json-patch+json"}
+SCHEMA = '{"required": ["price"], "properties": {"price": {"minimum": 0.10}}}'
+IDS: list[str | int] = [17, -4, 12345678901234567890, "0017", "a b/c%2F?#&+", "ä€😀", "..a", "x" * 512, '"\\']
+Write = tuple[str, str, str, dict[str, str]]  # method, path, body, headers
+
+
+def item(name: str | int) -> str:
+    return document_path("items", str(name))
+
+
+def keyed_writes(part: str) -> list[Write]:
+    """One for each outcome that is remembered. They go together: each finds what those before it left."""
+    once = document_path(f"once-{part}", "a")
+    missing = document_path(f"once-{part}", "missing")
+    operations = [
+        {"method": "put", "path": f"accounts/{part}", "body": {"balance": 1}},
+        {"method": "post", "path": "accounts", "body": {"id": f"{part}-2", "balance": 2}},
+    ]
+    refused = [*operations[:1], {"method": "delete", "path": f"accounts/{part}-missing"}]
+    transactions = "/v1/transactions"
+    return [
+        ("PUT", once, '{"n": 1}', {}),
+        ("PUT", once, '{"n": 2}', {}),
+        ("PATCH", once, '{"n": 3.0}', {}),
+        ("PATCH", once, '[{"op": "test", "path": "/n", "value": 3}]', PATCH),
+        ("POST", f"/v1/collections/once-{part}", '{"id": "a"}', {}),
+        ("POST", f"/v1/collections/once-{part}", '{"made": true}', {}),
+        ("PUT", once, '{"n": 4}', {"If-Match": '"1"'}),
+        ("DELETE", missing, "", {}),
+        ("DELETE", once, "", {}),
+        ("POST", transactions, json.dumps({"operations": operations}), {}),
+        ("POST", transactions, json.dumps({"operations": refused}), {}),
+        ("DELETE", f"/v1/collections/once-{part}-dropped", "", {}),
+    ]
+
+
+def send(node: Node, write: Write, key: str | None = None) -> Answer:
+    method, path, body, headers = write
+    headers = {**(JSON if body else {}), **headers, **({"Idempotency-Key": key} if key else {})}
+    return node.request(method, path, body or None, headers)
+
+
+def fill(node: Node, part: str) -> list[dict[str, object]]:
+    """Writes of every kind; those with a key, each with the answer to its second time."""
+    for name in IDS:
+        body = json.dumps({"part": part, "id": name}, ensure_ascii=False).encode()
+        answer = node.request("POST", "/v1/collections/items", body)
+        assert answer.status in (201, 409), answer
+    lines = "".join(f'{{"id":"{part}-{i}", "filler": "{FILLER}"}}\n' for i in range(20))
+    assert node.request("POST", "/v1/collections/imported", lines, NDJSON).body.count(b'"status":201') == 20
+    for name in ("a", "b"):
+        node.put(name, '{ "kept":\t1e400, "changed": 1 }', f"dropped-{part}")
+        node.put(f"{part}-{name}", '{ "kept":\t1e400, "changed": 1 }')
+    assert node.request("PATCH", item(f"{part}-a"), '{"changed": null, "new": {"deep": [0.10]}}').status == 200
+    assert node.request("DELETE", item(f"{part}-b")).status == 204
+    assert node.request("DELETE", f"/v1/collections/dropped-{part}").status == 204
+
+    return send_twice(node, keyed_writes(part), part)
+
+
+def claim(node: Node, part: str) -> list[dict[str, object]]:
+    """Claims jobs with keys. The store notes 16 bytes of each claimed id, and the long ids share those."""
+    for name in (part, f"a-job-with-a-long-id-{part}-1", f"a-job-with-a-long-id-{part}-2"):
+        assert node.put(name, '{"state": "ready"}', "jobs").status == 201
+    write: Write = ("PATCH", "/v1/collections/jobs?state:eq=ready&limit=1", '{"state": "running"}', {})
+    return send_twice(node, [write] * 3, f"claim-{part}")
+
+
+def move_log_to_history(node: Node) -> None:
+    def attempt() -> bool:
+        assert node.put("filler", json.dumps({"filler": FILLER * 2000})).status in (200, 201)
+        return any((node.data_dir / "history").glob("*.log"))
+
+    wait_until("a segment has moved", attempt)
+
+
+def send_twice(node: Node, writes: list[Write], part: str) -> list[dict[str, object]]:
+    keys = [f"{part}-{number}" for number in range(len(writes))]
+    first = [send(node, write, key).status for write, key in zip(writes, keys)]
+    again = [send(node, write, key) for write, key in zip(writes, keys)]
+    assert [a.status for a in again] == first and all(a.header("idempotency-replayed") for a in again), again
+    return [
+        {"key": key, "write": write, "status": a.status, "code": a.code, "etag": a.header("etag"),
+         "location": a.header("location")}
+        for write, key, a in zip(writes, keys, again)
+    ]  # fmt: skip
+
+
+def write_until_snapshot(leader: Node, node: Node, index: int) -> None:
+    """Writes until the node has a snapshot beyond that index."""
+
+    def attempt() -> bool:
+        leader.put("filler", json.dumps({"filler": FILLER}))
+        found = json.loads(run(node.folder, "inspect", "--json", node.data_dir).stdout or "{}")
+        return any(snapshot["index"] > index for snapshot in found.get("snapshots", []))
+
+    wait_until("a snapshot", attempt)
+
+
+def add_standby(cluster: Cluster) -> Node:
+    """Adds the standby s to a cluster of one voter, and does not start it."""
+    standby = cluster.new_node("s", options=["--standby"])
+    cluster.nodes.append(standby)
+    return standby
+
+
+def declare_schema(node: Node, collection: str) -> None:
+    assert node.request("PUT", f"/v1/collections/{collection}/schema/current", SCHEMA).status == 201
+    assert node.put("a", '{"price": 1.50}', collection).status == 201
+
+
+def make(name: str, folder: Path) -> None:
+    is_closed = name == "closed"
+    tls = Authority(folder).options(LOOPBACK) if is_closed else []
+    cluster = Cluster(folder, 3 if is_closed else 1, OPTIONS[name] + tls)
+    node, _ = cluster.start().wait_formed()
+    keyed = fill(node, "first")
+    if name in ("indexes", "closed"):
+        assert node.request("PUT", "/v1/collections/items/indexes/changed").status == 201
+    if name in ("expiring", "closed"):
+        for i in range(3):
+            assert node.request("PUT", f"/v1/collections/sessions/{i}?expires_in={TEN_YEARS_S}", "{}").status == 201
+    if name in ("tokens", "closed"):
+        other = {"may": "manage", "token": MANAGER} if is_closed else {}
+        for entry in ({"name": "shop", "collections": ["items"], "token": TOKEN}, {"name": "other", **other}):
+            assert node.request("POST", "/v1/tokens", json.dumps({"may": "write", **entry})).status == 201
+    if name == "history":
+        assert node.request("PUT", "/v1/collections/users/indexes/mail?unique=caseless").status == 201
+        assert node.put("ada", '{"mail": "ada@example.org"}', "users").status == 201
+        keyed += claim(node, "first")
+        move_log_to_history(node)
+    if name == "standby":
+        add_standby(cluster).start()
+        declare_schema(node, "boats")
+        wait_same(cluster.nodes)
+        declared = node.view()["commit"]
+        for each in cluster.nodes:
+            write_until_snapshot(node, each, declared)
+    if OPTIONS[name] == SMALL_LOG:
+        write_until_snapshot(node, node, 0)
+        for each in cluster.nodes:
+            each.stop()
+            each.options = [o for o in each.options if o not in OPTIONS[name]]  # the log goes on from here
+        node = cluster.start().wait_leader()
+        keyed += fill(node, "second")
+    if name == "history":
+        assert node.put("grace", '{"mail": "grace@example.org"}', "users").status == 201
+        keyed += claim(node, "second")
+    if name == "standby":
+        declare_schema(node, "oars")
+    if name in ("history", "standby"):
+        run(folder, "backup", "--node", node.address, "--overwrite", HERE / f"{name}.backup", status=0)
+    wait_same(cluster.nodes)
+    found: list[dict[str, object]] = [
+        {"collection": collection, "id": document_id, "body": body.decode(), "etag": etag}
+        for (collection, document_id), (body, etag) in documents(node).items()
+    ]
+    if is_closed:
+        assert node.request("PUT", "/v1/tokens/anyone", '{"may": "nothing"}').status == 200
+    assert cluster.shut_down() == []
+    with tarfile.open(HERE / f"{name}.tar.xz", "w:xz", preset=9) as archive:
+        for each in cluster.nodes:
+            archive.add(each.data_dir, each.name if len(cluster.nodes) > 1 else ".", filter=without_owner)
+    parts = [f' "{part}": [\n{rows(of)}\n ]' for part, of in (("documents", found), ("keyed", keyed))]
+    (HERE / f"{name}.json").write_text("{\n" + ",\n".join(parts) + "\n}\n", encoding="utf-8")
+
+
+def rows(of: list[dict[str, object]]) -> str:
+    return ",\n".join("  " + json.dumps(row, ensure_ascii=False) for row in of)
+
+
+def without_owner(member: tarfile.TarInfo) -> tarfile.TarInfo:
+    member.uid = member.gid = member.mtime = 0
+    member.uname = member.gname = ""
+    return member
+
+
+def main() -> None:
+    for name in sys.argv[1:]:
+        with tempfile.TemporaryDirectory() as folder:
+            make(name, Path(folder))
+
+
+if __name__ == "__main__":
+    main()

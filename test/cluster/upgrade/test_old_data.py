@@ -1,0 +1,156 @@
+"""Data directories of an older version (old_data/make.py) are read whole, and gone on with."""
+
+import json
+import tarfile
+from pathlib import Path
+
+import pytest
+from certificates import Authority
+from client import LOOPBACK, document_path, wait_until
+from documents import documents, wait_same
+from old_data.make import MANAGER, SCHEMA, TOKEN, add_standby, send
+from process import run
+from recovery.test_undo import undo
+
+FOLDER = Path(__file__).parent / "old_data"
+
+
+def unpack(name, folder):
+    """Returns what was noted of the data then, and its documents as documents() gives them."""
+    with tarfile.open(FOLDER / f"{name}.tar.xz") as archive:
+        archive.extractall(folder)
+    then = json.loads((FOLDER / f"{name}.json").read_text(encoding="utf-8"))
+    return then, {(d["collection"], d["id"]): (d["body"].encode(), d["etag"]) for d in then["documents"]}
+
+
+def inspect(node):
+    return json.loads(run(node.folder, "inspect", "--json", node.data_dir, status=0).stdout)
+
+
+def check_keys(node, keyed):
+    """Each write is answered as it was then, and takes no effect; another one with its key is refused."""
+    for was in keyed:
+        answer = send(node, was["write"], was["key"])
+        told = {name: answer.header(name) for name in ("etag", "location")} | {"code": answer.code}
+        if was["write"][1] == "/v1/transactions" and was["etag"] is None:
+            del told["etag"]  # that of a transaction came later
+        assert (answer.status, told) == (was["status"], {name: was[name] for name in told}), was
+        assert answer.header("idempotency-replayed") == "true", was
+    other = ("PUT", document_path("items", "other"), "{}", {})
+    assert send(node, other, keyed[0]["key"]).code == "idempotency_key_reused"
+
+
+@pytest.mark.parametrize("name", ["log", "snapshot", "indexes", "expiring", "tokens"])
+def test_a_directory_of_an_older_version(make_cluster, name):
+    """Goal: every document with its bytes and its ETag, and what every idempotency key was answered. The
+    node goes on writing, and finds all of it again at its next start."""
+    cluster = make_cluster(1)
+    (node,) = cluster.nodes
+    then, expected = unpack(name, node.data_dir)
+
+    found = inspect(node)
+    if name != "log":
+        (snapshot,) = found["snapshots"]
+        assert snapshot["keys"] > 0 and snapshot["index"] < found["next_start"]["last_index"]
+        assert (snapshot["indexes"], snapshot["expiring"]) == (name == "indexes", 3 * (name == "expiring"))
+    node.start()
+    cluster.wait_formed()
+    assert documents(node) == expected
+    check_keys(node, then["keyed"])
+    assert documents(node) == expected
+    entries = json.loads(node.get("/v1/tokens").body)["tokens"]
+    assert [e["name"] for e in entries] == ["anyone"] + ["other", "shop"] * (name == "tokens")
+    if name == "tokens":
+        mine = {"Authorization": f"Bearer {TOKEN}"}
+        statuses = [node.get(f"/v1/collections/{c}/x", headers=mine).status for c in ("items", "imported")]
+        assert statuses == [404, 403]
+
+    answer = node.put("new", '{"id":"new"}')
+    assert answer.status == 201
+    expected["items", "new"] = (b'{"id":"new"}', answer.header("etag"))
+    assert node.stop() == 0
+    inspect(node)
+    node.start()
+    cluster.wait_formed()
+    assert documents(node) == expected
+    check_keys(node, then["keyed"])
+
+
+def check_unique_index(node):
+    for name in ("ada", "grace"):
+        refused = node.put("other", json.dumps({"mail": f"{name.upper()}@example.org"}), "users")
+        assert (refused.code, refused.json()["other_id"]) == ("not_unique", name)
+
+
+def test_a_directory_with_a_history(make_cluster):
+    """Goal: the unique index holds, claims are replayed, and a drop that only the history has is listed and undone."""
+    cluster = make_cluster(1, ["--history", "3650d"])
+    (node,) = cluster.nodes
+    then, expected = unpack("history", node.data_dir)
+    cluster.start().wait_formed()
+    assert documents(node) == expected
+    check_keys(node, then["keyed"])
+    check_unique_index(node)
+
+    listed = run(node.folder, "history", "--data-dir", node.data_dir, "--output=json", "dropped-first", status=0)
+    *_, drop = json.loads(listed.stdout)["changes"]
+    assert (drop["kind"], drop["documents"]) == ("drop", 2)
+    assert undo(node, "dropped-first", "--to", drop["revision"] - 1) == {"restore": 2, "written": 2}
+    assert node.get(document_path("dropped-first", "a")).body == b'{"id":"a", "kept":\t1e400, "changed": 1 }'
+
+
+def check_schemas(node):
+    for name in ("boats", "oars"):
+        assert node.get(f"/v1/collections/{name}/schema/current").json() == json.loads(SCHEMA)
+        assert [node.put("b", f'{{"price": {price}}}', name).status for price in ("0.09", "0.1")] == [422, 201]
+
+
+def test_a_voter_and_its_standby_with_schemas(make_cluster, tmp_path):
+    """Goal: the schemas of the snapshot and of the log hold, and the standby continues to copy, without a vote."""
+    cluster = make_cluster(1)
+    add_standby(cluster)
+    then, expected = unpack("standby", tmp_path / "old")
+    for node in cluster.nodes:
+        (tmp_path / "old" / node.name).rename(node.data_dir)
+        assert inspect(node)["snapshots"]
+    leader = cluster.start().wait_leader()
+    assert wait_same(cluster.nodes) == expected
+    check_keys(leader, then["keyed"])
+    check_schemas(leader)
+    assert wait_same(cluster.nodes).keys() - expected.keys() == {("boats", "b"), ("oars", "b")}
+    view = leader.view()
+    assert {m["name"]: m.get("standby", False) for m in view["members"]} == {"a": False, "s": True}
+    assert view["protocol_version"] == 11
+
+
+@pytest.mark.parametrize("name, check", [("history", check_unique_index), ("standby", check_schemas)])
+def test_a_backup(make_cluster, name, check):
+    node, _ = make_cluster(1).start().wait_formed()
+    run(node.folder, "restore", "--node", node.address, FOLDER / f"{name}.backup", status=0)
+    then = json.loads((FOLDER / f"{name}.json").read_text(encoding="utf-8"))["documents"]
+    restored = {name: body.decode() for name, (body, _) in documents(node).items()}
+    assert restored == {(d["collection"], d["id"]): d["body"] for d in then}
+    check(node)
+
+
+def test_a_closed_cluster_with_certificates(make_cluster, tmp_path):
+    """Goal: three directories are the same cluster again, still closed, with its tokens, index and documents."""
+    cluster = make_cluster(3, Authority(tmp_path).options(LOOPBACK))
+    then, expected = unpack("closed", tmp_path / "old")
+    for node in cluster.nodes:
+        (tmp_path / "old" / node.name).rename(node.data_dir)
+        inspect(node)
+    cluster.start()
+
+    def status(node, path, token):
+        return node.get(f"/v1/collections/{path}", headers={"Authorization": f"Bearer {token}"}).status
+
+    for node in cluster.nodes:
+        wait_until(f"{node} serves", lambda node=node: status(node, "items/indexes/changed", TOKEN) == 200)
+        assert status(node, "imported", TOKEN) == 403 and node.get("/v1/collections/items").status == 401
+    opening = ("PUT", "/v1/tokens/anyone", '{"may": "manage"}', {"Authorization": f"Bearer {MANAGER}"})
+    wait_until("it is open", lambda: cluster.nodes[0].request(*opening).status == 200)
+    wait_until("all know that", lambda: all(node.get("/v1/cluster").status == 200 for node in cluster.nodes))
+    leader, _ = cluster.wait_formed()
+    assert wait_same(cluster.nodes) == expected
+    check_keys(leader, then["keyed"])
