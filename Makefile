@@ -16,7 +16,7 @@ CORACLE = $(BUILD)/release/coracle
 # Most tests wait more than they compute.
 CTEST_OPTIONS = -j$$((3 * $(JOBS))) --output-on-failure --no-tests=error
 # The tests find only the programs that the set-up installs. `-C all` adds the long tests.
-CTEST_QUICK = python3 test/programs.py tests ctest $(CTEST_OPTIONS)
+CTEST_SHORT = python3 test/programs.py tests ctest $(CTEST_OPTIONS) --progress --no-label-summary --test-dir $(BUILD)/release
 CTEST = python3 test/programs.py all ctest $(CTEST_OPTIONS) -C all
 # LEFT_OUT is a pattern for the whole names of tests that test-rest and test-clients shall not run.
 WITHOUT = $(if $(LEFT_OUT),-E '^($(LEFT_OUT))$$')
@@ -24,8 +24,8 @@ WITHOUT = $(if $(LEFT_OUT),-E '^($(LEFT_OUT))$$')
 FIXED_ADDRESSES = $$(setarch -R true 2>/dev/null && echo setarch -R)
 
 .DEFAULT_GOAL := help
-.PHONY: help setup setup-all setup-program setup-ci demo build install uninstall package everything check test test-all test-release \
-  test-rest test-asan build-tsan test-tsan test-clients lint asan tsan jitter coverage mutants model fuzz torture bench pictures format clean \
+.PHONY: help setup setup-all setup-program setup-ci demo build install uninstall package everything check test test-medium test-all \
+  test-release test-rest test-asan build-tsan test-tsan test-clients lint asan tsan jitter coverage mutants model fuzz torture bench pictures format clean \
   test-surroundings screenshots dist test-dist $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
 
 help:
@@ -36,8 +36,9 @@ help:
 	@echo 'make package       builds a Debian package, $(BUILD)/package/coracle_*.deb'
 	@echo 'make dist          builds archives, packages and images for any Linux in $(BUILD)/dist; CHECK=no skips their tests'
 	@echo 'make check         runs the unit tests of one module of src/, in seconds: MODULE=raft'
-	@echo 'make test          runs every kind of test once, in a few minutes'
-	@echo 'make test-all      also runs the long tests and the models, and some tests under sanitizers'
+	@echo 'make test          runs the quick tests: units, scenarios, the simulator, and the main ones with real processes'
+	@echo 'make test-medium   runs the other tests with processes, the heavy unit tests, and those of library and packaging'
+	@echo 'make test-all      runs both, the long tests and the models, and some tests under sanitizers'
 	@echo 'make test-clients  tests with third-party clients, test suites, proxies and Chromium'
 	@echo 'make test-surroundings  tests the clients in Next.js, Jest and FastAPI, and behind HAProxy and Varnish'
 	@echo 'make test-dist     runs the tests of `make dist` again'
@@ -139,8 +140,17 @@ check: $(BUILD)/release/CTestTestfile.cmake
 	cmake --build $(BUILD)/release --target unit_$(MODULE)
 	$(BUILD)/release/test/unit/unit_$(MODULE)
 
-test: everything
-	$(CTEST_QUICK) --test-dir $(BUILD)/release
+test: $(BUILD)/release/CTestTestfile.cmake
+	@echo 'Building the quick tests'
+	@test/quietly.sh cmake --build $(BUILD)/release --target quick_tests
+	@echo 'Running the quick tests'
+	@test/quietly.sh $(CTEST_SHORT) -L '^quick$$'
+	@echo
+	@echo '`make test-all` adds the other tests with real processes, the heavy unit tests, the fuzz targets, the library,'
+	@echo 'the packaging, the long tests, the models, and runs under sanitizers.'
+
+test-medium: everything
+	$(CTEST_SHORT) -L '^medium$$'
 
 # One stage after the other, also after a failure.
 test-all: setup-all
@@ -149,7 +159,7 @@ test-all: setup-all
 test-release: everything | setup-all
 	$(CTEST) --test-dir $(BUILD)/release
 
-# What `make test` has left out on another system: the long tests, and those that the file SKIPPED names.
+# What `make test test-medium` has left out on another system: the long tests, and those that the file SKIPPED names.
 test-rest: everything | setup-all
 	$(CTEST) --test-dir $(BUILD)/release -R "^($$({ cat $(SKIPPED) </dev/null; ctest --test-dir $(BUILD)/release -N -C all -L long | \
 	  sed -n 's/^ *Test *#[0-9]*: //p'; } | paste -sd '|'))\$$" $(WITHOUT)

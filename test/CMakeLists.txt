@@ -44,24 +44,40 @@ file(WRITE ${PROJECT_BINARY_DIR}/CTestCustom.cmake
 set(CORACLE_THREAD_TESTS test_net_disk_thread test_net_serve test_client_http_client test_cmd_process
   cluster_threads cluster_documents cluster_status cluster_backup)
 
-# coracle_test(NAME name LABEL label [LONG] COMMAND word...): a ctest entry. All tests are made with it, and so have one
-# limit. It ends those that hang, and judges none: no test takes a tenth of it, on a slow machine that others use too.
-# A LONG test runs only with `ctest -C all`, and has the label "long" too. A test that exits with 77 was skipped.
-# A test with CONFIGURATION NAME runs only with `ctest -C NAME`.
+add_custom_target(quick_tests) # builds the programs that the quick tests run
+add_dependencies(quick_tests coracle)
+
+# coracle_test(NAME name LABEL label [MEDIUM | LONG] COMMAND word...): a ctest entry. All tests are made with it, and so have
+# one limit. It ends those that hang, and judges none: no test takes a tenth of it, on a slow machine that others use too.
+# A test that exits with 77 was skipped. The size is a second label:
+#
+#   quick    the default: `make test` runs it
+#   medium   a plain `ctest` runs it too
+#   long     only `ctest -C all` runs it
+#
+# A test with CONFIGURATION NAME has no size, and runs only with `ctest -C NAME`.
 set(CORACLE_TEST_SECONDS_MAX 900)
 if(CORACLE_SANITIZE)
   set(CORACLE_TEST_SECONDS_MAX 2400) # CI runs these at the lowest priority, so they may wait for all its other stages
 endif()
 function(coracle_test)
-  cmake_parse_arguments(PARSE_ARGV 0 arg "LONG" "NAME;LABEL;CONFIGURATION" "COMMAND")
+  cmake_parse_arguments(PARSE_ARGV 0 arg "MEDIUM;LONG" "NAME;LABEL;CONFIGURATION" "COMMAND")
   if(arg_UNPARSED_ARGUMENTS OR NOT arg_NAME OR NOT arg_LABEL OR NOT arg_COMMAND)
-    message(FATAL_ERROR "coracle_test(NAME name LABEL label [LONG | CONFIGURATION name] COMMAND word...)")
+    message(FATAL_ERROR "coracle_test(NAME name LABEL label [MEDIUM | LONG | CONFIGURATION name] COMMAND word...)")
   endif()
   if(arg_LONG)
     set(configurations CONFIGURATIONS all)
     list(APPEND arg_LABEL long)
   elseif(arg_CONFIGURATION)
     set(configurations CONFIGURATIONS ${arg_CONFIGURATION})
+  elseif(arg_MEDIUM)
+    list(APPEND arg_LABEL medium)
+  else()
+    list(APPEND arg_LABEL quick)
+    list(GET arg_COMMAND 0 program)
+    if(TARGET ${program})
+      add_dependencies(quick_tests ${program})
+    endif()
   endif()
   add_test(NAME ${arg_NAME} ${configurations} COMMAND ${arg_COMMAND})
   string(REGEX REPLACE "_long$" "" name ${arg_NAME})
@@ -73,8 +89,12 @@ function(coracle_test)
 endfunction()
 
 # coracle_pytest(NAME LABEL FILE [VARIABLE=VALUE...]): the entry NAME for the file's cases, and NAME_long for those that
-# are marked long. A file can mark all its cases, with a line `pytestmark = ...`.
+# are marked long. A file can mark all its cases, with a line `pytestmark = ...`. NAME is medium, unless the caller's
+# list `quick_files` has the file.
 function(coracle_pytest name label file)
+  if(NOT file IN_LIST quick_files)
+    set(size MEDIUM)
+  endif()
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
   file(READ ${file} text)
   set(names ${name})
@@ -87,7 +107,7 @@ function(coracle_pytest name label file)
     set(command ${CORACLE_PYTHON} ${PROJECT_SOURCE_DIR}/test/run_pytest.py ${CMAKE_CURRENT_SOURCE_DIR}/${file}
       --basetemp=${CMAKE_CURRENT_BINARY_DIR}/${entry})
     if(entry STREQUAL name)
-      coracle_test(NAME ${entry} LABEL ${label} COMMAND ${command} -m "not long")
+      coracle_test(NAME ${entry} LABEL ${label} ${size} COMMAND ${command} -m "not long")
     else()
       coracle_test(NAME ${entry} LABEL ${label} LONG COMMAND ${command} -m long)
     endif()

@@ -30,7 +30,7 @@ function(coracle_fuzz)
     target_link_options(${arg_NAME} PRIVATE -fsanitize=fuzzer)
   else()
     target_sources(${arg_NAME} PRIVATE replay.c)
-    coracle_test(NAME ${arg_NAME} LABEL fuzz COMMAND ${arg_NAME} --random ${arg_INPUTS} 1)
+    coracle_test(NAME ${arg_NAME} LABEL fuzz MEDIUM COMMAND ${arg_NAME} --random ${arg_INPUTS} 1)
   endif()
 endfunction()
 

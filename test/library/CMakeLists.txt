@@ -21,13 +21,13 @@ set(environment
   "EXAMPLES=$<TARGET_FILE:counter_static>:$<TARGET_FILE:counter_shared>"
   "LEDGERS=$<TARGET_FILE:ledger_static>:$<TARGET_FILE:ledger_shared>"
   "PYTHONDONTWRITEBYTECODE=1")
-function(library_test name) # LONG may follow
-  coracle_test(NAME library_${name} LABEL library ${ARGN}
+function(library_test name size)
+  coracle_test(NAME library_${name} LABEL library ${size}
     COMMAND ${CORACLE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/library.py ${name})
   set_tests_properties(library_${name} PROPERTIES ENVIRONMENT "${environment}")
 endfunction()
 foreach(name symbols header in_tree ledger_crashes ledger_syncs install pkg_config find_package add_subdirectory)
-  library_test(${name})
+  library_test(${name} MEDIUM)
 endforeach()
 foreach(name cplusplus fetch_content alone)
   library_test(${name} LONG)

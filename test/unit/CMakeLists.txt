@@ -15,6 +15,14 @@
 
 add_custom_target(unit_tests) # builds them all
 
+# These groups take about a processor second or more each, so `make test` leaves them out.
+set(medium_groups
+  base_slab connections_accounts disk_disk disk_frame disk_log_crash disk_snapshot_file endpoints_model endpoints_slices
+  json_merge_patch json_patch json_patch_units json_text net_stream node_activity node_claims node_cluster node_forward
+  node_import node_indexes node_peers node_random node_reads node_ready node_silence node_size node_standby node_work
+  query_groups query_planner query_random_groups query_random_lists raft_random replica_defragment store_drop
+  store_field_index store_index_build store_keys store_record_tree tls_connection)
+
 # The tests' own code compiles in half the time this way. The preset "debug" has all that a debugger needs.
 add_compile_options("$<$<CONFIG:RelWithDebInfo>:-O1;-g1>")
 
@@ -58,7 +66,11 @@ function(coracle_unit)
   coracle_compile(${program})
   add_dependencies(unit_tests ${program})
   foreach(group ${arg_GROUPS})
-    coracle_test(NAME test_${arg_MODULE}_${group} LABEL unit COMMAND ${program} ${group})
+    set(size)
+    if(${arg_MODULE}_${group} IN_LIST medium_groups)
+      set(size MEDIUM)
+    endif()
+    coracle_test(NAME test_${arg_MODULE}_${group} LABEL unit ${size} COMMAND ${program} ${group})
   endforeach()
 endfunction()
 
