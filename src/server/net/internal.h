@@ -285,6 +285,7 @@ struct shell {
   bool folder_gone;         /* likewise */
   uv_timer_t sample;        /* for the history's notes of time */
   uv_timer_t disk_deadline; /* runs while the process waits for nothing but the disk */
+  int disk_end_ms;          /* its length */
 
   /* udp.c */
   uv_udp_t udp;                 /* the node's own socket; across hosts there is no other */

@@ -28,6 +28,7 @@ struct serve_options {
   const char *tls_authority;     /* the node issues its own certificate from this file; or NULL */
   enum node_log_level log_level; /* lines above it are not printed */
   enum log_format log_format;
+  int disk_end_ms;      /* how long a node that stops waits for its disk */
   const char *warnings; /* for the log: sentences, each with a NUL, and another NUL. NULL: none */
 };
 

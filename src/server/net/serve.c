@@ -253,6 +253,7 @@ static int run(struct start *start, int listener) {
     goto free_shell;
   }
   shell->log.format = start->options->log_format;
+  shell->disk_end_ms = start->options->disk_end_ms;
   shell->listener = listener;
   const uint16_t former_port =
       start->is_durable ? node_restored_udp(&recovery->restored, recovery->found.id).port : 0;

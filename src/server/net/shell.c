@@ -18,10 +18,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum {
-  ROUNDS_PER_TURN_MAX = 16, /* of effects, and then of their consequences */
-  DISK_END_MS = 5000,       /* for the disk, when everything else has ended */
-};
+enum { ROUNDS_PER_TURN_MAX = 16 }; /* of effects, and then of their consequences */
 
 /* Turns and requests are timed by the looks at the clock that are needed anyway. */
 static uint64_t look_at_clock(struct shell *shell) {
@@ -121,7 +118,7 @@ static void on_disk_deadline(uv_timer_t *timer) {
   log_printf(&shell->log, NODE_LOG_ERROR,
              "exiting: the disk has not finished its pending writes within %d s. The newest writes may not "
              "be on disk; this node has not acknowledged them",
-             DISK_END_MS / 1000);
+             shell->disk_end_ms / 1000);
   _exit(1);
 }
 
@@ -143,7 +140,7 @@ static void hand_over_to_disk(struct shell *shell) {
   }
   if (!shell->exiting) return;
   disk_thread_end(shell->disk_thread);
-  uv_timer_start(&shell->disk_deadline, on_disk_deadline, DISK_END_MS, 0);
+  uv_timer_start(&shell->disk_deadline, on_disk_deadline, (uint64_t)shell->disk_end_ms, 0);
 }
 
 /* ---- Turns ---- */

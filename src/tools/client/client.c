@@ -1,5 +1,6 @@
 #include "client/client.h"
 
+#include "terminal/clock.h"
 #include "terminal/terminal.h"
 
 #include <errno.h>
@@ -63,7 +64,8 @@ void client_next_node(struct client *client) {
 }
 
 void client_choose_node(struct client *client) {
-  const struct http_client_call call = {.method = "GET", .url = CLUSTER_PATH, .timeout_ms = READ_TIMEOUT_MS};
+  const struct http_client_call call = {
+      .method = "GET", .url = CLUSTER_PATH, .timeout_ms = clock_stretch_ms(READ_TIMEOUT_MS)};
   for (size_t i = 0; client->nodes_n > 1 && i < client->nodes_n; i++) {
     if (client_send(client, call) || client->reply.status != 0) break;
     client_next_node(client);
@@ -208,11 +210,11 @@ static bool may_send_credentials(struct client *client, const struct http_url *n
   struct bytes url = {0};
   struct http_client_reply reply = {0};
   struct cluster_view view = {0};
+  const long read_ms = clock_stretch_ms(READ_TIMEOUT_MS);
   http_node_url(client->current, CLUSTER_PATH, &url);
   const struct http_client_call call = {.method = "GET",
                                         .url = (const char *)url.data,
-                                        .timeout_ms =
-                                            timeout_ms < READ_TIMEOUT_MS ? timeout_ms : READ_TIMEOUT_MS};
+                                        .timeout_ms = timeout_ms < read_ms ? timeout_ms : read_ms};
   credentials_ask(&client->credentials, client->http, &call, &reply);
   const bool has_view = reply.status == 200 && cluster_view_parse(&view, slice_of_bytes(&reply.body)) == 0;
   bool is_member = has_view && is_same_host_and_port(view.leader_url, next);
@@ -305,16 +307,17 @@ bool client_send(struct client *client, struct http_client_call call) {
 }
 
 bool client_request(struct client *client, const char *method, const char *path, const char *json) {
-  const long timeout_ms = strcmp(method, "GET") == 0 ? READ_TIMEOUT_MS : WRITE_TIMEOUT_MS;
+  const long timeout_ms = clock_stretch_ms(strcmp(method, "GET") == 0 ? READ_TIMEOUT_MS : WRITE_TIMEOUT_MS);
   return client_send(client, (struct http_client_call){
                                  .method = method, .url = path, .json = json, .timeout_ms = timeout_ms});
 }
 
 bool client_request_streamed(struct client *client, const char *method, const char *path,
                              const struct http_client_stream *stream) {
-  return client_send(client,
-                     (struct http_client_call){
-                         .method = method, .url = path, .timeout_ms = WRITE_TIMEOUT_MS, .stream = stream});
+  return client_send(client, (struct http_client_call){.method = method,
+                                                       .url = path,
+                                                       .timeout_ms = clock_stretch_ms(WRITE_TIMEOUT_MS),
+                                                       .stream = stream});
 }
 
 bool client_request_cluster_view(struct client *client, const char *method, const char *path,

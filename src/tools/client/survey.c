@@ -94,7 +94,7 @@ static bool ask(struct inquiry *inquiry, const char *path, long limit_ms) {
 static void ask_for_path(struct inquiry *inquiry, const char *path) {
   struct survey_node *node = inquiry->node;
   struct http_client_reply *reply = &inquiry->reply;
-  if (!ask(inquiry, path, NODE_MS))
+  if (!ask(inquiry, path, clock_stretch_ms(NODE_MS)))
     node->path_text = printable_copy(reply->error);
   else if (reply->status != 200)
     node->path_text = reply_error_message(node->address.text, reply, &inquiry->credentials);
@@ -110,9 +110,9 @@ static void *ask_node(void *argument) {
   struct inquiry inquiry = {.credentials = task->round->credentials,
                             .http = http_client_new(task->round->ca),
                             .node = node,
-                            .deadline_ms = clock_now_ms() + NODE_MS};
+                            .deadline_ms = clock_now_ms() + (uint64_t)clock_stretch_ms(NODE_MS)};
   const struct http_client_reply *reply = &inquiry.reply;
-  if (!ask(&inquiry, "/v1/cluster", CONNECT_MS))
+  if (!ask(&inquiry, "/v1/cluster", clock_stretch_ms(CONNECT_MS)))
     node->fault = printable_copy(reply->error);
   else if (reply->status != 200)
     node->fault = reply_error_message(node->address.text, reply, &inquiry.credentials);
@@ -123,12 +123,13 @@ static void *ask_node(void *argument) {
   node->is_refused = reply->nonce[0] != '\0' || inquiry.credentials.fault[0] != '\0';
   if (node->fault != NULL) goto done;
 
-  inquiry.deadline_ms = clock_now_ms() + NODE_MS; /* its name may have taken long */
+  inquiry.deadline_ms =
+      clock_now_ms() + (uint64_t)clock_stretch_ms(NODE_MS); /* its name may have taken long */
   if (task->round->path[0] != '\0') {
     ask_for_path(&inquiry, task->round->path);
     goto done;
   }
-  if (ask(&inquiry, "/", NODE_MS) && reply->status == 200) {
+  if (ask(&inquiry, "/", clock_stretch_ms(NODE_MS)) && reply->status == 200) {
     json_t *about = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
     const char *version = json_string_value(json_object_get(about, "version"));
     const char *commit = json_string_value(json_object_get(about, "commit"));
@@ -139,14 +140,15 @@ static void *ask_node(void *argument) {
     json_decref(about);
   }
 
-  if (!ask(&inquiry, "/readyz", NODE_MS))
+  if (!ask(&inquiry, "/readyz", clock_stretch_ms(NODE_MS)))
     node->unready = printable_copy(reply->error);
   else if (reply->status != 200)
     node->unready = reply_error_message(node->address.text, reply, &inquiry.credentials);
 
   /* A node hides its size from a client that sees only some collections. The secret shows all of them. */
   if (!node->view.data_bytes.known) inquiry.credentials.is_needed = true;
-  if (ask(&inquiry, "/v1/collections?consistency=stale&limit=1000", NODE_MS) && reply->status == 200) {
+  if (ask(&inquiry, "/v1/collections?consistency=stale&limit=1000", clock_stretch_ms(NODE_MS)) &&
+      reply->status == 200) {
     json_t *collections = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
     const json_t *collection;
     uint64_t documents = 0;
@@ -209,7 +211,7 @@ static bool ask_all(struct survey *survey, const struct survey_address *addresse
   }
 
   struct pollfd polled[] = {{.fd = round->done_fd, .events = POLLIN}, {.fd = interrupt_fd, .events = POLLIN}};
-  const uint64_t until_ms = clock_now_ms() + ROUND_MS;
+  const uint64_t until_ms = clock_now_ms() + (uint64_t)clock_stretch_ms(ROUND_MS);
   for (uint64_t now = clock_now_ms(); now < until_ms; now = clock_now_ms()) {
     const int ready = poll(polled, 2, (int)(until_ms - now));
     is_complete = ready <= 0 || polled[1].revents == 0;

@@ -64,13 +64,13 @@ static bool request_transfer(struct client *client, const struct cluster_member 
 
 /* Waits until the leader's id differs from `before`, and stores the cluster's new status in *view. */
 static bool wait_for_new_leader(struct client *client, const char *before, struct cluster_view *view) {
-  const uint64_t until_ms = clock_now_ms() + NEW_LEADER_TIMEOUT_MS;
+  const uint64_t until_ms = clock_now_ms() + (uint64_t)clock_stretch_ms(NEW_LEADER_TIMEOUT_MS);
   for (;;) {
     const bool has_view = client_find_leader(client, view);
     if (has_view && view->leader[0] != '\0' && strcmp(view->leader, before) != 0) return true;
     if (clock_now_ms() >= until_ms)
       return client_fail(client, "no new leader was elected within %d s; see 'coracle status'",
-                         NEW_LEADER_TIMEOUT_MS / 1000);
+                         clock_stretch_ms(NEW_LEADER_TIMEOUT_MS) / 1000);
     cluster_view_close(view);
     clock_pause_ms(POLL_INTERVAL_MS);
   }

@@ -171,7 +171,7 @@ int local_node_find_revision(struct past *past, const struct moment *moment,
                              const struct past_subject *subject, uint64_t *revision,
                              struct disk_fault *fault) {
   enum { WAIT_MS = 5000, PAUSE_MS = 100 };
-  const uint64_t until_ms = clock_now_ms() + WAIT_MS;
+  const uint64_t until_ms = clock_now_ms() + (uint64_t)clock_stretch_ms(WAIT_MS);
   for (;; clock_pause_ms(PAUSE_MS)) {
     const int error = past_find_revision(past, moment, subject, revision, fault);
     if (error != CORACLE_EBUSY || clock_now_ms() >= until_ms) return error;

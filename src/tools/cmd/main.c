@@ -5,6 +5,7 @@
 #include "cmd/commands.h"
 #include "cmd/guess.h"
 #include "coracle/version.h"
+#include "terminal/clock.h"
 #include "terminal/manual.h"
 #include "terminal/options.h"
 #include "terminal/signals.h"
@@ -92,6 +93,7 @@ int main(int argc, char **argv) {
 
   const bool is_manual = argc == 3 && manual_is_asked(argv[2]);
   if (subcommand->run != NULL) {
+    if (!clock_read_deadline_factor()) return 2;
     if (is_manual)
       manual_print_command(argv[2], &(struct manual_command){subcommand->name, subcommand->help});
     return subcommand->run(argc - 1, argv + 1); /* prints the rest of the manual */

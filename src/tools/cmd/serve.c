@@ -1,6 +1,7 @@
 /* `coracle serve`: its options and their validation, which `coracle doctor` also uses. */
 #include "cmd/commands.h"
 #include "net/net.h"
+#include "terminal/clock.h"
 #include "terminal/options.h"
 
 #include <fcntl.h>
@@ -451,7 +452,8 @@ static int read_options(int argc, char **argv, struct serve_options *options) {
 }
 
 int serve_command(int argc, char **argv) {
-  struct serve_options options = {0};
+  enum { DISK_END_MS = 5000 };
+  struct serve_options options = {.disk_end_ms = clock_stretch_ms(DISK_END_MS)};
   struct bytes warnings = {0};
   int status = read_options(argc, argv, &options);
   if (status != OPTIONS_GO_ON) return status;

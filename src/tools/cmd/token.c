@@ -3,6 +3,7 @@
 #include "client/client.h"
 #include "cmd/commands.h"
 #include "http/response.h"
+#include "terminal/clock.h"
 
 #include <jansson.h>
 #include <stdio.h>
@@ -17,8 +18,13 @@ enum {
 };
 
 static const char TOKENS_PATH[] = "/v1/tokens", ANYONE[] = "anyone";
-/* A node without a leader says why before this command gives up. */
-static const char LIST_PATH[] = "/v1/tokens?wait_ms=3000";
+
+static bool request_list(struct client *client) {
+  enum { WAIT_MS = 3000 }; /* a node without a leader says why before this command gives up */
+  char path[sizeof TOKENS_PATH + sizeof "?wait_ms=-2147483648"];
+  snprintf(path, sizeof path, "%s?wait_ms=%d", TOKENS_PATH, clock_stretch_ms(WAIT_MS));
+  return client_request(client, "GET", path, NULL);
+}
 
 /* ---- Options ---- */
 
@@ -460,8 +466,7 @@ static bool change(struct client *client, const struct token_options *options) {
   struct bytes line = {0};
   json_t *before = NULL, *after = NULL;
   bool is_done = false;
-  if (!read_from(client, options->from, token) || !client_find_leader(client, &view) ||
-      !client_request(client, "GET", LIST_PATH, NULL))
+  if (!read_from(client, options->from, token) || !client_find_leader(client, &view) || !request_list(client))
     goto done;
   before = json_loadb((const char *)client->reply.body.data, client->reply.body.n, 0, NULL);
   const json_t *tokens = json_object_get(before, "tokens");
@@ -503,7 +508,7 @@ done:
 static bool run(struct client *client, const void *values) {
   const struct token_options *options = values;
   if (options->action != LIST) return change(client, options);
-  if (!client_request(client, "GET", LIST_PATH, NULL)) return false;
+  if (!request_list(client)) return false;
   const struct slice body = slice_of_bytes(&client->reply.body);
   if (options->client.output == CLIENT_JSON) {
     client_print_json(body);

@@ -2,6 +2,7 @@
 #ifndef CORACLE_TERMINAL_CLOCK_H
 #define CORACLE_TERMINAL_CLOCK_H
 
+#include <stdbool.h>
 #include <stdint.h>
 #include <time.h>
 
@@ -28,5 +29,14 @@ static inline void clock_pause_ms(long ms) {
   const struct timespec pause = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000};
   nanosleep(&pause, NULL);
 }
+
+/* A healthy process on a busy machine can miss a fixed deadline, so tests multiply those by this variable. */
+#define CLOCK_FACTOR_VARIABLE "CORACLE_DEADLINE_FACTOR"
+
+/* Reads the variable, before any thread starts. Returns false, after an error message, if it is invalid. */
+bool clock_read_deadline_factor(void);
+/* Returns `ms` times the factor. Use it for a fixed deadline whose miss changes the result. A pause, an
+ * attempt that is repeated, and a time that the user has chosen are not stretched. */
+int clock_stretch_ms(int ms);
 
 #endif

@@ -112,6 +112,20 @@ def test_help_and_version(tmp_path, arguments):
     assert (result.returncode, result.stderr) == (0, "") and result.stdout
 
 
+@pytest.mark.parametrize("factor", ["0", "21", "1.5", "-1", "ten"])
+def test_a_bad_deadline_factor_is_named(tmp_path, factor):
+    done = run(tmp_path, "inspect", tmp_path, status=2, CORACLE_DEADLINE_FACTOR=factor)
+    assert done.stderr == "coracle: CORACLE_DEADLINE_FACTOR must be a whole number from 1 to 20\n"
+
+
+@pytest.mark.parametrize(("factor", "deadline_ms"), [("", 1500), ("2", 3000)])
+def test_the_deadline_factor_stretches_a_deadline(tmp_path, factor, deadline_ms):
+    with socket.create_server(("127.0.0.1", 0)) as mute:
+        address = f"127.0.0.1:{mute.getsockname()[1]}"
+        done = run(tmp_path, "status", "--node", address, status=1, CORACLE_DEADLINE_FACTOR=factor)
+    assert f"timed out after {deadline_ms} ms" in done.stderr
+
+
 def test_the_environment_sets_options(make_cluster):
     """Goal: CORACLE_… does what the command line does, which wins. A misspelled variable is named in the log, and those
     that Kubernetes sets for services called coracle and coracle-http are not."""

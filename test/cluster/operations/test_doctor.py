@@ -14,7 +14,7 @@ import pytest
 from certificates import Authority
 from cluster import write_secret
 from fake_node import VIEW, each_look
-from process import free_port, run
+from process import ORDINARY_DEADLINES, free_port, run
 
 
 class Host:
@@ -247,10 +247,10 @@ def test_a_node_with_another_secret(host, fake_node):
     that stands still is of earlier times."""
     node = fake_node("a")
     host.options["http"] = node.address
-    for counts, verdict in (((7, 7), "ok"), ((7, 7, 8), "wrong")):
+    for counts, verdict, deadlines in (((7, 7), "ok", ORDINARY_DEADLINES), ((7, 7, 8), "wrong", {})):
         views = [node.view([], datagrams_unopened=count) | {"leader": None} for count in counts]
         node.replies["GET", VIEW] = each_look(*views)
-        assert host.examine()[1]["secret"][0] == verdict
+        assert host.examine(**deadlines)[1]["secret"][0] == verdict
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="mounting a file system takes root")

@@ -11,15 +11,15 @@ import mounts
 import pytest
 from client import wait_until
 from fake_node import VIEW, check, each_look, member, ok, problem
-from process import free_port, run
+from process import ORDINARY_DEADLINES, free_port, run
 from terminal import Terminal
 
 ENTER, LEAVE = "\x1b[?1049h", "\x1b[?1049l"
 
 
-def status(folder, node, *options):
+def status(folder, node, *options, **environment):
     """(exit status, first line, rows by the node's name, other lines)"""
-    done = run(folder, "status", "--node", node.address, *options)
+    done = run(folder, "status", "--node", node.address, *options, **environment)
     assert done.stderr == ""
     verdict, head, *rest = done.stdout.splitlines()
     columns = head.split()
@@ -145,7 +145,7 @@ def test_the_leader_sees_it_and_this_host_does_not(a, tmp_path):
         silent = member("b", http=f"http://127.0.0.1:{mute.getsockname()[1]}")
         refusing = member("c", http=f"http://127.0.0.1:{free_port()}")
         ready(a, silent, refusing)
-        code, verdict, rows, notes = status(tmp_path, a)
+        code, verdict, rows, notes = status(tmp_path, a, **ORDINARY_DEADLINES)
     assert (code, verdict) == (0, "attention: writes are taken, a leads; size 3, 3 voters; 1 may fail")
     assert [(row["HERE"], row["CONTACT"]) for row in rows.values()] == [("yes", "up"), ("no", "up"), ("no", "up")]
     assert len(notes) == 2
@@ -182,7 +182,7 @@ def test_a_slow_name_server(a, tmp_path, fake_node):
             server.bind(("127.53.0.1", 53))
             threading.Thread(target=serve, args=(server,), daemon=True).start()
             began = time.monotonic()
-            code, verdict, rows, _ = status(tmp_path, a)
+            code, verdict, rows, _ = status(tmp_path, a, **ORDINARY_DEADLINES)
             assert time.monotonic() - began >= 2
     finally:
         mounts.command("umount", "/etc/resolv.conf")

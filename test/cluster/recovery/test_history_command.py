@@ -7,7 +7,7 @@ import time
 import pytest
 from client import wait_until
 from lines import NDJSON
-from process import run
+from process import ORDINARY_DEADLINES, run
 
 ITEMS = "/v1/collections/items"
 
@@ -155,8 +155,9 @@ def test_recover_takes_a_time(make_cluster):
     between = time.time()
     wait_noted(node, "items", int(node.request("DELETE", ITEMS).header("coracle-revision")))
 
-    def recover(until, status, into="to"):
-        return run(node.folder, "recover", node.data_dir, "--until", until, "--into", node.folder / into, status=status)
+    def recover(until, status, into="to", **environment):
+        words = ["recover", node.data_dir, "--until", until, "--into", node.folder / into]
+        return run(node.folder, *words, status=status, **environment)
 
     assert re.search(r"before this node's history.* revisions 1 to \d+", recover("1 day ago", 1).stderr)
     assert "in the future" in recover("2999-01-01 12:00", 2).stderr
@@ -165,4 +166,4 @@ def test_recover_takes_a_time(make_cluster):
     assert "no write since" not in told
 
     node.pause()
-    assert "has stored no write since" in recover("0 seconds ago", 0, "frozen").stdout
+    assert "has stored no write since" in recover("0 seconds ago", 0, "frozen", **ORDINARY_DEADLINES).stdout

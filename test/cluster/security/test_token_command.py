@@ -12,6 +12,7 @@ from peers import PeerCluster
 from process import LIBC, run
 from terminal import Terminal
 
+LIST = "/v1/tokens?wait_ms=30000"  # 3 s, stretched by LONG_DEADLINES
 TOKEN = re.compile(r"cor_[A-Za-z0-9_-]{36}\n")
 PR_CAPBSET_DROP, CAP_DAC_OVERRIDE, CAP_DAC_READ_SEARCH = 24, 1, 2
 
@@ -168,7 +169,7 @@ def test_set_changes_only_what_is_named(shell, shop):
 def test_set_at_a_node_without_patch(tmp_path, fake_node):
     node, shop = fake_node("a"), {"name": "shop", "may": "write", "collections": ["shop-*"]}
     node.replies["GET", VIEW] = ok(node.view([node.member()]))
-    node.replies["GET", "/v1/tokens?wait_ms=3000"] = ok({"tokens": [{"name": "anyone", "may": "nothing"}, shop]})
+    node.replies["GET", LIST] = ok({"tokens": [{"name": "anyone", "may": "nothing"}, shop]})
     node.replies["PATCH", "/v1/tokens/shop"] = problem(405, "method_not_allowed", "No.")
     node.replies["PUT", "/v1/tokens/shop"] = ok(shop)
     for words, sent in (
@@ -253,7 +254,7 @@ def test_one_that_is_alone(tmp_path, fake_node):
     """It could still join the cluster of other hosts, until the first token is in its log."""
     node = fake_node("a")
     node.replies["GET", VIEW] = ok(node.view([node.member()], data_bytes=0))
-    node.replies["GET", "/v1/tokens?wait_ms=3000"] = ok({"tokens": [{"name": "anyone", "may": "manage"}]})
+    node.replies["GET", LIST] = ok({"tokens": [{"name": "anyone", "may": "manage"}]})
     node.replies["PATCH", "/v1/tokens/anyone"] = ok({"name": "anyone", "may": "nothing"})
     words = "token", "set", "anyone", "--may", "nothing", "--node", node.address
     refused = run(tmp_path, *words)

@@ -16,7 +16,7 @@ import strace
 from checksums import xxh3
 from client import document_path, request_bytes, wait_until
 from documents import Writer, documents, put_until_accepted, wait_same
-from process import kill_together, run
+from process import ORDINARY_DEADLINES, kill_together, run
 
 pytestmark = pytest.mark.elections
 
@@ -217,6 +217,7 @@ def test_the_end_does_not_wait_for_a_disk_that_hangs(make_cluster):
     """Goal: SIGTERM waits for what is being written, but not for ever. Method: strace holds up a sync."""
     cluster = make_cluster(1)
     strace.without_leak_check(cluster.nodes)
+    cluster.nodes[0].environment |= ORDINARY_DEADLINES
     (node,) = cluster.start().nodes
     cluster.wait_formed()
     tracer = strace.attach(node, "fdatasync:delay_enter=600000000", strace.log_paths(node))

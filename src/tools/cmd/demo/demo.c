@@ -24,6 +24,7 @@ enum {
   STOP_GRACE_MS = 5000,  /* from SIGTERM to SIGKILL */
   REAP_POLL_MS = 10,     /* a process closes its pipe a little before it can be reaped */
   TRANSFER_POLL_MS = 100,
+  ELECTION_TIMEOUT_MS = 500, /* as a node's default; the tour fails if the leader changes by itself */
   READ_BYTES = 16384,
   WATCHED_MAX = DEMO_NODES_MAX + 1,
   REMOVE_DESCRIPTORS = 16, /* that nftw(3) may hold open */
@@ -37,12 +38,14 @@ bool demo_cluster_is_stopped(const struct demo_cluster *cluster) {
 
 bool demo_cluster_start(struct demo_cluster *cluster, struct demo_node *node) {
   const char *http = node->url + strlen("http://");
-  char expect[24];
+  char expect[24], election_timeout[24];
   const char *argv[] = {cluster->program,
                         "serve",
                         "--log-format=json",
                         "--election",
                         cluster->election,
+                        "--election-timeout-ms",
+                        election_timeout,
                         "--http",
                         http,
                         "--name",
@@ -54,6 +57,7 @@ bool demo_cluster_start(struct demo_cluster *cluster, struct demo_node *node) {
                         NULL};
   snprintf(node->url, sizeof node->url, "http://127.0.0.1:%u", node->port);
   snprintf(expect, sizeof expect, "%zu", cluster->nodes_n);
+  snprintf(election_timeout, sizeof election_timeout, "%d", clock_stretch_ms(ELECTION_TIMEOUT_MS));
   process_close(&node->process);
   node->answered = false;
   node->wanted = process_start(&node->process, argv, cluster->environment) == 0;
@@ -187,15 +191,19 @@ static bool cannot(struct demo_cluster *cluster, const char *what) {
   return false;
 }
 
-/* The user's CORACLE_... variables and cluster secret are for other servers. The demo's nodes get neither,
+static bool starts_with(const char *text, const char *prefix) {
+  return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* The user's CORACLE_... options and cluster secret are for other servers. The demo's nodes get neither,
  * and make themselves a secret in the demo's directory, as nodes do in the user's by default. */
 static void set_environment(struct demo_cluster *cluster) {
   size_t n = 0, kept = 0;
   while (environ[n] != NULL) n++;
   char **copy = memory_alloc((n + 2) * sizeof *copy);
   for (size_t i = 0; i < n; i++)
-    if (strncmp(environ[i], "CORACLE_", strlen("CORACLE_")) != 0 &&
-        strncmp(environ[i], "XDG_CONFIG_HOME=", strlen("XDG_CONFIG_HOME=")) != 0)
+    if (starts_with(environ[i], CLOCK_FACTOR_VARIABLE "=") ||
+        (!starts_with(environ[i], "CORACLE_") && !starts_with(environ[i], "XDG_CONFIG_HOME=")))
       copy[kept++] = environ[i];
   snprintf(cluster->config_home, sizeof cluster->config_home, "XDG_CONFIG_HOME=%s", cluster->directory);
   snprintf(cluster->secret_file, sizeof cluster->secret_file, "%s/coracle/secret", cluster->directory);
@@ -251,7 +259,7 @@ static bool open_cluster(struct demo_cluster *cluster, size_t nodes_n, struct na
  * user asks once more. False when some had to be killed or ended badly; they were named. */
 static bool end_nodes(struct demo_cluster *cluster) {
   const unsigned requests = cluster->stop_requests;
-  const uint64_t end_ms = clock_now_ms() + STOP_GRACE_MS;
+  const uint64_t end_ms = clock_now_ms() + (uint64_t)clock_stretch_ms(STOP_GRACE_MS);
   char how[PROCESS_END_TEXT_MAX];
   bool asked[DEMO_NODES_MAX] = {false}, is_fine = true;
   for (size_t i = 0; i < cluster->nodes_n; i++) {

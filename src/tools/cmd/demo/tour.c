@@ -113,8 +113,10 @@ struct request {
 static void prepare(const struct tour *tour, struct request *request, size_t node, const char *method,
                     const char *path, const char *json) {
   snprintf(request->url, sizeof request->url, "%s%s", tour->nodes[node].url, path);
-  request->call = (struct http_client_call){
-      .method = method, .url = request->url, .json = json, .timeout_ms = REQUEST_TIMEOUT_MS};
+  request->call = (struct http_client_call){.method = method,
+                                            .url = request->url,
+                                            .json = json,
+                                            .timeout_ms = clock_stretch_ms(REQUEST_TIMEOUT_MS)};
 }
 
 /* Makes a request, shows it, and compares the answer's status with the expected one. */
@@ -136,15 +138,15 @@ static bool read_current(struct tour *tour, size_t node, const char *path, struc
   char expected[TEXT_MAX];
   const uint64_t start_us = clock_now_us();
   prepare(tour, request, node, "GET", path, NULL);
-  request->call.timeout_ms = POLL_TIMEOUT_MS;
+  request->call.timeout_ms = clock_stretch_ms(POLL_TIMEOUT_MS);
   for (;;) {
     if (!demo_cluster_request(tour->cluster, node, &request->call, &tour->reply)) return false;
     if (reply->status != 0 && reply->revision >= tour->revision) return true;
-    if (ms_since(start_us) > CATCH_UP_DEADLINE_MS) break;
+    if (ms_since(start_us) > clock_stretch_ms(CATCH_UP_DEADLINE_MS)) break;
     demo_cluster_pause(tour->cluster, POLL_PAUSE_MS);
   }
   snprintf(expected, sizeof expected, "revision %" PRIu64 " applied within %d ms", tour->revision,
-           CATCH_UP_DEADLINE_MS);
+           clock_stretch_ms(CATCH_UP_DEADLINE_MS));
   return failed_reply(tour, node, path, expected);
 }
 
@@ -189,7 +191,7 @@ static bool wait_until_formed(struct tour *tour) {
     for (size_t i = 0; i < tour->nodes_n; i++) {
       struct request request;
       prepare(tour, &request, i, "GET", "/v1/cluster", NULL);
-      request.call.timeout_ms = POLL_TIMEOUT_MS;
+      request.call.timeout_ms = clock_stretch_ms(POLL_TIMEOUT_MS);
       cluster_view_close(&views[i]);
       if (demo_cluster_request(tour->cluster, i, &request.call, &tour->reply) && tour->reply.status == 200)
         (void)!cluster_view_parse(&views[i], slice_of_bytes(&tour->reply.body)); /* stays empty on failure */
@@ -197,7 +199,8 @@ static bool wait_until_formed(struct tour *tour) {
     if (is_stopped(tour)) return false;
     if (demo_views_agree(views, tour->nodes_n)) break;
     /* A node that is gone will not come back by itself. */
-    if (tour->cluster->surprises > surprises || ms_since(start_us) > FORM_DEADLINE_MS) return false;
+    if (tour->cluster->surprises > surprises || ms_since(start_us) > clock_stretch_ms(FORM_DEADLINE_MS))
+      return false;
     demo_cluster_pause(tour->cluster, POLL_PAUSE_MS);
   }
   for (size_t i = 0; i < tour->nodes_n; i++)
@@ -209,7 +212,7 @@ static bool failed_to_form(struct tour *tour) {
   char expected[TEXT_MAX];
   struct bytes seen = {0};
   snprintf(expected, sizeof expected, "all %zu nodes are voters with the same leader within %d s",
-           tour->nodes_n, FORM_DEADLINE_MS / 1000);
+           tour->nodes_n, clock_stretch_ms(FORM_DEADLINE_MS) / 1000);
   for (size_t i = 0; i < tour->nodes_n; i++) {
     const struct cluster_view *view = &tour->views[i];
     bytes_printf(&seen, "%s%s: ", i > 0 ? "; " : "", tour->nodes[i].name);
@@ -365,14 +368,14 @@ static bool write_to_successor(struct tour *tour, uint64_t start_us) {
   const struct timespec pause = {.tv_nsec = FAILOVER_PAUSE_NS};
   struct request request = {0};
   size_t node = tour->killed;
-  while (ms_since(start_us) < FAILOVER_DEADLINE_MS) {
+  while (ms_since(start_us) < clock_stretch_ms(FAILOVER_DEADLINE_MS)) {
     node = (node + 1) % tour->nodes_n;
     if (node == tour->killed) {
       nanosleep(&pause, NULL);
       continue;
     }
     prepare(tour, &request, node, "PUT", "/v1/collections/boats/after-the-kill", "{\"name\":\"Phoenix\"}");
-    request.call.timeout_ms = POLL_TIMEOUT_MS;
+    request.call.timeout_ms = clock_stretch_ms(POLL_TIMEOUT_MS);
     if (!demo_cluster_request(tour->cluster, node, &request.call, &tour->reply)) return false;
     if (tour->reply.status / 100 != 2) continue;
 

@@ -20,7 +20,7 @@ enum {
 /* Looks at the node that runs here until it gets another datagram that another secret has sealed. A count
  * from long ago may be of a secret that was changed since. */
 static bool gets_unopened(const struct examination *e, const struct survey_node *node) {
-  const uint64_t until_ms = clock_now_ms() + LOOKS_MS;
+  const uint64_t until_ms = clock_now_ms() + (uint64_t)clock_stretch_ms(LOOKS_MS);
   struct client client;
   bool is_more = false;
   const struct client_options options = {node->address.text, e->ca, e->secret_file, CLIENT_TEXT};

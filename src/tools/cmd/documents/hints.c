@@ -1,6 +1,7 @@
 #include "cmd/documents/hints.h"
 
 #include "cmd/documents/output.h"
+#include "terminal/clock.h"
 #include "terminal/terminal.h"
 
 #include <stdio.h>
@@ -24,7 +25,7 @@ static enum presence find_presence(struct client *client, const struct document_
                                    struct slice field) {
   struct document_options brief = *options;
   bool exists;
-  brief.timeout_ms = smaller_of(options->timeout_ms, HINT_MS);
+  brief.timeout_ms = smaller_of(options->timeout_ms, (uint64_t)clock_stretch_ms(HINT_MS));
   if (fflush(stdout) != 0 || look_for_field(client, &brief, field, &exists) != OUTCOME_DONE) return UNKNOWN;
   return exists ? PRESENT : ABSENT;
 }
@@ -32,7 +33,7 @@ static enum presence find_presence(struct client *client, const struct document_
 /* Appends the name of the most similar collection that the token may read, if there is one. */
 static void append_similar_collection(struct client *client, const char *given, struct bytes *out) {
   const struct http_client_call call = {
-      .method = "GET", .url = "/v1/collections?limit=1000", .timeout_ms = HINT_MS};
+      .method = "GET", .url = "/v1/collections?limit=1000", .timeout_ms = clock_stretch_ms(HINT_MS)};
   if (!client_send(client, call)) return;
   const struct slice page = json_trim(slice_of_bytes(&client->reply.body));
   if (!output_is_json(page, JSON_ARRAY)) return;

@@ -6,6 +6,7 @@
 #include "cmd/documents/output.h"
 #include "http/response.h"
 #include "store/field_index.h"
+#include "terminal/clock.h"
 #include "terminal/terminal.h"
 
 #include <stdio.h>
@@ -126,7 +127,8 @@ static void print_duplicates(struct slice documents) {
 static void explain_timeout(struct client *client, const char *path) {
   char error[sizeof client->error];
   memcpy(error, client->error, sizeof error);
-  client_send(client, (struct http_client_call){.method = "GET", .url = path, .timeout_ms = LAST_LOOK_MS});
+  client_send(client, (struct http_client_call){
+                          .method = "GET", .url = path, .timeout_ms = clock_stretch_ms(LAST_LOOK_MS)});
   const struct slice check = field_of(response_of(client, JSON_OBJECT), "check");
   if (json_type(check) == JSON_OBJECT)
     client_fail(client,

@@ -104,7 +104,8 @@ bool import_find_cluster(struct import_target *target) {
   struct bytes path = {0};
   if (!find_leader(target, true)) return false;
   /* A read waits for a leader during an election, and a cluster without a majority says so. */
-  bytes_printf(&path, "/v1/collections/%s?limit=1&count=false&wait_ms=%d", target->collection, ELECTION_MS);
+  bytes_printf(&path, "/v1/collections/%s?limit=1&count=false&wait_ms=%d", target->collection,
+               clock_stretch_ms(ELECTION_MS));
   const bool is_led = client_request(target->client, "GET", bytes_text(&path), NULL);
   bytes_close(&path);
   return is_led;

@@ -167,7 +167,8 @@ static int supervise(struct supervisor *s, uint64_t grace_ms) {
     const uint64_t now_ms = guard_now_ms();
     if (now_ms >= kill_ms) family_signal_group(family, SIGKILL); /* at once, since /proc may be slow */
     const bool has_processes = family_signal(family, now_ms >= kill_ms ? SIGKILL : 0);
-    if (s->has_exited && (!has_processes || now_ms >= kill_ms + KILLED_WAIT_MS)) break;
+    if (s->has_exited && (!has_processes || now_ms >= kill_ms + (uint64_t)clock_stretch_ms(KILLED_WAIT_MS)))
+      break;
     wait_for_news(s, kill_ms);
   }
   return is_expired ? GUARD_EXPIRED : s->status;
@@ -301,7 +302,7 @@ bool guard_wait(const struct guard *guard, uint64_t until_ms) {
  * with the guard, so its children would pass for daemons. */
 static void kill_family(const struct guard *guard) {
   struct family family = {.group = shared->group, .knows_daemons = true};
-  const uint64_t until_ms = guard_now_ms() + KILLED_WAIT_MS;
+  const uint64_t until_ms = guard_now_ms() + (uint64_t)clock_stretch_ms(KILLED_WAIT_MS);
   family_signal_group(&family, SIGKILL);
   while (guard->adopts && family_signal(&family, SIGKILL) && guard_now_ms() < until_ms) {
     clock_pause_ms(TICK_MS);

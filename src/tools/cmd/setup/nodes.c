@@ -33,7 +33,8 @@ static bool runs_node(const char *host) {
   struct client client;
   client_open(&client, "setup", &options);
   const bool runs = client_send(
-      &client, (struct http_client_call){.method = "GET", .url = "/livez", .timeout_ms = PROBE_MS});
+      &client,
+      (struct http_client_call){.method = "GET", .url = "/livez", .timeout_ms = clock_stretch_ms(PROBE_MS)});
   client_close(&client);
   return runs;
 }

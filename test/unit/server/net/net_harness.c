@@ -126,6 +126,7 @@ struct serve_options net_options(struct server *server, const char *name) {
       .settings.document_bytes_max = 1024 * 1024,
       .settings.connections_max = 500,
       .log_level = NODE_LOG_INFO,
+      .disk_end_ms = 50000,
   };
 }
 
