@@ -3,6 +3,7 @@ however it ends.
 
 By hand: CORACLE_BIN=BUILD/coracle python3 -m pytest -p no:cacheprovider test/cluster/commands/test_demo.py"""
 
+import contextlib
 import fcntl
 import os
 import pty
@@ -124,6 +125,13 @@ def start_demo(tmp_path, request):
     wait_until("the nodes of a killed demo end", lambda: of_nodes(tmp_path / "tmp") == [])
 
 
+def freeze_a_node(demo):
+    """Stops a follower with SIGSTOP, and returns its process id."""
+    pid = int(re.findall(r"process (\d+)$", demo.text.split("== ")[-1], re.M)[0])
+    os.kill(pid, signal.SIGSTOP)
+    return pid
+
+
 def headings(text):
     return re.findall(r"^== (.*)$", text, re.M)
 
@@ -208,6 +216,53 @@ def test_stopped_at_once(start_demo):
     wait_until("a directory", lambda: list(demo.folder.iterdir()))
     demo.process.send_signal(signal.SIGTERM)
     assert demo.status() == 128 + signal.SIGTERM
+    demo.assert_nothing_left()
+
+
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM], ids=lambda n: n.name)
+@pytest.mark.parametrize(
+    ("moment", "with_nodes"),
+    [("election address:", False), (GOES_ON, False), (GOES_ON, True)],
+    ids=["tour", "after it", "every process"],
+)
+def test_repeated_signals_blame_no_node(start_demo, moment, with_nodes, number):
+    """Goal: timeout and make repeat a signal, and a service manager sends it to the nodes too."""
+    demo = start_demo().wait_for(moment)
+    nodes = [os.pidfd_open(pid) for pid in of_nodes(demo.folder) if with_nodes]
+
+    def signal_again():
+        demo.process.send_signal(number)
+        for node in nodes:
+            with contextlib.suppress(ProcessLookupError):
+                signal.pidfd_send_signal(node, number)
+        return demo.process.poll() is not None
+
+    wait_until("the demo ends", signal_again)
+    for node in nodes:
+        os.close(node)
+    assert demo.status() == (0 if GOES_ON in demo.text else 128 + number)
+    assert "!!" not in demo.text
+    demo.assert_nothing_left()
+
+
+def test_a_second_signal_does_not_wait_for_a_slow_node(start_demo):
+    demo = start_demo().wait_for(GOES_ON)
+    slow = freeze_a_node(demo)
+    demo.process.terminate()
+    wait_until("the other nodes have ended", lambda: of_nodes(demo.folder) == [slow])
+    demo.process.terminate()
+    assert demo.status() == 0
+    assert "!!" not in demo.text
+    demo.assert_nothing_left()
+
+
+@pytest.mark.long
+def test_a_node_that_hangs_is_named(start_demo):
+    demo = start_demo(CORACLE_DEADLINE_FACTOR="2").wait_for(GOES_ON)
+    freeze_a_node(demo)
+    demo.process.terminate()
+    assert demo.status() == 1
+    assert "did not exit cleanly after SIGTERM (timed out): killed by signal 9" in demo.text
     demo.assert_nothing_left()
 
 

@@ -69,7 +69,8 @@ bool demo_cluster_start(struct demo_cluster *cluster, struct demo_node *node) {
 static void node_ended(struct demo_cluster *cluster, struct demo_node *node) {
   char how[PROCESS_END_TEXT_MAX];
   uint16_t port;
-  if (!node->wanted) return;
+  /* The signal that stops the demo may have reached the node too. end_nodes() looks at how it has ended. */
+  if (!node->wanted || cluster->stop_signal != 0) return;
   /* Another program can take a port after it was found free and before the node binds it. A node that has
    * answered at its port has to keep it. */
   const bool is_taken =
@@ -95,6 +96,11 @@ static void node_ended(struct demo_cluster *cluster, struct demo_node *node) {
 static void collect(struct demo_cluster *cluster) {
   struct signalfd_siginfo info;
   char data[READ_BYTES];
+  bool has_ended[DEMO_NODES_MAX];
+  /* Reaping comes first: then a dead node's last lines are all there, and so is a signal to the whole group.
+   */
+  for (size_t i = 0; i < cluster->nodes_n; i++)
+    has_ended[i] = cluster->nodes[i].process.running && process_reap(&cluster->nodes[i].process);
   while (read(cluster->stop_fd, &info, sizeof info) == sizeof info) {
     cluster->stop_signal = (int)info.ssi_signo;
     cluster->stop_requests++;
@@ -102,11 +108,9 @@ static void collect(struct demo_cluster *cluster) {
   }
   for (size_t i = 0; i < cluster->nodes_n; i++) {
     struct demo_node *node = &cluster->nodes[i];
-    const bool has_ended = node->process.running && process_reap(&node->process);
-    /* The output is read after reaping: then the last lines of a dead node are all there. */
     for (size_t n; (n = process_read(&node->process, data, sizeof data)) > 0;)
       demo_log_feed(&cluster->log, i, data, n, clock_now_ms());
-    if (has_ended) node_ended(cluster, node);
+    if (has_ended[i]) node_ended(cluster, node);
   }
 }
 
@@ -255,8 +259,16 @@ static bool open_cluster(struct demo_cluster *cluster, size_t nodes_n, struct na
 
 /* ---- Clearing away ---- */
 
-/* Asks all nodes to end and waits for them. Nodes that take too long are killed, and all of them when the
- * user asks once more. False when some had to be killed or ended badly; they were named. */
+/* A node dies of an interrupt that comes while it starts. It exits with that signal's status at a second one,
+ * which it gets if a service manager signals every process. */
+static bool has_ended_well(int status) {
+  const int number = WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status) - EXIT_BY_SIGNAL;
+  return status == 0 || number == SIGTERM || number == SIGINT || number == SIGHUP;
+}
+
+/* Asks all nodes to end and waits for them. False when some took too long or ended badly; they were named.
+ * Another signal kills the nodes at once. That is no fault of theirs: timeout(1) and make(1) repeat signals.
+ */
 static bool end_nodes(struct demo_cluster *cluster) {
   const unsigned requests = cluster->stop_requests;
   const uint64_t end_ms = clock_now_ms() + (uint64_t)clock_stretch_ms(STOP_GRACE_MS);
@@ -264,7 +276,7 @@ static bool end_nodes(struct demo_cluster *cluster) {
   bool asked[DEMO_NODES_MAX] = {false}, is_fine = true;
   for (size_t i = 0; i < cluster->nodes_n; i++) {
     struct demo_node *node = &cluster->nodes[i];
-    asked[i] = node->process.running && node->wanted;
+    asked[i] = node->wanted;
     node->wanted = false;
     process_signal(&node->process, SIGTERM);
   }
@@ -275,17 +287,15 @@ static bool end_nodes(struct demo_cluster *cluster) {
     if (!any_runs || now >= end_ms) break;
     wait_for_news(cluster, (int)(end_ms - now));
   }
+  const bool is_hurried = cluster->stop_requests != requests;
   for (size_t i = 0; i < cluster->nodes_n; i++) {
     struct process *process = &cluster->nodes[i].process;
-    const bool hangs = process->running;
+    const bool is_killed = process->running;
     process_close(process);
-    /* A node that has only just started dies of SIGTERM itself. */
-    const int status = process->status;
-    const bool is_well = WIFSIGNALED(status) ? WTERMSIG(status) == SIGTERM : WEXITSTATUS(status) == 0;
-    if (!asked[i] || is_well) continue;
+    if (!asked[i] || (is_killed && is_hurried) || has_ended_well(process->status)) continue;
     process_describe_end(process, how, sizeof how);
     narrator_print(cluster->narrator, NARRATOR_PROBLEM, "node %s did not exit cleanly after SIGTERM%s: %s",
-                   cluster->nodes[i].name, hangs ? " (timed out)" : "", how);
+                   cluster->nodes[i].name, is_killed ? " (timed out)" : "", how);
     is_fine = false;
   }
   /* The news may have a sanitizer's report. When all went well, they only say that the others are leaving. */
