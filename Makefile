@@ -29,7 +29,7 @@ FIXED_ADDRESSES = $$(setarch -R true 2>/dev/null && echo setarch -R)
   test-surroundings screenshots dist test-dist $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
 
 help:
-	@echo 'make demo          runs three nodes on this machine and shows them at work; ARGS=--once exits after the tour'
+	@echo 'make demo          runs three nodes on this machine and shows them at work; without a terminal it exits after the tour'
 	@echo 'make build         builds the program, $(CORACLE), with its library and man pages'
 	@echo 'make install       installs them below PREFIX=/usr/local; packagers can set DESTDIR'
 	@echo 'make uninstall     removes them from the same PREFIX; the data and the secret stay'
@@ -128,7 +128,7 @@ test-dist: $(BUILD)/release/CTestTestfile.cmake | setup-all
 	test/dist/run.sh $(BUILD)
 
 demo: build
-	@$(CORACLE) demo $(ARGS)
+	@$(CORACLE) demo $(or $(strip $(ARGS)),--once-without-terminal)
 
 # The program and all that its tests consist of.
 everything: $(BUILD)/release/CTestTestfile.cmake

@@ -4,7 +4,7 @@
 #     newcomer.sh BUILD RELEASE
 #
 # An ordinary user of a minimal Debian (bookworm or trixie) with git, make and sudo clones the last commit, and types
-# `make demo ARGS=--once` and `make test`. The user then installs the program, with sudo and without, and makes its
+# `make demo` and `make test`. The user then installs the program, with sudo and without, and makes its
 # package. The system is made in BUILD/debian. The package stays there for debian_package.sh, and RELEASE-skipped.txt
 # names the tests that have skipped cases. Takes root, through sudo where one is not.
 set -eu
@@ -28,14 +28,16 @@ times=
 types() {
   begun=$(date +%s)
   outcome=ok
-  run_in "$system" su --login newcomer --command "export YES=1 CORACLE_WERROR=ON; mkdir -p coracle && cd coracle && $1" \
+  # If this script runs under nohup, the demo must not inherit that: it would keep running.
+  run_in "$system" env --default-signal=HUP \
+    su --login newcomer --command "export YES=1 CORACLE_WERROR=ON; mkdir -p coracle && cd coracle && $1" \
     </dev/null || { outcome=FAILED && status=1; }
   times="$times
 $outcome after $(($(date +%s) - begun)) s: $1"
 }
 
 types 'git -c advice.detachedHead=false -c init.defaultBranch=main clone --quiet /srv/coracle.bundle .'
-types 'make demo ARGS=--once'
+types 'make demo'
 types 'make test'
 cp "$system$clone/build/release/skipped.txt" "$folder/$release-skipped.txt" || status=1
 types 'sudo make install >/dev/null && coracle version && sudo make uninstall >/dev/null && ! test -e /usr/local/bin/coracle'

@@ -9,6 +9,7 @@ import os
 import pty
 import re
 import select
+import shutil
 import signal
 import socket
 import subprocess
@@ -23,6 +24,8 @@ from process import BINARY, clean_environment, die_with_parent
 
 END_S = 120  # for a demo to end: its own deadlines are far below
 GOES_ON = "See the cluster in a browser: "  # the last line of the tour
+# `make demo` with the program under test, which is not built again.
+MAKE_DEMO = ["make", "-s", "-C", str(Path(__file__).parents[3]), "-o", "build", "demo", f"CORACLE={BINARY}"]
 
 
 def of_nodes(folder):
@@ -53,16 +56,16 @@ def as_from_a_terminal():
 class Demo:
     """A demo that runs, with a folder of its own for temporary files."""
 
-    def __init__(self, folder, *options, terminal=False, pipe_bytes=None, **environment):
+    def __init__(self, folder, *options, command=(BINARY, "demo"), terminal=False, pipe_bytes=None, **environment):
         self.folder = folder / "tmp"
-        self.folder.mkdir()
+        self.folder.mkdir(exist_ok=True)
         self.text = ""
         self.reader, writer = pty.openpty() if terminal else os.pipe()
         if pipe_bytes is not None:
             fcntl.fcntl(writer, fcntl.F_SETPIPE_SZ, pipe_bytes)
         self.errors = open(folder / "err", "w+")
         self.process = subprocess.Popen(
-            [BINARY, "demo", *options],
+            [*command, *options],
             stdin=writer if terminal else subprocess.DEVNULL,
             stdout=writer,
             stderr=self.errors,
@@ -303,6 +306,43 @@ def test_on_a_terminal(start_demo):
     os.write(demo.reader, b"\x03")
     assert demo.status() == 0
     demo.assert_nothing_left()
+
+
+def test_make_demo_ends_without_a_terminal(start_demo, tmp_path):
+    """Goal: a script gets status 0, and a last line that keeps the nodes, even if the program's path needs quotes."""
+    program = shutil.copy(BINARY, tmp_path / "Ann's program")
+    demo = start_demo(f'CORACLE="{program}"', command=MAKE_DEMO)
+    assert demo.status() == 0
+    assert_whole_tour(demo.text, 3)
+    assert GOES_ON not in demo.text
+    demo.assert_nothing_left()
+
+    pasted = start_demo(command=["sh", "-c", "exec " + demo.text.splitlines()[-1]]).wait_for(GOES_ON)
+    assert len(of_nodes(pasted.folder)) == 3
+    pasted.process.terminate()
+    assert pasted.status() == 0
+
+
+@pytest.mark.parametrize(
+    ("command", "terminal"),
+    [
+        (MAKE_DEMO, True),
+        (["sh", "-c", '"$@" 2>&1 | cat', "sh", *MAKE_DEMO], True),
+        (["nohup", *MAKE_DEMO], False),
+        ([*MAKE_DEMO, "ARGS=--nodes 3"], False),
+    ],
+    ids=["terminal", "pipe", "nohup", "ARGS"],
+)
+def test_make_demo_keeps_the_nodes(start_demo, command, terminal):
+    demo = start_demo(command=command, terminal=terminal).wait_for(GOES_ON)
+    assert len(of_nodes(demo.folder)) == 3
+    if terminal:
+        os.write(demo.reader, b"\x03")
+    else:
+        demo.process.terminate()  # make passes it on
+    demo.status()
+    wait_until("the data is removed", lambda: not list(demo.folder.iterdir()))
+    assert "!!" not in demo.text
 
 
 def test_no_color(start_demo):

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "cmd/commands.h"
+#include "cmd/local_node.h"
 #include "terminal/clock.h"
 #include "terminal/options.h"
 
@@ -315,7 +316,7 @@ static int remove_one(const char *path, const struct stat *about, int type, stru
 
 struct demo_options {
   uint64_t nodes;
-  bool once;
+  bool once, once_without_terminal;
 };
 
 static const struct option OPTIONS[] = {
@@ -331,6 +332,12 @@ static const struct option OPTIONS[] = {
         .help = "Exit after the demonstration instead of keeping the cluster running. The exit status is 1 "
                 "if a step failed, otherwise 0.",
     },
+    {
+        FLAG_OPTION("once-without-terminal", offsetof(struct demo_options, once_without_terminal)),
+        .has_no_variable = true,
+        .help = "Act as with --once if standard input is not a terminal, except under nohup. 'make demo' "
+                "uses this option, so that a script does not wait for Ctrl-C.",
+    },
 };
 
 static const struct option_command COMMAND = {
@@ -340,6 +347,18 @@ static const struct option_command COMMAND = {
                "try. Ctrl-C stops it and removes its data.",
     OPTION_TABLE(OPTIONS),
 };
+
+static void tell_how_to_keep_nodes(struct demo_cluster *cluster) {
+  struct bytes line = {0};
+  append_shell_word(&line, slice_of(cluster->program));
+  bytes_append_string(&line, " demo");
+  if (cluster->nodes_n != 3) bytes_printf(&line, " --nodes %zu", cluster->nodes_n);
+  narrator_print(cluster->narrator, NARRATOR_TEXT,
+                 "The demo has ended because its input is not a terminal. "
+                 "To keep the nodes until Ctrl-C or SIGTERM, run:\n %s",
+                 bytes_text(&line));
+  bytes_close(&line);
+}
 
 int demo_command(int argc, char **argv) {
   struct demo_options options = {0};
@@ -356,7 +375,8 @@ int demo_command(int argc, char **argv) {
   sigaddset(&set, SIGINT);
   sigaddset(&set, SIGTERM);
   /* nohup(1) makes its command ignore the hangup, and so it stays. */
-  if (sigaction(SIGHUP, NULL, &hangup) == 0 && hangup.sa_handler != SIG_IGN) sigaddset(&set, SIGHUP);
+  const bool is_under_nohup = sigaction(SIGHUP, NULL, &hangup) == 0 && hangup.sa_handler == SIG_IGN;
+  if (!is_under_nohup) sigaddset(&set, SIGHUP);
   if (sigprocmask(SIG_BLOCK, &set, NULL) == 0) {
     signal(SIGPIPE, SIG_IGN); /* nodes and data are removed also when the reader has gone */
     signal(SIGCHLD, SIG_DFL); /* the parent may have left it ignored, and waitpid(2) would fail then */
@@ -367,10 +387,13 @@ int demo_command(int argc, char **argv) {
     return 1;
   }
 
+  /* The input decides, since a user who pipes the output into tee(1) can still type Ctrl-C. */
+  const bool is_unattended = options.once_without_terminal && !is_under_nohup && !isatty(STDIN_FILENO);
+  const bool goes_on = !options.once && !is_unattended;
   narrator_init(&narrator, STDOUT_FILENO, stop_fd);
   const bool is_fine =
-      open_cluster(&cluster, options.nodes, &narrator, stop_fd) && demo_tour(&cluster, !options.once);
-  while (is_fine && !options.once && !demo_cluster_is_stopped(&cluster)) {
+      open_cluster(&cluster, options.nodes, &narrator, stop_fd) && demo_tour(&cluster, goes_on);
+  while (is_fine && goes_on && !demo_cluster_is_stopped(&cluster)) {
     wait_for_news(&cluster, demo_log_wait_ms(&cluster.log, clock_now_ms()));
     show_due(&cluster, clock_now_ms());
   }
@@ -387,6 +410,7 @@ int demo_command(int argc, char **argv) {
   else if (cluster.directory[0] != '\0')
     narrator_print(&narrator, NARRATOR_TEXT, "All nodes have stopped, and %s was removed.",
                    cluster.directory);
+  if (status == 0 && is_unattended) tell_how_to_keep_nodes(&cluster);
   http_client_free(cluster.http);
   demo_log_close(&cluster.log);
   free(cluster.environment);
