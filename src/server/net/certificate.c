@@ -42,28 +42,26 @@ static int64_t now_s(void) {
 static void tell_expiry(struct shell *shell) {
   struct certificate *c = shell->certificate;
   const int64_t now = now_s(), until = tls_identity_until(c->identity);
-  char date[TLS_DATE_BYTES];
   if (until - now > (until - tls_identity_from(c->identity)) / 10) return;
   if (c->expiry_told != 0 && now < c->expiry_told + TOLD_AGAIN_S) return;
   c->expiry_told = now;
   if (until > now)
     log_printf(&shell->log, NODE_LOG_WARN, "certificate %s expires on %s: renew it", c->file,
-               tls_date(until, date));
+               TLS_DATE(until));
   else
     log_printf(&shell->log, NODE_LOG_ERROR,
                "certificate %s expired on %s, so clients reject this node: renew it", c->file,
-               tls_date(until, date));
+               TLS_DATE(until));
 }
 
 static void take(struct shell *shell, struct tls_identity *identity, const char *verb) {
   struct certificate *c = shell->certificate;
-  char date[TLS_DATE_BYTES];
   tls_identity_free(c->identity);
   c->identity = identity;
   c->expiry_told = 0;
   shell->measures.certificate_until_s = (uint64_t)tls_identity_until(identity);
   shell->measures.certificate_life_s = (uint64_t)(tls_identity_until(identity) - tls_identity_from(identity));
-  tls_date(tls_identity_until(identity), date);
+  const char *date = TLS_DATE(tls_identity_until(identity));
   if (c->is_issued)
     log_printf(&shell->log, NODE_LOG_INFO, "issued a certificate from %s: valid until %s", c->file, date);
   else

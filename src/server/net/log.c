@@ -7,6 +7,7 @@
  * The text comes last, and is cut between two characters if there is too little room: the line stays valid,
  * and keeps its fields. The two formats for machines are UTF-8 whatever the text has in it: each byte that is
  * not becomes U+FFFD, and control characters are escaped. In text for people they become '?'. */
+#include "base/calendar.h"
 #include "base/utf8.h"
 #include "net/internal.h"
 
@@ -96,13 +97,9 @@ size_t log_line_put(const struct log_line *line, enum log_format format, char *o
   static const char *const levels[] = {"error", "warn", "info", "debug"};
   static const char *const wide_levels[] = {"ERROR", "WARN ", "INFO ", "DEBUG"};
   struct room room = {.at = out, .max = n - 1};
-  const time_t seconds = (time_t)(line->wall_ms / 1000);
-  struct tm utc;
-  char time[64], begin[128];
+  const char *time = ISO_TEXT((int64_t)line->wall_ms);
+  char begin[128];
   assert(n >= LOG_LINE_BYTES_MIN);
-  gmtime_r(&seconds, &utc);
-  const size_t time_n = strftime(time, sizeof time, "%Y-%m-%dT%H:%M:%S", &utc);
-  snprintf(time + time_n, sizeof time - time_n, ".%03dZ", (int)(line->wall_ms % 1000));
 
   if (format == LOG_TEXT) {
     snprintf(begin, sizeof begin, " %s %s: ", wide_levels[line->level], line->node);

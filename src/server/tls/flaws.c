@@ -81,17 +81,16 @@ static bool covers_a_name(const struct tls_identity *identity, const struct tls_
 bool tls_identity_may_replace(const struct tls_identity *renewed, const struct tls_identity *current,
                               const char *file, const char *host, int64_t now, char why[TLS_WHY_BYTES]) {
   static const char restart[] = "or restart the node to use the new certificate anyway";
-  char date[TLS_DATE_BYTES];
   if (renewed->until <= now) {
     snprintf(why, TLS_WHY_BYTES, "certificate %s has expired on %s: renew it", file,
-             tls_date(renewed->until, date));
+             TLS_DATE(renewed->until));
     return false;
   }
   if (renewed->from > now) {
     snprintf(why, TLS_WHY_BYTES,
              "certificate %s is not valid before %s: install the certificate after that date, or correct "
              "this host's clock",
-             file, tls_date(renewed->from, date));
+             file, TLS_DATE(renewed->from));
     return false;
   }
   /* If clients already reject the current certificate, replacing it cannot make things worse. */

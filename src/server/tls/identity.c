@@ -232,13 +232,6 @@ int64_t tls_identity_until(const struct tls_identity *identity) {
   return identity->until;
 }
 
-const char *tls_date(int64_t seconds, char text[TLS_DATE_BYTES]) {
-  const time_t time = (time_t)seconds;
-  struct tm tm;
-  strftime(text, TLS_DATE_BYTES, "%Y-%m-%d %H:%M UTC", gmtime_r(&time, &tm));
-  return text;
-}
-
 /* Certificates name hosts as texts or as addresses (RFC 6125, RFC 5280 4.2.1.6). */
 bool host_is_address(const char *host) {
   uint8_t address[sizeof(struct in6_addr)];

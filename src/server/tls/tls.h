@@ -11,6 +11,7 @@
 #define CORACLE_TLS_TLS_H
 
 #include "base/bytes.h"
+#include "base/calendar.h"
 
 enum {
   TLS_FIRST_BYTE = 0x16, /* of each connection that speaks TLS; no HTTP request begins with it */
@@ -40,9 +41,8 @@ bool tls_identity_equal(const struct tls_identity *, const struct tls_identity *
 /* Seconds since 1970, between which the certificate is good. */
 int64_t tls_identity_from(const struct tls_identity *);
 int64_t tls_identity_until(const struct tls_identity *);
-enum { TLS_DATE_BYTES = sizeof "2026-01-31 23:59 UTC" };
-/* Writes such a time for people, and returns the text. */
-const char *tls_date(int64_t seconds, char text[TLS_DATE_BYTES]);
+/* Writes such a time for people. The text lives until the end of the enclosing block. */
+#define TLS_DATE(seconds) UTC_TEXT(1000 * (seconds), "YYYY-MM-DD hh:mm UTC")
 /* Clients that ask for this host, a name or an IP address, accept the certificate. */
 bool tls_identity_is_for(const struct tls_identity *, const char *host);
 

@@ -4,6 +4,7 @@
  * spares the leader. Looking for a follower by itself could lead to an address that cannot be reached from
  * here. Only when that node cannot answer now, its leader is asked, and then the other addresses of --node.
  */
+#include "base/calendar.h"
 #include "client/client.h"
 #include "cmd/backup_text.h"
 #include "cmd/backup_then.h"
@@ -21,7 +22,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 /* ---- Partial backups ---- */
@@ -109,11 +109,7 @@ static bool may_replace(struct client *client, const struct whole_file *file) {
 
 /* Appends the path of a new backup in the directory. These names sort by time. */
 static void append_dated_name(struct bytes *out, const char *directory) {
-  const time_t now = time(NULL);
-  struct tm utc;
-  char name[64];
-  strftime(name, sizeof name, "coracle-%Y%m%dT%H%M%SZ" EXTENSION, gmtime_r(&now, &utc));
-  bytes_printf(out, "%s/%s", directory, name);
+  bytes_printf(out, "%s/coracle-%s" EXTENSION, directory, UTC_TEXT(time(NULL) * 1000, "YYYYMMDDThhmmssZ"));
 }
 
 /* A power cut or SIGKILL leaves the temporary file behind. */

@@ -1,16 +1,16 @@
 #include "offline/moment.h"
 
 #include "base/bytes.h"
+#include "base/calendar.h"
 
-#include <ctype.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
-#include <time.h>
 #include <unistd.h>
 
 enum { MINUTE_S = 60, HOUR_S = 60 * MINUTE_S, DAY_S = 24 * HOUR_S };
+enum { NO_YEAR = -1900, NO_MONTH = -1 }; /* a struct tm has these for the year 0000 and the month 00 */
 
 /* ---- Zones ---- */
 
@@ -69,11 +69,8 @@ const char *moment_format(uint64_t wall_ms, char text[MOMENT_TEXT_BYTES]) {
   const time_t instant = (time_t)(wall_ms / 1000);
   const int offset_minutes = (int)(local_offset_s(instant) / MINUTE_S);
   const time_t shifted = instant + (time_t)offset_minutes * MINUTE_S;
-  struct tm fields = {0};
-  gmtime_r(&shifted, &fields);
-  const size_t n = strftime(text, MOMENT_TEXT_BYTES, "%Y-%m-%d %H:%M:%S", &fields);
-  snprintf(text + n, MOMENT_TEXT_BYTES - n, " %c%02d:%02d", offset_minutes < 0 ? '-' : '+',
-           abs(offset_minutes) / 60, abs(offset_minutes) % 60);
+  snprintf(text, MOMENT_TEXT_BYTES, "%s %c%02d:%02d", UTC_TEXT(shifted * 1000, "YYYY-MM-DD hh:mm:ss"),
+           offset_minutes < 0 ? '-' : '+', abs(offset_minutes) / 60, abs(offset_minutes) % 60);
   return text;
 }
 
@@ -134,21 +131,18 @@ static bool take_word(const char **at, const char *word) {
   return true;
 }
 
-static bool take_number(const char **at, size_t digits_min, size_t digits_max, uint64_t *number) {
+static bool take_number(const char **at, size_t digits_max, uint64_t *number) {
   const size_t n = smaller_of(strspn(*at, "0123456789"), digits_max);
-  if (n < digits_min || !slice_to_u64((struct slice){*at, n}, number)) return false;
+  if (!slice_to_u64((struct slice){*at, n}, number)) return false;
   *at += n;
   return true;
 }
 
 /* Takes the fraction of a second, if there is one. */
 static uint64_t take_milliseconds(const char **at) {
-  uint64_t ms = 0;
   if (((*at)[0] != '.' && (*at)[0] != ',') || !isdigit((unsigned char)(*at)[1])) return 0;
   ++*at;
-  for (uint64_t scale = 100; isdigit((unsigned char)**at); ++*at, scale /= 10)
-    ms += scale * (uint64_t)(**at - '0');
-  return ms;
+  return calendar_take_fraction_ms(at);
 }
 
 /* Takes "10 minutes", "10m" or "an hour", and adds it to *seconds. */
@@ -161,7 +155,7 @@ static bool take_duration(const char **at, uint64_t *seconds) {
                {HOUR_S, {"hours", "hour", "h"}},
                {DAY_S, {"days", "day", "d"}}};
   uint64_t count = 1;
-  if (!take_number(at, 1, 9, &count) && !take_word(at, "a") && !take_word(at, "an")) return false;
+  if (!take_number(at, 9, &count) && !take_word(at, "a") && !take_word(at, "an")) return false;
   skip_spaces(at);
   for (size_t i = 0; i < sizeof units / sizeof *units; i++) {
     for (size_t j = 0; j < sizeof units->names / sizeof *units->names && units[i].names[j] != NULL; j++) {
@@ -173,109 +167,93 @@ static bool take_duration(const char **at, uint64_t *seconds) {
   return false;
 }
 
-/* Takes one of the names of three letters, and returns its number from 1 on; or returns 0. */
-static unsigned take_name(const char **at, const char *names) {
+/* Takes one of the names of three letters, and returns its number from 0 on; or returns -1. */
+static int take_name(const char **at, const char *names) {
   for (size_t i = 0; names[3 * i] != '\0'; i++) {
     const char name[] = {names[3 * i], names[3 * i + 1], names[3 * i + 2], '\0'};
-    if (take_word(at, name)) return (unsigned)i + 1;
+    if (take_word(at, name)) return (int)i;
   }
-  return 0;
+  return -1;
 }
 
 /* A time as it is written. */
 struct clock_time {
-  uint64_t year, month, day; /* 0 if they are not given */
-  uint64_t of_day_ms;
+  struct tm fields; /* with NO_YEAR and NO_MONTH if those are not given */
+  uint64_t fraction_ms;
   bool has_offset;
   long offset_s;
   struct slice zone; /* an abbreviation such as CET, or empty */
 };
 
 /* Takes a year between the other parts, where date(1) puts it in many countries. */
-static void take_year(const char **at, struct clock_time *time) {
-  if (time->month == 0 || time->year != 0 || strspn(*at, "0123456789") != 4) return;
-  take_number(at, 4, 4, &time->year);
+static void take_year(const char **at, struct tm *date) {
+  if (date->tm_mon == NO_MONTH || date->tm_year != NO_YEAR || strspn(*at, "0123456789") != 4) return;
+  calendar_take(at, "YYYY", date);
   skip_spaces(at);
 }
 
 /* Takes "2026-12-24" with the 'T' or spaces behind it, "Dec 24" or "24 Dec", each perhaps after the day of
  * the week. Returns false if the text begins like one of these, but is none. */
-static bool take_date(const char **at, struct clock_time *time) {
+static bool take_date(const char **at, struct tm *date) {
   static const char months[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
-  const bool has_weekday = take_name(at, "MonTueWedThuFriSatSun") != 0;
+  const bool has_weekday = take_name(at, "MonTueWedThuFriSatSun") >= 0;
   if (has_weekday && take_character(at, ',')) skip_spaces(at);
-  const size_t digits = strspn(*at, "0123456789");
-  if (digits == 4) {
-    if (!take_number(at, 4, 4, &time->year) || !take_character(at, '-') ||
-        !take_number(at, 2, 2, &time->month) || !take_character(at, '-') ||
-        !take_number(at, 2, 2, &time->day) || (**at != ' ' && !take_character(at, 'T')))
-      return false;
-  } else if (digits > 0 && (*at)[digits] == ' ') {
-    if (!take_number(at, 1, 2, &time->day)) return false;
+  if (calendar_take(at, "YYYY-MM-DDt", date) || calendar_take(at, "YYYY-MM-DD ", date)) {
+    if (date->tm_year == NO_YEAR) return false;
+  } else if (calendar_take(at, "DD ", date) || calendar_take(at, "D ", date)) {
     skip_spaces(at);
-    time->month = take_name(at, months);
+    date->tm_mon = take_name(at, months);
   } else {
-    time->month = take_name(at, months);
-    if (time->month == 0) return !has_weekday;
-    if (!take_number(at, 1, 2, &time->day) || **at != ' ') return false;
+    date->tm_mon = take_name(at, months);
+    if (date->tm_mon == NO_MONTH) return !has_weekday;
+    if (!calendar_take(at, "DD ", date) && !calendar_take(at, "D ", date)) return false;
   }
   skip_spaces(at);
-  return time->month != 0 && (digits != 4 || time->year != 0);
+  return date->tm_mon != NO_MONTH;
 }
 
-static bool take_time_of_day(const char **at, uint64_t *ms) {
-  uint64_t hour, minute, second = 0, fraction_ms = 0;
-  if (!take_number(at, 1, 2, &hour) || !take_character(at, ':') || !take_number(at, 2, 2, &minute))
-    return false;
-  if (take_character(at, ':')) {
-    if (!take_number(at, 2, 2, &second)) return false;
-    fraction_ms = take_milliseconds(at);
-  }
+static bool take_time_of_day(const char **at, struct clock_time *time) {
+  struct tm *fields = &time->fields;
+  if (!calendar_take(at, "hh:mm", fields) && !calendar_take(at, "h:mm", fields)) return false;
+  if (calendar_take(at, ":ss", fields)) time->fraction_ms = take_milliseconds(at);
   skip_spaces(at);
   const bool is_pm = take_word(at, "PM");
-  if (is_pm || take_word(at, "AM")) hour = hour == 0 || hour > 12 ? 24 : hour % 12 + (is_pm ? 12 : 0);
-  *ms = (hour * HOUR_S + minute * MINUTE_S + second) * 1000 + fraction_ms;
-  return hour < 24 && minute < 60 && second < 60;
+  if (!is_pm && !take_word(at, "AM")) return true;
+  const int hour = fields->tm_hour;
+  fields->tm_hour = hour % 12 + (is_pm ? 12 : 0);
+  return hour >= 1 && hour <= 12;
 }
 
 /* Takes "Z", "UTC", "GMT", "+01", "+0100", "+01:00" or an abbreviation, if there is one. */
 static bool take_zone(const char **at, struct clock_time *time) {
-  uint64_t hours = 0, minutes = 0;
+  struct tm offset = {0};
   const bool is_west = take_character(at, '-'), has_sign = is_west || take_character(at, '+');
   time->has_offset = has_sign || take_word(at, "Z") || take_word(at, "UTC") || take_word(at, "GMT");
-  if (has_sign && !take_number(at, 2, 2, &hours)) return false;
-  if (has_sign && (take_character(at, ':') || isdigit((unsigned char)**at)) &&
-      !take_number(at, 2, 2, &minutes))
+  if (has_sign && !calendar_take(at, "hh:mm", &offset) && !calendar_take(at, "hhmm", &offset) &&
+      !calendar_take(at, "hh", &offset))
     return false;
   for (time->zone.at = *at; !time->has_offset && isalpha((unsigned char)**at); ++*at) time->zone.n++;
   skip_spaces(at);
-  time->offset_s = (long)(hours * HOUR_S + minutes * MINUTE_S) * (is_west ? -1 : 1);
-  return hours < 24 && minutes < 60;
+  time->offset_s = (long)(offset.tm_hour * HOUR_S + offset.tm_min * MINUTE_S) * (is_west ? -1 : 1);
+  return offset.tm_hour < 24 && offset.tm_min < 60;
 }
 
 /* Reads the name of a backup, such as DIRECTORY/coracle-20261224T133005Z.ndjson, or only the time in it. */
-static bool read_backup_name(const char *at, struct clock_time *time) {
-  uint64_t hour, minute, second;
+static bool read_backup_name(const char *at, struct tm *fields) {
   if (strrchr(at, '/') != NULL) at = strrchr(at, '/') + 1;
   if (take_word(&at, "coracle") && !take_character(&at, '-')) return false;
-  if (!take_number(&at, 4, 4, &time->year) || !take_number(&at, 2, 2, &time->month) ||
-      !take_number(&at, 2, 2, &time->day) || !take_character(&at, 'T') || !take_number(&at, 2, 2, &hour) ||
-      !take_number(&at, 2, 2, &minute) || !take_number(&at, 2, 2, &second) || !take_character(&at, 'Z'))
-    return false;
-  time->has_offset = true;
-  time->of_day_ms = (hour * HOUR_S + minute * MINUTE_S + second) * 1000;
-  return (*at == '\0' || *at == '.') && time->year != 0 && time->month != 0 && hour < 24 && minute < 60 &&
-         second < 60;
+  return calendar_take(&at, "YYYYMMDDthhmmssz", fields) && (*at == '\0' || *at == '.') &&
+         fields->tm_year != NO_YEAR && fields->tm_mon != NO_MONTH;
 }
 
 /* Sets *midnight to the start of the date, as if it were in UTC. journalctl prints no year, so a date without
  * one is the latest such day. */
-static bool find_midnight(const struct clock_time *time, time_t today, time_t *midnight) {
+static bool find_midnight(const struct tm *date, time_t today, time_t *midnight) {
   struct tm fields = {0};
   gmtime_r(&today, &fields);
-  const int month = (int)time->month - 1, day = (int)time->day;
+  const int month = date->tm_mon, day = date->tm_mday;
   const bool is_ahead = month > fields.tm_mon || (month == fields.tm_mon && day > fields.tm_mday + 1);
-  const int year = time->year != 0 ? (int)time->year - 1900 : fields.tm_year - is_ahead;
+  const int year = date->tm_year != NO_YEAR ? date->tm_year : fields.tm_year - is_ahead;
   fields = (struct tm){.tm_year = year, .tm_mon = month, .tm_mday = day};
   *midnight = timegm(&fields);
   return year > 70 && fields.tm_mon == month; /* timegm() turns February 30 into a day of March */
@@ -292,7 +270,7 @@ static bool parse_revision(const char *at, struct moment *moment) {
 
 static bool parse_unix_time(const char *at, struct moment *moment) {
   uint64_t seconds;
-  if (!take_character(&at, '@') || !take_number(&at, 1, 12, &seconds)) return false;
+  if (!take_character(&at, '@') || !take_number(&at, 12, &seconds)) return false;
   moment->wall_ms = seconds * 1000 + take_milliseconds(&at);
   return *at == '\0';
 }
@@ -313,25 +291,27 @@ static bool parse_time_ago(const char *at, struct moment *moment) {
 /* Leaves the fault as it is if the text has another form. */
 static bool parse_clock_time(const char *at, struct moment *moment, struct disk_fault *fault) {
   const time_t now = (time_t)(moment->now_ms / 1000);
-  struct clock_time time = {0};
+  struct clock_time time = {.has_offset = true};
+  struct tm *fields = &time.fields;
   bool is_yesterday = false;
-  if (!read_backup_name(at, &time)) {
-    time = (struct clock_time){0};
+  if (!read_backup_name(at, fields)) {
+    *fields = (struct tm){.tm_year = NO_YEAR, .tm_mon = NO_MONTH};
     is_yesterday = take_word(&at, "yesterday");
-    if (!is_yesterday && !take_word(&at, "today") && !take_date(&at, &time)) return false;
-    take_year(&at, &time);
-    if (!take_time_of_day(&at, &time.of_day_ms) || !take_zone(&at, &time)) return false;
-    take_year(&at, &time);
+    if (!is_yesterday && !take_word(&at, "today") && !take_date(&at, fields)) return false;
+    take_year(&at, fields);
+    if (!take_time_of_day(&at, &time) || !take_zone(&at, &time)) return false;
+    take_year(&at, fields);
     if (*at != '\0') return false;
   }
+  if (fields->tm_hour >= 24 || fields->tm_min >= 60 || fields->tm_sec >= 60) return false;
 
   const time_t today = (now + (time.has_offset ? time.offset_s : local_offset_s(now))) / DAY_S * DAY_S;
   time_t midnight = is_yesterday ? today - DAY_S : today;
-  if (time.month != 0 && !find_midnight(&time, today, &midnight)) return false;
-  const time_t local = midnight + (time_t)(time.of_day_ms / 1000);
+  if (fields->tm_mon != NO_MONTH && !find_midnight(fields, today, &midnight)) return false;
+  const time_t local = midnight + (fields->tm_hour * HOUR_S + fields->tm_min * MINUTE_S + fields->tm_sec);
   time_t instant = local - time.offset_s;
   if (!time.has_offset && !resolve_local_time(local, time.zone, &instant, fault)) return false;
-  moment->wall_ms = (uint64_t)instant * 1000 + time.of_day_ms % 1000;
+  moment->wall_ms = (uint64_t)instant * 1000 + time.fraction_ms;
   return true;
 }
 

@@ -11,27 +11,25 @@ static void report_certificate(struct examination *e, const struct tls_identity 
   const struct place *reached = e->advertise != NULL ? e->advertise : e->http;
   const int64_t now = time(NULL), from = tls_identity_from(identity), until = tls_identity_until(identity);
   const struct tls_flaw *flaw = tls_identity_flaw(identity, now);
-  char date[TLS_DATE_BYTES];
   if (until <= now)
     findings_add(&e->findings, VERDICT_WRONG, check,
                  "Renew the certificate: the node reloads it within a minute.",
-                 "%s expired on %s, so clients will reject the node", e->tls_cert, tls_date(until, date));
+                 "%s expired on %s, so clients will reject the node", e->tls_cert, TLS_DATE(until));
   else if (from > now)
     findings_add(&e->findings, VERDICT_WRONG, check, "Check the clock of this host.",
-                 "%s is not valid before %s, so clients will reject the node", e->tls_cert,
-                 tls_date(from, date));
+                 "%s is not valid before %s, so clients will reject the node", e->tls_cert, TLS_DATE(from));
   else if (flaw != NULL)
     findings_add(&e->findings, VERDICT_WRONG, check, flaw->remedy, "%s %s", e->tls_cert, flaw->what);
   else if (until - now < (until - from) / 10)
     findings_add(&e->findings, VERDICT_LOOK, check,
                  "Renew the certificate: the node reloads it within a minute.", "%s expires on %s",
-                 e->tls_cert, tls_date(until, date));
+                 e->tls_cert, TLS_DATE(until));
   else if (e->is_authority)
     findings_add(&e->findings, VERDICT_OK, check, NULL, "the node can issue its certificate from %s",
                  e->tls_cert);
   else
     findings_add(&e->findings, VERDICT_OK, check, NULL, "%s is valid until %s, and matches its key",
-                 e->tls_cert, tls_date(until, date));
+                 e->tls_cert, TLS_DATE(until));
   if (!e->is_authority && place_is_for_others(reached) && !tls_identity_is_for(identity, reached->host))
     findings_add(&e->findings, VERDICT_WRONG, check,
                  "Get a certificate for the node's advertised host name, or pass --advertise with a name "

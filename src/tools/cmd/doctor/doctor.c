@@ -1,5 +1,6 @@
 #include "cmd/doctor/doctor.h"
 
+#include "base/calendar.h"
 #include "base/memory.h"
 #include "client/client.h"
 #include "cmd/commands.h"
@@ -9,7 +10,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
-#include <time.h>
 
 enum {
   CHECK_COLUMNS = 14,
@@ -100,10 +100,7 @@ static void check_host(struct examination *e) {
   /* Each start of a node gets a number that is no lower than the clock. So a directory that was restored from
    * a copy is known to be newer than its original. Everything else goes by the monotonic clock. */
   const time_t now = time(NULL);
-  char text[32];
-  struct tm utc;
-  gmtime_r(&now, &utc);
-  strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S", &utc);
+  const char *text = UTC_TEXT(now * 1000, "YYYY-MM-DD hh:mm:ss");
   if (now >= CLOCK_LEAST_S)
     findings_add(&e->findings, VERDICT_OK, "clock", NULL, "%s UTC", text);
   else

@@ -2,8 +2,9 @@
  * them into values that filters, sums and `expand` can use. Wrappers without such a value stay objects. */
 #include "cmd/import/import.h"
 
+#include "base/calendar.h"
+
 #include <stdlib.h>
-#include <time.h>
 
 #include <sodium.h>
 
@@ -42,30 +43,20 @@ static bool append_number(struct slice value, struct bytes *out) {
 
 /* ---- Dates ---- */
 
-/* Takes two digits, or returns -1. */
-static int take_pair(const char **at) {
-  if (strspn(*at, "0123456789") < 2) return -1;
-  *at += 2;
-  return 10 * ((*at)[-2] - '0') + (*at)[-1] - '0';
-}
-
 /* Reads a time such as 2026-03-04T10:00:00.5Z. Old exports end with an offset such as +0100. */
-static bool parse_time(const char *text, int64_t *ms) {
-  struct tm time = {0};
-  const char *at = strptime(text, "%Y-%m-%dT%H:%M:%S", &time);
-  if (at == NULL) at = strptime(text, "%Y-%m-%d %H:%M:%S", &time);
-  if (at == NULL || strspn(text, "0123456789") != strlen("YYYY")) return false;
+static bool parse_time(const char *at, int64_t *ms) {
+  struct tm time = {0}, offset = {0};
+  if (!calendar_take(&at, "YYYY-%m-%dT%H:%M:%S", &time) && !calendar_take(&at, "YYYY-%m-%d %H:%M:%S", &time))
+    return false;
   const int day = time.tm_mday;
   *ms = (int64_t)timegm(&time) * 1000;
   if (time.tm_mday != day) return false; /* the month has no such day */
-  if (*at == '.')
-    for (int64_t unit = 100; *++at >= '0' && *at <= '9'; unit /= 10) *ms += unit * (*at - '0');
+  if (calendar_take(&at, ".", &time)) *ms += calendar_take_fraction_ms(&at);
   if (*at != '+' && *at != '-') return strcmp(at, "Z") == 0;
-  const int64_t sign = *at++ == '+' ? 1 : -1, hours = take_pair(&at);
-  if (*at == ':') at++;
-  const int minutes = take_pair(&at);
-  *ms -= sign * (60 * hours + minutes) * 60 * 1000;
-  return hours >= 0 && minutes >= 0 && *at == '\0';
+  const int64_t sign = *at++ == '+' ? 1 : -1;
+  if (!calendar_take(&at, "hh:mm", &offset) && !calendar_take(&at, "hhmm", &offset)) return false;
+  *ms -= sign * (60 * offset.tm_hour + offset.tm_min) * 60 * 1000;
+  return *at == '\0';
 }
 
 /* All dates get the form of JavaScript's toISOString(), so that they sort as text. */
@@ -78,11 +69,7 @@ static bool append_date(struct slice value, struct bytes *out) {
   int64_t ms = strtoll(text, &end, 10);
   if (is_text ? !parse_time(text, &ms) : *end != '\0') return false;
   if (ms < year_0_ms || ms >= year_10000_ms) return false;
-  const int fraction = (int)((ms - year_0_ms) % 1000);
-  struct tm t;
-  gmtime_r(&(time_t){(ms - fraction) / 1000}, &t);
-  bytes_printf(out, "\"%04d-%02d-%02dT%02d:%02d:%02d.%03dZ\"", t.tm_year + 1900, t.tm_mon + 1, t.tm_mday,
-               t.tm_hour, t.tm_min, t.tm_sec, fraction);
+  bytes_printf(out, "\"%s\"", ISO_TEXT(ms));
   return true;
 }
 

@@ -3,10 +3,10 @@
 
 #include <assert.h>
 #include <inttypes.h>
-#include <time.h>
 #define XXH_STATIC_LINKING_ONLY /* declares the hash's state */
 #include <xxhash.h>
 
+#include "base/calendar.h"
 #include "json/text.h"
 
 /* ---- Lines ---- */
@@ -100,28 +100,15 @@ void backup_line_read(struct slice text, const uint8_t *seed, struct backup_line
 }
 
 bool backup_time_read(struct slice time, uint64_t *wall_ms) {
-  static const char form[] = "\"0000-00-00T00:00:00.000Z\"";
-  enum { YEAR = 1, MONTH, DAY, HOUR, MINUTE, SECOND, MILLISECOND };
-  int parts[sizeof form] = {0};
-  if (time.n != sizeof form - 1) return false;
-  for (size_t i = 0, part = 0; i < time.n; i++) {
-    const char c = time.at[i];
-    if (form[i] == '0' && c >= '0' && c <= '9')
-      parts[part] = parts[part] * 10 + (c - '0');
-    else if (c == form[i])
-      part++;
-    else
-      return false;
-  }
-  const time_t wall_s = timegm(&(struct tm){.tm_year = parts[YEAR] - 1900,
-                                            .tm_mon = parts[MONTH] - 1,
-                                            .tm_mday = parts[DAY],
-                                            .tm_hour = parts[HOUR],
-                                            .tm_min = parts[MINUTE],
-                                            .tm_sec = parts[SECOND]});
-  if (wall_s < 0) return false;
-  *wall_ms = (uint64_t)wall_s * 1000 + (uint64_t)parts[MILLISECOND];
-  return true;
+  struct tm utc = {0};
+  const char *at = time.at;
+  /* The slice has no NUL, so its length and its end are checked first. */
+  if (time.n != strlen("\"2026-12-24T13:30:05.000Z\"") || memcmp(at + time.n - 2, "Z\"", 2) != 0 ||
+      !calendar_take(&at, "\"YYYY-MM-DDThh:mm:ss.", &utc))
+    return false;
+  const time_t wall_s = timegm(&utc);
+  *wall_ms = (uint64_t)wall_s * 1000 + calendar_take_fraction_ms(&at);
+  return wall_s >= 0 && at == time.at + time.n - 2;
 }
 
 /* ---- The checksum ---- */
