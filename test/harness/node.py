@@ -55,12 +55,12 @@ class Node(Process):
         return Connection(self.port, host=self.host)
 
     def about(self):
-        """GET /, quickly: for polling a node that may not answer yet."""
-        return self.get("/", timeout_s=2).json()
+        """GET /: the node's id, role and leader."""
+        return self.get("/").json()
 
     def view(self):
         """GET /v1/cluster: the cluster as this node sees it."""
-        return self.get("/v1/cluster", timeout_s=2).json()
+        return self.get("/v1/cluster").json()
 
     def wait_ready(self):
         wait_until(f"{self} is ready", lambda: self.get("/readyz").status == 200)

@@ -16,7 +16,7 @@ import process
 import pytest
 from client import DEADLINE_S, wait_until
 from documents import documents
-from process import BINARY, clean_environment
+from process import BINARY, ORDINARY_DEADLINES, clean_environment
 
 TABLE = "SKU;Name;Preis;PLZ\r\nA1;Säge;1.234,50;01067\r\nA2;Ruder;9,00;80331\r\n"
 DOCUMENTS = [
@@ -260,5 +260,5 @@ def test_the_leader_is_lost_and_the_user_stops(make_cluster, tmp_path):
     assert ticks(ended) == list(range(count))
 
     followers[1].kill()
-    done = run(followers[0], tmp_path / "ticks.ndjson", "--new-ids", "--collection=none")
+    done = run(followers[0], tmp_path / "ticks.ndjson", "--new-ids", "--collection=none", **ORDINARY_DEADLINES)
     assert done.returncode == 1 and b"need 2 of 3 voters" in done.stderr

@@ -68,7 +68,7 @@ def test_ports_that_others_have(host):
         taken.bind((ip, int(port)))
         host.check_wrong("election port", f"(process {os.getpid()})")
     with socket.create_server(("127.0.0.1", int(host.options["http"].split(":")[1]))):
-        host.check_wrong("HTTP port", f"(process {os.getpid()})")
+        host.check_wrong("HTTP port", f"(process {os.getpid()})", **ORDINARY_DEADLINES)
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="a network of its own takes root")
