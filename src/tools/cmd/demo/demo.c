@@ -97,7 +97,7 @@ static void node_ended(struct demo_cluster *cluster, struct demo_node *node) {
 static void collect(struct demo_cluster *cluster) {
   struct signalfd_siginfo info;
   char data[READ_BYTES];
-  bool has_ended[DEMO_NODES_MAX];
+  bool has_ended[DEMO_NODES_MAX] = {false};
   /* Reaping comes first: then a dead node's last lines are all there, and so is a signal to the whole group.
    */
   for (size_t i = 0; i < cluster->nodes_n; i++)
