@@ -4,9 +4,9 @@
 #     newcomer.sh BUILD RELEASE
 #
 # An ordinary user of a minimal Debian (bookworm or trixie) with git, make and sudo clones the last commit, and types
-# `make demo` and `make test`. The user then installs the program, with sudo and without, and makes its
-# package. The system is made in BUILD/debian. The package stays there for debian_package.sh, and RELEASE-skipped.txt
-# names the tests that have skipped cases. Takes root, through sudo where one is not.
+# `make demo` and `make test`. The user then runs the medium tests, installs the program, with sudo and without, and
+# makes its package. The system is made in BUILD/debian. The package stays there for debian_package.sh, and
+# RELEASE-skipped.txt names the tests that have skipped cases. Takes root, through sudo where one is not.
 set -eu
 
 if [ "$(id -u)" != 0 ]; then exec sudo "$0" "$@"; fi
@@ -21,6 +21,8 @@ release=$2
 system=$folder/$release-newcomer
 copy_system_for_users "$release" "$system" newcomer
 clone=$(run_in "$system" sh -c 'echo ~newcomer')/coracle
+skipped=$folder/$release-skipped.txt
+: >"$skipped"
 
 status=0
 times=
@@ -38,8 +40,10 @@ $outcome after $(($(date +%s) - begun)) s: $1"
 
 types 'git -c advice.detachedHead=false -c init.defaultBranch=main clone --quiet /srv/coracle.bundle .'
 types 'make demo'
-types 'make test'
-cp "$system$clone/build/release/skipped.txt" "$folder/$release-skipped.txt" || status=1
+for target in test test-medium; do
+  types "make $target"
+  cat "$system$clone/build/release/skipped.txt" >>"$skipped" || status=1
+done
 types 'sudo make install >/dev/null && coracle version && sudo make uninstall >/dev/null && ! test -e /usr/local/bin/coracle'
 types 'make install PREFIX=~/.local >/dev/null && ~/.local/bin/coracle version'
 types 'make package'
