@@ -9,8 +9,8 @@ NAME =
 MODULE = $(ROOM)
 
 TORTURES = processes once sale bookings unique schemas search limits locks desk holders calls undo moments power sim
-PYTHON_BENCHES = abuse backup change contention export groups history_cost index_build lists overload postgres reads restart rolling schemas sdk search standby streams tls undo unique year
-BENCHES = $(sort busy checks compare distance page static turns validator $(PYTHON_BENCHES))
+PYTHON_BENCHES = abuse change contention groups history_cost index_build lists overload postgres reads restart rolling sdk search standby streams tls undo year
+BENCHES = $(sort backup busy checks compare distance export page schemas static turns unique validator $(PYTHON_BENCHES))
 
 CORACLE = $(BUILD)/release/coracle
 # Most tests wait more than they compute.
@@ -340,6 +340,12 @@ bench-static:
 bench-postgres bench-sdk: $(NODE_MODULES)
 $(PYTHON_BENCHES:%=bench-%): bench-%: build | setup-all
 	$(BENCH_PYTHON) test/bench/$*.py $(CORACLE) $(ARGS)
+
+bench-backup bench-export: bench-%: build | setup-all
+	$(BENCH_PYTHON) test/bench/bulk.py $(CORACLE) $* $(ARGS)
+
+bench-schemas bench-unique: bench-%: build | setup-all
+	$(BENCH_PYTHON) test/bench/declarations.py $(CORACLE) $* $(ARGS)
 
 bench-turns bench-validator: $(BUILD)/release/CTestTestfile.cmake
 	cmake --build $(BUILD)/release --target coracle-$@

@@ -41,7 +41,7 @@ def measure_claims(make_cluster: ClusterMaker, options: argparse.Namespace) -> N
         wait_settled(cluster.nodes)
         port = nodes[where].port
         load = wrk(make_cluster.folder, port, REQUESTS[kind], options.jobs, options.workers, options.seconds)
-        rates[where, kind].append(load.requests / load.seconds)
+        rates[where, kind].append(load.rate)
         if count(leader, f"{JOBS}?state:eq=ready") == 0:
             raise Failure("the queue ran empty; use more --jobs or fewer --seconds")
         ask(leader, "PATCH", f"{JOBS}?state:eq=running&limit=all", {"state": "ready"})

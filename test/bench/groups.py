@@ -32,7 +32,7 @@ QUERIES = [
 def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
     lines = write_orders(make_cluster.folder / "orders", options.documents)
     sqlite = SQLite(lines)
-    coracle = Coracle(make_cluster, options.binary, options.nodes, lines)
+    coracle = Coracle(make_cluster, options.nodes, lines)
     print(f"Milliseconds for the count and the sum of each group of {options.documents:,} orders\n")
     print(f"| request | groups | Coracle | {sqlite.version} | ratio |\n|---|---|---|---|---|")
     for parameters, value, tables, condition in QUERIES:

@@ -7,9 +7,7 @@ Two clusters of three nodes on this machine take turns. wrk replaces 10,000 docu
 each 16 MiB of log, and the history is bounded to so many megabytes. Large documents fill it first, so that files are
 moved and deleted all the time, as on a node that has run for long."""
 
-import statistics
-
-from measure import Failure, ask, in_turns, parser_of, run_benchmark, wait
+from measure import Failure, ask, compare_rates, parser_of, run_benchmark, wait
 
 from load_clients import wrk
 
@@ -18,11 +16,6 @@ DOCUMENTS = 10_000
 # The arguments of wrk.format(), in Lua.
 PUT = """"PUT", "/v1/collections/bench/" .. n, {["Content-Type"] = "application/json"},
   '{"name":"abcdefgh","price":12.5,"n":' .. n .. ',"text":"%s"}'""" % ("x" * 80)
-
-
-def write_rate(folder, leader, options):
-    load = wrk(folder, leader.port, PUT, DOCUMENTS, options.connections, options.seconds)
-    return load.requests / load.seconds
 
 
 def fill(leader, megabytes):
@@ -37,30 +30,24 @@ def segments_written(leader):
 
 def measure(make_cluster, options):
     common = ["--compact-bytes", str(16 << 20), "--election-timeout-ms", "5000"]
-    settings = {"without": ["--history", "off"], "with": ["--history-bytes", str(options.megabytes << 20)]}
-    clusters, rates = {}, {name: [] for name in settings}
-    for name, setting in settings.items():
-        leader, _ = make_cluster(3, [*common, *setting]).start().wait_formed()
-        fill(leader, options.megabytes)
-        if name == "with":
-            wait("the history is at its bound", lambda: leader.view()["history"]["limited_by"])
-        write_rate(make_cluster.folder, leader, options)  # creates the documents
-        clusters[name] = leader, segments_written(leader)
+    plain, leader = (
+        make_cluster(3, [*common, *setting]).start().wait_formed()[0]
+        for setting in (["--history", "off"], ["--history-bytes", str(options.megabytes << 20)])
+    )
 
-    for name in in_turns(list(settings), options.rounds):
-        leader, _ = clusters[name]
-        rates[name].append(write_rate(make_cluster.folder, leader, options))
+    def rate(has_history, _=None):
+        port = (leader if has_history else plain).port
+        return wrk(make_cluster.folder, port, PUT, DOCUMENTS, options.connections, options.seconds).rate
 
-    leader, segments_before = clusters["with"]
+    for node in (plain, leader):
+        fill(node, options.megabytes)
+        rate(node is leader)  # creates the documents
+    wait("the history is at its bound", lambda: leader.view()["history"]["limited_by"])
+    segments_before = segments_written(leader)
+    compare_rates("Writes with a history", rate, options.rounds)
     if not any((leader.data_dir / "history").glob("*.log")):
         raise Failure("the history has kept no segment")
-    ratios = [b / a for a, b in zip(rates["without"], rates["with"])]
-    print(
-        f"writes a second: {statistics.median(rates['without']):.0f} without a history, "
-        f"{statistics.median(rates['with']):.0f} with one: "
-        f"{statistics.median(ratios):.3f} ({min(ratios):.3f} to {max(ratios):.3f}); "
-        f"{segments_written(leader) - segments_before} segments passed through it"
-    )
+    print(f"{segments_written(leader) - segments_before} segments passed through it")
 
 
 if __name__ == "__main__":

@@ -1,17 +1,17 @@
 #!/usr/bin/env python3
 """What lists of orders cost with and without indexes, beside SQLite and, where it is installed, MongoDB.
 
-    python3 test/bench/lists.py BUILD/coracle [--documents 1000000] [--beside old=BINARY] [--only scans,writes]
+    python3 test/bench/lists.py BUILD/coracle [--documents 1000000] [--only scans,writes]
 
 Coracle is three nodes on this machine, MongoDB is one, and SQLite runs in this process. This program is the client of
 all three. A list asks for 20 documents. Coracle also counts all matches, and the others do not. Contestants take turns
-within a round, and a figure is the median of the rounds. A program that is given with --beside takes part without
-indexes, and in the part `versions` also with them. The exit status is 1 if an index changes an answer, or if two
+within a round, and a figure is the median of the rounds. The exit status is 1 if an index changes an answer, or if two
 databases return different documents.
 
 orders.py has the documents, the lists and the databases. This file has the parts of a run."""
 
 import argparse
+import itertools
 import json
 import math
 import os
@@ -24,15 +24,15 @@ from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from functools import cached_property, partial
-from operator import truediv
 from pathlib import Path
 
-from measure import DEADLINE_S, ClusterMaker, Failure, ask, in_turns, parser_of, run_benchmark, wait
+from measure import DEADLINE_S, ClusterMaker, Failure, ask, compare_rates, in_turns, parser_of, run_benchmark, wait
 
 import orders
 from client import Answer, Connection
 from load_clients import wrk
 from orders import FIRST_PAGE, ORDERS, WORDS, Coracle, MongoDB, Query, SQLite
+from report import table
 
 FIELDS = ["user", "status", "created", "tags", "total"]
 COMPOUNDS = ["status,created", "user,created"]
@@ -61,12 +61,7 @@ def print_table(title: str, head: list[str], rows: list[Row]) -> None:
             return "-"
         return f"{value:,.0f}" if isinstance(value, int) or value >= 100 else f"{value:.3g}"
 
-    lines = [head, *([cell(value) for value in row] for row in rows)]
-    widths = [max(map(len, cells)) for cells in zip(*lines)]
-    lines.insert(1, ["-" * width for width in widths])
-    print(f"\n{title}\n")
-    for line in lines:
-        print("| " + " | ".join(text.ljust(width) for text, width in zip(line, widths)) + " |", flush=True)
+    print(f"\n{title}\n\n{table(head, [[cell(value) for value in row] for row in rows])}", flush=True)
 
 
 def repeat_ms(call: Callable[[], object], seconds: float) -> list[float]:
@@ -122,7 +117,6 @@ class Run:
                 names = {name for part in options.only for name in PEER_INDEXES.get(part, [])}
                 loads.append(pool.submit(mongodb.load, self.lines, sorted(names)))
             self.plain = self.start()  # a part that gives it an index removes it again
-            self.unindexed = {"Coracle": self.plain} | {name: self.start(binary) for name, binary in options.beside}
             if has_peers:
                 self.peers["SQLite"] = SQLite(self.lines)
             for load in loads:
@@ -131,8 +125,8 @@ class Run:
         size = self.lines.stat().st_size // self.documents - 1
         print("; ".join([f"{self.documents:,} orders of {size} bytes", *(p.version for p in self.peers.values())]))
 
-    def start(self, binary: str = "", lines: Path | None = None) -> Coracle:
-        self.coracles.append(Coracle(self.maker, binary or self.options.binary, NODES, lines or self.lines))
+    def start(self, lines: Path | None = None) -> Coracle:
+        self.coracles.append(Coracle(self.maker, NODES, lines or self.lines))
         return self.coracles[-1]
 
     @cached_property
@@ -224,35 +218,30 @@ class Run:
     # ---- the parts
 
     def scans(self) -> None:
-        others = [name for name, _ in self.options.beside]
         rows: list[Row] = []
         late = orders.recent(self.documents)
         for query in (NO_MATCH, orders.OPEN, late, orders.TAGGED, orders.indexed_lists(self.documents)[-1]):
             # The peers answer `contains` and `q` from indexes only.
             peers = self.peers if query is NO_MATCH else {}
-            ms = self.medians_ms(self.checked(query, self.unindexed | peers))
-            beside = [figure for name in others for figure in (ms[name], ms["Coracle"] / ms[name])]
-            rows.append([query.name, ms["Coracle"], *beside, ms["MongoDB"], ms.get("SQLite", math.nan)])
-        head = [text for name in others for text in (name, f"Coracle / {name}")]
-        print_table("Without indexes, in ms:", ["list", "Coracle", *head, "MongoDB", "SQLite"], rows)
+            ms = self.medians_ms(self.checked(query, {"Coracle": self.plain} | peers))
+            rows.append([query.name, ms["Coracle"], ms["MongoDB"], ms.get("SQLite", math.nan)])
+        print_table("Without indexes, in ms:", ["list", "Coracle", "MongoDB", "SQLite"], rows)
 
     def neighbours(self) -> None:
         self.settle()
         requests = {"GET": (f"{ORDERS}/o0000000", None), "PUT": ("/v1/collections/others/a", '{"total":1}')}
-        cases = [(name, is_busy) for name in self.unindexed for is_busy in (False, True)]
-        figures: dict[tuple[str, str, str, bool], list[float]] = {}
-        for name, is_busy in in_turns(cases, self.options.rounds):
-            coracle = self.unindexed[name]
-            with scanning(coracle) if is_busy else ExitStack():
+        figures: dict[tuple[str, bool], list[float]] = {}
+        for is_busy in in_turns([False, True], self.options.rounds):
+            with scanning(self.plain) if is_busy else ExitStack():
                 for method, (target, body) in requests.items():
-                    times = repeat_ms(partial(coracle.request, method, target, body), self.options.seconds / 4)
-                    figures.setdefault((name, method, "median", is_busy), []).append(statistics.median(times))
-                    figures.setdefault((name, method, "mean", is_busy), []).append(statistics.mean(times))
+                    times = repeat_ms(partial(self.plain.request, method, target, body), self.options.seconds / 4)
+                    figures.setdefault((f"{method}, median", is_busy), []).append(statistics.median(times))
+                    figures.setdefault((f"{method}, mean", is_busy), []).append(statistics.mean(times))
         rows: list[Row] = []
-        for row in dict.fromkeys(key[:3] for key in figures):
-            idle, busy = (statistics.median(figures[(*row, is_busy)]) for is_busy in (False, True))
-            rows.append([row[0], f"{row[1]}, {row[2]}", idle, busy, busy / idle])
-        head = ["program", "request", "idle", "beside scans", "beside scans / idle"]
+        for row in dict.fromkeys(row for row, _ in figures):
+            idle, busy = (statistics.median(figures[row, is_busy]) for is_busy in (False, True))
+            rows.append([row, idle, busy, busy / idle])
+        head = ["request", "idle", "beside scans", "beside scans / idle"]
         print_table(f"One client beside {SCANNERS} clients that scan, in ms:", head, rows)
 
     def compare_lists(self, names: list[str], lists: Callable[[int], list[Query]]) -> None:
@@ -305,16 +294,15 @@ class Run:
     def compound(self) -> None:
         self.compare_lists(COMPOUNDS, orders.compound_lists)
 
-    def processor_ms(self, calls: dict[str, tuple[Coracle, Callable[[], object]]]) -> dict[str, list[float]]:
-        """Returns the leader's processor time for each call and round. Other work on the machine disturbs it least."""
+    def processor_ms(self, calls: Calls) -> dict[str, float]:
+        """Returns the leader's processor time for each call. Other work on the machine disturbs it least."""
         rounds: dict[str, list[float]] = {name: [] for name in calls}
         self.settle()
         for name in in_turns(list(calls), self.options.rounds):
-            coracle, call = calls[name]
-            before = coracle.leader.processor_s()
-            n = len(repeat_ms(call, self.options.seconds / 5))
-            rounds[name].append((coracle.leader.processor_s() - before) * 1000 / n)
-        return rounds
+            before = self.plain.leader.processor_s()
+            n = len(repeat_ms(calls[name], self.options.seconds / 5))
+            rounds[name].append((self.plain.leader.processor_s() - before) * 1000 / n)
+        return {name: statistics.median(times) for name, times in rounds.items()}
 
     def lookups(self) -> None:
         """Each request names other orders, so few are in the processor's caches. Only their ids are unique text."""
@@ -342,35 +330,10 @@ class Run:
         ] + [{"eqCaseless": partial(get, "id:eqCaseless=O", 1), "a plain page": partial(get, "after=o", orders.PAGE)}]
         rows: list[Row] = []
         for pair in pairs:
-            rounds = self.processor_ms({name: (coracle, call) for name, call in pair.items()})
-            (first, a), (second, b) = ((name, statistics.median(times)) for name, times in rounds.items())
+            (first, a), (second, b) = self.processor_ms(pair).items()
             rows.append([first, a, second, b, a / b])
         coracle.remove(["id"])
         print_table("Lookups, in ms of the leader's processor:", ["list", "ms", "beside", "ms", "ratio"], rows)
-
-    def versions(self) -> None:
-        """Compares the lists with those of each program of --beside, first without and then with indexes."""
-        ids = Query("id:in=" + ",".join(f"o{n * 7919 % self.documents:07}" for n in range(200)), {}, "")
-        either = Query("user:eq:or=u77&tags:contains:or=t78", {}, "", "-created")
-        indexed = [FIRST_PAGE, ids, either, *orders.indexed_lists(self.documents)[:-1]]
-        others = [name for name, _ in self.options.beside]
-        rows: list[Row] = []
-        for names, queries in (([], [NO_MATCH, orders.OPEN, either]), (FIELDS[:4], indexed)) if others else ():
-            self.settle()
-            with ThreadPoolExecutor() as pool:
-                list(pool.map(partial(Coracle.declare, names=names), self.unindexed.values()))
-            for query in queries:
-                calls = self.checked(query, dict(self.unindexed))
-                rounds = self.processor_ms({name: (self.unindexed[name], call) for name, call in calls.items()})
-                ms = {name: statistics.median(times) for name, times in rounds.items()}
-                # The machine changes its speed between rounds, so ratios are taken within a round.
-                ratios = {name: statistics.median(map(truediv, rounds[name], rounds["Coracle"])) for name in others}
-                beside = [figure for name in others for figure in (ms[name], ratios[name])]
-                rows.append([query.name[:50] or "no filter", "yes" if names else "no", ms["Coracle"], *beside])
-            for coracle in self.unindexed.values():
-                coracle.remove(names)
-        head = ["list", "indexes", "Coracle", *(text for name in others for text in (name, f"{name} / Coracle"))]
-        print_table("Beside other programs, in ms of the leader's processor:", head, rows)
 
     def memory(self) -> None:
         names = [*FIELDS, *COMPOUNDS, WORDS]
@@ -380,32 +343,22 @@ class Run:
 
     def writes(self) -> None:
         """This part is the last, because it changes the orders."""
-        rows: list[Row] = []
-        turns = dict.fromkeys(self.coracles, 0)
+        turns = itertools.count(1)
+
+        def rate(has_indexes: bool, _: int) -> float:
+            self.settle()
+            port = (self.indexed if has_indexes else self.plain).leader.port
+            request = orders.overwrite(self.documents, next(turns))
+            return wrk(self.maker.folder, port, request, self.documents, CONNECTIONS, self.options.seconds).rate
+
+        print(f"\nPUTs that replace orders, at {CONNECTIONS} connections:\n")
         for label, names in (("five indexes and words", [*FIELDS, WORDS]), ("five indexes", FIELDS)):
             self.keep_only(names)
-            coracles = {label: self.indexed} | ({"Coracle": self.plain} if WORDS in names else self.unindexed)
-            rates: dict[str, list[float]] = {name: [] for name in coracles}
-            for name in in_turns(list(coracles), self.options.rounds):
-                coracle = coracles[name]
-                turns[coracle] += 1
-                self.settle()
-                request = orders.overwrite(self.documents, turns[coracle])
-                port, seconds = coracle.leader.port, self.options.seconds
-                load = wrk(self.maker.folder, port, request, self.documents, CONNECTIONS, seconds)
-                rates[name].append(load.requests / load.seconds)
-            for name in (name for name in coracles if name != "Coracle"):
-                first, second = (name, "Coracle") if name == label else ("Coracle", name)
-                ratios = [a / (b or math.nan) for a, b in zip(rates[first], rates[second])]
-                what = f"{label} / no index" if name == label else f"no index: Coracle / {name}"
-                medians = map(statistics.median, (rates[first], rates[second], ratios))
-                rows.append([what, *medians, f"{min(ratios):.2f} to {max(ratios):.2f}"])
-        head = ["comparison", "first", "second", "ratio", "ratios of the rounds"]
-        print_table(f"PUTs a second that replace orders, at {CONNECTIONS} connections:", head, rows)
+            compare_rates(f"With {label}", rate, self.options.rounds)
 
 
 # In this order, because the databases keep the indexes that a part has made.
-PARTS = ("scans", "neighbours", "indexes", "skewed", "compound", "lookups", "versions", "memory", "writes")
+PARTS = ("scans", "neighbours", "indexes", "skewed", "compound", "lookups", "memory", "writes")
 # The parts in which the peers take part, and the indexes that they need there.
 PEER_INDEXES = {"scans": [], "indexes": [*FIELDS, WORDS], "skewed": SKEWED_FIELDS, "compound": COMPOUNDS}
 
@@ -423,18 +376,12 @@ def measure(maker: ClusterMaker, options: argparse.Namespace) -> None:
 def read_options() -> argparse.Namespace:
     parser = parser_of(__doc__, documents=1_000_000, rounds=5, seconds=1.0)
     parser.add_argument("--only", default=",".join(PARTS), metavar="PART,...", help=f"of {', '.join(PARTS)}")
-    parser.add_argument("--beside", action="append", default=[], metavar="NAME=BINARY", help="a further Coracle")
     options = parser.parse_args()
     options.only = options.only.split(",")
     if unknown := [part for part in options.only if part not in PARTS]:
         parser.error(f"'{unknown[0]}' is none of {', '.join(PARTS)}")
     if not (1000 <= options.documents <= 2_000_000 and options.rounds >= 1 and options.seconds > 0):
         parser.error("--documents takes 1000 to 2000000; --rounds and --seconds must be positive")
-    pairs = [text.partition("=") for text in options.beside]
-    for name, _, binary in pairs:
-        if name in ("", "Coracle", "MongoDB", "SQLite") or not os.access(binary, os.X_OK):
-            parser.error("--beside takes NAME=BINARY: a name that no other contestant has, and a program")
-    options.beside = [(name, os.path.abspath(binary)) for name, _, binary in pairs]
     return options
 
 

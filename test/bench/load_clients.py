@@ -45,6 +45,10 @@ class Load(NamedTuple):
     median_ms: float
     refused: int = 0
 
+    @property
+    def rate(self) -> float:
+        return self.requests / self.seconds
+
 
 def catches_interrupt(process: subprocess.Popen) -> bool:
     lines = Path(f"/proc/{process.pid}/status").read_text().splitlines()

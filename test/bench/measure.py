@@ -4,16 +4,18 @@ Nodes and clusters are those of test/harness. Importing this module puts that fo
 this module first."""
 
 import argparse
+import filecmp
 import functools
 import json
 import os
 import resource
 import signal
 import socket
+import statistics
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import TypeVar
 
@@ -21,7 +23,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "harness"))
 
 from client import LOOPBACK, wait_until  # noqa: E402
 from cluster import Maker  # noqa: E402
-from lines import import_file  # noqa: E402
+from lines import NDJSON, curl, import_file  # noqa: E402
 
 DOCUMENT_BYTES = 140
 DEADLINE_S = 120.0
@@ -63,6 +65,26 @@ def write_documents(path, documents):
 def import_documents(leader, path, collection="d", query=""):
     if failed := import_file(leader, collection, path, query, ["-H", "Prefer: return=minimal"]):
         raise Failure(f"lines failed: {failed[:3]}")
+
+
+def check_export(node, imported):
+    """The collection `d` must have the bytes of that file."""
+    exported = imported.with_name("exported")
+    curl("-o", str(exported), "-H", f"Accept: {NDJSON}", f"{node.url}/v1/collections/d")
+    if not filecmp.cmp(imported, exported, shallow=False):
+        raise Failure(f"{node} exports other documents than were imported")
+
+
+def run_command(node, *arguments):
+    """Runs a subcommand at that node, and returns a text with its peak of memory and its processor time."""
+    words = [node.binary, *map(str, arguments), "--node", node.address]
+    command = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    output = command.stdout.read()
+    _, status, usage = os.wait4(command.pid, 0)
+    command.returncode = os.waitstatus_to_exitcode(status)
+    if command.returncode != 0:
+        raise Failure(f"{arguments[0]}: {output.decode()}")
+    return f"{usage.ru_maxrss / 1024:6.0f} MiB{usage.ru_utime + usage.ru_stime:6.2f} s of CPU"
 
 
 def ask(node, method, path, body=None, headers=None):
@@ -118,19 +140,6 @@ class Pipe:
         self.due = 0
 
 
-def print_watch(watch, what, documents, size, took_s):
-    """Prints the rate of an import or export, and what a lines.Watch saw meanwhile."""
-    print(
-        f"  {what}: {took_s:.2f} s, {documents / took_s:.0f} documents and "
-        f"{size / took_s / 1e6:.0f} MB a second; memory grew by {watch.memory_growth / 2**20:.1f} MiB"
-    )
-    print(
-        f"    {len(watch.staleness_ms)} looks at other nodes: state at most {max(watch.staleness_ms, default=0)} ms "
-        f"old, slowest answer {max(watch.answers_ms, default=0):.0f} ms",
-        flush=True,
-    )
-
-
 # ---- Running
 
 
@@ -151,6 +160,19 @@ def in_turns(items: list[Item], rounds: int) -> Iterator[Item]:
     """Every other round reverses the order, so a machine that changes its speed affects all items."""
     for number in range(rounds):
         yield from reversed(items) if number % 2 else items
+
+
+def compare_rates(what: str, rate_of: Callable[[bool, int], float], rounds: int) -> None:
+    """Prints a rate with a feature and without it. rate_of() gets whether to use it, and the number of the turn."""
+    rates: dict[bool, list[float]] = {False: [], True: []}
+    for turn, has_feature in enumerate(in_turns(list(rates), rounds)):
+        rates[has_feature].append(rate_of(has_feature, turn))
+    ratios = [rate / plain for rate, plain in zip(rates[True], rates[False])]
+    print(
+        f"{what}: {statistics.median(rates[True]):,.0f} a second, and {statistics.median(rates[False]):,.0f} without; "
+        f"ratio {statistics.median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f} in {rounds} rounds)",
+        flush=True,
+    )
 
 
 def logs_of(processes):

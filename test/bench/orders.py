@@ -119,8 +119,7 @@ def compound_lists(documents: int) -> list[Query]:
 class Coracle:
     """A cluster that holds the orders. Requests go to its leader."""
 
-    def __init__(self, maker: ClusterMaker, binary: str, nodes: int, lines: Path) -> None:
-        maker.binary = binary
+    def __init__(self, maker: ClusterMaker, nodes: int, lines: Path) -> None:
         self.cluster = maker(nodes, STEADY).start()
         self.leader = self.cluster.wait_formed(deadline_s=DEADLINE_S)[0]
         import_documents(self.leader, lines, "orders")
@@ -156,9 +155,6 @@ class Coracle:
 
     def plan(self, query: Query) -> dict[str, Any]:
         return self.request("GET", f"{query.target}&explain=true").json()
-
-    def end(self) -> None:
-        self.cluster.kill_all()
 
 
 class SQLite:

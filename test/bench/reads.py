@@ -58,7 +58,7 @@ def write_shop(folder: Path, orders: int) -> dict[str, Path]:
 
 
 def coracle_contestants(maker: ClusterMaker, options: argparse.Namespace, shop: dict[str, Path]) -> list[Contestant]:
-    coracle = Coracle(maker, options.binary, options.nodes, shop["orders"])
+    coracle = Coracle(maker, options.nodes, shop["orders"])
     for name in ("users", "products"):
         import_documents(coracle.leader, shop[name], name)
     coracle.declare(["created"])

@@ -12,11 +12,10 @@ text, in each collection in turn. Writes do not wait for the index, so a turn la
 import argparse
 import json
 import os
-import statistics
 import time
 from pathlib import Path
 
-from measure import ClusterMaker, Failure, ask, import_documents, in_turns, parser_of, run_benchmark, wait
+from measure import ClusterMaker, Failure, ask, compare_rates, import_documents, parser_of, run_benchmark, wait
 
 from cluster import STEADY
 from load_clients import wrk
@@ -62,8 +61,8 @@ def declare(leader: Node, nodes: list[Node], collection: str) -> int:
 
 
 def measure_patches(leader: Node, nodes: list[Node], kind: str, texts: Path, options: argparse.Namespace) -> None:
-    rates: dict[str, list[float]] = {"plain": [], "searched": []}
-    for turn, collection in enumerate(in_turns(list(rates), options.rounds)):
+    def rate(has_search: bool, turn: int) -> float:
+        collection = "searched" if has_search else "plain"
         setup = f"""n = {turn * REQUESTS_PER_TURN + 1}; math.randomseed(n)
             local texts = {{}}
             for line in io.lines([[{texts}]]) do table.insert(texts, line) end"""
@@ -73,14 +72,9 @@ def measure_patches(leader: Node, nodes: list[Node], kind: str, texts: Path, opt
         load = wrk(texts.parent, leader.port, request, end, CONNECTIONS, options.seconds, setup)
         begin = time.perf_counter()
         wait_indexed(nodes, "searched")
-        rates[collection].append(load.requests / (load.seconds + time.perf_counter() - begin))
-    ratios = [searched / plain for searched, plain in zip(rates["searched"], rates["plain"])]
-    print(
-        f"  that {kind}: {statistics.median(rates['searched']):.0f} with a search, "
-        f"{statistics.median(rates['plain']):.0f} without; ratio {statistics.median(ratios):.2f} "
-        f"({min(ratios):.2f} to {max(ratios):.2f} in {options.rounds} rounds)",
-        flush=True,
-    )
+        return load.requests / (load.seconds + time.perf_counter() - begin)
+
+    compare_rates(f"  Patches that {kind}, with a search", rate, options.rounds)
 
 
 def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
@@ -98,7 +92,7 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
     quoted = make_cluster.folder / "texts"
     quoted.write_text("".join(json.dumps(text, ensure_ascii=False) + "\n" for text in texts), encoding="utf-8")
     os.sync()  # the import's own snapshots are not to be measured
-    print(f"Patches a second, of {options.documents} such documents at {CONNECTIONS} connections,")
+    print(f"{options.documents} such documents, at {CONNECTIONS} connections")
     for kind in PATCHES:
         measure_patches(leader, cluster.nodes, kind, quoted, options)
 

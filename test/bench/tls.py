@@ -13,10 +13,9 @@ import os
 import re
 import socket
 import ssl
-import statistics
 import subprocess
 
-from measure import DEADLINE_S, Failure, allow_many_files, parser_of, receive_until, run_benchmark
+from measure import DEADLINE_S, Failure, allow_many_files, compare_rates, parser_of, receive_until, run_benchmark
 
 from certificates import Authority
 
@@ -25,30 +24,14 @@ DOCUMENT = '{"name":"abcdefgh","price":12.5,"text":"%s"}' % ("x" * 80)
 KINDS = {"kept connections": [], "a new connection each": ["-H", "Connection: close"]}
 
 
-def rate(node, scheme, headers, options):
+def rate(node, has_tls, headers, options):
     """Requests a second."""
     command = ["wrk", "-t1", f"-c{options.connections}", f"-d{options.seconds}s", *headers]
-    command.append(f"{scheme}://127.0.0.1:{node.port}{PATH}")
+    command.append(f"{'https' if has_tls else 'http'}://127.0.0.1:{node.port}{PATH}")
     shown = subprocess.run(command, capture_output=True, text=True, check=True)
     if "Non-2xx" in shown.stdout:
         raise Failure(shown.stdout)
     return float(re.search(r"Requests/sec: *([\d.]+)", shown.stdout).group(1))
-
-
-def compare(node, options):
-    for kind, headers in KINDS.items():
-        found = {"http": [], "https": []}
-        rate(node, "https", headers, options)  # the first of its kind finds colder caches
-        for turn in range(options.rounds):
-            for scheme in ("http", "https") if turn % 2 == 0 else ("https", "http"):
-                found[scheme].append(rate(node, scheme, headers, options))
-        ratios = [b / a for a, b in zip(found["http"], found["https"])]
-        print(
-            f"requests a second, {kind}: {statistics.median(found['http']):.0f} without TLS, "
-            f"{statistics.median(found['https']):.0f} with it: "
-            f"{statistics.median(ratios):.3f} ({min(ratios):.3f} to {max(ratios):.3f})",
-            flush=True,
-        )
 
 
 def open_streams(node, number, context):
@@ -76,7 +59,9 @@ def measure(make_cluster, options):
     plain_kib, secure_kib = (node.memory_bytes() // 1024 for node in (plain, secure))
     print(f"KiB of an idle node: {plain_kib} without a certificate, {secure_kib} with one")
     secure.request("PUT", PATH, DOCUMENT)
-    compare(secure, options)
+    for kind, headers in KINDS.items():
+        rate(secure, True, headers, options)  # the first of its kind finds colder caches
+        compare_rates(f"Reads with TLS, {kind}", lambda tls, _: rate(secure, tls, headers, options), options.rounds)
     for node, what, how in ((plain, "without TLS", None), (secure, "with it", context)):
         before = node.memory_bytes()
         streams = open_streams(node, options.streams, how)

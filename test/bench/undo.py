@@ -9,17 +9,15 @@ part that reads the history. One client writes small documents at the leader, on
 and during each command. The exit status is 1 if other bytes come back than were imported."""
 
 import argparse
-import filecmp
-import os
 import statistics
-import subprocess
 import time
 from collections.abc import Callable
 
-from measure import DEADLINE_S, ClusterMaker, Failure, import_documents, parser_of, run_benchmark, write_documents
+from measure import DEADLINE_S, ClusterMaker, Failure, check_export, import_documents, parser_of, run_benchmark
+from measure import run_command, write_documents
 
 from background import Background
-from lines import NDJSON, curl, wait_settled
+from lines import wait_settled
 from node import Node
 
 QUIET_S = 2.0
@@ -52,18 +50,11 @@ def beside_a_client(leader: Node, what: str, work: Callable[[], str | None]) -> 
 
 
 def undo(host: Node, revision: str, option: str) -> str:
-    words = [host.binary, "undo", "d", "--to", revision, option, "--node", host.address, "--data-dir", host.data_dir]
-    command = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-    output = command.stdout.read()
-    _, status, usage = os.wait4(command.pid, 0)
-    command.returncode = os.waitstatus_to_exitcode(status)
-    if command.returncode != 0:
-        raise Failure(output.decode())
-    return f"{usage.ru_maxrss / 1024:6.0f} MiB{usage.ru_utime + usage.ru_stime:6.2f} s of CPU"
+    return run_command(host, "undo", "d", "--to", revision, option, "--data-dir", host.data_dir)
 
 
 def measure_size(make_cluster: ClusterMaker, documents: int) -> None:
-    imported, exported = make_cluster.folder / "in", make_cluster.folder / "out"
+    imported = make_cluster.folder / "in"
     size = write_documents(imported, documents)
     cluster = make_cluster().start()
     leader, (host, _) = cluster.wait_formed()
@@ -79,9 +70,7 @@ def measure_size(make_cluster: ClusterMaker, documents: int) -> None:
         beside_a_client(leader, f"{mistake}: dry run", lambda: undo(host, revision, "--dry-run"))
         undo_s = beside_a_client(leader, f"{mistake}: undo", lambda: undo(host, revision, "--yes"))
         print(f"  {'':15}{undo_s / import_s:6.1f} times as long as the import")
-        curl("-o", str(exported), "-H", f"Accept: {NDJSON}", f"{leader.url}/v1/collections/d")
-        if not filecmp.cmp(imported, exported, shallow=False):
-            raise Failure(f"other documents came back after the {mistake}")
+        check_export(leader, imported)
     make_cluster.end(cluster)
 
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Ages three nodes under a memory cap, and measures latencies, refusals, capacity, and memory after deletions.
 
-    python3 test/bench/year.py BUILD/coracle [--beside PROGRAM] [--mib 192] [--months 12] [--seconds 2] [--rest 60]
+    python3 test/bench/year.py BUILD/coracle [--mib 192] [--months 12] [--seconds 2] [--rest 60]
 
 All requests have a token, and go through the followers. Accounts have 100 bytes to 500 KB, and a plain, a unique and a
 word index. Each month brings new accounts, most active ones grow, and some of the others are deleted. Then requests
@@ -52,10 +52,10 @@ def account(number: int, size: int) -> str:
 class Site:
     """A cluster with its indexes and the application's token."""
 
-    def __init__(self, make_cluster: ClusterMaker, binary: str, cap_mib: int) -> None:
+    def __init__(self, make_cluster: ClusterMaker, cap_mib: int) -> None:
         self.cluster = make_cluster(3, STEADY)
         for node in self.cluster.nodes:
-            node.binary, node.wrapper = binary, ["prlimit", f"--data={cap_mib * MIB}"]
+            node.wrapper = ["prlimit", f"--data={cap_mib * MIB}"]
         leader, self.followers = self.cluster.start().wait_formed()
         for index in INDEXES:
             ask(leader, "PUT", f"{ACCOUNTS}/indexes/{index}")
@@ -154,15 +154,16 @@ def resident_mib(nodes: list[Node]) -> list[float]:
     return [node.memory_bytes() / MIB for node in nodes]
 
 
-def measure_program(make_cluster: ClusterMaker, options: argparse.Namespace, binary: str) -> None:
-    print(f"{binary}, with {options.mib} MiB for each node", flush=True)
-    aged = Site(make_cluster, binary, options.mib)
+def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
+    allow_many_files()
+    print(f"{options.mib} MiB for each node", flush=True)
+    aged = Site(make_cluster, options.mib)
     sizes = age(aged, options)
     aged_mib = aged.fill()
     aged.delete_regions(REGIONS // 10)
     rested_at = time.monotonic() + options.rest
 
-    fresh = Site(make_cluster, binary, options.mib)
+    fresh = Site(make_cluster, options.mib)
     fresh.write(sizes)
     fresh_mib = fresh.fill()
     fresh.cluster.kill_all()
@@ -178,15 +179,8 @@ def measure_program(make_cluster: ClusterMaker, options: argparse.Namespace, bin
     time.sleep(options.rest / 6)  # a start repeats the deletions of its log, and must give that memory back too
     for node, kept, restarted in zip(nodes, before, resident_mib(nodes)):
         print(f"    node {node.name}: {kept:.0f} MiB resident, {restarted:.0f} restarted; ratio {kept / restarted:.2f}")
-    aged.cluster.kill_all()
-
-
-def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
-    allow_many_files()
-    for binary in filter(None, [options.binary, options.beside]):
-        measure_program(make_cluster, options, binary)
 
 
 if __name__ == "__main__":
-    parser = parser_of(__doc__, beside="", mib=192, months=12, seconds=2.0, rate=1000, burst=500, rest=60.0)
+    parser = parser_of(__doc__, mib=192, months=12, seconds=2.0, rate=1000, burst=500, rest=60.0)
     run_benchmark(measure, parser.parse_args())

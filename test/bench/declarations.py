@@ -1,0 +1,134 @@
+#!/usr/bin/env python3
+"""Measures what a unique index or a schema costs: the slowest write during its declaration, and the rate of writes.
+
+    python3 test/bench/declarations.py BUILD/coracle unique|schemas [--documents 1000000]
+
+Three nodes run on this machine, with two equal collections of orders. One of them gets a unique index on `created`, or
+a schema for ten fields. Meanwhile one client writes small documents, one after the other; the same period before shows
+the machine's own delays. Then PUTs replace orders in each collection in turn."""
+
+import argparse
+import os
+import statistics
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from measure import ClusterMaker, ask, compare_rates, import_documents, parser_of, run_benchmark, wait
+
+import orders
+from cluster import STEADY
+from lines import wait_settled
+from load_clients import write_until, wrk
+from node import Node
+
+CONNECTIONS = 64
+INDEX = "/v1/collections/unique/indexes/created"
+SCHEMA = "/v1/collections/d/schema/current"  # write_until() writes to this collection
+VALUES_PER_TURN = 10**8  # more than one turn of writes can use
+FIELDS = (
+    '"user":"u%d","status":"paid","total":%d.5,"count":3,"created":1700000000,"gift":false,"mail":"ada@example.org",'
+    '"note":"Order by phone","tags":["t77","all"],"city":null'
+)
+PROPERTIES = {
+    "user": {"type": "string", "minLength": 1, "maxLength": 40},
+    "status": {"enum": ["open", "paid", "sent"]},
+    "total": {"type": "number", "minimum": 0},
+    "count": {"type": "integer", "minimum": 1, "maximum": 1000},
+    "created": {"type": "integer"},
+    "gift": {"type": "boolean"},
+    "mail": {"type": "string", "pattern": "^[^@ ]+@[^@ ]+$"},
+    "note": {"type": "string"},
+    "tags": {"type": "array", "items": {"type": "string"}, "maxItems": 10},
+    "city": {"type": ["string", "null"]},
+}
+ORDER = {"type": "object", "properties": PROPERTIES, "required": list(PROPERTIES), "additionalProperties": False}
+
+
+def start(make_cluster: ClusterMaker, lines: Path, collection: str) -> list[Node]:
+    """Imports the orders into that collection and into `plain`. Returns the nodes, the leader first."""
+    leader, followers = make_cluster(3, STEADY).start().wait_formed()
+    for name in ("plain", collection):
+        import_documents(leader, lines, name)
+    wait_settled([leader, *followers])
+    os.sync()  # the import's own snapshots are not to be measured
+    return [leader, *followers]
+
+
+def report_writes(period: str, leader: Node, is_done: Callable[[float], bool]) -> None:
+    times_ms = [(end - start) * 1000 for start, end in zip(*write_until(leader.port, 1, 1, is_done))]
+    median, slowest = statistics.median(times_ms), max(times_ms)
+    print(f"  {period}: {len(times_ms)} other writes, median {median:.2f} ms, slowest {slowest:.1f} ms", flush=True)
+
+
+def measure_declaration(leader: Node, declare: Callable[[], float], options: argparse.Namespace) -> None:
+    """declare() returns the seconds until its response."""
+    print(f"{options.documents} orders in each of two collections; {CONNECTIONS} connections", flush=True)
+    end = time.perf_counter() + 3 * options.seconds
+    report_writes("before", leader, lambda now: now > end)
+    with ThreadPoolExecutor(1) as pool:
+        declared = pool.submit(declare)
+        report_writes("while declaring", leader, lambda _: declared.done())
+    print(f"  the declaration took {declared.result():.2f} s", flush=True)
+
+
+def put_rate(leader: Node, collection: str, body: str, options: argparse.Namespace) -> float:
+    """`body` is Lua, in which `n` counts the requests."""
+    request = f""""PUT", string.format("/v1/collections/{collection}/o%07d", n * 7919 % {options.documents}),
+        {{["Content-Type"] = "application/json", Prefer = "return=minimal"}}, {body}"""
+    return wrk(leader.folder, leader.port, request, VALUES_PER_TURN, CONNECTIONS, options.seconds).rate
+
+
+def measure_unique(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
+    nodes = start(make_cluster, orders.write_orders(make_cluster.folder / "orders", options.documents), "unique")
+    leader = nodes[0]
+
+    def declare() -> float:
+        """Ends when each node has also built the index for its lists."""
+        begin = time.perf_counter()
+        while (answer := leader.request("PUT", f"{INDEX}?unique=true")).code == "outcome_unknown":
+            continue
+        took_s = time.perf_counter() - begin
+        assert answer.status in (200, 201), answer
+        wait("it is built", lambda: all(ask(node, "GET", INDEX)["state"] == "ready" for node in nodes), every_s=0.05)
+        return took_s
+
+    def rate(has_index: bool, turn: int) -> float:
+        """Each PUT gives an order a value that none has had."""
+        first = orders.FIRST_CREATED + options.documents + turn * VALUES_PER_TURN
+        body = f"""string.format('{{"user":"u%d","status":"paid","stage":"live","total":%d.5,"created":%d,'
+          .. '"note":"Order x100077 by phone","tags":["t77","all"]}}', n % {orders.USERS}, n % 1000, {first} + n)"""
+        return put_rate(leader, "unique" if has_index else "plain", body, options)
+
+    measure_declaration(leader, declare, options)
+    print(f"  the index takes {ask(leader, 'GET', INDEX)['memory_bytes'] / options.documents:.0f} bytes a document")
+    compare_rates("  PUTs with the index", rate, options.rounds)
+
+
+def measure_schema(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
+    lines = make_cluster.folder / "orders"
+    with open(lines, "w") as file:
+        file.writelines(f'{{"id":"o{n:07}",{FIELDS % (n % 1000, n % 977)}}}\n' for n in range(options.documents))
+    leader = start(make_cluster, lines, "d")[0]
+
+    def declare() -> float:
+        """This schema also admits the documents of write_until()."""
+        begin = time.perf_counter()
+        ask(leader, "PUT", SCHEMA, {"anyOf": [ORDER, {"required": ["filling"]}]})
+        return time.perf_counter() - begin
+
+    def rate(has_schema: bool, _: int) -> float:
+        body = f"string.format('{{{FIELDS}}}', n % 1000, n % 977)"
+        return put_rate(leader, "d" if has_schema else "plain", body, options)
+
+    measure_declaration(leader, declare, options)
+    ask(leader, "PUT", f"{SCHEMA}?existing=keep", ORDER)
+    compare_rates("  PUTs with a schema", rate, options.rounds)
+
+
+if __name__ == "__main__":
+    parser = parser_of(__doc__, documents=1_000_000, rounds=15, seconds=1.0)
+    parser.add_argument("kind", choices=("unique", "schemas"))
+    arguments = parser.parse_args()
+    run_benchmark(measure_unique if arguments.kind == "unique" else measure_schema, arguments)
