@@ -25,3 +25,10 @@ coracle_test(NAME bench_smoke LABEL bench LONG COMMAND ${CORACLE_PYTHON} -B ${CM
   $<TARGET_FILE:coracle> $<TARGET_FILE:coracle-ceiling> --only writes,way,reads,patches,checks,import,snapshot
   --without redis,etcd --rounds 1 --seconds 0.05 --connections 4 --documents 2000 --few-documents 100)
 set_tests_properties(bench_smoke PROPERTIES ENVIRONMENT CORACLE_ELECTION_TIMEOUT_MS=60000)
+
+# Shows that each row of `make bench NAME=previous` still runs, with this program on both sides. It judges no figure.
+coracle_test(NAME bench_previous_smoke LABEL bench LONG COMMAND ${CORACLE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/previous.py
+  $<TARGET_FILE:coracle> --beside $<TARGET_FILE:coracle> --documents 1000 --rounds 1 --work 0.02 --tolerance inf)
+# Checks its verdicts on given ratios.
+coracle_test(NAME bench_previous_verdicts LABEL bench LONG
+  COMMAND ${CORACLE_PYTHON} -B -m doctest ${CMAKE_CURRENT_SOURCE_DIR}/previous.py)
