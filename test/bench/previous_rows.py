@@ -197,6 +197,10 @@ def put(n: int, order: int) -> Request:
     return Request("PUT", f"{ORDERS}/o{order:07}", body, f"o{order:07}")
 
 
+def put_large(n: int, _: int) -> Request:
+    return Request("PUT", f"/v1/collections/large/{n % 10}", {"filling": "x" * 100_000})
+
+
 def put_text(n: int, order: int) -> Request:
     return Request("PUT", f"{TEXTS}/{order // 10}", {"text": text(-n)})
 
@@ -305,6 +309,7 @@ ROWS = [
     Row("write", PLAIN, send(put), 500),
     Row("write, one at a time", PLAIN, send(put, at_once=1), 30),
     Row("write through a follower", PLAIN, send(put, to_follower=True), 500),
+    Row("write of 100 KB", PLAIN, send(put_large, at_once=1), 10),
     Row("patch", PLAIN, send(count_view), 500),
     Row("transaction of two writes", PLAIN, send(sale), 300),
     Row("import and drop", PLAIN, import_and_drop),
