@@ -174,7 +174,7 @@ def send(request_of: Callable[[int, int], Request], at_once: int = 50, to_follow
                 for request in burst:
                     answer = receive(connection)
                     if answer.status // 100 != 2 or request.expected.encode() not in answer.body:
-                        raise Failure(f"{request} got {answer}")
+                        raise Failure(f"{request.method} {request.target} at {nodes.leader.binary}: {answer}")
                     if request.method == "GET":
                         pages.append((answer.body, answer.header("X-Total-Count")))
         return pages
