@@ -13,7 +13,7 @@
 
 #include "base/bytes.h"
 
-/* Coracle 0.1.0 was released with protocol versions 1, 6 and 9. 0.2.0 has 10, 0.3.0 has 11, 0.4.0 has 12. */
+/* Coracle 0.1.0 had protocol versions 1, 6 and 9. 0.2.0 has 10, 0.3.0 has 11, and 0.4.0 and 0.5.0 have 12. */
 enum {
   PROTOCOL_FIRST = 1, /* the first release, which announces no version */
 

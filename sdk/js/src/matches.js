@@ -28,7 +28,7 @@ const OPTION_REFUSAL = /^(?:A read has the unknown field ")?(match|buckets)(?:"|
 
 /** @param {string} what @param {unknown} cause */
 export function tooOld(what, cause, version = '0.3.0') {
-  const detail = `${what} needs nodes of version ${version}. Upgrade all nodes.`;
+  const detail = `${what} needs nodes of version ${version} or later. Upgrade all nodes.`;
   return new CoracleError({ code: 'cluster_too_old', detail }, { cause });
 }
 

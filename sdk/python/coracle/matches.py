@@ -32,7 +32,7 @@ class _FilterTooNew(TypeError):
 
 
 def _too_old(what: str, version: str = "0.3.0") -> CoracleError:
-    detail = f"{what} needs nodes of version {version}. Upgrade all nodes."
+    detail = f"{what} needs nodes of version {version} or later. Upgrade all nodes."
     return CoracleError({"code": "cluster_too_old", "detail": detail})
 
 

@@ -97,8 +97,10 @@ static void append_protocol_version(const struct survey *survey, const struct cl
   if (view->writes != CLUSTER_WRITES_TAKEN) return; /* a new cluster may still wait for its voters */
   for (size_t i = 0; i < view->members_n; i++)
     if (survey_protocol(survey, view->members[i].id).n < PROTOCOL_VERSION) return;
-  bytes_append_string(out, "All nodes are upgraded. When you will not go back, run "
-                           "'coracle upgrade --finish'\n");
+  bytes_printf(out,
+               "All nodes have protocol version %d. When you will not go back to a release with a lower one, "
+               "run 'coracle upgrade --finish'\n",
+               PROTOCOL_VERSION);
 }
 
 void status_text(const struct survey *survey, const struct health *health, struct bytes *out) {

@@ -4,10 +4,12 @@
 #include "client/retry.h"
 #include "client/survey.h"
 #include "cmd/commands.h"
+#include "coracle/version.h"
 
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
+#include <string.h>
 
 enum { RETRY_TOTAL_MS = 30000 };
 
@@ -24,24 +26,63 @@ static uint64_t newest_version(const struct cluster_view *view) {
   return newest;
 }
 
+/* Returns the release that a member runs, or NULL if the member has not said it. */
+static const char *release_of(const struct survey *survey, const struct cluster_member *member) {
+  const struct survey_node *node = survey_find(survey, member->id);
+  return node != NULL && node->version[0] != '\0' ? node->version : NULL;
+}
+
+/* Returns the highest release among this program and the members. */
+static const char *newest_release(const struct survey *survey, const struct cluster_view *view) {
+  const char *newest = CORACLE_VERSION;
+  for (size_t i = 0; i < view->members_n; i++) {
+    const char *release = release_of(survey, &view->members[i]);
+    if (release != NULL && strverscmp(release, newest) > 0) newest = release;
+  }
+  return newest;
+}
+
+/* Appends a line for each member that is older, or may be. Releases can share a protocol version, so both are
+ * compared. Returns true if all members have the protocol version `newest`. */
+static bool list_older_members(const struct survey *survey, const struct cluster_view *view, uint64_t newest,
+                               struct bytes *out) {
+  const char *goal = newest_release(survey, view);
+  bool can_finish = true;
+  for (size_t i = 0; i < view->members_n; i++) {
+    const struct cluster_member *member = &view->members[i];
+    const struct cluster_number version = survey_protocol(survey, member->id);
+    const char *release = release_of(survey, member);
+    if (version.n < newest) can_finish = false;
+    if (version.known && version.n < newest)
+      bytes_printf(out, "%s has protocol version %" PRIu64 ": upgrade it.\n", member->name, version.n);
+    else if (!version.known || release == NULL)
+      bytes_printf(out, "The version of %s is unknown: see 'coracle status'.\n", member->name);
+    else if (strverscmp(release, goal) < 0)
+      bytes_printf(out, "%s runs %s: upgrade it to %s.\n", member->name, release, goal);
+  }
+  return can_finish;
+}
+
 /* Each node is asked for its own version, since an older leader does not report a higher one. */
-static void print_next_step(struct client *client, const struct cluster_view *view, uint64_t newest) {
+static void print_progress(struct client *client, const struct cluster_view *view, uint64_t version) {
+  const uint64_t newest = newest_version(view);
   struct survey survey = {.credentials = &client->credentials, .ca = client->options->ca};
   struct survey_address address;
-  bool is_ready = true;
+  struct bytes older = {0};
   snprintf(address.text, sizeof address.text, "%s", client->current);
   survey_take(&survey, &address, 1, -1);
-  printf("The cluster has not risen to protocol version %" PRIu64 " yet.\n", newest);
-  for (size_t i = 0; i < view->members_n; i++) {
-    const struct cluster_number version = survey_protocol(&survey, view->members[i].id);
-    if (version.n >= newest) continue;
-    is_ready = false;
-    if (version.known)
-      printf("%s has protocol version %" PRIu64 ": upgrade it.\n", view->members[i].name, version.n);
-    else
-      printf("The version of %s is unknown: see 'coracle status'.\n", view->members[i].name);
-  }
-  if (is_ready) puts("All nodes are upgraded. When you will not go back, run 'coracle upgrade --finish'.");
+  const bool can_finish = list_older_members(&survey, view, newest, &older);
+  if (version < newest)
+    printf("The cluster has not risen to protocol version %" PRIu64 " yet.\n", newest);
+  else if (older.n > 0)
+    printf("The cluster has protocol version %" PRIu64 ".\n", version);
+  else
+    printf("The upgrade is finished: the cluster has protocol version %" PRIu64 ".\n", version);
+  fputs(bytes_text(&older), stdout);
+  if (version < newest && can_finish)
+    puts("All nodes have that version. When you will not go back to a release with a lower one, run "
+         "'coracle upgrade --finish'.");
+  bytes_close(&older);
   survey_close(&survey);
 }
 
@@ -50,9 +91,9 @@ static bool finish(struct client *client, const struct upgrade_options *options,
   const struct http_client_call call = {
       .method = "POST", .url = "/v1/cluster/upgrade", .timeout_ms = RETRY_ATTEMPT_MS};
   if (!options->yes &&
-      !client_confirm(client,
-                      "The cluster's protocol version will rise, and no node can run an older release "
-                      "afterwards.\nThis cannot be taken back.\n"))
+      !client_confirm(
+          client, "The cluster's protocol version will rise, and no node can run a release with a lower one "
+                  "afterwards.\nThis cannot be taken back.\n"))
     return false;
   if (retry_request(client, call, RETRY_TOTAL_MS) != OUTCOME_DONE)
     return client->reply.status == 404 && client_fail_node_too_old(client, "'coracle upgrade --finish'");
@@ -74,10 +115,8 @@ static bool show_or_finish(struct client *client, const struct upgrade_options *
   if (options->client.output == CLIENT_JSON)
     printf("{\"protocol_version\":%" PRIu64 ",\"finished\":%s}\n", version,
            version >= newest ? "true" : "false");
-  else if (version >= newest)
-    printf("The upgrade is finished: the cluster has protocol version %" PRIu64 ".\n", version);
   else
-    print_next_step(client, view, newest);
+    print_progress(client, view, version);
   return true;
 }
 
@@ -106,8 +145,10 @@ int upgrade_command(int argc, char **argv) {
       .name = "upgrade",
       .summary =
           "Shows which nodes still run an older release; it installs nothing. An upgraded cluster keeps "
-          "its log readable for the older release, so that you can go back. After --finish the log also "
-          "names the token and the request of each write, for 'coracle history' and 'coracle undo'.",
+          "its log readable for the older release, so that you can go back. --finish is needed only if the "
+          "new release has a higher protocol version. From protocol version 12 on, the log also names the "
+          "token "
+          "and the request of each write, for 'coracle history' and 'coracle undo'.",
       OPTION_TABLE(table),
   };
   return client_run_subcommand(&command, argc, argv, &(struct upgrade_options){0}, upgrade);

@@ -5,11 +5,13 @@ import re
 import subprocess
 from pathlib import Path
 
+import pytest
+from fake_node import VIEW, ok
 from process import BINARY, run
 
 SOURCE = Path(__file__).resolve().parents[3]
 # The protocol version of each release. A line that is here never changes: a new protocol version needs a new number.
-PROTOCOLS = {"0.2.0": 10, "0.3.0": 11, "0.4.0": 12}
+PROTOCOLS = {"0.2.0": 10, "0.3.0": 11, "0.4.0": 12, "0.5.0": 12}
 
 
 def version():
@@ -42,3 +44,23 @@ def test_all_places_tell_the_same(trio, tmp_path):
     page = run(tmp_path, "status", "--node", leader.address).stdout
     assert page.count(f"  {number} ({f'commit {commit}, ' if commit else ''}protocol {protocol})  ") == 3
     assert "differ" not in page
+    finished = f"The upgrade is finished: the cluster has protocol version {protocol}.\n"
+    assert run(tmp_path, "upgrade", "--node", leader.address, status=0).stdout == finished
+
+
+@pytest.mark.parametrize("releases, lines", [
+    (["0.4.0", "0.4.0"], ["a runs 0.4.0: upgrade it to {own}.", "b runs 0.4.0: upgrade it to {own}."]),
+    (["90.10.0", "90.9.0"], ["b runs 90.9.0: upgrade it to 90.10.0."]),
+    (["90.0.0", None], ["The version of b is unknown: see 'coracle status'."]),
+])
+def test_upgrade_names_older_releases_of_the_same_protocol(fake_node, tmp_path, releases, lines):
+    """Goal: the newest release among the command and the nodes counts, by its numbers."""
+    own, _, protocol = version()
+    nodes = [fake_node("a"), fake_node("b")]
+    members = [node.member(protocol_version=protocol) for node in nodes]
+    for node, release in zip(nodes, releases):
+        if release:
+            node.replies["GET", VIEW] = ok(node.view(members, nodes[0], protocol_version=protocol))
+            node.replies["GET", "/"] = ok({"version": release, "protocol_version": protocol})
+    told = run(tmp_path, "upgrade", "--node", nodes[0].address, status=0).stdout.splitlines()
+    assert told == [f"The cluster has protocol version {protocol}."] + [line.format(own=own) for line in lines]
