@@ -27,7 +27,7 @@ endfunction()
 set(upgrade ../cluster/upgrade)
 foreach(commit 229a7cd16eea11ed7bfa739fa89012bf5a7d0bd5 69435ae02df2983bc9675d74591e11168df30c8a
     e6aa1d3800cfe67668da38a831c79bd56bcda1b5 5e7177867a0fa613fda4c4633909c9f52ca4cedd
-    507965b31faf81428d21f9bb298a391c29ab7c55)
+    507965b31faf81428d21f9bb298a391c29ab7c55 fbb55ecb0a5851a8408a01134e5578232893d89c)
   string(SUBSTRING ${commit} 0 7 release)
   set(commit_${release} ${commit})
   coracle_suite(build_${release} COMMAND ${upgrade}/old_binary.sh ${PROJECT_BINARY_DIR} ${commit})
@@ -47,7 +47,9 @@ coracle_suite(old_5e71778 OLD 5e71778
     "${nodes}::test_upgraded_and_back[forward]")
 coracle_suite(old_507965b OLD 507965b
   COMMAND ${pytest} ${upgrade}/old_protocol_11.py ${upgrade}/old_large_transactions.py)
-foreach(release 5e71778 507965b)
+coracle_suite(old_fbb55ec OLD fbb55ec
+  COMMAND ${pytest} ${upgrade}/old_protocol_12.py "${nodes}::test_upgraded_and_back[forward]")
+foreach(release 5e71778 507965b fbb55ec)
   coracle_suite(old_clients_${release} OLD ${release} COMMAND ${upgrade}/old_clients.sh ${commit_${release}})
 endforeach()
 foreach(release bookworm trixie)
@@ -87,5 +89,5 @@ coracle_suite(other_processors COMMAND ../fuzz/other_processors.sh)
 
 # The longest suites begin first, so that none of them runs alone at the end.
 set_tests_properties(clients_package_bookworm clients_package_trixie clients_py_metrics clients_py_sdk_jobs
-  clients_py_sdk_cases clients_old_clients_5e71778 clients_old_clients_507965b clients_console_manage
-  clients_console_rows PROPERTIES COST 100)
+  clients_py_sdk_cases clients_old_clients_5e71778 clients_old_clients_507965b clients_old_clients_fbb55ec
+  clients_console_manage clients_console_rows PROPERTIES COST 100)

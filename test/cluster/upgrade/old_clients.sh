@@ -32,9 +32,12 @@ echo "The clients of $commit, with today's nodes:"
 cat "$folder/old-clients.log"
 echo "Today's clients, with the nodes of $commit:"
 cat "$folder/new-clients.log"
-echo "Today's filters, and today's workers beside those of $commit, with its nodes:"
-chosen=released_and_new
-case $commit in 5e717786*) chosen=released ;; esac # the other cases are about what 0.2.0 lacks
+echo "Today's cases for older releases, with the nodes and the workers of $commit:"
+case $commit in # most of these cases are about what a release lacks
+5e717786*) chosen=released ;;
+507965b3*) chosen=released_and_new ;;
+*) chosen=released_and_new_workers ;;
+esac
 CORACLE_OLD_TREE=$folder/old-clients CORACLE_BIN=$CORACLE_OLD_BIN "${CORACLE_PYTHON:-python3}" -B -m pytest -q \
   -p no:cacheprovider "$source/test/clients/sdk" -k $chosen || status=1
 exit $status

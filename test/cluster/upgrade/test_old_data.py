@@ -8,18 +8,23 @@ import pytest
 from certificates import Authority
 from client import LOOPBACK, document_path, wait_until
 from documents import documents, wait_same
-from old_data.make import MANAGER, SCHEMA, TOKEN, add_standby, send
+from lines import export_lines
+from old_data.make import ARTICLES, BINS, MANAGER, SCHEMA, TOKEN, add_standby, matches, send
 from process import run
 from recovery.test_undo import undo
 
 FOLDER = Path(__file__).parent / "old_data"
 
 
+def noted_of(name):
+    return json.loads((FOLDER / f"{name}.json").read_text(encoding="utf-8"))
+
+
 def unpack(name, folder):
     """Returns what was noted of the data then, and its documents as documents() gives them."""
     with tarfile.open(FOLDER / f"{name}.tar.xz") as archive:
         archive.extractall(folder)
-    then = json.loads((FOLDER / f"{name}.json").read_text(encoding="utf-8"))
+    then = noted_of(name)
     return then, {(d["collection"], d["id"]): (d["body"].encode(), d["etag"]) for d in then["documents"]}
 
 
@@ -123,11 +128,57 @@ def test_a_voter_and_its_standby_with_schemas(make_cluster, tmp_path):
     assert view["protocol_version"] == 11
 
 
-@pytest.mark.parametrize("name, check", [("history", check_unique_index), ("standby", check_schemas)])
+def check_searches(node, parts):
+    """Checks the searches and the indexes of use_every_feature(), which has returned `parts`."""
+    for noted in parts:
+        articles, bins = (f"/v1/collections/{name}-{noted['part']}" for name in ("articles", "bins"))
+        assert matches(node, noted["part"]) == noted["matches"] != noted["intact"]
+        assert node.get(f"{articles}/indexes/title").json()["collation"] == "caseless"
+        assert {node.get(f"{bins}/indexes/{field}").status for field in "abcdefghn"} == {200}
+        assert node.get(f"{bins}/search/current").status == 404
+
+
+def check_declarations(node, parts):
+    check_searches(node, parts)
+    check_unique_index(node)
+    check_schemas(node)
+
+
+def undo_mistakes(node, parts):
+    """Takes back the mistakes of use_every_feature(): the large transaction by its revision, the rest by token."""
+    for noted in parts:
+        part = noted["part"]
+        assert undo(node, "--change", noted["emptied"]) == {"restore": BINS, "written": BINS}
+        assert {json.loads(line)["n"] for line in export_lines(node, f"bins-{part}").splitlines()} == set(range(BINS))
+        assert undo(node, "--token", f"intern-{part}", "--to", noted["before"])["written"] == 4
+        assert export_lines(node, f"articles-{part}").decode().splitlines() == ARTICLES
+        assert matches(node, part) == noted["intact"]
+
+
+def test_a_directory_with_searches_and_origins(make_cluster):
+    """Goal: searches find what they found then, and mistakes are undone from the history and from the log."""
+    cluster = make_cluster(1, ["--history", "3650d"])
+    (node,) = cluster.nodes
+    then, expected = unpack("search", node.data_dir)
+    first, second = then["parts"]
+    found = inspect(node)
+    assert first["emptied"] < found["segments"][0]["first_index"] <= found["snapshots"][0]["index"] < second["before"]
+    cluster.start().wait_formed()
+    assert documents(node) == expected and node.view()["protocol_version"] == 12
+    check_keys(node, then["keyed"])
+    check_declarations(node, then["parts"])
+    undo_mistakes(node, then["parts"])
+
+
+@pytest.mark.parametrize("name, check", [
+    ("history", check_unique_index),
+    ("standby", check_schemas),
+    ("search", lambda node: check_declarations(node, noted_of("search")["parts"])),
+], ids=["history", "standby", "search"])
 def test_a_backup(make_cluster, name, check):
     node, _ = make_cluster(1).start().wait_formed()
     run(node.folder, "restore", "--node", node.address, FOLDER / f"{name}.backup", status=0)
-    then = json.loads((FOLDER / f"{name}.json").read_text(encoding="utf-8"))["documents"]
+    then = noted_of(name)["documents"]
     restored = {name: body.decode() for name, (body, _) in documents(node).items()}
     assert restored == {(d["collection"], d["id"]): d["body"] for d in then}
     check(node)

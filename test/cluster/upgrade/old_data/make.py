@@ -13,6 +13,8 @@ Writes to this folder, of a node that was alone:
     tokens     of the first version with tokens: likewise, with two names: the image is of version 5
     history    of 5e717786: likewise, with a unique index, claims with keys, and a history that alone has the first
                writes. history.backup is a backup of it
+    search     of fbb55ecb: likewise, with all that use_every_feature() writes, once in the history and the snapshot,
+               and once in the log. search.backup is a backup of it
 
 and of three nodes with certificates, each in a folder of its name:
 
@@ -25,13 +27,15 @@ and of a voter and its standby:
 A node of 69435ae that wrote snapshots under load left members_lost.tar.xz behind: see test_damaged_member_list.py.
 
 NAME.tar.xz is the directory; NAME.json has each document with its bytes and ETag, and each write with an idempotency
-key and how that version answers it when it is sent again."""
+key and how that version answers it when it is sent again. search.json also has the matches of searches, and the
+revisions of the changes that the tests undo."""
 
 import json
 import sys
 import tarfile
 import tempfile
 from pathlib import Path
+from urllib.parse import quote
 
 HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parents[2] / "harness"))
@@ -45,7 +49,7 @@ from process import run  # noqa: E402
 
 SMALL_LOG = ["--compact-bytes", "16384"]
 OPTIONS: dict[str, list[str]] = {"log": [], "snapshot": SMALL_LOG, "indexes": SMALL_LOG, "expiring": SMALL_LOG}
-OPTIONS["tokens"] = OPTIONS["closed"] = OPTIONS["history"] = OPTIONS["standby"] = SMALL_LOG
+OPTIONS["tokens"] = OPTIONS["closed"] = OPTIONS["history"] = OPTIONS["standby"] = OPTIONS["search"] = SMALL_LOG
 TOKEN = "made-elsewhere-for-a-test-of-old-data"
 MANAGER = "made-elsewhere-to-manage-the-old-data"
 TEN_YEARS_S = 315_360_000
@@ -54,6 +58,26 @@ NDJSON = {"Content-Type": "application/x-ndjson"}
 PATCH = {"Content-Type": "application/json-patch+json"}
 SCHEMA = '{"required": ["price"], "properties": {"price": {"minimum": 0.10}}}'
 IDS: list[str | int] = [17, -4, 12345678901234567890, "0017", "a b/c%2F?#&+", "ä€😀", "..a", "x" * 512, '"\\']
+SEARCH = '{"fields": {"title": 3, "body": 1, "comments.*.text": 1}, "language": "english"}'
+# Text as people paste it: markup, stray spaces, ligatures, combining accents, several scripts, and fields of any type.
+ARTICLES = [
+    r'{"id":"1","title":"  Re: RE: Fwd: leaking boat!!1 ","body":"Hi,\r\n\r\n> it LEAKS at the  stern\r\nthx -- Jo"}',
+    r'{"id":"2","title":"Rowing boats &amp; oars (2nd ed.)","body":"<p>Small&nbsp;boats, <b>light</b>weight</p>"}',
+    r'{"id":"3","title":"Cafe\u0301 \u201cZur F\u00e4hre\u201d","body":"Stra\u00dfe 7\u00a0b, \ufb01sh \ud83d\udc1f"}',
+    '{"id":"4","title":"CAFÉ closed","body":"see https://example.org/a_b?x=1#leak, or e-mail jo@example.org"}',
+    '{"id":"5","title":"東京都の小舟","body":"Лодка 3,5m — €1.299,– o.n.o.","comments":[{"text":"a small boat?"},{}]}',
+    r'{"id":"6","title":null,"body":["it\u2019s rowed\tdaily",17,{"ps":"boat\u00adyard, C++ \u0000 v2.0"}]}',
+    '{ "id": "7", "title": "", "Body": "boat", "comments": "no array", "price": 1.50 }',
+    '{"id":"8","title":"boat boat BOAT b0at","body":"' + "=" * 40 + " " + "ha" * 70 + '"}',
+]
+QUERIES = [
+    *("match=" + quote(text) for text in (
+        "boat", '"small boats"', "LEAKED", "café", "fähre", "fish", "strasse", "京都", "лодка", "e-mail", "C++", "nbsp",
+        "ha" * 70, "?!", "spam",
+    )),
+    "match=oar+stern+daily&words=any", "match=ro&words=typing", "sort=title&collation=caseless",
+]  # fmt: skip
+BINS = 130  # more operations than a small transaction has
 Write = tuple[str, str, str, dict[str, str]]  # method, path, body, headers
 
 
@@ -90,7 +114,7 @@ def keyed_writes(part: str) -> list[Write]:
 def send(node: Node, write: Write, key: str | None = None) -> Answer:
     method, path, body, headers = write
     headers = {**(JSON if body else {}), **headers, **({"Idempotency-Key": key} if key else {})}
-    return node.request(method, path, body or None, headers)
+    return node.request(method, path, body.encode() or None, headers)
 
 
 def fill(node: Node, part: str) -> list[dict[str, object]]:
@@ -162,12 +186,67 @@ def declare_schema(node: Node, collection: str) -> None:
     assert node.put("a", '{"price": 1.50}', collection).status == 201
 
 
+def use_every_feature(node: Node, part: str, keyed: list[dict[str, object]]) -> dict[str, object]:
+    """Writes what fill() leaves out, up to protocol version 12, and ends with mistakes. `part` is first or second.
+    Adds the writes with a key to `keyed`. Returns the revisions of the mistakes, and the matches before and after."""
+    articles, bins = f"/v1/collections/articles-{part}", f"/v1/collections/bins-{part}"
+    user, checked = {"first": ("ada", "boats"), "second": ("grace", "oars")}[part]
+    token = {"name": f"intern-{part}", "may": "write", "collections": ["articles-*"], "token": f"{TOKEN}-{part}"}
+    intern = {"Authorization": f"Bearer {token['token']}"}
+
+    def write(*writes: Write) -> int:
+        """Returns the revision afterwards."""
+        for each in writes:
+            answer = send(node, each)
+            assert answer.status // 100 == 2, answer
+        return int(node.view()["applied"])
+
+    declare_schema(node, checked)
+    keyed += claim(node, part)
+    before = write(
+        ("POST", "/v1/tokens", json.dumps(token), {}),
+        ("PUT", "/v1/collections/users/indexes/mail?unique=caseless", "", {}),
+        ("PUT", document_path("users", user), json.dumps({"mail": f"{user}@example.org"}), {}),
+        ("PUT", f"/v1/collections/sessions/{part}?expires_in={TEN_YEARS_S}", "{}", {}),
+        ("PUT", f"{articles}/search/current", SEARCH, {}),
+        ("PUT", f"{articles}/indexes/title?collation=caseless", "", {}),
+        ("POST", articles, "\n".join(ARTICLES), NDJSON),
+        ("PUT", f"{bins}/search/current", SEARCH, {}),
+        ("DELETE", f"{bins}/search/current", "", {}),
+        *(("PUT", f"{bins}/indexes/{field}", "", {}) for field in "abcdefghn"),
+        ("POST", bins, "".join(f'{{"id":"{n}","n":{n}}}\n' for n in range(BINS)), NDJSON),
+    )
+    intact = matches(node, part)
+    job = intern | {"Prefer": f"change=tidy-{part}"}
+    write(("PATCH", f"{articles}?id:in=2,5&limit=all", '{"title": "spam"}', job), ("DELETE", f"{articles}/8", "", job))
+    keyed += send_twice(node, [("POST", articles, '{"id":"9","title":"Spam boats"}', intern)], f"intern-{part}")
+
+    operations = [{"method": "delete", "path": f"bins-{part}/{n}"} for n in range(BINS)]
+    emptying: Write = ("POST", "/v1/transactions", json.dumps({"operations": operations}, separators=(",", ":")), {})
+    keyed += send_twice(node, [emptying], f"large-{part}")
+    emptied = int(str(keyed[-1]["etag"]).strip('"'))
+    return {"part": part, "before": before, "emptied": emptied, "intact": intact, "matches": matches(node, part)}
+
+
+def matches(node: Node, part: str) -> dict[str, str]:
+    """Returns the ids that each of QUERIES finds, in their order. An id is one digit."""
+
+    def ids(query: str) -> str:
+        path = f"/v1/collections/articles-{part}?{query}"
+        found = wait_until("the index is built", lambda: (answer := node.get(path)).status != 503 and answer)
+        assert found.status == 200, found
+        return "".join(document["id"] for document in found.json())
+
+    return {query: ids(query) for query in QUERIES}
+
+
 def make(name: str, folder: Path) -> None:
     is_closed = name == "closed"
     tls = Authority(folder).options(LOOPBACK) if is_closed else []
     cluster = Cluster(folder, 3 if is_closed else 1, OPTIONS[name] + tls)
     node, _ = cluster.start().wait_formed()
     keyed = fill(node, "first")
+    parts: list[dict[str, object]] = []
     if name in ("indexes", "closed"):
         assert node.request("PUT", "/v1/collections/items/indexes/changed").status == 201
     if name in ("expiring", "closed"):
@@ -181,6 +260,9 @@ def make(name: str, folder: Path) -> None:
         assert node.request("PUT", "/v1/collections/users/indexes/mail?unique=caseless").status == 201
         assert node.put("ada", '{"mail": "ada@example.org"}', "users").status == 201
         keyed += claim(node, "first")
+        move_log_to_history(node)
+    if name == "search":
+        parts = [use_every_feature(node, "first", keyed)]
         move_log_to_history(node)
     if name == "standby":
         add_standby(cluster).start()
@@ -201,7 +283,9 @@ def make(name: str, folder: Path) -> None:
         keyed += claim(node, "second")
     if name == "standby":
         declare_schema(node, "oars")
-    if name in ("history", "standby"):
+    if name == "search":
+        parts.append(use_every_feature(node, "second", keyed))
+    if name in ("history", "standby", "search"):
         run(folder, "backup", "--node", node.address, "--overwrite", HERE / f"{name}.backup", status=0)
     wait_same(cluster.nodes)
     found: list[dict[str, object]] = [
@@ -214,8 +298,9 @@ def make(name: str, folder: Path) -> None:
     with tarfile.open(HERE / f"{name}.tar.xz", "w:xz", preset=9) as archive:
         for each in cluster.nodes:
             archive.add(each.data_dir, each.name if len(cluster.nodes) > 1 else ".", filter=without_owner)
-    parts = [f' "{part}": [\n{rows(of)}\n ]' for part, of in (("documents", found), ("keyed", keyed))]
-    (HERE / f"{name}.json").write_text("{\n" + ",\n".join(parts) + "\n}\n", encoding="utf-8")
+    noted = {"documents": found, "keyed": keyed, "parts": parts}
+    lists = [f' "{title}": [\n{rows(of)}\n ]' for title, of in noted.items() if of]
+    (HERE / f"{name}.json").write_text("{\n" + ",\n".join(lists) + "\n}\n", encoding="utf-8")
 
 
 def rows(of: list[dict[str, object]]) -> str:

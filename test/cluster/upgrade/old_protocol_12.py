@@ -1,0 +1,108 @@
+"""Clusters with fbb55ecb, which is 0.4.0 and has today's protocol version. It is run as old_nodes.py is, with that
+program."""
+
+import re
+
+import process
+import pytest
+from client import wait_until
+from documents import Writer, documents, wait_same
+from old_data.make import TEN_YEARS_S, fill, use_every_feature, write_until_snapshot
+from old_nodes import COMPACT, OLD_BINARY, compare_states, of_old_nodes
+from old_protocol_10 import EITHER, PATIENT, make_leader, start_mixed
+from old_protocol_11 import command, version, write_in_every_way
+from process import BINARY
+from test_old_data import check_declarations, check_keys, check_searches, undo_mistakes
+from members.test_standby import add_standby, wait_copied
+from recovery.test_forget import forget
+
+
+@EITHER
+def test_each_version_leads_and_sends_its_snapshot(make_cluster, founder, other):
+    """Goal: every feature works under either leader, and a node of the other version has all of it from a snapshot.
+    The nodes have the same state, and no write of a client that runs throughout is lost."""
+    cluster, keyed, parts = start_mixed(make_cluster, founder, other, PATIENT), [], []
+    a, _, c = cluster.nodes
+    with Writer(cluster.nodes) as writer:
+        for part, leader, emptied in (("first", a, c), ("second", c, a)):
+            make_leader(cluster, leader)
+            parts.append(use_every_feature(leader, part, keyed))
+            for node in cluster.nodes:
+                write_in_every_way(node)
+            write_until_snapshot(leader, leader, leader.view()["applied"])
+            assert emptied.stop() == 0
+            emptied.wipe()
+            emptied.start()
+            cluster.wait_formed()
+            assert emptied.logged("installed the leader's snapshot")
+            check_searches(emptied, parts)
+            check_keys(emptied, keyed)
+            compare_states(leader)
+            writer.wait_more()
+    writer.check_kept(wait_same(cluster.nodes))
+
+    assert version(c) == 12 and "versions differ" in command(c, "status").stdout
+    older = re.findall(r"(\w+) runs 0\.4\.0: upgrade it to", command(c, "upgrade").stdout)
+    assert sorted(older) == [node.name for node in cluster.nodes if node.binary == OLD_BINARY]
+
+
+def replace_all(cluster, voters, binary):
+    """Restarts one node after the other with that program, and returns the leader."""
+    for node in cluster.nodes:
+        assert node.stop() == 0
+        node.binary = binary
+        node.start().wait_ready()
+        wait_until("all are in contact", lambda: all(m["up"] for m in cluster.wait_leader(voters).view()["members"]))
+    return cluster.wait_leader(voters)
+
+
+def token_names(node):
+    return [entry["name"] for entry in node.get("/v1/tokens").json()["tokens"]]
+
+
+@pytest.mark.parametrize("founder", [OLD_BINARY, BINARY], ids=["upgraded", "founded"])
+def test_a_cluster_with_every_feature_goes_back(make_cluster, monkeypatch, tmp_path, founder):
+    """Goal: 0.4.0 has all that today's program wrote into snapshots, logs, histories and a backup, also after
+    `coracle upgrade --finish`. Its own commands restore that backup, and undo from that history."""
+    cluster = make_cluster(3, [*PATIENT, *COMPACT])
+    voters, standby = list(cluster.nodes), add_standby(cluster)
+    for node in cluster.nodes:
+        node.binary = founder
+    for node in voters:
+        node.start()
+    writing, _ = cluster.wait_formed(voters)
+    wait_copied(writing, standby.start())
+    keyed = fill(writing, "first")
+    if founder == OLD_BINARY:
+        writing = replace_all(cluster, voters, BINARY)
+    assert "The upgrade is finished" in command(writing, "upgrade", "--finish", status=0).stdout
+    forget(writing, "--yes")
+    parts = [use_every_feature(writing, "first", keyed)]
+    declared = writing.view()["applied"]
+    for node in cluster.nodes:
+        write_until_snapshot(writing, node, declared)
+    keyed += fill(writing, "second")
+    parts.append(use_every_feature(writing, "second", keyed))
+    expected, tokens = wait_same(cluster.nodes), token_names(writing)
+    command(writing, "backup", "--tokens", tmp_path / "backup", status=0)
+
+    leader = replace_all(cluster, voters, OLD_BINARY)
+    monkeypatch.setattr(process, "BINARY", OLD_BINARY)  # for the commands
+    assert wait_same(cluster.nodes) == expected
+    for node in cluster.nodes:
+        assert node.about()["version"] == "0.4.0" and token_names(node) == tokens
+        check_searches(node, parts)
+    check_keys(leader, keyed)
+
+    restored = of_old_nodes(make_cluster(1)).start().wait_leader()
+    command(restored, "restore", tmp_path / "backup", status=0)
+    assert {key: body for key, (body, _) in documents(restored).items()} == {k: b for k, (b, _) in expected.items()}
+    for node in (leader, restored):
+        assert token_names(node) == tokens
+        assert TEN_YEARS_S - 3600 < int(node.get("/v1/collections/sessions/first").header("coracle-expires-in"))
+        check_declarations(node, parts)
+
+    undo_mistakes(writing, parts)
+    compare_states(leader)
+    wait_copied(leader, standby)
+    wait_same(cluster.nodes)
