@@ -24,16 +24,21 @@ struct cached_word {
   char text[23];
 };
 
+/* A score depends on how many documents have each word, so the segments are read twice. A cursor brings these
+ * statistics with it, and its ranking starts with the second pass. */
+enum pass { PASS_COUNTING, PASS_SCORING };
+
 struct ranking {
   const struct index_version *version;
   const struct match_query *query;
   struct stemmer stemmer;
   struct word_terms terms[MATCH_WORDS_MAX];
   uint64_t documents_with[MATCH_WORDS_MAX];
-  struct ranking_statistics statistics; /* empty during the first pass */
+  struct ranking_statistics statistics;
   struct score_range wanted;
 
   size_t segment, word, term; /* the numbers of those that are being read */
+  enum pass pass;
   bool has_cursor;
   struct term_cursor cursor;
 
@@ -108,7 +113,7 @@ static bool read_postings(struct ranking *r, const struct segment *segment, size
     const uint32_t document = p.text >> bits;
     struct accumulator *a = &r->accumulators[document];
     float frequency = 0;
-    if (r->statistics.n == 0) {
+    if (r->pass == PASS_COUNTING) {
       frequency = 1;
       posting_next(&p);
     } else if ((a->words & required) != required) {
@@ -146,7 +151,7 @@ static void read_word(struct ranking *r, const struct segment *segment, size_t *
     r->has_cursor = false;
   }
 
-  const bool is_scoring = r->statistics.n > 0;
+  const bool is_scoring = r->pass == PASS_SCORING;
   for (const uint16_t *document = r->found; document < r->found + r->found_n; document++) {
     struct accumulator *a = &r->accumulators[*document];
     const float frequency = a->frequency;
@@ -260,6 +265,7 @@ const struct store_record *ranking_next(struct ranking *r, float *score, size_t 
   while (match == NULL && *budget > 0 && !ranking_is_at_end(r)) {
     if (r->segment == r->version->segments_n) {
       compute_statistics(r);
+      r->pass = PASS_SCORING;
       r->segment = 0;
     } else if (r->word < r->query->words_n) {
       read_word(r, r->version->segments[r->segment], budget);
@@ -278,7 +284,7 @@ void ranking_limit_scores(struct ranking *r, struct score_range wanted) {
 }
 
 bool ranking_is_at_end(const struct ranking *r) {
-  return r->statistics.n > 0 && r->segment == r->version->segments_n;
+  return r->pass == PASS_SCORING && r->segment == r->version->segments_n;
 }
 
 void ranking_rewind(struct ranking *r) {
@@ -296,6 +302,7 @@ struct ranking *ranking_new(const struct index_version *version, const struct ma
   r->version = version;
   r->query = query;
   r->statistics = *earlier;
+  r->pass = earlier->n > 0 ? PASS_SCORING : PASS_COUNTING;
   r->wanted = ALL_SCORES;
   r->stemmer.language = version->declaration->language;
   for (size_t i = 0; i < query->words_n; i++)
