@@ -100,10 +100,8 @@ static void correct_own_entry(struct join *j, const struct join_situation *s) {
     j->host_next_ms = j->now_ms + HOST_HEARTBEATS * (uint64_t)j->options.heartbeat_ms;
     if (join_find_address(j, s, s->raft.leader, &leader)) join_send(j, &leader, s->raft.leader, &message);
   }
-  /* The list of members has come, and has this node as "b?": see join_card(). Its credentials have the right
-   * name. */
-  if (j->handshake == HANDSHAKE_SAVED && info.name[0] != '\0' && info.name[strlen(info.name) - 1] == '?')
-    j->handshake = HANDSHAKE_CREDENTIALS;
+  /* The list of members has come. The credentials are sent again, and now have the real name. */
+  if (j->handshake == HANDSHAKE_SAVED && has_provisional_name(&info)) j->handshake = HANDSHAKE_CREDENTIALS;
 }
 
 /* Sends what the leader has not answered yet. Without a leader, ACCEPT goes to the election address. Its

@@ -92,6 +92,13 @@ struct peer {
   uint64_t other_list_logged_ms;      /* 0: never */
 };
 
+/* A leader of any version writes the configuration to the log when a member has another name. So a node that
+ * has lost the list of members takes a provisional name, such as "b?", until the list has come. */
+#define PROVISIONAL_MARK "?"
+static inline bool has_provisional_name(const struct join_member *member) {
+  return member->name[0] != '\0' && member->name[strlen(member->name) - 1] == PROVISIONAL_MARK[0];
+}
+
 enum handshake_state {
   HANDSHAKE_NONE,
   HANDSHAKE_ACCEPT,      /* ACCEPT sent, waiting for the leader's credentials */

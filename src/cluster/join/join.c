@@ -179,9 +179,8 @@ struct join_card join_card(const struct join *j, const struct join_situation *s)
    * that has lost the list of members was on it. */
   card.was_member = s->member && (coracle_raft_configuration_find(s->configuration, j->options.id) != NULL ||
                                   s->raft.voted_for == j->options.id || is_lost);
-  /* A leader of any version writes the configuration to the log when a member has another name. So a node
-   * that has lost the list of members is called "b?" until the list has come. */
-  snprintf(card.name, sizeof card.name, "%.*s%s", NODE_NAME_BYTES_MAX - is_lost, j->name, is_lost ? "?" : "");
+  snprintf(card.name, sizeof card.name, "%.*s%s", NODE_NAME_BYTES_MAX - is_lost, j->name,
+           is_lost ? PROVISIONAL_MARK : "");
   return card;
 }
 

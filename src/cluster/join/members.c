@@ -115,11 +115,11 @@ struct table_entry *members_note(struct join *j, const struct join_situation *s,
   return entry;
 }
 
-/* A member that has lost the list of members is called "b?" until the list has come: see join_card(). Its
- * data may be gone before that, and then b comes as a new node. */
+/* A member may lose its data while it has a provisional name. It then comes as a new node, with its real
+ * name. */
 static bool is_name_of(const struct join_member *member, const char *name) {
   const size_t n = strlen(member->name);
-  if (n == 0 || member->name[n - 1] != '?') return strcmp(member->name, name) == 0;
+  if (!has_provisional_name(member)) return strcmp(member->name, name) == 0;
   return strncmp(member->name, name, n - 1) == 0 && (strlen(name) <= n - 1 || n == NODE_NAME_BYTES_MAX);
 }
 
