@@ -15,7 +15,7 @@ enum {
 
 struct certificate_request {
   const char *title; /* the subject's common name, before the serial number */
-  int64_t from, until;
+  time_t from, until;
   struct {
     int id;
     const char *value; /* in the syntax of x509v3_config(5); NULL ends the list */
@@ -24,15 +24,15 @@ struct certificate_request {
 
 static bool add_extensions(X509 *certificate, X509 *issuer, const struct certificate_request *request) {
   X509V3_CTX context = {0};
-  bool is_added = true;
   openssl->X509V3_set_ctx(&context, issuer, certificate, NULL, NULL, 0);
-  for (size_t i = 0; is_added && request->extensions[i].value != NULL; i++) {
+  for (size_t i = 0; request->extensions[i].value != NULL; i++) {
     X509_EXTENSION *extension = openssl->X509V3_EXT_nconf_nid(NULL, &context, request->extensions[i].id,
                                                               request->extensions[i].value);
-    is_added = extension != NULL && openssl->X509_add_ext(certificate, extension, -1) == 1;
+    const bool is_added = extension != NULL && openssl->X509_add_ext(certificate, extension, -1) == 1;
     openssl->X509_EXTENSION_free(extension);
+    if (!is_added) return false;
   }
-  return is_added;
+  return true;
 }
 
 /* The name includes the random serial number, because clients confuse two authorities of one name. */
@@ -46,27 +46,41 @@ static bool set_serial_and_name(X509 *certificate, const char *title) {
                                              (const unsigned char *)name, -1, -1, 0) == 1;
 }
 
-/* Appends a new certificate and its new key, in PEM. Without an `authority`, the certificate signs itself. */
-static bool issue(const struct certificate_request *request, const struct tls_identity *authority,
-                  struct bytes *out, char why[TLS_WHY_BYTES]) {
-  X509 *certificate = openssl->X509_new(), *issuer = certificate;
-  EVP_PKEY *key = openssl->EVP_PKEY_Q_keygen(NULL, NULL, "EC", "P-256"), *issuer_key = key;
-  BIO *pem = openssl->BIO_new(openssl->BIO_s_mem());
+/* Fills in an empty certificate for `key`, and signs it. Without an `authority`, it signs itself. */
+static bool certify(X509 *certificate, EVP_PKEY *key, const struct certificate_request *request,
+                    const struct tls_identity *authority) {
+  X509 *issuer = certificate;
+  EVP_PKEY *issuer_key = key;
   if (authority != NULL) {
     issuer = openssl->SSL_CTX_get0_certificate(authority->context);
     issuer_key = openssl->SSL_CTX_get0_privatekey(authority->context);
   }
-  const bool is_issued =
-      certificate != NULL && key != NULL && pem != NULL &&
-      openssl->X509_set_version(certificate, X509_VERSION_3) == 1 &&
-      set_serial_and_name(certificate, request->title) &&
-      openssl->X509_set_issuer_name(certificate, openssl->X509_get_subject_name(issuer)) == 1 &&
-      openssl->ASN1_TIME_set(openssl->X509_getm_notBefore(certificate), (time_t)request->from) != NULL &&
-      openssl->ASN1_TIME_set(openssl->X509_getm_notAfter(certificate), (time_t)request->until) != NULL &&
-      openssl->X509_set_pubkey(certificate, key) == 1 && add_extensions(certificate, issuer, request) &&
-      openssl->X509_sign(certificate, issuer_key, NULL) > 0 && /* NULL: the usual digest for that key */
-      openssl->PEM_write_bio_X509(pem, certificate) == 1 &&
-      openssl->PEM_write_bio_PrivateKey(pem, key, NULL, NULL, 0, NULL, NULL) == 1;
+  if (openssl->X509_set_version(certificate, X509_VERSION_3) != 1) return false;
+
+  /* The subject's name comes first, because it may be the issuer's name too. */
+  if (!set_serial_and_name(certificate, request->title)) return false;
+  if (openssl->X509_set_issuer_name(certificate, openssl->X509_get_subject_name(issuer)) != 1) return false;
+
+  if (openssl->ASN1_TIME_set(openssl->X509_getm_notBefore(certificate), request->from) == NULL) return false;
+  if (openssl->ASN1_TIME_set(openssl->X509_getm_notAfter(certificate), request->until) == NULL) return false;
+
+  /* The key comes before the extensions, because one of them is its hash. */
+  if (openssl->X509_set_pubkey(certificate, key) != 1) return false;
+  if (!add_extensions(certificate, issuer, request)) return false;
+
+  return openssl->X509_sign(certificate, issuer_key, NULL) > 0; /* NULL: the usual digest for that key */
+}
+
+/* Appends a new certificate and its new key, in PEM. */
+static bool issue(const struct certificate_request *request, const struct tls_identity *authority,
+                  struct bytes *out, char why[TLS_WHY_BYTES]) {
+  X509 *certificate = openssl->X509_new();
+  EVP_PKEY *key = openssl->EVP_PKEY_Q_keygen(NULL, NULL, "EC", "P-256");
+  BIO *pem = openssl->BIO_new(openssl->BIO_s_mem());
+  const bool is_allocated = certificate != NULL && key != NULL && pem != NULL;
+  const bool is_signed = is_allocated && certify(certificate, key, request, authority);
+  const bool is_issued = is_signed && openssl->PEM_write_bio_X509(pem, certificate) == 1 &&
+                         openssl->PEM_write_bio_PrivateKey(pem, key, NULL, NULL, 0, NULL, NULL) == 1;
   if (is_issued) {
     char *text;
     const long n = openssl->BIO_ctrl(pem, BIO_CTRL_INFO, 0, (void *)&text);
@@ -85,8 +99,8 @@ static bool issue(const struct certificate_request *request, const struct tls_id
 bool tls_authority_create(int64_t now, struct bytes *out, char why[TLS_WHY_BYTES]) {
   const struct certificate_request request = {
       .title = "Coracle authority",
-      .from = now - CLOCK_SKEW_S,
-      .until = now + AUTHORITY_LIFE_S,
+      .from = (time_t)(now - CLOCK_SKEW_S),
+      .until = (time_t)(now + AUTHORITY_LIFE_S),
       .extensions = {{NID_basic_constraints, "critical,CA:TRUE,pathlen:0"},
                      {NID_key_usage, "critical,keyCertSign"},
                      {NID_subject_key_identifier, "hash"}},
@@ -138,8 +152,8 @@ struct tls_identity *tls_identity_issue(const struct tls_text *text, const char 
   if (until > authority->until) until = authority->until;
   const struct certificate_request request = {
       .title = "Coracle node",
-      .from = until - NODE_LIFE_S,
-      .until = until,
+      .from = (time_t)(until - NODE_LIFE_S),
+      .until = (time_t)until,
       .extensions = {{NID_basic_constraints, "critical,CA:FALSE"},
                      {NID_key_usage, "critical,digitalSignature"},
                      {NID_ext_key_usage, "serverAuth"},
