@@ -166,11 +166,12 @@ static void trim(struct client *client) {
   const struct call *first = client_first_call(client);
   if (stream->in.n == 0) bytes_close(&stream->in);
   if (stream->out.n == 0) bytes_close(&stream->out);
-  if (client->parser == NULL || client->deferred || (first != NULL && !first->api.is_watching)) return;
+  if (client->parser == NULL || client_is_deferred(client) || (first != NULL && !first->api.is_watching))
+    return;
   if (http_parser_waiting(client->parser) != HTTP_WAITING_IDLE) return;
   http_parser_trim(client->parser);
   client->request->body.n = 0;
-  client->has_request = false;
+  client_forget_request(client);
 }
 
 void accounts_count(struct connections *c, struct client *client) {
@@ -294,10 +295,10 @@ static void evict(struct connections *c, struct client *client) {
 bool accounts_evict_stalled(struct connections *c, struct client *client) {
   const struct node_stream *stream = client->stream;
   const uint64_t now_ms = c->outbox->now_ms;
-  if (client->account == NULL || client->is_shared) return false;
+  if (client->account == NULL || client->is_shared || client->state == CLIENT_IS_UPGRADED) return false;
   const bool has_given_up = list_is_linked(&client->waiting_link) &&
                             (now_ms - client->waiting_since_ms >= BODY_DEADLINE_MS ||
-                             (client->body == BODY_WAITS && now_ms >= stream->deadline_ms));
+                             (client->state == CLIENT_AWAITS_MEMORY && now_ms >= stream->deadline_ms));
   const bool others_wait = c->waiting_n > 0 || (c->numbers.queued > 0 && accounts_are_tight(c));
   const bool is_in_the_way =
       others_wait && client->bytes + client->calls_bytes > 0 && !is_small(c, client->account, 0);
@@ -336,7 +337,9 @@ static struct client *find_largest(const struct account *largest) {
     size_t bytes = client->bytes + client->calls_bytes;
     /* Other clients can simply try again, so a write that may take effect goes only if it is much larger. */
     if (client_has_write_in_doubt(client)) bytes = (bytes + IN_DOUBT_FACTOR - 1) / IN_DOUBT_FACTOR;
-    if (bytes < found_bytes || client->is_shared || client->stream->closing || client->upgraded) continue;
+    if (bytes < found_bytes || client->is_shared || client->stream->closing ||
+        client->state == CLIENT_IS_UPGRADED)
+      continue;
     if (of_waiting && !list_is_linked(&client->waiting_link)) continue;
     found = client;
     found_bytes = bytes;

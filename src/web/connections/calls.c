@@ -364,13 +364,13 @@ static bool take_back(struct connections *c, struct call *call, const struct rep
   if (client == NULL || !call->is_write || !is_refused || call->body_streams || call->begun) return false;
   if (api_call_is_partly_done(&call->api)) return false;
   if (call->request != NULL) return resend_later(c, call);
-  /* The parser must still hold this very request. A deferred one is a later request, which has no call yet.
-   */
-  if (!client->has_request || client->deferred || list_last(&client->calls) != &call->link) return false;
+  /* The parser must still hold this very request, and not a later one. */
+  if (client->state != CLIENT_HAS_BEGUN || client_last_call(client) != call) return false;
   if (client->taken_back) return false;
   client->is_proven = call->api.is_proven; /* the nonce of its proof is used up */
   call_free(c, call);
-  client->taken_back = client->deferred = true;
+  client->taken_back = true;
+  client_move(client, CLIENT_RETRIES);
   client_continue(c, client);
   return true;
 }
@@ -431,7 +431,7 @@ static void insert_headers(struct bytes *answer, const char *lines) {
 /* Tells the client, in the first response of its connection, how many requests it may pipeline. Connection
  * names the header, so that it ends at the next hop (RFC 9110, 7.6.1). */
 static void offer_pipeline(struct call *call) {
-  call->client->owes_pipeline_offer = false;
+  call->client->offer = OFFER_SETTLED;
   if (!call->api.keep_alive || call->client->last_request || call->status < 200) return;
   char lines[64];
   snprintf(lines, sizeof lines, "Connection: keep-alive\r\nKeep-Alive: pipeline=%d\r\n", PIPELINE_MAX);
@@ -470,8 +470,8 @@ static void put_out(struct connections *c, struct call *call) {
     call->status = call_status(call);
     call->begun = true;
     unauthenticated_note(c, call->client, call);
-    if (call->client->owes_pipeline_offer) offer_pipeline(call);
-    const bool has_successor = call->client->calls_n > 1 || call->client->deferred;
+    if (call->client->offer == OFFER_OWED) offer_pipeline(call);
+    const bool has_successor = call->client->calls_n > 1 || client_is_deferred(call->client);
     if (call->client->last_request && has_successor && !call->api.streams && !call->client->is_shared)
       postpone_close(&call->answer);
     if (call->client->probed_bytes > 0) bytes_consume(&call->answer, call->client->probed_bytes);
@@ -509,7 +509,7 @@ static void release_early_answers(struct connections *c, struct client *client) 
     put_out(c, call);
     timing_end(c, call);
     /* An earlier call becomes the last one, and take_back() must not take this request for that call's. */
-    if (next == NULL) client->has_request = false;
+    if (next == NULL) client_forget_request(client);
     call_free(c, call);
   }
   client->has_early_answers = false;

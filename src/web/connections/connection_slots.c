@@ -30,22 +30,30 @@
  * go earlier, so that there is always room for the newcomers of the next turn. */
 #include "connections/internal.h"
 
-static size_t count_taken(const struct connections *c) {
-  return c->numbers.connections - c->left_n - c->guests_n;
+void slots_move(struct connections *c, struct client *client, enum slot_state to) {
+  static const unsigned allowed[SLOT_STATES_N] = {
+      [SLOT_NONE] = STATE(SLOT_GUEST) | STATE(SLOT_TAKEN),
+      [SLOT_GUEST] = STATE(SLOT_RESERVED) | STATE(SLOT_TAKEN) | STATE(SLOT_NONE),
+      [SLOT_RESERVED] = STATE(SLOT_TAKEN) | STATE(SLOT_NONE),
+      [SLOT_TAKEN] = STATE(SLOT_NONE),
+  };
+  if (to == client->slot) return;
+  assert((allowed[client->slot] & STATE(to)) != 0 && !client->is_follower);
+  if (client->slot != SLOT_NONE) c->slots_n[client->slot]--;
+  if (to != SLOT_NONE) c->slots_n[to]++;
+  client->slot = to;
 }
 
 bool slots_are_free(const struct connections *c) {
-  return count_taken(c) < c->numbers.slots_max;
+  return c->slots_n[SLOT_TAKEN] < c->numbers.slots_max;
 }
 
-void slots_end_guest(struct connections *c, struct client *client) {
-  if (client->is_guest) c->guests_n--;
-  c->reserved_n -= client->is_reserved;
-  client->is_guest = client->is_reserved = false;
+size_t slots_count_guests(const struct connections *c) {
+  return c->slots_n[SLOT_GUEST] + c->slots_n[SLOT_RESERVED];
 }
 
 void slots_take(struct connections *c, struct client *client) {
-  slots_end_guest(c, client);
+  slots_move(c, client, SLOT_TAKEN);
   client->stream->deadline_ms = client_deadline_ms(c, client->waiting);
 }
 
@@ -62,9 +70,7 @@ void slots_cut_off(struct connections *c, struct client *client) {
   if (client->stream->closing) return;
   unlink_if_linked(&client->idle);
   unauthenticated_remove(client);
-  slots_end_guest(c, client);
-  client->has_left = !client->is_follower;
-  c->left_n += client->has_left;
+  slots_move(c, client, SLOT_NONE);
   client->stream->ends_at_once = true;
   outbox_stream_close(c->outbox, client->stream);
 }
@@ -86,7 +92,7 @@ static void slots_refuse(struct connections *c, struct client *client) {
   if (api_reject_connection(c->api, c->view, client->request, &call->answer)) {
     call_done(call);
     client->last_request = true;
-    client->stream->ends_at_once = !client->request->streams || c->guests_n > GUESTS_MAX / 2;
+    client->stream->ends_at_once = !client->request->streams || slots_count_guests(c) > GUESTS_MAX / 2;
     calls_release(c, client);
   } else {
     call_free(c, call);
@@ -102,8 +108,8 @@ static struct client *find_dispensable(const struct account *account, bool only_
        at = list_next(&account->clients, at)) {
     struct client *client = CONTAINER_OF(at, struct client, of_account);
     const struct call *first = client_first_call(client);
-    if (client->is_guest || client->is_follower || client->is_shared || client->stream->closing ||
-        client->upgraded)
+    if (client->slot != SLOT_TAKEN || client->is_shared || client->stream->closing ||
+        client->state == CLIENT_IS_UPGRADED)
       continue;
     if (first != NULL && first->api.is_watching) stream = client;
     if (first == NULL || !first->is_write) other = client;
@@ -136,7 +142,7 @@ static bool displace(struct connections *c, const struct account *own, bool is_s
 
 bool slots_admit(struct connections *c, struct client *client) {
   unlink_if_linked(&client->idle);
-  if (!client->is_guest) return true;
+  if (!is_guest(client)) return true;
   if (slots_are_free(c)) {
     slots_take(c, client);
     return true;
@@ -153,9 +159,8 @@ bool slots_admit(struct connections *c, struct client *client) {
   }
   const struct account *own = client->account;
   const bool manages = own->manages || (kind == API_CLASS_TOKENS && !api_is_closed(c->api));
-  if (manages && kind != API_CLASS_STREAM && c->reserved_n < RESERVED_GUESTS_MAX) {
-    client->is_reserved = true;
-    c->reserved_n++;
+  if (manages && kind != API_CLASS_STREAM && c->slots_n[SLOT_RESERVED] < RESERVED_GUESTS_MAX) {
+    slots_move(c, client, SLOT_RESERVED);
     client->request->keep_alive = false;
   } else if (displace(c, own, kind == API_CLASS_STREAM)) {
     slots_take(c, client);
@@ -168,7 +173,7 @@ bool slots_admit(struct connections *c, struct client *client) {
 
 void slots_rest(struct connections *c, struct client *client) {
   const bool is_slow = client->waiting != HTTP_WAITING_IDLE;
-  if (client->is_guest || list_is_linked(&client->idle) || (is_slow && client->has_token)) return;
+  if (is_guest(client) || list_is_linked(&client->idle) || (is_slow && client->has_token)) return;
   client->idle_since_ms = c->outbox->now_ms;
   list_append(is_slow ? &c->slow : &c->idle, &client->idle);
 }
@@ -226,16 +231,16 @@ void slots_limit_memory(struct connections *c, uint64_t bytes) {
   if (c->numbers.slots_max >= c->connections_max)
     c->numbers.slots_max = c->connections_max;
   else
-    while (count_taken(c) > c->numbers.slots_max && make_room(c)) continue;
+    while (c->slots_n[SLOT_TAKEN] > c->numbers.slots_max && make_room(c)) continue;
 }
 
 void connection_slots_end_turn(struct connections *c) {
   for (struct list_link *at = list_first(&c->newcomers); at != NULL; at = list_next(&c->newcomers, at)) {
     struct client *client = CONTAINER_OF(at, struct client, idle);
-    if (client->is_guest && (slots_are_free(c) || make_room(c))) slots_take(c, client);
+    if (is_guest(client) && (slots_are_free(c) || make_room(c))) slots_take(c, client);
   }
   /* The newcomers of this turn stay: their sockets are read in the next one, which has newcomers too. */
-  while (c->guests_n + NODE_TURN_ACCEPTS_MAX > GUESTS_MAX && !list_is_empty(&c->guests)) {
+  while (slots_count_guests(c) + NODE_TURN_ACCEPTS_MAX > GUESTS_MAX && !list_is_empty(&c->guests)) {
     struct client *guest = CONTAINER_OF(list_first(&c->guests), struct client, idle);
     list_remove(&guest->idle);
     slots_leave(c, guest);
@@ -244,7 +249,7 @@ void connection_slots_end_turn(struct connections *c) {
     struct client *client = CONTAINER_OF(first, struct client, idle);
     list_remove(first);
     unauthenticated_add(c, client);
-    if (client->is_guest) {
+    if (is_guest(client)) {
       list_append(&c->guests, first);
       client->stream->deadline_ms = c->outbox->now_ms + GUEST_MS;
     } else if (client->waiting == HTTP_WAITING_IDLE) {

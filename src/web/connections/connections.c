@@ -53,6 +53,37 @@ const struct connections_numbers *connections_numbers(const struct connections *
   return &c->numbers;
 }
 
+/* ---- The states of a client ---- */
+
+void client_move(struct client *client, enum client_state to) {
+  static const unsigned allowed[] = {
+      [CLIENT_READS] = STATE(CLIENT_AWAITS_RIGHTS) | STATE(CLIENT_READS_SMALL_BODY) | STATE(CLIENT_DEFERS) |
+                       STATE(CLIENT_HAS_BEGUN),
+      [CLIENT_AWAITS_RIGHTS] = STATE(CLIENT_READS_SMALL_BODY),
+      [CLIENT_READS_SMALL_BODY] = STATE(CLIENT_AWAITS_MEMORY) | STATE(CLIENT_READS_LARGE_BODY) |
+                                  STATE(CLIENT_IS_REFUSED) | STATE(CLIENT_READS),
+      [CLIENT_AWAITS_MEMORY] = STATE(CLIENT_READS_LARGE_BODY),
+      [CLIENT_READS_LARGE_BODY] = STATE(CLIENT_READS),
+      [CLIENT_IS_REFUSED] = STATE(CLIENT_SKIPS_BODY),
+      [CLIENT_SKIPS_BODY] = STATE(CLIENT_READS),
+      [CLIENT_DEFERS] = STATE(CLIENT_HAS_BEGUN),
+      [CLIENT_HAS_BEGUN] = STATE(CLIENT_READS) | STATE(CLIENT_RETRIES) | STATE(CLIENT_AWAITS_RELAY) |
+                           STATE(CLIENT_IS_UPGRADED),
+      [CLIENT_RETRIES] = STATE(CLIENT_HAS_BEGUN),
+      [CLIENT_AWAITS_RELAY] = STATE(CLIENT_HAS_BEGUN),
+      [CLIENT_IS_UPGRADED] = 0,
+      [CLIENT_IS_EVICTED] = 0,
+  };
+  /* Memory can run out in any state. */
+  assert(to == client->state || to == CLIENT_IS_EVICTED || (allowed[client->state] & STATE(to)) != 0);
+  client->state = to;
+}
+
+void client_forget_request(struct client *client) {
+  if (client->state == CLIENT_HAS_BEGUN) client_move(client, CLIENT_READS);
+  if (client->state == CLIENT_IS_REFUSED) client_move(client, CLIENT_SKIPS_BODY);
+}
+
 /* ---- Connections come ---- */
 
 uint64_t client_deadline_ms(const struct connections *c, enum http_waiting waiting) {
@@ -78,10 +109,9 @@ static struct client *client_new(struct connections *c, struct node_stream *stre
 
 struct node_stream *connections_accept(struct connections *c) {
   const bool is_full = !slots_are_free(c);
-  if (is_full && c->guests_n >= GUESTS_MAX) return NULL;
+  if (is_full && slots_count_guests(c) >= GUESTS_MAX) return NULL;
   struct client *client = client_new(c, outbox_stream_new(c->outbox, STREAM_CLIENT, NULL));
-  client->is_guest = is_full;
-  c->guests_n += is_full;
+  slots_move(c, client, is_full ? SLOT_GUEST : SLOT_TAKEN);
   c->numbers.connections++;
   client->idle_since_ms = c->outbox->now_ms;
   list_append(&c->newcomers, &client->idle);
@@ -135,10 +165,9 @@ static struct api_arrival arrival_of(struct connections *c, const struct client 
 /* Only a client that asks in its first request is offered a pipeline. A proxy takes pipelined requests one at
  * a time, and some copy hop-by-hop headers to their clients, which then reuse a connection that has ended. */
 static void decide_pipeline_offer(struct client *client) {
-  if (client->has_decided_offer) return;
-  client->has_decided_offer = true;
-  client->owes_pipeline_offer =
-      prefers_any_order(client->request) && !http_request_is_of_proxy(client->request);
+  if (client->offer != OFFER_UNDECIDED) return;
+  const bool asks = prefers_any_order(client->request) && !http_request_is_of_proxy(client->request);
+  client->offer = asks ? OFFER_OWED : OFFER_SETTLED;
 }
 
 /* Only a lack of rights is answered here. Other mistakes are found again when the request is begun. */
@@ -152,8 +181,7 @@ static bool end_head_check(struct connections *c, struct call *call) {
     call_free(c, call);
     return true;
   }
-  if (client->body != BODY_NEW) client->body = BODY_SKIPPED;
-  client->has_request = true;
+  client_move(client, client->state == CLIENT_READS_SMALL_BODY ? CLIENT_IS_REFUSED : CLIENT_HAS_BEGUN);
   call->is_pipelined = client->calls_n > 1;
   accounts_begin_call(c, call);
   accounts_count_call(c, call);
@@ -161,7 +189,7 @@ static bool end_head_check(struct connections *c, struct call *call) {
   calls_release(c, client);
   if (!client->last_request) return false;
   http_parser_trim(client->parser);
-  client->has_request = false;
+  client_forget_request(client);
   return false;
 }
 
@@ -179,12 +207,12 @@ bool client_check_head(struct connections *c, struct client *client, bool lacks_
   request->keep_alive = keep_alive;
   call_tell(c, call);
   turn_spend(c, call, CALL_UNITS, call->answer.n);
-  if (lacks_body) client->body = action == API_WAITING ? BODY_ASKS : BODY_SMALL;
+  if (lacks_body) client_move(client, action == API_WAITING ? CLIENT_AWAITS_RIGHTS : CLIENT_READS_SMALL_BODY);
   return action != API_WAITING && end_head_check(c, call);
 }
 
 void client_head_answered(struct connections *c, struct call *call) {
-  call->client->body = BODY_SMALL;
+  client_move(call->client, CLIENT_READS_SMALL_BODY);
   end_head_check(c, call);
 }
 
@@ -211,6 +239,10 @@ static bool may_write(const struct http_request *request) {
   return request->method == HTTP_PUT_ || request->method == HTTP_PATCH_ || request->method == HTTP_DELETE_;
 }
 
+static void defer(struct client *client) {
+  if (!client_is_deferred(client)) client_move(client, CLIENT_DEFERS);
+}
+
 /* Begins client->request, or defers it. The parser rests while a request is deferred, and keeps its texts. */
 static void take_request(struct connections *c, struct client *client) {
   struct http_request *request = client->request;
@@ -227,14 +259,20 @@ static void take_request(struct connections *c, struct client *client) {
       first == NULL || (client->unsent_n == 0 && !request->upgrade && first->is_write == is_write &&
                         is_in_order && accounts_may_pipeline(c, client));
   if (!list_is_linked(&client->put_off)) client->rank = rank_of(c, client);
-  client->deferred = !may_begin || turn_is_spent(c, client);
-  if (client->deferred) return;
+  if (!may_begin || turn_is_spent(c, client)) {
+    defer(client);
+    return;
+  }
   if (accounts_are_tight(c) && client->rank != RANK_FIRST && !client->is_shared) {
     if (!client->is_checked && !client_check_head(c, client, false, false)) return;
-    client->deferred = accounts_must_wait(c, client, false);
-    if (client->deferred) return;
+    if (accounts_must_wait(c, client, false)) {
+      defer(client);
+      return;
+    }
   }
 
+  assert(client->receiving == NULL); /* a streamed body is read before the next request */
+  client_move(client, CLIENT_HAS_BEGUN);
   struct call *call = call_new(client);
   call->is_pipelined = first != NULL;
   call->request_bytes = request->target.n + 2 * request->body.n;
@@ -264,14 +302,13 @@ static void take_request(struct connections *c, struct client *client) {
   if (call->body_streams || call->api.forwards_alone) client->is_shared = false;
   call_tell(c, call);
   turn_spend(c, call, REQUEST_UNITS, call->answer.n);
-  client->has_request = true;
   if (call->api.lacks_token && action != API_LEADERLESS) tokenless_note(c, client);
 
   const bool needs_relay = action == API_FORWARD && (call->body_streams || call->api.forwards_alone);
   const bool goes_apart = needs_relay || (action == API_FORWARD && call->api.forwarding_group != 0);
   const bool would_overtake = goes_apart && !call->body_streams && first != NULL && !call->is_independent;
   if (would_overtake) {
-    client->deferred = true;
+    client_move(client, CLIENT_RETRIES);
     client->is_proven = call->api.is_proven;
     call_free(c, call);
     return;
@@ -284,8 +321,8 @@ static void take_request(struct connections *c, struct client *client) {
                                  c->view->leader_token == NULL && c->outbox->now_ms < call->api.give_up_ms &&
                                  (needs_relay || !forward_has_connection(c, call));
   if (action == API_LEADERLESS || awaits_connection) {
-    client->deferred = client->was_leaderless = true;
-    client->needs_relay = needs_relay;
+    client_move(client, needs_relay ? CLIENT_AWAITS_RELAY : CLIENT_RETRIES);
+    client->was_leaderless = true;
     client->is_proven = call->api.is_proven; /* only for the same request again */
     client->give_up_ms = call->api.give_up_ms;
     if (client->give_up_ms < c->give_up_ms) c->give_up_ms = client->give_up_ms;
@@ -309,7 +346,7 @@ static void take_request(struct connections *c, struct client *client) {
     call_done(call);
     client->last_request = false;
     calls_release(c, client);
-    client->upgraded = true;
+    client_move(client, CLIENT_IS_UPGRADED);
     client->stream->peer_level = protocol_version_parse(http_request_header(request, HTTP_CORACLE_LEVEL));
     client->stream->has_tokens = http_request_header(request, HTTP_CORACLE_HAS_TOKENS).at != NULL;
     client->stream->is_for_writes = slice_is(http_request_header(request, HTTP_UPGRADE), WRITES_PROTOCOL);
@@ -326,7 +363,7 @@ static void take_request(struct connections *c, struct client *client) {
 
 static void answer_malformed(struct connections *c, struct client *client, const struct http_error *error) {
   struct call *call = client->receiving;
-  if (call == NULL && client->body != BODY_SKIPPED)
+  if (call == NULL && !client_is_in(client, CLIENT_REFUSED_STATES))
     call = call_new(client);
   else if (call != NULL && !call_stop(c, call))
     call = NULL; /* some of an answer has left, or may come: the end of the connection has to say it */
@@ -348,17 +385,18 @@ bool client_has_write_in_doubt(struct client *client) {
 void client_evict(struct connections *c, struct client *client, const char *detail) {
   struct node_stream *stream = client->stream;
   const struct call *first = client_first_call(client);
-  const bool has_asked = first != NULL || client->deferred || client->waiting != HTTP_WAITING_IDLE;
+  const bool has_asked = first != NULL || client_is_deferred(client) || client->waiting != HTTP_WAITING_IDLE;
   const bool awaits_answer =
       first != NULL ? client->calls_n == 1 && !first->begun && client->parser != NULL : !client->last_request;
-  const bool is_told =
-      has_asked && awaits_answer && client->body != BODY_SKIPPED && !client_has_output(client);
+  const bool is_told = has_asked && awaits_answer && !client_is_in(client, CLIENT_REFUSED_STATES) &&
+                       !client_has_output(client);
   const bool is_in_doubt = client_has_write_in_doubt(client);
+  assert(!client->is_shared &&
+         client->state != CLIENT_IS_UPGRADED); /* other clients, or the cluster, depend on these */
   if (is_told && is_in_doubt) api_respond_evicted_write(c->api, c->view, &first->api, &stream->out);
   calls_close(c, client);
-  client->deferred = false;
+  client_move(client, CLIENT_IS_EVICTED);
   client->last_request = true;
-  client->body = BODY_NEW;
   unlink_if_linked(&client->leaderless);
   bytes_close(&stream->in);
   if (is_told) {
@@ -381,22 +419,26 @@ static void send_continue(struct connections *c, struct client *client) {
   outbox_stream_touch(c->outbox, client->stream);
 }
 
+static bool may_admit_body(const struct client *client) {
+  return client->state == CLIENT_READS_SMALL_BODY || client->state == CLIENT_AWAITS_MEMORY;
+}
+
 /* The parser waits for a body that it keeps. Before more of it is read, the request's rights are checked, and
  * a large body gets its memory. */
 static void admit_body(struct connections *c, struct client *client) {
   const bool is_large = http_parser_body_wanted(client->parser) > HTTP_SMALL_BODY_BYTES;
-  if (client->body == BODY_NEW && client->is_shared) client->body = BODY_SMALL;
-  if (client->body == BODY_NEW) {
+  if (client->state == CLIENT_READS && client->is_shared) client_move(client, CLIENT_READS_SMALL_BODY);
+  if (client->state == CLIENT_READS) {
     http_parser_head(client->parser, client->request);
     const bool is_chunked = http_request_header(client->request, HTTP_TRANSFER_ENCODING).at != NULL;
-    const bool closes = is_large || is_chunked || client->owes_continue || client->is_guest;
+    const bool closes = is_large || is_chunked || client->owes_continue || is_guest(client);
     if (!client_check_head(c, client, true, closes)) return;
   }
-  if (client->body != BODY_SMALL && client->body != BODY_WAITS) return;
+  if (!may_admit_body(client)) return;
   if (is_large) {
-    const bool has_waited = client->body == BODY_WAITS;
-    client->body = accounts_must_wait(c, client, true) ? BODY_WAITS : BODY_ADMITTED;
-    if (client->body == BODY_WAITS) return;
+    const bool has_waited = client->state == CLIENT_AWAITS_MEMORY;
+    client_move(client, accounts_must_wait(c, client, true) ? CLIENT_AWAITS_MEMORY : CLIENT_READS_LARGE_BODY);
+    if (client->state == CLIENT_AWAITS_MEMORY) return;
     if (has_waited) client->stream->deadline_ms = client_deadline_ms(c, HTTP_WAITING_BODY);
     http_parser_reserve_body(client->parser);
   }
@@ -408,8 +450,10 @@ static void admit_body(struct connections *c, struct client *client) {
 static bool may_take_more(const struct connections *c, const struct client *client) {
   const struct node_stream *stream = client->stream;
   const struct call *receiving = client->receiving;
-  if (stream->closing || stream->close_when_flushed || client->last_request || client->deferred) return false;
-  if (client->body == BODY_ASKS || client->body == BODY_WAITS) return false;
+  if (stream->closing || stream->close_when_flushed || client->last_request) return false;
+  if (client_is_in(client, CLIENT_DEFERRED_STATES | STATE(CLIENT_AWAITS_RIGHTS) |
+                               STATE(CLIENT_AWAITS_MEMORY) | STATE(CLIENT_IS_UPGRADED)))
+    return false;
   if (receiving != NULL) {
     const size_t n = receiving->api.body.n;
     if (n > 0 && call_awaits_admission(receiving)) return false;
@@ -430,12 +474,12 @@ static bool may_take_more(const struct connections *c, const struct client *clie
  * streamed, the parser may have something to tell without another byte. */
 static size_t parse(struct connections *c, struct client *client, const uint8_t *data, size_t n) {
   size_t used = 0;
-  while (!client->upgraded && may_take_more(c, client) && (used < n || client->receiving != NULL)) {
+  while (may_take_more(c, client) && (used < n || client->receiving != NULL)) {
     struct call *receiving = client->receiving;
     struct http_error error;
     size_t consumed = 0, given = n - used;
     if (receiving != NULL && given > STREAMED_PIECE_BYTES) given = STREAMED_PIECE_BYTES;
-    client->has_request = false;
+    client_forget_request(client);
     const enum http_progress progress = http_parser_execute(client->parser, given > 0 ? data + used : NULL,
                                                             given, &consumed, client->request, &error);
     used += consumed;
@@ -457,11 +501,9 @@ static size_t parse(struct connections *c, struct client *client, const uint8_t 
       client->request_began = true;
       client->came_ms = c->outbox->now_ms;
       client->read_us = timing_now_us(c);
-      client->was_leaderless = false;
-      client->taken_back = false;
-      client->is_checked = false;
-      const bool is_answered = client->body == BODY_SKIPPED;
-      client->body = BODY_NEW;
+      client->was_leaderless = client->taken_back = client->is_checked = false;
+      const bool is_answered = client->state == CLIENT_SKIPS_BODY;
+      client_move(client, CLIENT_READS);
       if (!is_answered && slots_admit(c, client)) take_request(c, client);
       break;
     case HTTP_BODY_PIECE:
@@ -489,7 +531,7 @@ static size_t parse(struct connections *c, struct client *client, const uint8_t 
 
 /* Everything that came is answered, and nothing more will be. */
 static bool is_finished(const struct client *client) {
-  return client->calls_n == 0 && !client->deferred &&
+  return client->calls_n == 0 && !client_is_deferred(client) &&
          (client->last_request || (client->ended && client->stream->in.n == 0));
 }
 
@@ -513,7 +555,7 @@ static void settle_end(struct connections *c, struct client *client) {
  * taken. */
 static void settle_buffers(struct connections *c, struct client *client) {
   struct node_stream *stream = client->stream;
-  if (stream->closing || client->upgraded) return;
+  if (stream->closing || client->state == CLIENT_IS_UPGRADED) return;
   const enum http_waiting waiting = http_parser_waiting(client->parser);
   if (client->receiving == NULL && (waiting != client->waiting || client->request_began)) {
     client->waiting = waiting;
@@ -539,7 +581,7 @@ static void settle_buffers(struct connections *c, struct client *client) {
     outbox_stream_pause(c->outbox, stream, pauses);
   }
 
-  if (stream->in.n > 0 || client->deferred) return;
+  if (stream->in.n > 0 || client_is_deferred(client)) return;
   if (stream->in.capacity > UNDRAINED_BYTES_MAX) bytes_close(&stream->in);
   if (client->last_request) return;
   if (client->waiting == HTTP_WAITING_IDLE && client->receiving == NULL &&
@@ -547,7 +589,7 @@ static void settle_buffers(struct connections *c, struct client *client) {
     struct http_error error;
     size_t consumed;
     client->request->body.n = 0;
-    client->has_request = false;
+    client_forget_request(client);
     http_parser_execute(client->parser, NULL, 0, &consumed, client->request, &error); /* releases the body */
   }
   if (client->calls_n > 0 || client->is_follower || stream->closing || stream->close_when_flushed) return;
@@ -565,11 +607,10 @@ static void take_kept_input(struct connections *c, struct client *client) {
 }
 
 void client_continue(struct connections *c, struct client *client) {
-  if (client->stream->closing || client->upgraded) return;
+  if (client->stream->closing || client->state == CLIENT_IS_UPGRADED) return;
   calls_release(c, client);
-  if (client->deferred) take_request(c, client);
-  if (!client->last_request && (client->body == BODY_SMALL || client->body == BODY_WAITS))
-    admit_body(c, client);
+  if (client_is_deferred(client)) take_request(c, client);
+  if (!client->last_request && may_admit_body(client)) admit_body(c, client);
   if (may_take_more(c, client))
     take_kept_input(c, client);
   else
@@ -600,7 +641,7 @@ void connections_receive(struct connections *c, const struct api_view *view, str
   c->numbers.turn_units += n / READ_PER_UNIT;
   if (is_waiting_guest(client) && slots_are_free(c)) slots_take(c, client);
   /* A slow client stays where it is, however little comes each time. */
-  if (!client->is_guest && client->waiting == HTTP_WAITING_IDLE) unlink_if_linked(&client->idle);
+  if (!is_guest(client) && client->waiting == HTTP_WAITING_IDLE) unlink_if_linked(&client->idle);
   if (client->receiving == NULL) {
     client->progress_bytes += n;
     if (client->waiting == HTTP_WAITING_IDLE || client->progress_bytes >= STREAMED_PROGRESS_BYTES)
@@ -695,8 +736,8 @@ void connections_check_deadline(struct connections *c, const struct api_view *vi
     outbox_stream_close(c->outbox, stream);
   } else if (client->receiving != NULL) {
     if (is_late && !stream->paused) answer_malformed(c, client, &too_slow);
-  } else if (is_late && client->calls_n == 0 && !client->deferred) {
-    if (client->is_guest)
+  } else if (is_late && client->calls_n == 0 && !client_is_deferred(client)) {
+    if (is_guest(client))
       slots_leave(c, client);
     else if (client->is_follower && view->role == CORACLE_RAFT_LEADER && !c->draining)
       return; /* peers/ sees when it has gone */
@@ -732,13 +773,13 @@ void connections_drain(struct connections *c) {
 /* ---- Connections go ---- */
 
 static void client_free(struct connections *c, struct client *client) {
+  assert(client->calls_n == 0);
   unlink_if_linked(&client->leaderless);
   unlink_if_linked(&client->idle);
   unlink_if_linked(&client->put_off);
-  slots_end_guest(c, client);
+  slots_move(c, client, SLOT_NONE);
   unauthenticated_remove(client);
   accounts_leave(c, client);
-  c->left_n -= client->has_left;
   c->numbers.followers -= client->is_follower;
   c->numbers.connections -= !client->is_follower;
   http_parser_free(client->parser);

@@ -574,7 +574,8 @@ bool waiting_try(struct connections *c) {
     struct client *client = CONTAINER_OF(at, struct client, leaderless);
     next = at != last ? list_next(&c->leaderless, at) : NULL; /* clients that wait on come behind the last */
     /* Thousands may wait for a connection of their own, and only one of them gets it. */
-    const bool may_connect = has_offer && (!client->needs_relay || find_offered(c, now.leader) != NULL);
+    const bool may_connect =
+        has_offer && (client->state != CLIENT_AWAITS_RELAY || find_offered(c, now.leader) != NULL);
     if (has_changed || may_connect || c->outbox->now_ms >= client->give_up_ms) {
       list_remove(at);
       client_continue(c, client);

@@ -15,6 +15,9 @@
 #include "connections/connections.h"
 #include "http/response.h"
 
+/* A set of states is a bit mask. */
+#define STATE(state) (1U << (state))
+
 enum call_state {
   CALL_WAITS,   /* for a result of the replica, or the leader's answer */
   CALL_IS_DUE,  /* has api.result; its answer, which may be large, is made when it is first and fits */
@@ -80,15 +83,41 @@ enum rank {
   RANKS_N,
 };
 
-/* The steps of a request's body that has not come together with its head, and is not streamed. */
-enum body_state {
-  BODY_NEW,      /* the head was not looked at */
-  BODY_ASKS,     /* the leader is asked for the rights of its token */
-  BODY_SMALL,    /* it is read, as long as it stays small */
-  BODY_WAITS,    /* for memory */
-  BODY_ADMITTED, /* it has its memory */
-  BODY_SKIPPED,  /* the request is refused, and its small body is read only to get to the next one */
+/* How far a client is with its newest request. client_move() has the allowed transitions. */
+enum client_state {
+  CLIENT_READS, /* the next request, or the streamed body of client->receiving */
+  /* The head has come without its body, which is not streamed: */
+  CLIENT_AWAITS_RIGHTS,    /* the leader is asked for the rights of its token */
+  CLIENT_READS_SMALL_BODY, /* as long as it stays small */
+  CLIENT_AWAITS_MEMORY,    /* for a large body */
+  CLIENT_READS_LARGE_BODY,
+  CLIENT_IS_REFUSED, /* the head is answered, and is still in `request` */
+  CLIENT_SKIPS_BODY, /* of a refused request, only to get to the next one */
+  /* The request is in `request`, and the parser keeps its texts: */
+  CLIENT_DEFERS,       /* it waits for earlier answers, for memory or for another turn */
+  CLIENT_HAS_BEGUN,    /* api/ has seen it */
+  CLIENT_RETRIES,      /* it is begun again when there is a leader, or earlier answers have come */
+  CLIENT_AWAITS_RELAY, /* the same, when there is a connection of its own to the leader */
+  /* No request follows: */
+  CLIENT_IS_UPGRADED, /* the connection is a replication stream from here on */
+  CLIENT_IS_EVICTED,
 };
+enum {
+  CLIENT_DEFERRED_STATES = STATE(CLIENT_DEFERS) | STATE(CLIENT_RETRIES) | STATE(CLIENT_AWAITS_RELAY),
+  CLIENT_REFUSED_STATES = STATE(CLIENT_IS_REFUSED) | STATE(CLIENT_SKIPS_BODY),
+};
+
+/* A client's connection slot (connection_slots.c). slots_move() has the allowed transitions. */
+enum slot_state {
+  SLOT_NONE,     /* it is a follower, which needs none, or is being closed */
+  SLOT_GUEST,    /* it has none yet */
+  SLOT_RESERVED, /* it is one of the RESERVED_GUESTS_MAX */
+  SLOT_TAKEN,
+  SLOT_STATES_N,
+};
+
+/* The first request of a client decides whether the first response says that requests may be pipelined. */
+enum pipeline_offer { OFFER_UNDECIDED, OFFER_OWED, OFFER_SETTLED };
 
 /* A token has a queue for the slots of each enum job_kind, and these for memory. */
 enum {
@@ -126,28 +155,29 @@ struct account {
 /* A connection of a client, or of a follower that passes writes on. */
 struct client {
   struct node_stream *stream;
-  struct http_parser *parser;   /* owned; NULL, as is `request`: an answer that follows changes is the last */
-  enum http_waiting waiting;    /* what the deadline is for */
-  bool request_began;           /* since the deadline was set */
+  enum client_state state;
+  enum slot_state slot;
+  enum pipeline_offer offer;
+  bool last_request;          /* nothing behind it is read */
+  bool ended;                 /* the other side sends no more */
+  struct http_parser *parser; /* owned; NULL, as is `request`: an answer that follows changes is the last */
+  enum http_waiting waiting;  /* what the deadline is for */
+  bool request_began;         /* since the deadline was set */
+
   struct http_request *request; /* owned; its texts stay with the parser until that goes on */
-  bool deferred;       /* `request` waits: for the answers before it, for another turn, or for a leader */
-  bool has_request;    /* `request` is still there after it was begun */
-  bool taken_back;     /* `request` was refused once, and is tried again */
-  uint64_t came_ms;    /* when `request` came; 0: it does not wait for a leader */
-  uint64_t read_us;    /* the same, more exactly */
-  bool was_leaderless; /* `request` has waited for a leader */
-  bool is_proven;      /* `request` was begun before, and its client has proved that it knows the secret */
+  uint64_t came_ms;             /* when `request` came; 0: it does not wait for a leader */
+  uint64_t read_us;             /* the same, more exactly */
+  bool is_checked;              /* api_request_head() has seen `request` */
+  bool owes_continue;           /* the client waits for 100 Continue */
+  bool taken_back;              /* `request` was refused once, and is tried again */
+  bool was_leaderless;          /* `request` has waited for a leader */
+  bool is_proven; /* `request` was begun before, and its client has proved that it knows the secret */
   struct list_link leaderless; /* in clients->leaderless, while `request` waits for a leader */
   uint64_t give_up_ms;         /* until when it does */
-  bool needs_relay;            /* it waits for a connection of its own to the leader */
   enum rank rank;              /* of the request that was begun last, or waits to be */
   struct list_link put_off;    /* in clients->put_off[rank] or clients->upgraded */
-  bool has_decided_offer;      /* its first request has arrived */
-  bool owes_pipeline_offer;    /* the next response says that requests may be pipelined */
-  bool last_request;           /* nothing behind it is read */
-  bool ended;                  /* the other side sends no more */
-  bool upgraded;               /* it is a replication stream from here on */
-  struct list calls;           /* of struct call */
+
+  struct list calls; /* of struct call */
   size_t calls_n;
   size_t jobs_n;              /* calls that a later write could overtake */
   bool has_held_jobs;         /* independent jobs wait for memory */
@@ -163,13 +193,6 @@ struct client {
   struct list_link of_source; /* in unauthenticated->clients */
   bool has_token;             /* it has shown a good one */
   bool is_follower;           /* it passes writes on, needs no slot, and stays while this node leads */
-  bool is_guest;              /* it has no slot yet */
-  bool is_reserved;           /* it is one of the RESERVED_GUESTS_MAX */
-  bool has_left;              /* it has no slot any more, and is being closed */
-
-  enum body_state body;
-  bool is_checked;    /* api_request_head() has seen `request` */
-  bool owes_continue; /* the client waits for 100 Continue */
 
   struct account *account;       /* a reference; NULL: it was evicted */
   struct list_link of_account;   /* in account->clients */
@@ -230,15 +253,14 @@ struct connections {
   bool abandoning; /* during connections_abandon(): no request waits */
 
   /* Connections and their slots. The lists are of struct client, linked by `idle`. */
-  size_t left_n, guests_n; /* of numbers.connections, those without a slot */
-  size_t reserved_n;       /* of the guests */
-  struct list idle;        /* answered, and waiting for nothing but a next request */
-  struct list silent;      /* have sent nothing yet */
-  struct list slow;        /* a part of their next request is here */
-  struct list guests;      /* have no slot, and their first request is not here yet */
-  struct list newcomers;   /* came in this turn: their sockets were not read yet */
-  uint64_t lacked_slot_ms; /* when there last was no slot for a newcomer; 0: never */
-  uint64_t refused_ms;     /* when the log last said that there are too many; 0: never */
+  size_t slots_n[SLOT_STATES_N]; /* the clients in each state; those with SLOT_NONE are not counted */
+  struct list idle;              /* answered, and waiting for nothing but a next request */
+  struct list silent;            /* have sent nothing yet */
+  struct list slow;              /* a part of their next request is here */
+  struct list guests;            /* have no slot, and their first request is not here yet */
+  struct list newcomers;         /* came in this turn: their sockets were not read yet */
+  uint64_t lacked_slot_ms;       /* when there last was no slot for a newcomer; 0: never */
+  uint64_t refused_ms;           /* when the log last said that there are too many; 0: never */
   struct source sources[SOURCES_MAX];
   size_t sources_n;
   uint64_t turned_away_ms;      /* until then some address has had too many requests refused */
@@ -300,6 +322,15 @@ static inline struct client *client_of(const struct node_stream *stream) {
   return stream->owner;
 }
 
+static inline bool client_is_in(const struct client *client, unsigned states) {
+  return (STATE(client->state) & states) != 0;
+}
+
+/* The client's next request is here, and has no call yet. */
+static inline bool client_is_deferred(const struct client *client) {
+  return client_is_in(client, CLIENT_DEFERRED_STATES);
+}
+
 /* The call that is answered next; NULL: there is none. */
 static inline struct call *client_first_call(const struct client *client) {
   struct list_link *first = list_first(&client->calls);
@@ -340,6 +371,9 @@ static inline void unlink_if_linked(struct list_link *link) {
 }
 
 /* connections.c */
+void client_move(struct client *, enum client_state);
+/* The texts of client->request, which has been begun or refused, are about to be released. */
+void client_forget_request(struct client *);
 /* Does all that the connection can do now: after an answer, or when output has left. */
 void client_continue(struct connections *, struct client *);
 /* Counts the call in client->jobs_n if a later write could overtake it, so that such writes wait. */
@@ -350,10 +384,10 @@ void client_answered(struct connections *, struct client *, bool idle);
 uint64_t client_deadline_ms(const struct connections *, enum http_waiting);
 
 /* Checks the rights of client->request, a whole one or the head of one, and moves the client to the account
- * of its token. False: the request is refused and answered, or (BODY_ASKS) the leader is asked. `closes`: a
+ * of its token. False: the request is refused and answered, or the leader is asked. `closes`: a
  * refusal ends the connection. */
 bool client_check_head(struct connections *, struct client *, bool lacks_body, bool closes);
-/* The leader's answer to BODY_ASKS is in the call. */
+/* The call has the leader's answer about the rights. */
 void client_head_answered(struct connections *, struct call *);
 /* Returns true if the client has a write under way that may take effect even if it is ended now. */
 bool client_has_write_in_doubt(struct client *);
@@ -408,6 +442,8 @@ size_t admission_largest_job_bytes(const struct connections *);
 /* Connections may take so much more memory. Idle ones are closed if there are too many for that. */
 void slots_limit_memory(struct connections *, uint64_t bytes);
 bool slots_are_free(const struct connections *);
+size_t slots_count_guests(const struct connections *);
+void slots_move(struct connections *, struct client *, enum slot_state);
 /* The client has a slot from now on, and the time that any client has. */
 void slots_take(struct connections *, struct client *);
 /* Closes a client that waits for nothing. Its slot is free at once. */
@@ -416,15 +452,16 @@ void slots_leave(struct connections *, struct client *);
 void slots_cut_off(struct connections *, struct client *);
 /* The client's request is here. False: there is no slot for it, and the client is closed. */
 bool slots_admit(struct connections *, struct client *);
-/* Counts the client among the guests no more, if it is one. */
-void slots_end_guest(struct connections *, struct client *);
 /* Gives slots to the newcomers of this turn, and closes idle clients for that. */
 void connection_slots_end_turn(struct connections *);
 /* The client waits for nothing but a next request, or the rest of it, and may make room for others. */
 void slots_rest(struct connections *, struct client *);
+static inline bool is_guest(const struct client *client) {
+  return client->slot == SLOT_GUEST || client->slot == SLOT_RESERVED;
+}
 /* The client is a guest whose first request is not here yet. */
 static inline bool is_waiting_guest(const struct client *client) {
-  return client->is_guest && list_is_linked(&client->idle);
+  return is_guest(client) && list_is_linked(&client->idle);
 }
 
 /* unauthenticated.c */

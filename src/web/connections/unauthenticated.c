@@ -78,7 +78,7 @@ struct client *unauthenticated_find(struct connections *c) {
     next = list_next(&most->clients, at);
     if (stream->closing)
       unauthenticated_remove(client);
-    else if (!client->is_guest && !(reads && is_busy) && c->outbox->now_ms - since_ms >= ASKS_AGAIN_MS)
+    else if (!is_guest(client) && !(reads && is_busy) && c->outbox->now_ms - since_ms >= ASKS_AGAIN_MS)
       return client;
   }
   return NULL;
@@ -105,7 +105,11 @@ bool unauthenticated_are_turned_away(struct connections *c, const struct client 
 }
 
 void unauthenticated_note(struct connections *c, struct client *client, const struct call *call) {
-  enum { EACH_MS = REFUSED_SPAN_MS / REFUSED_MAX };
+  enum {
+    EACH_MS = REFUSED_SPAN_MS / REFUSED_MAX,
+    HOLDS_REQUEST = STATE(CLIENT_IS_REFUSED) | STATE(CLIENT_HAS_BEGUN) | STATE(CLIENT_RETRIES) |
+                    STATE(CLIENT_AWAITS_RELAY),
+  };
   const uint64_t now_ms = c->outbox->now_ms;
   if (client->is_follower) return;
   if (api_call_has_token(&call->api)) {
@@ -114,7 +118,7 @@ void unauthenticated_note(struct connections *c, struct client *client, const st
   }
   /* Many more may follow, so the connection does not wait for the client to close it. */
   if (call->status == 429) client->stream->ends_at_once = !call->body_streams;
-  if (call->status != 401 || (client->has_request && is_command(client))) return;
+  if (call->status != 401 || (client_is_in(client, HOLDS_REQUEST) && is_command(client))) return;
   struct source *s = find_or_make(c, &client->stream->client);
   if (s == NULL) return;
   if (s->forgotten_ms < now_ms) s->forgotten_ms = now_ms;
