@@ -309,7 +309,7 @@ bool accounts_evict_stalled(struct connections *c, struct client *client) {
   const bool sends_slowly = is_sending && !stream->paused && now_ms - client->progress_ms >= GUEST_MS;
   /* Reads may wait a minute for a revision that never comes. */
   const struct call *first = client_first_call(client);
-  const bool reads_ahead = first != NULL && !first->is_write && first->state == CALL_WAITS &&
+  const bool reads_ahead = first != NULL && !first->is_write && call_is_in(first, CALL_WAITING_STATES) &&
                            timing_now_us(c) - first->begun_us >= (uint64_t)GUEST_MS * 1000;
   if (!has_given_up && !(is_in_the_way && (reads_slowly || sends_slowly || reads_ahead))) return false;
   evict(c, client);

@@ -90,7 +90,7 @@ static bool is_under_way(const struct connections *c, const struct call *call, c
   if (call_is_queued(call)) return waits_for_snapshot(c, call);
   if (call->state == CALL_STARVES && waiter->body_streams) return true;
   if (call->state == CALL_WORKS && client_first_call(call->client) == call) return true; /* when it is read */
-  return list_is_linked(&call->runnable) || call->state == CALL_WAITS || call->api.blocks_others;
+  return list_is_linked(&call->runnable) || call_is_in(call, CALL_WAITING_STATES) || call->api.blocks_others;
 }
 
 /* Returns true if jobs under way and unread responses of the call's token hold much memory. Above the bound,
@@ -165,7 +165,7 @@ static void end_wait(const struct connections *c, struct call *call) {
 }
 
 static bool can_be_shed(const struct call *call) {
-  return !call->begun && api_job_has_no_effect(&call->api);
+  return !call_has_begun(call) && api_job_has_no_effect(&call->api);
 }
 
 /* Answers with 503. This may free the call, and others of its connection. */
@@ -195,7 +195,7 @@ bool admission_overtakes(const struct connections *c, const struct call *call) {
 
 static void wait_for_slot(struct connections *c, struct call *call) {
   struct list *queue = &call->account->queues[call->api.job_kind];
-  assert(!call->api.blocks_others && !call->begun);
+  assert(!call->api.blocks_others && !call_has_begun(call));
   if (call->has_scanned) call->account->wasted_units += SLICE_UNITS;
   if (queue_is_too_long(c, call) && can_be_shed(call)) {
     shed(c, call);

@@ -58,8 +58,8 @@ static void log_slow_rest(struct connections *c) {
  * read ends with its result: afterwards it may wait until its client has taken the answers before. A slow
  * request is named in the log, with where its time went. */
 static void timing_end(struct connections *c, struct call *call) {
-  if (call->is_counted) return;
-  call->is_counted = true;
+  if (call->answer_state == ANSWER_COUNTED) return;
+  call->answer_state = ANSWER_COUNTED;
   if (!call->was_long && call->status != 503) c->yielding_units = YIELDING_UNITS;
   const struct slice cost = api_call_explain_cost(&call->api);
   const bool has_scanned = cost.n > 0; /* a long list does its work after the read's result */
@@ -191,6 +191,28 @@ struct call *call_new(struct client *client) {
   return call;
 }
 
+void call_move(struct call *call, enum call_state to) {
+  enum {
+    SERVED = CALL_JOB_STATES | STATE(CALL_WAITS) | STATE(CALL_IS_DONE), /* as the endpoint says */
+    HAS_RESULT = STATE(CALL_IS_DUE) | STATE(CALL_IS_UNSENT), /* a job may go on while a result is to come */
+  };
+  static const unsigned allowed[] = {
+      [CALL_IS_NEW] = SERVED | CALL_WAITING_STATES,
+      [CALL_AWAITS_RIGHTS] = STATE(CALL_IS_DONE),
+      [CALL_IS_FORWARDED] = STATE(CALL_IS_UNSENT) | STATE(CALL_IS_DONE),
+      [CALL_IS_RELAYED] = STATE(CALL_IS_DONE),
+      [CALL_IS_UNSENT] = STATE(CALL_IS_NEW),
+      [CALL_WAITS] = SERVED | HAS_RESULT,
+      [CALL_IS_DUE] = SERVED,
+      [CALL_WORKS] = SERVED | HAS_RESULT,
+      [CALL_STARVES] = SERVED | HAS_RESULT,
+      [CALL_SLEEPS] = SERVED | HAS_RESULT,
+      [CALL_IS_DONE] = 0,
+  };
+  assert(to == call->state || (allowed[call->state] & STATE(to)) != 0);
+  call->state = to;
+}
+
 /* Takes the call off its connection. */
 static void detach(struct connections *c, struct call *call) {
   struct client *client = call->client;
@@ -206,6 +228,7 @@ static void detach(struct connections *c, struct call *call) {
 }
 
 void call_free(struct connections *c, struct call *call) {
+  assert(call->state != CALL_IS_FORWARDED); /* the connection to the leader still points to it */
   resend_forget(c, call);
   relay_end(c, call);
   detach(c, call);
@@ -257,7 +280,7 @@ void call_wake(struct connections *c, struct call *call) {
 
 void call_done(struct call *call) {
   struct client *client = call->client;
-  call->state = CALL_IS_DONE;
+  call_move(call, CALL_IS_DONE);
   if (client == NULL) return;
   if (client_first_call(client) != call) client->has_early_answers = true;
   if (!call->api.keep_alive || client->receiving == call) client->last_request = true;
@@ -270,18 +293,18 @@ void call_went_on(struct call *call, enum api_action action) {
     call_done(call);
     return;
   case API_WAITING:
-    call->state = CALL_WAITS;
+    call_move(call, CALL_WAITS);
     return;
   case API_WORKING:
-    call->state = CALL_WORKS;
+    call_move(call, CALL_WORKS);
     return;
   case API_NEEDS_BODY: /* there has to be more to come, and room for it */
     assert(!call->api.body_ended && call->api.body.n < call->api.body_bytes_max);
-    call->state = CALL_STARVES;
+    call_move(call, CALL_STARVES);
     call->starved_bytes = call->api.body.n;
     return;
   case API_SLEEPING:
-    call->state = CALL_SLEEPS;
+    call_move(call, CALL_SLEEPS);
     return;
   case API_FORWARD:
   case API_UPGRADE:
@@ -296,23 +319,23 @@ void call_hurry(struct connections *c, struct client *client) {
   if (call->api.must_finish) return; /* if it sleeps all the same, it waits for the disk */
   call->api.must_finish = true;
   if (call->state != CALL_SLEEPS) return;
-  call->state = CALL_WORKS;
+  call_move(call, CALL_WORKS);
   call_wake(c, call);
 }
 
 bool call_stop(struct connections *c, struct call *call) {
   struct client *client = call->client;
   admission_release(c, call);
-  if (call->relay != NULL) {
+  if (call->state == CALL_IS_RELAYED) {
     relay_end(c, call);
   } else if (!api_cancel(c->replica, &call->api)) { /* its result is still to come */
-    call->state = CALL_WAITS;
+    call_move(call, CALL_WAITS);
     outbox_stream_close_after_flush(c->outbox, client->stream);
     return false;
   }
   call_done(call);
   client->last_request = true;
-  if (call->begun || (call->waits_for_body && call->answer.n > 0)) return false;
+  if (call_has_begun(call) || (call->answer_state == ANSWER_HELD && call->answer.n > 0)) return false;
   call->answer.n = 0;
   return true;
 }
@@ -320,8 +343,9 @@ bool call_stop(struct connections *c, struct call *call) {
 void calls_close(struct connections *c, struct client *client) {
   for (struct call *call; (call = client_first_call(client)) != NULL;) {
     if (activity_end(c->api, &call->api, 0, call->read_us, c->outbox->now_ms * 1000)) call_tell(c, call);
-    if (call->state == CALL_IS_DONE || call->state == CALL_IS_DUE || list_is_linked(&call->unsent) ||
-        call->relay != NULL || api_cancel(c->replica, &call->api)) {
+    if (call_is_in(call, STATE(CALL_IS_DONE) | STATE(CALL_IS_DUE) | STATE(CALL_IS_UNSENT) |
+                             STATE(CALL_IS_RELAYED)) ||
+        api_cancel(c->replica, &call->api)) {
       call_free(c, call);
     } else {
       detach(c, call); /* its result is still to come, and releases it */
@@ -361,7 +385,8 @@ static bool take_back(struct connections *c, struct call *call, const struct rep
   struct client *client = call->client;
   const bool is_refused =
       result->verdict == REPLICA_NOT_LEADER || (result->verdict == REPLICA_BUSY && c->view->is_transferring);
-  if (client == NULL || !call->is_write || !is_refused || call->body_streams || call->begun) return false;
+  if (client == NULL || !call->is_write || !is_refused || call->body_streams || call_has_begun(call))
+    return false;
   if (api_call_is_partly_done(&call->api)) return false;
   if (call->request != NULL) return resend_later(c, call);
   /* The parser must still hold this very request, and not a later one. */
@@ -384,11 +409,12 @@ void connections_result(struct connections *c, const struct api_view *view, stru
   const struct store_record *record = result->verdict == REPLICA_APPLIED ? result->store.record : NULL;
   const bool is_large = record != NULL && call->api.job == NULL &&
                         store_record_body(record).n > call->request_bytes + HTTP_SMALL_BODY_BYTES;
-  if (client == NULL || call->is_head || (call->is_write && !is_large)) {
+  const bool checks_head = call->state == CALL_AWAITS_RIGHTS;
+  if (client == NULL || checks_head || (call->is_write && !is_large)) {
     complete(c, call, result);
-    if (client != NULL && call->is_head) client_head_answered(c, call);
+    if (client != NULL && checks_head) client_head_answered(c, call);
   } else { /* calls_release() makes the answer */
-    call->state = CALL_IS_DUE;
+    call_move(call, CALL_IS_DUE);
     client->has_early_answers = true;
     if (!call->is_write) call->due_us = timing_now_us(c);
     call->api.result = *result;
@@ -445,7 +471,7 @@ void client_probe(struct connections *c, struct client *client) {
   static const char start[] = "HTTP/1.1 ";
   const struct call *call = client_first_call(client);
   if (!client->ended || client->stream->closing || client->probed_bytes == strlen(start)) return;
-  if (call == NULL || call->is_write || call->begun || call->api.job_kind == JOB_UNLIMITED) return;
+  if (call == NULL || call->is_write || call_has_begun(call) || call->api.job_kind == JOB_UNLIMITED) return;
   bytes_append(&client->stream->out, &start[client->probed_bytes++], 1);
   outbox_stream_touch(c->outbox, client->stream);
 }
@@ -466,9 +492,9 @@ static void postpone_close(struct bytes *answer) {
 static void put_out(struct connections *c, struct call *call) {
   struct bytes *out = &call->client->stream->out;
   if (call->answer.n == 0) return;
-  if (!call->begun) {
+  if (!call_has_begun(call)) {
     call->status = call_status(call);
-    call->begun = true;
+    call->answer_state = ANSWER_BEGUN;
     unauthenticated_note(c, call->client, call);
     if (call->client->offer == OFFER_OWED) offer_pipeline(call);
     const bool has_successor = call->client->calls_n > 1 || client_is_deferred(call->client);
@@ -494,7 +520,7 @@ static void release_early_answers(struct connections *c, struct client *client) 
   for (struct list_link *at = list_first(&client->calls), *next; at != NULL; at = next) {
     struct call *call = CONTAINER_OF(at, struct call, link);
     next = list_next(&client->calls, at);
-    if (call->begun || client->last_request) return;
+    if (call_has_begun(call) || client->last_request) return;
     if (call->state == CALL_IS_DUE) {
       if (overtaken_n == 0 || !has_room(call) || turn_is_spent(c, client)) return;
       complete_due(c, call);
@@ -526,13 +552,13 @@ void calls_release(struct connections *c, struct client *client) {
       complete_due(c, call);
     const bool is_done = call->state == CALL_IS_DONE;
     /* The answer of a second leader need not hold for the first attempt. */
-    if (is_done && call->in_doubt && !call->begun && call->request != NULL && call->answer.n > 0 &&
+    if (is_done && call->in_doubt && !call_has_begun(call) && call->request != NULL && call->answer.n > 0 &&
         !api_forward_outcome_is_known(&call->api, slice_of_bytes(&call->answer))) {
       call->answer.n = 0;
       forward_fail(c, call);
     }
     if (is_done || (call->api.streams && !call_is_held(call) && !call_lacks_slot(call))) put_out(c, call);
-    if (is_done || (call->api.is_watching && call->begun)) timing_end(c, call);
+    if (is_done || (call->api.is_watching && call_has_begun(call))) timing_end(c, call);
     if (!is_done) {
       accounts_count_call(c, call);
       call_wake(c, call);
@@ -628,7 +654,7 @@ static void count_slice(struct connections *c, struct call *call, size_t units) 
 
 static void wake_sleepers(struct connections *c) {
   for (struct call *call; (call = api_next_woken_job(c->api)) != NULL;) {
-    call->state = CALL_WORKS;
+    call_move(call, CALL_WORKS);
     call_wake(c, call);
   }
 }
@@ -693,8 +719,7 @@ static void abandon(struct connections *c, struct client *client) {
       call_went_on(call, api_step_job(c->api, c->view, c->replica, &call->api, call, &left, &call->answer));
     }
     /* An answer of which some has left can only be cut off, which its client sees. */
-    if ((call->state == CALL_WORKS || call->state == CALL_STARVES || call->state == CALL_SLEEPS) &&
-        call_stop(c, call))
+    if (call_is_in(call, CALL_JOB_STATES) && call_stop(c, call))
       api_abandoned(c->api, c->view, &call->api, &call->answer);
   }
   calls_release(c, client);

@@ -198,7 +198,7 @@ bool client_check_head(struct connections *c, struct client *client, bool lacks_
   const struct api_arrival arrival = arrival_of(c, client);
   const bool keep_alive = request->keep_alive;
   struct call *call = call_new(client);
-  call->is_head = client->is_checked = true;
+  client->is_checked = true;
   decide_pipeline_offer(client);
   call->begun_us = timing_now_us(c);
   request->keep_alive = keep_alive && !closes && !c->draining;
@@ -207,8 +207,13 @@ bool client_check_head(struct connections *c, struct client *client, bool lacks_
   request->keep_alive = keep_alive;
   call_tell(c, call);
   turn_spend(c, call, CALL_UNITS, call->answer.n);
-  if (lacks_body) client_move(client, action == API_WAITING ? CLIENT_AWAITS_RIGHTS : CLIENT_READS_SMALL_BODY);
-  return action != API_WAITING && end_head_check(c, call);
+  if (action == API_WAITING) {
+    call_move(call, CALL_AWAITS_RIGHTS);
+    client_move(client, CLIENT_AWAITS_RIGHTS);
+    return false;
+  }
+  if (lacks_body) client_move(client, CLIENT_READS_SMALL_BODY);
+  return end_head_check(c, call);
 }
 
 void client_head_answered(struct connections *c, struct call *call) {
@@ -239,10 +244,6 @@ static bool may_write(const struct http_request *request) {
   return request->method == HTTP_PUT_ || request->method == HTTP_PATCH_ || request->method == HTTP_DELETE_;
 }
 
-static void defer(struct client *client) {
-  if (!client_is_deferred(client)) client_move(client, CLIENT_DEFERS);
-}
-
 /* Begins client->request, or defers it. The parser rests while a request is deferred, and keeps its texts. */
 static void take_request(struct connections *c, struct client *client) {
   struct http_request *request = client->request;
@@ -252,24 +253,20 @@ static void take_request(struct connections *c, struct client *client) {
       is_write && !request->streams && !client->is_follower && prefers_any_order(request);
   const bool is_unmarked =
       marks_pipelined_requests(client) && http_request_header(request, HTTP_CORACLE_PIPELINED).at == NULL;
-  const bool is_in_order = allows_any_order ? first == NULL || client_last_call(client)->allows_any_order
+  const bool is_in_order = allows_any_order ? first == NULL || client_last_call(client)->is_independent
                                             : is_unmarked || client->jobs_n == 0;
   /* All unanswered requests are of one kind, and an upgrade begins when there are none. */
   const bool may_begin =
       first == NULL || (client->unsent_n == 0 && !request->upgrade && first->is_write == is_write &&
                         is_in_order && accounts_may_pipeline(c, client));
   if (!list_is_linked(&client->put_off)) client->rank = rank_of(c, client);
-  if (!may_begin || turn_is_spent(c, client)) {
-    defer(client);
-    return;
-  }
-  if (accounts_are_tight(c) && client->rank != RANK_FIRST && !client->is_shared) {
+  bool waits = !may_begin || turn_is_spent(c, client);
+  if (!waits && accounts_are_tight(c) && client->rank != RANK_FIRST && !client->is_shared) {
     if (!client->is_checked && !client_check_head(c, client, false, false)) return;
-    if (accounts_must_wait(c, client, false)) {
-      defer(client);
-      return;
-    }
+    waits = accounts_must_wait(c, client, false);
   }
+  if (waits && !client_is_deferred(client)) client_move(client, CLIENT_DEFERS);
+  if (waits) return;
 
   assert(client->receiving == NULL); /* a streamed body is read before the next request */
   client_move(client, CLIENT_HAS_BEGUN);
@@ -281,8 +278,9 @@ static void take_request(struct connections *c, struct client *client) {
   call->was_leaderless = client->was_leaderless;
   call->is_write = is_write;
   call->body_streams = request->streams;
-  call->waits_for_body = request->streams && http_request_header(request, HTTP_CONTENT_LENGTH).n > 0 &&
-                         http_request_is_of_proxy(request);
+  if (request->streams && http_request_header(request, HTTP_CONTENT_LENGTH).n > 0 &&
+      http_request_is_of_proxy(request))
+    call->answer_state = ANSWER_HELD;
   decide_pipeline_offer(client);
   unlink_if_linked(&client->leaderless);
   if (c->draining) request->keep_alive = false;
@@ -295,8 +293,7 @@ static void take_request(struct connections *c, struct client *client) {
       api_request(c->api, c->view, c->replica, request, &arrival, &call->api, call, &call->answer);
   client->is_proven = false;
   /* Long writes take turns whatever the client prefers: a node runs only a few of them at a time. */
-  call->allows_any_order = allows_any_order && !call->api.forwards_alone;
-  call->is_independent = call->allows_any_order || is_unmarked;
+  call->is_independent = (allows_any_order && !call->api.forwards_alone) || is_unmarked;
   accounts_begin_call(c, call);
   if (call->api.is_shared) share(client);
   if (call->body_streams || call->api.forwards_alone) client->is_shared = false;
@@ -343,6 +340,7 @@ static void take_request(struct connections *c, struct client *client) {
     }
     call_count_job(call);
   } else if (action == API_UPGRADE) {
+    assert(first == NULL);
     call_done(call);
     client->last_request = false;
     calls_release(c, client);
@@ -378,7 +376,7 @@ static void answer_malformed(struct connections *c, struct client *client, const
 
 bool client_has_write_in_doubt(struct client *client) {
   const struct call *first = client_first_call(client);
-  if (first == NULL || !first->is_write || first->is_head) return false;
+  if (first == NULL || !first->is_write) return false;
   return first->in_doubt || !api_job_has_no_effect(&first->api) || client->calls_n > 1;
 }
 
@@ -386,13 +384,13 @@ void client_evict(struct connections *c, struct client *client, const char *deta
   struct node_stream *stream = client->stream;
   const struct call *first = client_first_call(client);
   const bool has_asked = first != NULL || client_is_deferred(client) || client->waiting != HTTP_WAITING_IDLE;
-  const bool awaits_answer =
-      first != NULL ? client->calls_n == 1 && !first->begun && client->parser != NULL : !client->last_request;
+  const bool awaits_answer = first != NULL
+                                 ? client->calls_n == 1 && !call_has_begun(first) && client->parser != NULL
+                                 : !client->last_request;
   const bool is_told = has_asked && awaits_answer && !client_is_in(client, CLIENT_REFUSED_STATES) &&
                        !client_has_output(client);
   const bool is_in_doubt = client_has_write_in_doubt(client);
-  assert(!client->is_shared &&
-         client->state != CLIENT_IS_UPGRADED); /* other clients, or the cluster, depend on these */
+  assert(!client->is_shared && client->state != CLIENT_IS_UPGRADED); /* other nodes depend on these */
   if (is_told && is_in_doubt) api_respond_evicted_write(c->api, c->view, &first->api, &stream->out);
   calls_close(c, client);
   client_move(client, CLIENT_IS_EVICTED);
@@ -419,10 +417,6 @@ static void send_continue(struct connections *c, struct client *client) {
   outbox_stream_touch(c->outbox, client->stream);
 }
 
-static bool may_admit_body(const struct client *client) {
-  return client->state == CLIENT_READS_SMALL_BODY || client->state == CLIENT_AWAITS_MEMORY;
-}
-
 /* The parser waits for a body that it keeps. Before more of it is read, the request's rights are checked, and
  * a large body gets its memory. */
 static void admit_body(struct connections *c, struct client *client) {
@@ -434,7 +428,7 @@ static void admit_body(struct connections *c, struct client *client) {
     const bool closes = is_large || is_chunked || client->owes_continue || is_guest(client);
     if (!client_check_head(c, client, true, closes)) return;
   }
-  if (!may_admit_body(client)) return;
+  if (!client_is_in(client, CLIENT_UNADMITTED_STATES)) return;
   if (is_large) {
     const bool has_waited = client->state == CLIENT_AWAITS_MEMORY;
     client_move(client, accounts_must_wait(c, client, true) ? CLIENT_AWAITS_MEMORY : CLIENT_READS_LARGE_BODY);
@@ -463,7 +457,7 @@ static bool may_take_more(const struct connections *c, const struct client *clie
   if (client->calls_n > 0) {
     /* Nothing is read behind a long request: the next may have a large body too, and one is enough. */
     const struct call *last = client_last_call(client);
-    if (last->api.job != NULL && !last->allows_any_order && !marks_pipelined_requests(client)) return false;
+    if (last->api.job != NULL && !last->is_independent && !marks_pipelined_requests(client)) return false;
     if (last->relay != NULL || client->calls_n >= PIPELINE_MAX) return false;
     if (client->calls_bytes >= PIPELINE_BYTES_MAX) return false;
   }
@@ -493,7 +487,8 @@ static size_t parse(struct connections *c, struct client *client, const uint8_t 
       client->owes_continue = receiving == NULL;
       if (receiving == NULL)
         admit_body(c, client);
-      else if (client->calls_n == 1 && !receiving->begun) /* else it would be read as another answer */
+      else if (client->calls_n == 1 &&
+               !call_has_begun(receiving)) /* else it would be read as another answer */
         send_continue(c, client);
       break;
     case HTTP_REQUEST_READY:
@@ -610,7 +605,7 @@ void client_continue(struct connections *c, struct client *client) {
   if (client->stream->closing || client->state == CLIENT_IS_UPGRADED) return;
   calls_release(c, client);
   if (client_is_deferred(client)) take_request(c, client);
-  if (!client->last_request && may_admit_body(client)) admit_body(c, client);
+  if (!client->last_request && client_is_in(client, CLIENT_UNADMITTED_STATES)) admit_body(c, client);
   if (may_take_more(c, client))
     take_kept_input(c, client);
   else

@@ -176,6 +176,7 @@ bool forward_submit(struct connections *c, struct call *call, const struct http_
   }
   if (f->connected && f->calls.n == 0) f->stream->deadline_ms = c->outbox->now_ms + BODY_DEADLINE_MS;
   *(struct call **)queue_push(&f->calls) = call;
+  call_move(call, CALL_IS_FORWARDED);
   call->is_forwarded = true;
   /* A copy is kept, to send the request again, if it may wait and there is room. */
   if (call->request == NULL && call->give_up_ms > c->outbox->now_ms &&
@@ -260,7 +261,7 @@ static void fail_all(struct connections *c, struct forward *f) {
     f->import = NULL;
     import->in_doubt = f->connected;
     import->api.keep_alive = false;
-    if (!import->begun && import->answer.n == 0) forward_fail(c, import);
+    if (!call_has_begun(import) && import->answer.n == 0) forward_fail(c, import);
     call_complete(c, import);
   }
   struct forward **place = find_shared(c, f);
@@ -327,7 +328,7 @@ bool relay_begin(struct connections *c, struct call *call, const struct http_req
   f->import = call;
   api_write_forwarded_request(c->api, c->view, &call->api, head, &f->stream->out);
   call->relay = f;
-  call->state = CALL_WAITS;
+  call_move(call, CALL_IS_RELAYED);
   call->api.streams = true;
   call->api.body_bytes_max = RELAYED_BYTES_MAX;
   call->api.keep_alive = head->keep_alive; /* its body is read to its end */
@@ -438,12 +439,15 @@ void relay_end(struct connections *c, struct call *call) {
 /* ---- Requests that are sent again ---- */
 
 static void unlink_unsent(struct call *call) {
-  if (!list_is_linked(&call->unsent)) return;
+  if (call->state != CALL_IS_UNSENT) return;
+  call_move(call, CALL_IS_NEW);
   list_remove(&call->unsent);
   call->client->unsent_n--;
 }
 
 static void link_unsent(struct connections *c, struct call *call, uint64_t again_ms) {
+  assert(call->request != NULL);
+  call_move(call, CALL_IS_UNSENT);
   list_append(&c->unsent, &call->unsent);
   call->client->unsent_n++;
   call->again_ms = again_ms < call->give_up_ms ? again_ms : call->give_up_ms;

@@ -18,13 +18,32 @@
 /* A set of states is a bit mask. */
 #define STATE(state) (1U << (state))
 
+/* What a call waits for. call_move() has the allowed transitions. */
 enum call_state {
-  CALL_WAITS,   /* for a result of the replica, or the leader's answer */
-  CALL_IS_DUE,  /* has api.result; its answer, which may be large, is made when it is first and fits */
-  CALL_WORKS,   /* can go on in slices */
-  CALL_STARVES, /* goes on when more of its body is here */
-  CALL_SLEEPS,  /* goes on when something that it follows has changed, or another job wakes it */
-  CALL_IS_DONE, /* the rest of its answer is in `answer` */
+  CALL_IS_NEW,        /* it is being given to api/ */
+  CALL_AWAITS_RIGHTS, /* it only checks the head of a request, and waits for the leader's tokens */
+  CALL_IS_FORWARDED,  /* in forward->calls, until the leader answers */
+  CALL_IS_RELAYED,    /* has a connection of its own to the leader: `relay` */
+  CALL_IS_UNSENT,     /* in clients->unsent, until it is sent again */
+  CALL_WAITS,         /* for a result of the replica */
+  CALL_IS_DUE,        /* has api.result; its answer, which may be large, is made when it is first and fits */
+  CALL_WORKS,         /* can go on in slices */
+  CALL_STARVES,       /* goes on when more of its body is here */
+  CALL_SLEEPS,        /* goes on when something that it follows has changed, or another job wakes it */
+  CALL_IS_DONE,       /* the rest of its answer is in `answer` */
+};
+enum {
+  CALL_WAITING_STATES = STATE(CALL_AWAITS_RIGHTS) | STATE(CALL_IS_FORWARDED) | STATE(CALL_IS_RELAYED) |
+                        STATE(CALL_IS_UNSENT) | STATE(CALL_WAITS), /* for the replica or the leader */
+  CALL_JOB_STATES = STATE(CALL_WORKS) | STATE(CALL_STARVES) | STATE(CALL_SLEEPS), /* between two steps */
+};
+
+/* How far a call's answer is. It only moves forward, and may begin long before the call is done. */
+enum answer_state {
+  ANSWER_PENDING,
+  ANSWER_HELD,    /* it is pending, and waits for the end of the body: call_is_held() */
+  ANSWER_BEGUN,   /* some of it is in stream->out, or has left */
+  ANSWER_COUNTED, /* in the numbers for GET /metrics */
 };
 
 /* A request that is being answered. */
@@ -33,6 +52,7 @@ struct call {
   struct client *client; /* NULL: it has gone, and the call is released when its result comes */
   struct api_call api;
   enum call_state state;
+  enum answer_state answer_state;
   struct list_link runnable; /* in clients->runnable, while it can be worked at */
   size_t worked_units; /* of api_step_job() since it last had to wait, up to SLICE_UNITS: then it is long */
   bool was_long;       /* at any time */
@@ -42,19 +62,14 @@ struct call {
   size_t request_bytes;    /* of the copies of its request: in a work, in the log, or at the leader */
   bool is_pipelined;       /* it began behind another one */
   bool is_job;             /* it is a job, or was forwarded apart, and counts in client->jobs_n */
-  bool allows_any_order;   /* the client sent Prefer: order=any with it, and with all calls before it */
   bool is_independent;     /* it need not wait for any earlier call of its connection */
-  bool is_head;            /* it only checks the rights of a request: api_request_head() */
   bool is_write;
   bool body_streams;          /* the request's body comes piece by piece */
-  bool waits_for_body;        /* the answer waits for the end of the body: call_is_held() */
-  bool begun;                 /* some of the answer is in stream->out, or has left */
   size_t starved_bytes;       /* CALL_STARVES: of api.body, when the request last ran out of input */
   struct bytes answer;        /* the part that is not in stream->out yet */
   int status;                 /* of the answer, once it has begun */
   uint64_t read_us, begun_us; /* when the request had come, and when it was begun */
   uint64_t due_us;            /* when a read got its result, or the request first slept; 0: neither */
-  bool is_counted;            /* in the numbers for GET /metrics */
   bool was_leaderless;        /* the request has waited for a leader */
   bool is_forwarded;          /* the request was sent to the leader */
   struct forward *relay;      /* passes the streamed body on to the leader; NULL: nothing does */
@@ -71,8 +86,8 @@ struct call {
   struct http_request *request; /* a copy, to send it again; owned; NULL: there is none */
   uint64_t came_ms, give_up_ms; /* when it came, and until when it may be sent again */
   bool in_doubt;                /* a leader may have acted on it, and was lost before it answered */
-  struct list_link unsent;      /* in clients->unsent, until it is sent again */
-  uint64_t again_ms;            /* the latest time for that */
+  struct list_link unsent;      /* in clients->unsent, while CALL_IS_UNSENT */
+  uint64_t again_ms;            /* the latest time to send it again */
 };
 
 /* The order in which requests get room in a turn, when there are more than fit. */
@@ -104,6 +119,7 @@ enum client_state {
 };
 enum {
   CLIENT_DEFERRED_STATES = STATE(CLIENT_DEFERS) | STATE(CLIENT_RETRIES) | STATE(CLIENT_AWAITS_RELAY),
+  CLIENT_UNADMITTED_STATES = STATE(CLIENT_READS_SMALL_BODY) | STATE(CLIENT_AWAITS_MEMORY), /* admit_body() */
   CLIENT_REFUSED_STATES = STATE(CLIENT_IS_REFUSED) | STATE(CLIENT_SKIPS_BODY),
 };
 
@@ -348,6 +364,14 @@ static inline bool client_has_output(const struct client *client) {
   return client->stream->out.n > 0 || client->stream->undrained_bytes > 0;
 }
 
+static inline bool call_is_in(const struct call *call, unsigned states) {
+  return (STATE(call->state) & states) != 0;
+}
+
+static inline bool call_has_begun(const struct call *call) {
+  return call->answer_state >= ANSWER_BEGUN;
+}
+
 static inline bool call_is_queued(const struct call *call) {
   return list_is_linked(&call->queued);
 }
@@ -479,6 +503,7 @@ void unauthenticated_note(struct connections *, struct client *, const struct ca
 
 /* calls.c */
 struct call *call_new(struct client *);
+void call_move(struct call *, enum call_state);
 void call_free(struct connections *, struct call *);
 /* Returns the status of the answer, with which call->answer begins. */
 int call_status(const struct call *);
@@ -491,8 +516,7 @@ void call_done(struct call *);
 /* Behind a proxy the answer to an import waits for the end of the body, if its length is known: nginx sends
  * no more of a body once its answer has begun. Where too much would wait, the answer begins before. */
 static inline bool call_is_held(const struct call *call) {
-  return call->waits_for_body && !call->begun && !call->api.body_ended &&
-         call->answer.n < HELD_ANSWER_BYTES_MAX;
+  return call->answer_state == ANSWER_HELD && !call->api.body_ended && call->answer.n < HELD_ANSWER_BYTES_MAX;
 }
 /* Ends the call where it stands, and with it the connection. True: nothing of its answer has left, so
  * call->answer, which is empty, may get another. */
