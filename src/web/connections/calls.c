@@ -444,26 +444,6 @@ int call_status(const struct call *call) {
   return (digits[0] - '0') * 100 + (digits[1] - '0') * 10 + (digits[2] - '0');
 }
 
-/* Inserts header lines behind the answer's status line. */
-static void insert_headers(struct bytes *answer, const char *lines) {
-  const size_t n = strlen(lines);
-  const uint8_t *end = bytes_reserve(answer, n);
-  uint8_t *headers = (uint8_t *)memchr(answer->data, '\n', answer->n) + 1;
-  memmove(headers + n, headers, (size_t)(end - headers));
-  memcpy(headers, lines, n);
-  answer->n += n;
-}
-
-/* Tells the client, in the first response of its connection, how many requests it may pipeline. Connection
- * names the header, so that it ends at the next hop (RFC 9110, 7.6.1). */
-static void offer_pipeline(struct call *call) {
-  call->client->offer = OFFER_SETTLED;
-  if (!call->api.keep_alive || call->client->last_request || call->status < 200) return;
-  char lines[64];
-  snprintf(lines, sizeof lines, "Connection: keep-alive\r\nKeep-Alive: pipeline=%d\r\n", PIPELINE_MAX);
-  insert_headers(&call->answer, lines);
-}
-
 /* A client that has gone looks like one that has only closed its sending side, until something is written to
  * it: then the next write fails. Every answer starts with the same bytes, so these are sent ahead, one each
  * time. */
@@ -476,40 +456,56 @@ void client_probe(struct connections *c, struct client *client) {
   outbox_stream_touch(c->outbox, client->stream);
 }
 
-/* "Connection: close" tells a client that its later requests were not begun (RFC 9112, 9.6). Where they
- * were, as behind a job that ends early, the header is removed, and the connection ends after their answers.
- */
-static void postpone_close(struct bytes *answer) {
-  static const char end[] = "\r\nConnection: close\r\n\r\n";
-  enum { END_BYTES = sizeof end - 1, LINE_BYTES = END_BYTES - 4 };
-  uint8_t *line = memmem(answer->data, answer->n, end, END_BYTES);
-  if (line == NULL) return;
-  answer->n -= LINE_BYTES;
-  memmove(line, line + LINE_BYTES, (size_t)(answer->data + answer->n - line));
+/* Writes the start of an answer, with the headers that concern the connection. These depend on the requests
+ * before and behind it, so they are known only now. Returns how many bytes of call->answer that covers. */
+static size_t write_head(const struct call *call, size_t overtaken_n, struct bytes *out) {
+  static const char closing_end[] = "\r\nConnection: close\r\n\r\n";
+  const struct client *client = call->client;
+  const uint8_t *answer = call->answer.data, *at = answer + client->probed_bytes, *closing = NULL;
+  char lines[128];
+  int n = 0;
+  /* Connection names Keep-Alive, so that the offer ends at the next hop (RFC 9110, 7.6.1). */
+  if (client->offer == OFFER_OWED && call->api.keep_alive && !client->last_request && call->status >= 200)
+    n = snprintf(lines, sizeof lines, "Connection: keep-alive\r\nKeep-Alive: pipeline=%d\r\n", PIPELINE_MAX);
+  if (overtaken_n > 0)
+    n += snprintf(lines + n, sizeof lines - (size_t)n, OVERTAKES_HEADER "%zu\r\n", overtaken_n);
+  /* "Connection: close" tells a client that its later requests were not begun (RFC 9112, 9.6). Where they
+   * were, as behind a job that ends early, it is left out, and the connection ends after their answers. */
+  const bool has_successor = client->calls_n > 1 || client_is_deferred(client);
+  if (client->last_request && has_successor && !call->api.streams && !client->is_shared)
+    closing = memmem(answer, call->answer.n, closing_end, strlen(closing_end));
+  if (n == 0 && closing == NULL) return client->probed_bytes;
+
+  const uint8_t *headers = (const uint8_t *)memchr(answer, '\n', call->answer.n) + 1;
+  bytes_reserve(out, call->answer.n + (size_t)n); /* growing piece by piece could take twice as much */
+  bytes_append(out, at, (size_t)(headers - at));
+  bytes_append(out, lines, (size_t)n);
+  if (closing == NULL) return (size_t)(headers - answer);
+  bytes_append(out, headers, (size_t)(closing + 2 - headers));
+  return (size_t)(closing - answer) + strlen(closing_end) - 2;
 }
 
-/* Moves call->answer to the output of its connection. */
-static void put_out(struct connections *c, struct call *call) {
-  struct bytes *out = &call->client->stream->out;
+/* Moves call->answer to the output of its connection, ahead of the answers of `overtaken_n` earlier calls. */
+static void put_out(struct connections *c, struct call *call, size_t overtaken_n) {
+  struct client *client = call->client;
+  struct bytes *out = &client->stream->out;
+  size_t written = 0;
   if (call->answer.n == 0) return;
   if (!call_has_begun(call)) {
     call->status = call_status(call);
     call->answer_state = ANSWER_BEGUN;
-    unauthenticated_note(c, call->client, call);
-    if (call->client->offer == OFFER_OWED) offer_pipeline(call);
-    const bool has_successor = call->client->calls_n > 1 || client_is_deferred(call->client);
-    if (call->client->last_request && has_successor && !call->api.streams && !call->client->is_shared)
-      postpone_close(&call->answer);
-    if (call->client->probed_bytes > 0) bytes_consume(&call->answer, call->client->probed_bytes);
-    call->client->probed_bytes = 0;
+    unauthenticated_note(c, client, call);
+    written = write_head(call, overtaken_n, out);
+    if (client->offer == OFFER_OWED) client->offer = OFFER_SETTLED;
+    client->probed_bytes = 0;
   }
-  if (out->n == 0 && call->answer.n > ANSWER_KEPT_BYTES) { /* too much to copy */
+  if (written == 0 && out->n == 0 && call->answer.n > ANSWER_KEPT_BYTES) { /* too much to copy */
     bytes_close(out);
     *out = call->answer;
     call->answer = (struct bytes){0};
     return;
   }
-  bytes_append(out, call->answer.data, call->answer.n);
+  bytes_append(out, call->answer.data + written, call->answer.n - written);
   call->answer.n = 0;
   if (call->answer.capacity > ANSWER_KEPT_BYTES) bytes_close(&call->answer);
 }
@@ -529,10 +525,7 @@ static void release_early_answers(struct connections *c, struct client *client) 
       overtaken_n++;
       continue;
     }
-    char line[64];
-    snprintf(line, sizeof line, OVERTAKES_HEADER "%zu\r\n", overtaken_n);
-    insert_headers(&call->answer, line);
-    put_out(c, call);
+    put_out(c, call, overtaken_n);
     timing_end(c, call);
     /* An earlier call becomes the last one, and take_back() must not take this request for that call's. */
     if (next == NULL) client_forget_request(client);
@@ -557,7 +550,7 @@ void calls_release(struct connections *c, struct client *client) {
       call->answer.n = 0;
       forward_fail(c, call);
     }
-    if (is_done || (call->api.streams && !call_is_held(call) && !call_lacks_slot(call))) put_out(c, call);
+    if (is_done || (call->api.streams && !call_is_held(call) && !call_lacks_slot(call))) put_out(c, call, 0);
     if (is_done || (call->api.is_watching && call_has_begun(call))) timing_end(c, call);
     if (!is_done) {
       accounts_count_call(c, call);
