@@ -311,6 +311,10 @@ static void fill_options(struct world *w, int node, struct node_options *options
                             .level = (w->options.older >> node & 1) != 0 ? w->options.older_protocol : 0,
                             .founded_by_older = w->options.founded_by_older,
                             .durable = w->options.durable};
+  if (w->options.slice_units > 0) { /* the few small requests of such a run must wait for each other too */
+    options->job_slots_max = 2;
+    options->reservation_bytes_max = 1;
+  }
   options->settings = (struct node_settings){.election = world_election(),
                                              .expect = voters_expected(w),
                                              .is_standby = world_is_standby(w, node),

@@ -94,6 +94,8 @@ struct node *node_new(const struct node_options *options, uint64_t now_ms) {
       connections_new(&(struct connections_options){.outbox = &node->outbox,
                                                     .api = node->api,
                                                     .slice_units = options->slice_units,
+                                                    .job_slots_max = options->job_slots_max,
+                                                    .reservation_bytes_max = options->reservation_bytes_max,
                                                     .connections_max = settings->connections_max,
                                                     .document_bytes_max = settings->document_bytes_max});
   consensus_start(node);

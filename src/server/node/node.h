@@ -86,7 +86,7 @@ struct node_options {
   size_t operations_per_turn; /* see struct replica_options; as are the next two */
   size_t deletions_max;
   uint64_t resident_bytes;
-  size_t slice_units; /* see struct connections_options */
+  size_t slice_units, job_slots_max, reservation_bytes_max; /* see struct connections_options */
   bool durable;   /* storage is PERSIST effects and PERSISTED events; false: it is memory */
   uint64_t level; /* at which it speaks to other nodes (base/protocol.h); 0: the newest. For tests */
   bool founded_by_older; /* for tests: the node acts as if version 0.1.0 had founded its cluster */

@@ -18,22 +18,15 @@
 
 enum {
   SMALL_JOB_BYTES = 128 * 1024,
-  TEST_SLOTS = 2,                      /* of each kind */
   WASTED_UNITS_MAX = 64 * SLICE_UNITS, /* see needs_slot() */
   WASTED_PART = 16,
 };
-
-/* The simulator's few small requests must wait too. So it has few slots, and any reservation is large. */
-static bool is_tested(const struct connections *c) {
-  return c->slice_units > 0;
-}
 
 /* ---- Job slots ---- */
 
 /* A token that has few slots gets one beyond the limit, since other tokens' exports may last for hours. */
 static bool has_free_slot(const struct connections *c, const struct account *account, enum job_kind kind) {
-  size_t limit = kind == JOB_IMPORT ? IMPORTS_MAX : JOBS_OF_A_KIND_MAX;
-  if (is_tested(c)) limit = TEST_SLOTS;
+  const size_t limit = smaller_of(kind == JOB_IMPORT ? IMPORTS_MAX : JOBS_OF_A_KIND_MAX, c->job_slots_max);
   if (c->job_slots_n[kind] < limit) return true;
   return 4 * account->job_slots_n[kind] < limit && (c->job_slots_n[kind] < 2 * limit || account->manages);
 }
@@ -60,7 +53,6 @@ static bool needs_slot(const struct call *call) {
 /* ---- Memory ---- */
 
 static size_t free_bytes(const struct connections *c) {
-  if (is_tested(c)) return 0;
   const size_t half = c->numbers.bytes_max / 2;
   return half - smaller_of(half, c->numbers.bytes + c->reserved_bytes);
 }
@@ -74,7 +66,7 @@ static bool is_new_change(const struct call *call) {
 /* A job that streams has stopped growing, and may run for hours. So only its reservations count. */
 static bool is_large(const struct connections *c, const struct call *call) {
   size_t bytes = call->api.reserved_bytes + call->api.wanted_bytes;
-  if (is_tested(c)) return bytes > 0;
+  if (bytes > c->reservation_bytes_max) return true;
   if (!call->api.streams) bytes += api_call_bytes(&call->api);
   return bytes > SMALL_JOB_BYTES || is_new_change(call);
 }
@@ -116,7 +108,8 @@ static bool take_memory(struct connections *c, struct call *call) {
   if (waits_for_snapshot(c, call)) return false;
   const bool follows_large_jobs =
       is_new_change(call) && !list_is_empty(&call->account->queues[QUEUE_OF_LARGE_JOBS]);
-  if (call->api.wanted_bytes < free_bytes(c) && !follows_large_jobs) return true;
+  if (call->api.wanted_bytes < smaller_of(free_bytes(c), c->reservation_bytes_max) && !follows_large_jobs)
+    return true;
   if (call->api.reserved_bytes > 0 && call->api.wanted_bytes == 0) return true;
   if (is_large(c, call) && c->large_job != NULL) return false;
   const bool is_short = call->is_write ? accounts_are_tight(c) : accounts_are_nearly_full(c);
@@ -234,7 +227,7 @@ bool admission_begin_step(struct connections *c, struct call *call) {
   end_wait(c, call);
   if (!list_is_linked(&call->admitted)) list_append(&c->admitted, &call->admitted);
   call->api.wanted_bytes = 0;
-  call->api.reservable_bytes = is_tested(c) ? 0 : free_bytes(c) + SMALL_JOB_BYTES;
+  call->api.reservable_bytes = smaller_of(free_bytes(c) + SMALL_JOB_BYTES, c->reservation_bytes_max);
   if (c->large_job == call) call->api.reservable_bytes = SIZE_MAX;
   return true;
 }

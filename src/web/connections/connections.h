@@ -64,7 +64,9 @@ struct connections_options {
   struct api *api;
   size_t connections_max;
   size_t document_bytes_max;
-  size_t slice_units; /* for tests: a turn has one slice, of this size, and few jobs run; 0: as usual */
+  size_t slice_units;           /* for tests: a turn has one slice, of this size; 0: as usual */
+  size_t job_slots_max;         /* lowers IMPORTS_MAX and JOBS_OF_A_KIND_MAX; 0: it does not */
+  size_t reservation_bytes_max; /* jobs that reserve more run one at a time; 0: the free memory decides */
 };
 
 struct connections;

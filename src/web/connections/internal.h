@@ -290,13 +290,14 @@ struct connections {
   uint64_t cut_off_told_ms; /* when the log last said that it was too much; 0: never */
 
   /* Jobs. */
-  uint64_t jobs_begun;             /* the last call->job_number */
-  size_t job_slots_n[JOB_KINDS_N]; /* in use */
-  struct list admitted;            /* of struct call: the jobs that have had a step */
-  struct call *large_job;          /* the only large one that runs while memory is tight; may be NULL */
-  size_t reserved_bytes;           /* of all jobs; not a part of numbers.bytes */
-  size_t ceiling_bytes;            /* the most that numbers.bytes may be, with the largest job */
-  bool awaits_snapshot;            /* see connections_await_snapshot() */
+  size_t job_slots_max, reservation_bytes_max; /* as in connections_options, but SIZE_MAX for 0 */
+  uint64_t jobs_begun;                         /* the last call->job_number */
+  size_t job_slots_n[JOB_KINDS_N];             /* in use */
+  struct list admitted;                        /* of struct call: the jobs that have had a step */
+  struct call *large_job; /* the only large one that runs while memory is tight; may be NULL */
+  size_t reserved_bytes;  /* of all jobs; not a part of numbers.bytes */
+  size_t ceiling_bytes;   /* the most that numbers.bytes may be, with the largest job */
+  bool awaits_snapshot;   /* see connections_await_snapshot() */
 
   /* The turn. */
   size_t slice_units;           /* as in connections_options */
