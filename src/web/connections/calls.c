@@ -280,8 +280,9 @@ void call_wake(struct connections *c, struct call *call) {
 
 void call_done(struct call *call) {
   struct client *client = call->client;
+  const bool checks_head = call->state == CALL_AWAITS_RIGHTS; /* only a refusal will end the connection */
   call_move(call, CALL_IS_DONE);
-  if (client == NULL) return;
+  if (client == NULL || checks_head) return;
   if (client_first_call(client) != call) client->has_early_answers = true;
   if (!call->api.keep_alive || client->receiving == call) client->last_request = true;
   if (client->receiving == call) client->receiving = NULL; /* the rest of the body is not read */

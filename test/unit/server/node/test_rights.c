@@ -89,6 +89,29 @@ TEST(who_comes_without_a_token_is_told) {
   world_free(w);
 }
 
+/* The follower asks the leader about the token before it reads the body. */
+TEST(an_upload_with_a_token_that_a_follower_lacks_succeeds) {
+  struct world *w =
+      with_admin((struct world_options){.seed = 5, .nodes = 3, .follower_writes = API_FORWARD_WRITES});
+  const int leader = world_leader(w), follower = (leader + 1) % 3;
+  ask(w, leader, "PUT", "/v1/tokens/anyone", "{\"may\":\"nothing\"}", WITH_TOKEN, 200);
+  WORLD_UNTIL(w, world_is_formed(w), LIMIT_MS);
+  world_block(w, leader, follower, false, true);
+  ask(w, leader, "POST", "/v1/tokens", "{\"name\":\"new\",\"may\":\"write\",\"token\":\"new-" ADMIN "\"}",
+      WITH_TOKEN, 201);
+  struct wire *wire = world_connect(w, follower);
+  wire_send_text(w, wire,
+                 "PUT /v1/collections/c/x HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer new-" ADMIN "\r\n"
+                 "Expect: 100-continue\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n");
+  world_run(w, HEARTBEAT_MS);
+  assert_int_equal(wire->received.n, 0);
+  world_unblock_all(w);
+  WORLD_UNTIL(w, wire_has(wire, "100 Continue"), LIMIT_MS);
+  wire_send_text(w, wire, "{}");
+  WORLD_UNTIL(w, wire_has(wire, "201 Created"), LIMIT_MS);
+  world_free(w);
+}
+
 /* No document changes, so only the removal can wake the readers. */
 TEST(quiet_streams_end_with_their_token) {
   struct world *w = with_admin((struct world_options){.seed = 3, .nodes = 3});
