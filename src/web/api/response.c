@@ -5,6 +5,7 @@
 #include "api/call.h"
 #include "api/origin.h"
 #include "api/parameters.h"
+#include "base/calendar.h"
 #include "coracle/version.h"
 
 /* ---- JSON fields ---- */
@@ -64,13 +65,8 @@ void field_node_id(struct bytes *out, const char *name, uint64_t id) {
 }
 
 void field_time(struct bytes *out, const char *name, uint64_t wall_ms) {
-  const time_t wall_s = (time_t)(wall_ms / 1000);
-  struct tm utc;
-  char text[sizeof "1994-11-06T08:49:37" + 8];
-  gmtime_r(&wall_s, &utc);
-  strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &utc);
   field_name(out, name);
-  bytes_printf(out, "\"%s.%03uZ\"", text, (unsigned)(wall_ms % 1000));
+  bytes_printf(out, "\"%s\"", ISO_TEXT((int64_t)wall_ms));
 }
 
 void field_url(struct bytes *out, const char *name, const struct api_member *member) {
