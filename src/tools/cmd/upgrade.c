@@ -147,8 +147,7 @@ int upgrade_command(int argc, char **argv) {
           "Shows which nodes still run an older release; it installs nothing. An upgraded cluster keeps "
           "its log readable for the older release, so that you can go back. --finish is needed only if the "
           "new release has a higher protocol version. From protocol version 12 on, the log also names the "
-          "token "
-          "and the request of each write, for 'coracle history' and 'coracle undo'.",
+          "token and the request of each write, for 'coracle history' and 'coracle undo'.",
       OPTION_TABLE(table),
   };
   return client_run_subcommand(&command, argc, argv, &(struct upgrade_options){0}, upgrade);
