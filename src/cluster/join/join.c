@@ -2,6 +2,7 @@
  * cluster: how many members vote. */
 #include "join/internal.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 
 #include <inttypes.h>
@@ -116,11 +117,7 @@ void join_receive(struct join *j, const struct join_situation *s, const struct j
 /* ---- Actions ---- */
 
 struct join_action *join_act(struct join *j, enum join_action_type type) {
-  if (j->actions_n == j->actions_capacity) {
-    j->actions_capacity = j->actions_capacity > 0 ? j->actions_capacity * 2 : 8;
-    j->actions = memory_realloc(j->actions, j->actions_capacity * sizeof *j->actions);
-  }
-  struct join_action *action = &j->actions[j->actions_n++];
+  struct join_action *action = ARRAY_APPEND(j->actions, j->actions_n, j->actions_capacity);
   memset(action, 0, sizeof *action);
   action->type = type;
   return action;

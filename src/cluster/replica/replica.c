@@ -2,6 +2,7 @@
  * waiting request its result. */
 #include "replica/internal.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/node.h"
 #include "store/search.h"
@@ -204,10 +205,7 @@ void replica_flush(struct replica *r, uint64_t now_ms, const struct coracle_raft
     refuse_queued(r, REPLICA_BUSY);
     return;
   }
-  if (r->batch_capacity < n) {
-    r->batch_capacity = n * 2;
-    r->batch = memory_realloc(r->batch, r->batch_capacity * sizeof(struct coracle_raft_entry *));
-  }
+  ARRAY_GROW(r->batch, r->batch_capacity, n);
   for (size_t i = 0; i < n; i++) r->batch[i] = ((struct waiter *)queue_at(&r->queued, i))->entry;
 
   const struct coracle_raft_event event = {

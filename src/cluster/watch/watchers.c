@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "auth/grants.h"
+#include "base/array.h"
 #include "base/memory.h"
 
 enum {
@@ -12,7 +13,6 @@ enum {
   LOOK_AGAIN_MS = 100, /* polling interval while watchers wait for the node to catch up */
   TIMED_AT_ONCE = 64,  /* most timeouts handled per poll, so that changes are not delayed */
   TOUCHED_MAX = 6,
-  HEAP_CAPACITY_MIN = 64,
 };
 
 /* A topic is what a watcher subscribes to: one collection, or a set of collections watched together. */
@@ -183,10 +183,7 @@ static void heap_place_watcher(struct watchers *s, struct watcher *watcher, size
 static void put_to_sleep(struct watchers *s, struct watcher *watcher, struct list *list, uint64_t until_ms) {
   assert(watcher->place == 0);
   list_append(list, &watcher->link);
-  if (s->heap_n == s->heap_capacity) {
-    s->heap_capacity = s->heap_capacity > 0 ? 2 * s->heap_capacity : HEAP_CAPACITY_MIN;
-    s->heap = memory_realloc(s->heap, s->heap_capacity * sizeof(struct watcher *));
-  }
+  ARRAY_GROW(s->heap, s->heap_capacity, s->heap_n + 1);
   watcher->until_ms = until_ms;
   s->heap_n++;
   heap_place_watcher(s, watcher, s->heap_n);

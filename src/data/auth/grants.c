@@ -1,5 +1,6 @@
 /* Builds grants from the records in the store, and finds them by the hash of a token. */
 #include "auth/grants.h"
+#include "base/array.h"
 #include "base/codec.h"
 #include "base/memory.h"
 
@@ -302,7 +303,7 @@ bool grants_refresh(struct grants *grants, const struct store *store) {
   grants->made_of = hash;
   grants->all = memory_alloc((count + 1) * sizeof *grants->all);
   grants->n = 0;
-  grants->tokens = memory_realloc(grants->tokens, (GRANT_TOKENS_MAX * count + 1) * sizeof *grants->tokens);
+  ARRAY_GROW(grants->tokens, grants->tokens_capacity, GRANT_TOKENS_MAX * count + 1);
   grants->tokens_n = 0;
   struct slice last = {0};
   for (struct store_record *record; (record = store_after(store, collection, last)) != NULL;) {

@@ -94,7 +94,7 @@ struct grants {
   struct grant **all;        /* one grant per record, sorted by name; owned */
   size_t n;
   struct token_entry *tokens; /* all token hashes, sorted for binary search; owned */
-  size_t tokens_n;
+  size_t tokens_n, tokens_capacity;
   struct grant *anyone;     /* the rights of requests without a token; owned */
   struct grant *nobody;     /* a grant without rights, used until this node has loaded the tokens; owned */
   struct grant *host;       /* the rights of a client that proved it knows the cluster secret; owned */

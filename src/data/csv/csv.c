@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "csv/internal.h"
 
@@ -76,11 +77,7 @@ static enum csv_found read_quoted(struct csv_reader *reader, struct csv_cell *ce
 static enum csv_found read_cells(struct csv_reader *reader, struct csv_row *row) {
   for (row->cells_n = 0;; reader->at++) {
     if (reader->is_limited && row->cells_n == CSV_COLUMNS_MAX) return CSV_TOO_LARGE;
-    if (row->cells_n == row->capacity) {
-      row->capacity = row->capacity == 0 ? 16 : 2 * row->capacity;
-      row->cells = memory_realloc(row->cells, row->capacity * sizeof *row->cells);
-    }
-    struct csv_cell *cell = &row->cells[row->cells_n++];
+    struct csv_cell *cell = ARRAY_APPEND(row->cells, row->cells_n, row->capacity);
     *cell = (struct csv_cell){0};
     skip_spaces(reader);
     if (reader->at < reader->end && *reader->at == '"' && !reader->ignores_quotes) {

@@ -1,7 +1,7 @@
 #include "filter/order.h"
 
+#include "base/array.h"
 #include "base/bytes.h"
-#include "base/memory.h"
 #include "filter/internal.h"
 
 #include <assert.h>
@@ -211,10 +211,7 @@ void best_add(struct best *b, const struct ranked *ranked, size_t *budget) {
     sift_down(b, ranked, budget);
     return;
   }
-  if (b->n == b->capacity) {
-    b->capacity = b->capacity == 0 ? CAPACITY_MIN : 2 * b->capacity;
-    b->ranked = memory_realloc(b->ranked, b->capacity * sizeof *b->ranked);
-  }
+  ARRAY_GROW(b->ranked, b->capacity, b->n > 0 ? b->n + 1 : CAPACITY_MIN);
   if (!b->is_heap && b->n > 0 && (b->n == SORTED_MAX || is_behind(b, best_last(b), ranked, budget)))
     turn_into_heap(b, budget);
   if (b->is_heap)

@@ -68,7 +68,7 @@ struct condition {
   size_t path;            /* number of the field's path in query->paths, or in the paths of its `any` */
   struct json_path rest;  /* the steps of the field from its first * on; `path` ends before them */
   struct operand *operands; /* owned; EQ, EQ_CASELESS and CONTAINS may have any number */
-  size_t operands_n;
+  size_t operands_n, operands_capacity;
   size_t text_bytes_max;    /* length of the longest operand */
   struct operand_set *set;  /* owned; NULL if the operands are few, and before query_finish() */
   struct filter *filters;   /* the first alternative of OR, if any, or the filter of ANY; owned */

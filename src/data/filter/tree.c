@@ -2,6 +2,7 @@
  */
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "filter/internal.h"
 
@@ -66,9 +67,7 @@ static struct bytes copy_text(struct query *q, struct slice text) {
 
 struct operand *condition_add_operand(struct query *q, struct condition *c, struct slice text) {
   enum { OPERAND_UNITS = 36, BYTES_PER_UNIT = 16, FOLDED_UNITS = 6 /* for a character that is not ASCII */ };
-  if ((c->operands_n & (c->operands_n - 1)) == 0) /* grow the array at each power of two */
-    c->operands = memory_realloc(c->operands, (2 * c->operands_n + 1) * sizeof *c->operands);
-  struct operand *o = &c->operands[c->operands_n++];
+  struct operand *o = ARRAY_APPEND(c->operands, c->operands_n, c->operands_capacity);
   *o = (struct operand){.text = copy_text(q, text), .type = JSON_STRING, .is_text = true};
   q->filter_bytes += 2 * sizeof *o + OPERAND_SET_BYTES;
   if (text.n > c->text_bytes_max) c->text_bytes_max = text.n;

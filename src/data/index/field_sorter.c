@@ -8,6 +8,7 @@
  * the runs are long, which is one reason not to merge thousands of short runs at the end. */
 #include "index/field_sorter.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/slab.h"
 
@@ -90,7 +91,7 @@ struct field_sorter {
   struct bytes keys;    /* of the entries that are not sorted yet */
   struct bytes entries; /* of struct entry */
   struct run *runs;     /* owned; in the order of their documents, so the last are the shortest */
-  size_t runs_n;
+  size_t runs_n, runs_capacity;
   uint64_t bytes;      /* of all blocks */
   struct merge *merge; /* owned; NULL unless the last runs are being merged */
 
@@ -102,8 +103,7 @@ struct field_sorter {
 };
 
 static void begin_run(struct field_sorter *s, size_t level) {
-  s->runs = memory_realloc(s->runs, (s->runs_n + 1) * sizeof *s->runs);
-  s->runs[s->runs_n++] = (struct run){.level = level};
+  *ARRAY_APPEND(s->runs, s->runs_n, s->runs_capacity) = (struct run){.level = level};
   s->block = NULL;
   s->key_bytes = 0;
 }

@@ -5,6 +5,7 @@
  * In order: the causes of errors, characters, names, and the steps of the check itself. */
 #include "json/internal.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/utf8.h"
 
@@ -206,11 +207,11 @@ struct name {
 };
 
 struct names {
-  const char *text;     /* not owned */
-  const uint8_t *seed;  /* not owned */
-  uint32_t n;           /* names */
-  uint32_t chunks_n;    /* without the first chunk, which is `few` */
-  struct name **chunks; /* owned */
+  const char *text;              /* not owned */
+  const uint8_t *seed;           /* not owned */
+  uint32_t n;                    /* names */
+  uint32_t chunks_n, chunks_max; /* without the first chunk, which is `few` */
+  struct name **chunks;          /* owned */
 
   /* The search in the object that has ended. */
   uint32_t first, all; /* number of its first name; how many names it has */
@@ -238,12 +239,9 @@ static struct name *name_at(struct names *names, uint32_t number) {
 
 /* `name` is in quotes. */
 static void push_name(struct names *names, struct slice name, bool escaped) {
-  if (names->n == NAMES_CHUNK * (names->chunks_n + 1)) {
-    const uint32_t n = names->chunks_n++;
-    if ((n & (n - 1)) == 0) /* the list is full at each power of two */
-      names->chunks = memory_realloc(names->chunks, (n > 0 ? 2 * n : 1) * sizeof(struct name *));
-    names->chunks[n] = memory_alloc(NAMES_CHUNK * sizeof(struct name));
-  }
+  if (names->n == NAMES_CHUNK * (names->chunks_n + 1))
+    *ARRAY_APPEND(names->chunks, names->chunks_n, names->chunks_max) =
+        memory_alloc(NAMES_CHUNK * sizeof(struct name));
   *name_at(names, names->n++) =
       (struct name){(uint32_t)(name.at + 1 - names->text), (name.n - 2) & INT32_MAX, escaped};
 }
@@ -373,9 +371,9 @@ struct json_checker {
   uint8_t seed[JSON_SEED_BYTES];
   const char *begin, *at, *end;
   enum step step;
-  size_t units;     /* that this call has taken */
-  const char *name; /* the opening quote of the current string, if it is a name; else NULL */
-  bool escaped;     /* the current string has an escape */
+  size_t units;        /* that this call has taken */
+  const char *name;    /* the opening quote of the current string, if it is a name; else NULL */
+  bool escaped;        /* the current string has an escape */
   struct slice sought; /* the name of a member of the outermost object; at == NULL: none is sought */
   const char *found;   /* behind that name in the text; NULL: it has not come */
   struct names names;
@@ -632,7 +630,7 @@ static void open_checker(struct json_checker *c, struct slice text, const uint8_
   c->error = (struct json_error){JSON_FINE, 0, ""};
   c->names.text = c->begin;
   c->names.seed = c->seed;
-  c->names.n = c->names.chunks_n = c->names.slots_max = 0;
+  c->names.n = c->names.chunks_n = c->names.chunks_max = c->names.slots_max = 0;
   c->names.chunks = NULL;
   c->names.slots = NULL;
   const struct cause encoding = cause_of_encoding(c->at, c->end);

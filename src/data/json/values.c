@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "base/memory.h"
+#include "base/array.h"
 #include "json/internal.h"
 
 struct values_level {
@@ -27,10 +27,7 @@ void json_values_begin(struct json_values *v, struct json_path path, struct slic
 }
 
 static void enter_value(struct json_values *v) {
-  if (v->capacity <= v->path.n) {
-    v->capacity = v->path.n + 1;
-    v->levels = memory_realloc(v->levels, v->capacity * sizeof *v->levels);
-  }
+  ARRAY_GROW(v->levels, v->capacity, v->path.n + 1);
   v->levels[v->depth++] = (struct values_level){.walker = walker_of(v->value)};
 }
 

@@ -51,14 +51,6 @@ static size_t group_bytes(const struct groups *g, size_t key_bytes) {
   return (sizeof(struct group) + key_at + key_bytes + alignment - 1) / alignment * alignment;
 }
 
-static void append_group(struct group_array *array, struct group *group) {
-  if (array->n == array->capacity) {
-    array->capacity += array->capacity / 4 + 16;
-    array->at = memory_realloc(array->at, array->capacity * sizeof(struct group *));
-  }
-  array->at[array->n++] = group;
-}
-
 /* ---- The order of groups ---- */
 
 /* Turns the sums and averages of a complete group into text. */
@@ -148,7 +140,7 @@ static void end_current_group(struct groups *g, size_t *budget) {
   g->current = NULL;
   finish_totals(g, group, budget);
   if (g->kept.n < g->wanted) {
-    append_group(&g->kept, group);
+    *ARRAY_PUSH(g->kept) = group;
     sift_up(g, g->kept.at, g->kept.n - 1, LAST_ON_TOP, budget);
     return;
   }
@@ -174,8 +166,8 @@ static void add_to_table(struct groups *g, struct group *group) {
   struct group **split = chain_of(g, g->chains.n);
   group->next = *split;
   *split = NULL;
-  append_group(&g->chains, NULL);
-  append_group(&g->all, group);
+  *ARRAY_PUSH(g->chains) = NULL;
+  *ARRAY_PUSH(g->all) = group;
   assert(g->chains.n == g->all.n + 1);
   while (group != NULL) {
     struct group *next = group->next, **chain = chain_of(g, group->hash);
@@ -242,7 +234,7 @@ void groups_open(struct groups *g, const struct grouping *grouping, const uint8_
   size_t uncharged = 0;
   *g = (struct groups){.grouping = grouping, .wanted = UINT64_MAX, .bytes_max = GROUPS_BYTES_MAX};
   memcpy(g->seed, seed, sizeof g->seed);
-  append_group(&g->chains, NULL);
+  *ARRAY_PUSH(g->chains) = NULL;
   /* The group of all matches exists even without documents. */
   if (grouping->fields_n == 0) find_or_add_group(g, slice_of(""), &uncharged);
 }
@@ -537,7 +529,7 @@ bool groups_sort(struct groups *g, size_t *budget) {
     if (g->heap_n < table_n)
       finish_totals(g, g->all.at[g->heap_n], budget);
     else
-      append_group(&g->all, g->kept.at[g->heap_n - table_n]);
+      *ARRAY_PUSH(g->all) = g->kept.at[g->heap_n - table_n];
     sift_up(g, g->all.at, g->heap_n, FIRST_ON_TOP, budget);
   }
   return true;

@@ -15,6 +15,7 @@
 #ifndef CORACLE_QUERY_GROUPS_H
 #define CORACLE_QUERY_GROUPS_H
 
+#include "base/array.h"
 #include "query/decimal.h"
 #include "query/grouping.h"
 
@@ -35,11 +36,6 @@ union group_total {
 
 struct group;
 
-struct group_array {
-  struct group **at; /* owned */
-  size_t n, capacity;
-};
-
 struct groups {
   const struct grouping *grouping; /* not owned */
   struct bytes error; /* if not empty, a limit was exceeded, and only groups_close() may follow */
@@ -52,12 +48,12 @@ struct groups {
   uint64_t wanted;         /* only so many groups will be taken; UINT64_MAX: all */
   size_t bytes, bytes_max; /* of the groups in the table and in `kept` */
   struct group *current;   /* the latest consecutive group, unless that is in the table; owned, or NULL */
-  struct group_array
-      kept; /* the first `wanted` of the earlier ones: a heap with the last on top; it owns them */
+  /* The first `wanted` of the earlier ones: a heap with the last on top. It owns them. */
+  ARRAY_OF(struct group *) kept;
 
-  uint8_t seed[JSON_SEED_BYTES]; /* secret, so that clients cannot provoke hash collisions */
-  struct group_array chains;     /* the hash table */
-  struct group_array all;        /* the groups of the table; groups_sort() adds those of `kept` */
+  uint8_t seed[JSON_SEED_BYTES];   /* secret, so that clients cannot provoke hash collisions */
+  ARRAY_OF(struct group *) chains; /* the hash table */
+  ARRAY_OF(struct group *) all;    /* the groups of the table; groups_sort() adds those of `kept` */
   size_t heap_n;             /* after groups_sort(), the groups not yet taken: a heap at the start of `all` */
   struct group_block *block; /* the newest block of memory for groups; owned, with all older ones */
 

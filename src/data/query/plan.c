@@ -3,6 +3,7 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "query/element_filter.h"
 #include "query/reader.h"
@@ -55,16 +56,13 @@ static double estimate_source_cost(const struct source *source, const struct que
 }
 
 static struct source *append_source(struct plan *plan) {
-  plan->sources = memory_realloc(plan->sources, (plan->sources_n + 1) * sizeof *plan->sources);
-  return &plan->sources[plan->sources_n++];
+  return ARRAY_APPEND(plan->sources, plan->sources_n, plan->sources_capacity);
 }
 
 /* ---- Listing the tasks ---- */
 
 static void add_task(struct plan *plan, struct plan_task task) {
-  if ((plan->tasks_n & (plan->tasks_n - 1)) == 0) /* grow the array at each power of two */
-    plan->tasks = memory_realloc(plan->tasks, (2 * plan->tasks_n + 1) * sizeof task);
-  plan->tasks[plan->tasks_n++] = task;
+  *ARRAY_APPEND(plan->tasks, plan->tasks_n, plan->tasks_capacity) = task;
 }
 
 static void drop_tasks_from(struct plan *plan, size_t first) {
@@ -330,7 +328,7 @@ bool plan_step(struct plan *plan, size_t *budget) {
 }
 
 size_t plan_memory_bytes(const struct plan *plan) {
-  size_t bytes = source_memory_bytes(&plan->found) + 2 * plan->tasks_n * sizeof *plan->tasks;
+  size_t bytes = source_memory_bytes(&plan->found) + plan->tasks_capacity * sizeof *plan->tasks;
   for (size_t i = 0; i < plan->tasks_n; i++) bytes += plan->tasks[i].lookup.n * sizeof(struct store_record *);
   for (size_t i = 0; i < plan->smallest_n; i++) bytes += source_memory_bytes(&plan->smallest[i]);
   for (size_t i = 0; i < plan->sources_n; i++) bytes += source_memory_bytes(&plan->sources[i]);

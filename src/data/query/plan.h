@@ -41,7 +41,7 @@ struct plan_task {
 struct plan {
   /* The result, once plan_step() has returned true. */
   struct source *sources; /* all sources that were considered; owned */
-  size_t sources_n;
+  size_t sources_n, sources_capacity;
   const struct source *page;      /* the source of the page's documents */
   const struct source *count;     /* the source for counting the matches; NULL if no count is needed */
   bool counts_with_page;          /* one full pass over `page` yields both the page and the count */
@@ -60,7 +60,7 @@ struct plan {
   struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
   size_t indexes_n;
   struct plan_task *tasks; /* owned; the tasks of an alternative come before its TASK_JOIN */
-  size_t tasks_n, done_n;
+  size_t tasks_n, tasks_capacity, done_n;
   struct index_search *search; /* the current search, which fills `found`; owned, or NULL */
   struct source found;
   /* The smallest source so far for each alternative, by its number; owned. The first alternative of a choice

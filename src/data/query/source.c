@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "query/element_filter.h"
 #include "query/id_prefix.h"
@@ -37,12 +38,7 @@ struct spans {
 };
 
 static void spans_append(struct spans *spans, struct span span) {
-  if (span.at >= span.end) return;
-  if (spans->n == spans->capacity) {
-    spans->capacity = 2 * spans->capacity + 4;
-    spans->all = memory_realloc(spans->all, spans->capacity * sizeof *spans->all);
-  }
-  spans->all[spans->n++] = span;
+  if (span.at < span.end) *ARRAY_APPEND(spans->all, spans->n, spans->capacity) = span;
 }
 
 static void spans_add(struct spans *spans, uint64_t at, uint64_t end, bool is_sure) {
@@ -102,9 +98,7 @@ static void spans_intersect(struct spans *spans, struct spans *other) {
 static void add_range(struct source *source, struct range range) {
   const uint64_t n = range.end - range.at;
   if (n == 0) return;
-  if ((source->ranges_n & (source->ranges_n - 1)) == 0) /* grow the array at each power of two */
-    source->ranges = memory_realloc(source->ranges, (2 * source->ranges_n + 1) * sizeof range);
-  source->ranges[source->ranges_n++] = range;
+  *ARRAY_APPEND(source->ranges, source->ranges_n, source->ranges_capacity) = range;
   source->candidates += n;
   if (range.is_sure && !range.may_repeat) source->sure += n;
   if (range.is_sure && range.may_repeat) source->sure_repeatable += n;
@@ -125,7 +119,7 @@ void source_join(struct source *joined, struct source *part) {
 }
 
 size_t source_memory_bytes(const struct source *source) {
-  return sizeof *source + 2 * source->ranges_n * sizeof *source->ranges;
+  return sizeof *source + source->ranges_capacity * sizeof *source->ranges;
 }
 
 /* Returns true if nothing is left to check once a tree has answered so many of the filter's conditions.

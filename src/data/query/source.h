@@ -55,7 +55,7 @@ struct source {
   enum source_type type;
   struct slice index;   /* the index's name, or empty; owned by the store view */
   struct range *ranges; /* owned; those of one alternative are adjacent */
-  size_t ranges_n;
+  size_t ranges_n, ranges_capacity;
   uint64_t candidates;      /* number of candidates; an estimate for SOURCE_WORDS */
   uint64_t sure;            /* number of candidates that are known to match, and to come only once */
   uint64_t repeatable;      /* number of candidates in ranges that may repeat documents */

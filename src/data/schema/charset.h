@@ -2,8 +2,8 @@
 #ifndef CORACLE_SCHEMA_CHARSET_H
 #define CORACLE_SCHEMA_CHARSET_H
 
+#include "base/array.h"
 #include "base/bytes.h"
-#include "schema/array.h"
 
 enum { ASCII_END = 0x80, CODE_POINT_MAX = 0x10ffff };
 

@@ -7,7 +7,7 @@
 #ifndef CORACLE_SCHEMA_TAPE_H
 #define CORACLE_SCHEMA_TAPE_H
 
-#include "schema/array.h"
+#include "base/array.h"
 #include "json/text.h"
 
 struct token {

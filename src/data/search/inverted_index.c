@@ -1,5 +1,6 @@
 #include "search/internal.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "search/inverter.h"
 #include "search/record_map.h"
@@ -71,8 +72,7 @@ static void segment_unref(struct segment *s, size_t *budget) {
 static size_t add_segment(struct index_version *v) {
   size_t number = 0;
   while (number < v->segments_n && v->segments[number] != NULL) number++;
-  if (number == v->segments_n)
-    v->segments = memory_realloc(v->segments, ++v->segments_n * sizeof(struct segment *));
+  if (number == v->segments_n) *ARRAY_APPEND(v->segments, v->segments_n, v->segments_capacity) = NULL;
   struct segment *s = v->segments[number] = memory_zalloc(sizeof *s);
   s->texts = memory_zalloc(sizeof *s->texts);
   s->references = s->texts->references = 1;
@@ -368,7 +368,8 @@ struct index_version inverted_index_share(const struct inverted_index *index, si
   const struct index_version *current = &index->current;
   assert(index->state == INDEX_IDLE && index->open == NO_SEGMENT);
   struct index_version v = *current;
-  v.segments = memory_alloc((current->segments_n + 1) * sizeof(struct segment *));
+  v.segments_capacity = current->segments_n + 1;
+  v.segments = memory_alloc(v.segments_capacity * sizeof(struct segment *));
   v.segments_n = 0;
   for (size_t i = 0; i < current->segments_n; i++) {
     if (current->segments[i] == NULL) continue;

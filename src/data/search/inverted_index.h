@@ -20,7 +20,7 @@
 struct index_version {
   const struct search_declaration *declaration; /* not owned */
   struct segment **segments;                    /* references, in no order; only the index itself has gaps */
-  size_t segments_n;
+  size_t segments_n, segments_capacity;
   uint64_t documents;
   uint64_t words[SEARCH_FIELDS_MAX]; /* in each field, of all documents together */
   uint64_t texts[SEARCH_FIELDS_MAX]; /* the number of documents that have a word in each field */

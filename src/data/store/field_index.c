@@ -8,6 +8,7 @@
  * rebuilds them when there is room. */
 #include "store/index_build.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "store/numeric_ids.h"
 #include "store/search.h"
@@ -227,7 +228,7 @@ enum store_outcome store_declare_index(struct store *store, struct slice collect
   declared_indexes_unshare(m);
   struct declaration *d = declaration_new(collection, member);
   const size_t at = find_index_position(m, collection, member);
-  m->all = memory_realloc(m->all, (m->n + 1) * sizeof *m->all);
+  ARRAY_GROW(m->all, m->capacity, m->n + 1);
   memmove(m->all + at + 1, m->all + at, (m->n - at) * sizeof *m->all);
   m->all[at] = (struct declared_index){.declaration = d};
   m->n++;
@@ -246,8 +247,7 @@ static void discard_contents(struct declared_indexes *m, struct index_contents c
       trees[TREE_ELEMENTS].entries <= (uint64_t)FEW_DOCUMENTS * SHORT_ARRAY_ELEMENTS_MAX &&
       contents_free_step(&contents, contents.build != NULL ? FEW_DOCUMENTS : SIZE_MAX))
     return;
-  m->removed = memory_realloc(m->removed, (m->removed_n + 1) * sizeof *m->removed);
-  m->removed[m->removed_n++] = contents;
+  *ARRAY_APPEND(m->removed, m->removed_n, m->removed_capacity) = contents;
 }
 
 static void discard_index_entries(struct declared_indexes *m, struct declared_index *index) {
@@ -659,7 +659,8 @@ static struct declared_index share_declaration(const struct declared_index *inde
 }
 
 struct declared_indexes declared_indexes_share(const struct declared_indexes *m, bool with_contents) {
-  struct declared_indexes view = {.n = m->n, .numeric_ids = record_tree_share(&m->numeric_ids)};
+  struct declared_indexes view = {
+      .n = m->n, .capacity = m->n, .numeric_ids = record_tree_share(&m->numeric_ids)};
   if (m->n == 0) return view;
   if (with_contents) {
     ++*m->references;
@@ -678,7 +679,7 @@ void declared_indexes_unshare(struct declared_indexes *m) {
   struct declared_index *of_views = m->all; /* they keep the address, since lists point into the array */
   --*m->references;
   m->references = reference_count_new();
-  m->all = memory_alloc(m->n * sizeof *m->all);
+  m->all = memory_alloc(m->capacity * sizeof *m->all);
   for (size_t i = 0; i < m->n; i++) {
     m->all[i] = of_views[i];
     of_views[i] = share_declaration(&m->all[i]);
@@ -735,5 +736,6 @@ bool declared_indexes_free_step(struct declared_indexes *m, size_t records) {
   free(m->removed);
   m->all = NULL;
   m->removed = NULL;
+  m->capacity = m->removed_capacity = 0;
   return true;
 }

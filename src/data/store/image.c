@@ -2,6 +2,7 @@
  * it. */
 #include "store/image.h"
 
+#include "base/array.h"
 #include "base/codec.h"
 #include "base/memory.h"
 #include "store/internal.h"
@@ -97,9 +98,8 @@ struct image_encoder *image_encoder_new(const struct store_view *view) {
   at = write_uint(at, e->tag, 8);
   assert(at == e->header + sizeof e->header);
 
-  e->checkpoints_max = 16;
-  e->checkpoints = memory_alloc(e->checkpoints_max * sizeof *e->checkpoints);
-  e->checkpoints[e->checkpoints_n++] = (struct record_place){.offset = documents_offset};
+  *ARRAY_APPEND(e->checkpoints, e->checkpoints_n, e->checkpoints_max) =
+      (struct record_place){.offset = documents_offset};
   go_to(e, e->checkpoints[0]);
   return e;
 }
@@ -133,11 +133,7 @@ static void advance(struct image_encoder *e) {
   if (e->records_n > RECORDS_AHEAD) __builtin_prefetch(e->records[RECORDS_AHEAD]);
 
   if (e->at.offset < e->checkpoints[e->checkpoints_n - 1].offset + IMAGE_CHECKPOINT_BYTES) return;
-  if (e->checkpoints_n == e->checkpoints_max) {
-    e->checkpoints_max *= 2;
-    e->checkpoints = memory_realloc(e->checkpoints, e->checkpoints_max * sizeof *e->checkpoints);
-  }
-  e->checkpoints[e->checkpoints_n++] = e->at;
+  *ARRAY_APPEND(e->checkpoints, e->checkpoints_n, e->checkpoints_max) = e->at;
 }
 
 /* Moves the position to the record that holds the offset, or to the end of the documents. */

@@ -225,12 +225,12 @@ struct document_scan {
  * array, and the store copies it only if it changes an index while such a view lives. */
 struct declared_indexes {
   struct declared_index *all; /* in the order of (collection, member) */
-  size_t n;
+  size_t n, capacity;
   size_t *references;             /* counts the owners of `all` */
   bool may_have_work;             /* false: no index is being built, or has pending words */
   uint64_t copied_word_bytes;     /* the sum of all growth of word_index.copied_bytes in writes */
   struct index_contents *removed; /* owned: the contents of former indexes, which are being released */
-  size_t removed_n;
+  size_t removed_n, removed_capacity;
   struct index_budget budget; /* less what was built since it was given */
   size_t work;        /* done since store_take_index_work_count(), in operations that would take as long */
   struct queue scans; /* of struct document_scan: documents that the next entry removes or replaces */
@@ -300,7 +300,7 @@ struct digest unique_values_digest(const struct slice values[], size_t n, enum u
 
 struct unique_indexes {
   struct unique_index *all; /* owned; in the order of their collections, and then of their declarations */
-  size_t n;
+  size_t n, capacity;
   size_t checks_n;        /* so many of them are being checked */
   uint64_t added_n;       /* so many were ever added */
   uint64_t bytes;         /* of all their claims and entries */
@@ -381,7 +381,7 @@ MUST_CHECK bool staged_free_step(struct store *, size_t records);
 
 struct declared_searches {
   struct declared_search *all; /* owned; in the order of their collections */
-  size_t n;
+  size_t n, capacity;
   size_t turn;            /* the search that had the last step */
   struct queue discarded; /* of struct search_queue *: references, until they are freed */
 };

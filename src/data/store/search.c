@@ -4,7 +4,7 @@
  * passed follow them. That is much faster than writes can be, so every build ends. */
 #include "store/internal.h"
 
-#include "base/memory.h"
+#include "base/array.h"
 #include "store/search_queue.h"
 
 #include <assert.h>
@@ -71,7 +71,7 @@ static void change_declaration(struct store *store, const struct store_record *o
   const struct slice collection = store_record_id(old != NULL ? old : record);
   const size_t at = find_position(searches, collection);
   if (old == NULL) {
-    searches->all = memory_realloc(searches->all, (searches->n + 1) * sizeof *searches->all);
+    ARRAY_GROW(searches->all, searches->capacity, searches->n + 1);
     memmove(searches->all + at + 1, searches->all + at, (searches->n++ - at) * sizeof *searches->all);
     searches->all[at] = (struct declared_search){.phase = PHASE_WAITING};
     bytes_append_slice(&searches->all[at].collection, collection);
@@ -239,6 +239,7 @@ bool searches_free_step(struct store *store, size_t records) {
   queue_close(&searches->discarded);
   free(searches->all);
   searches->all = NULL;
+  searches->capacity = 0;
   return true;
 }
 

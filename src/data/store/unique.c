@@ -1,6 +1,7 @@
 /* The tables of unique indexes, their checks, and their part of an image. unique.h has the rules. */
 #include "store/internal.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/slab.h"
 
@@ -344,7 +345,7 @@ static struct unique_index *add_index(struct store *store, struct slice collecti
   /* A write is rejected by the oldest index that it violates, so a new one goes behind the others. */
   size_t at = first_position(m, collection);
   while (is_on_collection(m, at, collection)) at++;
-  m->all = memory_realloc(m->all, (m->n + 1) * sizeof *m->all);
+  ARRAY_GROW(m->all, m->capacity, m->n + 1);
   struct unique_index *u = &m->all[at];
   memmove(u + 1, u, (m->n++ - at) * sizeof *u);
   *u = (struct unique_index){.declaration = plain->declaration,
@@ -666,5 +667,6 @@ bool unique_indexes_free_step(struct store *store, size_t documents) {
   bytes_close(&m->journal);
   free(m->all);
   m->all = NULL;
+  m->capacity = 0;
   return true;
 }

@@ -2,6 +2,7 @@
  * which say what went wrong. */
 #include "disk/internal.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 
 #include <assert.h>
@@ -348,7 +349,7 @@ struct list_parameters {
   const char *folder, *other, *is; /* as numbered_list() has them */
   const char *suffix;              /* after the digits */
   uint64_t *numbers;               /* owned */
-  size_t n;
+  size_t n, capacity;
   struct disk_fault *fault;
 };
 
@@ -378,8 +379,7 @@ static int list_entry(void *argument, const char *name) {
   const bool has_digits = strspn(name, "0123456789abcdef") == 16 && strcmp(name + 16, listing->suffix) == 0;
   const uint64_t number = has_digits ? strtoull(name, NULL, 16) : 0;
   if (number != 0) {
-    listing->numbers = memory_realloc(listing->numbers, (listing->n + 1) * sizeof number);
-    listing->numbers[listing->n++] = number;
+    *ARRAY_APPEND(listing->numbers, listing->n, listing->capacity) = number;
     return 0;
   }
   if (strcmp(name, listing->other) == 0 || listing->is == NULL || files_is_system_name(name)) return 0;

@@ -216,7 +216,7 @@ struct log {
   struct log_options options;
   struct random salts;
   struct log_segment *segments; /* ascending; the last is written to */
-  size_t segments_n;
+  size_t segments_n, segments_capacity;
   uint64_t number_next; /* of the next segment */
   struct log_place place;
   struct queue marks; /* of struct log_mark, ascending */

@@ -6,6 +6,7 @@
  * log_read.c. */
 #include "disk/internal.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 
 #include <assert.h>
@@ -287,8 +288,7 @@ uint64_t log_last_index(const struct log *log) {
 }
 
 void log_add_segment(struct log *log, const struct segment_header *header) {
-  log->segments = memory_realloc(log->segments, (log->segments_n + 1) * sizeof log->segments[0]);
-  log->segments[log->segments_n++] =
+  *ARRAY_APPEND(log->segments, log->segments_n, log->segments_capacity) =
       (struct log_segment){header->number, header->last_index, header->last_term, header->checksum};
 }
 

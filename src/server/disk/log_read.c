@@ -14,6 +14,7 @@
  * from a torn frame. */
 #include "disk/internal.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 
 #include <assert.h>
@@ -514,11 +515,7 @@ static int replay_entry(struct reading *r, const struct log_record *record, uint
     return CORACLE_ELIMIT;
   }
   struct coracle_raft_entry *entry = log_record_entry(record);
-  if (found->entries_n == r->entries_capacity) {
-    r->entries_capacity = r->entries_capacity == 0 ? 1024 : 2 * r->entries_capacity;
-    found->entries = memory_realloc(found->entries, r->entries_capacity * sizeof found->entries[0]);
-  }
-  found->entries[found->entries_n++] = entry;
+  *ARRAY_APPEND(found->entries, found->entries_n, r->entries_capacity) = entry;
   return 0;
 }
 

@@ -14,7 +14,7 @@
  * come back in each other's place. */
 #include "net/internal.h"
 
-#include "base/memory.h"
+#include "base/array.h"
 #include "disk/files.h"
 
 #include <assert.h>
@@ -155,7 +155,7 @@ struct search {
   const struct folders_wish *wish; /* the caller's */
   const char *place;               /* where all folders are; the caller's */
   struct folder *folders;          /* owned */
-  size_t n;
+  size_t n, capacity;
 };
 
 /* Adds a folder to the search. Entries that cannot be read, or have a name that no node has, are no data
@@ -172,8 +172,7 @@ static int on_entry(void *argument, const char *name) {
   bytes_close(&path);
   if (error != 0) return 0;
 
-  search->folders = memory_realloc(search->folders, (search->n + 1) * sizeof *search->folders);
-  struct folder *folder = &search->folders[search->n++];
+  struct folder *folder = ARRAY_APPEND(search->folders, search->n, search->capacity);
   *folder = (struct folder){.in_use = owner.in_use, .id = owner.id};
   snprintf(folder->name, sizeof folder->name, "%s", name);
   memcpy(folder->cluster, owner.cluster, sizeof folder->cluster);

@@ -113,16 +113,16 @@ struct directory_report {
   struct meta meta; /* the newest meta record; valid if meta_known */
 
   struct scanned_segment *segments; /* sorted by segment number */
-  size_t segments_n;
+  size_t segments_n, segments_capacity;
   struct scanned_snapshot *snapshots; /* sorted by log index */
-  size_t snapshots_n;
+  size_t snapshots_n, snapshots_capacity;
   struct scanned_other *others; /* temporary files, leftovers, and foreign files */
-  size_t others_n;
+  size_t others_n, others_capacity;
   struct history *history; /* owned; NULL: the meta files or the folders cannot be read */
   uint64_t files_n, bytes; /* the number of all files, and their total size */
 
   char **damage; /* a message for each piece of damage; owned */
-  size_t damage_n;
+  size_t damage_n, damage_capacity;
 
   int start_error; /* the error with which a node would fail to start here, or 0 */
   struct disk_fault start_fault;

@@ -1,6 +1,7 @@
 /* Checks each file of a data directory separately, and then reads the directory as a starting node would. */
 #include "offline/offline.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "store/unique.h"
 
@@ -19,15 +20,15 @@ struct scanner {
 static void report_damage(struct directory_report *report, const char *sentence) {
   for (size_t i = 0; i < report->damage_n; i++)
     if (strcmp(report->damage[i], sentence) == 0) return;
-  report->damage = memory_realloc(report->damage, (report->damage_n + 1) * sizeof report->damage[0]);
-  report->damage[report->damage_n++] = memory_strndup(sentence, strlen(sentence));
+  *ARRAY_APPEND(report->damage, report->damage_n, report->damage_capacity) =
+      memory_strndup(sentence, strlen(sentence));
 }
 
 /* ---- Listing files ---- */
 
 struct file_names {
   char (*at)[FILES_NAME_BYTES_MAX];
-  size_t n;
+  size_t n, capacity;
   const char *folder;
 };
 
@@ -35,9 +36,9 @@ static int collect_file_name(void *argument, const char *name) {
   enum { NAMES_MAX = 100000 };
   struct file_names *names = argument;
   if (names->n == NAMES_MAX) return -EMFILE;
-  names->at = memory_realloc(names->at, (names->n + 1) * sizeof names->at[0]);
+  char *path = *ARRAY_APPEND(names->at, names->n, names->capacity);
   const bool in_folder = *names->folder != '\0';
-  snprintf(names->at[names->n++], FILES_NAME_BYTES_MAX, "%s%s%s", names->folder, in_folder ? "/" : "", name);
+  snprintf(path, FILES_NAME_BYTES_MAX, "%s%s%s", names->folder, in_folder ? "/" : "", name);
   return 0;
 }
 
@@ -73,8 +74,7 @@ static uint64_t add_file_to_totals(const struct scanner *scanner, const char *na
 
 static void add_unknown_file(const struct scanner *scanner, const char *name, const char *description) {
   struct directory_report *report = scanner->report;
-  report->others = memory_realloc(report->others, (report->others_n + 1) * sizeof report->others[0]);
-  struct scanned_other *other = &report->others[report->others_n++];
+  struct scanned_other *other = ARRAY_APPEND(report->others, report->others_n, report->others_capacity);
   *other = (struct scanned_other){.bytes = add_file_to_totals(scanner, name), .description = description};
   strcpy(other->name, name);
 }
@@ -146,8 +146,8 @@ static int scan_record(void *argument, const struct log_record *record, uint64_t
 static void scan_segment(const struct scanner *scanner, const char *name) {
   struct directory_report *report = scanner->report;
   struct disk_fault fault;
-  report->segments = memory_realloc(report->segments, (report->segments_n + 1) * sizeof report->segments[0]);
-  struct scanned_segment *segment = &report->segments[report->segments_n++];
+  struct scanned_segment *segment =
+      ARRAY_APPEND(report->segments, report->segments_n, report->segments_capacity);
   *segment = (struct scanned_segment){0};
   strcpy(segment->name, name);
   struct segment_scanner at = {scanner, segment};
@@ -168,9 +168,8 @@ static void scan_snapshot(const struct scanner *scanner, const char *name) {
   struct disk_fault fault;
   struct snapshot_reader *reader;
   struct store *store;
-  report->snapshots =
-      memory_realloc(report->snapshots, (report->snapshots_n + 1) * sizeof report->snapshots[0]);
-  struct scanned_snapshot *snapshot = &report->snapshots[report->snapshots_n++];
+  struct scanned_snapshot *snapshot =
+      ARRAY_APPEND(report->snapshots, report->snapshots_n, report->snapshots_capacity);
   *snapshot = (struct scanned_snapshot){.file_bytes = add_file_to_totals(scanner, name)};
   strcpy(snapshot->name, name);
   int error = snapshot_reader_open(scanner->files, name, &reader, &fault);

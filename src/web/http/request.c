@@ -1,5 +1,6 @@
 #include "http/request.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "http/internal.h"
 
@@ -16,7 +17,7 @@ struct target {
   struct slice segments[HTTP_SEGMENTS_MAX];
   size_t segments_n;
   struct http_field *parameters; /* owned */
-  size_t parameters_n, parameters_room;
+  size_t parameters_n, parameters_capacity;
   struct bytes
       decoded; /* owned; the slices point into it where a byte had to be decoded, else into the head */
 };
@@ -30,7 +31,7 @@ struct http_parser {
   bool keep_alive;
   bool upgrade;
   const char *streamed_types; /* static; NULL: none */
-  bool waits;                /* the client waits for 100 Continue, and was not told yet */
+  bool waits;                 /* the client waits for 100 Continue, and was not told yet */
   struct target target;
   char detail[80]; /* of the error for a body over the limit, which it names */
 };
@@ -195,12 +196,7 @@ static enum http_fault read_query(struct slice query, struct target *t) {
     if (fault == HTTP_FAULT_NONE) fault = decode(pair, PLUS_IS_SPACE, &t->decoded, &parameter.value);
     if (fault != HTTP_FAULT_NONE) return fault;
     if (t->parameters_n == HTTP_PARAMETERS_MAX) return HTTP_FAULT_TARGET_PARAMETERS;
-    if (t->parameters_n ==
-        t->parameters_room) { /* few requests have many, so there is room only for as many as came */
-      t->parameters_room = t->parameters_room == 0 ? 8 : 2 * t->parameters_room;
-      t->parameters = memory_realloc(t->parameters, t->parameters_room * sizeof *t->parameters);
-    }
-    t->parameters[t->parameters_n++] = parameter;
+    *ARRAY_APPEND(t->parameters, t->parameters_n, t->parameters_capacity) = parameter;
   }
   return HTTP_FAULT_NONE;
 }
@@ -410,7 +406,7 @@ void http_parser_reserve_body(struct http_parser *p) {
 size_t http_parser_bytes(const struct http_parser *p) {
   const struct message *m = &p->message;
   return m->head.capacity + m->line.capacity + m->body.capacity + p->target.decoded.capacity +
-         p->target.parameters_room * sizeof *p->target.parameters;
+         p->target.parameters_capacity * sizeof *p->target.parameters;
 }
 
 enum http_waiting http_parser_waiting(const struct http_parser *p) {

@@ -1,6 +1,6 @@
 #include "cmd/import/import.h"
 
-#include "base/memory.h"
+#include "base/array.h"
 #include "http/response.h"
 #include "terminal/clock.h"
 #include "terminal/signals.h"
@@ -40,11 +40,7 @@ void import_end_by_signal(void) {
 /* ---- The batch ---- */
 
 struct import_item *import_batch_add(struct import_batch *batch) {
-  if (batch->n == batch->capacity) {
-    batch->capacity = batch->capacity == 0 ? 1024 : 2 * batch->capacity;
-    batch->items = memory_realloc(batch->items, batch->capacity * sizeof *batch->items);
-  }
-  struct import_item *item = &batch->items[batch->n++];
+  struct import_item *item = ARRAY_APPEND(batch->items, batch->n, batch->capacity);
   *item = (struct import_item){0};
   return item;
 }
@@ -284,13 +280,12 @@ static bool send_documents(struct import_target *target) {
                                             .write = take_results};
   struct import_batch *batch = target->batch;
   struct bytes path = {0};
-  target->sent = memory_realloc(target->sent, (batch->n + 1) * sizeof *target->sent);
   target->sent_n = target->body.n = 0;
   for (size_t i = 0; i < batch->n; i++) {
     struct import_item *item = &batch->items[i];
     if (item->outcome != IMPORT_WAITS || item->exists) continue;
     item->is_answered = false;
-    target->sent[target->sent_n++] = i;
+    *ARRAY_APPEND(target->sent, target->sent_n, target->sent_capacity) = i;
     bytes_append_slice(&target->body, import_slice(batch, item->text));
     bytes_append_string(&target->body, "\n");
   }

@@ -171,12 +171,12 @@ struct import_target {
   char change_id[RETRY_KEY_BYTES]; /* it makes all batches one change for `coracle undo` */
 
   /* The batch under way. */
-  struct import_batch *batch;    /* not owned */
-  size_t asked_first, asked_end; /* items that are looked up */
-  size_t *sent, sent_n;          /* owned; the item of each line of the body */
-  struct bytes body;             /* owned */
-  size_t body_at;                /* bytes of it that have left */
-  struct bytes line;             /* owned; the line of the answer that is coming */
+  struct import_batch *batch;          /* not owned */
+  size_t asked_first, asked_end;       /* items that are looked up */
+  size_t *sent, sent_n, sent_capacity; /* owned; the item of each line of the body */
+  struct bytes body;                   /* owned */
+  size_t body_at;                      /* bytes of it that have left */
+  struct bytes line;                   /* owned; the line of the answer that is coming */
 };
 
 /* Looks for the cluster and its leader. False: client->error has the reason. */

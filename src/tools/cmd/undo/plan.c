@@ -1,5 +1,6 @@
 #include "cmd/undo/plan.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 #include "filter/query.h"
 
@@ -62,11 +63,7 @@ enum undo_action undo_choose_action(const struct undo_write *write, const struct
 
 void undo_plan_note(struct undo_plan *plan, enum undo_list list, struct undo_note note) {
   struct undo_notes *notes = &plan->lists[list];
-  if (notes->n == notes->capacity) {
-    notes->capacity = 2 * notes->capacity + 1;
-    notes->all = memory_realloc(notes->all, notes->capacity * sizeof note);
-  }
-  notes->all[notes->n++] = note;
+  *ARRAY_APPEND(notes->all, notes->n, notes->capacity) = note;
 }
 
 void undo_plan_add(struct undo_plan *plan, struct undo_write write, enum undo_action action) {
@@ -74,11 +71,7 @@ void undo_plan_add(struct undo_plan *plan, struct undo_write write, enum undo_ac
   if (number < UNDO_EXAMPLES_MAX) plan->examples[action][number] = write.name;
   if (action > UNDO_DELETE) return;
   if (action == UNDO_DELETE) write.wanted = (struct undo_version){0};
-  if (plan->writes_n == plan->writes_capacity) {
-    plan->writes_capacity = 2 * plan->writes_capacity + 1;
-    plan->writes = memory_realloc(plan->writes, plan->writes_capacity * sizeof write);
-  }
-  plan->writes[plan->writes_n++] = write;
+  *ARRAY_APPEND(plan->writes, plan->writes_n, plan->writes_capacity) = write;
 }
 
 /* Orders the writes so that unique indexes seldom reject one. Each change could only take a value that was

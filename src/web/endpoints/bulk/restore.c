@@ -31,6 +31,7 @@
 #include "api/leader.h"
 #include "api/outcomes.h"
 #include "api/parameters.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "endpoints/bulk/backup.h"
 #include "endpoints/bulk/bulk.h"
@@ -119,7 +120,7 @@ struct restore {
     bool has_caseless_order;
     uint64_t line;
   } * indexes; /* owned */
-  size_t indexes_n, declared_n;
+  size_t indexes_n, indexes_capacity, declared_n;
   struct index_declaration declaration; /* the one that is under way; all zero: none is */
 
   struct restored_settings settings;
@@ -131,7 +132,7 @@ struct restore {
     uint64_t expires_at_ms;     /* as in struct backup_line */
     enum token_outcome outcome; /* once it is decided */
   } * tokens;                   /* owned */
-  size_t tokens_n;
+  size_t tokens_n, tokens_capacity;
   size_t tokens_done, tokens_proposed; /* done <= proposed <= n; those between wait for their result */
   size_t names_added;                  /* of tokens that are not there yet */
   bool closes_first;                   /* "anyone" has yet to be stored, before the documents */
@@ -467,8 +468,7 @@ static bool add_index(const struct exchange *x, struct restore *r, const struct 
   struct json_error syntax;
   if (r->indexes_n == STORE_INDEXES_MAX) return outcome_to_error(STORE_FULL, NULL, error);
   if (!access_check(x, NEED_WRITE, line->collection, error)) return false;
-  r->indexes = memory_realloc(r->indexes, (r->indexes_n + 1) * sizeof *r->indexes);
-  struct restored_index *index = &r->indexes[r->indexes_n++];
+  struct restored_index *index = ARRAY_APPEND(r->indexes, r->indexes_n, r->indexes_capacity);
   *index = (struct restored_index){
       .unique = line->unique, .has_caseless_order = line->has_caseless_order, .line = r->reader.number};
   bool is_valid = collection_name_is_valid(line->collection) &&
@@ -520,8 +520,7 @@ static bool add_token(const struct exchange *x, struct restore *r, const struct 
   const struct grants *grants = &x->api->grants;
   struct grant grant = {0};
   if (!takes_tokens(x, error)) return false;
-  r->tokens = memory_realloc(r->tokens, (r->tokens_n + 1) * sizeof *r->tokens);
-  struct restored_token *token = &r->tokens[r->tokens_n++];
+  struct restored_token *token = ARRAY_APPEND(r->tokens, r->tokens_n, r->tokens_capacity);
   *token = (struct restored_token){.expires_at_ms = line->expires_at_ms};
   const bool is_valid = read_token(line, token, &grant);
   const bool is_anyone = is_valid && slice_is(slice_of_bytes(&token->name), GRANT_ANYONE);

@@ -7,6 +7,7 @@
 
 #include "api/content.h"
 #include "api/reads.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "base/node.h"
 #include "endpoints/read/result.h"
@@ -58,9 +59,9 @@ struct batch {
   uint64_t deadline_ms;  /* until then it waits for a search index that is being built */
   bool awaits_search;    /* the current step has found such an index */
   size_t reads_bytes;    /* the memory that the parsed reads hold */
-  size_t reads_n, reads_max, done_n;
+  size_t reads_n, reads_max, results_max, done_n;
   struct named_read *reads;     /* owned; has room for reads_max */
-  struct read_result **results; /* likewise; those that are begun and not yet written are owned too */
+  struct read_result **results; /* owned; those that are begun and not yet written are owned too */
 };
 
 /* The functions for the stages return false if they have responded. */
@@ -150,13 +151,9 @@ static bool parse_next_read(struct exchange *x, struct batch *b, size_t *budget)
         "A request can have at most %d reads. To read many documents of a collection, use one "
         "read with a filter such as {\"id\":{\"in\":[\"a\",\"b\"]}}.",
         READS_MAX);
-  if (b->reads_n == b->reads_max) {
-    b->reads_max = 2 * b->reads_max + 4;
-    b->reads = memory_realloc(b->reads, b->reads_max * sizeof *b->reads);
-    b->results = memory_realloc(b->results, b->reads_max * sizeof(struct read_result *));
-  }
+  ARRAY_GROW(b->results, b->results_max, b->reads_n + 1);
   b->results[b->reads_n] = NULL;
-  struct named_read *read = &b->reads[b->reads_n++];
+  struct named_read *read = ARRAY_APPEND(b->reads, b->reads_n, b->reads_max);
   *read = (struct named_read){0};
   if (!named_read_parse(read, x, object, budget, &error)) return reject_read(x, b->reads_n - 1, &error);
   b->reads_bytes += read->bytes;

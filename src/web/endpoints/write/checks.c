@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "api/preconditions.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "endpoints/body_path.h"
 #include "endpoints/read/expansion.h"
@@ -142,11 +143,7 @@ bool checks_add(struct checks **checks, const struct exchange *x, struct slice o
   struct bytes read = {0};
   if (*checks == NULL) *checks = memory_zalloc(sizeof **checks);
   struct checks *k = *checks;
-  if (k->n == k->capacity) {
-    k->capacity = 2 * k->capacity + 1;
-    k->all = memory_realloc(k->all, k->capacity * sizeof *k->all);
-  }
-  struct check *check = &k->all[k->n++];
+  struct check *check = ARRAY_APPEND(k->all, k->n, k->capacity);
   *check = (struct check){.position = position};
   split_fields(object, &read, &if_match, &if_none_match);
   const bool is_valid = named_read_parse(&check->read, x, slice_of_bytes(&read), budget, error) &&

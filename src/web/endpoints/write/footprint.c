@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/memory.h"
 
 /* Costs, as bytes of JSON parsed. */
@@ -120,15 +121,12 @@ void footprint_expect_documents(struct footprint *f, struct slice collection) {
 size_t footprint_add_list(struct footprint *f, struct slice collection, const struct selection *selection,
                           bool only_counts) {
   add_mark(f, hash_of_collection(f, collection), MARK_USED | MARK_LISTED);
-  if (f->lists_n == f->lists_max) {
-    f->lists_max = 2 * f->lists_max + 1;
-    f->lists = memory_realloc(f->lists, f->lists_max * sizeof *f->lists);
-  }
-  f->lists[f->lists_n] = (struct footprint_list){.collection = collection,
-                                                 .selection = selection,
-                                                 .only_counts = only_counts,
-                                                 .judge = {.query = &selection->query}};
-  return f->lists_n++;
+  *ARRAY_APPEND(f->lists, f->lists_n, f->lists_max) =
+      (struct footprint_list){.collection = collection,
+                              .selection = selection,
+                              .only_counts = only_counts,
+                              .judge = {.query = &selection->query}};
+  return f->lists_n - 1;
 }
 
 void footprint_end_list_at(struct footprint *f, size_t list, const struct place *last) {

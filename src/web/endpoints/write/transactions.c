@@ -33,6 +33,7 @@
 #include "api/preconditions.h"
 #include "api/proposals.h"
 #include "api/refusal.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "endpoints/body_path.h"
 #include "endpoints/endpoints.h"
@@ -260,12 +261,9 @@ static bool read_write(struct exchange *x, const struct slice fields[FIELDS_N], 
 }
 
 static struct operation *add_operation(struct transaction *c) {
-  if (c->operations_n == c->operations_max) {
-    c->operations_max = 2 * c->operations_max + 1;
-    c->operations = memory_realloc(c->operations, c->operations_max * sizeof *c->operations);
-  }
-  c->operations[c->operations_n] = (struct operation){0};
-  return &c->operations[c->operations_n++];
+  struct operation *op = ARRAY_APPEND(c->operations, c->operations_n, c->operations_max);
+  *op = (struct operation){0};
+  return op;
 }
 
 /* Enters the last write into the hash table. Returns an earlier write to the same document, or NULL. */

@@ -5,7 +5,7 @@
 
 #include "api/leader.h"
 #include "api/proposals.h"
-#include "base/memory.h"
+#include "base/array.h"
 #include "endpoints/write/document.h"
 
 enum { RACES_BEFORE_LATCH = 2, SMALL_COPIES_BYTES = 64 * 1024 };
@@ -19,11 +19,7 @@ bool writer_is_full(const struct bulk_writer *w, size_t document_bytes) {
 
 void writer_add(struct bulk_writer *w, const struct write *write) {
   assert(w->ready_n == w->n && w->n < COMMAND_BATCH_MAX && !latches_are_requested(&w->latches));
-  if (w->n == w->capacity) {
-    w->capacity = w->n == 0 ? 1 : 4 * w->n;
-    w->writes = memory_realloc(w->writes, w->capacity * sizeof *w->writes);
-  }
-  w->writes[w->n++] = *write;
+  *ARRAY_APPEND(w->writes, w->n, w->capacity) = *write;
 }
 
 static void move_slice(struct slice *text, struct bytes *to) {
