@@ -6,6 +6,7 @@
 
 #include "auth/grants.h"
 #include "base/array.h"
+#include "base/heap.h"
 #include "base/memory.h"
 
 enum {
@@ -163,21 +164,17 @@ uint64_t watchers_skippable_index(const struct watchers *s, const struct watcher
 
 /* ---- Sleeping ---- */
 
-/* Inserts the watcher at the free heap position `place`, and sifts it up or down by its deadline. */
-static void heap_place_watcher(struct watchers *s, struct watcher *watcher, size_t place) {
-  struct watcher **heap = s->heap;
-  for (; place > 1 && heap[place / 2 - 1]->until_ms > watcher->until_ms; place /= 2) {
-    heap[place - 1] = heap[place / 2 - 1];
-    heap[place - 1]->place = place;
-  }
-  for (size_t child; (child = 2 * place) <= s->heap_n; place = child) {
-    if (child < s->heap_n && heap[child]->until_ms < heap[child - 1]->until_ms) child++;
-    if (heap[child - 1]->until_ms >= watcher->until_ms) break;
-    heap[place - 1] = heap[child - 1];
-    heap[place - 1]->place = place;
-  }
-  heap[place - 1] = watcher;
-  watcher->place = place;
+static bool is_due_earlier(const void *context, const void *a, const void *b, size_t *budget) {
+  (void)context, (void)budget;
+  return (*(struct watcher *const *)a)->until_ms < (*(struct watcher *const *)b)->until_ms;
+}
+
+static void note_position(const void *watcher, size_t position) {
+  (*(struct watcher *const *)watcher)->place = position + 1;
+}
+
+static struct heap deadlines(const struct watchers *s) {
+  return (struct heap){s->heap, sizeof(struct watcher *), is_due_earlier, .moved = note_position};
 }
 
 static void put_to_sleep(struct watchers *s, struct watcher *watcher, struct list *list, uint64_t until_ms) {
@@ -185,8 +182,7 @@ static void put_to_sleep(struct watchers *s, struct watcher *watcher, struct lis
   list_append(list, &watcher->link);
   ARRAY_GROW(s->heap, s->heap_capacity, s->heap_n + 1);
   watcher->until_ms = until_ms;
-  s->heap_n++;
-  heap_place_watcher(s, watcher, s->heap_n);
+  heap_add(deadlines(s), s->heap_n++, &watcher);
 }
 
 void watchers_await_change(struct watchers *s, struct watcher *watcher, struct slice collections,
@@ -209,12 +205,10 @@ void watchers_await_log_load(struct watchers *s, struct watcher *watcher, uint64
 }
 
 void watchers_cancel_wait(struct watchers *s, struct watcher *watcher) {
-  const size_t place = watcher->place;
   list_remove(&watcher->link);
-  if (place == 0) return; /* a woken watcher is no longer in the heap */
-  struct watcher *last = s->heap[--s->heap_n];
+  if (watcher->place == 0) return; /* a woken watcher is no longer in the heap */
+  heap_remove(deadlines(s), s->heap_n--, watcher->place - 1);
   watcher->place = 0;
-  if (last != watcher) heap_place_watcher(s, last, place);
 }
 
 /* ---- Waking ---- */

@@ -2,6 +2,7 @@
 
 #include "base/array.h"
 #include "base/bytes.h"
+#include "base/heap.h"
 #include "filter/internal.h"
 
 #include <assert.h>
@@ -165,30 +166,15 @@ bool order_read(const struct query *q, struct slice text, struct place *place, s
 
 /* ---- The first documents ---- */
 
-static inline bool is_behind(const struct best *b, const struct ranked *one, const struct ranked *other,
-                             size_t *budget) {
+static inline bool is_behind(const void *query, const void *a, const void *b, size_t *budget) {
   enum { COMPARISON_UNITS = 16 };
+  const struct ranked *one = a, *other = b;
   budget_spend(budget, COMPARISON_UNITS);
-  return compare_places(b->query, &one->place, &other->place, budget) > 0;
+  return compare_places(query, &one->place, &other->place, budget) > 0;
 }
 
-/* Moves a document from a free place up to its own place. */
-static void sift_up(struct best *b, size_t i, const struct ranked *ranked, size_t *budget) {
-  for (; i > 0 && is_behind(b, ranked, &b->ranked[(i - 1) / 2], budget); i = (i - 1) / 2)
-    b->ranked[i] = b->ranked[(i - 1) / 2];
-  b->ranked[i] = *ranked;
-}
-
-/* Puts a document into the heap, whose top is free. Most documents belong near the bottom, and all do in a
- * list of the newest first. So the free place moves down first, which takes one comparison for each level,
- * not two. */
-static void sift_down(struct best *b, const struct ranked *ranked, size_t *budget) {
-  size_t i = 0;
-  for (size_t child; (child = 2 * i + 1) < b->n; i = child) {
-    if (child + 1 < b->n && is_behind(b, &b->ranked[child + 1], &b->ranked[child], budget)) child++;
-    b->ranked[i] = b->ranked[child];
-  }
-  sift_up(b, i, ranked, budget);
+static struct heap heap_of(const struct best *b, size_t *budget) {
+  return (struct heap){b->ranked, sizeof *b->ranked, is_behind, b->query, budget, NULL};
 }
 
 /* A sorted array in reverse is a heap. */
@@ -206,16 +192,16 @@ void best_add(struct best *b, const struct ranked *ranked, size_t *budget) {
   enum { CAPACITY_MIN = 32, SORTED_MAX = 1024 /* keeps turn_into_heap() short */ };
   if (b->n == 0) b->is_heap = false;
   if (b->n == b->max) {
-    if (!is_behind(b, best_last(b), ranked, budget)) return;
+    if (!is_behind(b->query, best_last(b), ranked, budget)) return;
     if (!b->is_heap) turn_into_heap(b, budget);
-    sift_down(b, ranked, budget);
+    heap_replace(heap_of(b, budget), b->n, 0, ranked);
     return;
   }
   ARRAY_GROW(b->ranked, b->capacity, b->n > 0 ? b->n + 1 : CAPACITY_MIN);
-  if (!b->is_heap && b->n > 0 && (b->n == SORTED_MAX || is_behind(b, best_last(b), ranked, budget)))
+  if (!b->is_heap && b->n > 0 && (b->n == SORTED_MAX || is_behind(b->query, best_last(b), ranked, budget)))
     turn_into_heap(b, budget);
   if (b->is_heap)
-    sift_up(b, b->n++, ranked, budget);
+    heap_add(heap_of(b, budget), b->n++, ranked);
   else
     b->ranked[b->n++] = *ranked;
 }
@@ -224,7 +210,8 @@ struct ranked best_take_last(struct best *b, size_t *budget) {
   assert(b->n > 0);
   const struct ranked last = *best_last(b);
   budget_spend(budget, 1);
-  if (--b->n > 0 && b->is_heap) sift_down(b, &b->ranked[b->n], budget);
+  if (b->is_heap) heap_remove(heap_of(b, budget), b->n, 0);
+  b->n--;
   return last;
 }
 

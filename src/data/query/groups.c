@@ -5,6 +5,7 @@
 #include <sodium.h>
 #include <stdlib.h>
 
+#include "base/heap.h"
 #include "base/memory.h"
 #include "filter/order.h"
 
@@ -105,32 +106,20 @@ static bool comes_before(const struct groups *g, const struct group *a, const st
   return (difference != 0 ? difference : compare_groups(g, a, b, false, budget)) < 0;
 }
 
-enum heap_order { FIRST_ON_TOP, LAST_ON_TOP };
-
-/* No two groups are equal. */
-static bool belongs_above(const struct groups *g, const struct group *a, const struct group *b,
-                          enum heap_order order, size_t *budget) {
-  return comes_before(g, a, b, budget) == (order == FIRST_ON_TOP);
+static bool is_earlier(const void *g, const void *a, const void *b, size_t *budget) {
+  return comes_before(g, *(struct group *const *)a, *(struct group *const *)b, budget);
 }
 
-static void sift_up(const struct groups *g, struct group **heap, size_t at, enum heap_order order,
-                    size_t *budget) {
-  struct group *group = heap[at];
-  for (; at > 0 && belongs_above(g, group, heap[(at - 1) / 2], order, budget); at = (at - 1) / 2)
-    heap[at] = heap[(at - 1) / 2];
-  heap[at] = group;
+static bool is_later(const void *g, const void *a, const void *b, size_t *budget) {
+  return is_earlier(g, b, a, budget);
 }
 
-static void sift_down(const struct groups *g, struct group **heap, size_t n, enum heap_order order,
-                      size_t *budget) {
-  struct group *group = heap[0];
-  size_t at = 0;
-  for (size_t child = 1; child < n; at = child, child = 2 * at + 1) {
-    if (child + 1 < n && belongs_above(g, heap[child + 1], heap[child], order, budget)) child++;
-    if (belongs_above(g, group, heap[child], order, budget)) break;
-    heap[at] = heap[child];
-  }
-  heap[at] = group;
+static struct heap heap_of_kept(const struct groups *g, size_t *budget) {
+  return (struct heap){g->kept.at, sizeof(struct group *), is_later, g, budget, NULL};
+}
+
+static struct heap heap_of_all(const struct groups *g, size_t *budget) {
+  return (struct heap){g->all.at, sizeof(struct group *), is_earlier, g, budget, NULL};
 }
 
 /* Keeps the current group if it is among the first. */
@@ -140,14 +129,13 @@ static void end_current_group(struct groups *g, size_t *budget) {
   g->current = NULL;
   finish_totals(g, group, budget);
   if (g->kept.n < g->wanted) {
-    *ARRAY_PUSH(g->kept) = group;
-    sift_up(g, g->kept.at, g->kept.n - 1, LAST_ON_TOP, budget);
+    ARRAY_RESERVE(g->kept, g->kept.n + 1);
+    heap_add(heap_of_kept(g, budget), g->kept.n++, &group);
     return;
   }
   if (comes_before(g, group, g->kept.at[0], budget)) {
     unwanted = g->kept.at[0];
-    g->kept.at[0] = group;
-    sift_down(g, g->kept.at, g->kept.n, LAST_ON_TOP, budget);
+    heap_replace(heap_of_kept(g, budget), g->kept.n, 0, &group);
   }
   g->bytes -= group_bytes(g, unwanted->key_bytes);
   free(unwanted);
@@ -530,7 +518,8 @@ bool groups_sort(struct groups *g, size_t *budget) {
       finish_totals(g, g->all.at[g->heap_n], budget);
     else
       *ARRAY_PUSH(g->all) = g->kept.at[g->heap_n - table_n];
-    sift_up(g, g->all.at, g->heap_n, FIRST_ON_TOP, budget);
+    const struct group *group = g->all.at[g->heap_n];
+    heap_add(heap_of_all(g, budget), g->heap_n, &group);
   }
   return true;
 }
@@ -538,7 +527,6 @@ bool groups_sort(struct groups *g, size_t *budget) {
 const struct group *groups_take_first(struct groups *g, size_t *budget) {
   if (g->heap_n == 0) return NULL;
   const struct group *first = g->all.at[0];
-  g->all.at[0] = g->all.at[--g->heap_n];
-  sift_down(g, g->all.at, g->heap_n, FIRST_ON_TOP, budget);
+  heap_remove(heap_of_all(g, budget), g->heap_n--, 0);
   return first;
 }

@@ -3,6 +3,8 @@
 #include <assert.h>
 #include <sodium.h>
 
+#include "base/heap.h"
+
 /* Entries and postings are numbered from 1, and 0 is none. */
 struct entry {
   uint32_t hash, next;  /* in the hash table */
@@ -72,33 +74,14 @@ static uint32_t find_or_add_entry(struct inverter *v, struct slice text, size_t 
 
 /* ---- The heap ---- */
 
-static bool sorts_before(const struct inverter *v, uint32_t a, uint32_t b, size_t *budget) {
+static bool sorts_before(const void *v, const void *a, const void *b, size_t *budget) {
   enum { COMPARISON_UNITS = 8 };
   budget_spend(budget, COMPARISON_UNITS);
-  return slice_compare(entry_text(v, a), entry_text(v, b)) < 0;
+  return slice_compare(entry_text(v, *(const uint32_t *)a), entry_text(v, *(const uint32_t *)b)) < 0;
 }
 
-/* Puts an entry into the free position `hole`, or above it. */
-static void raise_entry(struct inverter *v, size_t hole, uint32_t entry, size_t *budget) {
-  uint32_t *heap = (void *)v->heap.data;
-  while (hole > 0 && sorts_before(v, entry, heap[(hole - 1) / 2], budget)) {
-    heap[hole] = heap[(hole - 1) / 2];
-    hole = (hole - 1) / 2;
-  }
-  heap[hole] = entry;
-}
-
-static void remove_least_entry(struct inverter *v, size_t *budget) {
-  uint32_t *heap = (void *)v->heap.data;
-  v->heap.n -= sizeof *heap;
-  const size_t n = v->heap.n / sizeof *heap;
-  size_t hole = 0;
-  for (size_t child = 1; child < n; child = 2 * hole + 1) {
-    child += child + 1 < n && sorts_before(v, heap[child + 1], heap[child], budget);
-    heap[hole] = heap[child];
-    hole = child;
-  }
-  raise_entry(v, hole, heap[n], budget);
+static struct heap heap_of(const struct inverter *v, size_t *budget) {
+  return (struct heap){v->heap.at, sizeof *v->heap.at, sorts_before, v, budget, NULL};
 }
 
 /* ---- Postings ---- */
@@ -115,8 +98,8 @@ static void count_term(struct inverter *v, uint32_t number, uint32_t text, size_
     posting_at(v, term->last)->next = posting;
   } else {
     term->first = posting;
-    bytes_append(&v->heap, &number, sizeof number);
-    raise_entry(v, v->heap.n / sizeof number - 1, number, budget);
+    ARRAY_RESERVE(v->heap, v->heap.n + 1);
+    heap_add(heap_of(v, budget), v->heap.n++, &number);
   }
   term->last = posting;
 }
@@ -141,7 +124,7 @@ static void free_buffers(struct inverter *v) {
   bytes_close(&v->buckets);
   bytes_close(&v->letters);
   bytes_close(&v->postings);
-  bytes_close(&v->heap);
+  ARRAY_CLOSE(v->heap);
   dictionary_close(&v->spilled);
 }
 
@@ -170,7 +153,7 @@ static bool write_spilled(struct inverter *v, uint32_t next, struct dictionary_w
 
 bool inverter_write(struct inverter *v, struct dictionary_writer *writer, size_t *budget) {
   while (v->heap.n > 0) {
-    const uint32_t least = *(const uint32_t *)(void *)v->heap.data;
+    const uint32_t least = v->heap.at[0];
     if (!write_spilled(v, least, writer, budget)) return false;
     for (struct entry *term = entry_at(v, least); term->first != 0;) {
       if (*budget == 0) return false;
@@ -180,7 +163,7 @@ bool inverter_write(struct inverter *v, struct dictionary_writer *writer, size_t
       budget_spend(budget, POSTING_UNITS);
     }
     dictionary_write_term(writer, entry_text(v, least));
-    remove_least_entry(v, budget);
+    heap_remove(heap_of(v, budget), v->heap.n--, 0);
   }
   if (!write_spilled(v, 0, writer, budget)) return false;
   free_buffers(v);
@@ -189,7 +172,7 @@ bool inverter_write(struct inverter *v, struct dictionary_writer *writer, size_t
 
 size_t inverter_bytes(const struct inverter *v) {
   return v->entries.capacity + v->buckets.capacity + v->letters.capacity + v->postings.capacity +
-         v->heap.capacity + dictionary_bytes(&v->spilled);
+         ARRAY_BYTES(v->heap) + dictionary_bytes(&v->spilled);
 }
 
 bool inverter_is_full(const struct inverter *v) {

@@ -3,6 +3,7 @@
 #ifndef CORACLE_SEARCH_INVERTER_H
 #define CORACLE_SEARCH_INVERTER_H
 
+#include "base/array.h"
 #include "search/postings.h"
 
 /* All zero except for `seed` and the stemmer's language before the first use. */
@@ -13,7 +14,7 @@ struct inverter {
   struct bytes buckets;         /* of uint32_t: the first entry of each chain */
   struct bytes letters;         /* the entries' words and terms */
   struct bytes postings;        /* a linked list for each term */
-  struct bytes heap;            /* of uint32_t: the entries that have postings, with the least term on top */
+  ARRAY_OF(uint32_t) heap;      /* the entries that have postings, with the least term on top */
   struct dictionary spilled;    /* see inverter_take_back() */
   struct term_cursor unwritten; /* the first term of `spilled` that is not written again */
 };
