@@ -10,7 +10,6 @@
 
 /* A document with pending writes. A dropped collection is a document with an empty id. */
 struct pending_document {
-  struct pending_document *next; /* in the same bucket */
   uint64_t hash;
   struct slice collection, id;    /* point into the entry of the newest write */
   uint64_t index;                 /* log index of the newest write */
@@ -64,35 +63,19 @@ static uint64_t hash_of(const struct pending *p, struct slice collection, struct
   return 3 * hashes[0] + hashes[1];
 }
 
-/* Returns the link that points to the document, or else the NULL link at the end of its bucket. */
-static struct pending_document **find_link(const struct pending *p, uint64_t hash, struct slice collection,
-                                           struct slice id) {
-  struct pending_document **link = &p->buckets[hash & (p->buckets_n - 1)];
-  while (*link != NULL && !((*link)->hash == hash && slice_equal((*link)->id, id) &&
-                            slice_equal((*link)->collection, collection)))
-    link = &(*link)->next;
-  return link;
+static struct pending_document *find_hashed(const struct pending *p, uint64_t hash, struct slice collection,
+                                            struct slice id) {
+  for (struct hash_link *link = hash_table_find(&p->documents, hash, sizeof *link); link != NULL;
+       link = hash_table_next(&p->documents, link, sizeof *link)) {
+    struct pending_document *document = link->item;
+    if (slice_equal(document->id, id) && slice_equal(document->collection, collection)) return document;
+  }
+  return NULL;
 }
 
 static const struct pending_document *find_document(const struct pending *p, struct slice collection,
                                                     struct slice id) {
-  return p->writes.n > 0 ? *find_link(p, hash_of(p, collection, id), collection, id) : NULL;
-}
-
-static void grow_table(struct pending *p) {
-  enum { BUCKETS_MIN = 256 };
-  struct pending_document **old = p->buckets;
-  const size_t old_n = p->buckets_n;
-  p->buckets_n = old_n > 0 ? 2 * old_n : BUCKETS_MIN;
-  p->buckets = memory_zalloc(p->buckets_n * sizeof(struct pending_document *));
-  for (size_t i = 0; i < old_n; i++)
-    for (struct pending_document *document; (document = old[i]) != NULL;) {
-      struct pending_document **bucket = &p->buckets[document->hash & (p->buckets_n - 1)];
-      old[i] = document->next;
-      document->next = *bucket;
-      *bucket = document;
-    }
-  free(old);
+  return p->writes.n > 0 ? find_hashed(p, hash_of(p, collection, id), collection, id) : NULL;
 }
 
 static void add_write(struct pending *p, struct coracle_raft_entry *entry, const struct command *write,
@@ -101,10 +84,8 @@ static void add_write(struct pending *p, struct coracle_raft_entry *entry, const
   const uint64_t hash = hash_of(p, write->collection, id);
   const size_t patch_bytes = write->condition == COMMAND_IF_BASE ? write->body.n : 0;
   const bool is_put = write->type == COMMAND_PUT;
-  if (p->writes.n == p->buckets_n) grow_table(p);
-  struct pending_document **link = find_link(p, hash, write->collection, id);
-  if (*link == NULL) *link = memory_zalloc(sizeof **link);
-  struct pending_document *document = *link;
+  struct pending_document *document = find_hashed(p, hash, write->collection, id);
+  if (document == NULL) hash_table_link(&p->documents, hash, document = memory_zalloc(sizeof *document));
   document->hash = hash;
   document->collection = write->collection;
   document->id = id;
@@ -131,9 +112,7 @@ static void remove_oldest_write(struct pending *p) {
   p->drops_n -= document->id.n == 0;
   queue_pop(&p->writes);
   if (--document->writes_n > 0) return;
-  struct pending_document **link = &p->buckets[document->hash & (p->buckets_n - 1)];
-  while (*link != document) link = &(*link)->next;
-  *link = document->next;
+  hash_table_unlink(&p->documents, document->hash, document);
   free(document);
 }
 
@@ -141,9 +120,7 @@ void pending_clear(struct pending *p) {
   while (p->writes.n > 0) remove_oldest_write(p);
   queue_close(&p->writes);
   queue_close(&p->commands);
-  free(p->buckets);
-  p->buckets = NULL;
-  p->buckets_n = 0;
+  hash_table_close(&p->documents);
 }
 
 /* ---- Predictions ---- */

@@ -8,6 +8,7 @@
 #ifndef CORACLE_REPLICA_PENDING_H
 #define CORACLE_REPLICA_PENDING_H
 
+#include "base/hash_table.h"
 #include "coracle/raft.h"
 #include "store/store.h"
 
@@ -30,11 +31,10 @@ void document_version_unref(struct document_version *); /* leaves it all zero */
 
 struct pending {
   uint8_t hash_key[STORE_HASH_KEY_BYTES];
-  struct queue commands;             /* of struct pending_command, in log order */
-  struct queue writes;               /* of struct pending_write, in log order */
-  struct pending_document **buckets; /* a hash table; owned */
-  size_t buckets_n;                  /* 0, or a power of two */
-  size_t drops_n;                    /* number of writes that drop a collection */
+  struct queue commands;       /* of struct pending_command, in log order */
+  struct queue writes;         /* of struct pending_write, in log order */
+  struct hash_table documents; /* links to struct pending_document, which it owns */
+  size_t drops_n;              /* number of writes that drop a collection */
 };
 
 void pending_init(struct pending *, const uint8_t hash_key[STORE_HASH_KEY_BYTES]);

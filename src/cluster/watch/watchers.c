@@ -6,11 +6,11 @@
 
 #include "auth/grants.h"
 #include "base/array.h"
+#include "base/hash_table.h"
 #include "base/heap.h"
 #include "base/memory.h"
 
 enum {
-  BUCKETS = 4096,      /* size of the hash table of topics; must be a power of two */
   LOOK_AGAIN_MS = 100, /* polling interval while watchers wait for the node to catch up */
   TIMED_AT_ONCE = 64,  /* most timeouts handled per poll, so that changes are not delayed */
   TOUCHED_MAX = 6,
@@ -18,7 +18,6 @@ enum {
 
 /* A topic is what a watcher subscribes to: one collection, or a set of collections watched together. */
 struct topic {
-  struct topic *next;            /* the next topic in the hash bucket */
   size_t readers;                /* reference count: its watchers, and the sets that contain it */
   struct list watchers;          /* the watchers that sleep until this topic changes */
   struct list_link woken;        /* links the topic into the list of changed topics during a poll */
@@ -26,7 +25,8 @@ struct topic {
   uint64_t known_from;           /* `touched` lists every change after this log index */
   struct list unions;            /* the sets that contain this collection, linked by part.link */
   struct topic_part *parts;      /* the collections of a set; NULL for a single collection; owned */
-  size_t bucket, name_n;
+  uint64_t hash;
+  size_t name_n;
   char name[];
 };
 
@@ -38,26 +38,26 @@ struct topic_part {
 
 struct watchers {
   uint8_t key[crypto_shorthash_KEYBYTES];
-  struct topic **buckets; /* the hash table of topics; NULL until first needed; owned */
-  struct topic *all;      /* the topic for watchers of all collections; owned */
-  size_t readers;         /* number of watchers in all topics */
-  uint64_t seen;          /* the last log index that was polled */
-  struct list woken;      /* the topics that have changed during this poll */
-  struct list loading;    /* the watchers that wait for entries from disk */
-  struct list awake;      /* woken watchers that the caller has not fetched yet */
-  struct list behind;     /* the watchers that wait until a log index is applied */
-  uint64_t index_min;     /* the lowest log index that a watcher in `behind` waits for */
-  uint64_t look_again_ms; /* when to check the watchers in `behind` again */
-  struct watcher **heap;  /* all sleeping watchers, as a min-heap by deadline; owned */
+  struct hash_table topics; /* links to the topics but `all`, which it owns */
+  struct topic *all;        /* the topic for watchers of all collections; owned */
+  size_t readers;           /* number of watchers in all topics */
+  uint64_t seen;            /* the last log index that was polled */
+  struct list woken;        /* the topics that have changed during this poll */
+  struct list loading;      /* the watchers that wait for entries from disk */
+  struct list awake;        /* woken watchers that the caller has not fetched yet */
+  struct list behind;       /* the watchers that wait until a log index is applied */
+  uint64_t index_min;       /* the lowest log index that a watcher in `behind` waits for */
+  uint64_t look_again_ms;   /* when to check the watchers in `behind` again */
+  struct watcher **heap;    /* all sleeping watchers, as a min-heap by deadline; owned */
   size_t heap_n, heap_capacity;
   struct state_hash tokens; /* hash of the access tokens at the last poll, to detect changes */
 };
 
 _Static_assert((int)WATCHERS_KEY_BYTES == (int)crypto_shorthash_KEYBYTES, "as the header says");
 
-static struct topic *topic_new(struct slice name, size_t bucket) {
+static struct topic *topic_new(struct slice name, uint64_t hash) {
   struct topic *topic = memory_alloc(sizeof *topic + name.n);
-  *topic = (struct topic){.bucket = bucket, .name_n = name.n};
+  *topic = (struct topic){.hash = hash, .name_n = name.n};
   if (name.n > 0) memcpy(topic->name, name.at, name.n);
   list_init(&topic->watchers);
   list_init(&topic->unions);
@@ -80,34 +80,34 @@ void watchers_free(struct watchers *s) {
   if (s == NULL) return;
   assert(s->readers == 0 && list_is_empty(&s->awake) && list_is_empty(&s->behind));
   free(s->heap);
-  free(s->buckets);
+  hash_table_close(&s->topics);
   free(s->all);
   free(s);
 }
 
 /* ---- Topics ---- */
 
-/* Returns the topic of that name, or NULL if nobody watches it. s->buckets must be allocated. */
-static struct topic *topic_find(const struct watchers *s, struct slice name, size_t *bucket) {
-  uint64_t hash;
-  _Static_assert(sizeof hash == crypto_shorthash_BYTES, "all of it");
-  crypto_shorthash((uint8_t *)&hash, (const uint8_t *)name.at, name.n, s->key);
-  *bucket = hash & (BUCKETS - 1);
-  struct topic *topic = s->buckets[*bucket];
-  while (topic != NULL && !slice_equal((struct slice){topic->name, topic->name_n}, name)) topic = topic->next;
-  return topic;
+/* Returns the topic of that name, or NULL if nobody watches it. Sets *hash in both cases. */
+static struct topic *topic_find(const struct watchers *s, struct slice name, uint64_t *hash) {
+  _Static_assert(sizeof *hash == crypto_shorthash_BYTES, "all of it");
+  crypto_shorthash((uint8_t *)hash, (const uint8_t *)name.at, name.n, s->key);
+  for (struct hash_link *link = hash_table_find(&s->topics, *hash, sizeof *link); link != NULL;
+       link = hash_table_next(&s->topics, link, sizeof *link)) {
+    struct topic *topic = link->item;
+    if (slice_equal((struct slice){topic->name, topic->name_n}, name)) return topic;
+  }
+  return NULL;
 }
 
-static struct topic *topic_add(struct watchers *s, struct slice name, size_t bucket);
+static struct topic *topic_add(struct watchers *s, struct slice name, uint64_t hash);
 
 /* Finds or creates the topic, and counts one more watcher for it. */
 static struct topic *topic_subscribe(struct watchers *s, struct slice name) {
   struct topic *topic = s->all;
   if (name.at != NULL) {
-    size_t bucket;
-    if (s->buckets == NULL) s->buckets = memory_zalloc(BUCKETS * sizeof(struct topic *));
-    topic = topic_find(s, name, &bucket);
-    if (topic == NULL) topic = topic_add(s, name, bucket);
+    uint64_t hash;
+    topic = topic_find(s, name, &hash);
+    if (topic == NULL) topic = topic_add(s, name, hash);
   }
   if (topic->readers++ == 0) {
     memset(topic->touched, 0, sizeof topic->touched); /* s->all is reused, so it may hold stale indexes */
@@ -116,10 +116,9 @@ static struct topic *topic_subscribe(struct watchers *s, struct slice name) {
   return topic;
 }
 
-static struct topic *topic_add(struct watchers *s, struct slice name, size_t bucket) {
-  struct topic *topic = topic_new(name, bucket);
-  topic->next = s->buckets[bucket];
-  s->buckets[bucket] = topic;
+static struct topic *topic_add(struct watchers *s, struct slice name, uint64_t hash) {
+  struct topic *topic = topic_new(name, hash);
+  hash_table_link(&s->topics, hash, topic);
   if (memchr(name.at, ',', name.n) == NULL) return topic;
   for (struct slice collection; collection_list_next(&name, &collection);) {
     struct topic_part *part = memory_zalloc(sizeof *part);
@@ -133,9 +132,7 @@ static struct topic *topic_add(struct watchers *s, struct slice name, size_t buc
 
 static void topic_unsubscribe(struct watchers *s, struct topic *topic) {
   if (--topic->readers > 0 || topic == s->all) return;
-  struct topic **at = &s->buckets[topic->bucket];
-  while (*at != topic) at = &(*at)->next;
-  *at = topic->next;
+  hash_table_unlink(&s->topics, topic->hash, topic);
   for (struct topic_part *part; (part = topic->parts) != NULL;) {
     topic->parts = part->next;
     list_remove(&part->link);
@@ -229,9 +226,9 @@ static void mark_topic_changed(struct watchers *s, struct topic *topic, uint64_t
 }
 
 static void mark_collection_changed(struct watchers *s, const struct command *command, uint64_t index) {
-  size_t bucket;
-  if (command->collection.n == 0 || s->buckets == NULL) return;
-  struct topic *topic = topic_find(s, command->collection, &bucket);
+  uint64_t hash;
+  if (command->collection.n == 0 || s->topics.n == 0) return;
+  struct topic *topic = topic_find(s, command->collection, &hash);
   if (topic == NULL || topic->touched[0] == index) return;
   mark_topic_changed(s, topic, index);
   for (struct list_link *at = list_first(&topic->unions); at != NULL; at = list_next(&topic->unions, at))
@@ -258,11 +255,12 @@ static void mark_changes_of_entry(struct watchers *s, const struct coracle_raft_
 static void mark_all_changed(struct watchers *s, uint64_t last) {
   mark_topic_changed(s, s->all, last);
   s->all->known_from = last;
-  for (size_t i = 0; s->buckets != NULL && i < BUCKETS; i++) {
-    for (struct topic *topic = s->buckets[i]; topic != NULL; topic = topic->next) {
-      mark_topic_changed(s, topic, last);
-      topic->known_from = last;
-    }
+  for (size_t i = 0; i < s->topics.capacity; i++) {
+    const struct hash_link *link = hash_table_at(&s->topics, i, sizeof *link);
+    if (link == NULL) continue;
+    struct topic *topic = link->item;
+    mark_topic_changed(s, topic, last);
+    topic->known_from = last;
   }
 }
 

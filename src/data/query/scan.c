@@ -25,7 +25,7 @@ static void begin_pass(struct scan *scan, enum scan_stage stage, const struct so
   scan->streams = scan->is_unordered || source_needs_no_sorting(source, query);
   scan->next = 0;
   scan->is_reading = false;
-  record_set_clear(&scan->seen);
+  record_map_clear(&scan->seen);
   if (source->type == SOURCE_WORDS) open_word_reader(scan);
   if (source->type == SOURCE_SEARCH) search_reader_rewind(&scan->search);
   scan->best.n = 0;
@@ -156,7 +156,7 @@ static const struct store_record *next_candidate(struct scan *scan, size_t *budg
     budget_spend(budget, RANGE_UNITS);
     const struct range *range = &source->ranges[scan->next++];
     scan->is_reading = scan->stage != SCAN_COUNTS || !range->is_sure || range->may_repeat;
-    if (scan->next > 1 && range->alternative != range[-1].alternative) record_set_clear(&scan->seen);
+    if (scan->next > 1 && range->alternative != range[-1].alternative) record_map_clear(&scan->seen);
     if (scan->is_counting)
       reader_open_unordered(reader, scan->view, range, query);
     else
@@ -255,7 +255,7 @@ static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget
       return SCAN_MORE;
     }
     if (scan->stage == SCAN_LOOKS) scan->patience--;
-    if (scan->is_reading && scan->reader.range->may_repeat && !record_set_add(&scan->seen, scan->record))
+    if (scan->is_reading && scan->reader.range->may_repeat && !record_map_set(&scan->seen, scan->record, 0))
       return SCAN_MORE;
     bool is_sure = scan->is_reading && scan->reader.range->is_sure;
     if (scan->source->type == SOURCE_SEARCH) is_sure = !has_filters(&scan->selection->query);
@@ -318,14 +318,14 @@ void scan_want_more(struct scan *scan, uint64_t n) {
 }
 
 size_t scan_memory_bytes(const struct scan *scan) {
-  return scan->best.capacity * sizeof(struct ranked) + record_set_bytes(&scan->seen) +
+  return scan->best.capacity * sizeof(struct ranked) + record_map_bytes(&scan->seen) +
          search_reader_memory_bytes(&scan->search) + plan_memory_bytes(&scan->plan);
 }
 
 struct store_view *scan_close(struct scan *scan) {
   plan_close(&scan->plan);
   best_close(&scan->best);
-  record_set_clear(&scan->seen);
+  record_map_clear(&scan->seen);
   judge_close(&scan->judge);
   search_reader_close(&scan->search);
   return scan->view;

@@ -12,9 +12,9 @@
 #include "index/word_index.h"
 #include "query/plan.h"
 #include "query/reader.h"
-#include "query/record_set.h"
 #include "query/search_reader.h"
 #include "query/selection.h"
+#include "search/record_map.h"
 
 enum scan_stage {
   SCAN_RESUMES, /* reading the sort values of a short cursor from its document */
@@ -66,7 +66,7 @@ struct scan {
   struct range_reader reader;
   struct word_reader words;
   struct search_reader search;
-  struct record_set seen; /* the documents of the current alternative from ranges that may repeat them */
+  struct record_map seen; /* the documents of the current alternative from ranges that may repeat them */
 
   struct judge judge;
   bool has_matched; /* `judge`, which evaluates the filters, has found a match */

@@ -20,7 +20,7 @@ static void collect_next_allowed(struct search_reader *r, const struct plan *pla
   budget_spend(budget, SET_UNITS + r->range.searches * TREE_SEARCH_UNITS);
   r->range.searches = 0;
   if (record != NULL)
-    record_set_add(&r->allowed, record);
+    record_map_set(&r->allowed, record, 0);
   else if (r->opened_ranges_n < plan->narrowing->ranges_n)
     reader_open_unordered(&r->range, plan->view, &plan->narrowing->ranges[r->opened_ranges_n++], plan->query);
   else
@@ -41,7 +41,7 @@ const struct store_record *search_reader_next(struct search_reader *r, const str
     const struct store_record *record = ranking_next(r->ranking, &r->score, budget);
     if (record == NULL) break;
     r->matches++;
-    if (!r->has_all_allowed || record_set_has(&r->allowed, record)) return record;
+    if (!r->has_all_allowed || record_map_has(&r->allowed, record)) return record;
     budget_spend(budget, SET_UNITS);
   }
   return NULL;
@@ -57,11 +57,11 @@ void search_reader_rewind(struct search_reader *r) {
 }
 
 size_t search_reader_memory_bytes(const struct search_reader *r) {
-  return ranking_memory_bytes(r->ranking) + record_set_bytes(&r->allowed);
+  return ranking_memory_bytes(r->ranking) + record_map_bytes(&r->allowed);
 }
 
 void search_reader_close(struct search_reader *r) {
   ranking_free(r->ranking);
   r->ranking = NULL;
-  record_set_clear(&r->allowed);
+  record_map_clear(&r->allowed);
 }

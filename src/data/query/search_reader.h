@@ -8,8 +8,8 @@
 
 #include "query/plan.h"
 #include "query/reader.h"
-#include "query/record_set.h"
 #include "query/selection.h"
+#include "search/record_map.h"
 #include "store/search.h"
 
 /* All zero except for `pin` before the first use. */
@@ -20,7 +20,7 @@ struct search_reader {
   uint64_t matches;        /* number of the ranking's matches so far in this pass, whatever the filters say */
   const char *error;       /* if not NULL, why the reader has ended without results; static */
 
-  struct record_set allowed; /* the documents of plan->narrowing */
+  struct record_map allowed; /* the documents of plan->narrowing */
   bool has_all_allowed;
   size_t opened_ranges_n;
   struct range_reader range;

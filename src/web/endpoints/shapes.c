@@ -4,60 +4,56 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-#include "base/memory.h"
+#include "base/hash_table.h"
 #include "query/advice.h"
 #include "query/shape.h"
 
 /* ---- The uses of indexes ---- */
 
-enum {
-  NEW_COUNTERS_MAX = 128, /* after so many, the counters of dropped indexes are removed */
-  COUNTER_SLOTS = 2 * (STORE_INDEXES_MAX + NEW_COUNTERS_MAX),
-};
+enum { NEW_COUNTERS_MAX = 128 }; /* after so many, the counters of dropped indexes are removed */
 
-/* A hash table with linear probing. */
 struct index_uses {
   size_t new_n; /* counters added since that was last done */
-  struct index_counter {
-    uint64_t hash; /* of the collection's and the index's name */
-    uint64_t uses; /* 0: the slot is free */
-  } counters[COUNTER_SLOTS];
+  struct hash_table counters;
 };
 
-static const struct endpoint_state_type index_uses_type = {.bytes = sizeof(struct index_uses)};
+struct index_counter {
+  uint64_t hash; /* of the collection's and the index's name */
+  uint64_t uses;
+};
+
+static void close_uses(void *all) {
+  hash_table_close(&((struct index_uses *)all)->counters);
+}
+
+static const struct endpoint_state_type index_uses_type = {sizeof(struct index_uses), NULL, close_uses};
 
 static uint64_t hash_index(struct slice collection, struct slice name) {
   return XXH3_64bits_withSeed(name.at, name.n, XXH3_64bits(collection.at, collection.n));
 }
 
-/* Returns the counter with that hash, or the free slot where it belongs. */
-static struct index_counter *find_counter(struct index_uses *all, uint64_t hash) {
-  size_t i = hash % COUNTER_SLOTS;
-  while (all->counters[i].uses > 0 && all->counters[i].hash != hash) i = (i + 1) % COUNTER_SLOTS;
-  return &all->counters[i];
-}
-
 static void add_uses(struct index_uses *all, uint64_t hash, uint64_t uses) {
-  struct index_counter *counter = find_counter(all, hash);
+  struct index_counter *counter = hash_table_find_or_add(&all->counters, hash, sizeof *counter);
   if (counter->uses == 0) all->new_n++;
-  *counter = (struct index_counter){hash, counter->uses + uses};
+  counter->uses += uses;
 }
 
 uint64_t shape_index_uses(struct api *api, const struct store_index *index) {
   struct index_uses *all = api_endpoint_state(api, &index_uses_type);
-  return find_counter(all, hash_index(index->collection, index->member))->uses;
+  const struct index_counter *counter =
+      hash_table_find(&all->counters, hash_index(index->collection, index->member), sizeof *counter);
+  return counter != NULL ? counter->uses : 0;
 }
 
 static void count_use(const struct exchange *x, struct slice collection, struct slice name) {
   struct index_uses *all = api_endpoint_state(x->api, &index_uses_type);
   if (all->new_n == NEW_COUNTERS_MAX) {
-    struct index_uses *declared = memory_zalloc(sizeof *declared);
+    struct index_uses declared = {0};
     struct store_index index;
     for (size_t i = 0; store_index_at(replica_store(x->replica), i, &index); i++)
-      add_uses(declared, hash_index(index.collection, index.member), shape_index_uses(x->api, &index));
-    *all = *declared;
-    all->new_n = 0;
-    free(declared);
+      add_uses(&declared, hash_index(index.collection, index.member), shape_index_uses(x->api, &index));
+    close_uses(all);
+    *all = (struct index_uses){.counters = declared.counters};
   }
   add_uses(all, hash_index(collection, name), 1);
 }

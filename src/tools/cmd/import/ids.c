@@ -1,6 +1,5 @@
 #include "cmd/import/import.h"
 
-#include "base/memory.h"
 #include "base/random.h"
 
 #include <inttypes.h>
@@ -10,6 +9,10 @@
 
 /* ---- Ids of the file ---- */
 
+struct seen_id {
+  uint64_t hash, line;
+};
+
 /* Notes the id. Returns the line that has had it before, or 0. */
 static uint64_t note(struct import_ids *ids, struct slice id, uint64_t line) {
   struct random hash = {id.n};
@@ -18,24 +21,9 @@ static uint64_t note(struct import_ids *ids, struct slice id, uint64_t line) {
     memcpy(&eight, id.at + i, smaller_of(8, id.n - i));
     hash.state = random_next(&hash) ^ eight;
   }
-  const uint64_t wanted = random_next(&hash);
-  if (2 * ids->seen_n >= ids->capacity) {
-    struct import_seen *old = ids->seen;
-    const size_t old_n = ids->capacity;
-    ids->capacity = old_n == 0 ? 1024 : 2 * old_n;
-    ids->seen = memory_zalloc(ids->capacity * sizeof *ids->seen);
-    for (size_t i = 0; i < old_n; i++) {
-      size_t at = old[i].hash & (ids->capacity - 1);
-      while (ids->seen[at].line > 0) at = (at + 1) & (ids->capacity - 1);
-      if (old[i].line > 0) ids->seen[at] = old[i];
-    }
-    free(old);
-  }
-  size_t at = wanted & (ids->capacity - 1);
-  for (; ids->seen[at].line > 0; at = (at + 1) & (ids->capacity - 1))
-    if (ids->seen[at].hash == wanted) return ids->seen[at].line;
-  ids->seen[at] = (struct import_seen){wanted, line};
-  ids->seen_n++;
+  struct seen_id *seen = hash_table_find_or_add(&ids->seen, random_next(&hash), sizeof *seen);
+  if (seen->line > 0) return seen->line;
+  seen->line = line;
   return 0;
 }
 
@@ -56,7 +44,7 @@ void import_ids_open(struct import_ids *ids, const char *member, const char *fir
 }
 
 void import_ids_close(struct import_ids *ids) {
-  free(ids->seen);
+  hash_table_close(&ids->seen);
   bytes_close(&ids->member);
 }
 

@@ -13,6 +13,7 @@
 #ifndef CORACLE_CMD_IMPORT_IMPORT_H
 #define CORACLE_CMD_IMPORT_IMPORT_H
 
+#include "base/hash_table.h"
 #include "base/ulid.h"
 #include "client/retry.h"
 #include "csv/csv.h"
@@ -88,10 +89,6 @@ void import_describe_wrappers(unsigned kinds, struct bytes *out);
 
 /* ---- Ids: ids.c ---- */
 
-struct import_seen {
-  uint64_t hash, line; /* line is 0: the place is free */
-};
-
 struct import_ids {
   struct bytes member; /* owned; its name in quotes */
   bool makes_new;      /* for documents that have none */
@@ -99,8 +96,7 @@ struct import_ids {
   char next[ULID_CHARACTERS + 1]; /* the id that is made next */
   bool may_repeat;                /* several documents of the file may have the same id */
 
-  struct import_seen *seen; /* owned; the ids so far, by their hashes */
-  size_t seen_n, capacity;
+  struct hash_table seen; /* the ids so far, by their hashes */
 };
 
 /* `member` is NULL for "id", `first` is NULL for an id of now. */

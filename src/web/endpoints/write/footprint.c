@@ -24,7 +24,7 @@ enum mark_flag {
 
 struct mark {
   uint64_t hash;
-  unsigned flags; /* 0 if the place is free */
+  unsigned flags;
 };
 
 static uint64_t hash_of_collection(const struct footprint *f, struct slice collection) {
@@ -35,30 +35,14 @@ static uint64_t hash_of_document(const struct footprint *f, uint64_t collection_
   return 3 * collection_hash + api_keyed_hash(f->api, id.at, id.n);
 }
 
-/* Returns the mark, or the free place for it. */
-static struct mark *find_mark(const struct footprint *f, uint64_t hash) {
-  size_t at = hash & (f->marks_max - 1);
-  while (f->marks[at].flags != 0 && f->marks[at].hash != hash) at = (at + 1) & (f->marks_max - 1);
-  return &f->marks[at];
-}
-
-static void grow_marks(struct footprint *f) {
-  enum { MARKS_MIN = 16 };
-  struct mark *old = f->marks;
-  const size_t old_max = f->marks_max;
-  f->marks_max = old_max > 0 ? 2 * old_max : MARKS_MIN;
-  f->marks = memory_zalloc(f->marks_max * sizeof *f->marks);
-  for (size_t i = 0; i < old_max; i++)
-    if (old[i].flags != 0) *find_mark(f, old[i].hash) = old[i];
-  free(old);
+static unsigned flags_of(const struct footprint *f, uint64_t hash) {
+  const struct mark *mark = hash_table_find(&f->marks, hash, sizeof *mark);
+  return mark != NULL ? mark->flags : 0;
 }
 
 /* Returns all flags that the mark has now. */
 static unsigned add_mark(struct footprint *f, uint64_t hash, unsigned flags) {
-  if (2 * f->marks_n >= f->marks_max) grow_marks(f);
-  struct mark *mark = find_mark(f, hash);
-  f->marks_n += mark->flags == 0;
-  mark->hash = hash;
+  struct mark *mark = hash_table_find_or_add(&f->marks, hash, sizeof *mark);
   return mark->flags |= flags;
 }
 
@@ -78,7 +62,6 @@ void footprint_open(struct footprint *f, const struct exchange *x, const struct 
                           .view = view,
                           .order = replica_proposal_order(x->replica),
                           .index = replica_applied(x->replica)};
-  grow_marks(f);
 }
 
 static void end_entry(struct footprint *f) {
@@ -91,12 +74,12 @@ void footprint_close(struct footprint *f) {
   for (size_t i = 0; i < f->lists_n; i++) judge_close(&f->lists[i].judge);
   free(f->finders);
   free(f->lists);
-  free(f->marks);
+  hash_table_close(&f->marks);
   *f = (struct footprint){0};
 }
 
 size_t footprint_memory_bytes(const struct footprint *f) {
-  return f->marks_max * sizeof *f->marks + f->lists_max * sizeof *f->lists +
+  return f->marks.capacity * sizeof(struct mark) + f->lists_max * sizeof *f->lists +
          (f->entry != NULL ? f->entry->bytes : 0) + (f->finders != NULL ? 2 * sizeof *f->finders : 0);
 }
 
@@ -148,13 +131,13 @@ static bool may_replace_old(const struct footprint *f) {
 static bool begin_write(struct footprint *f, const struct exchange *x, bool is_complete, size_t *budget) {
   const struct command *write = &f->write;
   const uint64_t collection_hash = hash_of_collection(f, write->collection);
-  const unsigned collection = find_mark(f, collection_hash)->flags;
+  const unsigned collection = flags_of(f, collection_hash);
   budget_spend(budget, WRITE_UNITS + (write->collection.n + write->id.n) / NAME_BYTES_PER_UNIT);
   if (collection == 0) return false;
   if (write->type == COMMAND_DROP) return true;
 
   const uint64_t hash = hash_of_document(f, collection_hash, write->id);
-  const unsigned document = find_mark(f, hash)->flags;
+  const unsigned document = flags_of(f, hash);
   const bool may_be_added = !is_complete && (collection & MARK_EXPECTED);
   if ((document & MARK_EXISTS) && write->type == COMMAND_DELETE) return true;
   if (!(document & MARK_READ) && !may_be_added && !(collection & MARK_LISTED)) return false;

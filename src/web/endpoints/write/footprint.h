@@ -14,6 +14,7 @@
 #define CORACLE_ENDPOINTS_WRITE_FOOTPRINT_H
 
 #include "api/exchange.h"
+#include "base/hash_table.h"
 #include "query/selection.h"
 
 /* How a version of a document bears on a list. */
@@ -29,8 +30,7 @@ struct footprint {
   uint64_t order;                /* replica_proposal_order() when the view was taken */
   uint64_t conflict_index;       /* the first entry that may change a result; 0 if none was found */
 
-  struct mark *marks;           /* a hash table of collections and documents; owned */
-  size_t marks_n, marks_max;    /* marks_max is a power of two */
+  struct hash_table marks;      /* of collections and documents */
   struct footprint_list *lists; /* owned */
   size_t lists_n, lists_max;
 

@@ -4,10 +4,12 @@
 
 #include <stdlib.h>
 
+#include "base/hash_table.h"
 #include "base/memory.h"
 
 struct latch {
-  struct list_link in_bucket;
+  struct hash_table *table; /* has a link to the latch */
+  uint64_t hash;
   struct list waiters; /* of struct latch_waiter; never empty; the first holds the latch */
 };
 
@@ -19,11 +21,8 @@ struct latch_waiter {
   struct slice collection, id;
 };
 
-enum { BUCKETS = 1024 };
-
-static void buckets_init(const struct api *api, void *state) {
-  (void)api;
-  for (size_t i = 0; i < BUCKETS; i++) list_init((struct list *)state + i);
+static void close_table(void *table) {
+  hash_table_close(table);
 }
 
 static struct latch_waiter *holder(const struct latch *latch) {
@@ -31,18 +30,19 @@ static struct latch_waiter *holder(const struct latch *latch) {
 }
 
 static struct latch *find_or_add_latch(struct api *api, struct slice collection, struct slice id) {
-  static const struct endpoint_state_type type = {BUCKETS * sizeof(struct list), buckets_init, NULL};
+  static const struct endpoint_state_type type = {sizeof(struct hash_table), NULL, close_table};
   const uint64_t hash =
       3 * api_keyed_hash(api, collection.at, collection.n) + api_keyed_hash(api, id.at, id.n);
-  struct list *bucket = (struct list *)api_endpoint_state(api, &type) + hash % BUCKETS;
-  for (struct list_link *link = list_first(bucket); link != NULL; link = list_next(bucket, link)) {
-    struct latch *latch = CONTAINER_OF(link, struct latch, in_bucket);
-    const struct latch_waiter *first = holder(latch);
-    if (slice_equal(first->id, id) && slice_equal(first->collection, collection)) return latch;
+  struct hash_table *table = api_endpoint_state(api, &type);
+  for (struct hash_link *link = hash_table_find(table, hash, sizeof *link); link != NULL;
+       link = hash_table_next(table, link, sizeof *link)) {
+    const struct latch_waiter *first = holder(link->item);
+    if (slice_equal(first->id, id) && slice_equal(first->collection, collection)) return link->item;
   }
-  struct latch *latch = memory_zalloc(sizeof *latch);
+  struct latch *latch = memory_alloc(sizeof *latch);
+  *latch = (struct latch){.table = table, .hash = hash};
   list_init(&latch->waiters);
-  list_append(bucket, &latch->in_bucket);
+  hash_table_link(table, hash, latch);
   return latch;
 }
 
@@ -68,7 +68,7 @@ void latches_release(struct latches *owner) {
     owner->waiters = waiter->next;
     list_remove(&waiter->in_queue);
     if (list_is_empty(&latch->waiters)) {
-      list_remove(&latch->in_bucket);
+      hash_table_unlink(latch->table, latch->hash, latch);
       free(latch);
     } else if (was_holder) {
       struct latches *next = holder(latch)->owner;
