@@ -65,8 +65,7 @@ static uint64_t hash_of(const struct pending *p, struct slice collection, struct
 
 static struct pending_document *find_hashed(const struct pending *p, uint64_t hash, struct slice collection,
                                             struct slice id) {
-  for (struct hash_link *link = hash_table_find(&p->documents, hash, sizeof *link); link != NULL;
-       link = hash_table_next(&p->documents, link, sizeof *link)) {
+  HASH_FOR_EACH (struct hash_link, link, &p->documents, hash) {
     struct pending_document *document = link->item;
     if (slice_equal(document->id, id) && slice_equal(document->collection, collection)) return document;
   }

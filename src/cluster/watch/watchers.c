@@ -91,8 +91,7 @@ void watchers_free(struct watchers *s) {
 static struct topic *topic_find(const struct watchers *s, struct slice name, uint64_t *hash) {
   _Static_assert(sizeof *hash == crypto_shorthash_BYTES, "all of it");
   crypto_shorthash((uint8_t *)hash, (const uint8_t *)name.at, name.n, s->key);
-  for (struct hash_link *link = hash_table_find(&s->topics, *hash, sizeof *link); link != NULL;
-       link = hash_table_next(&s->topics, link, sizeof *link)) {
+  HASH_FOR_EACH (struct hash_link, link, &s->topics, *hash) {
     struct topic *topic = link->item;
     if (slice_equal((struct slice){topic->name, topic->name_n}, name)) return topic;
   }
@@ -256,7 +255,7 @@ static void mark_all_changed(struct watchers *s, uint64_t last) {
   mark_topic_changed(s, s->all, last);
   s->all->known_from = last;
   for (size_t i = 0; i < s->topics.capacity; i++) {
-    const struct hash_link *link = hash_table_at(&s->topics, i, sizeof *link);
+    const struct hash_link *link = hash_table_at(&s->topics, i, HASH_LAYOUT(struct hash_link));
     if (link == NULL) continue;
     struct topic *topic = link->item;
     mark_topic_changed(s, topic, last);

@@ -1,5 +1,6 @@
 /* A hash table of a condition's operands. Unlike sorting, filling it takes linear time, so a list of 10,000
- * values fits into a turn. An operand has one entry as a text and one as a number, as far as it is either. */
+ * values fits into a turn. An operand has one entry as a text and one as a number, as far as it is either.
+ * Slots of four bytes keep a set within OPERAND_SET_BYTES, and in one allocation. */
 #include <sodium.h>
 
 #include "base/memory.h"

@@ -36,7 +36,8 @@ enum digest_progress {
 /* Does a short piece of work on the value, and adds its units to *work. The first call begins the value. */
 enum digest_progress digester_step(struct digester *, const struct tape *, uint32_t value, uint64_t *work);
 
-/* The digests of an array's elements so far. All zero before the first use. */
+/* The digests of an array's elements so far. All zero before the first use. Unlike base/hash_table.h, it
+ * never pauses to move its entries, and a free slot takes only four bytes. */
 struct digest_set {
   ARRAY_OF(struct digest) digests;
   ARRAY_OF(uint32_t) slots; /* A slot has 1 + an index of `digests`, or 0. */

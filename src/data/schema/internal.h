@@ -158,7 +158,8 @@ struct schema {
   struct patterns patterns;
   bool names_id;
 
-  /* This hash table has each name of an object and each string of an array, by its container and its text. */
+  /* This hash table has each name of an object and each string of an array, by its container and its text.
+   * It never grows, and its slots have four bytes, so that a validation finds it in the processor's cache. */
   struct slot {
     uint16_t container, token;
   } * slots;

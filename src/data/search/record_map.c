@@ -6,6 +6,7 @@ struct __attribute__((packed)) entry {
   uint64_t hash;
   uint32_t number;
 };
+#define ENTRY HASH_LAYOUT(struct entry)
 
 /* Each step can be reversed, so different addresses have different hashes, and an entry needs no address.
  * Records lie at equal distances, which one multiplication would not spread well. */
@@ -18,10 +19,11 @@ static uint64_t hash_of(const struct store_record *record) {
 
 static void split(struct record_map *map) {
   map->parts = memory_zalloc(PARTS * sizeof *map->parts);
-  for (size_t i = 0; i < PARTS; i++) hash_table_resize(&map->parts[i], map->n / PARTS, sizeof(struct entry));
+  for (size_t i = 0; i < PARTS; i++)
+    hash_table_resize(&map->parts[i], hash_table_capacity_for(map->n / PARTS), ENTRY);
   for (size_t i = 0; i < map->whole.capacity; i++) {
-    const struct entry *old = hash_table_at(&map->whole, i, sizeof *old);
-    if (old != NULL) *(struct entry *)hash_table_add(PART_OF(map, old->hash), old->hash, sizeof *old) = *old;
+    const struct entry *old = hash_table_at(&map->whole, i, ENTRY);
+    if (old != NULL) *(struct entry *)hash_table_add(PART_OF(map, old->hash), old->hash, ENTRY) = *old;
   }
   hash_table_close(&map->whole);
 }
@@ -30,27 +32,29 @@ bool record_map_set(struct record_map *map, const struct store_record *record, u
   if (map->whole.n == WHOLE_RECORDS_MAX) split(map);
   const uint64_t hash = hash_of(record);
   struct hash_table *part = PART_OF(map, hash);
-  const uint32_t before_n = part->n;
-  struct entry *entry = hash_table_find_or_add(part, hash, sizeof *entry);
+  struct entry *entry = hash_table_find(part, hash, ENTRY);
+  const bool is_new = entry == NULL;
+  if (is_new) entry = hash_table_add(part, hash, ENTRY);
   entry->number = number;
-  map->n += part->n - before_n;
-  return part->n > before_n;
+  map->n += is_new;
+  return is_new;
 }
 
 bool record_map_has(const struct record_map *map, const struct store_record *record) {
   const uint64_t hash = hash_of(record);
-  return hash_table_find(PART_OF(map, hash), hash, sizeof(struct entry)) != NULL;
+  return hash_table_find(PART_OF(map, hash), hash, ENTRY) != NULL;
 }
 
 bool record_map_take(struct record_map *map, const struct store_record *record, uint32_t *number) {
   const uint64_t hash = hash_of(record);
   struct hash_table *part = PART_OF(map, hash);
-  struct entry *entry = hash_table_find(part, hash, sizeof *entry);
+  struct entry *entry = hash_table_find(part, hash, ENTRY);
   if (entry == NULL) return false;
   *number = entry->number;
-  hash_table_remove(part, entry, sizeof *entry);
+  hash_table_remove(part, entry, ENTRY);
   map->n--;
-  if (part->capacity > HASH_TABLE_SLOTS_MIN + 4 * part->n) hash_table_resize(part, part->n, sizeof *entry);
+  if (part->capacity > hash_table_capacity_for(2 * (size_t)part->n))
+    hash_table_resize(part, hash_table_capacity_for(part->n), ENTRY);
   return true;
 }
 

@@ -160,7 +160,8 @@ bool outcome_is_failure(enum store_outcome outcome) {
          outcome_is_violation(outcome);
 }
 
-/* Evaluates all operations. Returns false if two of them name the same document. */
+/* Evaluates all operations. Returns false if two of them name the same document. Their number is limited, so
+ * the hash table needs no allocation. */
 static bool evaluate_all(const struct store *store, const struct command *transaction, struct step *steps) {
   uint16_t seen[2 * COMMAND_TRANSACTION_MAX]; /* a hash table of 1 + the number of a step; 0 is free */
   const size_t places = 2 * transaction->operations_n;

@@ -23,6 +23,7 @@
 #define CORACLE_STORE_INTERNAL_H
 
 #include "base/codec.h"
+#include "base/hash_table.h"
 #include "store/defragment.h"
 #include "store/field_index.h"
 #include "store/store.h"
@@ -73,24 +74,17 @@ struct state_hash state_hash_of(const void *data, size_t n);
  * Unique indexes keep other items than records in such tables, under hashes of their own. */
 enum { TABLE_PARTS = 1024 };
 
-/* All zero is an empty part. */
-struct table_part {
-  struct table_entry *entries; /* owned */
-  uint32_t places;             /* in `entries` */
-  uint32_t records;            /* fewer than places, if there are any: a search ends at a free one */
-};
-
 /* Packed, since padding would take another 6 bytes a record. */
 struct __attribute__((packed)) table_entry {
   uint16_t hash; /* its low bits */
-  void *item;    /* NULL: the place is free */
+  void *item;
 };
 
 struct table {
   uint8_t hash_key[STORE_HASH_KEY_BYTES];
   uint64_t records;
   size_t emptied; /* parts that table_take_any() has emptied */
-  struct table_part parts[TABLE_PARTS];
+  struct hash_table parts[TABLE_PARTS];
 };
 
 void table_init(struct table *, const uint8_t hash_key[STORE_HASH_KEY_BYTES]);

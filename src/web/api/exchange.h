@@ -16,7 +16,7 @@
 enum {
   TOKEN_DIGITS = 2 * WRITE_TOKEN_BYTES,
   API_SECRET_BYTES = 16,
-  IN_FLIGHT_BUCKETS = 1024,
+  IN_FLIGHT_BUCKETS = 1024, /* lists, since a call must leave its own without knowing the api */
   WARNING_BYTES_MAX = 480,
   WARNINGS_PER_HOUR = 16,
   WAIT_DEFAULT_MS = 5000, /* the default of ?wait_ms=, the time limit for waiting for a leader or a read */

@@ -33,15 +33,16 @@ static uint64_t hash_index(struct slice collection, struct slice name) {
 }
 
 static void add_uses(struct index_uses *all, uint64_t hash, uint64_t uses) {
-  struct index_counter *counter = hash_table_find_or_add(&all->counters, hash, sizeof *counter);
+  struct index_counter *counter =
+      hash_table_find_or_add(&all->counters, hash, HASH_LAYOUT(struct index_counter));
   if (counter->uses == 0) all->new_n++;
   counter->uses += uses;
 }
 
 uint64_t shape_index_uses(struct api *api, const struct store_index *index) {
   struct index_uses *all = api_endpoint_state(api, &index_uses_type);
-  const struct index_counter *counter =
-      hash_table_find(&all->counters, hash_index(index->collection, index->member), sizeof *counter);
+  const struct index_counter *counter = hash_table_find(
+      &all->counters, hash_index(index->collection, index->member), HASH_LAYOUT(struct index_counter));
   return counter != NULL ? counter->uses : 0;
 }
 

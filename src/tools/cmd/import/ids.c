@@ -21,7 +21,7 @@ static uint64_t note(struct import_ids *ids, struct slice id, uint64_t line) {
     memcpy(&eight, id.at + i, smaller_of(8, id.n - i));
     hash.state = random_next(&hash) ^ eight;
   }
-  struct seen_id *seen = hash_table_find_or_add(&ids->seen, random_next(&hash), sizeof *seen);
+  struct seen_id *seen = hash_table_find_or_add(&ids->seen, random_next(&hash), HASH_LAYOUT(struct seen_id));
   if (seen->line > 0) return seen->line;
   seen->line = line;
   return 0;

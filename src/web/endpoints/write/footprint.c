@@ -36,13 +36,13 @@ static uint64_t hash_of_document(const struct footprint *f, uint64_t collection_
 }
 
 static unsigned flags_of(const struct footprint *f, uint64_t hash) {
-  const struct mark *mark = hash_table_find(&f->marks, hash, sizeof *mark);
+  const struct mark *mark = hash_table_find(&f->marks, hash, HASH_LAYOUT(struct mark));
   return mark != NULL ? mark->flags : 0;
 }
 
 /* Returns all flags that the mark has now. */
 static unsigned add_mark(struct footprint *f, uint64_t hash, unsigned flags) {
-  struct mark *mark = hash_table_find_or_add(&f->marks, hash, sizeof *mark);
+  struct mark *mark = hash_table_find_or_add(&f->marks, hash, HASH_LAYOUT(struct mark));
   return mark->flags |= flags;
 }
 

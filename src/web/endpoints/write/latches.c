@@ -34,8 +34,7 @@ static struct latch *find_or_add_latch(struct api *api, struct slice collection,
   const uint64_t hash =
       3 * api_keyed_hash(api, collection.at, collection.n) + api_keyed_hash(api, id.at, id.n);
   struct hash_table *table = api_endpoint_state(api, &type);
-  for (struct hash_link *link = hash_table_find(table, hash, sizeof *link); link != NULL;
-       link = hash_table_next(table, link, sizeof *link)) {
+  HASH_FOR_EACH (struct hash_link, link, table, hash) {
     const struct latch_waiter *first = holder(link->item);
     if (slice_equal(first->id, id) && slice_equal(first->collection, collection)) return link->item;
   }

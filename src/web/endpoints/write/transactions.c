@@ -266,7 +266,8 @@ static struct operation *add_operation(struct transaction *c) {
   return op;
 }
 
-/* Enters the last write into the hash table. Returns an earlier write to the same document, or NULL. */
+/* Enters the last write into the hash table. Returns an earlier write to the same document, or NULL. The
+ * number of writes is limited, so the table is a part of the transaction and never grows. */
 static const struct operation *find_duplicate(const struct exchange *x, struct transaction *c) {
   struct operation *op = &c->operations[c->operations_n - 1];
   const struct slice collection = op->command.collection, id = op->command.id;

@@ -68,7 +68,7 @@ static void close_with_records(struct table *t) {
 
 static size_t places(const struct table *t) {
   size_t n = 0;
-  for (size_t i = 0; i < TABLE_PARTS; i++) n += t->parts[i].places;
+  for (size_t i = 0; i < TABLE_PARTS; i++) n += t->parts[i].capacity;
   return n;
 }
 
@@ -163,7 +163,7 @@ TEST(parts_are_even) {
   struct table t;
   table_init(&t, hash_key);
   for (size_t i = 0; i < RECORDS; i++) add(&t, i);
-  for (size_t i = 0; i < TABLE_PARTS; i++) assert_in_range(t.parts[i].records, 1, 2 * RECORDS / TABLE_PARTS);
+  for (size_t i = 0; i < TABLE_PARTS; i++) assert_in_range(t.parts[i].n, 1, 2 * RECORDS / TABLE_PARTS);
   close_with_records(&t);
 }
 
