@@ -19,8 +19,6 @@
 
 #include "base/memory.h"
 
-enum { HASH_TABLE_SLOTS_MIN = 4 };
-
 /* All zero is an empty table. */
 struct hash_table {
   char *slots;          /* owned; a free slot is all zero */
@@ -64,6 +62,14 @@ static inline char *hash_slot_search(const struct hash_table *t, char *slot, uin
                                      struct hash_layout l) {
   while (hash_slot_tag(slot, l) != 0 && hash_slot_tag(slot, l) != tag) slot = hash_slot_after(t, slot, l);
   return slot;
+}
+
+/* Gives the tag to the slot at which a search for `wanted` ends. */
+static inline void *hash_slot_take(struct hash_table *t, uint64_t tag, uint64_t wanted,
+                                   struct hash_layout l) {
+  char *slot = hash_slot_search(t, hash_slot_first(t, tag, l), wanted, l);
+  t->n += hash_slot_tag(slot, l) == 0;
+  return memcpy(slot, hash_tag_bytes(&tag, l), l.hash_bytes);
 }
 
 static inline void *hash_slot_entry(char *slot, struct hash_layout l) {
@@ -119,29 +125,33 @@ static inline __attribute__((always_inline)) void hash_table_resize(struct hash_
   *t = resized;
 }
 
-/* Returns the capacity of which n entries fill half. A table grows to that when it is three quarters full. */
-static inline size_t hash_table_capacity_for(size_t n) {
-  return HASH_TABLE_SLOTS_MIN + 2 * n;
+/* A full table doubles before it takes another entry. */
+static inline bool hash_table_is_full(const struct hash_table *t) {
+  return 4 * (uint64_t)t->n >= 3 * (uint64_t)t->capacity;
+}
+
+static inline void hash_table_grow_if_full(struct hash_table *t, struct hash_layout l) {
+  enum { CAPACITY_MIN = 16 };
+  if (hash_table_is_full(t))
+    hash_table_resize(t, t->capacity > 0 ? 2 * (size_t)t->capacity : CAPACITY_MIN, l);
 }
 
 /* As hash_table_add(), for a caller that resizes the table by a rule of its own. */
 static inline void *hash_table_put(struct hash_table *t, uint64_t hash, struct hash_layout l) {
-  uint64_t tag = hash_tag(hash, l);
-  t->n++;
-  assert(t->n < t->capacity);
-  return memcpy(hash_slot_search(t, hash_slot_first(t, tag, l), 0, l), hash_tag_bytes(&tag, l), l.hash_bytes);
+  assert(t->n + 1 < t->capacity);
+  return hash_slot_take(t, hash_tag(hash, l), 0, l);
 }
 
 /* Returns a new entry, which is zero after its hash. */
 static inline void *hash_table_add(struct hash_table *t, uint64_t hash, struct hash_layout l) {
-  if (4 * (uint64_t)t->n >= 3 * (uint64_t)t->capacity) hash_table_resize(t, hash_table_capacity_for(t->n), l);
+  hash_table_grow_if_full(t, l);
   return hash_table_put(t, hash, l);
 }
 
 /* For tables whose key is the hash itself. */
 static inline void *hash_table_find_or_add(struct hash_table *t, uint64_t hash, struct hash_layout l) {
-  void *entry = hash_table_find(t, hash, l);
-  return entry != NULL ? entry : hash_table_add(t, hash, l);
+  hash_table_grow_if_full(t, l);
+  return hash_slot_take(t, hash_tag(hash, l), hash_tag(hash, l), l);
 }
 
 /* A search ends at a free slot, so each entry whose search passes the hole moves into it. The unsigned

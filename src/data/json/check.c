@@ -237,11 +237,15 @@ static struct name *name_at(struct names *names, uint32_t number) {
                               : &names->chunks[number / NAMES_CHUNK - 1][number % NAMES_CHUNK];
 }
 
+/* Inlined, this rare step would slow down the check of every string. */
+static __attribute__((noinline)) void add_chunk(struct names *names) {
+  struct name *chunk = memory_alloc(NAMES_CHUNK * sizeof *chunk);
+  *ARRAY_APPEND(names->chunks, names->chunks_n, names->chunks_max) = chunk;
+}
+
 /* `name` is in quotes. */
 static void push_name(struct names *names, struct slice name, bool escaped) {
-  if (names->n == NAMES_CHUNK * (names->chunks_n + 1))
-    *ARRAY_APPEND(names->chunks, names->chunks_n, names->chunks_max) =
-        memory_alloc(NAMES_CHUNK * sizeof(struct name));
+  if (names->n == NAMES_CHUNK * (names->chunks_n + 1)) add_chunk(names);
   *name_at(names, names->n++) =
       (struct name){(uint32_t)(name.at + 1 - names->text), (name.n - 2) & INT32_MAX, escaped};
 }

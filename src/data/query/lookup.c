@@ -4,7 +4,6 @@
 
 #include "base/memory.h"
 #include "query/source.h"
-#include "search/record_map.h"
 #include "store/unique.h"
 
 enum {
@@ -22,13 +21,19 @@ static void add_document(struct lookup *l, const struct store_record *document) 
 
 /* A list may repeat a value, and an array may have several values of the list. */
 static void remove_repeated_documents(struct lookup *l) {
-  const size_t n = l->n;
-  struct record_map seen = {0};
+  const size_t n = l->n, slots = 2 * n + 1;
   if (n < 2) return;
+  uint32_t *seen = memory_zalloc(slots * sizeof *seen); /* positions + 1; faster than a map that grows */
   l->n = 0;
-  for (size_t i = 0; i < n; i++)
-    if (record_map_set(&seen, l->documents[i], 0)) add_document(l, l->documents[i]);
-  record_map_clear(&seen);
+  for (size_t i = 0; i < n; i++) {
+    const struct store_record *document = l->documents[i];
+    size_t at = (size_t)(((uintptr_t)document * UINT64_C(0x9e3779b97f4a7c15) >> 32) % slots);
+    while (seen[at] != 0 && l->documents[seen[at] - 1] != document) at = (at + 1) % slots;
+    if (seen[at] != 0) continue;
+    add_document(l, document);
+    seen[at] = (uint32_t)l->n;
+  }
+  free(seen);
 }
 
 void lookup_close(struct lookup *l) {

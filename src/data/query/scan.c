@@ -255,7 +255,7 @@ static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget
       return SCAN_MORE;
     }
     if (scan->stage == SCAN_LOOKS) scan->patience--;
-    if (scan->is_reading && scan->reader.range->may_repeat && !record_map_set(&scan->seen, scan->record, 0))
+    if (scan->is_reading && scan->reader.range->may_repeat && !record_map_add(&scan->seen, scan->record))
       return SCAN_MORE;
     bool is_sure = scan->is_reading && scan->reader.range->is_sure;
     if (scan->source->type == SOURCE_SEARCH) is_sure = !has_filters(&scan->selection->query);

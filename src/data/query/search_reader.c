@@ -20,7 +20,7 @@ static void collect_next_allowed(struct search_reader *r, const struct plan *pla
   budget_spend(budget, SET_UNITS + r->range.searches * TREE_SEARCH_UNITS);
   r->range.searches = 0;
   if (record != NULL)
-    record_map_set(&r->allowed, record, 0);
+    record_map_add(&r->allowed, record);
   else if (r->opened_ranges_n < plan->narrowing->ranges_n)
     reader_open_unordered(&r->range, plan->view, &plan->narrowing->ranges[r->opened_ranges_n++], plan->query);
   else

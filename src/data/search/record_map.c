@@ -1,6 +1,6 @@
 #include "search/record_map.h"
 
-enum { PARTS = 256, WHOLE_RECORDS_MAX = 4096 };
+enum { PARTS = 256, WHOLE_RECORDS_MAX = 8192, SLOTS_MIN = 4 };
 
 struct __attribute__((packed)) entry {
   uint64_t hash;
@@ -17,10 +17,13 @@ static uint64_t hash_of(const struct store_record *record) {
 
 #define PART_OF(map, hash) ((map)->parts != NULL ? &(map)->parts[((hash) >> 24) % PARTS] : &(map)->whole)
 
+static void resize_for(struct hash_table *part, size_t records) {
+  hash_table_resize(part, SLOTS_MIN + 2 * records, ENTRY);
+}
+
 static void split(struct record_map *map) {
   map->parts = memory_zalloc(PARTS * sizeof *map->parts);
-  for (size_t i = 0; i < PARTS; i++)
-    hash_table_resize(&map->parts[i], hash_table_capacity_for(map->n / PARTS), ENTRY);
+  for (size_t i = 0; i < PARTS; i++) resize_for(&map->parts[i], map->n / PARTS);
   for (size_t i = 0; i < map->whole.capacity; i++) {
     const struct entry *old = hash_table_at(&map->whole, i, ENTRY);
     if (old != NULL) *(struct entry *)hash_table_add(PART_OF(map, old->hash), old->hash, ENTRY) = *old;
@@ -28,16 +31,26 @@ static void split(struct record_map *map) {
   hash_table_close(&map->whole);
 }
 
-bool record_map_set(struct record_map *map, const struct store_record *record, uint32_t number) {
+static struct entry *find_or_add(struct record_map *map, const struct store_record *record) {
   if (map->whole.n == WHOLE_RECORDS_MAX) split(map);
   const uint64_t hash = hash_of(record);
   struct hash_table *part = PART_OF(map, hash);
-  struct entry *entry = hash_table_find(part, hash, ENTRY);
-  const bool is_new = entry == NULL;
-  if (is_new) entry = hash_table_add(part, hash, ENTRY);
-  entry->number = number;
-  map->n += is_new;
-  return is_new;
+  if (hash_table_is_full(part)) resize_for(part, map->is_set ? part->capacity : part->n);
+  map->n -= part->n;
+  struct entry *entry = hash_table_find_or_add(part, hash, ENTRY);
+  map->n += part->n;
+  return entry;
+}
+
+void record_map_set(struct record_map *map, const struct store_record *record, uint32_t number) {
+  find_or_add(map, record)->number = number;
+}
+
+bool record_map_add(struct record_map *map, const struct store_record *record) {
+  const size_t before_n = map->n;
+  map->is_set = true;
+  find_or_add(map, record);
+  return map->n > before_n;
 }
 
 bool record_map_has(const struct record_map *map, const struct store_record *record) {
@@ -53,14 +66,14 @@ bool record_map_take(struct record_map *map, const struct store_record *record, 
   *number = entry->number;
   hash_table_remove(part, entry, ENTRY);
   map->n--;
-  if (part->capacity > hash_table_capacity_for(2 * (size_t)part->n))
-    hash_table_resize(part, hash_table_capacity_for(part->n), ENTRY);
+  if (part->capacity > SLOTS_MIN + 4 * part->n) resize_for(part, part->n);
   return true;
 }
 
 size_t record_map_bytes(const struct record_map *map) {
-  const size_t part_bytes = sizeof *map->parts + HASH_TABLE_SLOTS_MIN * sizeof(struct entry);
-  return (map->parts != NULL ? PARTS * part_bytes : 0) + 2 * map->n * sizeof(struct entry);
+  const size_t part_bytes = sizeof *map->parts + SLOTS_MIN * sizeof(struct entry);
+  return (map->parts != NULL ? PARTS * part_bytes : 0) +
+         (map->is_set ? 3 : 2) * map->n * sizeof(struct entry);
 }
 
 bool record_map_free_step(struct record_map *map, size_t *budget) {

@@ -12,10 +12,14 @@ struct record_map {
   struct hash_table whole;  /* has the records until there are parts */
   struct hash_table *parts; /* owned, or NULL */
   size_t n, freed_parts_n;
+  bool is_set; /* record_map_add() was called */
 };
 
-/* Adds the record, or changes its number. Returns true if the record is new. */
-bool record_map_set(struct record_map *, const struct store_record *, uint32_t number);
+/* Adds the record, or changes its number. */
+void record_map_set(struct record_map *, const struct store_record *, uint32_t number);
+/* Adds the record to a short-lived set, which trades memory for speed. Returns false if it is there already.
+ */
+bool record_map_add(struct record_map *, const struct store_record *);
 bool record_map_has(const struct record_map *, const struct store_record *);
 /* Removes the record, and gives its number. Returns false if it is not there. */
 bool record_map_take(struct record_map *, const struct store_record *, uint32_t *number);

@@ -53,7 +53,7 @@ static void follow_model(uint64_t (*hash_of)(uint32_t)) {
     }
     if (!is_wanted && is_present[key]) hash_table_remove(&t, find(&t, hash_of(key), key), ENTRY);
     is_present[key] = is_wanted;
-    if (step % 100 == 99) hash_table_resize(&t, hash_table_capacity_for(t.n), ENTRY);
+    if (step % 100 == 99) hash_table_resize(&t, t.n + 1 + (size_t)step % 7, ENTRY);
     check(&t, hash_of, is_present);
   }
   hash_table_close(&t);
@@ -74,7 +74,7 @@ TEST(a_hash_can_be_the_key) {
     for (uint32_t key = 0; key < 5000; key++) {
       struct entry *entry = hash_table_find_or_add(&t, key > 0 ? spread_hash(key) : 0, ENTRY);
       assert_int_equal(entry->key++, round);
-      assert_in_range(t.capacity, t.n + 1, HASH_TABLE_SLOTS_MIN + 2 * t.n);
+      assert_in_range(t.capacity, t.n + 1, 16 + 3 * t.n);
     }
     assert_int_equal(t.n, 5000);
   }

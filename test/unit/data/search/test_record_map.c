@@ -23,7 +23,7 @@ TEST(follows_a_model) {
     uint32_t taken = 0;
     assert_int_equal(record_map_has(&map, record_at(i)), numbers[i] != 0);
     if (is_wanted) {
-      assert_int_equal(record_map_set(&map, record_at(i), step), numbers[i] == 0);
+      record_map_set(&map, record_at(i), step);
     } else {
       assert_int_equal(record_map_take(&map, record_at(i), &taken), numbers[i] != 0);
       assert_int_equal(taken, numbers[i]);
@@ -35,4 +35,15 @@ TEST(follows_a_model) {
   size_t steps = 1;
   while (!record_map_free_step(&map, &(size_t){1})) steps++;
   assert_true(steps > 1 && record_map_bytes(&map) == 0 && !record_map_has(&map, record_at(0)));
+}
+
+TEST(a_set_takes_each_record_once) {
+  struct record_map set = {0};
+  for (size_t i = 0; i < RECORDS; i++) {
+    assert_false(record_map_has(&set, record_at(i)));
+    assert_true(record_map_add(&set, record_at(i)));
+    assert_false(record_map_add(&set, record_at(i / 2)));
+  }
+  record_map_clear(&set);
+  assert_true(set.n == 0 && !record_map_has(&set, record_at(0)));
 }
