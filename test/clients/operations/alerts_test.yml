@@ -1,6 +1,6 @@
 # promtool test rules: what each alert of packaging/monitoring/alerts.yml is for, and that a healthy node causes none.
 rule_files:
-  - ../../packaging/monitoring/alerts.yml
+  - ../../../packaging/monitoring/alerts.yml
 
 evaluation_interval: 1m
 
