@@ -1,5 +1,5 @@
-/* Arrays that grow. An array is a pointer to its items, their number and its capacity. All zero is an empty
- * one, and free() releases the items.
+/* Arrays that grow, and a binary search. An array is a pointer to its items, their number and its capacity.
+ * All zero is an empty one, and free() releases the items.
  *
  *     *ARRAY_APPEND(plan->tasks, plan->tasks_n, plan->tasks_capacity) = task;
  *
@@ -39,5 +39,17 @@ static inline size_t array_next_capacity(size_t capacity, size_t wanted, size_t 
 #define ARRAY_PUSH(array) ARRAY_APPEND((array).at, (array).n, (array).capacity)
 #define ARRAY_CLOSE(array) (free((array).at), (array).at = NULL, (array).n = (array).capacity = 0)
 #define ARRAY_BYTES(array) ((array).capacity * ARRAY_ITEM_BYTES((array).at))
+
+/* A binary search. Returns the first number `i` from `begin` to before `end` at which the condition is true,
+ * or else the greater of the two. The condition must stay true for all higher numbers. */
+#define FIRST_WHERE(i, begin, end, condition)                                                                \
+  __extension__({                                                                                            \
+    uint64_t low_ = (begin);                                                                                 \
+    for (uint64_t high_ = (end); low_ < high_;) {                                                            \
+      const uint64_t i = low_ + (high_ - low_) / 2;                                                          \
+      (condition) ? (high_ = (i)) : (low_ = (i) + 1);                                                        \
+    }                                                                                                        \
+    low_;                                                                                                    \
+  })
 
 #endif

@@ -62,4 +62,15 @@ static inline struct list_link *list_next(const struct list *list, const struct 
   return link->next == &list->ends ? NULL : link->next;
 }
 
+/* Returns the element that has this link in its `field`, or NULL for NULL. */
+#define LIST_ITEM(link, type, field) ((type *)list_item(link, offsetof(type, field)))
+static inline void *list_item(struct list_link *link, size_t offset) {
+  return link != NULL ? (char *)link - offset : NULL;
+}
+
+/* The current element must stay in the list, unless the loop ends with it. */
+#define LIST_FOR_EACH(type, item, list, field)                                                               \
+  for (__typeof__(type) *(item) = LIST_ITEM(list_first(list), type, field); (item) != NULL;                  \
+       (item) = LIST_ITEM(list_next(list, &(item)->field), type, field))
+
 #endif

@@ -26,7 +26,7 @@ enum {
 
 struct link *link_next(const struct list *list, const struct link *link) {
   struct list_link *next = link == NULL ? list_first(list) : list_next(list, &link->in_links);
-  return next != NULL ? CONTAINER_OF(next, struct link, in_links) : NULL;
+  return LIST_ITEM(next, struct link, in_links);
 }
 
 /* Seals the frames in the output, which is about to leave. */

@@ -1,5 +1,7 @@
 #include "raft/log.h"
 
+#include "base/array.h"
+
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -50,15 +52,7 @@ static bool is_evicted(const struct raft_log *log, uint64_t index) {
 
 /* How many stretches end at that index or before it. */
 static size_t stretches_through(const struct raft_log *log, uint64_t index) {
-  size_t low = 0, high = log->stretches_n;
-  while (low < high) {
-    const size_t middle = low + (high - low) / 2;
-    if (log->stretches[middle].last_index <= index)
-      low = middle + 1;
-    else
-      high = middle;
-  }
-  return low;
+  return FIRST_WHERE(i, 0, log->stretches_n, log->stretches[i].last_index > index);
 }
 
 static const struct raft_stretch *stretch_of(const struct raft_log *log, uint64_t evicted_index) {
@@ -109,16 +103,8 @@ uint64_t raft_log_bytes(const struct raft_log *log) {
 }
 
 uint64_t raft_log_first_within(const struct raft_log *log, uint64_t index, uint64_t bytes) {
-  uint64_t low = log->first_index, high = index + 1; /* the answer is one of them, or between */
   assert(index >= log->first_index && index <= raft_log_last_index(log));
-  while (low < high) {
-    const uint64_t middle = low + (high - low) / 2;
-    if (raft_log_bytes_between(log, middle - 1, index) <= bytes)
-      high = middle;
-    else
-      low = middle + 1;
-  }
-  return low;
+  return FIRST_WHERE(i, log->first_index, index + 1, raft_log_bytes_between(log, i - 1, index) <= bytes);
 }
 
 /* The entries up to and with `index` leave the slots, and wait to be released. */

@@ -230,8 +230,7 @@ static void mark_collection_changed(struct watchers *s, const struct command *co
   struct topic *topic = topic_find(s, command->collection, &hash);
   if (topic == NULL || topic->touched[0] == index) return;
   mark_topic_changed(s, topic, index);
-  for (struct list_link *at = list_first(&topic->unions); at != NULL; at = list_next(&topic->unions, at))
-    mark_topic_changed(s, CONTAINER_OF(at, struct topic_part, link)->whole, index);
+  LIST_FOR_EACH (struct topic_part, part, &topic->unions, link) mark_topic_changed(s, part->whole, index);
 }
 
 static void mark_changes_of_entry(struct watchers *s, const struct coracle_raft_entry *entry) {

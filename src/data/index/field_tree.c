@@ -8,6 +8,8 @@
  * are split and merged as in store/record_tree.c. */
 #include "index/field_tree.h"
 
+#include "base/array.h"
+
 #include <assert.h>
 
 enum {
@@ -150,20 +152,13 @@ static void prefetch_leaf(const struct field_leaf *leaf) {
 
 /* Returns the number of the branch whose subtree covers the probe's position. */
 static size_t find_branch(const struct inner *inner, const struct probe *probe) {
-  size_t low = 1, high = inner->node.n;
-  const size_t guess = guess_between(probe, inner->node.height, 0, high - 1);
+  const size_t n = inner->node.n, guess = guess_between(probe, inner->node.height, 0, n - 1);
   if ((guess == 0 || !branch_is_after(&inner->branches[guess], probe)) &&
-      (guess + 1 == high || branch_is_after(&inner->branches[guess + 1], probe)))
+      (guess + 1 == n || branch_is_after(&inner->branches[guess + 1], probe)))
     return guess;
-  while (low < high) {
-    const size_t middle = (low + high) / 2;
-    if (branch_is_after(&inner->branches[middle], probe))
-      high = middle;
-    else
-      low = middle + 1;
-  }
-  if (inner->node.height == 1) prefetch_leaf(as_leaf(inner->branches[low - 1].node));
-  return low - 1;
+  const size_t branch = FIRST_WHERE(i, 1, n, branch_is_after(&inner->branches[i], probe)) - 1;
+  if (inner->node.height == 1) prefetch_leaf(as_leaf(inner->branches[branch].node));
+  return branch;
 }
 
 /* ---- Reading a leaf ---- */
@@ -204,15 +199,7 @@ static size_t key_bytes(struct field_leaf *leaf) {
 }
 
 static size_t group_of_entry(struct field_leaf *leaf, size_t entry) {
-  size_t low = 0, high = leaf->groups_n;
-  while (low < high) {
-    const size_t middle = low + (high - low) / 2;
-    if (leaf->groups[middle].entries_end > entry)
-      high = middle;
-    else
-      low = middle + 1;
-  }
-  return low;
+  return FIRST_WHERE(g, 0, leaf->groups_n, leaf->groups[g].entries_end > entry);
 }
 
 /* Copies the key of group `g` into *key, and returns it as a slice. Does not set key->is_exact. */

@@ -1,6 +1,8 @@
 /* Reads a range group by group, with a stack that has one level for each sort key. */
 #include "query/reader.h"
 
+#include "base/array.h"
+
 #include <assert.h>
 
 enum { PREFETCHED_MAX = 8 }; /* how many documents ahead of the current one are prefetched */
@@ -179,15 +181,7 @@ static void skip_to_cursor(struct range_reader *r, const struct query *query, co
 
 /* Returns the number of listed documents up to this id. They are in id order. */
 static uint64_t listed_rank_after(const struct range *range, struct slice id) {
-  uint64_t at = range->at, end = range->end;
-  while (at < end) {
-    const uint64_t middle = at + (end - at) / 2;
-    if (slice_compare(store_record_id(range->listed[middle]), id) <= 0)
-      at = middle + 1;
-    else
-      end = middle;
-  }
-  return at;
+  return FIRST_WHERE(i, range->at, range->end, slice_compare(store_record_id(range->listed[i]), id) > 0);
 }
 
 void reader_open_ordered(struct range_reader *r, const struct store_view *view, struct slice collection,

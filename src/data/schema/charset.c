@@ -93,17 +93,10 @@ uint32_t character_properties(uint32_t point) {
 
 bool charset_search(const struct charsets *all, const struct charset *set, uint32_t point,
                     uint32_t properties) {
-  bool has = (set->properties & properties) != 0;
-  for (uint32_t low = set->first_range, high = low + set->n_ranges; low < high && !has;) {
-    const uint32_t middle = low + (high - low) / 2;
-    if (point < all->ranges.at[middle].first)
-      high = middle;
-    else if (point > all->ranges.at[middle].last)
-      low = middle + 1;
-    else
-      has = true;
-  }
-  return has != set->is_negated;
+  if ((set->properties & properties) != 0) return !set->is_negated;
+  const uint32_t end = set->first_range + set->n_ranges;
+  const size_t at = FIRST_WHERE(i, set->first_range, end, all->ranges.at[i].last >= point);
+  return (at < end && all->ranges.at[at].first <= point) != set->is_negated;
 }
 
 /* ---- Building ---- */

@@ -2,6 +2,7 @@
  * in a ring buffer for clients that follow changes. The buffer is not replicated. */
 #include "store/internal.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 
 #include <assert.h>
@@ -62,15 +63,7 @@ void deletions_add(struct deletions *d, uint64_t revision, struct slice collecti
 }
 
 uint64_t deletions_find_first_after(const struct deletions *d, uint64_t revision) {
-  uint64_t low = d->first, high = d->end;
-  while (low < high) {
-    const uint64_t middle = low + (high - low) / 2;
-    if (deletion_entry_at(d, middle)->revision > revision)
-      high = middle;
-    else
-      low = middle + 1;
-  }
-  return low;
+  return FIRST_WHERE(i, d->first, d->end, deletion_entry_at(d, i)->revision > revision);
 }
 
 bool deletions_get(const struct deletions *d, uint64_t number, struct deletion *deletion) {

@@ -153,21 +153,15 @@ static void declaration_unref(struct declaration *d) {
   free(d);
 }
 
+static int compare_declaration(const struct declaration *d, struct slice collection, struct slice member) {
+  const int order = slice_compare(declaration_collection(d), collection);
+  return order != 0 ? order : slice_compare(declaration_member(d), member);
+}
+
 /* Returns the position of the first index that sorts at or after (collection, member). */
 static size_t find_index_position(const struct declared_indexes *m, struct slice collection,
                                   struct slice member) {
-  size_t low = 0, high = m->n;
-  while (low < high) {
-    const size_t middle = low + (high - low) / 2;
-    const struct declaration *d = m->all[middle].declaration;
-    int order = slice_compare(declaration_collection(d), collection);
-    if (order == 0) order = slice_compare(declaration_member(d), member);
-    if (order < 0)
-      low = middle + 1;
-    else
-      high = middle;
-  }
-  return low;
+  return FIRST_WHERE(i, 0, m->n, compare_declaration(m->all[i].declaration, collection, member) >= 0);
 }
 
 static bool is_index_on_collection(const struct declared_indexes *m, size_t i, struct slice collection) {

@@ -138,15 +138,9 @@ static void advance(struct image_encoder *e) {
 
 /* Moves the position to the record that holds the offset, or to the end of the documents. */
 static void seek(struct image_encoder *e, uint64_t offset) {
-  size_t low = 0, high = e->checkpoints_n; /* the last checkpoint at or before the offset is in [low, high) */
-  while (high - low > 1) {
-    size_t middle = low + (high - low) / 2;
-    if (e->checkpoints[middle].offset <= offset)
-      low = middle;
-    else
-      high = middle;
-  }
-  if (e->at.offset > offset || e->at.offset < e->checkpoints[low].offset) go_to(e, e->checkpoints[low]);
+  const struct record_place *before =
+      &e->checkpoints[FIRST_WHERE(i, 1, e->checkpoints_n, e->checkpoints[i].offset > offset) - 1];
+  if (e->at.offset > offset || e->at.offset < before->offset) go_to(e, *before);
   while (e->records_n > 0 && end_of_record(e) <= offset) advance(e);
 }
 

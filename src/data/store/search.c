@@ -37,15 +37,8 @@ static size_t units_of(size_t operations) {
 
 /* Returns the position of the first search whose collection does not sort before this one. */
 static size_t find_position(const struct declared_searches *searches, struct slice collection) {
-  size_t low = 0;
-  for (size_t high = searches->n; low < high;) {
-    const size_t middle = (low + high) / 2;
-    if (slice_compare(slice_of_bytes(&searches->all[middle].collection), collection) < 0)
-      low = middle + 1;
-    else
-      high = middle;
-  }
-  return low;
+  return FIRST_WHERE(i, 0, searches->n,
+                     slice_compare(slice_of_bytes(&searches->all[i].collection), collection) >= 0);
 }
 
 static struct declared_search *find_search(const struct store *store, struct slice collection) {

@@ -46,15 +46,8 @@ static bool is_checking(const struct unique_index *u) {
 
 /* Returns the position at which the collection's indexes begin, or would begin. */
 static size_t first_position(const struct unique_indexes *m, struct slice collection) {
-  size_t low = 0, high = m->n;
-  while (low < high) {
-    const size_t middle = low + (high - low) / 2;
-    if (slice_compare(declaration_collection(m->all[middle].declaration), collection) < 0)
-      low = middle + 1;
-    else
-      high = middle;
-  }
-  return low;
+  return FIRST_WHERE(i, 0, m->n,
+                     slice_compare(declaration_collection(m->all[i].declaration), collection) >= 0);
 }
 
 static bool is_on_collection(const struct unique_indexes *m, size_t i, struct slice collection) {

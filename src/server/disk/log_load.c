@@ -6,6 +6,8 @@
  * index and term are the same (section 3.5 of the dissertation). */
 #include "disk/internal.h"
 
+#include "base/array.h"
+
 #include <assert.h>
 #include <inttypes.h>
 
@@ -29,15 +31,9 @@ void log_mark(struct log *log, const struct log_record *record, uint64_t offset)
 
 /* The last mark at that index or before it; NULL: there is none. */
 static const struct log_mark *mark_before(const struct log *log, uint64_t index) {
-  size_t low = 0, high = log->marks.n;
-  while (low < high) {
-    const size_t middle = low + (high - low) / 2;
-    if (((const struct log_mark *)queue_at(&log->marks, middle))->index <= index)
-      low = middle + 1;
-    else
-      high = middle;
-  }
-  return low > 0 ? queue_at(&log->marks, low - 1) : NULL;
+  const struct log_mark *marks = queue_at(&log->marks, 0);
+  const size_t after = FIRST_WHERE(i, 0, log->marks.n, marks[i].index > index);
+  return after > 0 ? &marks[after - 1] : NULL;
 }
 
 /* Appends the records of a frame that continue the load with *next. False: the load is complete. */

@@ -299,8 +299,8 @@ static void stop_if_drained(struct node *node) {
   node->stopping = true;
   consensus_abandon(node);
   connections_leader_is(node->connections, node_view(node), 0);
-  for (struct list_link *at = list_first(streams); at != NULL; at = list_next(streams, at))
-    outbox_stream_close_after_flush(&node->outbox, CONTAINER_OF(at, struct node_stream, link));
+  LIST_FOR_EACH (struct node_stream, stream, streams, link)
+    outbox_stream_close_after_flush(&node->outbox, stream);
 }
 
 /* ---- Events ---- */

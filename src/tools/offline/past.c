@@ -1,6 +1,7 @@
 /* Finds out which revisions a data directory can rebuild, and which revision a time means. */
 #include "offline/internal.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 
 #include <inttypes.h>
@@ -175,16 +176,9 @@ static bool is_untouched(struct past *past, const struct past_subject *subject, 
 /* ---- Times ---- */
 
 uint64_t past_time_of(const struct past *past, uint64_t revision, bool *was_away) {
-  size_t low = 0, high = past->notes_n;
-  while (low < high) {
-    const size_t middle = low + (high - low) / 2;
-    if (past->notes[middle].index < revision)
-      low = middle + 1;
-    else
-      high = middle;
-  }
-  if (was_away != NULL) *was_away = low == 0 || past->notes[low - 1].has_gap;
-  return low < past->notes_n ? past->notes[low].time_ms : 0;
+  const size_t at = FIRST_WHERE(i, 0, past->notes_n, past->notes[i].index >= revision);
+  if (was_away != NULL) *was_away = at == 0 || past->notes[at - 1].has_gap;
+  return at < past->notes_n ? past->notes[at].time_ms : 0;
 }
 
 uint64_t past_age_ms(const struct past *past, uint64_t revision, uint64_t now_wall_ms) {

@@ -139,8 +139,7 @@ bool idempotency_claim_key(struct exchange *x, const char *variant) {
 
   struct list *bucket =
       &x->api->in_flight[api_keyed_hash(x->api, once->key, sizeof once->key) % IN_FLIGHT_BUCKETS];
-  for (struct list_link *link = list_first(bucket); link != NULL; link = list_next(bucket, link)) {
-    const struct api_call *other = CONTAINER_OF(link, struct api_call, in_flight);
+  LIST_FOR_EACH (const struct api_call, other, bucket, in_flight) {
     if (memcmp(other->once.key, once->key, sizeof once->key) != 0) continue;
     problem_begin_body(&body, PROBLEM_IDEMPOTENCY_KEY_IN_FLIGHT,
                        "A request with this " KEY_HEADER " is still in progress; try again in a moment.");

@@ -33,8 +33,7 @@ static const char no_memory[] =
 
 /* Returns a reference. */
 static struct account *account_of(struct connections *c, const char *name) {
-  for (struct list_link *at = list_first(&c->accounts); at != NULL; at = list_next(&c->accounts, at)) {
-    struct account *account = CONTAINER_OF(at, struct account, link);
+  LIST_FOR_EACH (struct account, account, &c->accounts, link) {
     if (strcmp(account->name, name) != 0) continue;
     account->references++;
     return account;
@@ -318,10 +317,8 @@ bool accounts_evict_stalled(struct connections *c, struct client *client) {
 
 static const struct account *largest_account(const struct connections *c) {
   const struct account *largest = NULL;
-  for (struct list_link *at = list_first(&c->accounts); at != NULL; at = list_next(&c->accounts, at)) {
-    const struct account *account = CONTAINER_OF(at, struct account, link);
+  LIST_FOR_EACH (const struct account, account, &c->accounts, link)
     if (largest == NULL || account->bytes > largest->bytes) largest = account;
-  }
   return largest;
 }
 
@@ -331,9 +328,7 @@ static struct client *find_largest(const struct account *largest) {
   const bool of_waiting = largest->waiting_bytes > largest->bytes / 4;
   struct client *found = NULL;
   size_t found_bytes = 1;
-  for (struct list_link *at = list_first(&largest->clients); at != NULL;
-       at = list_next(&largest->clients, at)) {
-    struct client *client = CONTAINER_OF(at, struct client, of_account);
+  LIST_FOR_EACH (struct client, client, &largest->clients, of_account) {
     size_t bytes = client->bytes + client->calls_bytes;
     /* Other clients can simply try again, so a write that may take effect goes only if it is much larger. */
     if (client_has_write_in_doubt(client)) bytes = (bytes + IN_DOUBT_FACTOR - 1) / IN_DOUBT_FACTOR;

@@ -92,9 +92,8 @@ static bool others_will_free_memory(const struct connections *c, const struct ca
   const bool counts_all_tokens = c->numbers.bytes > c->numbers.bytes_max && is_large(c, call);
   size_t bytes = call->account->output_bytes;
   if (call->client->account == call->account) bytes -= call->client->output_bytes;
-  for (struct list_link *at = list_first(&c->admitted); at != NULL && bytes <= little;
-       at = list_next(&c->admitted, at)) {
-    const struct call *other = CONTAINER_OF(at, struct call, admitted);
+  LIST_FOR_EACH (const struct call, other, &c->admitted, admitted) {
+    if (bytes > little) break;
     if (!other->is_write && !accounts_are_nearly_full(c)) continue;
     const bool counts = other->account == call->account || counts_all_tokens;
     if (other != call && counts && is_under_way(c, other, call)) bytes += other->bytes;
@@ -120,10 +119,8 @@ static bool take_memory(struct connections *c, struct call *call) {
 
 size_t admission_largest_job_bytes(const struct connections *c) {
   size_t bytes = 0;
-  for (struct list_link *at = list_first(&c->admitted); at != NULL; at = list_next(&c->admitted, at)) {
-    const struct call *call = CONTAINER_OF(at, struct call, admitted);
+  LIST_FOR_EACH (const struct call, call, &c->admitted, admitted)
     if (call->bytes > bytes) bytes = call->bytes;
-  }
   return bytes;
 }
 
@@ -256,8 +253,7 @@ void admission_release(struct connections *c, struct call *call) {
 /* Returns the next call to get a slot: the first one of the token that has the fewest. */
 static struct call *next_for_slot(const struct connections *c, enum job_kind kind) {
   struct call *next = NULL;
-  for (struct list_link *at = list_first(&c->accounts); at != NULL; at = list_next(&c->accounts, at)) {
-    const struct account *account = CONTAINER_OF(at, struct account, link);
+  LIST_FOR_EACH (const struct account, account, &c->accounts, link) {
     if (list_is_empty(&account->queues[kind]) || !has_free_slot(c, account, kind)) continue;
     if (next == NULL || account->job_slots_n[kind] < next->account->job_slots_n[kind])
       next = first_in(&account->queues[kind]);
@@ -267,15 +263,14 @@ static struct call *next_for_slot(const struct connections *c, enum job_kind kin
 
 /* Wakes only one call, because its step changes the free memory. Tokens take turns. */
 static void resume_for_memory(struct connections *c) {
-  for (struct list_link *at = list_first(&c->accounts); at != NULL; at = list_next(&c->accounts, at)) {
-    const struct account *account = CONTAINER_OF(at, struct account, link);
+  LIST_FOR_EACH (struct account, account, &c->accounts, link) {
     for (size_t queue = QUEUE_OF_BLOCKING_JOBS; queue < QUEUES_N; queue++) {
       struct call *call = first_in(&account->queues[queue]);
       if (call == NULL || !take_memory(c, call)) continue;
       admission_dequeue(c, call);
       call_wake(c, call);
-      list_remove(at);
-      list_append(&c->accounts, at);
+      list_remove(&account->link);
+      list_append(&c->accounts, &account->link);
       c->may_resume = true;
       return;
     }
@@ -297,8 +292,7 @@ void admission_resume(struct connections *c) {
 }
 
 static struct call *find_overdue(const struct connections *c, const struct client *client) {
-  for (struct list_link *at = list_first(&client->calls); at != NULL; at = list_next(&client->calls, at)) {
-    struct call *call = CONTAINER_OF(at, struct call, link);
+  LIST_FOR_EACH (struct call, call, &client->calls, link) {
     if (call_is_queued(call) && c->outbox->now_ms - call->queued_ms >= QUEUE_DEADLINE_MS && can_be_shed(call))
       return call;
   }

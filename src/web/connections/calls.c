@@ -564,8 +564,7 @@ void calls_release(struct connections *c, struct client *client) {
   if (client->has_early_answers && takes_any_order(client)) release_early_answers(c, client);
   if (client->has_held_jobs && has_room_for_jobs(client)) {
     client->has_held_jobs = false;
-    for (struct list_link *at = list_first(&client->calls); at != NULL; at = list_next(&client->calls, at))
-      call_wake(c, CONTAINER_OF(at, struct call, link));
+    LIST_FOR_EACH (struct call, other, &client->calls, link) call_wake(c, other);
   }
   client_answered(c, client, any && client->calls_n == 0);
 }
@@ -702,8 +701,7 @@ bool connections_have_work(const struct connections *c) {
 
 /* Answers all calls of the client that wait for nothing but this node. */
 static void abandon(struct connections *c, struct client *client) {
-  for (struct list_link *at = list_first(&client->calls); at != NULL; at = list_next(&client->calls, at)) {
-    struct call *call = CONTAINER_OF(at, struct call, link);
+  LIST_FOR_EACH (struct call, call, &client->calls, link) {
     if (call->state == CALL_IS_DUE && !call->is_write) call->api.result.verdict = REPLICA_NOT_LEADER;
     if (call->state == CALL_IS_DUE) complete_due(c, call);
     const bool can_go_on = call->state == CALL_WORKS || call->state == CALL_SLEEPS;

@@ -104,9 +104,7 @@ static void slots_refuse(struct connections *c, struct client *client) {
  * returns one that loses no write by being closed. */
 static struct client *find_dispensable(const struct account *account, bool only_streams) {
   struct client *stream = NULL, *other = NULL;
-  for (struct list_link *at = list_first(&account->clients); at != NULL;
-       at = list_next(&account->clients, at)) {
-    struct client *client = CONTAINER_OF(at, struct client, of_account);
+  LIST_FOR_EACH (struct client, client, &account->clients, of_account) {
     const struct call *first = client_first_call(client);
     if (client->slot != SLOT_TAKEN || client->is_shared || client->stream->closing ||
         client->state == CLIENT_IS_UPGRADED)
@@ -125,8 +123,7 @@ static bool must_yield(const struct account *holder, const struct account *asker
 /* Closes a busy client of another token, or a stream without a token. False: nobody has to give way. */
 static bool displace(struct connections *c, const struct account *own, bool is_stream) {
   const struct account *most = NULL, *anyone = NULL;
-  for (struct list_link *at = list_first(&c->accounts); at != NULL; at = list_next(&c->accounts, at)) {
-    const struct account *account = CONTAINER_OF(at, struct account, link);
+  LIST_FOR_EACH (const struct account, account, &c->accounts, link) {
     if (strcmp(account->name, GRANT_ANYONE) == 0) anyone = account;
     if (strcmp(account->name, ACCOUNT_OF_NEWCOMERS) == 0) continue; /* their tokens are not known yet */
     if (most != NULL && account->clients_n <= most->clients_n) continue;
@@ -235,10 +232,8 @@ void slots_limit_memory(struct connections *c, uint64_t bytes) {
 }
 
 void connection_slots_end_turn(struct connections *c) {
-  for (struct list_link *at = list_first(&c->newcomers); at != NULL; at = list_next(&c->newcomers, at)) {
-    struct client *client = CONTAINER_OF(at, struct client, idle);
+  LIST_FOR_EACH (struct client, client, &c->newcomers, idle)
     if (is_guest(client) && (slots_are_free(c) || make_room(c))) slots_take(c, client);
-  }
   /* The newcomers of this turn stay: their sockets are read in the next one, which has newcomers too. */
   while (slots_count_guests(c) + NODE_TURN_ACCEPTS_MAX > GUESTS_MAX && !list_is_empty(&c->guests)) {
     struct client *guest = CONTAINER_OF(list_first(&c->guests), struct client, idle);

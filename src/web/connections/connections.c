@@ -748,9 +748,7 @@ void connections_check_deadline(struct connections *c, const struct api_view *vi
 void connections_drain(struct connections *c) {
   const uint64_t now_ms = c->outbox->now_ms, deadline_ms = now_ms + DRAINED_IDLE_MS;
   c->draining = true;
-  for (struct list_link *at = list_first(&c->outbox->streams); at != NULL;
-       at = list_next(&c->outbox->streams, at)) {
-    struct node_stream *stream = CONTAINER_OF(at, struct node_stream, link);
+  LIST_FOR_EACH (struct node_stream, stream, &c->outbox->streams, link) {
     if (stream->kind != STREAM_CLIENT) continue;
     struct client *client = client_of(stream);
     const struct call *first = client_first_call(client);

@@ -52,10 +52,8 @@ void connections_offer_leader(struct connections *c, struct node_stream *stream,
 
 /* A spare connection that this leader has opened; NULL: there is none. */
 static struct forward *find_offered(const struct connections *c, uint64_t leader) {
-  for (struct list_link *at = list_first(&c->offered); at != NULL; at = list_next(&c->offered, at)) {
-    struct forward *f = CONTAINER_OF(at, struct forward, offered);
+  LIST_FOR_EACH (struct forward, f, &c->offered, offered)
     if (f->leader == leader && !f->stream->closing) return f;
-  }
   return NULL;
 }
 
@@ -303,19 +301,15 @@ void forward_release(struct connections *c, struct node_stream *stream) {
 void forwards_leader_is(struct connections *c, uint64_t leader) {
   for (size_t i = 0; i < SHARED_FORWARDS_MAX; i++)
     if (c->shared[i] != NULL && c->shared[i]->leader != leader) forward_end(c, c->shared[i]->stream);
-  for (struct list_link *at = list_first(&c->relays); at != NULL; at = list_next(&c->relays, at)) {
-    struct forward *f = CONTAINER_OF(at, struct forward, relay);
+  LIST_FOR_EACH (struct forward, f, &c->relays, relay)
     if (f->leader != leader && !f->stream->closing) forward_end(c, f->stream);
-  }
 }
 
 void connections_leader_is(struct connections *c, const struct api_view *view, uint64_t leader) {
   c->view = view;
   forwards_leader_is(c, leader);
-  for (struct list_link *at = list_first(&c->offered); at != NULL; at = list_next(&c->offered, at)) {
-    const struct forward *f = CONTAINER_OF(at, struct forward, offered);
+  LIST_FOR_EACH (const struct forward, f, &c->offered, offered)
     if (f->leader != leader) outbox_stream_close(c->outbox, f->stream);
-  }
 }
 
 /* ---- Imports ---- */

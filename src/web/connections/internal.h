@@ -350,14 +350,12 @@ static inline bool client_is_deferred(const struct client *client) {
 
 /* The call that is answered next; NULL: there is none. */
 static inline struct call *client_first_call(const struct client *client) {
-  struct list_link *first = list_first(&client->calls);
-  return first != NULL ? CONTAINER_OF(first, struct call, link) : NULL;
+  return LIST_ITEM(list_first(&client->calls), struct call, link);
 }
 
 /* The call that began last; NULL: there is none. */
 static inline struct call *client_last_call(const struct client *client) {
-  struct list_link *last = list_last(&client->calls);
-  return last != NULL ? CONTAINER_OF(last, struct call, link) : NULL;
+  return LIST_ITEM(list_last(&client->calls), struct call, link);
 }
 
 /* Some of its answers has not left. */

@@ -1,7 +1,6 @@
 #include "endpoints/shapes.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <xxhash.h>
 
 #include "base/hash_table.h"

@@ -220,8 +220,7 @@ static enum api_action respond_change(struct exchange *x, struct token_change *c
 /* Another request, whose change is on its way, has brought the same token. */
 static bool is_proposed(struct api *api, const struct token_change *c) {
   const struct list *list = &token_state_of(api)->proposed;
-  for (struct list_link *at = list_first(list); at != NULL; at = list_next(list, at)) {
-    const struct token_change *other = CONTAINER_OF(at, struct token_change, proposed);
+  LIST_FOR_EACH (const struct token_change, other, list, proposed) {
     if (other != c && memcmp(other->wanted.tokens[0], c->wanted.tokens[0], TOKEN_HASH_BYTES) == 0)
       return true;
   }

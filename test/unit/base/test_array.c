@@ -38,3 +38,16 @@ TEST(reserving_grows_only_when_it_must) {
   ARRAY_CLOSE(array);
   assert_true(array.at == NULL && array.n == 0 && ARRAY_BYTES(array) == 0);
 }
+
+TEST(a_binary_search_finds_the_first_match_in_few_steps) {
+  for (uint64_t begin = 0; begin < 3; begin++)
+    for (uint64_t end = begin; end < 66; end++)
+      for (uint64_t first = begin; first <= end; first++) {
+        size_t steps = 0;
+        const uint64_t found = FIRST_WHERE(i, begin, end, (steps++, i >= first));
+        assert_int_equal(found, first);
+        assert_in_range(steps, 0, 7);
+      }
+  assert_int_equal(FIRST_WHERE(i, UINT64_MAX - 9, UINT64_MAX, i > UINT64_MAX - 3), UINT64_MAX - 2);
+  assert_int_equal(FIRST_WHERE(i, 1, 0, true), 1);
+}

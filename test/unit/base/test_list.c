@@ -23,6 +23,12 @@ static void assert_holds(const struct list *list, unsigned bits) {
   }
   assert_null(link);
   assert_int_equal(list_is_empty(list), bits == 0);
+  unsigned seen = 0;
+  LIST_FOR_EACH (const struct element, element, list, link) {
+    assert_true(seen < 1u << element->number);
+    seen |= 1u << element->number;
+  }
+  assert_int_equal(seen, bits);
 }
 
 TEST(every_subset_can_leave) {

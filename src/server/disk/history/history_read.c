@@ -13,6 +13,7 @@
  * first. No file stays open for longer than it is read, since the node may need its space. */
 #include "disk/internal.h"
 
+#include "base/array.h"
 #include "base/memory.h"
 
 #include <inttypes.h>
@@ -222,16 +223,8 @@ static const struct coracle_raft_position *term_start(const struct history *h, c
 
 /* Returns the term of a run's entry; 0: the run lacks the entry. */
 static uint64_t term_at(const struct history *h, const struct run *run, uint64_t index) {
-  size_t low = 0, high = run->terms_n;
   if (index <= run->base || index > run->last) return 0;
-  while (high - low > 1) {
-    const size_t middle = low + (high - low) / 2;
-    if (term_start(h, run, middle)->index <= index)
-      low = middle;
-    else
-      high = middle;
-  }
-  return term_start(h, run, low)->term;
+  return term_start(h, run, FIRST_WHERE(i, 1, run->terms_n, term_start(h, run, i)->index > index) - 1)->term;
 }
 
 static struct run *last_run(const struct history *h) {

@@ -3,7 +3,6 @@
 #include "base/random.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 #include <sys/random.h>
 #include <time.h>
 

@@ -78,10 +78,8 @@ static struct known_schemas *schemas_of(const struct exchange *x) {
 }
 
 static struct known_schema *find_known(const struct known_schemas *s, struct slice collection) {
-  for (struct list_link *link = list_first(&s->all); link != NULL; link = list_next(&s->all, link)) {
-    struct known_schema *known = CONTAINER_OF(link, struct known_schema, link);
+  LIST_FOR_EACH (struct known_schema, known, &s->all, link)
     if (slice_equal((struct slice){known->collection, known->collection_bytes}, collection)) return known;
-  }
   return NULL;
 }
 
@@ -121,10 +119,8 @@ static struct known_schema *newest_schema(struct known_schemas *s, const struct 
 /* ---- Trials ---- */
 
 static struct schema_trial *find_trial(const struct known_schemas *s, struct slice collection) {
-  for (struct list_link *link = list_first(&s->trials); link != NULL; link = list_next(&s->trials, link)) {
-    struct schema_trial *trial = CONTAINER_OF(link, struct schema_trial, link);
+  LIST_FOR_EACH (struct schema_trial, trial, &s->trials, link)
     if (slice_equal(trial->collection, collection)) return trial;
-  }
   return NULL;
 }
 

@@ -39,7 +39,7 @@ void tally_add(const struct exchange *x, enum tally tally) {
 size_t tally_count(struct api *api, enum tally tally, const char *name) {
   const struct list *entries = entries_of(api, tally);
   size_t n = 0;
-  for (struct list_link *at = list_first(entries); at != NULL; at = list_next(entries, at))
-    n += name == NULL || strcmp(CONTAINER_OF(at, struct entry, link)->call->grant->name, name) == 0;
+  LIST_FOR_EACH (const struct entry, entry, entries, link)
+    n += name == NULL || strcmp(entry->call->grant->name, name) == 0;
   return n;
 }
