@@ -14,9 +14,9 @@ import threading
 from pathlib import Path
 
 import pytest
-from behind_nginx import NGINX, TEMPORARY, replaced
 from client import LOOPBACK, request, wait_until
 from cluster import Maker
+from nginx import NGINX, TEMPORARY, replaced
 from process import Process, die_with_parent, free_port
 
 HERE = Path(__file__).resolve().parent

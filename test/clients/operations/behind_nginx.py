@@ -3,8 +3,6 @@ redirect of a write: documents are created, changed, imported and deleted with d
 
 import getpass
 import json
-import os
-import shutil
 import subprocess
 import urllib.error
 import urllib.request
@@ -13,22 +11,13 @@ from pathlib import Path
 import pytest
 from client import LOOPBACK, wait_until
 from cluster import Maker
+from nginx import NGINX, TEMPORARY, replaced
 from process import die_with_parent, free_port
 
-# Not on every PATH.
-NGINX = shutil.which("nginx", path=os.environ.get("PATH", "") + ":/usr/sbin")
 SITE = Path("/etc/nginx/sites-available/default")
-TEMPORARY = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
 GZIP = "gzip on; gzip_types application/json; gzip_min_length 1; gzip_proxied any;"
 
-assert NGINX and SITE.exists(), "there is no nginx of Debian's here (Debian: nginx)"
-
-
-def replaced(text, changes):
-    for old, new in changes.items():
-        assert old in text, f"Debian's configuration has no {old!r} any more"
-        text = text.replace(old, new)
-    return text
+assert SITE.exists(), "there is no nginx of Debian's here (Debian: nginx)"
 
 
 def configure(folder, port, upstream, more):
