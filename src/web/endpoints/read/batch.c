@@ -55,10 +55,10 @@ struct batch {
   struct json_cursor unparsed;  /* the reads that are not parsed yet */
   struct bytes head;            /* the response's status line and headers, written when the view was taken */
   struct reading reading;
-  bool is_stale;         /* the request has ?consistency=stale */
-  uint64_t deadline_ms;  /* until then it waits for a search index that is being built */
-  bool awaits_search;    /* the current step has found such an index */
-  size_t reads_bytes;    /* the memory that the parsed reads hold */
+  bool is_stale;        /* the request has ?consistency=stale */
+  uint64_t deadline_ms; /* until then it waits for a search index that is being built */
+  bool awaits_search;   /* the current step has found such an index */
+  size_t reads_bytes;   /* the memory that the parsed reads hold */
   size_t reads_n, reads_max, results_max, done_n;
   struct named_read *reads;     /* owned; has room for reads_max */
   struct read_result **results; /* owned; those that are begun and not yet written are owned too */
