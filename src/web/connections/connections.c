@@ -305,7 +305,7 @@ static void take_request(struct connections *c, struct client *client) {
 
   const bool needs_relay = action == API_FORWARD && (call->body_streams || call->api.forwards_alone);
   const bool goes_apart = needs_relay || (action == API_FORWARD && call->api.forwarding_group != 0);
-  const bool would_overtake = goes_apart && !call->body_streams && first != NULL && !call->is_independent;
+  const bool would_overtake = goes_apart && first != NULL && !call->is_independent;
   if (would_overtake) {
     client_move(client, CLIENT_RETRIES);
     client->is_proven = call->api.is_proven;

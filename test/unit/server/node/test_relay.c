@@ -9,6 +9,8 @@
 
 #include "unit.h"
 
+#define EMPTY_OBJECT "Content-Type: application/json\r\nContent-Length: 2\r\n\r\n{}"
+
 static struct world *formed_by_default(uint64_t seed, int *follower) {
   struct world *w =
       world_new_formed(&(struct world_options){.seed = seed, .nodes = 3, .follower_writes = API_AUTO});
@@ -46,6 +48,28 @@ TEST(it_is_answered_while_it_is_sent) {
     talk_close(&t);
     world_free(w);
   }
+}
+
+/* The import has a connection of its own to the leader. The write before it waits there behind a patch, whose
+ * refusal is recorded on a slow disk. */
+TEST(it_does_not_overtake_an_earlier_write) {
+  static const char line[] = "{\"id\":\"k\",\"by\":\"import\"}\n";
+  struct world *w = world_new_formed(&(struct world_options){
+      .seed = 1, .nodes = 3, .follower_writes = API_FORWARD_WRITES, .durable = true, .disk_us = 20000});
+  struct talk t;
+  talk_open(&t, w, (world_leader(w) + 1) % 3);
+  world_run(w, 500); /* the leader opens the connections for writes */
+  say(&t, "PATCH /v1/collections/c/missing HTTP/1.1\r\nHost: x\r\nIdempotency-Key: once\r\n" EMPTY_OBJECT
+          "PUT /v1/collections/c/k HTTP/1.1\r\nHost: x\r\n" EMPTY_OBJECT
+          "POST /v1/collections/c?existing=replace HTTP/1.1\r\nHost: x\r\nContent-Type: " NDJSON "\r\n" CODING
+          "\r\n");
+  say_chunk(&t, line, strlen(line));
+  say(&t, LAST_CHUNK "GET /v1/collections/c/k HTTP/1.1\r\nHost: x\r\n\r\n");
+  WORLD_UNTIL(w, heard(&t) == 4, 2000);
+  assert_true(wire_has(t.wire, "HTTP/1.1 404") && wire_has(t.wire, "HTTP/1.1 201"));
+  assert_true(slice_is(slice_of_bytes(&t.last.body), "{\"id\":\"k\",\"by\":\"import\"}"));
+  talk_close(&t);
+  world_free(w);
 }
 
 /* What the leader refuses at its head: the rest of the body is no request. */
