@@ -23,6 +23,7 @@ VALUES = [
 WITHOUT_VALUE = [
     {"$numberDouble": "NaN"}, {"$numberInt": '1,"admin":true'}, {"$date": "2026-02-30T00:00:00Z"}, {"$oid": 1},
     {"$date": {"$numberLong": "9223372036854775807"}},
+    {"$date": "2026-01-02T03:04:05+24:00"}, {"$date": "2026-01-02T03:04:05-0160"},
 ]
 
 

@@ -56,7 +56,7 @@ static bool parse_time(const char *at, int64_t *ms) {
   const int64_t sign = *at++ == '+' ? 1 : -1;
   if (!calendar_take(&at, "hh:mm", &offset) && !calendar_take(&at, "hhmm", &offset)) return false;
   *ms -= sign * (60 * offset.tm_hour + offset.tm_min) * 60 * 1000;
-  return *at == '\0';
+  return *at == '\0' && offset.tm_hour < 24 && offset.tm_min < 60;
 }
 
 /* All dates get the form of JavaScript's toISOString(), so that they sort as text. */
