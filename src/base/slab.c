@@ -123,6 +123,9 @@ static struct {
   uint64_t mapped_large_bytes;        /* of the large documents that have a mapping of their own */
   uint64_t kept_large_bytes;          /* of freed large documents that malloc keeps for the next ones */
   bool allows_draining;
+  struct {
+    uint64_t used_bytes, freed_bytes; /* the latter since the last drain */
+  } sanitized;                        /* of SLAB_DOCUMENTS, in a build without slabs */
 } allocator = {.returned = {{.item_bytes = sizeof(struct slab *)}, {.item_bytes = sizeof(struct slab *)}}};
 
 /* Sanitizers cannot detect memory errors inside slabs, so sanitized builds use malloc instead. */
@@ -382,6 +385,7 @@ static void add_slab(enum slab_pool pool, struct size_class *size_class, uint32_
 void *slab_alloc(enum slab_pool pool, size_t bytes) {
   uint32_t slot_bytes;
   assert(is_owner_thread());
+  if (IS_SANITIZED && pool == SLAB_DOCUMENTS) allocator.sanitized.used_bytes += bytes;
   if (comes_from_malloc(pool, bytes)) return memory_alloc(bytes);
   if (bytes > SLAB_SLOT_BYTES_MAX) return allocate_large_document(bytes);
   struct size_class *size_class = &allocator.classes[pool][size_class_of(bytes, &slot_bytes)];
@@ -408,6 +412,10 @@ void *slab_alloc(enum slab_pool pool, size_t bytes) {
 void slab_free(enum slab_pool pool, void *p, size_t bytes) {
   uint32_t slot_bytes;
   assert(is_owner_thread());
+  if (IS_SANITIZED && pool == SLAB_DOCUMENTS) {
+    allocator.sanitized.used_bytes -= bytes;
+    allocator.sanitized.freed_bytes += bytes;
+  }
   if (comes_from_malloc(pool, bytes)) {
     free(p);
     return;
@@ -478,15 +486,37 @@ static void drain_size_class(enum slab_pool pool, struct size_class *size_class,
   }
 }
 
+/* Releases the part of the last huge page that no slab has taken yet, as release_slab_memory() does. */
+static void release_unused_huge_memory(void) {
+  struct address_reservation *huge = &allocator.huge;
+  const size_t bytes = (HUGE_PAGE_BYTES - (uintptr_t)huge->at % HUGE_PAGE_BYTES) % HUGE_PAGE_BYTES;
+  if (!huge->is_huge || bytes == 0) return;
+  madvise(huge->at, page_bytes(), MADV_FREE);
+  madvise(huge->at, bytes, MADV_DONTNEED);
+  allocator.touched_bytes -= bytes;
+  huge->is_huge = false;
+}
+
+/* A sanitized build has no slabs, but should find pointers that outlive a move. So all its objects move
+ * whenever twice their bytes have been freed. The moves themselves free only half as much. */
+static bool drain_without_slabs(void) {
+  enum { FREED_BYTES_MIN = 1024 * 1024 };
+  if (allocator.sanitized.freed_bytes < FREED_BYTES_MIN + 2 * allocator.sanitized.used_bytes) return false;
+  allocator.sanitized.freed_bytes = 0;
+  return true;
+}
+
 bool slab_drain_sparse(enum slab_pool pool, uint64_t reserve_bytes) {
   enum { TOLERATED_BYTES = 2 * 1024 * 1024, TOLERATED_SHARE = 16 };
   struct size_class *classes = allocator.classes[pool];
   uint64_t free_bytes = 0;
   bool is_draining = false;
   if (!allocator.allows_draining) return false;
+  if (IS_SANITIZED) return pool == SLAB_DOCUMENTS && drain_without_slabs();
   for (size_t i = 0; i < SIZE_CLASSES; i++)
     if (classes[i].free_bytes >= CLASS_FREE_BYTES_MIN) free_bytes += classes[i].free_bytes;
   if (free_bytes <= TOLERATED_BYTES + allocator.used_bytes[pool] / TOLERATED_SHARE) return false;
+  if (pool == SLAB_DOCUMENTS) release_unused_huge_memory();
   for (size_t i = 0; i < SIZE_CLASSES; i++) {
     drain_size_class(pool, &classes[i], &reserve_bytes);
     is_draining = is_draining || classes[i].draining != NULL;
@@ -495,7 +525,7 @@ bool slab_drain_sparse(enum slab_pool pool, uint64_t reserve_bytes) {
 }
 
 bool slab_should_move(const struct slab_mover *mover, const void *object, size_t bytes) {
-  return mover->moves_all || (!IS_SANITIZED && bytes <= SLAB_SLOT_BYTES_MAX && slab_of(object)->is_draining);
+  return mover->moves_all || (bytes <= SLAB_SLOT_BYTES_MAX && (IS_SANITIZED || slab_of(object)->is_draining));
 }
 
 void *slab_copy(struct slab_mover *mover, const void *object, size_t bytes) {

@@ -49,7 +49,8 @@ uint64_t slab_count_free_huge_pages(const char *buddyinfo);
  * must not depend on the allocations of other nodes or of earlier runs. */
 void slab_allow_draining(void);
 /* If the pool's free slots take over a sixteenth of its used bytes plus 2 MiB, this chooses the slabs to
- * drain, and returns whether there are any. Their objects fit into resident slots and `reserve_bytes`. */
+ * drain, and returns whether there are any. Their objects fit into resident slots and `reserve_bytes`. A
+ * sanitized build has no slabs; there this returns true now and then, and all objects should move. */
 bool slab_drain_sparse(enum slab_pool, uint64_t reserve_bytes);
 
 /* Moves objects of SLAB_DOCUMENTS. */

@@ -114,6 +114,24 @@ TEST(a_view_that_stays_costs_only_the_reserve) {
   scene_free(s);
 }
 
+#ifdef __SANITIZE_ADDRESS__
+TEST(a_sanitized_replica_moves_records_too) {
+  enum { WRITES = 4000 };
+  struct scene *s = scene_new();
+  write_note(s, 0, 0);
+  const struct store *store = replica_store(s->replicas[1]);
+  struct store_record *first = store_record_ref(store_get(store, slice_of("notes"), slice_of("0")));
+  slab_allow_draining();
+  for (int i = 0; store_get(store, slice_of("notes"), slice_of("0")) == first; i++) {
+    assert_true(i < WRITES);
+    write_note(s, 700, 1);
+    pass_time(s, 1);
+  }
+  store_record_unref(first);
+  scene_free(s);
+}
+#endif
+
 /* The pass has dropped the image, and no newer one can be taken, since nothing more is applied. */
 TEST(a_peer_gets_the_snapshot_whose_image_was_dropped) {
   struct scene *s = thinned_scene();
