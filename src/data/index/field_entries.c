@@ -2,6 +2,8 @@
  * up by key, so a key must depend only on the document and the index, not on what else the scan looks for. */
 #include "index/field_entries.h"
 
+#include "base/codec.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
@@ -60,12 +62,19 @@ static uint64_t scan_for_values(struct json_finder *finder, const char *end, siz
 
 size_t field_values_find(struct field_values *values, const struct json_paths *paths,
                          const struct store_record *record) {
+  const size_t work =
+      field_values_find_in(values, paths, record != NULL ? store_record_body(record) : (struct slice){0});
+  values->record = record;
+  return work;
+}
+
+size_t field_values_find_in(struct field_values *values, const struct json_paths *paths, struct slice text) {
   struct json_finder finder;
   size_t units = 0;
-  values->record = record;
+  values->record = NULL;
+  values->exists = text.at != NULL;
   values->unknown = 0;
-  if (record == NULL || paths->n == 0) return 0;
-  const struct slice text = store_record_body(record);
+  if (!values->exists || paths->n == 0) return 0;
   json_finder_begin(&finder, paths, text);
   /* A step covers at least one byte, so steps need counting only beyond the first WALK_STEPS_MAX bytes. */
   values->unknown =
@@ -79,11 +88,9 @@ static bool are_field_values_known(const struct field_values *values, struct fie
   return (values->unknown >> fields.first & ((UINT64_C(1) << fields.n) - 1)) == 0;
 }
 
-/* Returns true if both documents are known to have the same keys. False may also mean "unknown". */
-static bool have_same_keys(const struct field_values *a, const struct field_values *b,
+bool field_values_are_same(const struct field_values *a, const struct field_values *b,
                            struct field_span fields) {
-  if (a->record == NULL || b->record == NULL || !are_field_values_known(a, fields) ||
-      !are_field_values_known(b, fields))
+  if (!a->exists || !b->exists || !are_field_values_known(a, fields) || !are_field_values_known(b, fields))
     return false;
   for (size_t i = fields.first; i < fields.first + fields.n; i++)
     if (!slice_equal(a->found[i], b->found[i])) return false;
@@ -102,6 +109,65 @@ static struct slice follow_names(struct slice value, struct json_path path, size
   json_finder_begin(&finder, &paths, value);
   scan_for_values(&finder, finder.end, units);
   return finder.found[0];
+}
+
+/* ---- Changes that touch no indexed field ----
+ *
+ * A patch leaves the text before and behind its fields as it was. So only the names in between need a look.
+ * A position here is that of the brace or comma before one of the document's outermost fields. */
+
+static size_t next_field_position(struct slice text, size_t position) {
+  const char *at = text.at + position + 1, *end = text.at + text.n;
+  while (at < end && *at != ',' && *at != '}') {
+    if (*at == '"' || *at == '{' || *at == '[')
+      json_skip(&(struct json_skip){0}, &at, end);
+    else
+      at++;
+  }
+  return (size_t)smaller_of((size_t)(at - text.at), text.n - 1);
+}
+
+static bool may_begin_path(const struct json_paths *paths, struct slice field) {
+  const char *end = field.at + field.n, *quote = find_byte(field.at, end, '"');
+  if (quote == end) return false;
+  const struct slice name = {quote + 1, (size_t)(find_byte(quote + 1, end, '"') - quote - 1)};
+  for (size_t i = 0; i < paths->n; i++)
+    if (slice_equal(paths->paths[i].steps[0].name, name)) return true;
+  return memchr(name.at, '\\', name.n) != NULL;
+}
+
+/* Passes fields until at most `same_bytes` follow, and returns how many do. Returns SIZE_MAX if a path may
+ * lead into one of these fields. */
+static size_t pass_changed_fields(const struct json_paths *paths, struct slice text, size_t position,
+                                  size_t same_bytes) {
+  while (text.n - position - 1 > same_bytes) {
+    const size_t next = next_field_position(text, position);
+    if (may_begin_path(paths, (struct slice){text.at + position, next - position})) return SIZE_MAX;
+    position = next;
+  }
+  return text.n - position - 1;
+}
+
+bool field_values_are_untouched(const struct json_paths *paths, struct slice before, struct slice after) {
+  /* A scan for a few fields of a long document may be faster, since it stops at the last of them. */
+  enum { BYTES_PER_PATH = 128 };
+  _Static_assert(BYTES_PER_PATH * JSON_PATHS_MAX <= WALK_STEPS_MAX, "no value is unknown");
+  const size_t shorter_n = (size_t)smaller_of(before.n, after.n);
+  if (shorter_n == 0 || before.n > BYTES_PER_PATH * paths->n || after.n > BYTES_PER_PATH * paths->n)
+    return false;
+  if (before.at[0] != '{' || after.at[0] != '{') return false;
+  size_t first = 0, position = 0, same_bytes = 0;
+  while (first + 1 < shorter_n && before.at[first] == after.at[first]) first++;
+  while (position < first) {
+    const size_t next = next_field_position(before, position);
+    if (next > first || (after.at[next] != ',' && after.at[next] != '}')) break;
+    position = next;
+  }
+  while (position + 1 + same_bytes < shorter_n &&
+         before.at[before.n - 1 - same_bytes] == after.at[after.n - 1 - same_bytes])
+    same_bytes++;
+  const size_t left_bytes = pass_changed_fields(paths, before, position, same_bytes);
+  return left_bytes != SIZE_MAX && left_bytes == pass_changed_fields(paths, after, position, same_bytes);
 }
 
 /* ---- Keys ---- */
@@ -137,7 +203,7 @@ static int compare_parts(const void *a, const void *b) {
 
 /* Compares two keys as their trees do. */
 static int compare_keys(const struct key_set *a, size_t i, const struct key_set *b, size_t j) {
-  for (size_t part = 0; a != b && part < a->parts_n; part++) {
+  for (size_t part = 0; part < a->parts_n; part++) {
     const int order = compare_parts(key_part(a, i, part), key_part(b, j, part));
     if (order != 0 || !value_key_is_exact(value_key_slice(key_part(a, i, part)))) return order;
   }
@@ -230,7 +296,7 @@ static void sort_distinct_elements(struct key_set *keys) {
 static void find_keys(struct key_set *keys, enum index_tree tree, struct field_span fields,
                       const struct field_values *values, bool defers) {
   key_set_init(keys);
-  if (values->record == NULL || (fields.trees >> tree & 1) == 0) return;
+  if (!values->exists || (fields.trees >> tree & 1) == 0) return;
   if (!are_field_values_known(values, fields)) {
     set_placeholder(keys, KEY_UNKNOWN);
     return;
@@ -261,59 +327,108 @@ static bool find_deferred_key(struct key_set *keys, const struct field_entries *
   key_set_init(keys);
   set_placeholder(keys, KEY_DEFERRED);
   const uint64_t rank = field_tree_rank(cursor.tree, make_key(keys, 0, &key), store_record_id(record));
-  return rank > 0 && field_cursor_document(&cursor, rank - 1) == record;
+  return rank > 0 && field_cursor_document(&cursor, rank - 1)->number == record->number;
 }
 
 const struct store_record *field_entries_first_deferred(const struct field_entries *entries) {
   assert(entries->deferred_n > 0);
-  return field_cursor_document(&(struct field_cursor){.tree = &entries->trees[TREE_ELEMENTS]}, 0);
+  struct field_cursor cursor = {.tree = &entries->trees[TREE_ELEMENTS]};
+  /* The tree of a build may give an older version. */
+  return number_table_find(entries->numbers, field_cursor_document(&cursor, 0)->number);
 }
 
-/* Replaces the entries of `old` with those of `record`, and returns the number of changes. An entry whose key
- * is unchanged is just pointed to the new record, which costs far less than removing it and adding it again.
- */
-static size_t replace_tree_entries(struct field_tree *tree, const struct store_record *old,
-                                   const struct key_set *old_keys, const struct store_record *record,
-                                   const struct key_set *keys, struct field_batch *batch) {
-  size_t changes = 0;
-  for (size_t i = 0, j = 0; i < old_keys->n || j < keys->n; changes++) {
-    int order = (i == old_keys->n) - (j == keys->n);
-    if (order == 0) order = compare_keys(old_keys, i, keys, j);
-    if (order < 0)
-      make_key(old_keys, i, field_batch_add(batch, tree, old, NULL));
-    else if (order > 0)
-      make_key(keys, j, field_batch_add(batch, tree, NULL, record));
-    else if (old != record)
-      make_key(keys, j, field_batch_add(batch, tree, old, record));
-    i += order <= 0;
-    j += order >= 0;
+/* Walks through the keys that only one of two versions has. */
+struct difference {
+  struct key_set old, now;
+  size_t old_at, now_at; /* the next key of each */
+  bool removes;          /* the current key is one of `old` */
+};
+
+/* Returns false at the end. After true, take_different_key() must follow. */
+static bool find_different_key(struct difference *d) {
+  for (; d->old_at < d->old.n || d->now_at < d->now.n; d->old_at++, d->now_at++) {
+    int order = (d->old_at == d->old.n) - (d->now_at == d->now.n);
+    if (order == 0) order = compare_keys(&d->old, d->old_at, &d->now, d->now_at);
+    d->removes = order < 0;
+    if (order != 0) return true;
   }
-  return changes;
+  return false;
+}
+
+static struct slice take_different_key(struct difference *d, struct field_key *key) {
+  return d->removes ? make_key(&d->old, d->old_at++, key) : make_key(&d->now, d->now_at++, key);
+}
+
+/* Returns the units that finding the keys has taken. */
+static size_t close_difference(struct difference *d) {
+  bytes_close(&d->old.elements);
+  bytes_close(&d->now.elements);
+  return d->old.units + d->now.units;
+}
+
+/* The changes begin with their number. Each has a byte for `removes`, the length of its key, and the key. */
+bool field_entries_compare(struct bytes *changes, struct field_span fields, const struct field_values *before,
+                           const struct field_values *after, size_t *work) {
+  enum { CHANGES_MAX = SHORT_ARRAY_ELEMENTS_MAX, CHANGES_BYTES_MAX = 1024 };
+  struct difference d = {0};
+  assert(changes->n == 0);
+  if (!after->exists) return false;
+  find_keys(&d.old, TREE_ELEMENTS, fields, before, false);
+  if (d.old.array == ARRAY_LONG) find_keys(&d.now, TREE_ELEMENTS, fields, after, false);
+  bool are_few = d.now.array == ARRAY_LONG;
+  if (are_few) put_u8(changes, 0);
+  while (are_few && find_different_key(&d)) {
+    struct field_key key;
+    take_different_key(&d, &key);
+    put_u8(changes, d.removes);
+    put_u16(changes, key.n);
+    bytes_append_slice(changes, field_key_slice(&key));
+    are_few = ++changes->data[0] <= CHANGES_MAX && changes->n <= CHANGES_BYTES_MAX;
+  }
+  if (!are_few) bytes_close(changes);
+  *work += close_difference(&d) / OPERATION_UNITS;
+  return are_few;
+}
+
+/* Returns the number of changes. */
+static size_t add_compared_changes(struct field_batch *batch, struct field_tree *tree,
+                                   const struct store_record *record, const struct bytes *changes) {
+  struct reader reader = reader_of(changes->data, changes->n);
+  const size_t n = get_u8(&reader);
+  for (size_t i = 0; i < n; i++) {
+    struct field_key *key = field_batch_add(batch, tree, record, get_u8(&reader) != 0);
+    key->n = get_u16(&reader);
+    memcpy(key->bytes, get_raw(&reader, key->n), key->n);
+  }
+  return n;
 }
 
 size_t field_entries_update(struct field_entries *entries, struct field_span fields,
                             const struct field_values *before, const struct field_values *after,
                             struct field_batch *batch, bool defers) {
-  const bool is_unchanged = have_same_keys(before, after, fields);
+  const struct store_record *old = before->record, *record = after->record;
   size_t changes = 0, units = 0;
-  for (enum index_tree tree = 0; tree < INDEX_TREES; tree++) {
-    if ((fields.trees >> tree & 1) == 0) continue;
-    struct key_set other, now, *old = &other;
-    find_keys(&now, tree, fields, after, defers);
-    if (tree == TREE_ELEMENTS && find_deferred_key(old, entries, before->record))
+  assert(old == NULL || record == NULL || old->number == record->number);
+  if (old != record && field_values_are_same(before, after, fields)) return 0;
+  for (enum index_tree t = 0; t < INDEX_TREES; t++) {
+    if ((fields.trees >> t & 1) == 0) continue;
+    struct field_tree *tree = &entries->trees[t];
+    struct difference d;
+    d.old_at = d.now_at = 0;
+    if (t == TREE_ELEMENTS && find_deferred_key(&d.old, entries, old)) {
       entries->deferred_n--;
-    else if (is_unchanged && now.array != ARRAY_DEFERRED)
-      old = &now;
-    else
-      find_keys(old, tree, fields, before, false);
-    entries->long_n = entries->long_n + (now.array == ARRAY_LONG) - (old->array == ARRAY_LONG);
-    entries->deferred_n += now.array == ARRAY_DEFERRED;
-    changes += replace_tree_entries(&entries->trees[tree], before->record, old, after->record, &now, batch);
-    units += now.units;
-    bytes_close(&now.elements);
-    if (old == &now) continue;
-    units += old->units;
-    bytes_close(&old->elements);
+    } else if (t == TREE_ELEMENTS && fields.element_changes != NULL) {
+      changes += add_compared_changes(batch, tree, record, fields.element_changes);
+      continue;
+    } else {
+      find_keys(&d.old, t, fields, before, false);
+    }
+    find_keys(&d.now, t, fields, after, defers);
+    entries->long_n = entries->long_n + (d.now.array == ARRAY_LONG) - (d.old.array == ARRAY_LONG);
+    entries->deferred_n += d.now.array == ARRAY_DEFERRED;
+    for (; find_different_key(&d); changes++)
+      take_different_key(&d, field_batch_add(batch, tree, d.removes ? old : record, d.removes));
+    units += close_difference(&d);
   }
   return changes + units / OPERATION_UNITS;
 }
@@ -328,7 +443,7 @@ size_t field_entries_collect(struct field_entries *entries, struct field_sorter 
     struct field_key key;
     find_keys(&keys, tree, fields, values, false);
     for (size_t i = 0; i < keys.n; i++) {
-      field_sorter_add(sorters[tree], make_key(&keys, i, &key), values->record);
+      field_sorter_add(sorters[tree], make_key(&keys, i, &key), values->record->number);
       units += ENTRY_UNITS + key.n;
     }
     units += keys.units;

@@ -21,11 +21,11 @@ enum {
   RUN_KEY_BYTES = 48 * 1024, /* long keys make shorter runs, so that a sort stays short */
   BLOCK_BYTES_MAX = 8192,
   WORD_BYTES = sizeof(uint64_t),
-  POINTER_BYTES = sizeof(struct store_record *),
+  NUMBER_BYTES = sizeof(uint32_t),
   PADDING_BYTES =
       2 * WORD_BYTES, /* follow each buffer of keys, so that whole words can be read and written */
   ENTRY_UNITS = 8,    /* to sort one entry, or to merge one group */
-  BYTES_PER_UNIT = 8, /* of keys and pointers that are moved */
+  BYTES_PER_UNIT = 8, /* of keys and numbers that are moved */
 };
 
 /* ---- Keys ----
@@ -59,7 +59,7 @@ static inline void copy_padded(void *to, const void *from, size_t n) {
 
 /* ---- Runs ---- */
 
-/* A block holds groups: a struct group_header, the end of the key, and the pointers to the documents. */
+/* A block holds groups: a struct group_header, the end of the key, and the numbers of the documents. */
 struct block {
   struct block *next;
   uint32_t bytes; /* allocated */
@@ -82,7 +82,7 @@ struct run {
 struct group {
   const uint8_t *key; /* followed by padding */
   size_t key_bytes;
-  const uint8_t *documents; /* unaligned pointers, followed by padding */
+  const uint8_t *documents; /* unaligned numbers, followed by padding */
   size_t documents_n;
 };
 
@@ -136,7 +136,7 @@ static inline void write_to_run(struct field_sorter *s, struct group group) {
   while (group.documents_n > 0) {
     const size_t suffix = group.key_bytes - shared;
     const bool needs_block =
-        s->block == NULL || free_bytes_of(s->block) < sizeof *s->header + suffix + POINTER_BYTES;
+        s->block == NULL || free_bytes_of(s->block) < sizeof *s->header + suffix + NUMBER_BYTES;
     if (needs_block) append_block(s);
     struct block *block = s->block;
     if (needs_block || suffix > 0) {
@@ -147,11 +147,11 @@ static inline void write_to_run(struct field_sorter *s, struct group group) {
       copy_padded(s->key, group.key, group.key_bytes);
       s->key_bytes = shared = group.key_bytes;
     }
-    const size_t n = (size_t)smaller_of(group.documents_n, free_bytes_of(block) / POINTER_BYTES);
-    copy_padded(block->data + block->n, group.documents, n * POINTER_BYTES);
-    block->n += (uint32_t)(n * POINTER_BYTES);
+    const size_t n = (size_t)smaller_of(group.documents_n, free_bytes_of(block) / NUMBER_BYTES);
+    copy_padded(block->data + block->n, group.documents, n * NUMBER_BYTES);
+    block->n += (uint32_t)(n * NUMBER_BYTES);
     s->header->documents_n = (uint16_t)(s->header->documents_n + n);
-    group.documents += n * POINTER_BYTES;
+    group.documents += n * NUMBER_BYTES;
     group.documents_n -= n;
   }
 }
@@ -159,7 +159,7 @@ static inline void write_to_run(struct field_sorter *s, struct group group) {
 /* ---- Sorting the buffer ---- */
 
 struct entry {
-  const struct store_record *document;
+  uint32_t number;
   uint32_t key_at, key_bytes; /* in the sorter's `keys` */
 };
 
@@ -234,15 +234,15 @@ static void sort_buffer_into_run(struct field_sorter *s, size_t *budget) {
   for (size_t i = 0; i < n; i++) {
     const struct entry *entry = items[i].entry;
     write_to_run(s, (struct group){s->keys.data + entry->key_at, entry->key_bytes,
-                                   (const uint8_t *)&entry->document, 1});
+                                   (const uint8_t *)&entry->number, 1});
   }
   budget_spend(budget, n * ENTRY_UNITS + s->keys.n / 2);
   s->keys.n = s->entries.n = 0;
 }
 
-void field_sorter_add(struct field_sorter *s, struct slice key, const struct store_record *document) {
+void field_sorter_add(struct field_sorter *s, struct slice key, uint32_t number) {
   struct entry *entry = (struct entry *)(void *)bytes_reserve(&s->entries, sizeof *entry);
-  *entry = (struct entry){document, (uint32_t)s->keys.n, (uint32_t)key.n};
+  *entry = (struct entry){number, (uint32_t)s->keys.n, (uint32_t)key.n};
   s->entries.n += sizeof *entry;
   memcpy(bytes_reserve(&s->keys, key.n + PADDING_BYTES), key.at, key.n);
   s->keys.n += key.n;
@@ -268,7 +268,7 @@ enum { PLAYER_KEY_BYTES = 14, READER_MASK = 0xffff };
 /* The next leaf of the tree. */
 struct draft {
   struct field_group groups[FIELD_LEAF_ENTRIES];
-  const struct store_record *documents[FIELD_LEAF_ENTRIES + PADDING_BYTES / POINTER_BYTES];
+  uint32_t documents[FIELD_LEAF_ENTRIES + PADDING_BYTES / NUMBER_BYTES];
   uint8_t keys[FIELD_LEAF_KEY_BYTES + FIELD_KEY_BYTES_MAX + PADDING_BYTES];
   size_t groups_n, documents_n, key_bytes;
 };
@@ -298,7 +298,7 @@ static inline struct player read_next_group(struct field_sorter *s, size_t numbe
   const uint8_t *suffix = (const uint8_t *)(header + 1);
   const size_t n = (size_t)header->shared_bytes + header->suffix_bytes;
   r->group = (struct group){r->key, n, suffix + header->suffix_bytes, header->documents_n};
-  r->next += sizeof *header + header->suffix_bytes + r->group.documents_n * POINTER_BYTES;
+  r->next += sizeof *header + header->suffix_bytes + r->group.documents_n * NUMBER_BYTES;
   __builtin_prefetch(r->run.first->data + r->next + 64);
   copy_padded(r->key + header->shared_bytes, suffix, header->suffix_bytes);
   s->merge->has_long_keys |= n > PLAYER_KEY_BYTES;
@@ -364,9 +364,9 @@ static inline void write_to_tree(struct draft *d, struct field_tree *tree, struc
       d->key_bytes += group.key_bytes;
     }
     const size_t n = (size_t)smaller_of(group.documents_n, FIELD_LEAF_ENTRIES - d->documents_n);
-    copy_padded(d->documents + d->documents_n, group.documents, n * POINTER_BYTES);
+    copy_padded(d->documents + d->documents_n, group.documents, n * NUMBER_BYTES);
     last->entries_end = d->documents_n += n;
-    group.documents += n * POINTER_BYTES;
+    group.documents += n * NUMBER_BYTES;
     group.documents_n -= n;
     if (d->documents_n == FIELD_LEAF_ENTRIES || d->key_bytes >= FIELD_LEAF_KEY_BYTES)
       append_draft_to_tree(d, tree);
@@ -383,7 +383,7 @@ static bool merge_step(struct field_sorter *s, struct field_tree *tree, size_t *
       return false;
     }
     budget_spend(budget,
-                 2 * ENTRY_UNITS + (group->key_bytes + group->documents_n * POINTER_BYTES) / BYTES_PER_UNIT);
+                 2 * ENTRY_UNITS + (group->key_bytes + group->documents_n * NUMBER_BYTES) / BYTES_PER_UNIT);
     if (m->writes_tree)
       write_to_tree(&m->draft, tree, *group);
     else

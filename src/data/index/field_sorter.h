@@ -3,7 +3,7 @@
  *
  *     for (each document, in the order of the ids) {
  *       while (!field_sorter_make_room(sorter, &budget)) ...      // next turn
- *       field_sorter_add(sorter, key, document);                  // once for each of its entries
+ *       field_sorter_add(sorter, key, number);                    // once for each of its entries
  *     }
  *     while (!field_sorter_finish(sorter, &tree, &budget)) ...    // next turn
  *
@@ -31,8 +31,7 @@ uint64_t field_sorter_bytes(const struct field_sorter *);
 
 /* Returns true when there is room for SORTER_DOCUMENT_ENTRIES_MAX more entries. */
 MUST_CHECK bool field_sorter_make_room(struct field_sorter *, size_t *budget);
-/* The document is borrowed, and must live as long as the tree has its entry. */
-void field_sorter_add(struct field_sorter *, struct slice key, const struct store_record *document);
+void field_sorter_add(struct field_sorter *, struct slice key, uint32_t number);
 /* Moves the entries into a tree that was empty at the first call. Returns true when all are there. */
 MUST_CHECK bool field_sorter_finish(struct field_sorter *, struct field_tree *, size_t *budget);
 

@@ -1,10 +1,10 @@
 /* The B+-tree of a field index.
  *
  * A leaf is one allocation that grows and shrinks with its contents. It stores each distinct key once, and
- * the keys' common prefix once, so an entry typically takes 10 to 16 bytes. A search reads documents only to
+ * the keys' common prefix once, so an entry typically takes 6 to 12 bytes. A search reads documents only to
  * compare ids, when it must find a position among entries with the same key.
  *
- * Inner nodes hold copies of keys and ids as separators, so replacing a document does not change them. Nodes
+ * Inner nodes hold copies of keys and ids as separators, which may outlive their documents. Nodes
  * are split and merged as in store/record_tree.c. */
 #include "index/field_tree.h"
 
@@ -34,7 +34,8 @@ struct group {
   uint16_t suffix_end; /* where its key's suffix (the part after the leaf's prefix) ends among the suffixes */
 };
 
-/* After `groups` come the keys' common prefix, their suffixes, free space, and last the document pointers. */
+/* After `groups` come the keys' common prefix, their suffixes, free space, and last the documents' numbers.
+ */
 struct field_leaf {
   struct field_node node;
   uint32_t bytes; /* allocated */
@@ -71,6 +72,7 @@ struct probe {
   struct slice key, id; /* with an empty id, the position is before all keys that begin with `key` */
   bool is_past;         /* the position is after all keys that begin with `key` instead */
   struct head head;
+  const struct number_table *numbers; /* that of the tree */
   /* The branch or entry that a search tries first, by the height of the node. A wrong guess only costs time.
    * Without better knowledge it is the last, since keys and ids often ascend. */
   uint8_t guesses[GUESSED_HEIGHTS];
@@ -91,7 +93,7 @@ static uint64_t read_big_endian_u64(const uint8_t *b) {
          (uint64_t)b[4] << 24 | (uint64_t)b[5] << 16 | (uint64_t)b[6] << 8 | b[7];
 }
 
-static struct probe probe_of(struct slice key, struct slice id, bool is_past) {
+static struct probe probe_of(const struct field_tree *tree, struct slice key, struct slice id, bool is_past) {
   uint8_t bytes[sizeof(struct head)];
   const size_t key_n = key.n < sizeof bytes ? key.n : sizeof bytes;
   const size_t id_n = id.n < sizeof bytes - key_n ? id.n : sizeof bytes - key_n;
@@ -101,6 +103,7 @@ static struct probe probe_of(struct slice key, struct slice id, bool is_past) {
   struct probe probe = {.key = key,
                         .id = id,
                         .is_past = is_past,
+                        .numbers = tree->numbers,
                         .head = {read_big_endian_u64(bytes), read_big_endian_u64(bytes + sizeof(uint64_t))}};
   memset(probe.guesses, UINT8_MAX, sizeof probe.guesses);
   return probe;
@@ -134,8 +137,8 @@ static inline bool branch_is_after(const struct branch *branch, const struct pro
          ((a.high == b.high) & (a.low > b.low)); /* no jump, which could not be predicted */
 }
 
-static bool document_is_after(const struct store_record *document, const struct probe *probe) {
-  return slice_compare(store_record_id(document), probe->id) > 0;
+static bool document_is_after(uint32_t number, const struct probe *probe) {
+  return slice_compare(store_record_id(number_table_get(probe->numbers, number)), probe->id) > 0;
 }
 
 static size_t guess_between(const struct probe *probe, size_t height, size_t least, size_t most) {
@@ -163,8 +166,8 @@ static size_t find_branch(const struct inner *inner, const struct probe *probe) 
 
 /* ---- Reading a leaf ---- */
 
-static const struct store_record **documents_of(struct field_leaf *leaf) {
-  return (const struct store_record **)(void *)((char *)leaf + leaf->bytes) - leaf->node.n;
+static uint32_t *numbers_of(struct field_leaf *leaf) {
+  return (uint32_t *)(void *)((char *)leaf + leaf->bytes) - leaf->node.n;
 }
 
 static char *prefix_of(struct field_leaf *leaf) {
@@ -190,7 +193,7 @@ static size_t bytes_before_free_space(struct field_leaf *leaf) {
 }
 
 static size_t used_bytes(struct field_leaf *leaf) {
-  return bytes_before_free_space(leaf) + leaf->node.n * sizeof(struct store_record *);
+  return bytes_before_free_space(leaf) + leaf->node.n * sizeof(uint32_t);
 }
 
 /* Returns the total length that the leaf's distinct keys would have without prefix compression. */
@@ -239,20 +242,20 @@ static struct leaf_search_result find_group(struct field_leaf *leaf, const struc
 
 static size_t count_entries_up_to_probe(struct field_leaf *leaf, struct leaf_search_result spot,
                                         const struct probe *probe) {
-  const struct store_record **documents = documents_of(leaf);
+  uint32_t *numbers = numbers_of(leaf);
   size_t low = group_begin(leaf, spot.group).entries_end;
   if (!spot.is_equal || probe->id.n == 0) return low;
   size_t high = leaf->groups[spot.group].entries_end;
   const size_t guess = guess_between(probe, 0, low, high);
-  if ((guess == low || !document_is_after(documents[guess - 1], probe)) &&
-      (guess == high || document_is_after(documents[guess], probe)))
+  if ((guess == low || !document_is_after(numbers[guess - 1], probe)) &&
+      (guess == high || document_is_after(numbers[guess], probe)))
     return guess;
   for (size_t step = 0; low < high; step++) {
     const size_t middle = low + (high - low) / 2;
     /* Documents are seldom cached, so prefetch all seven that the next three steps might read. */
     for (size_t eighth = 1; step % 3 == 0 && eighth < 8; eighth++)
-      __builtin_prefetch(documents[low + (high - low) * eighth / 8]->data);
-    if (document_is_after(documents[middle], probe))
+      __builtin_prefetch(number_table_get(probe->numbers, numbers[low + (high - low) * eighth / 8])->data);
+    if (document_is_after(numbers[middle], probe))
       high = middle;
     else
       low = middle + 1;
@@ -331,15 +334,17 @@ static struct field_leaf *make_leaf_writable(struct field_tree *tree, struct fie
   copy->groups_n = leaf->groups_n;
   copy->prefix_bytes = leaf->prefix_bytes;
   memcpy(copy->groups, leaf->groups, bytes_before_free_space(leaf) - sizeof *leaf);
-  memcpy(documents_of(copy), documents_of(leaf), leaf->node.n * sizeof(struct store_record *));
+  memcpy(numbers_of(copy), numbers_of(leaf), leaf->node.n * sizeof(uint32_t));
   drop_node(tree, &leaf->node);
   *reference = &copy->node;
   return copy;
 }
 
-struct field_tree field_tree_share(const struct field_tree *tree) {
+struct field_tree field_tree_share(const struct field_tree *tree, const struct number_table *numbers) {
+  struct field_tree copy = *tree;
+  copy.numbers = numbers;
   if (tree->root != NULL) tree->root->references++;
-  return *tree;
+  return copy;
 }
 
 /* Releases a reference to a subtree, last branch first, and charges the work to the budget *records. Returns
@@ -365,7 +370,7 @@ bool field_tree_free_step(struct field_tree *tree, size_t records) {
 
 uint64_t field_tree_entry_bytes(struct slice key) {
   enum { AROUND_BYTES = 6 }; /* an entry's share of the inner nodes and of its leaf's free space */
-  return sizeof(struct store_record *) + sizeof(struct group) + key.n + AROUND_BYTES;
+  return sizeof(uint32_t) + sizeof(struct group) + key.n + AROUND_BYTES;
 }
 
 /* ---- Changing a leaf ---- */
@@ -411,7 +416,7 @@ static struct field_node *new_leaf_from_spans(struct field_tree *tree, const str
   }
 
   struct field_leaf *leaf = new_leaf(tree, sizeof *leaf + groups_n * sizeof *groups + prefix_n + suffixes +
-                                               entries * sizeof(struct store_record *));
+                                               entries * sizeof(uint32_t));
   leaf->node.n = (uint16_t)entries;
   leaf->groups_n = (uint16_t)groups_n;
   leaf->prefix_bytes = (uint16_t)prefix_n;
@@ -421,9 +426,9 @@ static struct field_node *new_leaf_from_spans(struct field_tree *tree, const str
     const struct slice key = copy_group_key(sources[g].leaf, sources[g].g, &one);
     memcpy(prefix_of(leaf) + prefix_n + group_begin(leaf, g).suffix_end, key.at + prefix_n, key.n - prefix_n);
   }
-  const struct store_record **to = documents_of(leaf);
+  uint32_t *to = numbers_of(leaf);
   for (const struct span *s = spans; s <= last; to += s->to - s->from, s++)
-    memcpy(to, documents_of(s->leaf) + s->from, (s->to - s->from) * sizeof *to);
+    memcpy(to, numbers_of(s->leaf) + s->from, (s->to - s->from) * sizeof *to);
   return &leaf->node;
 }
 
@@ -464,7 +469,7 @@ static void shift_groups(struct field_leaf *leaf, size_t g, int entries, int suf
 
 /* The leaf must have fewer than LEAF_ENTRIES_MAX entries. */
 static void leaf_insert(struct field_tree *tree, struct field_node **reference, const struct probe *probe,
-                        const struct store_record *record) {
+                        uint32_t number) {
   struct field_leaf *leaf = as_leaf(*reference);
   const struct leaf_search_result spot = find_group(leaf, probe);
   const size_t at = count_entries_up_to_probe(leaf, spot, probe);
@@ -477,32 +482,27 @@ static void leaf_insert(struct field_tree *tree, struct field_node **reference, 
   }
   const struct slice suffix = {probe->key.at + leaf->prefix_bytes, probe->key.n - leaf->prefix_bytes};
   leaf = make_leaf_writable(tree, reference,
-                            sizeof record + (spot.is_equal ? 0 : sizeof(struct group) + suffix.n));
+                            sizeof number + (spot.is_equal ? 0 : sizeof(struct group) + suffix.n));
   if (!spot.is_equal) insert_empty_group(leaf, spot.group, suffix);
   shift_groups(leaf, spot.group, 1, spot.is_equal ? 0 : (int)suffix.n);
   leaf->node.n++;
-  const struct store_record **documents = documents_of(leaf);
-  memmove(documents, documents + 1, at * sizeof *documents);
-  documents[at] = record;
+  uint32_t *numbers = numbers_of(leaf);
+  memmove(numbers, numbers + 1, at * sizeof *numbers);
+  numbers[at] = number;
 }
 
-/* Replaces or removes the entry of `old`. It compares pointers, since comparing ids would read documents. */
-static void leaf_replace_or_remove(struct field_tree *tree, struct field_node **reference,
-                                   const struct probe *probe, const struct store_record *old,
-                                   const struct store_record *record) {
+/* Finds the entry by its number, since comparing ids would read documents. */
+static void leaf_remove(struct field_tree *tree, struct field_node **reference, const struct probe *probe,
+                        uint32_t number) {
   const struct leaf_search_result spot = find_group(as_leaf(*reference), probe);
   assert(spot.is_equal);
   struct field_leaf *leaf = make_leaf_writable(tree, reference, 0);
-  const struct store_record **documents = documents_of(leaf);
+  uint32_t *numbers = numbers_of(leaf);
   const size_t begin = group_begin(leaf, spot.group).entries_end, end = leaf->groups[spot.group].entries_end;
   size_t at = begin;
-  while (at < end && documents[at] != old) at++;
+  while (at < end && numbers[at] != number) at++;
   assert(at < end);
-  if (record != NULL) {
-    documents[at] = record;
-    return;
-  }
-  memmove(documents + 1, documents, at * sizeof *documents);
+  memmove(numbers + 1, numbers, at * sizeof *numbers);
   leaf->node.n--;
   const bool is_last = end - begin == 1;
   const size_t suffix_n = is_last ? suffix_of(leaf, spot.group).n : 0;
@@ -521,13 +521,13 @@ static bool is_full(struct field_node *node) {
 static struct branch new_branch_to_leaf(struct field_tree *tree, struct field_node *node) {
   struct field_key buffer;
   const struct slice key = copy_group_key(as_leaf(node), 0, &buffer);
-  const struct slice id = store_record_id(documents_of(as_leaf(node))[0]);
+  const struct slice id = store_record_id(number_table_get(tree->numbers, numbers_of(as_leaf(node))[0]));
   struct separator *s = allocate_for_tree(tree, sizeof *s + key.n + id.n);
   *s = (struct separator){.references = 1, .key_bytes = (uint16_t)key.n, .id_bytes = (uint16_t)id.n};
   memcpy(s->data, key.at, key.n);
   memcpy(s->data + key.n, id.at, id.n);
   return (struct branch){
-      .head = probe_of(key, id, false).head, .node = node, .entries = node->n, .separator = s};
+      .head = probe_of(tree, key, id, false).head, .node = node, .entries = node->n, .separator = s};
 }
 
 /* Moves the last entries of a leaf to a new leaf, and returns the branch that points to the new leaf. */
@@ -565,8 +565,7 @@ static struct inner *add_level(struct field_tree *tree) {
 }
 
 /* Full nodes are split on the way down, so a parent always has room for another branch. */
-static void insert_entry(struct field_tree *tree, const struct probe *probe,
-                         const struct store_record *record) {
+static void insert_entry(struct field_tree *tree, const struct probe *probe, uint32_t number) {
   if (tree->root == NULL) tree->root = &new_leaf(tree, sizeof(struct field_leaf))->node;
   if (is_full(tree->root)) add_level(tree);
   struct field_node **reference = &tree->root;
@@ -585,20 +584,20 @@ static void insert_entry(struct field_tree *tree, const struct probe *probe,
     branch->entries++;
     reference = &branch->node;
   }
-  leaf_insert(tree, reference, probe, record);
+  leaf_insert(tree, reference, probe, number);
   tree->entries++;
 }
 
 /* ---- Building from the bottom ---- */
 
 static struct field_node *new_leaf_from_groups(struct field_tree *tree, const struct field_group *groups,
-                                               size_t n, const struct store_record *const *documents) {
+                                               size_t n, const uint32_t *numbers) {
   const size_t prefix_n = common_prefix_bytes(groups[0].key, groups[n - 1].key);
   const size_t entries = groups[n - 1].entries_end;
   size_t suffixes = 0;
   for (size_t g = 0; g < n; g++) suffixes += groups[g].key.n - prefix_n;
   struct field_leaf *leaf = new_leaf(tree, sizeof *leaf + n * sizeof(struct group) + prefix_n + suffixes +
-                                               entries * sizeof *documents);
+                                               entries * sizeof *numbers);
   leaf->node.n = (uint16_t)entries;
   leaf->groups_n = (uint16_t)n;
   leaf->prefix_bytes = (uint16_t)prefix_n;
@@ -608,7 +607,7 @@ static struct field_node *new_leaf_from_groups(struct field_tree *tree, const st
     end += groups[g].key.n - prefix_n;
     leaf->groups[g] = (struct group){(uint16_t)groups[g].entries_end, (uint16_t)end};
   }
-  memcpy(documents_of(leaf), documents, entries * sizeof *documents);
+  memcpy(numbers_of(leaf), numbers, entries * sizeof *numbers);
   return &leaf->node;
 }
 
@@ -617,9 +616,9 @@ static struct branch *last_branch(struct field_node *node) {
 }
 
 void field_tree_append_leaf(struct field_tree *tree, const struct field_group *groups, size_t groups_n,
-                            const struct store_record *const *documents) {
+                            const uint32_t *numbers) {
   enum { BRANCHES_FILLED = BRANCHES_MAX - BRANCHES_MAX / 8 };
-  struct field_node *leaf = new_leaf_from_groups(tree, groups, groups_n, documents);
+  struct field_node *leaf = new_leaf_from_groups(tree, groups, groups_n, numbers);
   if (tree->root == NULL) {
     tree->root = leaf;
     tree->entries = leaf->n;
@@ -642,7 +641,7 @@ void field_tree_append_leaf(struct field_tree *tree, const struct field_group *g
   parent->branches[parent->node.n++] = branch;
 }
 
-/* ---- Replacing and removing ---- */
+/* ---- Removing ---- */
 
 static void remove_branch(struct inner *inner, size_t i) {
   inner->node.n--;
@@ -674,20 +673,18 @@ static void merge_branches_if_small(struct field_tree *tree, struct inner *inner
   remove_branch(inner, i + 1);
 }
 
-/* Replaces or removes an entry in a subtree. If that leaves the subtree empty, the caller must drop it. */
-static void subtree_replace_or_remove(struct field_tree *tree, struct field_node **reference,
-                                      const struct probe *probe, const struct store_record *old,
-                                      const struct store_record *record) {
+/* If this leaves the subtree empty, the caller must drop it. */
+static void subtree_remove(struct field_tree *tree, struct field_node **reference, const struct probe *probe,
+                           uint32_t number) {
   if ((*reference)->height == 0) {
-    leaf_replace_or_remove(tree, reference, probe, old, record);
+    leaf_remove(tree, reference, probe, number);
     return;
   }
   struct inner *inner = make_inner_writable(tree, reference);
   const size_t i = find_branch(inner, probe);
   struct branch *branch = &inner->branches[i];
   const size_t n_before = branch->node->n;
-  subtree_replace_or_remove(tree, &branch->node, probe, old, record);
-  if (record != NULL) return;
+  subtree_remove(tree, &branch->node, probe, number);
   branch->entries--;
   if (branch->node->n == n_before) return; /* only a node that has shrunk needs a look at its neighbours */
   if (branch->entries == 0) {
@@ -703,10 +700,8 @@ static void subtree_replace_or_remove(struct field_tree *tree, struct field_node
   if (i > 0) merge_branches_if_small(tree, inner, i - 1);
 }
 
-static void replace_or_remove_entry(struct field_tree *tree, const struct probe *probe,
-                                    const struct store_record *old, const struct store_record *record) {
-  subtree_replace_or_remove(tree, &tree->root, probe, old, record);
-  if (record != NULL) return;
+static void remove_entry(struct field_tree *tree, const struct probe *probe, uint32_t number) {
+  subtree_remove(tree, &tree->root, probe, number);
   if (--tree->entries == 0) {
     drop_node(tree, tree->root);
     tree->root = NULL;
@@ -762,7 +757,7 @@ static bool step_towards_leaf(struct descent *d) {
 static bool step_towards_entry(struct descent *d) {
   enum { USUAL_NAMES_BYTES = 24 }; /* of a collection and an id */
   struct field_leaf *leaf = as_leaf(d->node);
-  const struct store_record **documents = documents_of(leaf);
+  uint32_t *numbers = numbers_of(leaf);
   if (d->high == 0) {
     const struct leaf_search_result spot = find_group(leaf, d->probe);
     if (!spot.is_equal) return false;
@@ -770,7 +765,7 @@ static bool step_towards_entry(struct descent *d) {
     d->high = leaf->groups[spot.group].entries_end;
     d->next = d->high - 1; /* ids often ascend */
   } else {
-    if (document_is_after(documents[d->next], d->probe))
+    if (document_is_after(numbers[d->next], d->probe))
       d->high = d->next;
     else
       d->low = d->next + 1;
@@ -778,8 +773,9 @@ static bool step_towards_entry(struct descent *d) {
   }
   d->probe->guesses[0] = (uint8_t)d->low;
   if (d->low == d->high) return false;
-  __builtin_prefetch(&documents[d->next]->collection_bytes);
-  __builtin_prefetch(documents[d->next]->data + USUAL_NAMES_BYTES);
+  const struct store_record *next = number_table_get(d->probe->numbers, numbers[d->next]);
+  __builtin_prefetch(&next->collection_bytes);
+  __builtin_prefetch(next->data + USUAL_NAMES_BYTES);
   return true;
 }
 
@@ -800,7 +796,7 @@ static void guess_positions(const struct field_batch *batch, struct probe *probe
     if (root == NULL || root->height == 0) continue;
     descents[n] = (struct descent){.probe = &probes[i], .node = root};
     all[n] = &descents[n];
-    if (batch->changes[i].old == NULL) insertions[insertions_n++] = all[n];
+    if (!batch->changes[i].removes) insertions[insertions_n++] = all[n];
     n++;
   }
   step_side_by_side(all, n, step_towards_leaf);
@@ -812,27 +808,26 @@ void field_batch_apply(struct field_batch *batch) {
   struct probe probes[FIELD_BATCH_MAX];
   for (size_t i = 0; i < batch->n; i++) {
     const struct field_change *c = &batch->changes[i];
-    probes[i] =
-        probe_of(field_key_slice(&c->key), store_record_id(c->old != NULL ? c->old : c->record), false);
+    probes[i] = probe_of(c->tree, field_key_slice(&c->key), store_record_id(c->record), false);
   }
   if (batch->n > 1) guess_positions(batch, probes);
   for (size_t i = 0; i < batch->n; i++) {
     const struct field_change *c = &batch->changes[i];
-    if (c->old == NULL)
-      insert_entry(c->tree, &probes[i], c->record);
+    if (c->removes)
+      remove_entry(c->tree, &probes[i], c->record->number);
     else
-      replace_or_remove_entry(c->tree, &probes[i], c->old, c->record);
+      insert_entry(c->tree, &probes[i], c->record->number);
   }
   batch->n = 0;
 }
 
 struct field_key *field_batch_add(struct field_batch *batch, struct field_tree *tree,
-                                  const struct store_record *old, const struct store_record *record) {
+                                  const struct store_record *record, bool removes) {
   if (batch->n == FIELD_BATCH_MAX) field_batch_apply(batch);
   struct field_change *c = &batch->changes[batch->n++];
   c->tree = tree;
-  c->old = old;
   c->record = record;
+  c->removes = removes;
   return &c->key;
 }
 
@@ -856,15 +851,15 @@ uint64_t field_tree_entry_count(const struct field_tree *tree) {
 }
 
 uint64_t field_tree_prefix_begin(const struct field_tree *tree, struct slice prefix) {
-  return prefix.n > 0 ? rank_of(tree, probe_of(prefix, (struct slice){0}, false)) : 0;
+  return prefix.n > 0 ? rank_of(tree, probe_of(tree, prefix, (struct slice){0}, false)) : 0;
 }
 
 uint64_t field_tree_prefix_end(const struct field_tree *tree, struct slice prefix) {
-  return prefix.n > 0 ? rank_of(tree, probe_of(prefix, (struct slice){0}, true)) : tree->entries;
+  return prefix.n > 0 ? rank_of(tree, probe_of(tree, prefix, (struct slice){0}, true)) : tree->entries;
 }
 
 uint64_t field_tree_rank(const struct field_tree *tree, struct slice key, struct slice id) {
-  return rank_of(tree, probe_of(key, id, false));
+  return rank_of(tree, probe_of(tree, key, id, false));
 }
 
 uint64_t field_tree_unknown_key_count(const struct field_tree *tree) {
@@ -893,13 +888,22 @@ static size_t move_cursor_to_rank(struct field_cursor *cursor, uint64_t rank) {
   cursor->leaf = as_leaf(node);
   cursor->first = rank - place;
   cursor->n = node->n;
-  cursor->documents = documents_of(cursor->leaf);
   return (size_t)place;
 }
 
 const struct store_record *field_cursor_document(struct field_cursor *cursor, uint64_t rank) {
   const size_t place = move_cursor_to_rank(cursor, rank);
-  return cursor->documents[place];
+  return number_table_get(cursor->tree->numbers, numbers_of(cursor->leaf)[place]);
+}
+
+void field_cursor_documents(struct field_cursor *cursor, uint64_t rank, size_t n,
+                            const struct store_record *documents[]) {
+  for (size_t done = 0, in_leaf; done < n; done += in_leaf) {
+    const size_t place = move_cursor_to_rank(cursor, rank + done);
+    in_leaf = (size_t)smaller_of(n - done, cursor->n - place);
+    number_table_get_several(cursor->tree->numbers, numbers_of(cursor->leaf) + place, in_leaf,
+                             documents + done);
+  }
 }
 
 void field_cursor_key(struct field_cursor *cursor, uint64_t rank, struct field_key *key) {

@@ -2,22 +2,20 @@
  * addressed by their rank in that order, starting at 0.
  *
  * It is a B+-tree with subtree counts, shared copy-on-write with store views like the document tree
- * (store/internal.h). Leaves hold keys and uncounted document pointers; the store or view that has the tree
- * keeps the documents alive. So every write must give the tree the new record, even if the key is unchanged.
- */
+ * (store/internal.h). Leaves hold keys and the numbers of documents, so a write that keeps a key leaves its
+ * entry alone. */
 #ifndef CORACLE_INDEX_FIELD_TREE_H
 #define CORACLE_INDEX_FIELD_TREE_H
 
-#include "base/error.h"
-#include "base/slab.h"
 #include "index/field_key.h"
-#include "index/record.h"
+#include "index/number_table.h"
 
-/* An all-zero struct is an empty tree. */
+/* An all-zero struct is an empty tree. It needs `numbers` before its first entry. */
 struct field_tree {
   struct field_node *root; /* reference-counted; NULL if the tree is empty */
   uint64_t entries;
   uint64_t bytes; /* memory in use, excluding old nodes that only store views still hold */
+  const struct number_table *numbers; /* not owned; the version that has the documents of all entries */
 };
 
 /* ---- Changing ---- */
@@ -30,16 +28,16 @@ struct field_batch {
   size_t n;
   struct field_change {
     struct field_tree *tree;
-    const struct store_record *old, *record;
+    const struct store_record *record;
+    bool removes;
     struct field_key key;
   } changes[FIELD_BATCH_MAX];
 };
 
-/* Adds a change, and returns its key for the caller to fill in. The change replaces `old`, which is stored
- * under that key, with `record`, which has the same id. If `old` is NULL, the entry is added; if `record` is
- * NULL, it is removed. A full batch is applied first. */
-struct field_key *field_batch_add(struct field_batch *, struct field_tree *, const struct store_record *old,
-                                  const struct store_record *record);
+/* Adds a change that adds or removes an entry of the record's document, and returns its key for the caller to
+ * fill in. A full batch is applied first. */
+struct field_key *field_batch_add(struct field_batch *, struct field_tree *, const struct store_record *,
+                                  bool removes);
 /* Makes the changes in order, and empties the batch. */
 void field_batch_apply(struct field_batch *);
 
@@ -54,12 +52,13 @@ struct field_group {
 
 /* Appends a leaf whose entries are sorted, and follow all others. The tree must not be shared. */
 void field_tree_append_leaf(struct field_tree *, const struct field_group *, size_t groups_n,
-                            const struct store_record *const *documents);
+                            const uint32_t *numbers);
 
 /* Estimates the bytes that an entry takes if it shares no part of its key with its neighbours. */
 uint64_t field_tree_entry_bytes(struct slice key);
-/* Returns a copy-on-write copy of the tree, in constant time. The caller must free it. */
-struct field_tree field_tree_share(const struct field_tree *);
+/* Returns a copy-on-write copy of the tree, in constant time, that reads its documents through that version
+ * of the table. The caller must free it. */
+struct field_tree field_tree_share(const struct field_tree *, const struct number_table *);
 /* Frees the tree in steps, like record_tree_free_step(). It reads no documents, so they may already be freed.
  */
 MUST_CHECK bool field_tree_free_step(struct field_tree *, size_t records);
@@ -86,12 +85,14 @@ uint64_t field_tree_unknown_key_count(const struct field_tree *);
 struct field_cursor {
   const struct field_tree *tree;
   struct field_leaf *leaf;
-  uint64_t first;                              /* rank of the leaf's first entry */
-  size_t n;                                    /* entries in the leaf */
-  const struct store_record *const *documents; /* the documents of the leaf's entries, for prefetching */
+  uint64_t first; /* rank of the leaf's first entry */
+  size_t n;       /* entries in the leaf */
 };
 /* `rank` must be below the number of entries. The document stays valid as long as the store view does. */
 const struct store_record *field_cursor_document(struct field_cursor *, uint64_t rank);
+/* The same for up to NUMBER_LOOKUPS_MAX ranks from `rank` on, in a tree that is completely built. */
+void field_cursor_documents(struct field_cursor *, uint64_t rank, size_t n,
+                            const struct store_record *documents[]);
 void field_cursor_key(struct field_cursor *, uint64_t rank, struct field_key *);
 /* Like field_tree_prefix_end() for a prefix of the key at `rank`. It needs no search within one leaf. */
 uint64_t field_cursor_prefix_end(struct field_cursor *, uint64_t rank, struct slice prefix);

@@ -375,7 +375,8 @@ static void begin_unread_document(struct group_walk *w, size_t *budget) {
   struct ranks *unread = &w->unread[w->unread_n - 1];
   begin_document(w, field_cursor_document(&w->cursor, unread->at));
   const uint64_t ahead = unread->at + PREFETCH_DISTANCE - w->cursor.first;
-  if (ahead < w->cursor.n) __builtin_prefetch(w->cursor.documents[ahead]->data);
+  if (ahead < w->cursor.n)
+    __builtin_prefetch(field_cursor_document(&w->cursor, w->cursor.first + ahead)->data);
   if (++unread->at == unread->end) w->unread_n--;
   w->scan->examined++;
   w->scan->given++;

@@ -225,21 +225,21 @@ static void fill_batch(struct range_reader *r) {
   const size_t n = r->end - r->at < READER_BATCH_MAX ? (size_t)(r->end - r->at) : READER_BATCH_MAX;
   const bool is_backwards = r->is_in_order ? r->range->ids_descend : r->is_backwards;
   const uint64_t first = is_backwards ? r->end - n : r->at;
-  struct store_record *const *run = NULL;
-  size_t run_n = 0;
-  for (size_t i = 0; i < n; i++) {
-    const struct store_record **slot = &r->batch[is_backwards ? n - 1 - i : i];
-    if (r->range->tree != NULL) {
-      *slot = field_cursor_document(&r->cursor, first + i);
-      continue;
+  if (r->range->tree != NULL) {
+    field_cursor_documents(&r->cursor, first, n, r->batch);
+  } else if (r->range->listed != NULL) {
+    memcpy(r->batch, r->range->listed + first, n * sizeof *r->batch);
+  } else {
+    for (size_t done = 0, run_n; done < n; done += run_n) {
+      struct store_record *const *run;
+      run_n = (size_t)smaller_of(record_tree_run_at(r->documents, first + done, &run), n - done);
+      memcpy(r->batch + done, run, run_n * sizeof *r->batch);
     }
-    if (r->range->listed != NULL) {
-      *slot = r->range->listed[first + i];
-      continue;
-    }
-    if (run_n == 0) run_n = record_tree_run_at(r->documents, first + i, &run);
-    *slot = *run++;
-    run_n--;
+  }
+  for (size_t i = 0; is_backwards && i < n / 2; i++) {
+    const struct store_record *swapped = r->batch[i];
+    r->batch[i] = r->batch[n - 1 - i];
+    r->batch[n - 1 - i] = swapped;
   }
   if (is_backwards)
     r->end -= n;
@@ -253,7 +253,7 @@ static void fill_batch(struct range_reader *r) {
   /* A group is often a single document, so also prefetch from the groups that follow. */
   const struct reader_level *level = &r->levels[r->depth - 1];
   const uint64_t ahead = r->descends[r->depth - 1] ? level->end - PREFETCHED_MAX : level->at + PREFETCHED_MAX;
-  if (ahead - r->cursor.first < r->cursor.n) prefetch(r->cursor.documents[ahead - r->cursor.first]);
+  if (ahead - r->cursor.first < r->cursor.n) prefetch(field_cursor_document(&r->cursor, ahead));
 }
 
 const struct store_record *reader_next(struct range_reader *r) {

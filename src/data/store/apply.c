@@ -212,6 +212,7 @@ static int execute_all(struct store *store, struct step *steps, size_t n, bool s
   for (size_t i = 0; i < result->operations_n; i++) {
     struct store_operation *operation = &result->operations[i];
     operation->outcome = steps[i].outcome;
+    store->indexes.applied_operation = i;
     if (is_done || i == failed) operation->record = execute(store, &steps[i], result->revision);
   }
   store->indexes.is_ahead = false;
@@ -271,8 +272,10 @@ static int apply_command(struct store *store, const struct command *command, str
   case COMMAND_BATCH:
     result->outcome = STORE_DONE;
     result->operations = memory_zalloc(command->operations_n * sizeof *result->operations);
-    while (command_next(&left, &step.command))
+    while (command_next(&left, &step.command)) {
+      store->indexes.applied_operation = result->operations_n;
       result->operations[result->operations_n++] = apply_step(store, &step, result->revision);
+    }
     return 0;
   case COMMAND_DROP:
     if (store_drop(store, command->collection))
@@ -347,11 +350,12 @@ static bool scan_ahead(struct store *store, const struct command *command, size_
   /* Deferring an array costs more than updating it, so a single write rarely does it. */
   if (command->type == COMMAND_PUT || command->type == COMMAND_DELETE)
     return !declared_indexes_have_many_arrays(m, command->collection) ||
-           declared_indexes_scan_ahead(store, command->collection, command->id, work_max);
+           declared_indexes_scan_ahead(store, command->collection, command->id, command->body, work_max);
   for (size_t i = 0; command_next(&left, &operation); i++) {
     if (i < m->scanned_operations) continue;
     if (m->work > work_max) return false;
-    if (!declared_indexes_scan_ahead(store, operation.collection, operation.id, work_max)) return false;
+    if (!declared_indexes_scan_ahead(store, operation.collection, operation.id, operation.body, work_max))
+      return false;
     m->scanned_operations++;
   }
   return true;

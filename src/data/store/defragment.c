@@ -1,6 +1,8 @@
 /* One pass over the trees of a store. defragment.h has the rules. */
 #include "store/internal.h"
 
+enum { INDEX_PARTS = INDEX_TREES + 1 }; /* the last is the table of numbers */
+
 struct step {
   struct store *store;
   struct slab_mover *mover;
@@ -31,7 +33,7 @@ static struct store_record *move_record(const struct step *step, struct record_t
   if (is_document) unique_indexes_move(store, old, copy != NULL ? copy : old, step->mover);
   if (copy == NULL) return old;
   if (is_document) {
-    declared_indexes_apply_write(&store->indexes, old, copy);
+    declared_indexes_move(&store->indexes, old, copy);
     searches_apply_write(store, old, copy);
     table_replace(&store->table, table_hash(&store->table, collection, id), old, copy);
   }
@@ -68,14 +70,22 @@ static bool move_next_records(const struct step *step, struct record_tree *tree)
   return true;
 }
 
-/* Continues with one leaf of the index tree with that number. Returns false at the end of the tree. Writes
- * shift the ranks, and declarations the numbers; a leaf that is skipped so waits for the next pass. */
-static bool move_next_index_leaf(const struct step *step, size_t number) {
+/* Continues with one leaf or page of that part of the indexes. Returns false at the end of the part. Writes
+ * shift the ranks, and declarations the parts; a leaf that is skipped so waits for the next pass. */
+static bool move_next_index_leaf(const struct step *step, size_t part) {
   struct defragment_cursor *cursor = &step->store->defragmented;
-  struct declared_index *index = &step->store->indexes.all[number / INDEX_TREES];
-  struct field_tree *tree = &index->contents.entries.trees[number % INDEX_TREES];
-  if (!index->is_ready || cursor->rank >= field_tree_entry_count(tree)) return false;
-  cursor->rank = field_tree_move_path(tree, cursor->rank, step->mover);
+  struct declared_index *index = &step->store->indexes.all[part / INDEX_PARTS];
+  struct field_entries *entries = &index->contents.entries;
+  if (!index->is_ready || entries->numbers == NULL) return false;
+  if (part % INDEX_PARTS < INDEX_TREES) {
+    struct field_tree *tree = &entries->trees[part % INDEX_PARTS];
+    if (cursor->rank >= field_tree_entry_count(tree)) return false;
+    cursor->rank = field_tree_move_path(tree, cursor->rank, step->mover);
+  } else {
+    const bool is_passed =
+        part >= INDEX_PARTS && index[-1].is_ready && index[-1].contents.entries.numbers == entries->numbers;
+    if (is_passed || !number_table_move_path(entries->numbers, &cursor->rank, step->mover)) return false;
+  }
   step->store->indexes.work++;
   return true;
 }
@@ -86,7 +96,7 @@ struct defragment_result store_defragment_step(struct store *store, struct slab_
   struct record_tree *trees[RECORD_TREES] = {&store->index, &store->collections, &store->expiring.entries,
                                              &store->indexes.numeric_ids};
   struct defragment_cursor *cursor = &store->defragmented;
-  const size_t trees_n = RECORD_TREES + INDEX_TREES * store->indexes.n;
+  const size_t trees_n = RECORD_TREES + INDEX_PARTS * store->indexes.n;
   const uint64_t bytes_before = memory_in_use(store);
   const struct step step = {store, mover, store->indexes.work + operations, bytes_before + kept_bytes_max};
   /* The next entry finds the documents that were scanned or staged for it by their addresses. */

@@ -25,19 +25,22 @@ static uint64_t estimate_bytes_for_document(struct field_span fields, const stru
                       : word_index_estimate_bytes(values->record);
 }
 
+/* Leaves out the table of numbers, which belongs to several indexes. */
 static uint64_t contents_bytes(const struct index_contents *c) {
   uint64_t bytes = c->words.bytes + (c->build != NULL ? index_build_bytes(c->build) : 0);
   for (size_t t = 0; t < INDEX_TREES; t++) bytes += c->entries.trees[t].bytes;
   return bytes;
 }
 
-/* Returns a copy of the parts of an index that are complete. */
-static struct index_contents contents_share(const struct declared_index *index) {
+/* Returns a copy of the parts of an index that are complete. It takes over the reference to `numbers`. */
+static struct index_contents contents_share(const struct declared_index *index,
+                                            struct number_table *numbers) {
   const struct index_contents *c = &index->contents;
-  struct index_contents copy = {.entries.kept_trees = c->entries.kept_trees};
+  struct index_contents copy = {.entries = {.numbers = numbers, .kept_trees = c->entries.kept_trees}};
   if (index->is_ready) copy.words = word_index_share(&c->words);
   for (size_t t = 0; t < INDEX_TREES; t++)
-    if (complete_trees(index) >> t & 1) copy.entries.trees[t] = field_tree_share(&c->entries.trees[t]);
+    if (complete_trees(index) >> t & 1)
+      copy.entries.trees[t] = field_tree_share(&c->entries.trees[t], numbers);
   return copy;
 }
 
@@ -46,6 +49,8 @@ static bool contents_free_step(struct index_contents *c, size_t records) {
   c->build = NULL;
   for (size_t t = 0; t < INDEX_TREES; t++)
     if (!field_tree_free_step(&c->entries.trees[t], records)) return false;
+  if (!number_table_unref_step(c->entries.numbers, records)) return false;
+  c->entries.numbers = NULL;
   return word_index_free_step(&c->words, records);
 }
 
@@ -168,11 +173,72 @@ static bool is_index_on_collection(const struct declared_indexes *m, size_t i, s
   return i < m->n && slice_equal(declaration_collection(m->all[i].declaration), collection);
 }
 
+/* The positions of the indexes of one collection. */
+struct index_range {
+  size_t first, n;
+};
+
+static struct index_range indexes_of(const struct declared_indexes *m, struct slice collection) {
+  const size_t first = find_index_position(m, collection, (struct slice){0});
+  const size_t n = FIRST_WHERE(i, 0, smaller_of(m->n - first, STORE_INDEXES_OF_ONE_MAX),
+                               !is_index_on_collection(m, first + i, collection));
+  return (struct index_range){first, n};
+}
+
 struct declared_index *declared_indexes_find(const struct declared_indexes *m, struct slice collection,
                                              struct slice member) {
   const size_t at = find_index_position(m, collection, member);
   if (!is_index_on_collection(m, at, collection)) return NULL;
   return slice_equal(declaration_member(m->all[at].declaration), member) ? &m->all[at] : NULL;
+}
+
+/* The table of numbers of a collection. It lives as long as one of the field indexes has contents. */
+struct numbering {
+  struct number_table *table;      /* NULL if there is none */
+  const struct number_table *held; /* the version that builds hold, or NULL */
+  size_t indexes_n;                /* that have the table */
+};
+
+static struct numbering numbering_in(const struct declared_indexes *m, struct index_range range) {
+  struct numbering numbering = {0};
+  for (size_t i = range.first; i < range.first + range.n; i++) {
+    const struct index_contents *c = &m->all[i].contents;
+    if (c->entries.numbers == NULL) continue;
+    numbering.table = c->entries.numbers;
+    numbering.indexes_n++;
+    if (c->build != NULL) numbering.held = index_build_held_numbers(c->build);
+  }
+  return numbering;
+}
+
+static struct numbering numbering_of(const struct declared_indexes *m, struct slice collection) {
+  return numbering_in(m, indexes_of(m, collection));
+}
+
+/* Gives a field index the table of its collection, or a new one. */
+static void attach_numbers(struct declared_indexes *m, struct declared_index *index) {
+  struct field_entries *entries = &index->contents.entries;
+  if (index->declaration->fields_n == 0 || entries->numbers != NULL) return;
+  struct number_table *table = numbering_of(m, declaration_collection(index->declaration)).table;
+  entries->numbers = table != NULL ? number_table_ref(table) : number_table_new();
+  for (size_t t = 0; t < INDEX_TREES; t++) entries->trees[t].numbers = entries->numbers;
+}
+
+/* The indexes that have a table count equal shares of it. */
+static uint64_t index_bytes(const struct declared_indexes *m, const struct declared_index *index) {
+  const struct numbering numbering = numbering_of(m, declaration_collection(index->declaration));
+  const bool has_table = numbering.indexes_n > 0 && index->contents.entries.numbers != NULL;
+  return contents_bytes(&index->contents) + (has_table ? numbering.table->bytes / numbering.indexes_n : 0);
+}
+
+/* Estimates by how much the table of numbers must grow for an index to be built. */
+static uint64_t estimate_numbering_bytes(const struct declared_indexes *m, const struct declared_index *index,
+                                         const struct record_tree *documents) {
+  if (index->declaration->fields_n == 0) return 0;
+  const struct slice collection = declaration_collection(index->declaration);
+  const struct number_table *table = numbering_of(m, collection).table;
+  const uint64_t n = record_tree_count(documents, collection);
+  return number_table_estimate_bytes(table != NULL ? n - smaller_of(n, table->documents) : n);
 }
 
 bool store_index_at(const struct store *store, size_t i, struct store_index *index) {
@@ -184,7 +250,7 @@ bool store_index_at(const struct store *store, size_t i, struct store_index *ind
                                 .is_ready = member->is_ready,
                                 .lacks_memory = member->lacks_memory,
                                 .documents = member->documents,
-                                .memory_bytes = contents_bytes(&member->contents)};
+                                .memory_bytes = index_bytes(&store->indexes, member)};
   return true;
 }
 
@@ -201,10 +267,7 @@ bool store_collection_index_at(const struct store *store, struct slice collectio
 }
 
 size_t store_count_collection_indexes(const struct store *store, struct slice collection) {
-  const size_t first = find_index_position(&store->indexes, collection, (struct slice){0});
-  size_t n = 0;
-  while (is_index_on_collection(&store->indexes, first + n, collection)) n++;
-  return n;
+  return indexes_of(&store->indexes, collection).n;
 }
 
 enum store_outcome store_declare_index(struct store *store, struct slice collection, struct slice member,
@@ -296,9 +359,10 @@ enum store_outcome store_remove_index(struct store *store, struct slice collecti
 void declared_indexes_clear_entries(struct declared_indexes *m, struct slice collection) {
   numeric_ids_drop(&m->numeric_ids, collection);
   declared_indexes_unshare(m);
-  for (size_t i = find_index_position(m, collection, (struct slice){0});
-       is_index_on_collection(m, i, collection); i++) {
-    discard_index_entries(m, &m->all[i]);
+  const size_t first = find_index_position(m, collection, (struct slice){0});
+  for (size_t i = first; is_index_on_collection(m, i, collection); i++) discard_index_entries(m, &m->all[i]);
+  for (size_t i = first; is_index_on_collection(m, i, collection); i++) {
+    attach_numbers(m, &m->all[i]);
     m->all[i].is_ready = true;
   }
 }
@@ -312,108 +376,105 @@ static unsigned trees_with_id(const struct declared_index *index, struct slice i
   return build != NULL && index_build_has_passed(build, id) ? declared_trees(index) : complete_trees(index);
 }
 
-static size_t count_indexes_with_long_arrays(const struct declared_indexes *m, struct slice collection) {
+static size_t count_indexes_with_long_arrays(const struct declared_indexes *m, struct index_range range) {
   size_t n = 0;
-  for (size_t i = find_index_position(m, collection, (struct slice){0});
-       is_index_on_collection(m, i, collection); i++)
+  for (size_t i = range.first; i < range.first + range.n; i++)
     n += m->all[i].contents.entries.long_n + m->all[i].contents.entries.deferred_n > 0;
   return n;
 }
 
 bool declared_indexes_have_many_arrays(const struct declared_indexes *m, struct slice collection) {
   enum { FEW_ARRAYS = 2 };
-  return m->n > FEW_ARRAYS && count_indexes_with_long_arrays(m, collection) > FEW_ARRAYS;
+  return m->n > FEW_ARRAYS && count_indexes_with_long_arrays(m, indexes_of(m, collection)) > FEW_ARRAYS;
+}
+
+static struct document_scan *find_scan(const struct declared_indexes *m, const struct store_record *record) {
+  for (size_t i = 0; i < m->scans.n; i++) {
+    struct document_scan *scan = queue_at(&m->scans, i);
+    if (scan->record == record) return scan;
+  }
+  return NULL;
+}
+
+/* Sees to it that a write need change only few entries of an index's long array. */
+static void prepare_long_array(struct declared_indexes *m, struct declared_index *index,
+                               struct field_span fields, struct document_scan *scan,
+                               const struct field_values *after) {
+  struct field_entries *entries = &index->contents.entries;
+  struct bytes *changes = &scan->element_changes[scan->indexes_n];
+  if (changes->n == 0 && field_values_are_same(&scan->values, after, fields)) return;
+  /* If an entry writes a document twice, it is not known yet which version each write replaces. */
+  bytes_close(changes);
+  if (entries->long_n == 0 || fields.trees == 0) return;
+  if (!scan->is_repeated && field_entries_compare(changes, fields, &scan->values, after, &m->work)) return;
+  struct field_batch batch;
+  batch.n = 0;
+  m->work += field_entries_update(entries, fields, &scan->values, &scan->values, &batch, true);
+  field_batch_apply(&batch);
+  if (entries->deferred_n > 0) m->may_have_work = true;
 }
 
 bool declared_indexes_scan_ahead(struct store *store, struct slice collection, struct slice id,
-                                 size_t work_max) {
+                                 struct slice body, size_t work_max) {
   enum { SHORT_BYTES_MAX = 1024 }; /* one turn has time for a whole batch of these */
   struct declared_indexes *m = &store->indexes;
-  struct json_paths paths;
-  paths.n = 0;
-  for (size_t i = find_index_position(m, collection, (struct slice){0});
-       is_index_on_collection(m, i, collection); i++)
-    declaration_add_fields(m->all[i].declaration, 0, &paths);
-  struct store_record *record = paths.n > 0 ? store_get(store, collection, id) : NULL;
+  const struct index_range range = indexes_of(m, collection);
+  struct store_record *record = range.n > 0 ? store_get(store, collection, id) : NULL;
   if (record == NULL) return true;
-  const bool has_long_arrays = count_indexes_with_long_arrays(m, collection) > 0;
-  if (record->body_bytes <= SHORT_BYTES_MAX && !has_long_arrays) return true;
-  struct document_scan *scan = m->scans.n > 0 ? queue_at(&m->scans, m->scans.n - 1) : NULL;
-  if (scan == NULL || scan->record != record) {
-    scan = queue_push(&m->scans);
-    scan->record = store_record_ref(record);
-    m->work += field_values_find(&scan->values, &paths, record);
-  }
-  return !has_long_arrays || declared_indexes_defer_arrays(m, record, work_max);
-}
+  const bool has_long_arrays = count_indexes_with_long_arrays(m, range) > 0;
+  struct document_scan *scan = find_scan(m, record);
+  if (scan == NULL && record->body_bytes <= SHORT_BYTES_MAX && !has_long_arrays) return true;
 
-void declared_indexes_end_scans(struct declared_indexes *m) {
-  m->scanned_operations = 0;
-  if (m->scans.n == 0) return;
-  for (struct document_scan *scan; (scan = queue_at(&m->scans, 0)) != NULL; queue_pop(&m->scans))
-    store_record_unref(scan->record);
-  queue_close(&m->scans);
-  m->scans = QUEUE_OF(struct document_scan);
-}
-
-static void find_old_values(struct declared_indexes *m, struct field_values *values,
-                            const struct json_paths *paths, const struct store_record *old) {
-  for (size_t i = 0; old != NULL && i < m->scans.n; i++) {
-    const struct document_scan *scan = queue_at(&m->scans, i);
-    if (scan->record != old) continue;
-    *values = scan->values;
-    return;
-  }
-  m->work += field_values_find(values, paths, old);
-}
-
-bool declared_indexes_defer_arrays(struct declared_indexes *m, const struct store_record *record,
-                                   size_t work_max) {
-  const struct slice collection = store_record_collection(record), id = store_record_id(record);
-  const size_t first = find_index_position(m, collection, (struct slice){0});
   struct json_paths paths;
   struct field_span fields[STORE_INDEXES_OF_ONE_MAX];
-  struct field_values values;
-  size_t n = 0;
-  for (paths.n = 0; is_index_on_collection(m, first + n, collection); n++) {
-    const struct declared_index *index = &m->all[first + n];
-    fields[n] = declaration_add_fields(index->declaration, trees_with_id(index, id) & TREES_ELEMENTS, &paths);
+  paths.n = 0;
+  for (size_t i = 0; i < range.n; i++) {
+    const struct declared_index *index = &m->all[range.first + i];
+    fields[i] = declaration_add_fields(index->declaration, trees_with_id(index, id) & TREES_ELEMENTS, &paths);
   }
-  find_old_values(m, &values, &paths, record);
+  if (paths.n == 0) return true;
+  if (scan == NULL) {
+    scan = queue_push(&m->scans);
+    *scan = (struct document_scan){.record = store_record_ref(record), .operation = m->scanned_operations};
+    m->work += field_values_find(&scan->values, &paths, record);
+  } else if (scan->operation != m->scanned_operations) {
+    scan->operation = m->scanned_operations;
+    scan->indexes_n = 0;
+    scan->is_repeated = true;
+  }
+  if (!has_long_arrays && !scan->is_repeated) return true;
+
+  struct field_values after;
+  m->work += field_values_find_in(&after, &paths, body.n > 0 ? body : (struct slice){0});
   declared_indexes_unshare(m);
-  for (size_t i = 0; i < n; i++) {
-    struct field_entries *entries = &m->all[first + i].contents.entries;
-    if (entries->long_n == 0) continue;
-    const uint64_t deferred_before = entries->deferred_n;
-    struct field_batch batch;
-    batch.n = 0;
-    m->work += field_entries_update(entries, fields[i], &values, &values, &batch, true);
-    field_batch_apply(&batch);
-    if (entries->deferred_n == deferred_before) continue; /* each call must make progress */
-    m->may_have_work = true;
-    if (m->work > work_max) return false;
+  while (scan->indexes_n < range.n) {
+    const size_t work_before = m->work;
+    prepare_long_array(m, &m->all[range.first + scan->indexes_n], fields[scan->indexes_n], scan, &after);
+    scan->indexes_n++;
+    if (m->work > work_before && m->work > work_max) return false;
   }
   return true;
 }
 
-void declared_indexes_apply_write(struct declared_indexes *m, const struct store_record *old,
-                                  const struct store_record *record) {
+void declared_indexes_end_scans(struct declared_indexes *m) {
+  m->scanned_operations = m->applied_operation = 0;
+  if (m->scans.n == 0) return;
+  for (struct document_scan *scan; (scan = queue_at(&m->scans, 0)) != NULL; queue_pop(&m->scans)) {
+    store_record_unref(scan->record);
+    for (size_t i = 0; i < STORE_INDEXES_OF_ONE_MAX; i++) bytes_close(&scan->element_changes[i]);
+  }
+  queue_close(&m->scans);
+  m->scans = QUEUE_OF(struct document_scan);
+}
+
+/* Updates a collection's n indexes for a write. */
+static void update_indexes(struct declared_indexes *m, struct declared_index *indexes, size_t n,
+                           const struct store_record *old, const struct store_record *record) {
   /* An entry is applied in one turn. Once it has taken so many operations, it leaves words and long arrays
    * for later. */
   enum { ENTRY_WORK_MAX = 768 };
-  if (m->is_ahead) return;
-  numeric_ids_apply_write(&m->numeric_ids, old, record);
-  if (m->n == 0) return;
-  const struct store_record *any = old != NULL ? old : record;
-  const struct slice collection = store_record_collection(any), id = store_record_id(any);
-  const size_t first = find_index_position(m, collection, (struct slice){0});
-  size_t n = 0;
-  bool is_covered = false;
-  for (; is_index_on_collection(m, first + n, collection); n++)
-    is_covered = is_covered || trees_with_id(&m->all[first + n], id) != 0;
-  if (!is_covered) return;
-  declared_indexes_unshare(m);
-  struct declared_index *indexes = &m->all[first];
+  const struct slice id = store_record_id(old != NULL ? old : record);
+  const struct document_scan *scan = find_scan(m, old);
 
   /* Scan the old and the new document only once each, for the fields of all indexes together. */
   struct json_paths paths;
@@ -421,12 +482,22 @@ void declared_indexes_apply_write(struct declared_indexes *m, const struct store
   struct field_values before, after;
   struct field_batch batch;
   paths.n = batch.n = 0;
-  for (size_t i = 0; i < n; i++)
+  for (size_t i = 0; i < n; i++) {
     fields[i] = declaration_add_fields(indexes[i].declaration, trees_with_id(&indexes[i], id), &paths);
-  find_old_values(m, &before, &paths, old);
+    if (scan != NULL && scan->operation == m->applied_operation && scan->element_changes[i].n > 0)
+      fields[i].element_changes = &scan->element_changes[i];
+  }
+  const bool changes_only_words =
+      old != NULL && record != NULL &&
+      field_values_are_untouched(&paths, store_record_body(old), store_record_body(record));
+  if (changes_only_words) paths.n = 0;
+  if (scan != NULL)
+    before = scan->values;
+  else
+    m->work += field_values_find(&before, &paths, old);
   m->work += field_values_find(&after, &paths, record);
   for (size_t i = 0; i < n; i++) {
-    if (fields[i].trees == 0) continue;
+    if (fields[i].trees == 0 || (changes_only_words && fields[i].n > 0)) continue;
     if (old == NULL && m->budget.is_used_up) {
       discard_index_for_memory(m, &indexes[i]);
       continue;
@@ -446,6 +517,42 @@ void declared_indexes_apply_write(struct declared_indexes *m, const struct store
   field_batch_apply(&batch);
 }
 
+void declared_indexes_apply_write(struct declared_indexes *m, const struct store_record *old,
+                                  struct store_record *record) {
+  if (m->is_ahead) return;
+  numeric_ids_apply_write(&m->numeric_ids, old, record);
+  if (m->n == 0) return;
+  const struct store_record *any = old != NULL ? old : record;
+  const struct slice collection = store_record_collection(any), id = store_record_id(any);
+  const struct index_range range = indexes_of(m, collection);
+  const struct numbering numbering = numbering_in(m, range);
+  bool is_covered = false;
+  for (size_t i = 0; i < range.n && !is_covered; i++)
+    is_covered = trees_with_id(&m->all[range.first + i], id) != 0;
+  if (!is_covered && numbering.table == NULL) return;
+  declared_indexes_unshare(m);
+
+  /* The trees read ids through the table, so it must have the document as long as any of them does. */
+  const bool has_number = numbering.table != NULL && old != NULL && number_table_has(numbering.table, old);
+  if (record != NULL && has_number)
+    number_table_replace(numbering.table, old, record);
+  else if (record != NULL && numbering.table != NULL)
+    number_table_add(numbering.table, record, numbering.held);
+  if (is_covered) update_indexes(m, &m->all[range.first], range.n, old, record);
+  if (record == NULL && has_number) number_table_replace(numbering.table, old, NULL);
+}
+
+void declared_indexes_move(struct declared_indexes *m, const struct store_record *old,
+                           struct store_record *copy) {
+  const struct slice collection = store_record_collection(old);
+  declared_indexes_unshare(m);
+  struct number_table *table = numbering_of(m, collection).table;
+  if (table != NULL && number_table_has(table, old)) number_table_replace(table, old, copy);
+  struct declared_index *index = declared_indexes_find(m, collection, slice_of("*"));
+  if (index != NULL && trees_with_id(index, store_record_id(old)) != 0)
+    update_indexes(m, index, 1, old, copy);
+}
+
 /* ---- Building ---- */
 
 static bool is_building(const struct declared_index *index) {
@@ -463,25 +570,32 @@ static void begin_builds(struct declared_indexes *m, struct declared_index *inde
     return;
   }
   uint64_t left_bytes = m->budget.bytes;
+  bool has_counted_numbers = false;
   for (struct declared_index *index = indexes; index < indexes + n; index++) {
     if (!is_building(index)) continue;
-    const uint64_t bytes = estimate_unbuilt_bytes(index, documents);
+    uint64_t bytes = estimate_unbuilt_bytes(index, documents);
+    if (!has_counted_numbers) bytes += estimate_numbering_bytes(m, index, documents);
     index->lacks_memory = bytes > left_bytes;
     if (index->lacks_memory) continue;
     left_bytes -= bytes;
-    index_build_begin(index, documents);
+    has_counted_numbers = has_counted_numbers || index->declaration->fields_n > 0;
+    attach_numbers(m, index);
+    index_build_begin(index);
   }
 }
 
-/* Takes the growth of a build off the budget. If the budget is too small, it discards the index instead. */
-static void charge_growth(struct declared_indexes *m, struct declared_index *index) {
+/* Takes the growth of a build, and that of its table of numbers, off the budget. If the budget is too small,
+ * it discards the index instead. */
+static void charge_growth(struct declared_indexes *m, struct declared_index *index, uint64_t *table_growth) {
   const uint64_t bytes = contents_bytes(&index->contents);
   const uint64_t growth = bytes - smaller_of(bytes, index->charged_bytes);
-  if (growth > m->budget.bytes) {
+  const uint64_t shared_growth = index->declaration->fields_n > 0 ? *table_growth : 0;
+  if (growth + shared_growth > m->budget.bytes) {
     discard_index_for_memory(m, index);
     return;
   }
-  m->budget.bytes -= growth;
+  m->budget.bytes -= growth + shared_growth;
+  *table_growth -= shared_growth;
   index->charged_bytes += growth;
 }
 
@@ -498,8 +612,11 @@ static void continue_builds(struct declared_indexes *m, size_t first, const stru
     begin_builds(m, &m->all[first], n, documents);
     return;
   }
+  const struct number_table *table = numbering_of(m, collection).table;
+  const uint64_t table_bytes = table != NULL ? table->bytes : 0;
   const bool is_complete = index_build_step(begun, begun_n, documents, operations, &m->work);
-  for (size_t i = 0; i < begun_n; i++) charge_growth(m, begun[i]);
+  uint64_t table_growth = table != NULL ? table->bytes - table_bytes : 0;
+  for (size_t i = 0; i < begun_n; i++) charge_growth(m, begun[i], &table_growth);
   if (!is_complete || begun[0]->lacks_memory) return;
   discard_contents(m, (struct index_contents){.build = begun[0]->contents.build}, begun[0]->documents);
   begun[0]->contents.build = NULL;
@@ -589,10 +706,13 @@ static void discard_oversized_index(struct store *store) {
   enum { NEGLIGIBLE_BYTES = 1024 * 1024 };
   struct declared_indexes *m = &store->indexes;
   struct declared_index *largest = m->all;
-  uint64_t total_bytes = 0;
+  uint64_t total_bytes = 0, largest_bytes = 0;
   for (size_t i = 0; i < m->n; i++) {
-    total_bytes += contents_bytes(&m->all[i].contents);
-    if (contents_bytes(&m->all[i].contents) > contents_bytes(&largest->contents)) largest = &m->all[i];
+    const uint64_t bytes = index_bytes(m, &m->all[i]);
+    total_bytes += bytes;
+    if (bytes <= largest_bytes) continue;
+    largest = &m->all[i];
+    largest_bytes = bytes;
   }
   if (total_bytes > store_bytes(store) + NEGLIGIBLE_BYTES) discard_index_for_memory(m, largest);
 }
@@ -607,7 +727,9 @@ void store_set_index_memory_budget(struct store *store, struct index_budget budg
     /* A build holds old versions of documents, so it takes memory even while its index does not grow. */
     if (budget.bytes == 0 && index->contents.build != NULL) discard_index_for_memory(m, index);
     if (index->lacks_memory)
-      index->lacks_memory = estimate_unbuilt_bytes(index, &store->index) > budget.bytes;
+      index->lacks_memory =
+          estimate_unbuilt_bytes(index, &store->index) + estimate_numbering_bytes(m, index, &store->index) >
+          budget.bytes;
     if (is_building(index) || has_arrays_to_add(m, index)) m->may_have_work = true;
   }
 }
@@ -620,10 +742,20 @@ static bool fits_in_memory(const struct store *store, struct slice collection, s
                                  .has_caseless_order = has_caseless_order};
   if (has_caseless_order && declared_indexes_find(m, collection, member) != NULL)
     index.contents.entries.kept_trees = index.declaration->plain_trees;
-  uint64_t all_bytes = *bytes = estimate_unbuilt_bytes(&index, &store->index);
+  const uint64_t table_bytes = estimate_numbering_bytes(m, &index, &store->index);
+  uint64_t all_bytes = *bytes = estimate_unbuilt_bytes(&index, &store->index) + table_bytes;
   declaration_unref(index.declaration);
-  for (size_t i = 0; i < m->n; i++)
-    if (is_building(&m->all[i])) all_bytes += estimate_unbuilt_bytes(&m->all[i], &store->index);
+  struct slice counted = {0}; /* the last collection whose table is counted */
+  for (size_t i = 0; i < m->n; i++) {
+    const struct declared_index *other = &m->all[i];
+    const struct slice name = declaration_collection(other->declaration);
+    if (!is_building(other)) continue;
+    all_bytes += estimate_unbuilt_bytes(other, &store->index);
+    if (other->declaration->fields_n == 0 || slice_equal(name, counted)) continue;
+    counted = name;
+    if (table_bytes == 0 || !slice_equal(name, collection))
+      all_bytes += estimate_numbering_bytes(m, other, &store->index);
+  }
   return all_bytes <= m->budget.bytes;
 }
 
@@ -674,11 +806,19 @@ void declared_indexes_unshare(struct declared_indexes *m) {
   --*m->references;
   m->references = reference_count_new();
   m->all = memory_alloc(m->capacity * sizeof *m->all);
+  const struct number_table *table = NULL; /* the last one of which the views have got a version */
+  struct number_table *version = NULL;
   for (size_t i = 0; i < m->n; i++) {
     m->all[i] = of_views[i];
+    struct number_table *numbers =
+        complete_trees(&m->all[i]) != 0 ? m->all[i].contents.entries.numbers : NULL;
+    if (numbers != NULL) {
+      version = numbers == table ? number_table_ref(version) : number_table_share(numbers);
+      table = numbers;
+    }
     of_views[i] = share_declaration(&m->all[i]);
     of_views[i].is_ready = m->all[i].is_ready;
-    of_views[i].contents = contents_share(&m->all[i]);
+    of_views[i].contents = contents_share(&m->all[i], numbers != NULL ? version : NULL);
   }
 }
 

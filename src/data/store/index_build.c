@@ -1,25 +1,31 @@
 /* Builds the contents of indexes in bulk, in slices, while writes go on.
  *
- * A build takes a copy-on-write copy of the collection, which writes do not change, and has three phases:
+ * A build has four phases:
  *
- * 1. It reads each document of the copy once, for all indexes of the collection that began together.
- * 2. It assembles each index: field trees from their sorted entries, or the hash table of the words.
- * 3. It catches up. It compares the copy with the collection in the order of the ids, and updates the index
+ * 1. It gives numbers to the documents that have none, as writes do from now on. Then it takes a
+ * copy-on-write copy of the collection and of its table of numbers, which writes do not change.
+ * 2. It reads each document of the copy once, for all indexes of the collection that began together.
+ * 3. It assembles each index: field trees from their sorted entries, or the hash table of the words.
+ * 4. It catches up. It compares the copy with the collection in the order of the ids, and updates the index
  *    for each document that differs. From here on, writes update the part that it has passed. So it ends even
  *    if the same documents are written again and again.
  *
- * Like a view, the copy keeps the old version of each document that is written meanwhile. */
+ * Like a view, the copy keeps the old version of each document that is written meanwhile. The new trees
+ * have entries of deleted documents until the catch-up passes them, so their numbers are not reused. */
 #include "store/index_build.h"
 
 #include "base/memory.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 enum { OPERATION_UNITS = 256 }; /* this many units take as long as one store operation */
 
 struct index_build {
-  enum { BUILD_READING, BUILD_ASSEMBLING, BUILD_CATCHING_UP } phase;
-  struct record_tree documents;              /* the collection when the build began */
+  enum { BUILD_NUMBERING, BUILD_READING, BUILD_ASSEMBLING, BUILD_CATCHING_UP } phase;
+  struct record_tree documents;              /* the collection when the reading began */
+  struct number_table *numbers;              /* a reference to the held version of that moment, or NULL */
+  struct bytes numbered_id;                  /* the last id that the numbering has passed; owned */
   struct field_sorter *sorters[INDEX_TREES]; /* owned; NULL for a tree that is not being built */
   struct word_position finished;             /* how far the index of words is assembled */
   struct bytes passed_id;                    /* the last id that the catch-up has passed; owned */
@@ -35,11 +41,8 @@ static void spend(struct allowance *allowance, size_t units) {
   budget_spend(&allowance->left, units);
 }
 
-void index_build_begin(struct declared_index *index, const struct record_tree *documents) {
+void index_build_begin(struct declared_index *index) {
   struct index_build *build = index->contents.build = memory_zalloc(sizeof *build);
-  struct record_tree all = record_tree_share(documents);
-  build->documents = record_tree_cut(&all, declaration_collection(index->declaration));
-  record_tree_close(&all);
   if (index->declaration->fields_n == 0) return;
   for (size_t t = 0; t < INDEX_TREES; t++)
     if (unbuilt_trees(index) >> t & 1)
@@ -51,7 +54,10 @@ bool index_build_free_step(struct index_build *build, size_t records) {
     if (!field_sorter_free_step(build->sorters[t], records)) return false;
     build->sorters[t] = NULL;
   }
+  if (!number_table_unref_step(build->numbers, records)) return false;
+  build->numbers = NULL;
   if (!record_tree_free_step(&build->documents, records)) return false;
+  bytes_close(&build->numbered_id);
   bytes_close(&build->passed_id);
   free(build);
   return true;
@@ -66,6 +72,61 @@ uint64_t index_build_bytes(const struct index_build *build) {
 
 bool index_build_has_passed(const struct index_build *build, struct slice id) {
   return build->passed_id.n > 0 && slice_compare(id, slice_of_bytes(&build->passed_id)) <= 0;
+}
+
+const struct number_table *index_build_held_numbers(const struct index_build *build) {
+  return build->numbers;
+}
+
+/* ---- Numbering ---- */
+
+/* Returns true when all documents of the index's collection have numbers. */
+static bool number_documents(struct declared_index *index, const struct record_tree *documents,
+                             struct allowance *allowance) {
+  enum { SEARCH_UNITS = 128, DOCUMENT_UNITS = 16 };
+  struct number_table *numbers = index->contents.entries.numbers;
+  struct bytes *numbered_id = &index->contents.build->numbered_id;
+  const struct slice collection = declaration_collection(index->declaration);
+  if (numbers == NULL) return true;
+  const uint64_t count = record_tree_count(documents, collection);
+  while (numbers->documents < count) {
+    if (allowance->left == 0) return false;
+    struct store_record *const *records;
+    const struct record_key key = {.collection = collection, .id = slice_of_bytes(numbered_id)};
+    const size_t n = record_tree_run_after(documents, &key, &records);
+    size_t i = 0;
+    assert(n > 0);
+    for (size_t ahead = 0; ahead < n; ahead++) __builtin_prefetch(&records[ahead]->number);
+    for (; i < n && numbers->documents < count; i++)
+      if (!number_table_has(numbers, records[i])) number_table_add(numbers, records[i], NULL);
+    assert(slice_equal(store_record_collection(records[i - 1]), collection));
+    numbered_id->n = 0;
+    bytes_append_slice(numbered_id, store_record_id(records[i - 1]));
+    spend(allowance, SEARCH_UNITS + i * DOCUMENT_UNITS);
+  }
+  return true;
+}
+
+static void read_numbers_through(struct declared_index *index, const struct number_table *numbers) {
+  for (size_t t = 0; t < INDEX_TREES; t++)
+    if (unbuilt_trees(index) >> t & 1) index->contents.entries.trees[t].numbers = numbers;
+}
+
+static void copy_collection(struct declared_index *index, const struct record_tree *documents) {
+  struct index_build *build = index->contents.build;
+  struct record_tree all = record_tree_share(documents);
+  build->documents = record_tree_cut(&all, declaration_collection(index->declaration));
+  record_tree_close(&all);
+  if (index->declaration->fields_n > 0) build->numbers = number_table_hold(index->contents.entries.numbers);
+  read_numbers_through(index, build->numbers);
+  build->phase = BUILD_READING;
+}
+
+static void number_and_copy(struct declared_index *const *indexes, size_t n,
+                            const struct record_tree *documents, struct allowance *allowance) {
+  for (size_t i = 0; i < n; i++)
+    if (!number_documents(indexes[i], documents, allowance)) return;
+  for (size_t i = 0; i < n; i++) copy_collection(indexes[i], documents);
 }
 
 /* ---- Reading ---- */
@@ -198,9 +259,13 @@ static bool catch_up(struct declared_index *index, const struct record_tree *doc
     if (order <= 0) walk_skip(&then, 1);
     if (order >= 0) walk_skip(&now, 1);
     passed = order <= 0 ? old : record;
-    spend(allowance,
-          OPERATION_UNITS * declared_index_update_trees(index, unbuilt_trees(index), order <= 0 ? old : NULL,
-                                                        order >= 0 ? record : NULL));
+    if (order > 0) old = NULL;
+    if (order < 0) record = NULL;
+    if (order == 0 && old->number != record->number) { /* it was deleted, and created again */
+      spend(allowance, OPERATION_UNITS * declared_index_update_trees(index, unbuilt_trees(index), old, NULL));
+      old = NULL;
+    }
+    spend(allowance, OPERATION_UNITS * declared_index_update_trees(index, unbuilt_trees(index), old, record));
   }
   if (passed != NULL) {
     build->passed_id.n = 0;
@@ -218,12 +283,15 @@ bool index_build_step(struct declared_index *const *indexes, size_t n, const str
   const size_t units = OPERATION_UNITS * (size_t)smaller_of(operations, SIZE_MAX / (2 * OPERATION_UNITS));
   struct allowance allowance = {.left = units};
   bool has_caught_up = false;
-  if (build->phase == BUILD_READING)
+  if (build->phase == BUILD_NUMBERING)
+    number_and_copy(indexes, n, documents, &allowance);
+  else if (build->phase == BUILD_READING)
     read_documents(indexes, n, &allowance);
   else if (build->phase == BUILD_CATCHING_UP)
     has_caught_up = catch_up(index, documents, &allowance);
   else if (assemble(index, &allowance.left))
     build->phase = BUILD_CATCHING_UP;
+  if (has_caught_up) read_numbers_through(index, index->contents.entries.numbers);
   *work += (units - allowance.left + allowance.exceeded + OPERATION_UNITS - 1) / OPERATION_UNITS;
   return has_caught_up;
 }

@@ -18,7 +18,7 @@ static inline unsigned unbuilt_trees(const struct declared_index *index) {
 /* Appends an index's fields to the paths that a document is scanned for. `paths` only borrows them. */
 static inline struct field_span declaration_add_fields(const struct declaration *d, unsigned trees,
                                                        struct json_paths *paths) {
-  const struct field_span fields = {paths->n, d->fields_n, d->fields, trees};
+  const struct field_span fields = {.first = paths->n, .n = d->fields_n, .paths = d->fields, .trees = trees};
   for (size_t i = 0; i < d->fields_n; i++) {
     paths->paths[paths->n] = d->fields[i];
     json_path_split(&paths->paths[paths->n++]);
@@ -42,14 +42,16 @@ static inline size_t declared_index_update(struct declared_index *index, struct 
 size_t declared_index_update_trees(struct declared_index *, unsigned trees, const struct store_record *old,
                                    const struct store_record *record);
 
-/* Begins to build the unbuilt trees of an index, or its words, from the documents that the store has now. */
-void index_build_begin(struct declared_index *, const struct record_tree *documents);
+/* Begins to build the unbuilt trees of an index, or its words. A field index has its table of numbers. */
+void index_build_begin(struct declared_index *);
 /* Continues the build of the first of n indexes that began together, for about so many operations, and adds
  * their number to *work. Returns true when that index is complete; the caller then frees its build. */
 MUST_CHECK bool index_build_step(struct declared_index *const *, size_t n,
                                  const struct record_tree *documents, size_t operations, size_t *work);
 /* Returns true if a write to this document has to update the index. */
 bool index_build_has_passed(const struct index_build *, struct slice id);
+/* Returns the version of the table whose numbers must not be reused yet, or NULL. */
+const struct number_table *index_build_held_numbers(const struct index_build *);
 /* Returns the memory of the entries that are not in the index yet. */
 uint64_t index_build_bytes(const struct index_build *);
 /* As record_tree_free_step(). */

@@ -210,9 +210,14 @@ struct declared_index {
   uint64_t charged_bytes; /* the most memory that its build has had, and has taken off the budget */
 };
 
+/* What is known ahead of a write that replaces or removes a document. */
 struct document_scan {
   struct store_record *record; /* a reference, so that no other record gets its address */
   struct field_values values;  /* of the fields of all indexes on its collection */
+  size_t operation;            /* the last one of the entry that has named the document */
+  size_t indexes_n;            /* so many indexes of the collection are ready for that operation */
+  bool is_repeated;            /* an earlier operation names the document too */
+  struct bytes element_changes[STORE_INDEXES_OF_ONE_MAX]; /* owned; see field_entries_compare() */
 };
 
 /* All indexes on fields of a store or of a view. A store may have a thousand, so the views of lists share its
@@ -229,6 +234,7 @@ struct declared_indexes {
   size_t work;        /* done since store_take_index_work_count(), in operations that would take as long */
   struct queue scans; /* of struct document_scan: documents that the next entry removes or replaces */
   size_t scanned_operations;      /* of that entry, so many have been looked at */
+  size_t applied_operation;       /* of that entry, this one is being applied */
   bool is_ahead;                  /* the indexes have got the current writes already (staged.c) */
   struct record_tree numeric_ids; /* see numeric_ids.h */
 };
@@ -250,19 +256,21 @@ enum store_outcome store_add_caseless_order(struct store *, struct slice collect
 /* STORE_DELETED or STORE_NOT_FOUND. */
 enum store_outcome store_remove_index(struct store *, struct slice collection, struct slice member);
 
-/* Scans a long document now that the next entry may remove or replace, so that the entry need not do it. The
- * result is kept until declared_indexes_end_scans(), which must follow that entry. Its long arrays are
- * deferred too; if that returns false, so does this, and the call must be repeated. */
-bool declared_indexes_scan_ahead(struct store *, struct slice collection, struct slice id, size_t work_max);
+/* Scans a long document now that the next entry may replace with `body`, or remove if that is empty. The
+ * entry then need not do it. The result is kept until declared_indexes_end_scans(), which must follow that
+ * entry. Changed long arrays are compared too, or else deferred, which leaves one entry of each to remove.
+ * Returns false if it has stopped beyond `work_max`; the call must then be repeated. */
+bool declared_indexes_scan_ahead(struct store *, struct slice collection, struct slice id, struct slice body,
+                                 size_t work_max);
 /* Returns true if so many indexes have long arrays that one turn may be too short to replace one document. */
 bool declared_indexes_have_many_arrays(const struct declared_indexes *, struct slice collection);
-/* Defers a document's long arrays, which leaves one entry of each for a write to remove. Returns false if it
- * has stopped beyond `work_max`; the next call continues. */
-bool declared_indexes_defer_arrays(struct declared_indexes *, const struct store_record *, size_t work_max);
 void declared_indexes_end_scans(struct declared_indexes *);
-/* Notes that a document was written in the place of another. Either may be NULL. */
+/* Notes that a document was written in the place of another, and sets its number. Either may be NULL. */
 void declared_indexes_apply_write(struct declared_indexes *, const struct store_record *old,
-                                  const struct store_record *record);
+                                  struct store_record *record);
+/* Notes that a document has moved to another address. */
+void declared_indexes_move(struct declared_indexes *, const struct store_record *old,
+                           struct store_record *copy);
 /* Empties the indexes of a dropped collection: they are released as a whole instead of entry by entry. */
 void declared_indexes_clear_entries(struct declared_indexes *, struct slice collection);
 /* The same indexes for a view. Without their contents they are not ready there. */
@@ -466,9 +474,9 @@ void deletions_add(struct deletions *, uint64_t revision, struct slice collectio
 
 /* How far a pass has come. All zero: at its beginning. */
 struct defragment_cursor {
-  size_t tree;                 /* the trees of records come first, and then those of each index */
+  size_t tree; /* the trees of records come first, and then the trees and table of each index */
   struct bytes collection, id; /* in a tree of records: the last one that was passed; owned */
-  uint64_t rank;               /* in a tree of an index: the next entry */
+  uint64_t rank;               /* in a tree of an index: the next entry; in its table: the next number */
 };
 
 /* ---- The store and its views ---- */

@@ -58,10 +58,14 @@ bool staged_step(struct store *store, uint64_t revision, size_t work_max) {
   for (; s->unique.violation.record == NULL && s->indexed_n < s->unique.n; s->indexed_n++) {
     if (indexes->work > work_max) return false;
     const struct store_record *old = s->changes[s->indexed_n].old;
+    struct store_record *record = s->changes[s->indexed_n].record;
+    const struct slice body = record != NULL ? store_record_body(record) : (struct slice){0};
     if (old != NULL && declared_indexes_have_many_arrays(indexes, store_record_collection(old)) &&
-        !declared_indexes_defer_arrays(indexes, old, work_max))
+        !declared_indexes_scan_ahead(store, store_record_collection(old), store_record_id(old), body,
+                                     work_max))
       return false;
-    declared_indexes_apply_write(indexes, old, s->changes[s->indexed_n].record);
+    declared_indexes_apply_write(indexes, old, record);
+    declared_indexes_end_scans(indexes);
   }
   return indexes->work <= work_max;
 }

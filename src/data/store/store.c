@@ -80,6 +80,7 @@ struct store_record *record_new(size_t collection_bytes, size_t id_bytes, size_t
   r->revision = 0;
   r->references = 1;
   r->body_bytes = (uint32_t)body_bytes;
+  r->number = 0;
   r->collection_bytes = (uint8_t)collection_bytes;
   r->expires = expires;
   r->is_new = false;

@@ -226,7 +226,7 @@ struct store_index {
   bool is_ready;                   /* lists can use it */
   bool lacks_memory;               /* it is empty, and is built when there is memory for it */
   uint64_t documents;              /* in the index */
-  uint64_t memory_bytes;           /* of its contents */
+  uint64_t memory_bytes;           /* of its contents, with its share of the collection's table of numbers */
 };
 /* The i-th index in the order of (collection, member); false: there are no more. */
 bool store_index_at(const struct store *, size_t i, struct store_index *);

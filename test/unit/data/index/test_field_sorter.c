@@ -21,12 +21,13 @@ struct entries {
   struct store_record **records;
   struct field_key *keys;
   size_t n;
+  struct number_table *numbers;
 };
 
 static struct entries random_entries(const struct shape *shape) {
   struct random random = {shape->documents};
   struct entries e = {memory_alloc(shape->documents * sizeof *e.records),
-                      memory_alloc(shape->documents * sizeof *e.keys), shape->documents};
+                      memory_alloc(shape->documents * sizeof *e.keys), shape->documents, number_table_new()};
   for (size_t i = 0; i < e.n; i++) {
     char text[2 * VALUE_KEY_BYTES_MAX];
     const size_t id_bytes = (size_t)snprintf(text, sizeof text, "%07zu", i);
@@ -44,6 +45,7 @@ static struct entries random_entries(const struct shape *shape) {
       field_key_append(&e.keys[i], &value);
     }
   }
+  for (size_t i = e.n; i-- > 0;) number_table_add(e.numbers, e.records[i], NULL); /* against the ids' order */
   return e;
 }
 
@@ -51,6 +53,7 @@ static void close_entries(struct entries *e) {
   for (size_t i = 0; i < e->n; i++) store_record_unref(e->records[i]);
   free(e->records);
   free(e->keys);
+  assert_true(number_table_unref_step(e->numbers, SIZE_MAX));
 }
 
 /* Returns false if that takes more than so many steps. */
@@ -59,7 +62,7 @@ static bool sort(struct field_sorter *sorter, const struct entries *e, struct fi
   for (size_t added = 0; steps > 0; steps--) {
     size_t budget = step_budget;
     for (; added < e->n && field_sorter_make_room(sorter, &budget); added++)
-      field_sorter_add(sorter, field_key_slice(&e->keys[added]), e->records[added]);
+      field_sorter_add(sorter, field_key_slice(&e->keys[added]), e->records[added]->number);
     if (added == e->n && field_sorter_finish(sorter, tree, &budget)) return true;
   }
   return false;
@@ -71,7 +74,7 @@ static void change(struct field_tree *tree, const struct entries *e, size_t dist
   batch.n = 0;
   for (size_t i = e->n; i > 0; i -= (size_t)smaller_of(i, distance)) {
     const struct store_record *record = e->records[i - 1];
-    *field_batch_add(&batch, tree, removes ? record : NULL, removes ? NULL : record) = e->keys[i - 1];
+    *field_batch_add(&batch, tree, record, removes) = e->keys[i - 1];
   }
   field_batch_apply(&batch);
 }
@@ -104,7 +107,7 @@ TEST(a_sorted_tree_equals_one_of_single_writes) {
   for (const struct shape *shape = shapes; shape < shapes + sizeof shapes / sizeof *shapes; shape++) {
     struct entries e = random_entries(shape);
     struct field_sorter *sorter = field_sorter_new(shape->run_entries, shape->fan_in);
-    struct field_tree built = {0}, kept = {0};
+    struct field_tree built = {.numbers = e.numbers}, kept = built;
     assert_true(sort(sorter, &e, &built, shape->budget, SIZE_MAX));
     assert_int_equal(field_sorter_bytes(sorter), 0);
     assert_true(field_sorter_free_step(sorter, 1));
@@ -127,7 +130,7 @@ TEST(a_sorter_can_be_freed_after_any_step) {
   const uint64_t used_bytes = slab_used_bytes();
   for (size_t steps = 0, is_done = false; !is_done; steps++) {
     struct field_sorter *sorter = field_sorter_new(20, 3);
-    struct field_tree tree = {0};
+    struct field_tree tree = {.numbers = e.numbers};
     is_done = sort(sorter, &e, &tree, 200, steps);
     while (!field_sorter_free_step(sorter, 1)) continue;
     assert_true(field_tree_free_step(&tree, SIZE_MAX));

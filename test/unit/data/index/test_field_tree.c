@@ -15,7 +15,9 @@ enum { IDS = 400, KEYS = 60, SLOTS = IDS * KEYS };
 /* Slot number key * IDS + id stands for an entry, so the slots are in the order of the tree. */
 struct model {
   struct field_tree tree;
-  const struct store_record *slots[SLOTS];
+  struct number_table *numbers;
+  const struct store_record *documents[IDS];
+  bool slots[SLOTS];
 };
 
 struct fixture {
@@ -47,15 +49,25 @@ static struct fixture *fixture_new(int padding, size_t ids_n) {
     struct store_record *record = f->records[i / 2][i % 2] = record_new(0, n, 0, false);
     memcpy(record->data, id, n);
   }
+  f->now.tree.numbers = f->now.numbers = number_table_new();
+  for (size_t i = 0; i < IDS; i++) { /* the numbers are not in the order of the ids */
+    const size_t id = i * 37 % IDS;
+    number_table_add(f->now.numbers, f->records[id][0], NULL);
+    f->now.documents[id] = f->records[id][0];
+  }
   return f;
 }
 
+/* Also replaces the document with its other version. */
 static void change(struct fixture *f, size_t slot, bool removes) {
   struct store_record *const *versions = f->records[slot % IDS];
-  const struct store_record *old = f->now.slots[slot],
-                            *record = removes ? NULL : versions[old == versions[0]];
-  if (old != record) *field_batch_add(&f->batch, &f->now.tree, old, record) = f->keys[slot / IDS];
-  f->now.slots[slot] = record;
+  const struct store_record *old = f->now.documents[slot % IDS];
+  struct store_record *record = versions[old == versions[0]];
+  number_table_replace(f->now.numbers, old, record);
+  f->now.documents[slot % IDS] = record;
+  if (f->now.slots[slot] == removes)
+    *field_batch_add(&f->batch, &f->now.tree, record, removes) = f->keys[slot / IDS];
+  f->now.slots[slot] = !removes;
 }
 
 static void check(const struct fixture *f, const struct model *m) {
@@ -66,11 +78,11 @@ static void check(const struct fixture *f, const struct model *m) {
     assert_int_equal(field_tree_prefix_begin(&m->tree, key), rank);
     if (k % 6 == 0) assert_int_equal(field_tree_prefix_begin(&m->tree, first), rank);
     for (size_t id = 0; id < f->ids_n; id++) {
-      if (m->slots[k * IDS + id] != NULL) {
+      if (m->slots[k * IDS + id]) {
         struct field_key found;
         field_cursor_key(&cursor, rank, &found);
         assert_true(slice_equal(field_key_slice(&found), key));
-        assert_ptr_equal(field_cursor_document(&cursor, rank++), m->slots[k * IDS + id]);
+        assert_ptr_equal(field_cursor_document(&cursor, rank++), m->documents[id]);
       }
       assert_int_equal(field_tree_rank(&m->tree, key, store_record_id(f->records[id][0])), rank);
     }
@@ -79,7 +91,7 @@ static void check(const struct fixture *f, const struct model *m) {
   }
   assert_int_equal(field_tree_entry_count(&m->tree), rank);
   for (size_t slot = SLOTS; slot-- > 0;)
-    if (m->slots[slot] != NULL) assert_ptr_equal(field_cursor_document(&cursor, --rank), m->slots[slot]);
+    if (m->slots[slot]) assert_ptr_equal(field_cursor_document(&cursor, --rank), m->documents[slot % IDS]);
 }
 
 static void check_and_share(struct fixture *f) {
@@ -87,8 +99,10 @@ static void check_and_share(struct fixture *f) {
   check(f, &f->now);
   check(f, &f->shared);
   while (!field_tree_free_step(&f->shared.tree, 10)) continue;
+  assert_true(number_table_unref_step(f->shared.numbers, SIZE_MAX));
   f->shared = f->now;
-  f->shared.tree = field_tree_share(&f->now.tree);
+  f->shared.numbers = number_table_share(f->now.numbers);
+  f->shared.tree = field_tree_share(&f->now.tree, f->shared.numbers);
 }
 
 static void grow_and_shrink(struct fixture *f) {
@@ -111,6 +125,8 @@ static void grow_and_shrink(struct fixture *f) {
   check_and_share(f);
   assert_null(f->now.tree.root);
   assert_int_equal(f->now.tree.bytes, 0);
+  assert_true(number_table_unref_step(f->now.numbers, SIZE_MAX));
+  assert_true(number_table_unref_step(f->shared.numbers, SIZE_MAX));
   for (int i = 0; i < 2 * IDS; i++) store_record_unref(f->records[i / 2][i % 2]);
   free(f);
 }

@@ -9,6 +9,7 @@
 
 #include "api_client.h"
 #include "base/random.h"
+#include "churn.h"
 #include "http/response.h"
 #include "unit.h"
 
@@ -16,6 +17,8 @@
 
 enum { SEEDS = SEEDS_TO_RUN(3), FILTERS = 400 /* of each seed */, IDS = 90 };
 enum { PLAIN, INDEXED, NODES };
+
+static struct churn churn;
 
 struct world {
   uint64_t seed;
@@ -291,10 +294,14 @@ static void ask_both(struct world *w, const char *target) {
     while (c->slices == 0 && ask_on(c)) continue;
   }
   write_document(w);
+  const bool churns = one_in(w, 4);
+  const size_t slices = w->readers[INDEXED].slices;
+  if (churns) churn_indexes(&churn, &w->random, w->readers[INDEXED].replica, NULL);
   for (size_t i = 0; i < NODES; i++) {
     while (ask_on(&w->readers[i])) continue;
     ask_end(&w->readers[i]);
   }
+  churn.old_views += churns && w->readers[INDEXED].slices > slices;
 }
 
 static void check_filter(struct world *w, json_t *filter) {
@@ -383,4 +390,5 @@ TEST(nested_filters_select_what_the_model_does) {
   const uint64_t first = only != NULL ? strtoull(only, NULL, 10) : 1;
   const uint64_t n = only != NULL ? 1 : many != NULL ? strtoull(many, NULL, 10) : SEEDS;
   for (uint64_t i = 0; i < n; i++) run_seed(first + i);
+  if (only == NULL) assert_all_churn_has_happened(&churn);
 }

@@ -8,6 +8,7 @@
 
 #include "api_client.h"
 #include "base/random.h"
+#include "churn.h"
 #include "unit.h"
 
 #define PICK(w, from) (from)[below(w, sizeof(from) / sizeof *(from))]
@@ -52,6 +53,8 @@ struct world {
   uint64_t seed;
   struct random random;
   struct client client;
+  struct churn churn;
+  size_t churned_slice;
   size_t odd_percent; /* of the values are containers, or too long for a key */
   struct {
     size_t by_index[2]; /* without and with a limit */
@@ -182,6 +185,13 @@ static unsigned long number_after(const char *text, const char *name) {
   return strtoul(strstr(text, name) + strlen(name), NULL, 10);
 }
 
+static void churn_once_between_slices(struct client *c) {
+  struct world *w = (struct world *)(void *)((char *)c - offsetof(struct world, client));
+  if (c->slices < w->churned_slice) return;
+  c->between = NULL;
+  churn_indexes(&w->churn, &w->random, c->replica, NULL);
+}
+
 static void compare_read(struct world *w, size_t kind, bool has_limit) {
   static const char *const filters[] = {"'k:eq=1'",
                                         "'k:in=0,2'",
@@ -216,9 +226,16 @@ static void compare_read(struct world *w, size_t kind, bool has_limit) {
 
   char *expected = strdup(read_groups(c, "plain", bytes_text(&fields), ""));
   c->budget = PICK(w, budgets);
-  if (strcmp(read_groups(c, "items", bytes_text(&fields), ""), expected) != 0)
+  const bool churns = below(w, 3) == 0;
+  w->churned_slice = below(w, 30);
+  if (churns) c->between = churn_once_between_slices;
+  const char *found = read_groups(c, "items", bytes_text(&fields), "");
+  /* The revision is a later one if the churn has come before the read took its view. */
+  w->churn.old_views += churns && c->between == NULL && strcmp(found, expected) == 0;
+  if (strcmp(strstr(found, "\"results\""), strstr(expected, "\"results\"")) != 0)
     fail_msg("seed %" PRIu64 ": %s\n%.400s\n%.400s", w->seed, bytes_text(&fields), expected, c->body);
   c->budget = 0;
+  c->between = NULL;
   const char *plan = read_groups(c, "items", bytes_text(&fields), ",'explain':true");
   if (strstr(plan, "\"method\":\"groups\"") != NULL) {
     const unsigned long examined = number_after(plan, "\"examined\":");
@@ -244,6 +261,7 @@ TEST(indexes_do_not_change_groups) {
       for (size_t kind = 0; kind < KINDS; kind++) compare_read(&w, kind, round % 3 > 0);
     client_close(&w.client);
   }
+  assert_all_churn_has_happened(&w.churn);
   for (size_t kind = 0; kind < KINDS_INDEXED; kind++) {
     const bool has_filtered_index = strchr(kinds[kind].fields, '*') == NULL;
     if (w.seen[kind].by_index[true] == 0 || (w.seen[kind].by_index[false] > 0) != (kind < KINDS_UNLIMITED) ||

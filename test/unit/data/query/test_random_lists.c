@@ -11,6 +11,7 @@
 #include "api_client.h"
 #include "base/protocol.h"
 #include "base/random.h"
+#include "churn.h"
 #include "unit.h"
 
 #define LINES "Accept: application/x-ndjson\r\n"
@@ -33,6 +34,7 @@ enum { PLAIN, INDEXED, NODES };
 /* Ways to a page that random lists seldom take, so that some lists aim at each. */
 enum way { BY_WILDCARD, BY_ANY, BY_CASELESS_TREE, BY_INDEX_RANKS, BY_ID_ORDER, BY_COLLECTION_RANKS, WAYS };
 static size_t ways_taken[WAYS];
+static struct churn churn;
 
 struct world {
   uint64_t seed;
@@ -454,11 +456,15 @@ static void compare_answers(struct world *w, const char *target, const char *hea
     while (c->slices == 0 && ask_on(c)) continue;
   }
   for (size_t i = 0; i < writes; i++) write_document(w);
+  const bool churns = writes > 0 && one_in(w, 6);
+  const size_t slices = w->readers[INDEXED].slices;
+  if (churns) churn_indexes(&churn, &w->random, w->readers[INDEXED].replica, w->readers[PLAIN].replica);
   w->readers[PLAIN].budget = 0;
   for (size_t i = 0; i < NODES; i++) {
     while (ask_on(&w->readers[i])) continue;
     ask_end(&w->readers[i]);
   }
+  churn.old_views += churns && w->readers[INDEXED].slices > slices;
   assert_same_documents(w, target);
   assert_same_header(w, target, "Link");
 }
@@ -706,6 +712,7 @@ TEST(lists_are_the_same_with_indexes) {
   const uint64_t first = only != NULL ? strtoull(only, NULL, 10) : 1;
   const uint64_t n = only != NULL ? 1 : many != NULL ? strtoull(many, NULL, 10) : SEEDS;
   for (uint64_t i = 0; i < n; i++) run_seed(first + i);
+  if (only == NULL) assert_all_churn_has_happened(&churn);
   for (size_t way = 0; only == NULL && n > 1 && way < WAYS; way++)
     if (ways_taken[way] < 2 * n) fail_msg("way %zu was taken only %zu times", way, ways_taken[way]);
 }

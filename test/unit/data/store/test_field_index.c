@@ -4,7 +4,7 @@
 
 #include "base/random.h"
 #include "store/field_index.h"
-#include "store/internal.h"
+#include "store/index_build.h"
 #include "store_images.h"
 #include "unit.h"
 #include "json/paths.h"
@@ -388,7 +388,8 @@ TEST(an_index_serves_while_its_caseless_tree_is_built) {
     assert_true(find_index(after, "s", &index) && store_index_at(store, 0, &built));
     assert_ids(index.caseless, "cbad");
     assert_int_equal(built.documents, 4);
-    assert_int_equal(built.memory_bytes, index.values->bytes + index.caseless->bytes);
+    assert_int_equal(built.memory_bytes,
+                     index.values->bytes + index.caseless->bytes + index.values->numbers->bytes);
     store_view_free(during);
     store_view_free(after);
     store_free(store);
@@ -398,6 +399,14 @@ TEST(an_index_serves_while_its_caseless_tree_is_built) {
 /* ---- Long arrays ---- */
 
 enum { LONG_DOCUMENTS = 40, TURN_WORK = 512, TURN_WORK_MAX = 6 * TURN_WORK };
+
+/* Writes a document whose array has the n numbers from `first` on. */
+static const char *array_body(struct bytes *body, size_t first, size_t n, size_t counter) {
+  body->n = 0;
+  for (size_t i = 0; i < n; i++) bytes_printf(body, "%s%zu", i == 0 ? "{\"x\":[" : ",", first + i);
+  bytes_printf(body, "],\"counter\":%zu}", counter);
+  return bytes_text(body);
+}
 
 /* Checks that each document has all its elements, or is a candidate for any. Returns the number of the
  * latter. */
@@ -451,9 +460,7 @@ TEST(a_batch_of_long_arrays_takes_several_short_turns) {
     build_all(store);
     for (size_t first = 0; first <= n; first += n) {
       struct bytes body = {0};
-      for (size_t i = 0; i < n; i++) bytes_printf(&body, "%s%zu", i == 0 ? "{\"x\":[" : ",", first + i);
-      bytes_append_string(&body, "]}");
-      write_in_short_turns(store, bytes_text(&body), n);
+      write_in_short_turns(store, array_body(&body, first, n, 0), n);
       bytes_close(&body);
     }
     write_in_short_turns(store, NULL, n);
@@ -481,9 +488,7 @@ TEST(one_document_with_long_arrays_in_all_indexes_takes_several_short_turns) {
   char ids[COMMAND_SMALL_TRANSACTION_MAX + 1][4];
   struct store *store = store_with_most_indexes();
   struct bytes body = {0};
-  for (size_t i = 0; i < INDEX_ELEMENTS_MAX; i++) bytes_printf(&body, "%s%zu", i == 0 ? "{\"x\":[" : ",", i);
-  bytes_append_string(&body, "]}");
-  operations[0] = put_command("items", "long", bytes_text(&body));
+  operations[0] = put_command("items", "long", array_body(&body, 0, INDEX_ELEMENTS_MAX, 0));
   for (int i = 1; i <= COMMAND_SMALL_TRANSACTION_MAX; i++) {
     sprintf(ids[i], "%d", i);
     operations[i] = put_command("others", ids[i], "{}");
@@ -492,9 +497,221 @@ TEST(one_document_with_long_arrays_in_all_indexes_takes_several_short_turns) {
   for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
     const struct command all = {
         .type = COMMAND_TRANSACTION, .operations = operations, .operations_n = sizes[i]};
-    apply_in_short_turns(store, sizes[i] == 0 ? operations : &all, INDEX_ELEMENTS_MAX);
+    /* The write replaces all elements, one, and none. */
+    for (size_t k = 0; k < 3; k++) {
+      array_body(&body, (i + 1) * 2 * INDEX_ELEMENTS_MAX + (k > 0), INDEX_ELEMENTS_MAX, k);
+      operations[0].body = slice_of_bytes(&body);
+      apply_in_short_turns(store, sizes[i] == 0 ? operations : &all, INDEX_ELEMENTS_MAX);
+    }
   }
   bytes_close(&body);
+  store_free(store);
+}
+
+/* ---- What a write touches ---- */
+
+enum { LIKES = 800, POSTS = 4 };
+
+/* A document alone, or all in one entry. The last kind is staged. */
+static const struct {
+  enum command_type type;
+  size_t n;
+} entry_kinds[] = {{COMMAND_PUT, 1},
+                   {COMMAND_BATCH, POSTS},
+                   {COMMAND_TRANSACTION, POSTS},
+                   {COMMAND_TRANSACTION, COMMAND_SMALL_TRANSACTION_MAX + 1}};
+enum { ENTRY_KINDS = sizeof entry_kinds / sizeof *entry_kinds };
+
+/* Applies an entry in steps as a node does, but leaves its deferred arrays as they are. */
+static void apply_in_steps(struct store *store, const struct command *command) {
+  struct bytes entry = {0};
+  struct store_result result;
+  command_encode(command, bytes_reserve(&entry, command_size(command)));
+  do store_take_index_work_count(store);
+  while (store_apply_in_steps(store, store_revision(store) + 1, entry.data, command_size(command), TURN_WORK,
+                              &result) == CORACLE_EBUSY);
+  store_result_close(&result);
+  bytes_close(&entry);
+}
+
+static void write_posts(struct store *store, size_t kind, const char *body) {
+  struct command operations[COMMAND_SMALL_TRANSACTION_MAX + 1];
+  char ids[COMMAND_SMALL_TRANSACTION_MAX + 1][4];
+  for (size_t i = 0; i < entry_kinds[kind].n; i++) {
+    sprintf(ids[i], "%d", (int)i);
+    operations[i] = i < POSTS ? put_command("items", ids[i], body) : put_command("others", ids[i], "{}");
+  }
+  const struct command all = {
+      .type = entry_kinds[kind].type, .operations = operations, .operations_n = entry_kinds[kind].n};
+  apply_in_steps(store, all.type == COMMAND_PUT ? operations : &all);
+}
+
+static struct store *store_with_posts(bool has_most_indexes) {
+  struct store *store = has_most_indexes ? store_with_most_indexes() : store_new(test_hash_key);
+  struct bytes body = {0};
+  declare(store, "items", "x");
+  write_posts(store, 1, array_body(&body, 0, LIKES, 0));
+  build_all(store);
+  bytes_close(&body);
+  return store;
+}
+
+/* Counts the leaves of a tree that an earlier version of it does not share. */
+static size_t count_new_leaves(const struct field_tree *earlier, const struct field_tree *tree) {
+  size_t n = 0;
+  for (struct field_cursor a = {.tree = tree}; a.first + a.n < tree->entries;) {
+    bool is_shared = false;
+    field_cursor_document(&a, a.first + a.n);
+    for (struct field_cursor b = {.tree = earlier}; !is_shared && b.first + b.n < earlier->entries;) {
+      field_cursor_document(&b, b.first + b.n);
+      is_shared = a.leaf == b.leaf;
+    }
+    n += !is_shared;
+  }
+  return n;
+}
+
+/* Method: a view shares the trees, so a write copies each leaf that it touches. That leaf may split. */
+TEST(a_write_touches_only_the_entries_that_change) {
+  static const struct {
+    size_t first, n, leaves; /* of the array in turn, and the leaves with the difference */
+  } writes[] = {{0, LIKES, 0}, {0, LIKES + 1, 1}, {1, LIKES, 1}};
+  struct bytes body = {0};
+  for (size_t run = 0; run < 2 * ENTRY_KINDS; run++) {
+    const size_t kind = run % ENTRY_KINDS, posts = (size_t)smaller_of(entry_kinds[kind].n, POSTS);
+    struct store *store = store_with_posts(run >= ENTRY_KINDS);
+    for (size_t i = 0; i < sizeof writes / sizeof *writes; i++) {
+      struct field_index before = {0}, after = {0};
+      struct store_view *old_view = store_view_take_documents(store);
+      write_posts(store, kind, array_body(&body, writes[i].first, writes[i].n, i + 1));
+      struct store_view *view = store_view_take_documents(store);
+      assert_true(find_index(old_view, "x", &before) && find_index(view, "x", &after));
+      assert_ptr_equal(after.values->root, before.values->root);
+      assert_in_range(count_new_leaves(before.elements, after.elements), writes[i].leaves,
+                      2 * writes[i].leaves);
+      assert_int_equal(after.elements->entries, POSTS * LIKES + posts * (writes[i].n - LIKES));
+      struct bytes lines[] = {entries_of(old_view, "x"), entries_of(view, "x")}; /* checks the documents */
+      bytes_close(&lines[0]);
+      bytes_close(&lines[1]);
+      store_view_free(old_view);
+      store_view_free(view);
+    }
+    store_free(store);
+  }
+  bytes_close(&body);
+}
+
+TEST(one_more_element_is_one_change) {
+  struct store *store = store_with_posts(false);
+  struct store_record *old = store_record_ref(store_get(store, slice_of("items"), slice_of("0")));
+  struct bytes body = {0};
+  write_posts(store, 0, array_body(&body, 0, LIKES + 1, 0));
+  struct json_paths paths = {0};
+  struct field_values before, after;
+  struct field_entries entries = {0};
+  struct field_batch batch = {0};
+  const struct declared_index *index = store->indexes.all;
+  const struct field_span fields = declaration_add_fields(index->declaration, declared_trees(index), &paths);
+  field_values_find(&before, &paths, old);
+  field_values_find(&after, &paths, store_get(store, slice_of("items"), slice_of("0")));
+  field_entries_update(&entries, fields, &before, &after, &batch, false);
+  assert_int_equal(batch.n, 1);
+  assert_true(batch.changes[0].tree == &entries.trees[TREE_ELEMENTS] && !batch.changes[0].removes);
+  store_record_unref(old);
+  bytes_close(&body);
+  store_free(store);
+}
+
+TEST(a_moved_record_touches_no_tree) {
+  struct store *store = store_with_posts(false);
+  struct field_index before = {0}, after = {0};
+  struct store_view *old_view = store_view_take_documents(store);
+  while (store->defragmented.tree == 0) /* the tree of documents */
+    store_defragment_step(store, &(struct slab_mover){.moves_all = true}, 1, UINT32_MAX);
+  struct store_view *view = store_view_take_documents(store);
+  assert_true(find_index(old_view, "x", &before) && find_index(view, "x", &after));
+  assert_ptr_equal(after.values->root, before.values->root);
+  assert_ptr_equal(after.elements->root, before.elements->root);
+  for (uint64_t rank = 0; rank < POSTS; rank++) {
+    const struct store_record *moved =
+        field_cursor_document(&(struct field_cursor){.tree = after.values}, rank);
+    assert_ptr_equal(moved, store_get(store, slice_of("items"), store_record_id(moved)));
+    assert_ptr_not_equal(moved, field_cursor_document(&(struct field_cursor){.tree = before.values}, rank));
+  }
+  store_view_free(old_view);
+  store_view_free(view);
+  store_free(store);
+}
+
+/* Method: batches change a few elements of long arrays, or all. Some writes fail, and some name a document
+ * again. A second store gets the same batches at once, and so compares nothing ahead of them. */
+TEST(arrays_that_are_compared_ahead_get_the_right_entries) {
+  enum { WRITES = 6, IDS = 8, ELEMENTS = SHORT_ARRAY_ELEMENTS_MAX };
+  struct random r = {11};
+  struct store *stepped = store_new(test_hash_key), *at_once = store_new(test_hash_key);
+  struct bytes bodies[WRITES] = {{0}};
+  declare(stepped, "items", "x");
+  declare(at_once, "items", "x");
+  for (int round = 0; round < 400; round++) {
+    struct command operations[WRITES];
+    char ids[WRITES][2] = {{0}};
+    for (size_t i = 0; i < WRITES; i++) {
+      const size_t first = random_below(&r, 8) == 0 ? 1000 : random_below(&r, 2);
+      ids[i][0] = (char)('a' + random_below(&r, IDS));
+      array_body(&bodies[i], first, ELEMENTS + random_below(&r, 4), random_below(&r, 2));
+      operations[i] = random_below(&r, 12) == 0 ? delete_command("items", ids[i])
+                                                : put_command("items", ids[i], bytes_text(&bodies[i]));
+      if (random_below(&r, 5) > 0) continue;
+      operations[i].condition = COMMAND_IF_REVISION;
+      operations[i].revision = 1;
+    }
+    const struct command batch = {.type = COMMAND_BATCH, .operations = operations, .operations_n = WRITES};
+    apply_in_steps(stepped, &batch);
+    outcome(at_once, store_revision(at_once) + 1, &batch);
+    if (round % 4 == 0) continue; /* some arrays stay deferred */
+    build_all(stepped);
+    build_all(at_once);
+    struct store_view *a = store_view_take_documents(stepped), *b = store_view_take_documents(at_once);
+    struct bytes found = entries_of(a, "x"), wanted = entries_of(b, "x");
+    assert_true(found.n > 0 && slice_equal(slice_of_bytes(&found), slice_of_bytes(&wanted)));
+    assert_int_equal(stepped->indexes.all->contents.entries.long_n,
+                     at_once->indexes.all->contents.entries.long_n);
+    bytes_close(&found);
+    bytes_close(&wanted);
+    store_view_free(a);
+    store_view_free(b);
+  }
+  for (size_t i = 0; i < WRITES; i++) bytes_close(&bodies[i]);
+  store_free(stepped);
+  store_free(at_once);
+}
+
+/* The first write is passed while the index has no long array yet, and the second is compared. */
+TEST(a_comparison_serves_only_its_own_write) {
+  struct store *store = store_new(test_hash_key);
+  struct bytes bodies[3] = {{0}}, filler = long_body("\"", "x", 20000, "\"}"), entry = {0};
+  for (size_t i = 0; i < 3; i++) array_body(&bodies[i], i, 2 * SHORT_ARRAY_ELEMENTS_MAX, 0);
+  put(store, 1, "items", "a", bytes_text(&bodies[0]));
+  put(store, 2, "others", "b", (const char *)filler.data);
+  declare(store, "items", "x");
+  declare(store, "others", "y");
+  const struct command operations[] = {put_command("items", "a", bytes_text(&bodies[1])),
+                                       delete_command("others", "b"),
+                                       put_command("items", "a", bytes_text(&bodies[2]))};
+  const struct command batch = {.type = COMMAND_BATCH, .operations = operations, .operations_n = 3};
+  struct store_result result;
+  command_encode(&batch, bytes_reserve(&entry, command_size(&batch)));
+  assert_int_equal(store_apply_in_steps(store, 5, entry.data, command_size(&batch), 0, &result),
+                   CORACLE_EBUSY);
+  build_all(store);
+  assert_int_equal(store_apply_in_steps(store, 5, entry.data, command_size(&batch), TURN_WORK, &result), 0);
+  assert_int_equal(count_deferred(store, 2 * SHORT_ARRAY_ELEMENTS_MAX), 0);
+  assert_int_equal(outcome(store, 6, (struct command[]){delete_command("items", "a")}), STORE_DELETED);
+  assert_int_equal(count_deferred(store, 0), 0);
+  store_result_close(&result);
+  for (size_t i = 0; i < 3; i++) bytes_close(&bodies[i]);
+  bytes_close(&filler);
+  bytes_close(&entry);
   store_free(store);
 }
 
@@ -587,7 +804,7 @@ TEST(an_index_takes_at_most_32_bytes_a_document) {
   }
   struct store_index index;
   for (size_t i = 0; store_index_at(store, i, &index); i++)
-    assert_in_range(index.memory_bytes, 8 * ORDERS, 32 * ORDERS);
+    assert_in_range(index.memory_bytes, 4 * ORDERS, 32 * ORDERS);
   store_free(store);
 }
 
@@ -623,7 +840,7 @@ TEST(a_build_waits_for_memory) {
   assert_true(store_index_fits_in_memory(store, slice_of("items"), slice_of("a"), &bytes));
   uint64_t both_bytes;
   store_caseless_order_fits_in_memory(store, slice_of("items"), slice_of("a"), &both_bytes);
-  assert_in_range(both_bytes, 2 * bytes, 2 * bytes + MANY);
+  assert_in_range(both_bytes + number_table_estimate_bytes(MANY), 2 * bytes, 2 * bytes + MANY);
   assert_in_range(bytes, 50 * MANY, 60 * MANY);
   declare(store, "items", "a");
   assert_false(
@@ -634,6 +851,34 @@ TEST(a_build_waits_for_memory) {
   assert_index(store, true, MANY);
   limit_and_build(store, 0);
   assert_index(store, true, MANY);
+  store_free(store);
+}
+
+TEST(the_table_of_numbers_counts_once_and_goes_with_the_last_index) {
+  struct store *store = store_of_many();
+  const uint64_t used_bytes = slab_used_bytes();
+  uint64_t first_bytes, second_bytes, sum = 0;
+  store_index_fits_in_memory(store, slice_of("items"), slice_of("b"), &first_bytes);
+  declare(store, "items", "b");
+  limit_and_build(store, first_bytes - 1);
+  assert_true(store->indexes.all->lacks_memory);
+  limit_and_build(store, MANY_BYTES);
+  const struct field_entries *entries = &store->indexes.all->contents.entries;
+  const uint64_t table_bytes = entries->numbers->bytes, tree_bytes = entries->trees[TREE_VALUES].bytes;
+  assert_in_range(table_bytes, 8 * MANY, 10 * MANY);
+  assert_true(MANY_BYTES - store->indexes.budget.bytes >= table_bytes + tree_bytes);
+
+  store_index_fits_in_memory(store, slice_of("items"), slice_of("c"), &second_bytes);
+  assert_int_equal(first_bytes - second_bytes, number_table_estimate_bytes(MANY));
+  declare(store, "items", "c");
+  build_all(store);
+  struct store_index index;
+  for (size_t i = 0; store_index_at(store, i, &index); i++) sum += index.memory_bytes;
+  assert_int_equal(sum, table_bytes + 2 * tree_bytes);
+  undeclare(store, "items", "b");
+  undeclare(store, "items", "c");
+  build_all(store);
+  assert_int_equal(slab_used_bytes(), used_bytes);
   store_free(store);
 }
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "base/random.h"
-#include "store/internal.h"
+#include "store/index_build.h"
 #include "store_images.h"
 #include "unit.h"
 
@@ -80,9 +80,8 @@ static struct state_hash candidates_of(const struct store_view *view, const char
   return sum;
 }
 
-/* Compares the indexes that `built` has ready. `kept` has them all. */
-static void assert_same_indexes(const struct store *built, const struct store *kept) {
-  struct store_view *a = store_view_take_documents(built), *b = store_view_take_documents(kept);
+/* Compares the indexes that `a` has ready. `b` has them all. Frees both views. */
+static void assert_same_views(struct store_view *a, struct store_view *b) {
   struct field_index some[STORE_INDEXES_OF_ONE_MAX], all[STORE_INDEXES_OF_ONE_MAX];
   const size_t n = store_view_field_indexes(a, slice_of(ITEMS), some);
   assert_int_equal(store_view_field_indexes(b, slice_of(ITEMS), all), NAMES_N - 1);
@@ -95,18 +94,71 @@ static void assert_same_indexes(const struct store *built, const struct store *k
   const struct word_index *words = store_view_word_index(a, slice_of(ITEMS));
   for (size_t i = 0; words != NULL && i < sizeof searches / sizeof *searches; i++)
     assert_true(state_hash_equal(candidates_of(a, searches[i]), candidates_of(b, searches[i])));
-  struct store_index index;
-  for (size_t i = 0; store_index_at(built, i, &index); i++)
-    if (index.is_ready) assert_int_equal(index.documents, store_view_count(a, slice_of(ITEMS)));
   store_view_free(a);
   store_view_free(b);
 }
+
+static void assert_same_indexes(const struct store *built, const struct store *kept) {
+  struct store_index index;
+  assert_same_views(store_view_take_documents(built), store_view_take_documents(kept));
+  for (size_t i = 0; store_index_at(built, i, &index); i++)
+    if (index.is_ready) assert_int_equal(index.documents, store_count(built, slice_of(ITEMS)));
+}
+
+/* What has happened to the store that builds, in all seeds. */
+static struct {
+  uint64_t moves, old_views, staged_beside_builds, writes_while_numbering;
+  uint64_t reused_numbers; /* that an old view has for another document */
+  uint64_t recreated;      /* documents that a build holds under another number */
+} seen;
 
 struct twins {
   struct store *built, *kept;
   struct random random;
   uint64_t ids;
+  struct store_view *old_built, *old_kept; /* of one earlier moment, or NULL */
 };
+
+/* Returns the table of numbers of the store that builds, or NULL. */
+static const struct number_table *numbers_of(const struct twins *t) {
+  for (size_t i = 0; i < t->built->indexes.n; i++)
+    if (t->built->indexes.all[i].contents.entries.numbers != NULL)
+      return t->built->indexes.all[i].contents.entries.numbers;
+  return NULL;
+}
+
+static const struct number_table *held_numbers_of(const struct twins *t) {
+  for (size_t i = 0; i < t->built->indexes.n; i++) {
+    const struct index_build *build = t->built->indexes.all[i].contents.build;
+    if (build != NULL && index_build_held_numbers(build) != NULL) return index_build_held_numbers(build);
+  }
+  return NULL;
+}
+
+static void note_creation(const struct twins *t, const struct store_record *record) {
+  const struct number_table *numbers = numbers_of(t), *held = held_numbers_of(t);
+  struct field_index old[STORE_INDEXES_OF_ONE_MAX];
+  if (numbers == NULL) return;
+  assert_true(number_table_has(numbers, record));
+  seen.writes_while_numbering += numbers->documents < store_count(t->built, slice_of(ITEMS));
+  if (held != NULL) assert_null(number_table_find(held, record->number));
+  for (uint32_t number = 0; held != NULL && number < t->ids; number++) {
+    const struct store_record *other = number_table_find(held, number);
+    seen.recreated += other != NULL && slice_equal(store_record_id(other), store_record_id(record));
+  }
+  if (t->old_built == NULL || store_view_field_indexes(t->old_built, slice_of(ITEMS), old) == 0) return;
+  const struct store_record *other = number_table_find(old->values->numbers, record->number);
+  seen.reused_numbers += other != NULL && !slice_equal(store_record_id(other), store_record_id(record));
+}
+
+static void compare_and_renew_old_views(struct twins *t) {
+  if (t->old_built != NULL) {
+    seen.old_views += store_view_numbers(t->old_built)->revision < store_revision(t->built);
+    assert_same_views(t->old_built, t->old_kept);
+  }
+  t->old_built = store_view_take_documents(t->built);
+  t->old_kept = store_view_take_documents(t->kept);
+}
 
 static void apply_to_both(struct twins *t, struct command command) {
   execute(t->built, command);
@@ -130,7 +182,50 @@ static void write_at_random(struct twins *t, bool removes) {
     bytes_printf(&body, ",%d", (int)random_below(r, 200));
   bytes_printf(&body, "],\"%c\":%d}", random_below(r, 5) > 0 ? 'a' : 'z', (int)random_below(r, 1000) - 100);
   apply_to_both(t, removes ? delete_command(collection, id) : put_command(collection, id, bytes_text(&body)));
+  const struct store_record *record = store_get(t->built, slice_of(ITEMS), slice_of(id));
+  if (record != NULL && record->is_new && record->revision == store_revision(t->built))
+    note_creation(t, record);
   bytes_close(&body);
+}
+
+/* Deletes, replaces and creates documents. Views that are taken between its steps have none of that. */
+static void stage_transaction(struct twins *t) {
+  enum { N = COMMAND_SMALL_TRANSACTION_MAX + 1, STEP_WORK = 400 };
+  struct command operations[N];
+  char ids[N][24], bodies[N][64];
+  const uint64_t first = random_below(&t->random, t->ids);
+  for (size_t i = 0; i < N; i++) {
+    snprintf(ids[i], sizeof ids[i], "%d", (int)(first + i));
+    snprintf(bodies[i], sizeof bodies[i], "{\"a\":%d,\"tags\":[0,7]}", (int)random_below(&t->random, 9));
+    const char *collection = first + i < t->ids ? ITEMS : "j";
+    const bool exists = store_get(t->kept, slice_of(collection), slice_of(ids[i])) != NULL;
+    operations[i] = exists && i % 3 == 0 ? delete_command(collection, ids[i])
+                                         : put_command(collection, ids[i], bodies[i]);
+  }
+  const struct command all = {.type = COMMAND_TRANSACTION, .operations = operations, .operations_n = N};
+  struct bytes entry = {0};
+  struct store_result result;
+  command_encode(&all, bytes_reserve(&entry, command_size(&all)));
+  for (size_t step = 0; store_apply_in_steps(t->built, store_revision(t->built) + 1, entry.data,
+                                             command_size(&all), STEP_WORK, &result) != 0;
+       step++) {
+    assert_non_null(t->built->staged);
+    store_take_index_work_count(t->built);
+    seen.staged_beside_builds += held_numbers_of(t) != NULL;
+    if (step == 2) compare_and_renew_old_views(t);
+  }
+  assert_int_equal(result.outcome, STORE_DONE);
+  store_result_close(&result);
+  bytes_close(&entry);
+  execute(t->kept, all);
+  store_take_index_work_count(t->built);
+  build_all(t->kept); /* signs the words that it has left pending */
+}
+
+static void move_records(struct twins *t) {
+  struct slab_mover mover = {.moves_all = true};
+  store_defragment_step(t->built, &mover, 20, UINT32_MAX);
+  seen.moves += mover.moved;
 }
 
 static void disturb(struct twins *t) {
@@ -153,13 +248,20 @@ static void disturb(struct twins *t) {
   else if (what < 2500)
     write_at_random(t, random_below(r, 3) == 0);
   else if (what < 4000)
-    store_defragment_step(t->built, &(struct slab_mover){.moves_all = true}, 20, UINT32_MAX);
+    move_records(t);
+  else if (what < 4015)
+    stage_transaction(t);
+  else if (what < 4030)
+    compare_and_renew_old_views(t);
   store_step(t->built, 5);
   store_step(t->kept, 5);
 }
 
 static void run_seed(uint64_t seed) {
-  struct twins t = {store_new(test_hash_key), store_new(test_hash_key), {seed}, seed % 2 == 0 ? 1200 : 100};
+  struct twins t = {.built = store_new(test_hash_key),
+                    .kept = store_new(test_hash_key),
+                    .random = {seed},
+                    .ids = seed % 2 == 0 ? 1200 : 100};
   declare_all(t.kept);
   build_all(t.kept);
   for (int round = 0; round < 4; round++) {
@@ -174,6 +276,7 @@ static void run_seed(uint64_t seed) {
     assert_same_indexes(t.built, t.kept);
     store_set_index_memory_budget(t.built, (struct index_budget){.bytes = UINT64_MAX});
     build_all(t.built);
+    compare_and_renew_old_views(&t);
     for (int i = 0; i < 100; i++) write_at_random(&t, i % 2 == 0);
     assert_same_indexes(t.built, t.kept);
   }
@@ -182,6 +285,7 @@ static void run_seed(uint64_t seed) {
   store_build_indexes_step(t.built, 50);
   while (!store_free_step(t.built, 3)) continue;
   store_free(t.kept);
+  assert_same_views(t.old_built, t.old_kept);
 }
 
 TEST(a_build_equals_single_writes) {
@@ -190,6 +294,8 @@ TEST(a_build_equals_single_writes) {
     print_message("seed %d\n", (int)seed);
     run_seed(seed);
   }
+  assert_true(seen.moves > 0 && seen.old_views > 0 && seen.staged_beside_builds > 0);
+  assert_true(seen.writes_while_numbering > 0 && seen.reused_numbers > 0 && seen.recreated > 0);
 }
 
 /* ---- Work and memory ---- */
@@ -266,7 +372,7 @@ TEST(a_build_lets_go_of_old_documents_when_memory_is_short) {
   struct store *store = store_of(1000, 0);
   struct store_record *old = store_record_ref(store_get(store, slice_of(ITEMS), slice_of("000500")));
   execute(store, index_command(COMMAND_DECLARE_INDEX, "a"));
-  store_build_indexes_step(store, 1);
+  while (index_of(store, "a").documents == 0) store_build_indexes_step(store, 1);
   put_numbered(store, 500, 1);
   assert_int_equal(old->references, 2);
   store_set_index_memory_budget(store, (struct index_budget){.bytes = 0});

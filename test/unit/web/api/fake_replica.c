@@ -6,7 +6,7 @@
 #include "base/memory.h"
 #include "store/search.h"
 
-enum { PROPOSALS_MAX = 128, FIRST_INDEX = 17 };
+enum { PROPOSALS_MAX = 128, FIRST_INDEX = 17, TURN_WORK = 512 };
 
 struct replica {
   struct store *store;
@@ -23,6 +23,7 @@ struct replica {
   struct pending pending;
   const struct command *overtaker;
   unsigned overtakes_n;
+  size_t pauses;
   struct list reads;
   struct replica_order *order;
   uint64_t transfer_to, protocol, proposal_order;
@@ -95,6 +96,21 @@ static struct coracle_raft_entry *entry_of(const struct command *command) {
   return entry;
 }
 
+static void apply_in_steps(struct replica *replica, const struct coracle_raft_entry *entry,
+                           struct store_result *result) {
+  for (;; replica->pauses++) {
+    store_take_index_work_count(replica->store);
+    const int error =
+        store_apply_in_steps(replica->store, entry->index, entry->data, entry->bytes, TURN_WORK, result);
+    if (error == 0) return;
+    assert(error == CORACLE_EBUSY);
+  }
+}
+
+size_t fake_replica_pauses(const struct replica *replica) {
+  return replica->pauses;
+}
+
 bool fake_replica_finish(struct replica *replica, enum replica_verdict verdict,
                          struct replica_result *result) {
   if (replica->proposals_n == 0) return false;
@@ -107,15 +123,13 @@ bool fake_replica_finish(struct replica *replica, enum replica_verdict verdict,
     struct coracle_raft_entry *other = entry_of(replica->overtaker);
     replica->overtakes_n--;
     append(replica, other);
-    const int error = store_apply(replica->store, other->index, other->data, other->bytes, &result->store);
-    assert(error == 0);
+    apply_in_steps(replica, other, &result->store);
     store_result_close(&result->store);
   }
   if (verdict == REPLICA_APPLIED) {
     append(replica, coracle_raft_entry_ref(entry));
     result->index = replica->applied;
-    int error = store_apply(replica->store, result->index, entry->data, entry->bytes, &result->store);
-    assert(error == 0);
+    apply_in_steps(replica, entry, &result->store);
     while (store_is_busy(replica->store)) store_step(replica->store, 1);
     while (!store_index_work_is_done(replica->store)) store_build_indexes_step(replica->store, 1);
     while (store_count_search_builds(replica->store) > 0) store_search_step(replica->store, 1);

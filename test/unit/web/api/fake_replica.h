@@ -13,6 +13,8 @@ void fake_replica_free(struct replica *); /* what still waits is dropped */
 /* Another client's write, on its way; and one that is applied at once. */
 void fake_replica_propose(struct replica *, const struct command *);
 void fake_replica_write(struct replica *, const struct command *);
+/* Returns how often the store has paused in an entry, as it does in a staged transaction. */
+size_t fake_replica_pauses(const struct replica *);
 /* A write that nobody has foreseen is applied before each of the next `times` proposals. It is not copied. */
 void fake_replica_overtake(struct replica *, const struct command *, unsigned times);
 

@@ -22,7 +22,7 @@ TEST(indexes_are_declared_and_removed) {
   ask(&c, "PUT", ITEMS "/indexes/price", NULL, NULL);
   assert_int_equal(c.status, 200);
   const char *price = "{\"collection\":\"items\",\"member\":\"price\",\"state\":\"ready\",\"documents\":1,"
-                      "\"fields\":[\"price\"],\"memory_bytes\":128}";
+                      "\"fields\":[\"price\"],\"memory_bytes\":664}";
   assert_string_equal(c.body, price);
   ask(&c, "GET", ITEMS "/indexes/price", NULL, NULL);
   assert_string_equal(c.body, price);
@@ -31,7 +31,7 @@ TEST(indexes_are_declared_and_removed) {
   ask(&c, "GET", "/v1/indexes", NULL, NULL);
   assert_string_equal(c.body,
                       "[{\"collection\":\"items\",\"member\":\"price\",\"state\":\"ready\",\"documents\":1,"
-                      "\"fields\":[\"price\"],\"memory_bytes\":128},"
+                      "\"fields\":[\"price\"],\"memory_bytes\":664},"
                       "{\"collection\":\"none\",\"member\":\"/a.b\",\"state\":\"ready\",\"documents\":0,"
                       "\"fields\":[\"/a.b\"],\"memory_bytes\":0}]");
   ask(&c, "PUT", "/v1/collections/none/indexes/status,a%22b", NULL, NULL);
