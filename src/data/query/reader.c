@@ -107,7 +107,7 @@ static void open_range(struct range_reader *r, const struct store_view *view, co
   r->documents = store_view_documents(view);
   r->cursor = (struct field_cursor){.tree = range->tree};
   r->levels_n = r->depth = r->batch_at = r->batch_n = 0;
-  r->at = r->end = 0;
+  r->at = r->end = r->prefetched_at = r->prefetched_end = 0;
   r->decides_order = r->only_counts = false;
   /* Ids and values often grow together, so this finds the best matches early and rejects the rest cheaply. */
   r->is_backwards = query->keys_n > 0 && query->keys[0].descends;
@@ -220,6 +220,23 @@ __attribute__((always_inline)) static inline void prefetch_more(const struct sto
   for (size_t i = FIRST_LINE; i < LINES; i++) __builtin_prefetch((const char *)record + i * LINE_BYTES);
 }
 
+/* A group is often a single document. So this prefetches from the groups that follow in the cursor's leaf,
+ * for several at once: their lookups in the table of numbers then overlap too. */
+static void prefetch_next_groups(struct range_reader *r) {
+  const struct reader_level *level = &r->levels[r->depth - 1];
+  const bool descends = r->descends[r->depth - 1];
+  const uint64_t next = descends ? level->end - 1 : level->at;
+  if (next >= r->prefetched_at && next < r->prefetched_end) return;
+  const uint64_t least = r->cursor.first, most = least + r->cursor.n;
+  if (next < least || next >= most) return;
+  r->prefetched_at = descends ? next - smaller_of(next - least, PREFETCHED_MAX - 1) : next;
+  r->prefetched_end = descends ? next + 1 : smaller_of(next + PREFETCHED_MAX, most);
+  const size_t n = (size_t)(r->prefetched_end - r->prefetched_at);
+  const struct store_record *documents[PREFETCHED_MAX];
+  field_cursor_documents(&r->cursor, r->prefetched_at, n, documents);
+  for (size_t i = 0; i < n; i++) prefetch(documents[i]);
+}
+
 /* Moves the next entries of the group into the batch. */
 static void fill_batch(struct range_reader *r) {
   const size_t n = r->end - r->at < READER_BATCH_MAX ? (size_t)(r->end - r->at) : READER_BATCH_MAX;
@@ -249,11 +266,7 @@ static void fill_batch(struct range_reader *r) {
   r->batch_n = n;
   if (r->only_counts) return;
   for (size_t i = 0; i < n && i < PREFETCHED_MAX; i++) prefetch(r->batch[i]);
-  if (r->depth == 0) return;
-  /* A group is often a single document, so also prefetch from the groups that follow. */
-  const struct reader_level *level = &r->levels[r->depth - 1];
-  const uint64_t ahead = r->descends[r->depth - 1] ? level->end - PREFETCHED_MAX : level->at + PREFETCHED_MAX;
-  if (ahead - r->cursor.first < r->cursor.n) prefetch(field_cursor_document(&r->cursor, ahead));
+  if (r->depth > 0) prefetch_next_groups(r);
 }
 
 const struct store_record *reader_next(struct range_reader *r) {

@@ -36,6 +36,8 @@ struct range_reader {
   bool only_counts;   /* the caller sets this if it reads no document, so that none is prefetched */
   const struct store_record *batch[READER_BATCH_MAX]; /* the next documents of the group */
   size_t batch_at, batch_n;
+  uint64_t prefetched_at,
+      prefetched_end; /* the entries of later groups whose documents were prefetched last */
 };
 
 /* Opens a reader for the whole range. Only a range of the document tree comes in order (by id). */
