@@ -270,6 +270,17 @@ size_t store_count_collection_indexes(const struct store *store, struct slice co
   return indexes_of(&store->indexes, collection).n;
 }
 
+size_t store_count_touched_indexes(const struct store *store, const struct store_record *old,
+                                   struct slice body) {
+  const struct index_range range = indexes_of(&store->indexes, store_record_collection(old));
+  struct json_paths paths;
+  size_t word_indexes = 0;
+  paths.n = 0;
+  for (size_t i = range.first; i < range.first + range.n; i++)
+    word_indexes += declaration_add_fields(store->indexes.all[i].declaration, 0, &paths).n == 0;
+  return field_values_are_untouched(&paths, store_record_body(old), body) ? word_indexes : range.n;
+}
+
 enum store_outcome store_declare_index(struct store *store, struct slice collection, struct slice member,
                                        bool has_high_limits) {
   struct declared_indexes *m = &store->indexes;

@@ -233,6 +233,8 @@ bool store_index_at(const struct store *, size_t i, struct store_index *);
 /* Likewise for the indexes of one collection. */
 bool store_collection_index_at(const struct store *, struct slice collection, size_t i, struct store_index *);
 size_t store_count_collection_indexes(const struct store *, struct slice collection);
+/* Returns how many indexes a write may have to update that gives a stored document this body. */
+size_t store_count_touched_indexes(const struct store *, const struct store_record *, struct slice body);
 /* False: it is not declared. */
 bool store_find_index(const struct store *, struct slice collection, struct slice member,
                       struct store_index *);

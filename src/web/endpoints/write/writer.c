@@ -7,6 +7,7 @@
 #include "api/proposals.h"
 #include "base/array.h"
 #include "endpoints/write/document.h"
+#include "store/unique.h"
 
 enum { RACES_BEFORE_LATCH = 2, SMALL_COPIES_BYTES = 64 * 1024 };
 
@@ -99,6 +100,13 @@ static enum writer_status apply_patch(struct bulk_writer *w, struct exchange *x,
   return WRITER_MORE;
 }
 
+/* A unique index looks at each write, whether its values change or not. */
+static size_t count_index_updates(const struct store *store, const struct write *write) {
+  if (write->kind != WRITE_PATCH || write->base == NULL || store_has_unique_index(store, write->collection))
+    return store_count_collection_indexes(store, write->collection);
+  return store_count_touched_indexes(store, write->base, slice_of_bytes(&write->patched));
+}
+
 static enum writer_status check_write(struct bulk_writer *w, struct exchange *x, size_t *budget,
                                       struct error *error) {
   struct write *write = writer_next(w);
@@ -118,7 +126,7 @@ static enum writer_status check_write(struct bulk_writer *w, struct exchange *x,
   write->stamp = command.stamp;
   w->growth_bytes = growth_bytes;
   w->bytes += write->copied_bytes + write->patched.n;
-  w->cost += 1 + store_count_collection_indexes(replica_store(x->replica), write->collection);
+  w->cost += 1 + count_index_updates(replica_store(x->replica), write);
   w->ready_n++;
   w->stage = STAGE_NEW;
   return WRITER_MORE;

@@ -40,7 +40,7 @@ struct bulk_writer {
   struct write *writes;        /* owned */
   size_t ready_n, n, capacity; /* the first ready_n are the batch; the next one is being prepared */
   enum write_stage stage;
-  size_t bytes, cost;        /* of the batch; a write costs 1, and 1 for each index on its collection */
+  size_t bytes, cost;        /* of the batch; a write costs 1, and 1 for each index that it may change */
   uint64_t growth_bytes;     /* how much the batch enlarges the store */
   struct bytes small_copies; /* saves an allocation for each short document; it never moves; owned */
   struct patcher patcher;

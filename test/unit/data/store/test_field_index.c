@@ -622,6 +622,18 @@ TEST(one_more_element_is_one_change) {
   store_free(store);
 }
 
+TEST(a_write_of_other_fields_counts_only_the_index_of_words) {
+  struct store *store = store_new(test_hash_key);
+  declare(store, "items", "a");
+  declare(store, "items", "b");
+  declare(store, "items", "*");
+  put(store, 4, "items", "x", "{\"a\":1,\"n\":1}");
+  const struct store_record *old = store_get(store, slice_of("items"), slice_of("x"));
+  assert_int_equal(store_count_touched_indexes(store, old, slice_of("{\"a\":1,\"n\":2}")), 1);
+  assert_int_equal(store_count_touched_indexes(store, old, slice_of("{\"a\":2,\"n\":1}")), 3);
+  store_free(store);
+}
+
 TEST(a_moved_record_touches_no_tree) {
   struct store *store = store_with_posts(false);
   struct field_index before = {0}, after = {0};
