@@ -101,6 +101,13 @@ static void append_escaped(struct bytes *out, const char *at, size_t n) {
   out->n += (size_t)(to - begin);
 }
 
+/* A line break can stand in JSON only where white space can (RFC 8259, section 2), so a space says the same,
+ * and the document stays on its line. Few have one, and memchr(3) finds that out faster than a loop does. */
+static void replace_line_breaks(uint8_t *text, size_t n) {
+  for (const char *line_break = "\n\r"; *line_break != '\0'; line_break++)
+    for (uint8_t *at = text; (at = memchr(at, *line_break, n - (size_t)(at - text))) != NULL;) *at++ = ' ';
+}
+
 /* Appends at most `room` bytes of the document, or twice as many if it stands as a string, and the parts of
  * the line around it. At its end the next document begins. */
 static void append_some(struct export *e, size_t room, struct bytes *out) {
@@ -120,11 +127,8 @@ static void append_some(struct export *e, size_t room, struct bytes *out) {
   } else if (e->is_backup) {
     bytes_append(out, at, n); /* begin_document() has found no line break */
   } else {
-    /* A line break can stand in JSON only where white space can (RFC 8259, section 2), so a space says the
-     * same, and the document stays on its line. */
-    uint8_t *to = bytes_reserve(out, n);
-    for (size_t i = 0; i < n; i++) to[i] = at[i] == '\n' || at[i] == '\r' ? ' ' : (uint8_t)at[i];
-    out->n += n;
+    bytes_append(out, at, n);
+    replace_line_breaks(out->data + out->n - n, n);
   }
   e->offset += n;
   if (e->offset < body.n) return;
@@ -422,8 +426,7 @@ static bool fill_line(struct selected_export *e, uint64_t clock_ms, size_t *budg
   e->is_written = selected_row_write(&e->row, e->scan.selection, e->scan.record,
                                      seconds_until_expiry(e->scan.record, clock_ms), &e->line, budget);
   if (!e->is_written) return false;
-  for (size_t i = 0; i < e->line.n; i++) /* as in append_some() */
-    if (e->line.data[i] == '\n' || e->line.data[i] == '\r') e->line.data[i] = ' ';
+  replace_line_breaks(e->line.data, e->line.n);
   bytes_append_string(&e->line, "\n");
   e->left--;
   return true;
