@@ -260,6 +260,7 @@ void consensus_restore(struct node *node, const struct node_restored *restored) 
   const struct replica_image image = {.next = restored->next_image,
                                       .context = restored->image,
                                       .lacks_members = restored->image_lacks_members};
+  node->rebuilds_indexes = true;
   const int error = replica_restore(node->replica, &restored->raft, &image, node->outbox.now_ms, &effects);
   if (error == CORACLE_RAFT_ENOMEM) memory_exhausted();
   if (error != 0) {

@@ -256,6 +256,7 @@ struct node {
   } unique_steps;
   enum storage_condition memory;   /* FINE, or one of the shortages of memory */
   bool memory_is_nearly_short;     /* a few large writes would cause a shortage */
+  bool rebuilds_indexes;           /* it has restarted, and the first builds of its indexes have not ended */
   uint64_t next_memory_warning_ms; /* earliest time of the next low-memory warning */
   bool directory_is_gone;          /* the data directory was deleted, moved or unmounted */
   uint64_t next_directory_log_ms;  /* earliest time of the next log line about that */

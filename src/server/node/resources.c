@@ -8,6 +8,9 @@
  * that a majority could not store. */
 #include "node/internal.h"
 
+#include "store/field_index.h"
+#include "store/search.h"
+
 #include <inttypes.h>
 
 /* ---- Memory ---- */
@@ -51,6 +54,29 @@ static bool is_nearly_short(uint64_t max_bytes, uint64_t free_bytes) {
                           smaller_of(max_bytes / 3, MARGIN_BYTES_MAX);
 }
 
+static bool has_rebuilt_indexes(const struct node *node) {
+  const struct store *store = replica_store(node->replica);
+  struct coracle_raft_status status;
+  coracle_raft_status(replica_raft(node->replica), node->outbox.now_ms, &status);
+  return !replica_is_incomplete(node->replica, &status, &(uint64_t){0}) &&
+         store_count_index_builds(store) + store_count_search_builds(store) == 0;
+}
+
+/* Building an index must not use so much memory that the node starts to reject writes. The builds after a
+ * restart may go down to the second threshold, since the node may have been filled with its indexes in place.
+ */
+static void limit_indexes(struct node *node, enum storage_condition memory, uint64_t max_bytes,
+                          uint64_t free_bytes) {
+  const enum storage_condition avoided = node->rebuilds_indexes ? STORAGE_MEMORY_FULL : STORAGE_MEMORY_SHORT;
+  const uint64_t reserved_bytes = max_bytes / MEMORY_PARTS * memory_thresholds[avoided].ends_from;
+  replica_limit_indexes(node->replica,
+                        (struct index_budget){.bytes = free_bytes - smaller_of(free_bytes, reserved_bytes),
+                                              .is_used_up = memory >= STORAGE_MEMORY_FULL});
+  if (!node->rebuilds_indexes || !has_rebuilt_indexes(node)) return;
+  node->rebuilds_indexes = false;
+  limit_indexes(node, memory, max_bytes, free_bytes);
+}
+
 bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t left_bytes) {
   static const char *const texts[] = {
       [STORAGE_FINE] = "is no longer low",
@@ -72,12 +98,7 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
   replica_limit_memory(node->replica, log_memory_budget_bytes(max_bytes, free_at_restart),
                        memory == STORAGE_MEMORY_OUT ? 0 : left_bytes);
   consensus_limit_windows(node, free_bytes);
-  /* Building an index must not use so much memory that the node starts to reject writes. */
-  const uint64_t reserved_bytes =
-      max_bytes / MEMORY_PARTS * memory_thresholds[STORAGE_MEMORY_SHORT].ends_from;
-  replica_limit_indexes(node->replica,
-                        (struct index_budget){.bytes = free_bytes - smaller_of(free_bytes, reserved_bytes),
-                                              .is_used_up = memory >= STORAGE_MEMORY_FULL});
+  limit_indexes(node, memory, max_bytes, free_bytes);
   const bool was_stopped = replica_lacks_memory(node->replica);
   replica_limit_unique_growth(node->replica,
                               free_bytes - smaller_of(free_bytes, max_bytes / MEMORY_PARTS / 2));

@@ -8,6 +8,7 @@
 
 #include "node/internal.h"
 #include "node_impostor.h"
+#include "node_talk.h"
 #include "store/unique.h"
 #include "unit.h"
 
@@ -18,7 +19,7 @@
 enum { FORM_MS = 3000, NEWS_MS = 200, LONG_MS = 20000, MAX_BYTES = 32 * 1000 };
 enum left { NOTHING_LEFT = 0, LITTLE_LEFT = 1500, SOME_LEFT = 5000, ENOUGH_LEFT = 20000 };
 
-static struct world *formed(uint64_t seed) {
+static struct world *formed_with_document(uint64_t seed) {
   struct world *w = world_new_formed(
       &(struct world_options){.seed = seed, .nodes = 3, .durable = true, .one_cluster = true});
   assert_answer(w, world_leader(w), "PUT", TARGET, "{\"n\":1}", 201, NULL);
@@ -79,7 +80,7 @@ static void assert_may_not_grow(struct world *w, int leader, const char *who) {
 }
 
 TEST(documents_may_not_grow) {
-  struct world *w = formed(1);
+  struct world *w = formed_with_document(1);
   const int leader = world_leader(w);
   assert_answer(w, leader, "PUT", COLLECTION "/old", "{}", 201, NULL);
   set_left_of_all(w, SOME_LEFT);
@@ -97,7 +98,7 @@ TEST(documents_may_not_grow) {
 }
 
 TEST(nor_be_replaced_without_any_room) {
-  struct world *w = formed(2);
+  struct world *w = formed_with_document(2);
   const int leader = world_leader(w);
   set_left_of_all(w, LITTLE_LEFT);
   assert_answer(w, leader, "PUT", COLLECTION "/new", "{}", 507, "\"store_full\"");
@@ -149,7 +150,7 @@ TEST(large_writes_wait_for_a_snapshot_before_memory_is_short) {
 /* ---- Followers ---- */
 
 TEST(a_majority_needs_room) {
-  struct world *w = formed(3);
+  struct world *w = formed_with_document(3);
   const int leader = world_leader(w), first = (leader + 1) % 3, second = (leader + 2) % 3;
   set_left(w, first, SOME_LEFT);
   assert_answer(w, leader, "PUT", COLLECTION "/one", "{}", 201, NULL);
@@ -167,7 +168,7 @@ TEST(a_majority_needs_room) {
 
 /* The former leader has no room, and the stream to the third voter is slow to open. */
 TEST(a_new_leader_takes_nobody_for_absent_at_first) {
-  struct world *w = formed(1);
+  struct world *w = formed_with_document(1);
   const int former = world_leader(w), b = (former + 1) % 3, c = (former + 2) % 3;
   world_block(w, b, c, false, true);
   world_block(w, c, b, false, true);
@@ -181,7 +182,7 @@ TEST(a_new_leader_takes_nobody_for_absent_at_first) {
 
 /* The others are a majority, and go on. */
 TEST(a_follower_takes_no_more_than_it_can) {
-  struct world *w = formed(4);
+  struct world *w = formed_with_document(4);
   const int leader = world_leader(w), follower = (leader + 1) % 3;
   set_left(w, follower, NOTHING_LEFT);
   assert_answer(w, leader, "PUT", TARGET, "{\"n\":2}", 200, NULL);
@@ -196,7 +197,7 @@ TEST(a_follower_takes_no_more_than_it_can) {
 
 TEST(an_index_needs_memory) {
   enum { JUST_ENOUGH_LEFT = 7010 }; /* for documents */
-  struct world *w = formed(5);
+  struct world *w = formed_with_document(5);
   const int leader = world_leader(w), follower = (leader + 1) % 3;
   set_left_of_all(w, SOME_LEFT);
   assert_answer(w, leader, "PUT", COLLECTION "/indexes/n", NULL, 507, "\"store_full\"");
@@ -212,6 +213,25 @@ TEST(an_index_needs_memory) {
   assert_answer(w, follower, "GET", COLLECTION "?n:eq=1", NULL, 200, "\"n\":1}");
   set_left(w, follower, ENOUGH_LEFT);
   assert_answer(w, follower, "GET", COLLECTION "/indexes/n", NULL, 200, "\"ready\"");
+  world_free(w);
+}
+
+/* The node has become short of memory with its index in place. A later index must leave room for writes. */
+TEST(a_restart_rebuilds_the_indexes_of_a_full_node) {
+  struct world *w = formed_with_document(5);
+  const int leader = world_leader(w), follower = (leader + 1) % 3;
+  import(w, 5000, 20); /* a build then takes several turns */
+  assert_answer(w, leader, "PUT", COLLECTION "/indexes/n", NULL, 201, NULL);
+  assert_answer(w, leader, "POST", "/v1/cluster/forget", NULL, 202, NULL); /* a start then loads a snapshot */
+  world_run(w, FORM_MS);
+  world_kill(w, follower);
+  world_limit_memory(w, follower, 5);
+  world_start(w, follower);
+  world_run(w, FORM_MS);
+  set_left(w, follower, SOME_LEFT);
+  assert_answer(w, follower, "GET", COLLECTION "/indexes/n", NULL, 200, "\"ready\"");
+  assert_answer(w, leader, "PUT", COLLECTION "/indexes/m", NULL, 201, NULL);
+  assert_answer(w, follower, "GET", COLLECTION "/indexes/m", NULL, 200, "\"memory_short\"");
   world_free(w);
 }
 
@@ -363,7 +383,7 @@ TEST(a_follower_recovers_from_a_unique_index_that_outgrew_it) {
 }
 
 TEST(a_stopped_follower_keeps_its_documents_until_the_data_shrinks) {
-  struct world *w = formed(1);
+  struct world *w = formed_with_document(1);
   const int leader = world_leader(w), follower = (leader + 1) % 3;
   set_left(w, follower, NOTHING_LEFT);
   assert_answer(w, leader, "PUT", COLLECTION "/new", "{}", 201, NULL);
