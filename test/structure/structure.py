@@ -219,8 +219,17 @@ def check_lengths(source: Path) -> Violations:
                 yield f"{path.relative_to(source)}:{FILE_LINES_MAX + 1}: {lines} lines, at most {FILE_LINES_MAX}"
 
 
+def untracked_files(source: Path) -> set[Path]:
+    """Returns the files that git does not know, such as a log of the demo. Outside a clone there are none."""
+    if not (source / ".git").exists():
+        return set()
+    command = ["git", "-C", str(source), "ls-files", "-z", "--others", "--exclude-standard"]
+    listed = subprocess.run(command, capture_output=True, check=False).stdout
+    return {source / os.fsdecode(name) for name in listed.split(b"\0")}
+
+
 def check_no_personal_paths(source: Path) -> Violations:
-    for path in files_of(source):
+    for path in sorted(set(files_of(source)) - untracked_files(source)):
         for number, line in enumerate(path.read_text(errors="replace").splitlines(), 1):
             if HOME.search(line) or str(source) in line:
                 yield f"{path.relative_to(source)}:{number}: a path of one machine"

@@ -151,6 +151,13 @@ class Structure(unittest.TestCase):
         self.write("docs/notes.md", f"see https://example.org/home/ and ~/.config\nrun {home}/coracle\n{self.source}\n")
         self.expect("docs/notes.md:2: a path of one machine", "docs/notes.md:3: a path of one machine")
 
+    def test_a_users_log_in_a_clone_may_name_its_path(self):
+        self.write("docs/notes.md", f"{self.source}\n")
+        for words in (["init", "--quiet"], ["add", "docs"]):
+            subprocess.run(["git", "-C", self.source, *words], check=True, capture_output=True)
+        self.write("nohup.out", f"{self.source}\n")
+        self.expect("docs/notes.md:1: a path of one machine")
+
     def test_a_worktree_of_git_is_as_good_as_a_clone(self):
         place = "/".join(["", "home", "ann", "coracle"])
         self.write(".git", f"gitdir: {place}/.git/worktrees/mine\n")
