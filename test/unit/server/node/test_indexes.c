@@ -80,8 +80,9 @@ TEST(nothing_waits_for_an_index_that_is_short_of_memory) {
   const int node = (world_leader(w) + 1) % 3;
   restart_until_ready(w, node);
   assert_false(has_indexes(w, node));
+  /* The builds after a restart may take all but three 32nds of the memory. */
   process_step(w, node,
-               (struct node_event){.type = NODE_MEMORY, .max_bytes = 1 << 30, .left_bytes = 200 << 20});
+               (struct node_event){.type = NODE_MEMORY, .max_bytes = 1 << 30, .left_bytes = 90 << 20});
   process_poke(w, node);
   assert_true(has_indexes(w, node));
   assert_false(warns(w, node));
