@@ -25,7 +25,7 @@ static bool must_wait(const struct replica *r) {
 size_t defragment_step(struct replica *r, size_t operations) {
   struct defragmenter *d = &r->defragmenter;
   const uint64_t reserve_bytes =
-      smaller_of(RESERVE_BYTES_MIN + r->index_budget.bytes / RESERVE_SHARE, RESERVE_BYTES_MAX);
+      smaller_of(RESERVE_BYTES_MIN + r->account.left[MEMORY_FOR_BUILDS] / RESERVE_SHARE, RESERVE_BYTES_MAX);
   if (!d->is_running && r->now_ms >= d->next_look_ms) {
     *d = (struct defragmenter){.next_look_ms = r->now_ms + LOOK_MS};
     slab_drain_sparse(SLAB_LOG, reserve_bytes); /* entries do not move, but newer ones soon replace them */

@@ -274,7 +274,7 @@ struct replica {
   size_t operations_per_turn, deletions_max;
   void (*on_applied)(void *argument, const struct coracle_raft_entry *, const struct store_result *);
   void *on_applied_argument;
-  struct index_budget index_budget;   /* as it was last given */
+  struct memory_account account;      /* as it was last given */
   size_t work_left, bytes_left;       /* that may be applied in this turn */
   size_t work_done;                   /* operations of this turn; an entry may take more than were left */
   uint64_t established_by;            /* index of the last entry that establishes the cluster; 0: none does */
@@ -313,5 +313,10 @@ struct replica {
 int replica_core_step(struct replica *, const struct coracle_raft_event *);
 /* Carries out the replica's part of the effects of that step. */
 void replica_carry_out(struct replica *);
+
+/* ---- Memory (memory.c) ---- */
+
+/* Returns the memory of the unique tables, also of those of an incoming image. */
+uint64_t replica_unique_bytes(const struct replica *);
 
 #endif

@@ -36,7 +36,7 @@ struct replica *replica_new(const struct replica_options *options) {
   r->deletions_max = options->deletions_max;
   r->on_applied = options->on_applied;
   r->on_applied_argument = options->on_applied_argument;
-  r->index_budget.bytes = UINT64_MAX;
+  r->account = memory_account_of(UINT64_MAX, UINT64_MAX, UINT64_MAX);
   r->store = store_new(options->store_key);
   store_limit_deletions(r->store, r->deletions_max);
   r->operations_per_turn =
@@ -371,7 +371,7 @@ static void replace_store(struct replica *r, struct store *store) {
   snapshots_retire_store(r, r->store);
   r->store = store;
   store_limit_deletions(store, r->deletions_max);
-  store_set_index_memory_budget(store, r->index_budget);
+  store_set_account(store, r->account);
   r->is_emptied = false;
   r->applied = snapshot->index;
   r->established_by = snapshot->index; /* only an established cluster takes one */

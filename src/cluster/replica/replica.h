@@ -19,6 +19,7 @@
 #include "base/list.h"
 #include "coracle/raft.h"
 #include "replica/pending.h"
+#include "store/account.h"
 #include "store/store.h"
 #include "store/view.h"
 
@@ -103,10 +104,11 @@ bool replica_is_storing_snapshot(const struct replica *);
  * image from a leader needs more, the documents of this node are dropped before it is complete. UINT64_MAX,
  * as at the start: enough. */
 void replica_limit_memory(struct replica *, uint64_t log_bytes, uint64_t left_bytes);
-/* The tables of unique indexes cannot be given up, and a few bytes of the log may add megabytes to them. They
- * may grow by `spare_bytes` from now on. After that replica_lacks_memory() is true on a follower: it applies
- * no entries, and must not be given entries or chunks of an image. */
-void replica_limit_unique_growth(struct replica *, uint64_t spare_bytes);
+/* As store_set_account(), also for the stores that replace this one. */
+void replica_set_account(struct replica *, struct memory_account);
+/* The tables of unique indexes cannot be given up, and a few bytes of the log may add megabytes to them. Once
+ * they have taken the account's memory for entries, this is true on a follower: it applies no entries, and
+ * must not be given entries or chunks of an image. */
 bool replica_lacks_memory(const struct replica *);
 /* Estimates what the next chunk of an incoming image adds to those tables. */
 uint64_t replica_next_chunk_bytes(const struct replica *);
@@ -117,8 +119,6 @@ bool replica_has_shrunk(const struct replica *);
  * 0. */
 void replica_discard_log(struct replica *);
 uint64_t replica_discarded_index(const struct replica *);
-/* As store_set_index_memory_budget(), also for the stores that replace this one. */
-void replica_limit_indexes(struct replica *, struct index_budget);
 /* The memory that a start would need for log entries that are on the disk alone. */
 uint64_t replica_evicted_bytes(const struct replica *);
 /* The same for documents that the snapshot on the disk has beyond those of the store. */

@@ -41,31 +41,6 @@ void replica_limit_memory(struct replica *r, uint64_t log_bytes, uint64_t left_b
   r->snapshots.left_bytes = left_bytes;
 }
 
-void replica_limit_indexes(struct replica *r, struct index_budget budget) {
-  r->index_budget = budget;
-  store_set_index_memory_budget(r->store, budget);
-}
-
-static uint64_t unique_bytes(const struct replica *r) {
-  const struct image_decoder *incoming = r->snapshots.incoming;
-  return store_unique_memory_bytes(r->store) +
-         (incoming != NULL ? store_unique_memory_bytes(image_decoder_store(incoming)) : 0);
-}
-
-void replica_limit_unique_growth(struct replica *r, uint64_t spare_bytes) {
-  r->snapshots.unique_bytes_max = unique_bytes(r) + spare_bytes;
-}
-
-/* A leader applies everything: it rejects writes long before, and deletions must get through. */
-bool replica_lacks_memory(const struct replica *r) {
-  const uint64_t bytes = r->expiry.leads_term == 0 ? unique_bytes(r) : 0;
-  return bytes > 0 && bytes >= r->snapshots.unique_bytes_max;
-}
-
-uint64_t replica_next_chunk_bytes(const struct replica *r) {
-  return r->snapshots.incoming != NULL ? r->snapshots.chunk_unique_bytes : 0;
-}
-
 /* ---- Releasing ---- */
 
 void replica_retire_view(struct replica *r, struct store_view *view) {
@@ -203,7 +178,7 @@ void snapshots_tidy(struct replica *r) {
   const uint64_t sent_from = replica_snapshot_covers_forget(r) ? store_forget_revision(r->store) : 0;
   for (size_t i = 0; i + 1 < s->images_n;)
     if (coracle_raft_snapshot(r->raft)->index == s->images[i].index ||
-        (s->images[i].index >= sent_from && is_sent(r, &s->images[i], r->index_budget.bytes)))
+        (s->images[i].index >= sent_from && is_sent(r, &s->images[i], r->account.left[MEMORY_FOR_BUILDS])))
       i++;
     else
       drop_image(r, i);
@@ -408,9 +383,9 @@ struct store *snapshots_receive(struct replica *r, const struct coracle_raft_per
     s->incoming_bytes = persist->chunk.snapshot->bytes;
   }
   assert(s->incoming != NULL && s->incoming_index == index);
-  const uint64_t unique_bytes_before = unique_bytes(r);
+  const uint64_t unique_bytes_before = replica_unique_bytes(r);
   check(image_decoder_feed(s->incoming, persist->chunk.data, persist->chunk.n) == 0, index);
-  s->chunk_unique_bytes = unique_bytes(r) - unique_bytes_before;
+  s->chunk_unique_bytes = replica_unique_bytes(r) - unique_bytes_before;
   s->incoming_received = persist->chunk.offset + persist->chunk.n;
   s->turn_received += persist->chunk.n;
   if (!persist->chunk.installs) return NULL;

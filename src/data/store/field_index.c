@@ -509,7 +509,7 @@ static void update_indexes(struct declared_indexes *m, struct declared_index *in
   m->work += field_values_find(&after, &paths, record);
   for (size_t i = 0; i < n; i++) {
     if (fields[i].trees == 0 || (changes_only_words && fields[i].n > 0)) continue;
-    if (old == NULL && m->budget.is_used_up) {
+    if (old == NULL && account_is_used_up(&m->account)) {
       discard_index_for_memory(m, &indexes[i]);
       continue;
     }
@@ -520,7 +520,7 @@ static void update_indexes(struct declared_indexes *m, struct declared_index *in
         declared_index_update(&indexes[i], fields[i], &before, &after, &batch, m->work >= ENTRY_WORK_MAX);
     m->copied_word_bytes += words->copied_bytes - copied_before;
     if (word_index_has_pending(words) || indexes[i].contents.entries.deferred_n > 0) m->may_have_work = true;
-    if (record == NULL || !m->budget.is_used_up) continue;
+    if (record == NULL || !account_is_used_up(&m->account)) continue;
     /* A replacement can add entries too, for the elements of an array. */
     field_batch_apply(&batch);
     if (contents_bytes(&indexes[i].contents) > bytes_before) discard_index_for_memory(m, &indexes[i]);
@@ -580,7 +580,7 @@ static void begin_builds(struct declared_indexes *m, struct declared_index *inde
     index->entry_bytes = estimate_mean_document_bytes(index, documents, &m->work);
     return;
   }
-  uint64_t left_bytes = m->budget.bytes;
+  uint64_t left_bytes = m->account.left[MEMORY_FOR_BUILDS];
   bool has_counted_numbers = false;
   for (struct declared_index *index = indexes; index < indexes + n; index++) {
     if (!is_building(index)) continue;
@@ -601,11 +601,10 @@ static void charge_growth(struct declared_indexes *m, struct declared_index *ind
   const uint64_t bytes = contents_bytes(&index->contents);
   const uint64_t growth = bytes - smaller_of(bytes, index->charged_bytes);
   const uint64_t shared_growth = index->declaration->fields_n > 0 ? *table_growth : 0;
-  if (growth + shared_growth > m->budget.bytes) {
+  if (!account_draw(&m->account, MEMORY_FOR_BUILDS, growth + shared_growth)) {
     discard_index_for_memory(m, index);
     return;
   }
-  m->budget.bytes -= growth + shared_growth;
   *table_growth -= shared_growth;
   index->charged_bytes += growth;
 }
@@ -638,14 +637,14 @@ static void sign_pending_documents(struct declared_indexes *m, struct declared_i
   while (m->work < until && word_index_has_pending(&index->contents.words)) {
     const uint64_t bytes_before = contents_bytes(&index->contents);
     m->work += word_index_sign_pending(&index->contents.words);
-    if (m->budget.is_used_up && contents_bytes(&index->contents) > bytes_before)
+    if (account_is_used_up(&m->account) && contents_bytes(&index->contents) > bytes_before)
       discard_index_for_memory(m, index);
   }
 }
 
 /* Deferred arrays wait while memory is used up. Lists examine their documents meanwhile. */
 static bool has_arrays_to_add(const struct declared_indexes *m, const struct declared_index *index) {
-  return index->contents.entries.deferred_n > 0 && !m->budget.is_used_up;
+  return index->contents.entries.deferred_n > 0 && !account_is_used_up(&m->account);
 }
 
 static void add_deferred_arrays(struct declared_indexes *m, struct declared_index *index, size_t until) {
@@ -728,19 +727,31 @@ static void discard_oversized_index(struct store *store) {
   if (total_bytes > store_bytes(store) + NEGLIGIBLE_BYTES) discard_index_for_memory(m, largest);
 }
 
-void store_set_index_memory_budget(struct store *store, struct index_budget budget) {
+bool store_give_way(struct store *store) {
   struct declared_indexes *m = &store->indexes;
-  m->budget = budget;
   declared_indexes_unshare(m);
-  if (budget.bytes == 0 && m->removed_n == 0) discard_oversized_index(store);
+  struct declared_index *largest = NULL;
+  for (size_t i = 0; i < m->n; i++)
+    if (index_bytes(m, &m->all[i]) > (largest != NULL ? index_bytes(m, largest) : 0)) largest = &m->all[i];
+  if (largest == NULL) return searches_give_way(store);
+  discard_index_for_memory(m, largest);
+  return true;
+}
+
+void store_set_account(struct store *store, struct memory_account account) {
+  struct declared_indexes *m = &store->indexes;
+  m->account = account;
+  declared_indexes_unshare(m);
+  if (account.left[MEMORY_FOR_BUILDS] == 0 && m->removed_n == 0) discard_oversized_index(store);
   for (size_t i = 0; i < m->n; i++) {
     struct declared_index *index = &m->all[i];
     /* A build holds old versions of documents, so it takes memory even while its index does not grow. */
-    if (budget.bytes == 0 && index->contents.build != NULL) discard_index_for_memory(m, index);
+    if (account.left[MEMORY_FOR_BUILDS] == 0 && index->contents.build != NULL)
+      discard_index_for_memory(m, index);
     if (index->lacks_memory)
       index->lacks_memory =
           estimate_unbuilt_bytes(index, &store->index) + estimate_numbering_bytes(m, index, &store->index) >
-          budget.bytes;
+          account.left[MEMORY_FOR_BUILDS];
     if (is_building(index) || has_arrays_to_add(m, index)) m->may_have_work = true;
   }
 }
@@ -767,7 +778,7 @@ static bool fits_in_memory(const struct store *store, struct slice collection, s
     if (table_bytes == 0 || !slice_equal(name, collection))
       all_bytes += estimate_numbering_bytes(m, other, &store->index);
   }
-  return all_bytes <= m->budget.bytes;
+  return all_bytes <= m->account.left[MEMORY_FOR_BUILDS];
 }
 
 bool store_index_fits_in_memory(const struct store *store, struct slice collection, struct slice member,

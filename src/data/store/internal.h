@@ -24,6 +24,7 @@
 
 #include "base/codec.h"
 #include "base/hash_table.h"
+#include "store/account.h"
 #include "store/defragment.h"
 #include "store/field_index.h"
 #include "store/store.h"
@@ -230,7 +231,7 @@ struct declared_indexes {
   uint64_t copied_word_bytes;     /* the sum of all growth of word_index.copied_bytes in writes */
   struct index_contents *removed; /* owned: the contents of former indexes, which are being released */
   size_t removed_n, removed_capacity;
-  struct index_budget budget; /* less what was built since it was given */
+  struct memory_account account; /* of the whole store; views do not use it */
   size_t work;        /* done since store_take_index_work_count(), in operations that would take as long */
   struct queue scans; /* of struct document_scan: documents that the next entry removes or replaces */
   size_t scanned_operations;      /* of that entry, so many have been looked at */
@@ -390,6 +391,8 @@ struct declared_searches {
 
 /* Notes that a document or a search's declaration was written in the place of another. Either may be NULL. */
 void searches_apply_write(struct store *, struct store_record *old, struct store_record *record);
+/* Gives up the largest search. Returns false if none has memory. */
+bool searches_give_way(struct store *);
 /* Discards the index of a dropped collection as a whole. */
 void searches_clear(struct store *, struct slice collection);
 /* As record_tree_free_step(). */

@@ -107,27 +107,42 @@ static double collection_bytes(const struct store *store, const struct declared_
 }
 
 static bool lacks_memory(const struct store *store, const struct declared_search *search) {
-  return search->phase == PHASE_WAITING &&
-         search->needed_share * collection_bytes(store, search) >= (double)store->indexes.budget.bytes;
+  return search->phase == PHASE_WAITING && search->needed_share * collection_bytes(store, search) >=
+                                               (double)store->indexes.account.left[MEMORY_FOR_BUILDS];
+}
+
+/* The next build waits for half as much again, or an index that does not fit would be built for ever. */
+static void discard_for_memory(struct store *store, struct declared_search *search) {
+  const uint64_t bytes = search_queue_bytes(search->queue);
+  discard_index(store, search);
+  search->needed_share = 1.5 * (double)bytes / collection_bytes(store, search);
 }
 
 /* A build takes its growth off the budget. Nothing can replace a search, so an index that is ready stays
  * until it grows while the memory is used up. */
 static void limit_memory(struct store *store, struct declared_search *search) {
-  struct index_budget *budget = &store->indexes.budget;
+  struct memory_account *account = &store->indexes.account;
   const uint64_t bytes = search_queue_bytes(search->queue);
   const uint64_t growth = bytes - smaller_of(bytes, search->allowed_bytes);
   if (search->phase == PHASE_READY) {
-    if (!budget->is_used_up) search->allowed_bytes = bytes;
-    if (!budget->is_used_up || growth <= NEGLIGIBLE_BYTES) return;
-  } else if (growth <= budget->bytes && budget->bytes > 0) { /* the queue may also hold old versions */
-    budget->bytes -= growth;
+    if (!account_is_used_up(account)) search->allowed_bytes = bytes;
+    if (!account_is_used_up(account) || growth <= NEGLIGIBLE_BYTES) return;
+  } else if (account->left[MEMORY_FOR_BUILDS] > 0 && /* the queue may also hold old versions */
+             account_draw(account, MEMORY_FOR_BUILDS, growth)) {
     search->allowed_bytes += growth;
     return;
   }
-  /* The next build waits for half as much again, or an index that does not fit would be built for ever. */
-  discard_index(store, search);
-  search->needed_share = 1.5 * (double)bytes / collection_bytes(store, search);
+  discard_for_memory(store, search);
+}
+
+bool searches_give_way(struct store *store) {
+  struct declared_search *largest = NULL;
+  for (struct declared_search *s = store->searches.all; s < store->searches.all + store->searches.n; s++)
+    if (s->queue != NULL &&
+        (largest == NULL || search_queue_bytes(s->queue) > search_queue_bytes(largest->queue)))
+      largest = s;
+  if (largest != NULL) discard_for_memory(store, largest);
+  return largest != NULL;
 }
 
 /* ---- Steps ---- */

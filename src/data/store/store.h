@@ -244,13 +244,7 @@ bool store_find_index(const struct store *, struct slice collection, struct slic
 size_t store_build_indexes_step(struct store *, size_t operations);
 bool store_index_work_is_done(const struct store *); /* or waits for memory */
 
-/* The memory that indexes may take. A new store has no limit. */
-struct index_budget {
-  uint64_t bytes;  /* for building: a build that needs more does not begin, or stops and frees its entries */
-  bool is_used_up; /* an index that is ready frees its entries too, rather than take one more */
-};
-void store_set_index_memory_budget(struct store *, struct index_budget);
-/* Whether the budget has room for one more index, beside those that are being built. *bytes is its estimated
+/* Whether the account has room for one more index, beside those that are being built. *bytes is its estimated
  * size. The member is valid. */
 bool store_index_fits_in_memory(const struct store *, struct slice collection, struct slice member,
                                 uint64_t *bytes);

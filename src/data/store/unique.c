@@ -591,7 +591,7 @@ bool store_unique_fits_in_memory(const struct store *store, struct slice collect
   uint64_t all_bytes = *bytes;
   for (size_t i = 0; i < store->unique.n; i++)
     all_bytes += store->unique.all[i].unchecked * memory_for_values(1);
-  return plain_fits && all_bytes <= store->indexes.budget.bytes;
+  return plain_fits && all_bytes <= store->indexes.account.left[MEMORY_FOR_BUILDS];
 }
 
 /* ---- Images ---- */

@@ -65,16 +65,23 @@ static bool has_rebuilt_indexes(const struct node *node) {
 /* Building an index must not use so much memory that the node starts to reject writes. The builds after a
  * restart may go down to the second threshold, since the node may have been filled with its indexes in place.
  */
-static void limit_indexes(struct node *node, enum storage_condition memory, uint64_t max_bytes,
-                          uint64_t free_bytes) {
+static void set_account(struct node *node, enum storage_condition memory, uint64_t max_bytes,
+                        uint64_t free_bytes) {
+  const uint64_t part_bytes = max_bytes / MEMORY_PARTS;
   const enum storage_condition avoided = node->rebuilds_indexes ? STORAGE_MEMORY_FULL : STORAGE_MEMORY_SHORT;
-  const uint64_t reserved_bytes = max_bytes / MEMORY_PARTS * memory_thresholds[avoided].ends_from;
-  replica_limit_indexes(node->replica,
-                        (struct index_budget){.bytes = free_bytes - smaller_of(free_bytes, reserved_bytes),
-                                              .is_used_up = memory >= STORAGE_MEMORY_FULL});
+  const uint64_t reserved[MEMORY_USES] = {
+      [MEMORY_FOR_BUILDS] = part_bytes * memory_thresholds[avoided].ends_from,
+      [MEMORY_FOR_INDEXES] = memory >= STORAGE_MEMORY_FULL
+                                 ? free_bytes
+                                 : part_bytes * memory_thresholds[STORAGE_MEMORY_FULL].begins_below,
+      [MEMORY_FOR_ENTRIES] = part_bytes / 2};
+  struct memory_account account;
+  for (size_t use = 0; use < MEMORY_USES; use++)
+    account.left[use] = free_bytes - smaller_of(free_bytes, reserved[use]);
+  replica_set_account(node->replica, account);
   if (!node->rebuilds_indexes || !has_rebuilt_indexes(node)) return;
   node->rebuilds_indexes = false;
-  limit_indexes(node, memory, max_bytes, free_bytes);
+  set_account(node, memory, max_bytes, free_bytes);
 }
 
 bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t left_bytes) {
@@ -98,10 +105,8 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
   replica_limit_memory(node->replica, log_memory_budget_bytes(max_bytes, free_at_restart),
                        memory == STORAGE_MEMORY_OUT ? 0 : left_bytes);
   consensus_limit_windows(node, free_bytes);
-  limit_indexes(node, memory, max_bytes, free_bytes);
   const bool was_stopped = replica_lacks_memory(node->replica);
-  replica_limit_unique_growth(node->replica,
-                              free_bytes - smaller_of(free_bytes, max_bytes / MEMORY_PARTS / 2));
+  set_account(node, memory, max_bytes, free_bytes);
   if (memory == node->memory) return was_stopped;
   /* Near the memory limit the state changes with every snapshot, so the warning is rate-limited. */
   if (memory != STORAGE_FINE && node->outbox.now_ms >= node->next_memory_warning_ms) {

@@ -3,6 +3,7 @@
 #include "offline/internal.h"
 
 #include "base/memory.h"
+#include "store/account.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -75,7 +76,7 @@ static bool keeps_body(void *argument, struct slice collection, struct slice id,
 }
 
 static void configure_store(struct replay *replay, struct store *store) {
-  store_set_index_memory_budget(store, (struct index_budget){.is_used_up = true});
+  store_set_account(store, memory_account_of(0, 0, UINT64_MAX));
   store_limit_deletions(store, 1);
   if (replay->subject != NULL) store_filter_bodies(store, (struct store_body_filter){keeps_body, replay});
 }

@@ -63,7 +63,8 @@ static struct scene *thinned_scene(void) {
   for (int i = 0; i < 100; i++) settle(s);
   assert_int_equal(snapshot_index(s, 1), replica_applied(s->replicas[1]));
   assert_true(slab_resident_free_bytes() > 15 * MIB);
-  replica_limit_indexes(s->replicas[1], (struct index_budget){.bytes = 1}); /* gives the smallest reserve */
+  replica_set_account(s->replicas[1],
+                      memory_account_of(1, UINT64_MAX, UINT64_MAX)); /* gives the smallest reserve */
   return s;
 }
 

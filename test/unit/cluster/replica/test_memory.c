@@ -51,7 +51,7 @@ static bool stalled_peer_holds_image(bool is_standby, uint64_t spare_bytes) {
   struct scene *s = scene_new();
   struct replica *leader = s->replicas[1];
   coracle_raft_set_standbys(replica_raft(leader), &peer, is_standby);
-  replica_limit_indexes(leader, (struct index_budget){.bytes = spare_bytes});
+  replica_set_account(leader, memory_account_of(spare_bytes, UINT64_MAX, UINT64_MAX));
   write_many(s, 10 * DOCUMENTS, DOCUMENTS);
   struct store_record *old =
       store_record_ref(store_get(replica_store(leader), slice_of("notes"), slice_of("document-7")));

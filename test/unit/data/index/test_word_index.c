@@ -207,7 +207,7 @@ static void assert_words_are_given_up(const struct store *store) {
 }
 
 static void limit_and_build(struct store *store, uint64_t bytes) {
-  store_set_index_memory_budget(store, (struct index_budget){.bytes = bytes});
+  store_set_account(store, memory_account_of(bytes, UINT64_MAX, UINT64_MAX));
   while (!store_index_work_is_done(store)) store_build_indexes_step(store, 100);
 }
 
@@ -223,7 +223,7 @@ TEST(the_index_gives_way_when_memory_is_short_and_comes_back) {
   for (unsigned i = 0; i < 2; i++) {
     limit_and_build(store, UINT64_MAX);
     struct store_view *before = store_view_take_documents(store);
-    store_set_index_memory_budget(store, (struct index_budget){.is_used_up = true});
+    store_set_account(store, memory_account_of(0, 0, UINT64_MAX));
     write_document(store, 1, "{\"a\":\"melon\"}");
     assert_true(memory_of(store) > 0);
     write_document(store, growing_ids[i], "{\"a\":\"a much longer text about a pear\"}");

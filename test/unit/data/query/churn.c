@@ -63,9 +63,9 @@ static void write_staged_transactions(const struct round *r) {
 
 /* A lack of memory makes the store discard the indexes. */
 static void begin_builds(const struct round *r, size_t steps) {
-  store_set_index_memory_budget(r->store, (struct index_budget){.is_used_up = true});
+  store_set_account(r->store, memory_account_of(0, 0, UINT64_MAX));
   write_batch(r);
-  store_set_index_memory_budget(r->store, (struct index_budget){.bytes = UINT64_MAX});
+  store_set_account(r->store, memory_account_of(UINT64_MAX, UINT64_MAX, UINT64_MAX));
   for (size_t i = 0; i < steps; i++) store_build_indexes_step(r->store, 1);
   bool has_begun = false;
   for (size_t i = 0; i < r->store->indexes.n; i++)

@@ -2,6 +2,7 @@
  * nodes must agree. Method: requests in the smallest slices. test/unit/data/search checks the scores. */
 #include "api_client.h"
 #include "base/protocol.h"
+#include "store/account.h"
 #include "store/search.h"
 
 #include <stdio.h>
@@ -157,7 +158,7 @@ TEST_WITH(a_search_waits_for_its_index_and_then_gets_503, set_up, tear_down) {
   c.budget = 0;
   for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) {
     const char *const *r = requests[i];
-    store_set_index_memory_budget(store, (struct index_budget){0});
+    store_set_account(store, memory_account_of(0, UINT64_MAX, UINT64_MAX));
     ask(&c, "DELETE", ITEMS "/search/current", NULL, NULL);
     ask(&c, "PUT", ITEMS "/search/current", JSON, DECLARATION);
     assert_body_has("\"state\":\"memory_short\"");
@@ -166,7 +167,7 @@ TEST_WITH(a_search_waits_for_its_index_and_then_gets_503, set_up, tear_down) {
     assert_problem(&c, 503, "not_ready");
     assert_body_has("too little memory");
 
-    store_set_index_memory_budget(store, (struct index_budget){.bytes = UINT64_MAX});
+    store_set_account(store, memory_account_of(UINT64_MAX, UINT64_MAX, UINT64_MAX));
     c.between = let_time_pass;
     ask(&c, r[0], r[1], r[2], r[3]);
     assert_problem(&c, 503, "not_ready");
@@ -183,7 +184,7 @@ TEST_WITH(a_search_waits_for_its_index_and_then_gets_503, set_up, tear_down) {
 
 static void use_up_memory(struct client *client) {
   struct store *store = (struct store *)(uintptr_t)replica_store(client->replica);
-  store_set_index_memory_budget(store, (struct index_budget){.is_used_up = true});
+  store_set_account(store, memory_account_of(0, 0, UINT64_MAX));
   store_search_step(store, 1);
 }
 

@@ -1,8 +1,10 @@
 /* Goal: an index's work for one turn and its memory are bounded, whatever is written. Method: long texts and
  * many documents, with counts of steps and bytes instead of a clock. */
 #include "base/node.h"
+
 #include "base/random.h"
 #include "search_case.h"
+#include "store/account.h"
 
 #define DECLARATION "{\"fields\":{\"t\":1},\"language\":\"english\"}"
 enum { MEGABYTE = 1000 * 1000, STEP_OPERATIONS = 256, OPERATION_UNITS = 192 };
@@ -134,22 +136,23 @@ TEST(a_build_of_several_segments_ends_although_writes_outrun_it) {
   store_free(store);
 }
 
-static enum search_state state_with_budget(struct store *store, struct index_budget budget) {
-  store_set_index_memory_budget(store, budget);
+static enum search_state state_with_budget(struct store *store, struct memory_account budget) {
+  store_set_account(store, budget);
   finish_indexing(store);
   return status_of(store).state;
 }
 
 TEST(an_index_waits_for_memory_and_stays_until_it_must_grow_without_any) {
-  const struct index_budget little = {.bytes = 60000}, ample = {.bytes = UINT32_MAX},
-                            none = {.is_used_up = true};
+  const struct memory_account little = memory_account_of(60000, UINT64_MAX, UINT64_MAX),
+                              ample = memory_account_of(UINT32_MAX, UINT64_MAX, UINT64_MAX),
+                              none = memory_account_of(0, 0, UINT64_MAX);
   struct store *store = store_new(test_hash_key);
   struct random random = {3};
   struct bytes text = {0};
   for (size_t i = 0; i < 50; i++) write_document(store, i, prose(&random, 1000, &text));
   declare_search(store, DECLARATION);
   assert_int_equal(state_with_budget(store, little), SEARCH_LACKS_MEMORY);
-  store_set_index_memory_budget(store, little);
+  store_set_account(store, little);
   assert_false(store_has_search_work(store));
   assert_int_equal(state_with_budget(store, ample), SEARCH_READY);
 

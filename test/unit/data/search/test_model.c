@@ -4,6 +4,7 @@
  * scores. */
 #include "base/random.h"
 #include "search_case.h"
+#include "store/account.h"
 #include "store/defragment.h"
 
 #include <math.h>
@@ -196,9 +197,9 @@ static void disturb(struct scene *s) {
     write_command(s->store, (struct command){.type = COMMAND_REMOVE_SEARCH, .collection = slice_of("c")});
   } else {
     declare_search(s->store, "{\"fields\":{\"title\":1}}");
-    store_set_index_memory_budget(s->store, (struct index_budget){.bytes = below(s, 64000)});
+    store_set_account(s->store, memory_account_of(below(s, 64000), UINT64_MAX, UINT64_MAX));
     store_search_step(s->store, 200);
-    store_set_index_memory_budget(s->store, (struct index_budget){.bytes = UINT64_MAX});
+    store_set_account(s->store, memory_account_of(UINT64_MAX, UINT64_MAX, UINT64_MAX));
   }
   declare_search(s->store, DECLARATION);
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/random.h"
+#include "store/account.h"
 #include "store/field_index.h"
 #include "store/index_build.h"
 #include "store_images.h"
@@ -841,14 +842,14 @@ static void assert_index(const struct store *store, bool is_ready, uint64_t docu
 }
 
 static void limit_and_build(struct store *store, uint64_t bytes) {
-  store_set_index_memory_budget(store, (struct index_budget){.bytes = bytes});
+  store_set_account(store, memory_account_of(bytes, UINT64_MAX, UINT64_MAX));
   build_all(store);
 }
 
 TEST(a_build_waits_for_memory) {
   struct store *store = store_of_many();
   uint64_t bytes;
-  store_set_index_memory_budget(store, (struct index_budget){.bytes = MANY_BYTES});
+  store_set_account(store, memory_account_of(MANY_BYTES, UINT64_MAX, UINT64_MAX));
   assert_true(store_index_fits_in_memory(store, slice_of("items"), slice_of("a"), &bytes));
   uint64_t both_bytes;
   store_caseless_order_fits_in_memory(store, slice_of("items"), slice_of("a"), &both_bytes);
@@ -878,7 +879,7 @@ TEST(the_table_of_numbers_counts_once_and_goes_with_the_last_index) {
   const struct field_entries *entries = &store->indexes.all->contents.entries;
   const uint64_t table_bytes = entries->numbers->bytes, tree_bytes = entries->trees[TREE_VALUES].bytes;
   assert_in_range(table_bytes, 8 * MANY, 10 * MANY);
-  assert_true(MANY_BYTES - store->indexes.budget.bytes >= table_bytes + tree_bytes);
+  assert_true(MANY_BYTES - store->indexes.account.left[MEMORY_FOR_BUILDS] >= table_bytes + tree_bytes);
 
   store_index_fits_in_memory(store, slice_of("items"), slice_of("c"), &second_bytes);
   assert_int_equal(first_bytes - second_bytes, number_table_estimate_bytes(MANY));
@@ -897,7 +898,7 @@ TEST(the_table_of_numbers_counts_once_and_goes_with_the_last_index) {
 TEST(a_build_that_runs_short_frees_itself) {
   struct store *store = store_of_many();
   declare(store, "items", "a");
-  store_set_index_memory_budget(store, (struct index_budget){.bytes = MANY_BYTES});
+  store_set_account(store, memory_account_of(MANY_BYTES, UINT64_MAX, UINT64_MAX));
   store_build_indexes_step(store, MANY / 20);
   limit_and_build(store, 100);
   assert_index(store, false, 0);
@@ -913,7 +914,7 @@ TEST(an_index_does_not_grow_into_the_last_memory) {
   struct store *store = store_of_many();
   declare(store, "items", "a");
   build_all(store);
-  store_set_index_memory_budget(store, (struct index_budget){.is_used_up = true});
+  store_set_account(store, memory_account_of(0, 0, UINT64_MAX));
   put(store, MANY + 2, "items", "1", "{\"a\":\"a text of some thirty characters\",\"b\":1}");
   assert_index(store, true, MANY);
   put(store, MANY + 3, "items", "new", "{}");
@@ -943,7 +944,7 @@ TEST(replacements_do_not_grow_an_index_into_the_last_memory) {
   uint64_t revision = MANY + 1;
   declare(store, "items", "a");
   build_all(store);
-  store_set_index_memory_budget(store, (struct index_budget){.is_used_up = true});
+  store_set_account(store, memory_account_of(0, 0, UINT64_MAX));
   put_arrays(store, &revision, 100);
   assert_index(store, false, 0);
   store_free(store);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/random.h"
+#include "store/account.h"
 #include "store/index_build.h"
 #include "store_images.h"
 #include "unit.h"
@@ -241,10 +242,10 @@ static void disturb(struct twins *t) {
   else if (what < 100)
     execute(t->built, index_command(COMMAND_DECLARE_INDEX, name));
   else if (what < 106)
-    store_set_index_memory_budget(t->built, (struct index_budget){.bytes = random_below(r, 4) * 100 * t->ids,
-                                                                  .is_used_up = random_below(r, 4) == 0});
+    store_set_account(t->built, memory_account_of(random_below(r, 4) * 100 * t->ids,
+                                                  random_below(r, 4) == 0 ? 0 : UINT64_MAX, UINT64_MAX));
   else if (what < 200)
-    store_set_index_memory_budget(t->built, (struct index_budget){.bytes = UINT64_MAX});
+    store_set_account(t->built, memory_account_of(UINT64_MAX, UINT64_MAX, UINT64_MAX));
   else if (what < 2500)
     write_at_random(t, random_below(r, 3) == 0);
   else if (what < 4000)
@@ -274,7 +275,7 @@ static void run_seed(uint64_t seed) {
       if (step % 1000 == 0) assert_same_indexes(t.built, t.kept);
     }
     assert_same_indexes(t.built, t.kept);
-    store_set_index_memory_budget(t.built, (struct index_budget){.bytes = UINT64_MAX});
+    store_set_account(t.built, memory_account_of(UINT64_MAX, UINT64_MAX, UINT64_MAX));
     build_all(t.built);
     compare_and_renew_old_views(&t);
     for (int i = 0; i < 100; i++) write_at_random(&t, i % 2 == 0);
@@ -359,7 +360,7 @@ TEST(an_index_that_fits_does_not_wait_for_one_that_does_not) {
   struct store *store = store_of(1000, 100);
   execute(store, index_command(COMMAND_DECLARE_INDEX, "a,text"));
   execute(store, index_command(COMMAND_DECLARE_INDEX, "b.c"));
-  store_set_index_memory_budget(store, (struct index_budget){.bytes = 50000});
+  store_set_account(store, memory_account_of(50000, UINT64_MAX, UINT64_MAX));
   assert_int_equal(store_count_index_builds(store), 2);
   build_all(store);
   assert_true(index_of(store, "a,text").lacks_memory);
@@ -375,7 +376,7 @@ TEST(a_build_lets_go_of_old_documents_when_memory_is_short) {
   while (index_of(store, "a").documents == 0) store_build_indexes_step(store, 1);
   put_numbered(store, 500, 1);
   assert_int_equal(old->references, 2);
-  store_set_index_memory_budget(store, (struct index_budget){.bytes = 0});
+  store_set_account(store, memory_account_of(0, UINT64_MAX, UINT64_MAX));
   assert_true(index_of(store, "a").lacks_memory);
   build_all(store);
   assert_int_equal(old->references, 1);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/random.h"
+#include "store/account.h"
 #include "store/unique.h"
 #include "store_images.h"
 #include "unit.h"
@@ -205,7 +206,7 @@ TEST(tables_are_freed_in_steps) {
     write_document(store, id, body);
   }
   assert_in_range(store_unique_memory_bytes(store), 50 * DOCUMENTS, 70 * DOCUMENTS);
-  store_set_index_memory_budget(store, (struct index_budget){.is_used_up = true});
+  store_set_account(store, memory_account_of(0, 0, UINT64_MAX));
   assert_int_equal(write_document(store, "new", "{\"v\":-1}"), STORE_CREATED);
   assert_int_equal(write_document(store, "twin", body), STORE_NOT_UNIQUE); /* no table is given up */
   index_command(store, COMMAND_REMOVE_INDEX, "v", UNIQUE_NONE, 0);

@@ -246,11 +246,11 @@ TEST(a_costly_check_names_its_index_and_waits_for_it) {
 
   /* The fake replica builds an index at once, unless it lacks the memory. */
   struct store *documents = (struct store *)(uintptr_t)replica_store(c.replica);
-  store_set_index_memory_budget(documents, (struct index_budget){0});
+  store_set_account(documents, memory_account_of(0, UINT64_MAX, UINT64_MAX));
   fake_replica_write(c.replica, &(struct command){.type = COMMAND_DECLARE_INDEX,
                                                   .collection = slice_of("stays"),
                                                   .id = slice_of("room")});
-  store_set_index_memory_budget(documents, (struct index_budget){.bytes = UINT32_MAX});
+  store_set_account(documents, memory_account_of(UINT32_MAX, UINT64_MAX, UINT64_MAX));
   begin(&c, "'path':'stays','filter':{'room':9}", NONE);
   assert_false(proposes(&c));
   c.view.now_ms += 5000;
