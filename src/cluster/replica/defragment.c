@@ -35,7 +35,9 @@ size_t defragment_step(struct replica *r, size_t operations) {
   if (!d->has_work) return 0;
 
   const uint64_t left_bytes = reserve_bytes - smaller_of(reserve_bytes, d->kept_bytes);
+  const uint64_t moved_before = d->mover.moved;
   const struct defragment_result step = store_defragment_step(r->store, &d->mover, operations, left_bytes);
+  r->moved_n += d->mover.moved - moved_before;
   d->has_work = step.work > 0;
   d->kept_bytes += step.kept_bytes;
   if (step.ends_pass || d->kept_bytes >= reserve_bytes) {
@@ -47,6 +49,10 @@ size_t defragment_step(struct replica *r, size_t operations) {
     d->next_look_ms = r->now_ms + (d->mover.moved > 0 ? LOOK_MS : FUTILE_PASS_PAUSE_MS);
   }
   return step.work;
+}
+
+uint64_t replica_moved_count(const struct replica *r) {
+  return r->moved_n;
 }
 
 bool defragment_is_hindered_by_views(const struct replica *r) {

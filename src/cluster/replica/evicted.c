@@ -64,16 +64,20 @@ void evicted_begin_turn(struct replica *r) {
   }
 }
 
-uint64_t replica_evicted_bytes(const struct replica *r) {
+uint64_t log_memory_bytes(const struct coracle_raft_status *status, uint64_t bytes) {
   enum {
     AROUND_BYTES = 64, /* of an entry: its head, and the pointers to it. That doubles a small one */
     SLOT_SHARE = 16,   /* a slot is up to this part larger than its content */
   };
+  return bytes + bytes / SLOT_SHARE + AROUND_BYTES * (status->last_index + 1 - status->first_index);
+}
+
+uint64_t replica_evicted_bytes(const struct replica *r) {
   struct coracle_raft_status status;
   const uint64_t bytes = coracle_raft_evicted_bytes(r->raft);
   if (bytes == 0) return 0;
   coracle_raft_status(r->raft, 0, &status);
-  return bytes + bytes / SLOT_SHARE + AROUND_BYTES * (status.last_index + 1 - status.first_index);
+  return log_memory_bytes(&status, bytes);
 }
 
 /* ---- Entries that were loaded ---- */

@@ -99,6 +99,8 @@ struct snapshots {
   enum own_image own;
   struct coracle_raft_snapshot own_snapshot; /* TO_STORE; index 0: not described yet */
   uint64_t own_written;                      /* TO_STORE: bytes given to storage */
+  bool own_shortens_log;                     /* short_log_bytes was set when the image was taken */
+  uint64_t short_log_bytes;                  /* see replica_shorten_log() */
   uint64_t refused_log_bytes; /* length of the log when there was no room for an image; 0: there is room */
   uint64_t refused_ms;        /* when that was */
   uint64_t memory_bytes;     /* limit of what a snapshot would take out of the log, and of what images keep */
@@ -168,6 +170,8 @@ struct evicted {
   uint64_t keep_since_ms;
 };
 
+/* Returns the memory that a start would need for so many bytes of the log. */
+uint64_t log_memory_bytes(const struct coracle_raft_status *, uint64_t bytes);
 void evicted_init(struct replica *, const struct replica_options *);
 void evicted_close(struct replica *);
 /* Evicts what was applied in earlier turns, and releases loads that nobody uses. */
@@ -291,6 +295,7 @@ struct replica {
   struct snapshots snapshots;
   struct evicted evicted;
   struct defragmenter defragmenter;
+  uint64_t moved_n; /* see replica_moved_count() */
   struct states states;
   struct fresh fresh;
   struct expiry expiry;

@@ -123,6 +123,15 @@ uint64_t replica_discarded_index(const struct replica *);
 uint64_t replica_evicted_bytes(const struct replica *);
 /* The same for documents that the snapshot on the disk has beyond those of the store. */
 uint64_t replica_shrunk_bytes(const struct replica *);
+/* Returns by how much an image of the store would be longer than the last snapshot. */
+uint64_t replica_grown_bytes(const struct replica *);
+/* Makes snapshots keep only the entries that connected followers lack, and takes one whenever it would free
+ * so many bytes. UINT64_MAX, as at the start, ends that. */
+void replica_shorten_log(struct replica *, uint64_t bytes);
+/* Estimates the memory that such a snapshot would free, with the evicted entries. 0: none can be taken. */
+uint64_t replica_droppable_bytes(const struct replica *);
+/* Returns how many records and tree nodes were moved to give memory back. */
+uint64_t replica_moved_count(const struct replica *);
 /* Whether the documents were dropped to make room for an image that is not installed yet. replica_store() is
  * empty then, while replica_applied() keeps its value. No read gets the result READABLE meanwhile, and a
  * caller that has kept such a result from earlier must check this before it uses the store. */
@@ -132,6 +141,8 @@ bool replica_is_emptied(const struct replica *);
 bool replica_is_lost(const struct replica *);
 /* The length of the image that a leader is sending, and how much of it is here; 0: none is on its way. */
 uint64_t replica_incoming_image(const struct replica *, uint64_t *received);
+/* Estimates the memory that the rest of that image will take. */
+uint64_t replica_incoming_rest_bytes(const struct replica *);
 /* Takes over a view of the store that is no longer needed, and releases a little of it in each turn. */
 void replica_retire_view(struct replica *, struct store_view *);
 

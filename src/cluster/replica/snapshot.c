@@ -28,6 +28,7 @@ void snapshots_init(struct replica *r, const struct replica_options *options) {
       (struct snapshots){.compact_bytes = compact_bytes != 0 ? compact_bytes : COMPACT_BYTES_DEFAULT,
                          .durable = options->durable,
                          .memory_bytes = UINT64_MAX,
+                         .short_log_bytes = UINT64_MAX,
                          .left_bytes = UINT64_MAX,
                          .unique_bytes_max = UINT64_MAX,
                          .requests = QUEUE_OF(struct coracle_raft_chunk_request),
@@ -188,6 +189,45 @@ void snapshots_tidy(struct replica *r) {
 
 /* ---- Taking an image ---- */
 
+/* Returns the oldest entry of the log that a connected follower still needs; UINT64_MAX: there is none. */
+static uint64_t first_needed_index(const struct replica *r, const struct coracle_raft_status *status) {
+  uint64_t first = UINT64_MAX;
+  for (size_t i = 0; status->role == CORACLE_RAFT_LEADER && i < status->peers_n; i++) {
+    const struct coracle_raft_peer_status *peer = &status->peers[i];
+    const uint64_t next = (peer->snapshot_index > peer->match ? peer->snapshot_index : peer->match) + 1;
+    if (peer->id != r->id && peer->link && next >= status->first_index) first = smaller_of(first, next);
+  }
+  return first;
+}
+
+/* If this server's snapshot came without the members, the log has to bring them first. */
+static bool knows_members(const struct replica *r) {
+  struct coracle_raft_snapshot described;
+  return coracle_raft_describe_snapshot(r->raft, r->applied, &described) != CORACLE_RAFT_EINVALID;
+}
+
+void replica_shorten_log(struct replica *r, uint64_t bytes) {
+  r->snapshots.short_log_bytes = bytes;
+}
+
+uint64_t replica_droppable_bytes(const struct replica *r) {
+  const struct snapshots *s = &r->snapshots;
+  const uint64_t snapshot_index = coracle_raft_snapshot(r->raft)->index;
+  struct coracle_raft_status status;
+  if (r->applied <= snapshot_index || r->is_emptied || s->incoming != NULL) return 0;
+  if (s->refused_log_bytes > 0 || s->images_n == IMAGES_MAX || !knows_members(r)) return 0;
+  coracle_raft_status(r->raft, 0, &status);
+  const uint64_t bytes = log_memory_bytes(&status, status.log_bytes);
+  /* A follower that is behind the last snapshot may keep all trailing entries. Small ones count double. */
+  const bool is_held = first_needed_index(r, &status) <= snapshot_index;
+  return bytes - smaller_of(bytes, is_held ? 2 * s->trailing_bytes : 0);
+}
+
+uint64_t replica_grown_bytes(const struct replica *r) {
+  const uint64_t now = image_bytes(r->store);
+  return now - smaller_of(now, coracle_raft_snapshot(r->raft)->bytes);
+}
+
 /* An image is due when the log has grown beyond compact_bytes, and beyond the image that would take its
  * place. Taking one costs almost nothing, so what counts is how much has to be sent to a follower that comes
  * later. The log counts more where memory is short, also if it is evicted: a start reads all of it. Where a
@@ -196,7 +236,6 @@ bool snapshots_are_due(const struct replica *r) {
   enum { REFUSED_AGAIN_MS = 3000 }; /* a disk that had room for the log does not tell when it has more */
   const struct snapshots *s = &r->snapshots;
   struct coracle_raft_status status;
-  struct coracle_raft_snapshot described;
   if (r->applied <= coracle_raft_snapshot(r->raft)->index || s->images_n == IMAGES_MAX) return false;
   if (s->own != OWN_NONE || s->incoming != NULL) return false;
   /* A voter without which nothing is committed may wait for an image, and the log does not grow then. So
@@ -211,10 +250,13 @@ bool snapshots_are_due(const struct replica *r) {
     const bool is_short =
         status.log_bytes > s->trailing_bytes && status.log_bytes - s->trailing_bytes > s->memory_bytes;
     const bool is_long = status.log_bytes > s->compact_bytes && status.log_bytes > image_bytes(r->store);
-    if (!is_short && !is_long) return false;
+    /* A start applies its log first, or the snapshot would drop only a part of it. */
+    const bool must_shrink = s->short_log_bytes != UINT64_MAX &&
+                             (r->applied >= r->restored_index || !replica_is_behind(r)) &&
+                             replica_droppable_bytes(r) >= s->short_log_bytes;
+    if (!is_short && !is_long && !must_shrink) return false;
   }
-  /* If this server's snapshot came without the members, the log has to bring them first. */
-  return coracle_raft_describe_snapshot(r->raft, r->applied, &described) != CORACLE_RAFT_EINVALID;
+  return knows_members(r);
 }
 
 static const struct image *add_image(struct replica *r, uint64_t index) {
@@ -233,6 +275,7 @@ void snapshots_take(struct replica *r) {
   s->own = s->durable ? OWN_TO_STORE : OWN_STORED;
   s->own_snapshot.index = 0;
   s->own_written = 0;
+  s->own_shortens_log = s->short_log_bytes != UINT64_MAX;
   s->wanted = false;
 }
 
@@ -293,6 +336,18 @@ bool replica_forget_lacks_space(const struct replica *r) {
 
 /* ---- Telling the core, and sending ---- */
 
+/* Returns the oldest entry that may stay in the log behind a new snapshot. */
+static uint64_t first_trailing_index(const struct replica *r) {
+  const struct snapshots *s = &r->snapshots;
+  const uint64_t forget_index = store_forget_revision(r->store);
+  const uint64_t first = forget_index > s->discard_index ? forget_index : s->discard_index + 1;
+  struct coracle_raft_status status;
+  if (!s->own_shortens_log && s->short_log_bytes == UINT64_MAX) return first;
+  coracle_raft_status(r->raft, 0, &status);
+  const uint64_t needed = first_needed_index(r, &status);
+  return needed > first ? needed : first;
+}
+
 /* Answers the oldest request for a chunk. No bytes at all say that the image is gone. */
 static void answer_request(struct replica *r, struct coracle_raft_event *event) {
   enum { IN_DEMAND_MS = 10000 };
@@ -342,9 +397,7 @@ void replica_tend(struct replica *r, uint64_t now_ms, const struct coracle_raft_
     event.snapshot_taken.index = image->index;
     event.snapshot_taken.bytes = image_encoder_bytes(image->encoder);
     event.snapshot_taken.tag = image_encoder_tag(image->encoder);
-    const uint64_t forget_index = store_forget_revision(r->store);
-    coracle_raft_limit_trailing(r->raft,
-                                forget_index > s->discard_index ? forget_index : s->discard_index + 1);
+    coracle_raft_limit_trailing(r->raft, first_trailing_index(r));
     if (replica_core_step(r, &event) != 0) {
       /* The core refuses while the log here is not durable up to the image. It will be, and then another is
        * taken. */
@@ -420,13 +473,19 @@ void snapshots_heed_offer(struct replica *r, const struct coracle_raft_message *
   }
 }
 
-void snapshots_make_room(struct replica *r) {
-  struct snapshots *s = &r->snapshots;
-  if (r->is_emptied || replica_is_behind(r) || s->incoming == NULL) return;
+uint64_t replica_incoming_rest_bytes(const struct replica *r) {
+  const struct snapshots *s = &r->snapshots;
+  if (s->incoming == NULL) return 0;
+  const struct store *known = r->is_emptied ? image_decoder_store(s->incoming) : r->store;
   const uint64_t rest = s->incoming_bytes - s->incoming_received;
   /* In memory a document takes a little more than in the image. Unique indexes are assumed to stay alike. */
-  const uint64_t unique_percent = 100 * store_unique_memory_bytes(r->store) / (store_bytes(r->store) + 1);
-  if (rest + rest / 4 + rest / 100 * unique_percent > s->left_bytes) drop_store(r);
+  const uint64_t unique_percent = 100 * store_unique_memory_bytes(known) / (store_bytes(known) + 1);
+  return rest + rest / 4 + rest / 100 * unique_percent;
+}
+
+void snapshots_make_room(struct replica *r) {
+  if (r->is_emptied || replica_is_behind(r)) return;
+  if (replica_incoming_rest_bytes(r) > r->snapshots.left_bytes) drop_store(r);
 }
 
 bool replica_is_emptied(const struct replica *r) {

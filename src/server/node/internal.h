@@ -258,8 +258,12 @@ struct node {
   bool memory_is_nearly_short;     /* a few large writes would cause a shortage */
   bool rebuilds_indexes;           /* it has restarted, and the first builds of its indexes have not ended */
   uint64_t next_memory_warning_ms; /* earliest time of the next low-memory warning */
-  bool directory_is_gone;          /* the data directory was deleted, moved or unmounted */
-  uint64_t next_directory_log_ms;  /* earliest time of the next log line about that */
+  uint64_t next_snapshot_warning_ms; /* the same for a snapshot that does not fit */
+  bool drops_log;                    /* memory is short only until a snapshot has replaced the log */
+  uint64_t memory_used_bytes;        /* without the log that a snapshot would drop */
+  uint64_t memory_accepted_bytes;    /* documents may not grow beyond this use; 0: not measured yet */
+  bool directory_is_gone;            /* the data directory was deleted, moved or unmounted */
+  uint64_t next_directory_log_ms;    /* earliest time of the next log line about that */
 
   struct api_view view;
   bool view_is_shared; /* nothing but requests has happened since it was made, so the next one takes it too */

@@ -4,6 +4,10 @@
  * they may not be replaced either. Below the third, a follower stops reading the leader's log. Below half
  * of that, it stops applying what it has read, if unique indexes could grow by it.
  *
+ * The log counts as used memory. If a snapshot would free enough of it, the node takes one instead of
+ * rejecting writes. They continue meanwhile within a margin. Beyond it a leader answers 503, and a follower
+ * stops reading the leader's log, since a shortage that it reported would cause 507.
+ *
  * A follower reports the condition of its disk and memory to the leader, so that the leader accepts no writes
  * that a majority could not store. */
 #include "node/internal.h"
@@ -18,6 +22,8 @@
 enum {
   MEMORY_PARTS = 32,                  /* thresholds are given in 32nds of the process's memory limit */
   MEMORY_WARNING_INTERVAL_MS = 60000, /* minimum time between two low-memory warnings */
+  LOG_DROP_MARGIN_PARTS = 2, /* writes may go so far below the first threshold while the log is dropped */
+  MIB = 1024 * 1024,
 };
 
 /* Each low-memory state ends at a higher threshold than it begins at, so that the state does not flap. */
@@ -58,7 +64,7 @@ static bool has_rebuilt_indexes(const struct node *node) {
   const struct store *store = replica_store(node->replica);
   struct coracle_raft_status status;
   coracle_raft_status(replica_raft(node->replica), node->outbox.now_ms, &status);
-  return !replica_is_incomplete(node->replica, &status, &(uint64_t){0}) &&
+  return !replica_is_incomplete(node->replica, &status, &(uint64_t){0}) && !node->drops_log &&
          store_count_index_builds(store) + store_count_search_builds(store) == 0;
 }
 
@@ -84,6 +90,58 @@ static void set_account(struct node *node, enum storage_condition memory, uint64
   set_account(node, memory, max_bytes, free_bytes);
 }
 
+/* Returns the least memory that is worth a snapshot before the log's budget asks for one. Each snapshot of a
+ * growing store leaves less to gain, so there are only a few. Replacements could cause them without end. */
+static uint64_t log_drop_bytes_min(const struct node *node, uint64_t max_bytes, uint64_t droppable_bytes) {
+  enum { BYTES_MIN = 256 * 1024, GROWING_SHARE = 8 * MEMORY_PARTS };
+  const bool grows = replica_grown_bytes(node->replica) >= droppable_bytes / 4;
+  const uint64_t bytes = max_bytes / (grows ? GROWING_SHARE : MEMORY_PARTS);
+  return bytes > BYTES_MIN ? bytes : BYTES_MIN;
+}
+
+/* Decides whether the log is dropped to make room for writes, and returns the condition that writes meet. */
+static enum storage_condition shorten_log(struct node *node, uint64_t max_bytes, uint64_t free_bytes,
+                                          uint64_t budget_bytes) {
+  const uint64_t droppable_bytes = replica_droppable_bytes(node->replica);
+  const uint64_t worth_bytes = log_drop_bytes_min(node, max_bytes, droppable_bytes);
+  /* A shortage that only the log has caused ends at the threshold at which it began. */
+  const enum storage_condition before = node->drops_log ? STORAGE_FINE : node->memory;
+  const bool is_short = classify_free_memory(before, max_bytes, free_bytes) != STORAGE_FINE;
+  const bool is_under_way = node->drops_log && replica_is_storing_snapshot(node->replica);
+  node->drops_log = is_short && (is_under_way || droppable_bytes >= worth_bytes) &&
+                    classify_free_memory(before, max_bytes, free_bytes + droppable_bytes) == STORAGE_FINE;
+  replica_shorten_log(node->replica, node->drops_log ? worth_bytes : is_short ? budget_bytes : UINT64_MAX);
+
+  const uint64_t margin_bytes = node->drops_log ? max_bytes / MEMORY_PARTS * LOG_DROP_MARGIN_PARTS : 0;
+  if (classify_free_memory(before, max_bytes, free_bytes + margin_bytes) == STORAGE_FINE) return STORAGE_FINE;
+  return classify_free_memory(node->memory, max_bytes, free_bytes);
+}
+
+/* Whether writes only have to wait for a snapshot, so that no other node needs to know of the shortage. */
+static bool waits_for_log_drop(const struct node *node) {
+  return node->drops_log && node->memory == STORAGE_MEMORY_SHORT;
+}
+
+/* Logs how much memory is missing, if a snapshot from the leader has stopped with nothing left to free. */
+static void log_stopped_snapshot(struct node *node, uint64_t max_bytes, uint64_t free_bytes) {
+  const struct replica *replica = node->replica;
+  uint64_t received;
+  const uint64_t bytes = replica_incoming_image(replica, &received);
+  if (bytes == 0 || !replica_is_emptied(replica) || replica_is_releasing(replica)) return;
+  if (node->memory != STORAGE_MEMORY_OUT && !replica_lacks_memory(replica)) return;
+  if (node->outbox.now_ms < node->next_snapshot_warning_ms) return;
+  node->next_snapshot_warning_ms = node->outbox.now_ms + MEMORY_WARNING_INTERVAL_MS;
+  const uint64_t used_bytes =
+      max_bytes - smaller_of(max_bytes, free_bytes) + replica_incoming_rest_bytes(replica);
+  const uint64_t needed_bytes =
+      used_bytes / (MEMORY_PARTS - memory_thresholds[STORAGE_MEMORY_SHORT].ends_from) * MEMORY_PARTS;
+  outbox_log(&node->outbox, NODE_LOG_WARN,
+             "the leader's snapshot does not fit into memory: it has stopped at %" PRIu64 " of %" PRIu64
+             " bytes. Give this process about %" PRIu64
+             " MiB more, plus memory for indexes, or delete documents",
+             received, bytes, (needed_bytes - smaller_of(needed_bytes, max_bytes)) / MIB + 1);
+}
+
 bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t left_bytes) {
   static const char *const texts[] = {
       [STORAGE_FINE] = "is no longer low",
@@ -92,36 +150,46 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
           "is nearly exhausted: writes that replace documents are rejected until the next snapshot",
       [STORAGE_MEMORY_OUT] = "is exhausted: replication from the leader is paused"};
   /* Log entries that were evicted from memory still count as used, because a restart reads the whole log back
-   * in. Otherwise a node could accept more data than it can restart with. */
+   * in. Otherwise a node could accept more data than it can restart with. But no start loads both this
+   * log and a snapshot that is to replace it. */
+  const bool replaces_log = replica_is_emptied(node->replica) && !replica_is_lost(node->replica);
   const uint64_t promised_bytes =
-      replica_evicted_bytes(node->replica) + replica_next_chunk_bytes(node->replica);
+      (replaces_log ? 0 : replica_evicted_bytes(node->replica)) + replica_next_chunk_bytes(node->replica);
   const uint64_t free_bytes = left_bytes - smaller_of(left_bytes, promised_bytes);
-  const enum storage_condition memory = classify_free_memory(node->memory, max_bytes, free_bytes);
-  node->memory_is_nearly_short = memory == STORAGE_FINE && is_nearly_short(max_bytes, free_bytes);
   /* A restart also loads the documents deleted since the last snapshot. Their size only lowers the log's
    * memory budget, so the next snapshot comes sooner. It must not block writes: users delete to free
    * memory. */
   const uint64_t free_at_restart = free_bytes - smaller_of(free_bytes, replica_shrunk_bytes(node->replica));
-  replica_limit_memory(node->replica, log_memory_budget_bytes(max_bytes, free_at_restart),
-                       memory == STORAGE_MEMORY_OUT ? 0 : left_bytes);
+  const uint64_t budget_bytes = log_memory_budget_bytes(max_bytes, free_at_restart);
+  const bool was_waiting = waits_for_log_drop(node);
+  const enum storage_condition before = node->memory;
+  const enum storage_condition memory = shorten_log(node, max_bytes, free_bytes, budget_bytes);
+  node->memory = memory;
+  node->memory_is_nearly_short =
+      node->drops_log || (memory == STORAGE_FINE && is_nearly_short(max_bytes, free_bytes));
+  node->storage.memory_short = memory != STORAGE_FINE && !waits_for_log_drop(node);
+  node->storage.memory_out = memory == STORAGE_MEMORY_OUT || waits_for_log_drop(node);
+  node->memory_accepted_bytes =
+      max_bytes - max_bytes / MEMORY_PARTS * memory_thresholds[STORAGE_MEMORY_SHORT].begins_below;
+  node->memory_used_bytes =
+      max_bytes - smaller_of(max_bytes, free_bytes + replica_droppable_bytes(node->replica));
+  replica_limit_memory(node->replica, budget_bytes, memory == STORAGE_MEMORY_OUT ? 0 : left_bytes);
   consensus_limit_windows(node, free_bytes);
   const bool was_stopped = replica_lacks_memory(node->replica);
   set_account(node, memory, max_bytes, free_bytes);
-  if (memory == node->memory) return was_stopped;
+  log_stopped_snapshot(node, max_bytes, free_bytes);
+  if (memory == before && waits_for_log_drop(node) == was_waiting) return was_stopped;
   /* Near the memory limit the state changes with every snapshot, so the warning is rate-limited. */
-  if (memory != STORAGE_FINE && node->outbox.now_ms >= node->next_memory_warning_ms) {
+  if (node->storage.memory_short && node->outbox.now_ms >= node->next_memory_warning_ms) {
     node->next_memory_warning_ms = node->outbox.now_ms + MEMORY_WARNING_INTERVAL_MS;
     outbox_log(&node->outbox, NODE_LOG_WARN,
                "memory is low: this process is close to its limit of %" PRIu64
                " MiB. While this node is the leader, it rejects writes that add data. Delete documents or "
                "add memory",
-               max_bytes / 1024 / 1024);
+               max_bytes / MIB);
   } else {
     outbox_log(&node->outbox, NODE_LOG_DEBUG, "memory %s", texts[memory]);
   }
-  node->memory = memory;
-  node->storage.memory_short = memory != STORAGE_FINE;
-  node->storage.memory_out = memory == STORAGE_MEMORY_OUT;
   return true;
 }
 
@@ -179,7 +247,7 @@ bool resources_report_to_leader(struct node *node) {
     outbox_log(&node->outbox, NODE_LOG_INFO, "storage %s",
                before == STORAGE_FULL ? "has free space again" : "no longer hangs");
   /* Only one condition is reported to the leader. Disk comes before memory, as it blocks more writes. */
-  if (condition == STORAGE_FINE)
+  if (condition == STORAGE_FINE && !waits_for_log_drop(node))
     condition = node->memory == STORAGE_MEMORY_OUT ? STORAGE_MEMORY_FULL : node->memory;
   return peers_tell_storage(node->peers, condition) || changed;
 }
