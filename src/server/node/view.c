@@ -239,6 +239,9 @@ const struct api_view *node_view(struct node *node) {
                         .committed_own_term = raft->committed_own_term && replica_knows_clock(node->replica),
                         .freshness_known = fresh_ms != 0};
   memcpy(view->cluster, cluster, sizeof view->cluster);
+  view->drops_log = node->drops_log;
+  view->report.memory_used_bytes = node->memory_used_bytes;
+  view->report.memory_accepted_bytes = node->memory_accepted_bytes;
   view->forgotten_revision = node->forget.done;
   view->forget_lacks_space = replica_forget_lacks_space(node->replica);
   view->forget_keeps_history = forget_obstacle(node) == FORGET_REMAINDER_HISTORY;

@@ -61,6 +61,8 @@ void api_free(struct api *); /* accepts NULL */
  * proving that it can read either. `other` is all zero if there is only one. Call this before the first
  * request, and whenever the secrets change. */
 void api_set_secrets(struct api *, const uint8_t *secret, const uint8_t *other);
+/* Replaces the option `data_bytes_max`. */
+void api_limit_data(struct api *, uint64_t bytes_max);
 /* Returns true if requests without a token have less than full rights. */
 bool api_is_closed(const struct api *);
 bool api_has_tls(const struct api *);

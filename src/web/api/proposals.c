@@ -54,6 +54,8 @@ void write_explain_no_space(const struct exchange *x, uint64_t growth_bytes, str
   else if (x->view->memory_short != NULL && store_is_busy(replica_store(x->replica)))
     error_set(error, PROBLEM_BUSY,
               "Memory is short while a dropped collection is still being freed; try again.");
+  else if (x->view->memory_short != NULL && x->view->drops_log)
+    error_set(error, PROBLEM_BUSY, "%s", LOG_DROP_DETAIL);
   else if (x->view->memory_short != NULL)
     error_set(error,
               x->view->memory_full && growth_bytes <= REPLACEMENT_GROWTH ? PROBLEM_BUSY : PROBLEM_STORE_FULL,

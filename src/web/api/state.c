@@ -37,6 +37,10 @@ struct api *api_new(const struct api_options *options) {
   return api;
 }
 
+void api_limit_data(struct api *api, uint64_t bytes_max) {
+  api->data_bytes_max = bytes_max;
+}
+
 void api_set_secrets(struct api *api, const uint8_t *secret, const uint8_t *other) {
   /* An all-zero secret means that there is none, and must never be accepted as a proof. */
   const bool has_other = !sodium_is_zero(other, HTTP_SECRET_BYTES);

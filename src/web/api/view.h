@@ -97,8 +97,10 @@ struct api_diagnostics {
   const uint64_t *drops; /* numbers of dropped datagrams, one for each of `drop_reasons` */
   const char *const *drop_reasons;
   size_t drops_n;
-  uint64_t undecrypted_n; /* number of datagrams that this node's cluster secrets could not decrypt */
-  size_t connections;     /* number of open client connections */
+  uint64_t undecrypted_n;         /* number of datagrams that this node's cluster secrets could not decrypt */
+  size_t connections;             /* number of open client connections */
+  uint64_t memory_used_bytes;     /* without the log that a snapshot would drop */
+  uint64_t memory_accepted_bytes; /* documents may not grow beyond this use; 0 if unknown */
 };
 
 /* A copy of the node's state. It is valid for only one call into api/, so do not keep pointers into it. */
@@ -152,6 +154,7 @@ struct api_view {
   bool has_reserve;           /* the disk is full, but reserved space still allows access token changes */
   const char *memory_short;   /* set if memory is low, so writes that add data are rejected */
   bool memory_full;           /* until the next snapshot, memory is too low even to replace a document */
+  bool drops_log;             /* a snapshot is about to free enough of this node's memory */
   bool has_older_follower;    /* some follower runs an old version that forwards writes over plain HTTP */
 
   /* These fields say how a follower can reach the leader. */
@@ -162,6 +165,9 @@ struct api_view {
 
   struct api_diagnostics report;
 };
+
+/* The message for a write that is rejected while `drops_log` is set. */
+#define LOG_DROP_DETAIL "Memory is short until a snapshot has replaced the log; try again."
 
 /* Returns true if this node is in a cluster, and has finished loading its store after a join or a restart. */
 static inline bool store_has_finished_loading(const struct api_view *view) {

@@ -63,6 +63,7 @@ static bool index_fits_in_memory(const struct exchange *x, const struct index_de
   enum { MIB = 1024 * 1024 };
   const struct store *store = replica_store(x->replica);
   uint64_t bytes;
+  if (x->view->drops_log) return error_set(error, PROBLEM_BUSY, "%s", LOG_DROP_DETAIL);
   if (x->view->memory_short != NULL) return error_set(error, PROBLEM_STORE_FULL, "%s", x->view->memory_short);
   bool fits;
   if (is_unique)
@@ -124,7 +125,7 @@ static void explain_failure(const struct exchange *x, struct index_declaration *
 
 /* Waits for the next log entry, unless the check makes no progress. */
 static bool await_check(struct exchange *x, struct job *job, bool is_stalled, struct error *error) {
-  if (x->view->role == CORACLE_RAFT_LEADER && x->view->memory_short != NULL)
+  if (x->view->role == CORACLE_RAFT_LEADER && x->view->memory_short != NULL && !x->view->drops_log)
     return error_set(error, PROBLEM_STORE_FULL,
                      "The index is not unique yet: its check is paused, because memory is short. Delete "
                      "documents or add memory, and repeat the request; or delete the index.");
