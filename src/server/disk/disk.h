@@ -69,6 +69,8 @@ MUST_CHECK int data_dir_owner(const char *path, struct data_dir_owner *);
 struct disk;
 struct snapshot_reader;
 
+enum { LOG_SEGMENT_BYTES = 16 * 1024 * 1024 }; /* unless the options say otherwise */
+
 struct disk_options {
   uint64_t fresh_id;      /* random: the node's id if the directory is empty */
   uint64_t salt_seed;     /* random */
@@ -80,7 +82,7 @@ struct disk_options {
   uint64_t history_bytes; /* its bound; 0: a tenth of the disk, up to 4 GiB */
   uint64_t start_min; /* lowest start number: the wall clock, so that a restored copy counts as newer too */
   void (*progress)(void *argument, uint64_t done_bytes,
-                   uint64_t all_bytes); /* of reading a long log, or NULL */
+                   uint64_t all_bytes); /* of reading the log, from 0 on; or NULL */
   void *progress_argument;
   /* For disk_read() alone: describes a damaged snapshot, which is then not read, and has no image. Or NULL.
    */
@@ -108,6 +110,15 @@ struct disk_found {
   uint64_t log_bytes;                        /* read */
 };
 void disk_found_close(struct disk_found *);
+
+/* The sizes of the snapshot's image, and of the segments that a start reads. */
+struct disk_sizes {
+  uint64_t snapshot_bytes, log_bytes;
+};
+/* Finds them by the files' headers, also while a node runs. A file that cannot be read counts as empty. */
+struct disk_sizes disk_measure(const struct files *);
+/* Estimates the memory that a start takes for them, without indexes. */
+uint64_t disk_start_memory_bytes(struct disk_sizes);
 
 /* Reads the whole directory and judges whether a process may start on it. Changes nothing, whatever the
  * result: so this is also how to inspect a directory. CORACLE_EDAMAGED, CORACLE_ELIMIT, CORACLE_EIO. */

@@ -139,7 +139,6 @@ MUST_CHECK int position_get(const uint8_t *content, size_t n, const char kind[4]
 #define LOG_SPARE LOG_FOLDER "/" LOG_SPARE_NAME
 
 enum {
-  LOG_SEGMENT_BYTES = 16 * 1024 * 1024, /* unless the options say otherwise */
   SEGMENT_HEADER_BYTES = 96,
   SEGMENT_FRAMES_OFFSET = 512,
   SEGMENT_BYTES_MAX = 1024 * 1024 * 1024,

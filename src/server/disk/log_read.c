@@ -634,6 +634,7 @@ int log_read(const struct files *files, const struct log_options *options, uint6
   if (error == 0) error = choose(&r);
   r.log->place = (struct log_place){.last_index = snapshot_index, .last_term = snapshot_term};
   for (size_t i = r.first; i < r.candidates_n; i++) all += r.candidates[i].header.bytes;
+  if (error == 0 && options->progress != NULL) options->progress(options->progress_argument, 0, all);
   for (size_t i = r.first; error == 0 && i < r.candidates_n; i++) {
     error = replay_segment(&r, i);
     if (error != 0) break;

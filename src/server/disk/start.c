@@ -290,6 +290,44 @@ void disk_found_close(struct disk_found *found) {
   *found = (struct disk_found){0};
 }
 
+/* ---- Memory for a start ---- */
+
+struct disk_sizes disk_measure(const struct files *files) {
+  struct disk_sizes sizes = {0};
+  struct disk_fault ignored;
+  struct snapshot_reader *reader;
+  char name[FILES_NAME_BYTES_MAX];
+  uint64_t *numbers, snapshot_index = 0;
+  size_t n;
+  if (snapshot_list(files, &numbers, &n, &ignored) != 0) return sizes;
+  if (n > 0) snapshot_name(numbers[n - 1], name);
+  free(numbers);
+  if (n > 0 && snapshot_reader_open(files, name, &reader, &ignored) == 0) {
+    snapshot_index = snapshot_reader_of(reader)->index;
+    sizes.snapshot_bytes = snapshot_reader_of(reader)->bytes;
+    snapshot_reader_free(reader);
+  }
+
+  if (suffixed_list(files, LOG_FOLDER, "", &numbers, &n, &ignored) != 0) return sizes;
+  while (n > 0) {
+    struct segment_header header;
+    bool is_good;
+    log_name(numbers[--n], name);
+    if (segment_read_header(files, name, &header, &is_good, &ignored) != 0 || !is_good) break;
+    sizes.log_bytes += header.bytes;
+    if (log_can_begin(header.last_index, header.last_term, snapshot_index)) break;
+  }
+  free(numbers);
+  return sizes;
+}
+
+uint64_t disk_start_memory_bytes(struct disk_sizes sizes) {
+  /* The buffer for one segment is freed before the snapshot is loaded. */
+  const uint64_t buffer_bytes = smaller_of(sizes.log_bytes, LOG_SEGMENT_BYTES);
+  const uint64_t store_bytes = sizes.snapshot_bytes + sizes.snapshot_bytes / 8;
+  return sizes.log_bytes + (store_bytes > buffer_bytes ? store_bytes : buffer_bytes);
+}
+
 /* ---- Mending ---- */
 
 int disk_mend(struct disk *disk, struct disk_fault *fault) {

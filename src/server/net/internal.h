@@ -95,9 +95,8 @@ struct memory_groups {
  * in which their file systems are mounted. */
 struct memory_groups memory_groups_read(const char *membership, const char *root);
 
-/* How much memory this process may use: the host's, or less under a lower limit of its own or of a control
- * group. */
-uint64_t memory_limit_bytes(void);
+/* Returns the default of --max-data-bytes under that limit. */
+uint64_t memory_default_data_bytes(uint64_t limit_bytes);
 /* The part of its cache that ZFS gives up when memory is needed, by a file like /proc/spl/kstat/zfs/arcstats;
  * 0 if there is no such file. The kernel does not count it as available. */
 uint64_t memory_zfs_cache_bytes(const char *arcstats);
@@ -112,6 +111,7 @@ struct memory_watch {
   uint64_t heap_free;                     /* bytes that malloc has and nobody uses */
   uint64_t heap_next_ms;                  /* not counted again before this time, since it may take long */
   uint64_t routine_trim_ms;               /* when they next go back to the system, though memory is not low */
+  uint64_t limit_bytes;                   /* memory_limit_bytes() at looked_ms */
   uint64_t max_bytes;                     /* the process may use so much */
   uint64_t left_bytes;                    /* so much of max_bytes is left */
 };
@@ -264,6 +264,7 @@ struct shell {
   bool exiting;                           /* NODE_EXIT came: the node is told nothing more */
   int exit_status;
   struct memory_watch memory;
+  bool has_default_data_limit; /* so it follows the memory limit, which may change at run time */
   struct process_watch process;
   struct measures measures; /* the node reads them for GET /metrics */
   uint64_t turn_began_us;   /* of the loop; 0: nothing has happened since it last looked at its sockets */
@@ -515,7 +516,9 @@ struct recovery {
   struct disk_found found;
   struct node_restored restored; /* for struct node_options; its parts belong to `found` */
   uint64_t started_ms, told_ms, took_ms;
-  uint64_t loaded_bytes; /* of the snapshot, by the node */
+  uint64_t loaded_bytes;  /* of the snapshot, by the node */
+  uint64_t checked_bytes; /* loaded_bytes when the free memory was last read */
+  bool has_warned;        /* that memory may not be enough */
 };
 /* Reads the directory, which no other process uses, and changes nothing. The struct is all zero before. 0, or
  * CORACLE_EIO with one sentence in `why`: then nothing is open. */

@@ -127,12 +127,6 @@ static struct memory_groups with_own_limits(struct memory_groups groups) {
   return groups;
 }
 
-uint64_t memory_limit_bytes(void) {
-  const uint64_t physical = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
-  const uint64_t limit = with_own_limits(memory_groups_read("/proc/self/cgroup", "/sys/fs/cgroup")).limit;
-  return limit < physical ? limit : physical;
-}
-
 uint64_t memory_zfs_cache_bytes(const char *arcstats) {
   char line[STAT_LINE_BYTES_MAX];
   uint64_t size = 0, least = 0;
@@ -149,15 +143,30 @@ uint64_t memory_zfs_cache_bytes(const char *arcstats) {
   return size - smaller_of(size, least);
 }
 
-uint64_t memory_left_bytes(void) {
+/* Reads the lowest limit of this process, and how much memory it has left. */
+static struct memory_groups read_memory(void) {
   static const char *const available[] = {"MemAvailable:", NULL};
+  const uint64_t physical = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
   uint64_t host = 1024 * sum_of("/proc/meminfo", available);
   if (host == 0) /* an old kernel does not say */
-    host = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+    host = physical;
   else
     host += memory_zfs_cache_bytes("/proc/spl/kstat/zfs/arcstats");
-  const uint64_t left = with_own_limits(memory_groups_read("/proc/self/cgroup", "/sys/fs/cgroup")).left;
-  return left < host ? left : host;
+  const struct memory_groups own = with_own_limits(memory_groups_read("/proc/self/cgroup", "/sys/fs/cgroup"));
+  return (struct memory_groups){.limit = smaller_of(own.limit, physical), .left = smaller_of(own.left, host)};
+}
+
+uint64_t memory_limit_bytes(void) {
+  return read_memory().limit;
+}
+
+uint64_t memory_left_bytes(void) {
+  return read_memory().left;
+}
+
+uint64_t memory_default_data_bytes(uint64_t limit_bytes) {
+  /* A quarter of the memory is for everything beside the documents: indexes, the log, connections. */
+  return limit_bytes / 4 * 3;
 }
 
 /* ---- Memory: watching it ---- */
@@ -238,7 +247,9 @@ bool memory_watch_look(struct memory_watch *w, uint64_t now_ms) {
   if (w->looked_ms != 0 && now_ms < w->looked_ms + LOOK_MS && change < w->max_bytes / GROWTH_SHARE)
     return false;
 
-  const uint64_t left = memory_left_bytes();
+  const struct memory_groups memory = read_memory();
+  const uint64_t left = memory.left;
+  w->limit_bytes = memory.limit;
   w->looked_ms = now_ms;
   w->own_bytes = own;
   w->mapped_bytes = w->virtual_bytes;

@@ -43,5 +43,8 @@ void log_failure(enum log_format, const char *name, const char *why);
 /* Returns how much more memory this process can use before the kernel ends a process for it: the host's
  * available memory, or less if a control group has less left. Other processes may take it as well. */
 uint64_t memory_left_bytes(void);
+/* How much memory this process may use: the host's, or less under a lower limit of its own or of a control
+ * group. */
+uint64_t memory_limit_bytes(void);
 
 #endif

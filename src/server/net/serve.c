@@ -147,8 +147,8 @@ static struct node *make_node(struct start *start, const struct shell *shell) {
       .wall_ms = shell_wall_ms(),
       .measures = &shell->measures,
   };
-  /* A quarter of the memory is for everything beside the documents: indexes, the log, connections. */
-  if (node.settings.data_bytes_max == 0) node.settings.data_bytes_max = memory_limit_bytes() / 4 * 3;
+  if (shell->has_default_data_limit)
+    node.settings.data_bytes_max = memory_default_data_bytes(memory_limit_bytes());
   node.settings.connections_max = start->connections_max;
   node.settings.has_tls = options->tls_cert != NULL || options->tls_authority != NULL;
   if (start->is_durable) {
@@ -254,6 +254,7 @@ static int run(struct start *start, int listener) {
   }
   shell->log.format = start->options->log_format;
   shell->disk_end_ms = start->options->disk_end_ms;
+  shell->has_default_data_limit = settings->data_bytes_max == 0;
   shell->listener = listener;
   const uint16_t former_port =
       start->is_durable ? node_restored_udp(&recovery->restored, recovery->found.id).port : 0;

@@ -236,9 +236,10 @@ static void turn(struct shell *shell) {
   if (!shell->exiting && memory_watch_look(&shell->memory, shell_now_ms())) {
     shell->measures.memory_max_bytes = memory->max_bytes;
     shell->measures.memory_left_bytes = memory->left_bytes;
-    shell_step(shell, (struct node_event){.type = NODE_MEMORY,
-                                          .max_bytes = memory->max_bytes,
-                                          .left_bytes = memory->left_bytes});
+    struct node_event event = {
+        .type = NODE_MEMORY, .max_bytes = memory->max_bytes, .left_bytes = memory->left_bytes};
+    if (shell->has_default_data_limit) event.data_bytes_max = memory_default_data_bytes(memory->limit_bytes);
+    shell_step(shell, event);
   }
 
   for (int round = 0; round < ROUNDS_PER_TURN_MAX && units < NODE_TURN_UNITS; round++) {

@@ -137,6 +137,7 @@ struct node_event {
   bool gone;          /* FOLDER */
   bool refused;       /* CLOSED: nobody listens at the address that it was to be connected to */
   uint64_t max_bytes, left_bytes; /* MEMORY */
+  uint64_t data_bytes_max;        /* MEMORY: replaces that setting, unless it is 0 */
 };
 
 /* A client has connected to the HTTP port. NULL: there are too many; the caller closes this one. */

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "disk/disk.h"
+#include "net/net.h"
 #include "terminal/clock.h"
 
 #include <dirent.h>
@@ -295,6 +296,24 @@ static void check_folder(struct examination *e, const char *path, const char *ex
                           : "does not exist yet, and can be created");
 }
 
+/* Checks that a start can load the data. Only the snapshot's size is certain: segments may be half empty. */
+static void check_memory(struct examination *e) {
+  enum { PROCESS_BYTES = 8 * 1024 * 1024 }; /* without any data */
+  struct files files;
+  if (files_open(e->data_path, &files) != 0) return;
+  const struct disk_sizes sizes = disk_measure(&files);
+  files_close(&files);
+  const uint64_t limit = service_memory_max(e, memory_limit_bytes());
+  const uint64_t needed = PROCESS_BYTES + disk_start_memory_bytes(sizes);
+  if (needed <= limit) return;
+  findings_add(&e->findings, sizes.snapshot_bytes > limit ? VERDICT_WRONG : VERDICT_LOOK, "memory",
+               "Add memory, or raise the limit: MemoryMax= in the systemd unit, or that of the container.",
+               "a start needs about %" PRIu64
+               " MiB for the data in %s, and more for indexes, but the node may "
+               "use only %" PRIu64 " MiB",
+               (needed >> 20) + 1, e->data_path, limit >> 20);
+}
+
 void check_data(struct examination *e) {
   if (e->data_path == NULL) {
     findings_add(&e->findings, VERDICT_WRONG, "data directory", "Pass --data-dir, or set HOME.",
@@ -305,6 +324,7 @@ void check_data(struct examination *e) {
   const int error = faccessat(AT_FDCWD, folder, W_OK | X_OK, AT_EACCESS) == 0 ? 0 : errno;
   check_folder(e, e->data_path, folder, error);
   if (error == 0) {
+    if (has_data(e->data_path)) check_memory(e);
     check_room(e, folder);
     check_syncs(e, folder, check_kind(e, folder));
   }

@@ -103,6 +103,8 @@ void check_data(struct examination *);
 bool is_remote(const struct examination *);
 /* The limit of open files that the unit sets, or `own`. */
 uint64_t service_files_max(const struct examination *, uint64_t own);
+/* The memory that the unit lets the node use, or `own` without a unit. */
+uint64_t service_memory_max(const struct examination *, uint64_t own);
 /* "coracle", or "user 997" without a name */
 void user_name(unsigned long uid, char text[USER_TEXT_MAX]);
 

@@ -302,6 +302,15 @@ void check_service(struct examination *e) {
   }
 }
 
+uint64_t service_memory_max(const struct examination *e, uint64_t own) {
+  static const char *const limits[] = {"MemoryMax", "MemoryHigh", "LimitDATASoft", "LimitASSoft"};
+  if (e->unit == NULL) return own;
+  uint64_t lowest = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE), n;
+  for (size_t i = 0; i < sizeof limits / sizeof *limits; i++)
+    if (slice_to_u64(slice_of(string_field(e->unit, limits[i])), &n)) lowest = smaller_of(lowest, n);
+  return lowest;
+}
+
 uint64_t service_files_max(const struct examination *e, uint64_t own) {
   const char *limit = string_field(e->unit, "LimitNOFILE");
   uint64_t n;

@@ -78,7 +78,7 @@ static uint64_t told_done, told_all;
 
 static void tell(void *argument, uint64_t done, uint64_t all) {
   assert_ptr_equal(argument, &c);
-  assert_true(done > told_done && done <= all);
+  assert_true(told == 0 ? done == 0 : done > told_done && done <= all);
   told++;
   told_done = done;
   told_all = all;
@@ -90,7 +90,7 @@ TEST_WITH(test_progress, set_up, tear_down) {
   c.options.progress_argument = &c;
   for (int i = 0; i < 9; i++) ok(log_case_add(&c, 1, 1));
   log_case_expect(&c);
-  assert_int_equal(told, 3);
+  assert_int_equal(told, 1 + 3);
   assert_int_equal(told_done, told_all);
   assert_int_equal(told_all, 3 * LOG_CASE_SEGMENT_BYTES);
 }
