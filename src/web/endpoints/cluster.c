@@ -177,6 +177,26 @@ static void append_history(struct bytes *out, const struct measures *measures) {
   bytes_append_string(out, "}");
 }
 
+static void find_indexes_without_memory(const struct exchange *x, struct health_report_inputs *facts) {
+  struct store_index index;
+  for (size_t i = 0; store_index_at(replica_store(x->replica), i, &index); i++) {
+    if (!index.lacks_memory || !access_sees(x, index.collection)) continue;
+    if (facts->indexes_without_memory_n++ == 0) facts->index_without_memory = index;
+  }
+}
+
+/* Returns the first collection whose search lacks memory, or an empty name. */
+static struct slice find_search_without_memory(const struct store *store) {
+  struct slice collection = {0};
+  if (store_count_searches_in_state(store, SEARCH_LACKS_MEMORY) == 0) return collection;
+  for (const struct store_record *declared;
+       (declared = store_after(store, slice_of(SEARCHES_COLLECTION), collection)) != NULL;) {
+    collection = store_record_id(declared);
+    if (store_search_status(store, collection).state == SEARCH_LACKS_MEMORY) return collection;
+  }
+  return (struct slice){0};
+}
+
 enum api_action cluster_get(struct exchange *x) {
   const struct api_view *view = x->view;
   struct bytes body = {0};
@@ -184,16 +204,18 @@ enum api_action cluster_get(struct exchange *x) {
   struct error error;
   const bool leads = view->role == CORACLE_RAFT_LEADER, sees_all = x->call->grant->collections.n == 0;
   const struct store *store = replica_store(x->replica);
-  const struct health_report_inputs facts = {
+  struct health_report_inputs facts = {
       .writes_refused = leads ? writes_refused_reason(x, &error) : NULL,
       .data_bytes = sees_all ? store_bytes(store) : 0,
       .data_bytes_max = x->api->data_bytes_max,
       .token_expiry_s = next_token_expiry_s(x),
       .anyone = x->api->grants.anyone->may,
       .is_busy = activity_is_busy(x->api->activity),
-      .search_lacks_memory = sees_all && store_count_searches_in_state(store, SEARCH_LACKS_MEMORY) > 0,
+      .sees_memory = sees_all,
+      .search_without_memory = sees_all ? find_search_without_memory(store) : (struct slice){0},
       .search_lacks_language = sees_all && store_count_searches_in_state(store, SEARCH_UNSUPPORTED) > 0,
       .is_reachable = !x->api->loopback};
+  find_indexes_without_memory(x, &facts);
   bytes_append_string(&body, "{");
   field_text(&body, "cluster_id", view->has_cluster ? cluster_id_to_hex(view->cluster, cluster) : NULL);
   field_u64(&body, "term", view->term);

@@ -131,8 +131,11 @@ struct health_report_inputs {
   enum right anyone;          /* the right of requests without a token */
   bool is_reachable;          /* other hosts can reach this node's HTTP port */
   bool is_busy;               /* the event loop has had almost no rest lately */
-  bool search_lacks_memory;   /* for some collection; false if the client may not see all collections */
-  bool search_lacks_language; /* likewise */
+  bool sees_memory;           /* the client may know how much memory the node uses */
+  struct slice search_without_memory; /* the first such collection; empty if the client may not see all */
+  bool search_lacks_language;      /* for some collection; false if the client may not see all collections */
+  size_t indexes_without_memory_n; /* in the collections that the client may see */
+  struct store_index index_without_memory; /* the first of them */
 };
 
 /* Appends the field `health` to the JSON object that is open in `out`. */

@@ -17,7 +17,8 @@
 #define CRITICAL "critical" /* severity: writes fail; a node reports at most one such finding */
 
 enum {
-  TOKEN_NOTICE_DAYS = 14, /* warn this many days before an access token expires */
+  TOKEN_NOTICE_DAYS = 14,   /* warn this many days before an access token expires */
+  NEARLY_FULL_PERCENT = 80, /* of what a node accepts */
   SECONDS_PER_DAY = 24 * 3600,
   STANDBY_LAG_MS = 60000,   /* a standby that is further behind, or silent for longer, needs attention */
   FINDING_BYTES_MAX = 2048, /* a longer finding message is truncated */
@@ -179,6 +180,46 @@ static void add_size_finding(struct bytes *out, const struct api_view *view, uin
               has_too_few ? advice : "The leader will demote the extra voters to learners.");
 }
 
+static uint64_t percent_of(uint64_t bytes, uint64_t max_bytes) {
+  return max_bytes > 0 ? smaller_of(100 * bytes / max_bytes, 100) : 0;
+}
+
+/* Adds the findings about this node's memory, and its limit on the size of the documents. */
+static void add_capacity_findings(struct bytes *out, const struct api_view *view,
+                                  const struct health_report_inputs *facts) {
+  const uint64_t memory_percent =
+      percent_of(view->report.memory_used_bytes, view->report.memory_accepted_bytes);
+  const uint64_t data_percent = percent_of(facts->data_bytes, facts->data_bytes_max);
+  const struct store_index *index = &facts->index_without_memory;
+  if (facts->sees_memory && memory_percent >= NEARLY_FULL_PERCENT)
+    add_finding(out, "memory_nearly_full", WARNING, view->name,
+                "Node %s uses %" PRIu64 " %% of the %" PRIu64 " MiB of memory at which it rejects new "
+                "documents. Give the process more memory, or delete documents or indexes.",
+                view->name, memory_percent, view->report.memory_accepted_bytes >> 20);
+  /* Check --max-data-bytes only on a follower. A leader over its limit already reports writes_refused. */
+  if (view->role != CORACLE_RAFT_LEADER && facts->data_bytes_max > 0 &&
+      facts->data_bytes > facts->data_bytes_max)
+    add_finding(out, "data_limit_too_low", WARNING, view->name,
+                "Node %s would reject new documents if it became leader: the documents take %" PRIu64
+                " bytes, and its --max-data-bytes is %" PRIu64 ". Raise that limit.",
+                view->name, facts->data_bytes, facts->data_bytes_max);
+  else if (data_percent >= NEARLY_FULL_PERCENT && facts->writes_refused == NULL)
+    add_finding(out, "data_nearly_full", WARNING, view->name,
+                "The documents take %" PRIu64 " %% of the --max-data-bytes of node %s, which is %" PRIu64
+                ". Raise that limit, or delete documents.",
+                data_percent, view->name, facts->data_bytes_max);
+  if (facts->indexes_without_memory_n > 0) {
+    char others[sizeof ", and 18446744073709551615 more"] = "";
+    if (facts->indexes_without_memory_n > 1)
+      snprintf(others, sizeof others, ", and %zu more", facts->indexes_without_memory_n - 1);
+    add_finding(out, "index_unavailable", WARNING, view->name,
+                "Node %s lacks memory for the index %.*s of %.*s%s. Lists are slower, and transactions that "
+                "check by it may be rejected. Add memory, or delete documents or other indexes.",
+                view->name, (int)index->member.n, index->member.at, (int)index->collection.n,
+                index->collection.at, others);
+  }
+}
+
 /* Adds the findings that only this node can make, because they concern its options and its counters. */
 static void add_local_findings(struct bytes *out, const struct api_view *view,
                                const struct health_report_inputs *facts) {
@@ -193,18 +234,17 @@ static void add_local_findings(struct bytes *out, const struct api_view *view,
                 view->name, view->report.undecrypted_n, plural_suffix(view->report.undecrypted_n));
   if (view->report.other_cluster != NULL)
     add_finding(out, "two_clusters", WARNING, view->name, "%s", view->report.other_cluster);
-  /* Check --max-data-bytes only on a follower. A leader over its limit already reports writes_refused. */
-  if (view->role != CORACLE_RAFT_LEADER && facts->data_bytes_max > 0 &&
-      facts->data_bytes > facts->data_bytes_max)
-    add_finding(out, "data_limit_too_low", WARNING, view->name,
-                "Node %s would reject new documents if it became leader: the documents take %" PRIu64
-                " bytes, and its --max-data-bytes is %" PRIu64 ". Raise that limit.",
-                view->name, facts->data_bytes, facts->data_bytes_max);
-  if (facts->search_lacks_memory || facts->search_lacks_language)
+  add_capacity_findings(out, view, facts);
+  if (facts->search_without_memory.n > 0)
     add_finding(out, "search_unavailable", WARNING, view->name,
-                "Node %s cannot build a search index, so it rejects match in that collection. %s", view->name,
-                facts->search_lacks_memory ? "Add memory, delete documents, or search fewer fields."
-                                           : "It lacks the language: install the same build on all nodes.");
+                "Node %s cannot build a search index, so it rejects match in %.*s. Add memory, delete "
+                "documents, or search fewer fields.",
+                view->name, (int)facts->search_without_memory.n, facts->search_without_memory.at);
+  else if (facts->search_lacks_language)
+    add_finding(out, "search_unavailable", WARNING, view->name,
+                "Node %s cannot build a search index, so it rejects match in that collection. It lacks the "
+                "language: install the same build on all nodes.",
+                view->name);
   if (view->forget_lacks_space || view->forget_keeps_history || view->forget_finds_hidden)
     add_finding(out, "forget_stuck", WARNING, view->name, "Node %s cannot finish 'coracle forget'. %s",
                 view->name,

@@ -314,6 +314,9 @@ static void append_document_metrics(const struct exchange *x, struct bytes *out)
                store_client_documents(store));
   append_gauge(out, "coracle_documents_bytes",
                "Total size of all documents, including their ids and collection names.", store_bytes(store));
+  append_counter(out, "coracle_memory_moves_total",
+                 "Number of records and tree nodes that were moved to give memory back.",
+                 replica_moved_count(x->replica));
   if (x->api->data_bytes_max > 0)
     append_gauge(out, "coracle_documents_limit_bytes",
                  "Limit on the total size of all documents (--max-data-bytes).", x->api->data_bytes_max);

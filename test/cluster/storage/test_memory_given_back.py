@@ -1,5 +1,7 @@
 """Goal: the memory of documents that were deleted or have grown goes back to the system, with a cap and without."""
 
+import re
+
 import pytest
 from client import wait_until
 from lines import collection_path, import_lines
@@ -31,6 +33,8 @@ def test_deleting_nine_in_ten(make_cluster, size, is_capped):
     full = memory()
     assert node.request("DELETE", collection_path("items", "tenth:gt=0&limit=all")).status == 200
     wait_until("most of the 36 MiB are given back", lambda: memory() < full - 24 * MIB)
+    if size == 4000:
+        assert re.search(rb"^coracle_memory_moves_total [1-9]", node.get("/metrics").body, re.MULTILINE)
 
 
 @pytest.mark.long

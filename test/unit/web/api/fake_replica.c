@@ -276,6 +276,11 @@ void fake_replica_downgrade(struct replica *replica) {
   replica->protocol = PROTOCOL_FIRST;
 }
 
+uint64_t replica_moved_count(const struct replica *replica) {
+  (void)replica;
+  return 0;
+}
+
 uint64_t replica_pending_bytes(const struct replica *replica) {
   return replica->pending_bytes;
 }

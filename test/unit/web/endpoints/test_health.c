@@ -1,7 +1,11 @@
 /* Goal: GET /v1/cluster reports each problem with its code, severity and node, and hides from a limited token
  * what it may not see. Method: a node whose view the test changes. */
 #include "api_client.h"
+#include "base/protocol.h"
+#include "store/account.h"
 #include "unit.h"
+
+#include <stdio.h>
 
 /* `expected` is the summary, followed by " | SEVERITY CODE NODE" for each finding. */
 static void assert_health(struct client *c, const char *expected) {
@@ -95,5 +99,57 @@ TEST(a_limited_client_does_not_learn_the_size) {
   ask(&c, "PUT", "/v1/tokens/anyone", JSON, "{\"may\":\"read\",\"collections\":[\"news\"]}");
   c.view.role = CORACLE_RAFT_FOLLOWER;
   assert_health(&c, FOLLOWS OPEN);
+  client_close(&c);
+}
+
+static void limit_to_news(struct client *c) {
+  ask(c, "PUT", "/v1/tokens/anyone", JSON, "{\"may\":\"read\",\"collections\":[\"news\"]}");
+}
+
+TEST(a_node_warns_from_four_fifths_of_what_it_accepts) {
+  struct client c;
+  client_open_limited(&c, 1000);
+  c.view.report.size = 2, c.view.report.memory_accepted_bytes = 100, c.view.report.memory_used_bytes = 79;
+  assert_health(&c, FOLLOWS OPEN);
+  c.view.report.memory_used_bytes = 80;
+  assert_health(&c, FOLLOWS " | warning memory_nearly_full a" OPEN);
+  struct bytes document = {0};
+  bytes_printf(&document, "{\"text\":\"%780s\"}", "");
+  ask(&c, "PUT", "/v1/collections/orders/o", JSON, bytes_text(&document));
+  bytes_close(&document);
+  assert_health(&c, FOLLOWS " | warning memory_nearly_full a | warning data_nearly_full a" OPEN);
+  ask(&c, "GET", "/readyz", NULL, NULL);
+  assert_int_equal(c.status, 200);
+  limit_to_news(&c);
+  assert_health(&c, FOLLOWS OPEN);
+  client_close(&c);
+}
+
+TEST(indexes_without_memory_are_named_to_clients_that_see_them) {
+  static const char *const collections[] = {"accounts", "news"};
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  c.view.report.size = 2;
+  struct store *store = (struct store *)(uintptr_t)replica_store(c.replica);
+  for (size_t i = 0; i < 2; i++) {
+    char target[64];
+    snprintf(target, sizeof target, "/v1/collections/%s/o", collections[i]);
+    ask(&c, "PUT", target, JSON, "{\"n\":1}");
+  }
+  store_set_account(store, memory_account_of(0, UINT64_MAX, UINT64_MAX));
+  for (size_t i = 0; i < 2; i++)
+    fake_replica_write(c.replica, &(struct command){.type = COMMAND_DECLARE_INDEX,
+                                                    .collection = slice_of(collections[i]),
+                                                    .id = slice_of("n")});
+  while (!store_index_work_is_done(store)) store_build_indexes_step(store, 100);
+  replica_raise_protocol_version(c.replica, PROTOCOL_SEARCH);
+  ask(&c, "PUT", "/v1/collections/accounts/search/current", JSON, "{\"fields\":{\"n\":1}}");
+  assert_health(&c, FOLLOWS " | warning index_unavailable a | warning search_unavailable a" OPEN);
+  assert_non_null(strstr(c.body, "the index n of accounts, and 1 more."));
+  assert_non_null(strstr(c.body, "match in accounts."));
+  limit_to_news(&c);
+  assert_health(&c, FOLLOWS " | warning index_unavailable a" OPEN);
+  assert_non_null(strstr(c.body, "the index n of news."));
+  assert_null(strstr(c.body, "accounts"));
   client_close(&c);
 }
