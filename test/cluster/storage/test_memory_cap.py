@@ -6,15 +6,11 @@ import string
 
 import pytest
 from client import document_path, wait_until
+from full_nodes import MIB, cap
 from lines import check_created, collection_path, import_lines, make_lines
 from process import is_sanitized
 
-MIB = 1 << 20
 pytestmark = pytest.mark.skipif(is_sanitized(), reason="sanitizers map terabytes")
-
-
-def cap(node, mebibytes):
-    node.wrapper = ["prlimit", f"--data={mebibytes * MIB}:"]
 
 
 def fill(node, collection, size):

@@ -1,0 +1,110 @@
+"""Nodes whose data comes close to their memory limit, or exceeds it."""
+
+import re
+import resource
+
+import pytest
+from client import wait_until
+from full_nodes import MIB, cap, check_indexes, count, declare, fill, findings
+from lines import check_created, import_lines, make_lines, wait_settled
+from process import is_sanitized, run
+
+pytestmark = pytest.mark.skipif(is_sanitized(), reason="sanitizers map terabytes")
+
+
+def raise_cap(node, mebibytes):
+    resource.prlimit(node.pid, resource.RLIMIT_DATA, (mebibytes * MIB, resource.getrlimit(resource.RLIMIT_DATA)[1]))
+
+
+def drop_log(leader, *followers):
+    """A forget makes every node take a snapshot, and keep no log before it."""
+    assert leader.request("POST", "/v1/cluster/forget").status == 202
+    wait_until("the logs are dropped", lambda: all((n.view()["forget"] or {}).get("done") for n in (leader, *followers)))
+
+
+def test_a_small_node_restarts_with_all_that_it_took(make_cluster):
+    """Goal: the log that a start reads leaves room for the documents and their indexes."""
+    cluster = make_cluster(1)
+    node = cluster.nodes[0]
+    cap(node, 32)
+    declare(cluster.start().wait_leader())
+    stored = fill(node)
+    assert "memory_nearly_full" in findings(node)
+    node.kill()
+    node.start().wait_ready()
+    check_indexes(node, stored)
+    assert not node.logged("may not fit into memory")
+
+
+def test_the_limit_on_documents_follows_the_memory_limit(make_cluster):
+    cluster = make_cluster(1)
+    node = cluster.nodes[0]
+    cap(node, 64)
+    assert cluster.start().wait_leader().view()["data_bytes_max"] == 48 * MIB
+    raise_cap(node, 128)
+    wait_until("the limit rises", lambda: node.view()["data_bytes_max"] == 96 * MIB)
+
+
+def test_a_start_and_the_doctor_say_that_the_data_does_not_fit(make_cluster, tmp_path):
+    cluster = make_cluster(1, ["--compact-bytes", str(MIB)])
+    node = cluster.nodes[0]
+    cluster.start().wait_leader()
+    check_created(import_lines(node, "large", make_lines(1200, filling=30_000)), 1200)
+    drop_log(node)
+    assert node.stop() == 0
+    doctor = ["doctor", "--data-dir", node.data_dir, "--http", node.address, "--election", "127.0.0.1:0"]
+    assert "a start needs" not in run(tmp_path, *doctor).stdout
+    cap(node, 30)
+    assert re.search(r"(?i)wrong +memory +a start needs about", run(tmp_path, *doctor, wrapper=node.wrapper).stdout)
+    node.start_to_fail()
+    assert node.logged("the data may not fit into memory")
+
+
+@pytest.mark.long
+def test_followers_drop_their_logs_before_they_cause_507(make_cluster):
+    """Method: only the followers are capped. A forget then drops what is left of their logs, and makes little room."""
+    cluster = make_cluster(3)
+    leader, *followers = cluster.nodes
+    leader.start().wait_logged("became the leader in term")
+    for node in followers:
+        cap(node, 64)
+        node.start()
+    assert cluster.wait_formed()[0] is leader
+    stored = fill(leader)
+    assert not any(node.logged("installed the leader's snapshot") for node in followers)
+    drop_log(leader, *followers)
+    assert fill(leader) < stored * 1.05
+
+
+def fall_behind(make_cluster, mebibytes, documents):
+    """Returns a capped follower with 14 MB in its log, which needs a snapshot of so many documents of 10 KB."""
+    cluster = make_cluster(3)
+    leader, other, follower = cluster.nodes
+    leader.options = [*leader.options, "--compact-bytes", str(MIB)]
+    leader.start().wait_logged("became the leader in term")
+    cap(follower, mebibytes)
+    other.start()
+    follower.start()
+    assert cluster.wait_formed()[0] is leader
+    check_created(import_lines(leader, "articles", make_lines(1400, filling=10_000)), 1400)
+    wait_settled(cluster.nodes)
+    assert follower.stop() == 0
+    import_lines(leader, "articles", make_lines(documents, filling=10_000), "existing=replace")
+    drop_log(leader)
+    return follower.start()
+
+
+@pytest.mark.long
+def test_the_old_log_does_not_count_against_a_snapshot(make_cluster):
+    follower = fall_behind(make_cluster, 64, 4000)
+    follower.wait_logged("installed the leader's snapshot")
+    assert count(follower) == 4000
+
+
+@pytest.mark.long
+def test_a_follower_says_how_much_memory_a_snapshot_needs(make_cluster):
+    follower = fall_behind(make_cluster, 64, 7000)
+    follower.wait_logged("snapshot does not fit into memory")
+    raise_cap(follower, 64 + int(re.search(r"about (\d+) MiB more, plus", follower.log()).group(1)))
+    follower.wait_logged("installed the leader's snapshot")
+    assert count(follower) == 7000
