@@ -255,7 +255,7 @@ struct node {
     uint64_t retry_ms; /* when another is due, even if that number is the same */
   } unique_steps;
   enum storage_condition memory;   /* FINE, or one of the shortages of memory */
-  bool memory_is_nearly_short;     /* a few large writes would cause a shortage */
+  bool memory_is_nearly_short;     /* a few large writes would cause a shortage, or a worse one */
   bool rebuilds_indexes;           /* it has restarted, and the first builds of its indexes have not ended */
   uint64_t next_memory_warning_ms; /* earliest time of the next low-memory warning */
   uint64_t next_snapshot_warning_ms; /* the same for a snapshot that does not fit */

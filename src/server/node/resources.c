@@ -165,8 +165,7 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
   const enum storage_condition before = node->memory;
   const enum storage_condition memory = shorten_log(node, max_bytes, free_bytes, budget_bytes);
   node->memory = memory;
-  node->memory_is_nearly_short =
-      node->drops_log || (memory == STORAGE_FINE && is_nearly_short(max_bytes, free_bytes));
+  node->memory_is_nearly_short = memory <= STORAGE_MEMORY_SHORT && is_nearly_short(max_bytes, free_bytes);
   node->storage.memory_short = memory != STORAGE_FINE && !waits_for_log_drop(node);
   node->storage.memory_out = memory == STORAGE_MEMORY_OUT || waits_for_log_drop(node);
   node->memory_accepted_bytes =

@@ -142,6 +142,7 @@ static bool waits_for_snapshot(uint64_t left_mib, const char *method, const char
 TEST(large_writes_wait_for_a_snapshot_before_memory_is_short) {
   assert_true(waits_for_snapshot(50, "PUT", TARGET, NULL));
   assert_true(waits_for_snapshot(50, "PATCH", COLLECTION "?text:exists=true&limit=5", "{\"n\":1}"));
+  assert_true(waits_for_snapshot(15, "PUT", TARGET, NULL));
   assert_false(waits_for_snapshot(50, "PUT", TARGET, "{}"));
   assert_false(waits_for_snapshot(100, "PUT", TARGET, NULL));
   assert_false(waits_for_snapshot(100, "PATCH", COLLECTION "?text:exists=true&limit=5", "{\"n\":1}"));
