@@ -333,24 +333,16 @@ void home_close(struct home *home) {
 /* ---- Reading the directory ---- */
 
 /* The kernel may kill a process that exceeds its limit, which then cannot say why it ended. */
-static void warn_of_memory(struct recovery *recovery, uint64_t more_bytes, uint64_t left_bytes) {
-  if (recovery->has_warned || more_bytes <= left_bytes) return;
-  recovery->has_warned = true;
+static void warn_of_memory(struct recovery *recovery, uint64_t log_bytes) {
+  const uint64_t bytes =
+      disk_start_memory_bytes((struct disk_sizes){recovery->found.snapshot.bytes, log_bytes});
+  const uint64_t left_bytes = memory_left_bytes();
+  if (bytes <= left_bytes) return;
   log_printf(recovery->log, NODE_LOG_WARN,
-             "the data may not fit into memory: loading it takes about %" PRIu64 " MiB more, and %" PRIu64
+             "the data may not fit into memory: loading it takes about %" PRIu64 " MiB, and %" PRIu64
              " MiB are left, with a limit of %" PRIu64
              " MiB. If this process ends or is killed now, add memory or raise its limit",
-             (more_bytes >> 20) + 1, left_bytes >> 20, memory_limit_bytes() >> 20);
-}
-
-/* Small documents and unique indexes take more memory than the sizes of the files suggest. */
-static void check_memory_for_image(struct recovery *recovery) {
-  enum { CHECK_BYTES = 1024 * 1024, GROWTH_MAX = 4 };
-  if (recovery->loaded_bytes - recovery->checked_bytes < CHECK_BYTES) return;
-  recovery->checked_bytes = recovery->loaded_bytes;
-  const uint64_t rest_bytes = recovery->found.snapshot.bytes - recovery->loaded_bytes;
-  const uint64_t soon_bytes = GROWTH_MAX * smaller_of(rest_bytes, CHECK_BYTES);
-  warn_of_memory(recovery, rest_bytes + soon_bytes, memory_left_bytes());
+             (bytes >> 20) + 1, left_bytes >> 20, memory_limit_bytes() >> 20);
 }
 
 /* Logs the progress of a long recovery once a second, and tells the service manager, which would give up
@@ -360,10 +352,7 @@ static void on_progress(void *argument, uint64_t done_bytes, uint64_t all_bytes)
   const char *what = recovery->loaded_bytes > 0 ? "loading the snapshot" : "reading the log";
   char text[PROGRESS_TEXT_BYTES], notice[PROGRESS_TEXT_BYTES + 64];
   const uint64_t now_ms = shell_now_ms();
-  if (done_bytes == 0)
-    warn_of_memory(recovery,
-                   disk_start_memory_bytes((struct disk_sizes){recovery->found.snapshot.bytes, all_bytes}),
-                   memory_left_bytes());
+  if (done_bytes == 0 && recovery->loaded_bytes == 0) warn_of_memory(recovery, all_bytes);
   if (now_ms - recovery->told_ms < PROGRESS_MS || all_bytes == 0) return;
   recovery->told_ms = now_ms;
   snprintf(text, sizeof text, "%s: %" PRIu64 " %% of %.1f MB", what,
@@ -383,7 +372,6 @@ static bool next_image(void *argument, struct slice *piece) {
     _exit(1);
   }
   recovery->loaded_bytes += piece->n;
-  check_memory_for_image(recovery);
   on_progress(recovery, recovery->loaded_bytes, recovery->found.snapshot.bytes);
   return true;
 }

@@ -516,9 +516,7 @@ struct recovery {
   struct disk_found found;
   struct node_restored restored; /* for struct node_options; its parts belong to `found` */
   uint64_t started_ms, told_ms, took_ms;
-  uint64_t loaded_bytes;  /* of the snapshot, by the node */
-  uint64_t checked_bytes; /* loaded_bytes when the free memory was last read */
-  bool has_warned;        /* that memory may not be enough */
+  uint64_t loaded_bytes; /* of the snapshot, by the node */
 };
 /* Reads the directory, which no other process uses, and changes nothing. The struct is all zero before. 0, or
  * CORACLE_EIO with one sentence in `why`: then nothing is open. */

@@ -5,7 +5,7 @@ import resource
 
 import pytest
 from client import wait_until
-from full_nodes import MIB, cap, check_indexes, count, declare, fill, findings
+from full_nodes import MIB, cap, check_indexes, count, declare, fill
 from lines import check_created, import_lines, make_lines, wait_settled
 from process import is_sanitized, run
 
@@ -19,21 +19,32 @@ def raise_cap(node, mebibytes):
 def drop_log(leader, *followers):
     """A forget makes every node take a snapshot, and keep no log before it."""
     assert leader.request("POST", "/v1/cluster/forget").status == 202
-    wait_until("the logs are dropped", lambda: all((n.view()["forget"] or {}).get("done") for n in (leader, *followers)))
+    wait_until("logs are dropped", lambda: all((n.view()["forget"] or {}).get("done") for n in (leader, *followers)))
 
 
 def test_a_small_node_restarts_with_all_that_it_took(make_cluster):
-    """Goal: the log that a start reads leaves room for the documents and their indexes."""
     cluster = make_cluster(1)
     node = cluster.nodes[0]
     cap(node, 32)
     declare(cluster.start().wait_leader())
     stored = fill(node)
-    assert "memory_nearly_full" in findings(node)
     node.kill()
     node.start().wait_ready()
     check_indexes(node, stored)
     assert not node.logged("may not fit into memory")
+
+
+def test_a_small_node_restarts_after_many_replacements(make_cluster):
+    """Method: 16 MB of replacements would lie in one segment of the usual length, which a start reads whole."""
+    cluster = make_cluster(1)
+    node = cluster.nodes[0]
+    cap(node, 30)
+    cluster.start().wait_leader()
+    body = '{"pad":"%s"}' % ("x" * 250_000)
+    for _ in range(66):
+        wait_until("there is room", lambda: node.put("a", body, "articles").status in (200, 201))
+    node.kill()
+    assert count(node.start().wait_ready()) == 1
 
 
 def test_the_limit_on_documents_follows_the_memory_limit(make_cluster):
@@ -56,8 +67,9 @@ def test_a_start_and_the_doctor_say_that_the_data_does_not_fit(make_cluster, tmp
     assert "a start needs" not in run(tmp_path, *doctor).stdout
     cap(node, 30)
     assert re.search(r"(?i)wrong +memory +a start needs about", run(tmp_path, *doctor, wrapper=node.wrapper).stdout)
-    node.start_to_fail()
-    assert node.logged("the data may not fit into memory")
+    node.start().expected_down = True
+    node.wait_logged("the data may not fit into memory")
+    node.kill()
 
 
 @pytest.mark.long
