@@ -58,10 +58,7 @@ export class ChangeDialog {
     this.window.hasUnsaved = () => this.isBusy;
     this.scope = make('p', { role: 'status' });
     this.state = make('p', { class: 'about', role: 'status' });
-    // A double click, or a key that is held, must not confirm a new count that the user has not seen.
-    const once = (/** @type {any} */ event) =>
-      (event.detail > 1 || (event.repeat && event.key === 'Enter')) && event.preventDefault();
-    this.submit = make('button', { class: this.form ? 'main' : 'danger', onclick: once, onkeydown: once });
+    this.submit = make('button', { class: this.form ? 'main' : 'danger' });
     this.stop = button('Stop', () => (this.shallStop = true), { hidden: true });
     this.line = new CurlLine();
     const clauses = clausesOf(target.filters ?? []).map((clause) => clause.map((pair) => sentenceOf(pair, fields)));

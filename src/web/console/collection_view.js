@@ -2,7 +2,6 @@
 
 import { ActionBar } from './action_bar.js';
 import { Advice } from './advice.js';
-import { ChangeDialog } from './change_dialog.js';
 import { clusterId } from './cluster.js';
 import { countOf, documents, onCounts } from './collections.js';
 import { ColumnChooser, listOf, TTL } from './columns.js';
@@ -23,7 +22,7 @@ import { hasMatch, withoutMatch } from './search.js';
 import { Selection } from './selection.js';
 import { Summary } from './summary.js';
 import { DocumentTable } from './table.js';
-import { openSchema } from './transfer.js';
+import { openSchema, withDialogs } from './transfer.js';
 import { written } from './written.js';
 
 const AGAIN_MS = 2000;
@@ -276,7 +275,7 @@ export class CollectionView {
     const rows = [...this.selection.chosen.values()];
     const expires = (isForAll ? (this.page?.rows ?? []) : rows).some((row) => row.expires);
     const target = isForAll ? { filters: this.conditions, expires } : { rows, expires };
-    new ChangeDialog(this.fields, action, target, {
+    withDialogs(({ ChangeDialog }) => new ChangeDialog(this.fields, action, target, {
       begin: () => isForAll && this.loading.abort(), // a million change events would keep the page busy
       end: (skipped, rest) => {
         if (this.closing.signal.aborted) return;
@@ -286,7 +285,7 @@ export class CollectionView {
         this.summary.reload();
         this.reload();
       },
-    });
+    }));
   }
 
   /** @param {Change} change @returns {boolean} false if the list is loaded again */

@@ -4,6 +4,28 @@ import { button, byId, fill, make } from './dom.js';
 
 let windows = 0;
 
+/** After a click in a dialog, another button may lie under the pointer: "Save mine", a confirmation, or a notice's
+ * "Undo". So the second click of a double click does nothing there, and neither does an Enter that is held. */
+export function ignoreRepeats() {
+  let wasInDialog = false;
+  const ignore = (/** @type {Event} */ event) => {
+    event.preventDefault();
+    event.stopPropagation();
+  };
+  const onClick = (/** @type {MouseEvent} */ event) => {
+    const isInDialog = event.target instanceof Element && event.target.closest('dialog button') !== null;
+    if (event.detail > 1 && (isInDialog || wasInDialog)) ignore(event);
+    else if (event.detail === 1) wasInDialog = isInDialog;
+  };
+  const onKey = (/** @type {KeyboardEvent} */ event) => {
+    const isNewLine = event.target instanceof HTMLTextAreaElement && !event.ctrlKey && !event.metaKey;
+    if (event.key === 'Enter' && event.repeat && !isNewLine) ignore(event);
+  };
+  addEventListener('mousedown', onClick, { capture: true }); // it would give the button the focus
+  addEventListener('click', onClick, { capture: true });
+  addEventListener('keydown', onKey, { capture: true });
+}
+
 export class Dialog {
   /** @param {string} title @param {string} kind its class */
   constructor(title, kind) {

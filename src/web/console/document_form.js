@@ -3,9 +3,8 @@
 
 import { cell } from './columns.js';
 import { button, make, renew, say, set } from './dom.js';
-import { pointerTo } from './fields.js';
 import { Rules } from './form_schema.js';
-import { compact, Mistake, read, readDocument, withField } from './json.js';
+import { compact, Mistake, pointerTo, read, readDocument, withField } from './json.js';
 import { askText, pathOf } from './request.js';
 
 const FIELDS_MAX = 200;

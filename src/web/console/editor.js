@@ -1,32 +1,34 @@
-// One document, new or old: changed as JSON or in a form, saved on condition that nobody else has changed it, and
-// compared if somebody has.
+// One document, new or old: changed as JSON or in a form, and compared with the stored version if somebody else has
+// changed the same fields.
 
 import { curl } from './curl.js';
 import { CurlLine } from './curl_line.js';
 import { Dialog } from './dialog.js';
 import { button, fill, make, refresh } from './dom.js';
+import { conflictsOf, withEdits, withLineBreaks } from './edits.js';
 import { onChange } from './feed.js';
 import { compact, inLines, read, withField } from './json.js';
 import { JsonField } from './json_field.js';
-import { differences } from './lines.js';
 import { count } from './list.js';
 import { here } from './nodes.js';
 import { tell } from './notices.js';
-import { messageOf, newKey, pathOf, Problem, write } from './request.js';
+import { hasCode, messageOf, pathOf, Problem } from './request.js';
 import { may, onRights } from './rights.js';
-import { lifetime, remove, restore, revision, stored, unchanged } from './stored.js';
+import { Saver } from './saving.js';
+import { remove, restore, revision, stored } from './stored.js';
+import { TheirVersion } from './their_version.js';
 import { tellUndo } from './undo_line.js';
 
 const NEW = '{\n  \n}';
 const WAITING_MS = 1500; // without a word
-/** The cluster remembers these refusals by their key, and would repeat them after their cause has gone. */
-const REMEMBERED = ['document_exists', 'precondition_failed', 'not_unique', 'too_many_values', 'schema_violated'];
+const ROUNDING_MS = 2000; // a node tells the time to live in whole seconds
+const CONFLICTS_NAMED_MAX = 5;
 
 /** As it is edited. @param {string} text */
 const inField = (text) => (text.includes('\n') ? text : inLines(read(text)));
 
-/** Whether another write came first. @param {unknown} error */
-const isClash = (error) => error instanceof Problem && error.status === 412;
+/** @param {number} ms */
+const timeText = (ms) => new Date(ms).toLocaleString('en-GB');
 
 export class Editor {
   /** @param {string} collection @param {string | undefined} id undefined: a new document
@@ -47,7 +49,7 @@ export class Editor {
     /** @type {(copy: Editor) => void} */
     this.onDuplicate = () => {};
     this.linking = new AbortController();
-    this.sent = { json: '', etag: '', key: '' };
+    this.saver = new Saver(collection, id);
     this.window = new Dialog(id ?? 'New document', 'editor');
     this.window.mayLeave = () => this.mayLeave();
     this.window.hasUnsaved = () => this.isLoaded && this.isDirty;
@@ -55,13 +57,9 @@ export class Editor {
     this.field.text.addEventListener('input', () => this.showForm());
     this.links = make('ul', { class: 'links', 'aria-label': 'Documents that this one names' });
     this.about = make('p', { class: 'about', role: 'status' });
-    this.theirs = make('div', {
-      class: 'theirs',
-      role: 'region',
-      tabindex: 0,
-      'aria-label': 'The document as it is now',
-      hidden: true,
-    });
+    /** Apart from `about`, since a busy document would replace each message there at once. */
+    this.news = make('p', { role: 'status' });
+    this.theirs = new TheirVersion('The document as it is now', this.field);
     this.curl = new CurlLine();
     this.save = button(id === undefined ? 'Create' : 'Save', () => this.act(() => this.write()), {
       class: 'main',
@@ -72,13 +70,18 @@ export class Editor {
     this.isLoaded = false;
     this.window.open(
       this.about,
-      make('div', { class: 'sides' }, this.field.element, this.theirs),
+      this.news,
+      make('div', { class: 'sides' }, this.field.element, this.theirs.element),
       this.links,
       this.actions,
       this.curl.element,
     );
     this.window.element.addEventListener('keydown', (event) => {
-      if (event.key === 'Enter' && (event.ctrlKey || event.metaKey) && !this.actions.hidden) this.save.click();
+      if (event.key !== 'Enter' || !(event.ctrlKey || event.metaKey) || this.actions.hidden) return;
+      event.preventDefault();
+      // Pressing the shortcut twice must not overrule somebody else's write.
+      if (['Save', 'Create'].includes(this.save.textContent ?? '')) this.save.click();
+      else this.save.focus();
     });
     onChange((change) => this.hear(change), this.window.closing.signal);
     onRights(() => this.showRights(), this.window.closing.signal);
@@ -193,22 +196,28 @@ export class Editor {
     this.onDuplicate(new Editor(this.collection, undefined, withField(json, ['id'], undefined)));
   }
 
-  /** @param {Stored} seen */
-  show(seen) {
+  /** @param {Stored} seen @param {string} json that version, perhaps with the user's edits */
+  show(seen, json = seen.text) {
     this.base = seen;
     this.opened = this.showText(seen.text);
-    this.theirs.hidden = true;
+    if (json !== seen.text) this.showText(json);
+    this.theirs.hide();
+    this.save.textContent = 'Save';
+    fill(this.news);
     this.showForm();
     this.look();
-    const end = seen.expires ? `, to be deleted at ${new Date(seen.expires).toLocaleString('en-GB')}` : '';
-    this.say(`As of ${revision(seen)}${end}.`);
+    const end = seen.expires ? `, to be deleted at ${timeText(seen.expires)}` : '';
+    this.say(`As of ${revision(seen)}${end}.${this.isDirty ? ' Your changes are not saved yet.' : ''}`);
   }
 
-  /** The text to store. JSON that was typed goes on one line, unless the document was in lines before. */
+  /** The text to store. What was not edited keeps its bytes, so a document that was on one line stays on one. */
   json() {
     const document = this.field.document();
-    if (this.field.value === this.exact.shown) return this.exact.json;
-    return document && (this.base?.text.includes('\n') ? this.field.value : compact(document));
+    const { json, shown } = this.exact;
+    if (this.field.value === shown) return json;
+    if (document && json.includes('\n')) return withLineBreaks(json, this.field.value);
+    const before = read(json);
+    return document && withEdits(before, read(compact(document)), before);
   }
 
   /** Returns the text to store, or goes to the mistake in the JSON or the form. */
@@ -219,56 +228,35 @@ export class Editor {
     return json;
   }
 
-  /** Where it is written. */
-  path() {
-    return pathOf(this.collection, this.id) + lifetime(this.base);
-  }
-
   /** After each pause in typing. */
   look() {
     this.showCurl();
     this.showLinks().catch(() => {}); // the last links stay
-    if (!this.theirs.hidden) this.markDifferences();
+    this.theirs.mark();
   }
 
   showCurl() {
-    const isNew = this.id === undefined;
-    const url = here().url + this.path();
     const json = this.isDirty ? this.json() : undefined;
-    const headers = isNew ? {} : unchanged(this.base);
-    this.curl.show(
-      json === undefined ? curl(url) : curl(url, { method: isNew ? 'POST' : 'PUT', json, headers }),
-    );
+    const request = json === undefined ? undefined : this.saver.request(this.base, json);
+    this.curl.show(curl(here().url + (request?.path ?? pathOf(this.collection, this.id)), request));
   }
 
   async write() {
     const json = this.checkedJson();
     if (json === undefined) return undefined;
-    if (this.base && !this.isDirty) return this.done('Nothing was changed.');
-    const etag = this.base?.etag ?? '';
-    // Whoever presses Save again after an answer was lost means the same write.
-    if (this.sent.json !== json || this.sent.etag !== etag) this.sent = { json, etag, key: newKey() };
-    const isNew = this.id === undefined;
-    const headers = isNew ? {} : unchanged(this.base);
+    if (this.base && (!this.isDirty || json === this.base.text)) return this.done('Nothing was changed.');
     try {
-      const { key } = this.sent;
-      const response = await write(isNew ? 'POST' : 'PUT', this.path(), { json, headers, key });
-      const name = decodeURIComponent((response.headers.get('Location') ?? '').split('/').pop() ?? '');
-      this.done(isNew ? `Created ${name}.` : `Saved ${this.id}.`);
+      if (this.id === undefined) {
+        const { headers } = await this.saver.send(this.saver.request(undefined, json));
+        return this.done(`Created ${decodeURIComponent((headers.get('Location') ?? '').split('/').pop() ?? '')}.`);
+      }
+      const clash = await this.saver.save(this.base, json);
+      return clash ? this.compare(clash.theirs, 'Not saved. ') : this.done(`Saved ${this.id}.`);
     } catch (error) {
-      if (!(error instanceof Problem)) throw error;
-      await this.handleRefusal(error, json);
-    }
-  }
-
-  /** @param {Problem} problem @param {string} json the text that was sent */
-  async handleRefusal(problem, json) {
-    if (REMEMBERED.includes(problem.code)) this.sent.json = '';
-    if (problem.code === 'schema_violated') return this.showViolation(problem, json);
-    if (problem.code === 'document_exists')
+      if (error instanceof Problem && error.code === 'schema_violated') return this.showViolation(error, json);
+      if (!hasCode(error, 'document_exists')) throw error;
       return this.say('Not created: another document has this id. Choose a different "id", or leave it out.');
-    if (this.id === undefined || !isClash(problem)) throw problem;
-    return this.compare(await stored(this.collection, this.id));
+    }
   }
 
   /** @param {Problem} problem @param {string} json the text that the schema has rejected */
@@ -286,60 +274,66 @@ export class Editor {
     this.window.close();
   }
 
-  /** Shows what somebody else has made of the document, beside what stands in the field.
-   * @param {Stored | undefined} theirs */
-  compare(theirs) {
-    this.base = theirs;
-    this.theirs.hidden = theirs === undefined;
+  /** Moves the user's edits into a newer version. If that has other values in the same fields, it is shown beside them.
+   * @param {Stored | undefined} theirs @param {string} outcome of the request that has found it */
+  compare(theirs, outcome = '') {
+    if (!theirs) return this.showMissing();
+    const json = this.isDirty ? this.checkedJson() : theirs.text;
+    if (json === undefined) return this.say('Somebody else has changed this document. Correct your mistake first.');
+    const [before, mine, now] = [this.base && read(this.base.text), read(json), read(theirs.text)];
+    const conflicts = this.isDirty ? conflictsOf(before, mine, now) : [];
+    this.show(theirs, this.isDirty ? withEdits(before, mine, now) : json);
+    if (conflicts.length === 0)
+      return outcome ? this.say(outcome, 'Somebody else has changed this document.') : undefined;
     this.save.textContent = 'Save mine';
-    this.look();
-    if (!theirs) return this.say('Somebody has deleted this document. "Save mine" creates it again.');
-    this.theirs.scrollIntoView({ block: 'nearest' }); // on a phone it is below the form
+    this.theirs.show(`Theirs, ${revision(theirs)}`, inField(theirs.text));
+    const names = conflicts.slice(0, CONFLICTS_NAMED_MAX).map((steps) => steps.join('.') || 'this document');
+    if (conflicts.length > names.length) names.push('…');
     const take = button('take theirs', () => this.show(theirs), { class: 'link' });
-    const text =
-      'Somebody else has changed this document. Merge their changes into your version and save it, or ';
-    return this.say(text, take, '.');
+    const text = `Somebody else has also changed ${names.join(', ')}. Save your version, or `;
+    return this.say(outcome, text, take, '.');
   }
 
-  markDifferences() {
-    if (!this.base) return;
-    const lines = inField(this.base.text).split('\n');
-    const [mine, theirs] = differences(this.field.value.split('\n'), lines);
-    if (this.field.isRight) this.field.mark(mine, 'other');
-    const title = make('h3', {}, `Theirs, ${revision(this.base)}`);
-    fill(
-      this.theirs,
-      title,
-      ...lines.map((line, n) => make('div', { class: theirs.includes(n) && 'other' }, line || ' ')),
-    );
+  /** Says whether the document would expire if it were created again. */
+  showMissing() {
+    const expires = this.base ? this.base.expires : this.saver.expires;
+    const hasExpired = expires !== undefined && expires < Date.now() + ROUNDING_MS;
+    this.saver.expires = hasExpired ? undefined : expires;
+    this.base = undefined;
+    this.theirs.hide();
+    fill(this.news);
+    this.save.textContent = hasExpired ? 'Save as permanent' : 'Save mine';
+    this.look();
+    this.field.text.focus(); // so that a second Enter does not create it
+    const cause = hasExpired ? 'This document has expired' : 'Somebody has deleted this document';
+    const end = expires && !hasExpired ? `to be deleted at ${timeText(expires)}` : 'without a time to live';
+    this.say(`${cause}. "${this.save.textContent}" creates it again, ${end}.`);
   }
 
   /** @param {Change} change */
   hear(change) {
-    const isThis = change.dropped || (change.id === this.id && `"${change.revision}"` !== this.base?.etag);
-    if (!isThis || this.isBusy || this.id === undefined) return;
-    const id = this.id;
-    const look = async () => {
-      const now = await stored(this.collection, id);
-      if (now && !this.isDirty) this.show(now);
-      else this.compare(now);
-    };
-    this.say(
-      'This document has just been changed by somebody else. ',
-      button('Show it', () => this.act(look), { class: 'link' }),
-    );
+    const { id } = this;
+    const isThis = change.dropped || (change.id === id && `"${change.revision}"` !== this.base?.etag);
+    if (!isThis || this.isBusy || id === undefined || this.news.hasChildNodes()) return;
+    const look = async () => this.compare(await stored(this.collection, id));
+    const show = button('Show it', () => this.act(look), { class: 'link' });
+    fill(this.news, 'This document has changed since you opened it. ', show);
   }
 
-  async delete() {
+  /** @param {boolean} isForced also deletes a version that the user has not seen, as a busy document needs */
+  async delete(isForced = false) {
     const { id = '', base, collection } = this;
     if (!base) return this.window.close();
     // The document's own revision may be older than the history.
     const before = (await count(collection, [], {})).revision;
     try {
-      await remove(collection, id, base);
+      await remove(collection, id, isForced ? undefined : base);
     } catch (error) {
-      if (!isClash(error)) throw error;
-      return this.compare(await stored(collection, id));
+      if (!(error instanceof Problem && error.status === 412)) throw error;
+      const force = button('Delete it anyway', () => this.act(() => this.delete(true)), { class: 'link' });
+      this.field.text.focus(); // so that a second Enter does not delete it
+      this.compare(await stored(collection, id), 'Not deleted. ');
+      return this.base && this.about.append(' ', force);
     }
     this.window.close();
     const back = () =>
@@ -347,7 +341,8 @@ export class Editor {
         () => tell(`Restored ${id}.`),
         (error) => tell(error.message),
       );
-    return tellUndo(`Deleted ${id}.`, { collection, id, before, onlyMissing: true }, 'Undo', back);
+    // The button could bring back only the version that was shown.
+    return tellUndo(`Deleted ${id}.`, { collection, id, before, onlyMissing: true }, isForced ? '' : 'Undo', back);
   }
 
   mayLeave() {

@@ -1,7 +1,7 @@
 // The fields of a collection: how the API writes their paths, and which kinds of values they have. Documents have no
 // schema, so the console learns the fields from the documents that it loads.
 
-import { partAt, stepsIn } from './json.js';
+import { partAt, pointerTo, stepsIn } from './json.js';
 import { sample } from './list.js';
 
 const FIELDS_MAX = 300;
@@ -9,10 +9,6 @@ const LEVELS_MAX = 3;
 const VALUES_MAX = 40; // suggestions for one field
 const VALUE_LENGTH_MAX = 80;
 const DATE = /^\d{4}-\d\d-\d\d(?:$|[T ])/;
-
-/** @param {string[]} steps */
-export const pointerTo = (steps) =>
-  steps.map((step) => `/${step.replaceAll('~', '~0').replaceAll('/', '~1')}`).join('');
 
 /** Returns a path with dots, or a JSON pointer if a name has unusual characters. @param {string[]} steps */
 export const pathTo = (...steps) =>

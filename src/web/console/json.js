@@ -142,6 +142,10 @@ export function readDocument(text) {
   return { ...value, members: value.members };
 }
 
+/** @param {string[]} steps */
+export const pointerTo = (steps) =>
+  steps.map((step) => `/${step.replaceAll('~', '~0').replaceAll('/', '~1')}`).join('');
+
 /** @param {string} pointer */
 export const stepsIn = (pointer) =>
   pointer.split('/').slice(1).map((step) => step.replaceAll('~1', '/').replaceAll('~0', '~'));

@@ -6,6 +6,7 @@ import { ClusterView } from './cluster_view.js';
 import { countOf, markCollection, watchCollections } from './collections.js';
 import { curl } from './curl.js';
 import { CurlLine } from './curl_line.js';
+import { ignoreRepeats } from './dialog.js';
 import { byId, fill } from './dom.js';
 import { headHealth, showHealth } from './health_line.js';
 import { here, onMove } from './nodes.js';
@@ -145,6 +146,7 @@ byId('skip').addEventListener('click', (event) => {
   event.preventDefault();
   main.focus();
 });
+ignoreRepeats();
 showHealth();
 showAccount();
 onMove((lost) => {

@@ -1,9 +1,11 @@
 // The form that says how to change several documents. It makes a patch of what the user has entered.
 
 import { make, set } from './dom.js';
-import { looksLikeJson, pointerTo, stepsOf } from './fields.js';
+import { looksLikeJson, pathTo, stepsOf } from './fields.js';
 import { suggest } from './filters.js';
-import { compact, read } from './json.js';
+import { compact, pointerTo, read } from './json.js';
+
+const POSITION = /^(\d+|\*|-)$/; // in an array
 
 /** The words of each action, and the inputs that it needs. @type {Record<string, [string, ...string[]]>} */
 const ACTIONS = {
@@ -15,6 +17,15 @@ const ACTIONS = {
   expire: ['Set the time to live', 'seconds'],
   patch: ['Apply a patch', 'patch'],
 };
+
+/** Yields the paths of the objects in a merge patch whose names are all numbers, with the first of these.
+ * @param {Value} patch @param {string[]} steps @returns {Generator<{steps: string[], position: string}>} */
+function* positionsIn({ members }, steps = []) {
+  const names = [...(members?.keys() ?? [])];
+  if (steps.length > 0 && names.length > 0 && names.every((name) => POSITION.test(name)))
+    yield { steps, position: names[0] };
+  for (const [name, part] of members ?? []) yield* positionsIn(part, [...steps, name]);
+}
 
 export class PatchForm {
   /** @param {import('./fields.js').Fields} fields */
@@ -83,7 +94,22 @@ export class PatchForm {
     const patch = this.patch.value.trim() ? read(this.patch.value) : undefined;
     if (!patch?.members?.size && !patch?.items?.length) throw new Error('Enter an object, or an array of operations.');
     const words = patch.members ? 'Sets these fields; null removes a field.' : 'Applies these operations in order.';
-    return { json: compact(patch), isRepeatable: !patch.items, words };
+    return { json: compact(patch), isRepeatable: !patch.items, words: words + this.checkArrays(patch) };
+  }
+
+  /** The merge patch {"lines": {"1": …}} does not change an element: it replaces the array by an object. Throws if the
+   * field is known to hold arrays. For any other field it returns a warning, since not all documents are loaded.
+   * @param {Value} patch */
+  checkArrays(patch) {
+    let warning = '';
+    for (const { steps, position } of positionsIn(patch)) {
+      const name = steps.join('.');
+      const example = `[{"op": "replace", "path": ${JSON.stringify(pointerTo([...steps, position]))}, "value": …}]`;
+      if (this.fields.has(pathTo(...steps), 'array'))
+        throw new Error(`This would replace the array ${name} by an object. To change an element, write ${example}.`);
+      warning ||= ` If ${name} is an array in a document, it is replaced by an object.`;
+    }
+    return warning;
   }
 
   /** @param {string} action @returns {Edit} */
@@ -94,7 +120,7 @@ export class PatchForm {
     if (!path) throw new Error('Enter a field.');
     if (path === 'id') throw new Error('The id of a document cannot be changed.');
     // "add" would insert an element instead of replacing it.
-    if (steps.slice(1).some((step) => /^(\d+|\*|-)$/.test(step)))
+    if (steps.slice(1).some((step) => POSITION.test(step)))
       throw new Error('To change an element of an array, choose "Apply a patch".');
     const operation = (/** @type {string} */ op, rest = '') =>
       `{"op":"${op}","path":${JSON.stringify(pointerTo(steps))}${rest}}`;

@@ -160,7 +160,7 @@ export const newKey = () =>
  */
 export function write(method, path, { json, headers = {}, key = newKey() } = {}) {
   const all = new Headers({ ...headers, 'Idempotency-Key': key });
-  if (json !== undefined) all.set('Content-Type', 'application/json');
+  if (json !== undefined && !all.has('Content-Type')) all.set('Content-Type', 'application/json');
   return ask(path, { method, body: json, headers: all });
 }
 

@@ -12,6 +12,7 @@ import { tell } from './notices.js';
 import { askText, hasCode, messageOf, pathOf, Problem, write } from './request.js';
 import { may } from './rights.js';
 import { hashOf } from './route.js';
+import { TheirVersion } from './their_version.js';
 import { counted, written } from './written.js';
 
 const EMPTY_SCHEMA = '{\n  "type": "object",\n  "properties": {},\n  "required": []\n}';
@@ -23,6 +24,8 @@ export class SchemaDialog {
     this.collection = collection;
     this.path = `${pathOf(collection)}/schema/current`;
     this.opened = '';
+    /** The stored schema that the user has seen last; '' for none. */
+    this.seen = '';
     this.isBusy = false;
     /** The query with which the button sends the schema. */
     this.query = '?dry_run=true';
@@ -30,19 +33,18 @@ export class SchemaDialog {
     this.window.mayLeave = () => this.mayLeave();
     this.window.hasUnsaved = () => this.field.value !== this.opened;
     this.about = make('p', { class: 'about', role: 'status' });
-    this.field = new JsonField('The schema as JSON', () => this.showCurl(), read);
+    this.field = new JsonField('The schema as JSON', () => this.look(), read);
+    this.theirs = new TheirVersion('The schema as it is now', this.field);
     this.field.text.readOnly = true;
     this.field.text.addEventListener('input', () => this.offer(CHECK, '?dry_run=true'));
     this.nullable = make('input', { type: 'checkbox', onchange: () => this.checkAgain() });
     this.nullableLabel = make('label', { hidden: true }, this.nullable, ' Allow null where the schema says "nullable"');
     this.result = make('div', { class: 'faults', role: 'status' });
-    // The second half of a double click must not declare the schema.
-    const onclick = (/** @type {MouseEvent} */ { detail }) => detail < 2 && this.act(() => this.put());
-    this.send = make('button', { type: 'button', class: 'main', onclick }, CHECK);
+    this.send = button(CHECK, () => this.act(() => this.put()), { class: 'main' });
     this.remove = button('Remove', () => this.openRemoval(), { hidden: true });
     this.actions = make('footer', { class: 'actions', hidden: true }, this.send, this.remove);
     this.curl = new CurlLine();
-    const sides = make('div', { class: 'sides' }, this.field.element);
+    const sides = make('div', { class: 'sides' }, this.field.element, this.theirs.element);
     this.window.open(this.about, sides, this.result, this.nullableLabel, this.actions, this.curl.element);
     this.showCurl();
     this.act(() => this.load());
@@ -63,13 +65,36 @@ export class SchemaDialog {
     this.isBusy = this.nullable.disabled = false;
   }
 
-  async load() {
-    const { collection, field } = this;
+  /** Returns the stored schema in lines; '' if there is none. */
+  async current() {
     const found = await askText(this.path).catch((error) => {
       if (!hasCode(error, 'schema_not_found')) throw error;
     });
+    return found ? inLines(read(found.text)) : '';
+  }
+
+  /** Shows the stored schema if somebody else has changed it. A node takes no condition for a schema, so this comes
+   * right before each write. @param {string} wanted what the write would leave, as an earlier try may have done */
+  async isOutdated(wanted) {
+    const now = await this.current();
+    if (now === this.seen || now === wanted) return false;
+    this.seen = now;
+    this.remove.hidden = !now;
+    const take = button('take theirs', () => this.act(() => this.load()), { class: 'link' });
+    const text = `Somebody else has ${now ? 'changed' : 'removed'} the schema, so nothing was written. `;
+    fill(this.about, text, 'Merge their changes into your version, or ', take, '.');
+    this.offer(CHECK, '?dry_run=true');
+    this.theirs.show('Theirs', now || 'No schema');
+    return true;
+  }
+
+  async load() {
+    const { collection, field } = this;
+    const found = (this.seen = await this.current());
     const mayWrite = may('write', collection);
-    this.opened = field.value = found ? inLines(read(found.text)) : EMPTY_SCHEMA;
+    this.opened = field.value = found || EMPTY_SCHEMA;
+    this.theirs.hide();
+    this.offer(CHECK, '?dry_run=true');
     field.element.hidden = !found && !mayWrite;
     field.text.readOnly = this.actions.hidden = !mayWrite;
     this.remove.hidden = !found;
@@ -96,6 +121,11 @@ export class SchemaDialog {
     return schema && compact(schema);
   }
 
+  look() {
+    this.showCurl();
+    this.theirs.mark();
+  }
+
   showCurl() {
     const json = this.field.value === this.opened ? undefined : this.json();
     const url = here().url + this.path;
@@ -103,11 +133,12 @@ export class SchemaDialog {
   }
 
   async put() {
-    const [json, text, query] = [this.json(), this.field.value, this.query];
+    const [json, text, query, fullQuery] = [this.json(), this.field.value, this.query, this.fullQuery()];
     if (json === undefined) return this.field.goToMistake();
     fill(this.result, 'Checking the documents…');
+    if (query !== '?dry_run=true' && (await this.isOutdated(inLines(read(json))))) return undefined;
     try {
-      const check = await (await write('PUT', this.path + this.fullQuery(), { json })).json();
+      const check = await (await write('PUT', this.path + fullQuery, { json })).json();
       if (query !== '?dry_run=true') return this.end(`Declared the schema of ${this.collection}.`);
       if (text === this.field.value) this.showCheck(check);
     } catch (error) {
@@ -153,11 +184,12 @@ export class SchemaDialog {
       isDanger: true,
       line: () => curl(here().url + this.path, { method: 'DELETE' }),
       act: async (dialog) => {
+        if (await this.isOutdated('')) return dialog.close();
         await write('DELETE', this.path).catch((error) => {
           if (!hasCode(error, 'schema_not_found')) throw error; // the response to an earlier try may have been lost
         });
         dialog.close();
-        this.end(`Removed the schema of ${this.collection}.`);
+        return this.end(`Removed the schema of ${this.collection}.`);
       },
     }).open(make('p', {}, `Without its schema, ${this.collection} takes any document.`));
   }

@@ -23,16 +23,16 @@ export async function stored(collection, id) {
 export const unchanged = (seen) => (seen ? { 'If-Match': seen.etag } : { 'If-None-Match': '*' });
 
 /** As a query: a document that is to be deleted at some time keeps that time.
- * @param {Stored | undefined} seen */
+ * @param {{expires?: number}} seen */
 export const lifetime = (seen) =>
-  seen?.expires ? `?expires_in=${Math.max(1, Math.ceil((seen.expires - Date.now()) / SECOND))}` : '';
+  seen.expires ? `?expires_in=${Math.max(1, Math.ceil((seen.expires - Date.now()) / SECOND))}` : '';
 
 /** The revision, as people say it. @param {Stored} document */
 export const revision = ({ etag }) => `revision ${etag.replaceAll('"', '')}`;
 
-/** @param {string} collection @param {string} id @param {Stored} seen */
+/** @param {string} collection @param {string} id @param {Stored | undefined} seen undefined: whatever it is now */
 export const remove = (collection, id, seen) =>
-  write('DELETE', pathOf(collection, id), { headers: unchanged(seen) });
+  write('DELETE', pathOf(collection, id), { headers: seen && unchanged(seen) });
 
 /** Puts back what was deleted, unless somebody has made another one. @param {string} collection @param {string} id
  * @param {Stored} seen */

@@ -10,8 +10,9 @@ import { hasCode } from './request.js';
 import { isSignedInAs, rights } from './rights.js';
 import { signIn } from './sign_in.js';
 import { keepToken, token } from './token.js';
-import { isManagerProven, knownTokens, lineOf, makeToken, send, sendRemoval, tokenRequest } from './token_requests.js';
-import { DAY_S, spanOf } from './written.js';
+import { isManagerProven, knownTokens, lineOf, loadTokens, makeToken } from './token_requests.js';
+import { send, sendRemoval, tokenRequest } from './token_requests.js';
+import { DAY_S, rightsText, spanOf } from './written.js';
 
 const LIFETIMES_S = [1, 7, 30, 90, 365].map((days) => days * DAY_S);
 const NAME = { ...VERBATIM, required: true, maxlength: 64 };
@@ -150,10 +151,21 @@ export function openChange(grant) {
   const { name } = grant;
   const isAnyone = name === 'anyone';
   const [right, lifetime] = [rightsFields(grant), lifetimeField(grant)];
-  const request = () => tokenRequest('PATCH', [name], { ...right.value(), expires_in: lifetime.value() });
+  const first = JSON.stringify(right.value());
+  // Rights that were not edited are not sent, or a new expiry would give back what somebody else has taken away.
+  const isEdited = () => JSON.stringify(right.value()) !== first;
+  const fields = () => ({ ...(isEdited() && right.value()), expires_in: lifetime.value() });
+  const request = () => tokenRequest('PATCH', [name], fields());
+  let seen = rightsText(grant);
   new ActionDialog(isAnyone ? 'Requests without a token' : `Change ${name}`, 'Save', {
     line: () => lineOf(request()),
     act: async (dialog) => {
+      // A node takes no condition for a token, so the rights are read right before the write.
+      const now = isEdited() && (await loadTokens()).find((other) => other.name === name);
+      if (now && rightsText(now) !== seen) {
+        seen = rightsText(now);
+        throw new Error(`Not saved: the rights have changed, and ${name} may now ${seen}. Save again to replace them.`);
+      }
       await send(request());
       dialog.close();
       tell(`Changed the rights of ${name}.`);

@@ -24,7 +24,7 @@ addEventListener('hashchange', prepare);
 prepare();
 
 /** @param {(dialogs: typeof import('./dialogs.js')) => void} open */
-const withDialogs = (open) =>
+export const withDialogs = (open) =>
   import('./dialogs.js').then(open, () =>
     tell(`Cannot load this dialog: the node that served the console is down. Open ${here().url}/ instead.`));
 

@@ -2,12 +2,11 @@
 // change at the same time is put side by side.
 
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
-import { button, editor, label, LIMIT_MS, open, press, row, see, shows, type } from './browser.js';
+import { button, editor, label, LIMIT_MS, open, press, row, runLine, see, shows, type } from './browser.js';
 
 const cluster = withCluster();
 const ITEMS = '/v1/collections/items';
@@ -54,21 +53,14 @@ test('two pages change the same document', { timeout: LIMIT_MS }, async (t) => {
   await other.getByText(/As of revision/).waitFor();
   await one.route('**/v1/changes*', (route) => route.abort()); // it hears nothing before it saves
   await editor(one).fill('{"id": "sail", "price": 85, "left": 3}');
-  await editor(other).fill('{"id": "sail", "price": 80, "left": 2}');
+  await editor(other).fill('{"id": "sail", "price": 82, "left": 2}');
   await press(other, 'Save');
   await other.getByText('Saved sail.').waitFor();
   await press(one, 'Save');
   const theirs = one.getByRole('region', { name: 'The document as it is now' });
   await theirs.getByText('"left": 2').waitFor();
-  assert.deepEqual(await theirs.locator('.other').allTextContents(), [
-    '{',
-    '  "id": "sail",',
-    '  "price": 80,',
-    '  "left": 2',
-    '}',
-  ]);
-  assert.equal(await stored(`${ITEMS}/sail`), '{"id":"sail","price":80,"left":2}');
-  await editor(one).fill('{"id": "sail", "price": 85, "left": 2}');
+  assert.deepEqual(await theirs.locator('.other').allTextContents(), ['  "price": 82,']);
+  assert.equal(await stored(`${ITEMS}/sail`), '{"id":"sail","price":82,"left":2}');
   await press(one, 'Save mine');
   await one.getByText('Saved sail.').waitFor();
   assert.equal(await stored(`${ITEMS}/sail`), '{"id":"sail","price":85,"left":2}');
@@ -109,11 +101,12 @@ test('the line for curl saves the same', { timeout: LIMIT_MS }, async (t) => {
   await editor(page).fill(JSON.stringify({ id, n: 2, text: '\'\n" $HOME !!' }));
   const line = page.getByLabel('The same request with curl').last();
   await line.getByText('-X PUT').waitFor();
-  const answer = execFileSync('sh', ['-c', `${await line.textContent()} --silent`], {
-    encoding: 'utf8',
-    timeout: LIMIT_MS,
-  });
-  assert.deepEqual(JSON.parse(answer), { id, n: 2, text: '\'\n" $HOME !!' });
+  assert.deepEqual(JSON.parse(await runLine(page)), { id, n: 2, text: '\'\n" $HOME !!' });
+  await editor(page).fill(JSON.stringify({ id, n: 3 }));
+  await line.getByText('-X PATCH').waitFor();
+  assert.equal(JSON.parse(await runLine(page)).code, 'patch_test_failed');
+  await put(encodeURIComponent(id), { n: 1, more: true });
+  assert.deepEqual(JSON.parse(await runLine(page)), { id, n: 3, more: true });
 });
 
 test('a schema is checked, declared, enforced and removed', { timeout: LIMIT_MS }, async (t) => {
