@@ -3,6 +3,7 @@
 
 import { cell } from './columns.js';
 import { button, make, renew, say, set } from './dom.js';
+import { withLineBreaks } from './edits.js';
 import { Rules } from './form_schema.js';
 import { compact, Mistake, pointerTo, read, readDocument, withField } from './json.js';
 import { askText, pathOf } from './request.js';
@@ -10,7 +11,15 @@ import { askText, pathOf } from './request.js';
 const FIELDS_MAX = 200;
 const NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?$/;
 const NO_NUMBER = 'Enter a number, such as 12 or 1234.50.';
-const EXAMPLES = new Map([['date', '2026-12-31'], ['date-time', '2026-12-31T18:00:00Z']]);
+const NO_TIME = 'Complete this date or time, or clear all its parts.';
+/** By format: the type of the input, the part of a string that it shows, and what follows that part in a new value.
+ * A new time has the form in which the clients store times, so that they compare as strings. */
+const TIMES = new Map([
+  ['date', { type: 'date', shown: /^\d{4}-\d\d-\d\d$/, end: '' }],
+  ['date-time', { type: 'datetime-local', shown: /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d)?/, end: '.000Z' }],
+  ['time', { type: 'time', shown: /^\d\d:\d\d(:\d\d)?/, end: '' }],
+]);
+const TIME_END = /^(?:\.\d+)?(Z|[+-]\d\d(?::?\d\d)?)?$/;
 
 /** @typedef {{steps: string[], rules: Rules, value: Value | undefined}} FormField */
 /** @typedef {import('./editor.js').Editor} Editor */
@@ -24,15 +33,16 @@ export async function formFor(editor) {
 }
 
 /** Returns the JSON for an empty input; undefined removes the field. @param {Rules} rules */
-function emptyOf({ isNullable, isRequired, type }) {
+function emptyOf({ isNullable, isRequired, mayBeEmpty }) {
   if (isNullable) return 'null';
-  return isRequired && type === 'string' ? '""' : undefined;
+  return isRequired && mayBeEmpty ? '""' : undefined;
 }
 
-/** Says what an empty input stands for. @param {Rules} rules */
-function placeholderOf({ format = '' }, json = 'not set') {
-  return [json !== '""' && json, EXAMPLES.has(format) && `like ${EXAMPLES.get(format)}`].filter(Boolean).join('; ');
-}
+/** Says what an empty input stands for. */
+const placeholderOf = (json = 'not set') => (json === '""' ? '' : json);
+
+/** @param {string} end what follows the seconds of a time */
+const zoneOf = (end) => TIME_END.exec(end)?.[1]?.replace(/^Z?/, 'UTC') ?? 'No time zone';
 
 /** An <input> would drop line breaks. But in a text of one line, Enter is a habit, so a new line needs Shift. */
 function textInput(text = '') {
@@ -52,7 +62,7 @@ export class DocumentForm {
     this.count = 0;
     /** By JSON pointer. @type {Map<string, {input: HTMLElement, error: HTMLElement}>} */
     this.inputs = new Map();
-    /** What is typed into inputs for numbers, and is no number, by JSON pointer. @type {Map<string, string>} */
+    /** What is typed into inputs, and is no number or time, by JSON pointer. @type {Map<string, string>} */
     this.mistyped = new Map();
     this.fields = make('fieldset');
     this.element = make('section', { class: 'form', tabindex: 0, 'aria-label': 'The document as a form' }, this.fields);
@@ -60,7 +70,7 @@ export class DocumentForm {
 
   /** Returns the text of a new document. */
   template() {
-    return withField(this.rules.template(), ['id'], undefined);
+    return withField(this.rules.template() ?? '{}', ['id'], undefined);
   }
 
   /** Draws the editor's text. While that is no document, the inputs are disabled. */
@@ -118,7 +128,7 @@ export class DocumentForm {
     }
     const required = rules.isRequired && !rules.isNullable;
     const mark = required && make('small', {}, ' required');
-    const input = this.selectFor(field) ?? this.inputFor(field);
+    const input = this.selectFor(field) ?? this.timeInputFor(field, hint) ?? this.inputFor(field);
     if (!input) return make('div', {}, make('div', {}, name, mark), this.outlineOf(field), hint);
     const pointer = pointerTo(steps);
     const error = make('small', { class: 'wrong', 'aria-live': 'polite' });
@@ -144,8 +154,8 @@ export class DocumentForm {
    * @param {FormField} field */
   outlineOf({ steps, rules, value }) {
     const text = make('span', { class: 'cut' }, value ? cell(value).textContent : 'not set');
-    if (!value || (value.source === 'null' && rules.template() !== 'null'))
-      return make('p', { class: 'outline' }, text, this.setter('Add', steps, () => rules.template()));
+    if (!value || (value.source === 'null' && rules.template() !== undefined))
+      return make('p', { class: 'outline' }, text, this.setter('Add', steps, () => rules.template() ?? 'null'));
     const about = { class: 'link', 'aria-label': `Go to the JSON of ${steps.join('.')}`, 'data-key': pointerTo(steps) };
     const go = button('Go to the JSON', () => this.editor.field.goTo(pointerTo(steps)), about);
     return make('p', { class: 'outline' }, text, go);
@@ -166,6 +176,41 @@ export class DocumentForm {
     return select;
   }
 
+  /** The input shows a time in the zone in which it is written. That zone and the fraction of a second stay.
+   * @param {FormField} field @param {HTMLElement} hint gets the zone, or a value that the input cannot show */
+  timeInputFor({ steps, rules, value }, hint) {
+    const kind = TIMES.get(rules.format ?? '');
+    if (!kind || rules.type !== 'string' || (value && value.source !== 'null' && value.text === undefined))
+      return undefined;
+    const [pointer, text, hasTime] = [pointerTo(steps), value?.text ?? '', kind.type !== 'date'];
+    const max = { date: '9999-12-31', 'datetime-local': '9999-12-31T23:59:59' }[kind.type]; // years have four digits
+    const input = make('input', { type: kind.type, step: hasTime && 1, max, readonly: this.isReadOnly });
+    const shown = kind.shown.exec(text)?.[0] ?? '';
+    if (TIME_END.test(text.slice(shown.length))) input.value = shown; // it stays empty for 30 February
+    const first = input.value;
+    const end = first ? text.slice(shown.length) : kind.end;
+    const isInvalid = !first && value?.text !== undefined;
+    const note = make('span', {}, isInvalid && `${value.source} is not a valid ${rules.format}. `);
+    hint.prepend(note, hasTime ? `${zoneOf(end)}. ` : '');
+    /** @type {string | undefined} undefined while some of its parts are missing */
+    let last = first;
+    const update = () => {
+      const typed = input.validity.badInput ? undefined : input.value;
+      if (typed === last) return;
+      last = typed;
+      note.hidden = Boolean(typed);
+      if (typed === undefined) this.mistyped.set(pointer, '');
+      else this.mistyped.delete(pointer);
+      if (typed === undefined || typed === first) this.change(steps, value?.source);
+      else if (!typed) this.change(steps, emptyOf(rules));
+      else this.change(steps, JSON.stringify(typed.replace(/(^|T)\d\d:\d\d$/, '$&:00') + end));
+    };
+    this.mistyped.delete(pointer); // a new input cannot show half a date
+    // An incomplete input and an empty one have the same value, so no input event tells them apart.
+    set(input, { oninput: update, onkeyup: update, onblur: update });
+    return input;
+  }
+
   /** Numbers are typed as text, since an input for numbers would round them. @param {FormField} field */
   inputFor({ steps, rules, value }) {
     const kind = rules.type === 'integer' ? 'number' : rules.type;
@@ -176,14 +221,16 @@ export class DocumentForm {
     input.value = isEmpty ? '' : (value.text ?? value.source);
     const first = input.value; // with line breaks as the browser writes them
     input.value = this.mistyped.get(pointer) ?? first;
-    input.placeholder = placeholderOf(rules, first ? emptyOf(rules) : value?.source);
+    input.placeholder = placeholderOf(first ? emptyOf(rules) : value?.source);
+    let exact = value?.text ?? '';
     const oninput = () => {
       const typed = kind === 'number' ? input.value.trim() : input.value;
+      exact = typed === first ? (value?.text ?? '') : withLineBreaks(exact, typed);
       this.mistyped.delete(pointer);
       if (kind === 'number' && typed && !NUMBER.test(typed)) this.mistyped.set(pointer, typed);
       if (typed === first || this.mistyped.has(pointer)) this.change(steps, value?.source);
       else if (!typed) this.change(steps, emptyOf(rules));
-      else this.change(steps, kind === 'number' ? typed : JSON.stringify(typed));
+      else this.change(steps, kind === 'number' ? typed : JSON.stringify(exact));
     };
     set(input, { oninput, readonly: this.isReadOnly, autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false' });
     return input;
@@ -215,7 +262,7 @@ export class DocumentForm {
   /** Returns whether the JSON has all that is typed. If not, it goes to the input that needs a correction. */
   check() {
     const [pointer] = this.mistyped.keys();
-    if (pointer) this.showRefusal(pointer, NO_NUMBER);
+    if (pointer) this.showRefusal(pointer, this.mistyped.get(pointer) ? NO_NUMBER : NO_TIME);
     return !pointer;
   }
 }

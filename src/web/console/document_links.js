@@ -23,13 +23,25 @@ const nounOf = (name) =>
     .replace(/_ids?$/, '')
     .replace(/(ie|y|s*e)?s*$/, '');
 
+/** @param {string} name */
+const lettersOf = (name) => name.toLowerCase().replace(/[-_. ]/g, '');
+
+/** Whether a number in this field is an id in that collection, and no quantity such as `max_users` or `sort_order`.
+ * @param {string} field @param {boolean} isInArray @param {string} collection */
+function holdsIds(field, isInArray, collection) {
+  if (/[-_. ]ids?$/i.test(field) || /[a-z]I[dD]s?$/.test(field)) return true;
+  const name = field.slice(field.lastIndexOf('.') + 1);
+  const isPlural = /s$/i.test(name) && lettersOf(name) === lettersOf(collection);
+  return name === 'parent' || (nounOf(name) === nounOf(collection) && (isInArray || !isPlural));
+}
+
 /** Yields the values that could be ids. @param {Value} value @param {string} field
- * @returns {Generator<{field: string, id: string}>} */
-function* idsIn({ members, items, text, source }, field) {
+ * @returns {Generator<{field: string, id: string, isInArray: boolean}>} */
+function* idsIn({ members, items, text, source }, field, isInArray = false) {
   for (const [name, part] of members ?? []) yield* idsIn(part, field ? `${field}.${name}` : name);
-  for (const item of items ?? []) yield* idsIn(item, field);
+  for (const item of items ?? []) yield* idsIn(item, field, true);
   const id = text ?? (WHOLE_NUMBER.test(source) ? source : '');
-  if (id && id.length <= ID_LENGTH_MAX && field !== 'id') yield { field, id };
+  if (id && id.length <= ID_LENGTH_MAX && field !== 'id') yield { field, id, isInArray };
 }
 
 /** Returns the values with the collections in which to look for each. A field that is named after a collection refers
@@ -39,10 +51,11 @@ function candidatesOf(own, document) {
   const names = collectionNames();
   const some = [...new Set([own, ...names.slice(0, COLLECTIONS_MAX)])];
   const candidates = [];
-  for (const { field, id } of idsIn(document, '')) {
+  for (const { field, id, isInArray } of idsIn(document, '')) {
     const noun = nounOf(field.slice(-ID_LENGTH_MAX));
     const named = names.filter((name) => noun.endsWith(nounOf(name)) || (name === own && noun === '_parent'));
-    candidates.push({ field, id, collections: named.length > 0 || WHOLE_NUMBER.test(id) ? named : some });
+    const forNumber = WHOLE_NUMBER.test(id) && named.filter((name) => holdsIds(field, isInArray, name));
+    candidates.push({ field, id, collections: forNumber || (named.length > 0 ? named : some) });
     if (candidates.length === VALUES_MAX) break;
   }
   return candidates;

@@ -6,7 +6,6 @@ import { compact, partAt, stepsIn } from './json.js';
 const REFERENCES_MAX = 16; // that lead to the rules of one field
 const TEMPLATE_FIELDS_MAX = 200;
 const TEMPLATE_LEVELS_MAX = 8; // a schema may require itself
-const EMPTY = new Map([['string', '""'], ['number', '0'], ['integer', '0'], ['boolean', 'false'], ['array', '[]']]);
 
 /** @param {Value | undefined} value one value, or an array of them */
 const valuesOf = (value) => value?.items ?? (value ? [value] : []);
@@ -52,21 +51,29 @@ export class Rules {
     this.format = keywords.get('format')?.text;
   }
 
+  /** Whether an empty input can stand for "". That is no date, address or other string with a format. */
+  get mayBeEmpty() {
+    return this.type === 'string' && !this.format && !this.choices;
+  }
+
   /** @returns {Generator<[name: string, rules: Rules]>} */
   *fields() {
     for (const [name, part] of this.properties ?? []) yield [name, new Rules(this.root, part, this.required.has(name))];
   }
 
-  /** Returns a value to begin with. An object gets the fields that are required or have a default. @returns {string} */
+  /** Returns an empty value to begin with. An object gets the fields that are required or have a default.
+   * @returns {string | undefined} undefined if the user has to choose: 0 or "admin" would be stored unnoticed */
   template(level = 0, budget = { fields: TEMPLATE_FIELDS_MAX }) {
-    if (this.choices?.length) return compact(this.choices[0]);
-    if (!this.properties && this.type !== 'object') return EMPTY.get(this.type ?? '') ?? 'null';
+    if (this.choices) return this.choices.length === 1 ? compact(this.choices[0]) : undefined;
+    if (this.mayBeEmpty) return '""';
+    if (this.type === 'array') return '[]';
+    if (!this.properties && this.type !== 'object') return undefined;
     const fields = [];
     for (const [name, rules] of this.fields()) {
       if (level === TEMPLATE_LEVELS_MAX || budget.fields-- <= 0) break;
       if (!rules.isRequired && (rules.default ?? 'null') === 'null') continue;
       const json = rules.default ?? (rules.isNullable ? 'null' : rules.template(level + 1, budget));
-      fields.push(`${JSON.stringify(name)}:${json}`);
+      if (json !== undefined) fields.push(`${JSON.stringify(name)}:${json}`);
     }
     return `{${fields.join(',')}}`;
   }

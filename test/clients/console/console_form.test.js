@@ -70,7 +70,10 @@ test('a new document has the required fields and the defaults', () => {
   };
   const place = z.object({ city: z.string(), zip: z.int().nullable() });
   const trip = z.object({ from: place, to: place.optional(), by: z.enum(['oar', 'sail']), n: z.int().default(2) });
-  assert.deepEqual(template(z.toJSONSchema(trip, { reused: 'ref' })), { from: { city: '', zip: null }, by: 'oar', n: 2 });
+  assert.deepEqual(template(z.toJSONSchema(trip, { reused: 'ref' })), { from: { city: '', zip: null }, n: 2 });
+  const chosen = { at: z.iso.datetime(), mail: z.email(), n: z.int(), on: z.boolean(), any: z.any() };
+  const tagged = z.object({ ...chosen, kind: z.literal('boat'), tags: z.array(z.string()) });
+  assert.deepEqual(template(z.toJSONSchema(tagged)), { kind: 'boat', tags: [] });
   const endless = { properties: { a: { $ref: '#' }, b: { $ref: '#' } }, required: ['a', 'b'] };
   assert.ok(JSON.stringify(template(endless)).length < 2000);
 });
@@ -119,11 +122,67 @@ test('a document is changed in the form, duplicated, and made', { timeout: LIMIT
 
   await press(page, 'New');
   await input(page, 'total').waitFor();
-  assert.deepEqual(JSON.parse(await editor(page).inputValue()), { customer_id: 0, status: 'open', total: 0 });
+  assert.deepEqual(JSON.parse(await editor(page).inputValue()), { status: 'open' });
   await editor(page).fill('{"total": 4');
   assert.ok(await input(page, 'total').isDisabled());
   await editor(page).fill('{"total": 4}');
   assert.equal(await input(page, 'total').inputValue(), '4');
+});
+
+test('the form invents no values, and takes dates only from inputs for dates', { timeout: LIMIT_MS }, async (t) => {
+  const [day, time] = [{ type: 'string', format: 'date' }, { type: 'string', format: 'date-time' }];
+  const alarm = { type: 'string', format: 'time' };
+  const properties = { role: { enum: ['admin', 'guest'] }, joined: time, born: day, seen: orNull(time), alarm };
+  await send('PUT', 'people/schema/current', { properties, required: ['role', 'joined'] });
+  const old = '{"id":"old","role":"guest","joined":"2026-03-01T23:30:00.123456+02:00","born":"2026-02-30",' +
+    '"seen":"2026-03-01T08:00:00"}';
+  await send('PUT', 'people/old', old);
+  const page = await open(t, `${cluster.leader.url}/#/c/people`, { timezoneId: 'America/New_York' });
+  const isRefusedAt = async (name) => {
+    await press(page, 'Create');
+    await page.locator(`.form [data-key="/${name}"][aria-invalid]:focus`).waitFor();
+  };
+  await press(page, 'New');
+  await input(page, 'id').fill('new');
+  await isRefusedAt('role');
+  await input(page, 'role').selectOption('guest');
+  await isRefusedAt('joined');
+  await input(page, 'joined').fill('2026-06-01T12:00');
+  await input(page, 'alarm').fill('07:30');
+  await input(page, 'born').pressSequentially('12');
+  await isRefusedAt('born');
+  await see(page, 'Complete this date');
+  await examine(page, 'inputs for dates');
+  await input(page, 'born').press('Backspace');
+  await press(page, 'Create');
+  await see(page, 'Created new.');
+  const made = '{"id":"new","role":"guest","joined":"2026-06-01T12:00:00.000Z","alarm":"07:30:00"}';
+  assert.equal(await send('GET', 'people/new'), made);
+
+  await page.getByRole('link', { name: 'old' }).click();
+  for (const note of ['UTC+02:00', 'No time zone', '"2026-02-30" is not a valid date']) await see(page, note);
+  assert.equal(await input(page, 'joined').inputValue(), '2026-03-01T23:30');
+  await input(page, 'born').press('Tab');
+  await input(page, 'joined').fill('2026-03-02T23:30:05');
+  await input(page, 'seen').fill('');
+  await press(page, 'Save');
+  await see(page, 'Saved old.');
+  const saved = old.replace('01T23:30:00', '02T23:30:05').replace('"2026-03-01T08:00:00"', 'null');
+  assert.equal(await send('GET', 'people/old'), saved);
+});
+
+test('a text keeps its line breaks, and a quantity is no link', { timeout: LIMIT_MS }, async (t) => {
+  await send('PUT', 'cards/schema/current', { properties: { text: { type: 'string' } } });
+  await send('PUT', 'users/7', {});
+  const numbers = { max_users: 7, users: 7, per_user: '7', user: 7, lastUserId: 7, team: { users: [7] } };
+  await send('PUT', 'cards/ada', { text: 'a\r\nb\nc\rd', ...numbers });
+  const page = await open(t, `${cluster.leader.url}/#/c/cards/ada`);
+  await see(page, 'users/7');
+  assert.deepEqual(await page.locator('.links small').allTextContents(), ['user ', 'lastUserId ', 'team.users ']);
+  for (const key of ['Control+Home', 'x', 'Control+End', 'Enter', 'y']) await input(page, 'text').press(key);
+  await press(page, 'Save');
+  await see(page, 'Saved ada.');
+  assert.equal(JSON.parse(await send('GET', 'cards/ada')).text, 'xa\r\nb\nc\rd\r\ny');
 });
 
 test('on a phone, a reader sees the form and follows a link', { timeout: LIMIT_MS }, async (t) => {
