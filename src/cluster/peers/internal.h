@@ -359,6 +359,7 @@ struct link {
   bool told_storage;                   /* from a leader: it was told this node's storage condition, ... */
   enum storage_condition storage_told; /* ... namely this one */
   enum storage_condition storage;      /* to a follower: its own report; UNKNOWN: none has come */
+  uint64_t memory_limit_bytes;         /* the follower has named it for this stream; 0: it has not */
   enum reach reach;                    /* to a follower: its report of this node's HTTP port */
   bool is_waiting;                     /* the follower's last report: its clients wait for commits */
   bool is_indexing;                    /* the follower's last report: it is building indexes */
@@ -408,6 +409,7 @@ struct peers {
   uint64_t leader_id, leader_level; /* of the leader that last had a stream */
   bool heard_leader;                /* a leader has opened a stream since this node belongs to its cluster */
   bool heard_of_tokens;             /* and has said that the cluster has tokens */
+  uint64_t memory_limit_bytes;      /* of this node; 0: unknown */
   uint64_t backup_heard_ms;         /* the time of a backup that a peer has just sent; or 0 */
   uint64_t backup_repeat_ms;        /* when this node sends its own again */
   struct list writes;               /* of struct link: streams for writes */

@@ -126,20 +126,22 @@ void peers_accept(struct peers *p, struct node_stream *stream) {
   if (stream->has_tokens) p->heard_of_tokens = true;
   if (stream->peer_level > p->level)
     stream->peer_level = p->level; /* both sides speak as the older one does */
-  link_new(p, stream->is_for_writes ? &p->writes : &p->links, stream)->state = LINK_GREETING;
+  struct link *link = link_new(p, stream->is_for_writes ? &p->writes : &p->links, stream);
+  link->state = LINK_GREETING;
+  link->memory_limit_bytes = p->memory_limit_bytes;
 }
 
-/* Finds the level header in the head of an answer. */
-static uint64_t level_in(const char *head, const char *end) {
-  static const char name[] = PROTOCOL_HEADER ":";
+/* Returns the value of a header in the head of an answer, or an empty slice. `name` includes the colon. */
+static struct slice header_in(const char *head, const char *end, const char *name) {
+  const size_t name_bytes = strlen(name);
   for (const char *line = head; line != NULL && line < end; line = memchr(line, '\n', (size_t)(end - line))) {
     line += line > head; /* behind the end of the one before */
-    if ((size_t)(end - line) < sizeof name - 1 || strncasecmp(line, name, sizeof name - 1) != 0) continue;
-    const char *value = line + sizeof name - 1;
+    if ((size_t)(end - line) < name_bytes || strncasecmp(line, name, name_bytes) != 0) continue;
+    const char *value = line + name_bytes;
     value += strspn(value, " \t");
-    return protocol_version_parse((struct slice){value, strcspn(value, " \t\r")});
+    return (struct slice){value, strcspn(value, " \t\r")};
   }
-  return PROTOCOL_FIRST;
+  return slice_of("");
 }
 
 /* Sends this side's random number, which leaves as it is. */
@@ -173,7 +175,9 @@ static void receive_upgrade_answer(struct peers *p, struct link *link) {
     peers_end(p, stream, &ignored);
     return;
   }
-  const uint64_t level = level_in(head, end + 2);
+  const uint64_t level = protocol_version_parse(header_in(head, end + 2, PROTOCOL_HEADER ":"));
+  if (!slice_to_u64(header_in(head, end + 2, MEMORY_LIMIT_HEADER ":"), &link->memory_limit_bytes))
+    link->memory_limit_bytes = 0;
   stream->peer_level = level < p->level ? level : p->level;
   if (stream->peer_level < replica_version_to_join(p->replica)) { /* it would end at what it cannot read */
     join_stream_refused(p->join, link->peer, JOIN_STREAM_OLD);
@@ -348,6 +352,16 @@ static bool lacks_memory(const struct peers *p) {
   return p->storage->memory_out || replica_lacks_memory(p->replica);
 }
 
+static bool has_no_memory_for(struct peers *p, const struct link *link, const struct frame *frame) {
+  struct coracle_raft_message chunk;
+  if (!raft_frame_has_data(frame)) return false;
+  const bool is_chunk = frame->type == FRAME_SNAPSHOT &&
+                        raft_message_from_frame(frame, link->peer, join_id(p->join), &chunk) == 0;
+  replica_announce_chunk(p->replica, is_chunk ? &chunk : NULL);
+  if (is_chunk) raft_message_close(&chunk);
+  return lacks_memory(p);
+}
+
 /* A leader's frames go to memory and to the disk, so they wait until there is room. The first frame does not:
  * it opens the stream, over which this node then says that it has no room. Without memory, the node reads on
  * up to the first frame with data. So it hears the offer of a snapshot, for which it can drop its documents.
@@ -375,7 +389,7 @@ bool peers_next(struct peers *p, struct node_stream *stream, struct peers_event 
                                               : frame_open(&link->seal_in, data, n, &needed);
     if (found == 0 && link->state == LINK_PROVING && needed > FIRST_FRAME_BYTES_MAX) found = CORACLE_ELIMIT;
     if (found == 1) found = frame_next(data, n, &consumed, &needed, &frame);
-    link->holds_frame = found == 1 && link == p->leader && raft_frame_has_data(&frame) && lacks_memory(p);
+    link->holds_frame = found == 1 && link == p->leader && has_no_memory_for(p, link, &frame);
     if (found == 0 || link->holds_frame) break;
     const enum frame_verdict verdict = found == 1 ? receive_frame(p, link, &frame, event) : VERDICT_REFUSED;
     if (verdict == VERDICT_REFUSED) {

@@ -120,6 +120,19 @@ enum storage_condition peers_storage_of(struct peers *p, uint64_t peer) {
   return link != NULL ? link->storage : STORAGE_UNKNOWN;
 }
 
+uint64_t peers_memory_limit_of(struct peers *p, uint64_t follower) {
+  const struct link *link = link_find(p, follower, STREAM_FOLLOWER);
+  return link != NULL ? link->memory_limit_bytes : 0;
+}
+
+void peers_set_memory_limit(struct peers *p, uint64_t bytes, bool is_relevant) {
+  const uint64_t named = p->leader != NULL ? p->leader->memory_limit_bytes : 0;
+  p->memory_limit_bytes = bytes;
+  /* Only a new stream can name another limit. */
+  if (is_relevant && named != 0 && (bytes > named + named / 8 || bytes < named - named / 8))
+    peers_close_leader(p);
+}
+
 void peers_note_storage(struct peers *p, struct link *link, enum storage_condition condition) {
   static const char *const texts[] = {[STORAGE_FINE] = "reports that its disk and memory are healthy again",
                                       [STORAGE_FULL] = "reports that its disk is full",

@@ -188,6 +188,10 @@ void peers_drop_held(struct peers *);
 bool peers_tell_storage(struct peers *, enum storage_condition);
 /* Returns the condition that a peer has reported over its open stream, or STORAGE_UNKNOWN. */
 enum storage_condition peers_storage_of(struct peers *, uint64_t peer);
+/* Returns the memory limit that a follower has named for its open stream, or 0. Version 0.4.0 names none. */
+uint64_t peers_memory_limit_of(struct peers *, uint64_t follower);
+/* Notes this node's own limit. If it is relevant, and has changed by an eighth, the leader learns of it. */
+void peers_set_memory_limit(struct peers *, uint64_t bytes, bool is_relevant);
 /* A leader has opened a stream to this node, and has said with it whether the cluster has tokens. */
 bool peers_heard_leader(const struct peers *);
 /* It has said that there are some. */

@@ -6,6 +6,7 @@
  *   snapshot.c  images of the store: taking, sending and receiving them, and compacting the log
  *   evicted.c   applied entries leave the memory, and come back from the disk
  *   defragment.c decides when the store moves its records out of sparse slabs
+ *   memory.c    whether a proposal or a committed entry fits into memory
  *   expiry.c    the count of milliseconds by which documents expire, and their deletion
  *   protocol.c  the cluster's protocol version
  *   schemas.c   changes of schemas that are not applied yet */
@@ -106,11 +107,10 @@ struct snapshots {
   uint64_t memory_bytes;     /* limit of what a snapshot would take out of the log, and of what images keep */
   uint64_t left_bytes;       /* of memory, for an image that comes in */
   uint64_t unique_bytes_max; /* the tables of unique indexes may grow to this size */
-  uint64_t chunk_unique_bytes; /* the last chunk of the incoming image has added so much to them */
-  uint64_t peak_bytes;         /* the largest size of the store since the start or replica_discard_log() */
-  uint64_t emptied_commit;     /* the commit index when the store was dropped for an image */
-  uint64_t discard_index;      /* the log is to be dropped up to this index; 0: it never was */
-  uint64_t trailing_bytes;     /* of the log that stay in it at a snapshot */
+  uint64_t peak_bytes;       /* the largest size of the store since the start or replica_discard_log() */
+  uint64_t emptied_commit;   /* the commit index when the store was dropped for an image */
+  uint64_t discard_index;    /* the log is to be dropped up to this index; 0: it never was */
+  uint64_t trailing_bytes;   /* of the log that stay in it at a snapshot */
   bool wanted; /* a peer has asked for an image that is gone, or storage has one without members */
   uint64_t in_demand_until_ms;    /* a peer has asked for a chunk lately, and may ask again until then */
   struct queue requests;          /* of struct coracle_raft_chunk_request: not answered yet */
@@ -135,6 +135,8 @@ void snapshots_take(struct replica *);
 struct store *snapshots_receive(struct replica *, const struct coracle_raft_persist *);
 /* Drops the store and its images, if memory has no room for the rest of the image that comes in. */
 void snapshots_make_room(struct replica *);
+/* Drops them for the image of that index, whose next chunk does not fit. */
+void snapshots_drop_store_for(struct replica *, uint64_t index);
 /* To be called after the core has received a leader's offer of an image. */
 void snapshots_heed_offer(struct replica *, const struct coracle_raft_message *offer);
 /* Makes a store of a whole image from storage. */
@@ -258,6 +260,44 @@ void states_note(struct states *, uint64_t index, const struct store *);
 /* As replica_expect_state(). */
 void states_expect(struct states *, const struct replica_state *);
 
+/* ---- Memory (memory.c) ---- */
+
+enum shortage {
+  SHORTAGE_NONE,
+  SHORTAGE_FREEING, /* the next entry does not fit, and the node gives up what it can do without */
+  SHORTAGE_WAITING, /* nothing is left to give up */
+};
+
+/* The memory for the next committed entry, and for the next chunk of an image. */
+struct entry_memory {
+  uint64_t measured_bytes;      /* replica_essential_bytes() when the account was set */
+  uint64_t overdrawn_bytes;     /* entries have taken so much beyond the account */
+  uint64_t index;               /* of the entry that the next four fields describe */
+  uint64_t growth_bytes;        /* 0 if it is small enough not to be counted */
+  uint64_t unique_bytes_before; /* of the tables, before the entry's first turn */
+  bool is_admitted;             /* it has had that turn */
+  bool adds_values;             /* to the unique tables */
+  enum shortage shortage;
+  size_t yields_n;      /* so many indexes give way next */
+  uint64_t chunk_bytes; /* a chunk that did not fit would add so much to the unique tables; or 0 */
+  uint64_t chunk_index; /* of its image */
+};
+
+/* What the entries that a leader has not applied yet will add to the unique tables. */
+struct pending_growth {
+  struct queue entries;    /* of uint64_t: the bytes of each */
+  size_t counted_n;        /* the first so many are counted, and the others are upper bounds */
+  uint64_t bytes;          /* their sum */
+  uint64_t after, order;   /* the index before the first, and replica_proposal_order() */
+  uint64_t declared_index; /* of the last declaration of a unique index that was proposed */
+};
+
+/* Returns false if the next entry has to wait for memory. */
+bool entry_memory_admit(struct replica *, const struct coracle_raft_entry *);
+/* To be called when the store was replaced. */
+void entry_memory_reset(struct replica *);
+void pending_growth_note_proposal(struct replica *, const struct coracle_raft_entry *);
+
 /* ---- The replica ---- */
 
 /* A request that waits for its entry. */
@@ -291,6 +331,8 @@ struct replica {
   uint64_t last_index;                /* of the leader's log; queued entries have the indexes that follow */
   uint64_t proposal_order;            /* see replica_proposal_order() */
   struct pending pending;             /* has the oldest commands of `waiting`, and then of `queued` */
+  struct pending_growth pending_growth;
+  struct entry_memory memory;
   struct reads reads;
   struct snapshots snapshots;
   struct evicted evicted;
@@ -318,10 +360,7 @@ struct replica {
 int replica_core_step(struct replica *, const struct coracle_raft_event *);
 /* Carries out the replica's part of the effects of that step. */
 void replica_carry_out(struct replica *);
-
-/* ---- Memory (memory.c) ---- */
-
-/* Returns the memory of the unique tables, also of those of an incoming image. */
-uint64_t replica_unique_bytes(const struct replica *);
+/* Ends the requests that are in the log: nobody knows whether, or when, they will take effect. */
+void replica_lose_waiting(struct replica *);
 
 #endif

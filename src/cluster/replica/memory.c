@@ -1,27 +1,239 @@
-/* The replica's account of memory, and when it is too low to apply the log. */
+/* The memory that a node cannot do without: documents, idempotency keys and the tables of unique indexes.
+ *
+ * A few bytes of the log may add megabytes to those tables, so each entry is measured twice. The leader
+ * counts it before it proposes it, and every node before it applies it. Both try a cheap upper bound first.
+ *
+ * An entry that does not fit is never skipped or rejected, since all nodes must reach the same state. The
+ * node gives up its indexes and searches, and then waits for memory. */
 #include "replica/internal.h"
 
+#include "store/field_index.h"
+#include "store/search.h"
 #include "store/unique.h"
 
-void replica_set_account(struct replica *r, struct memory_account account) {
-  r->account = account;
-  store_set_account(r->store, account);
-  r->snapshots.unique_bytes_max = replica_unique_bytes(r) + account.left[MEMORY_FOR_ENTRIES];
-  if (account.left[MEMORY_FOR_ENTRIES] == UINT64_MAX) r->snapshots.unique_bytes_max = UINT64_MAX;
+enum {
+  DOCUMENT_OVERHEAD_BYTES = 56, /* its head, and its places in the table and the tree */
+  KEY_BYTES = 68,
+  /* Small entries may take so much of the node's last reserve, so that deletions get past them. */
+  OVERDRAFT_BYTES = 512 * 1024,
+};
+
+static bool decode(const struct coracle_raft_entry *entry, struct command *command) {
+  struct command_once once;
+  bool has_once;
+  return entry != NULL && entry->type == CORACLE_RAFT_COMMAND &&
+         command_decode(entry->data, entry->bytes, command, &once, &has_once) == 0;
 }
 
-uint64_t replica_unique_bytes(const struct replica *r) {
+static uint64_t beyond(uint64_t bytes, uint64_t mark) {
+  return bytes - smaller_of(bytes, mark);
+}
+
+/* ---- The account ---- */
+
+uint64_t replica_essential_bytes(const struct replica *r) {
+  const uint64_t bytes = store_bytes(r->store);
+  return bytes + bytes / 16 + DOCUMENT_OVERHEAD_BYTES * store_documents(r->store) +
+         KEY_BYTES * store_idempotency_key_count(r->store) + store_unique_memory_bytes(r->store);
+}
+
+uint64_t replica_memory_left(const struct replica *r, enum memory_use use) {
+  return beyond(r->account.left[use], beyond(replica_essential_bytes(r), r->memory.measured_bytes));
+}
+
+void entry_memory_reset(struct replica *r) {
+  r->memory = (struct entry_memory){.measured_bytes = replica_essential_bytes(r)};
+}
+
+/* ---- Incoming images ---- */
+
+static uint64_t unique_bytes(const struct replica *r) {
   const struct image_decoder *incoming = r->snapshots.incoming;
   return store_unique_memory_bytes(r->store) +
          (incoming != NULL ? store_unique_memory_bytes(image_decoder_store(incoming)) : 0);
 }
 
-/* A leader applies everything: it rejects writes long before, and deletions must get through. */
+static uint64_t left_for_chunks(const struct replica *r) {
+  return beyond(r->snapshots.unique_bytes_max, unique_bytes(r));
+}
+
+void replica_announce_chunk(struct replica *r, const struct coracle_raft_message *message) {
+  enum { GROWTH_FACTOR_MAX = 1024, DOCUMENT_BYTES_MAX = 128 * 1024 }; /* in the unique tables */
+  const struct snapshots *s = &r->snapshots;
+  r->memory.chunk_bytes = 0;
+  if (message == NULL) return;
+  const uint64_t offset = message->snapshot.offset, n = message->snapshot.n;
+  const bool continues = s->incoming != NULL && offset > 0 && offset == s->incoming_received;
+  if ((offset > 0 && !continues) || n * GROWTH_FACTOR_MAX + DOCUMENT_BYTES_MAX <= left_for_chunks(r)) return;
+  const uint64_t bytes =
+      image_decoder_unique_growth_bytes(continues ? s->incoming : NULL, message->snapshot.data, n);
+  if (bytes <= left_for_chunks(r)) return;
+  r->memory.chunk_bytes = bytes;
+  r->memory.chunk_index = message->snapshot.snapshot->index;
+}
+
 bool replica_lacks_memory(const struct replica *r) {
-  const uint64_t bytes = r->expiry.leads_term == 0 ? replica_unique_bytes(r) : 0;
-  return bytes > 0 && bytes >= r->snapshots.unique_bytes_max;
+  if (r->memory.shortage != SHORTAGE_NONE && !r->is_emptied) return true;
+  return r->memory.chunk_bytes > left_for_chunks(r);
 }
 
 uint64_t replica_next_chunk_bytes(const struct replica *r) {
-  return r->snapshots.incoming != NULL ? r->snapshots.chunk_unique_bytes : 0;
+  return r->memory.chunk_bytes;
+}
+
+/* ---- Committed entries ---- */
+
+static uint64_t growth_of_document(const struct store *store, const struct command *write) {
+  if (write->type != COMMAND_PUT) return 0;
+  const struct store_record *old = store_get(store, write->collection, write->id);
+  if (old != NULL) return beyond(write->body.n, old->body_bytes);
+  return DOCUMENT_OVERHEAD_BYTES + write->collection.n + write->id.n + write->body.n;
+}
+
+/* Notes what the entry adds to the store, unless it is sure to add at most `left_bytes`. */
+static void measure_entry(struct entry_memory *m, const struct store *store,
+                          const struct coracle_raft_entry *entry, uint64_t left_bytes) {
+  /* A write has at least 16 bytes in the log, and at most 32 claims of 4 KB. */
+  enum { DOCUMENT_FACTOR_MAX = 5, UNIQUE_FACTOR_MAX = 8 * 1024 };
+  const uint64_t documents_bytes_max = (uint64_t)entry->bytes * DOCUMENT_FACTOR_MAX;
+  const uint64_t tables_bytes_max =
+      store_count_unique_indexes(store) > 0 ? (uint64_t)entry->bytes * UNIQUE_FACTOR_MAX : 0;
+  struct command command, write;
+  m->index = entry->index;
+  m->growth_bytes = 0;
+  if (documents_bytes_max + tables_bytes_max <= left_bytes || !decode(entry, &command)) return;
+  /* A large entry is counted even if it just fits, since others may take memory between its turns. */
+  if (documents_bytes_max + store_unique_growth_bytes(store, &command, UNIQUE_BOUND) <= left_bytes / 2)
+    return;
+  m->growth_bytes = store_unique_growth_bytes(store, &command, UNIQUE_COUNTED);
+  m->adds_values = m->growth_bytes > 0;
+  m->growth_bytes += growth_of_document(store, &command);
+  while (command_next(&command.encoded_operations, &write))
+    m->growth_bytes += growth_of_document(store, &write);
+  m->unique_bytes_before = store_unique_memory_bytes(store);
+  m->is_admitted = false;
+}
+
+/* The cluster can do without a follower, so that keeps its reserve from the unique tables. */
+static uint64_t left_for_entries(const struct replica *r) {
+  const uint64_t left_bytes = replica_memory_left(r, MEMORY_FOR_ENTRIES);
+  const uint64_t overdraft_bytes = beyond(OVERDRAFT_BYTES, r->memory.overdrawn_bytes);
+  const bool may_overdraw = r->expiry.leads_term != 0 || !r->memory.adds_values;
+  return may_overdraw && overdraft_bytes > left_bytes ? overdraft_bytes : left_bytes;
+}
+
+/* A staged transaction takes its memory over several turns. */
+static uint64_t remaining_growth(const struct replica *r) {
+  const struct entry_memory *m = &r->memory;
+  if (m->index != r->applied + 1 || r->is_emptied) return 0;
+  return beyond(m->growth_bytes, beyond(store_unique_memory_bytes(r->store), m->unique_bytes_before));
+}
+
+bool entry_memory_admit(struct replica *r, const struct coracle_raft_entry *entry) {
+  struct entry_memory *m = &r->memory;
+  const uint64_t left_bytes = replica_memory_left(r, MEMORY_FOR_ENTRIES);
+  if (m->index != entry->index) measure_entry(m, r->store, entry, left_bytes);
+  if (m->growth_bytes == 0 || (m->is_admitted && remaining_growth(r) <= OVERDRAFT_BYTES)) return true;
+  if (remaining_growth(r) > left_for_entries(r)) {
+    m->shortage = SHORTAGE_FREEING;
+    m->yields_n = 1;
+    return false;
+  }
+  if (!m->is_admitted) m->overdrawn_bytes += beyond(m->growth_bytes, left_bytes);
+  m->is_admitted = true;
+  return true;
+}
+
+/* Takes the next step for an entry that did not fit. Only a new measurement shows what the last has freed. */
+static void relieve_shortage(struct replica *r) {
+  enum { YIELDS_MAX = 64 };
+  struct entry_memory *m = &r->memory;
+  if (remaining_growth(r) <= left_for_entries(r)) {
+    m->shortage = SHORTAGE_NONE;
+    return;
+  }
+  const bool is_freeing =
+      replica_is_releasing(r) || store_has_index_work(r->store) || store_has_search_work(r->store);
+  if (m->shortage == SHORTAGE_FREEING && is_freeing) return;
+  /* Measurements may be half a second apart, and a node may have a thousand small indexes. */
+  size_t n = 0;
+  while (n < m->yields_n && store_give_way(r->store)) n++;
+  m->yields_n = smaller_of(m->yields_n + n, YIELDS_MAX);
+  if (n == 0) m->shortage = SHORTAGE_WAITING;
+  if (m->shortage == SHORTAGE_WAITING) replica_lose_waiting(r);
+}
+
+void replica_set_account(struct replica *r, struct memory_account account) {
+  const uint64_t left_bytes = account.left[MEMORY_FOR_ENTRIES];
+  r->account = account;
+  r->memory.measured_bytes = replica_essential_bytes(r);
+  if (left_bytes >= OVERDRAFT_BYTES) r->memory.overdrawn_bytes = 0;
+  r->snapshots.unique_bytes_max = left_bytes == UINT64_MAX ? UINT64_MAX : unique_bytes(r) + left_bytes;
+  /* The account is what is left after the chunk that waits. */
+  if (left_bytes > 0 && left_bytes < UINT64_MAX) r->snapshots.unique_bytes_max += r->memory.chunk_bytes;
+  /* No build may take what the next entry needs. */
+  account.left[MEMORY_FOR_BUILDS] = beyond(account.left[MEMORY_FOR_BUILDS], remaining_growth(r));
+  store_set_account(r->store, account);
+  if (r->memory.chunk_bytes > 0 && account_is_used_up(&account))
+    snapshots_drop_store_for(r, r->memory.chunk_index);
+  if (r->memory.shortage != SHORTAGE_NONE) relieve_shortage(r);
+}
+
+uint64_t replica_missing_bytes(const struct replica *r) {
+  if (r->memory.shortage != SHORTAGE_WAITING) return 0;
+  return beyond(remaining_growth(r), replica_memory_left(r, MEMORY_FOR_ENTRIES));
+}
+
+/* ---- Proposals ---- */
+
+static uint64_t unique_growth_at(const struct replica *r, uint64_t index, enum unique_estimate estimate) {
+  struct command command;
+  if (!decode(replica_entry_or_proposal(r, index), &command)) return 0;
+  return store_unique_growth_bytes(r->store, &command, estimate);
+}
+
+void pending_growth_note_proposal(struct replica *r, const struct coracle_raft_entry *entry) {
+  const size_t at = entry->data[0] == COMMAND_MORE_INDEXES; /* a declaration has no other prefix */
+  if (entry->data[at] == COMMAND_DECLARE_UNIQUE) r->pending_growth.declared_index = entry->index;
+}
+
+/* Drops the entries that are applied, and adds a bound for each new one. */
+static void follow_proposals(struct replica *r, enum unique_estimate bound) {
+  struct pending_growth *p = &r->pending_growth;
+  for (; p->entries.n > 0 && (p->after < r->applied || p->order != r->proposal_order); p->after++) {
+    p->bytes -= *(const uint64_t *)queue_at(&p->entries, 0);
+    queue_pop(&p->entries);
+    p->counted_n -= p->counted_n > 0;
+  }
+  p->after = r->applied;
+  p->order = r->proposal_order;
+  while (p->after + p->entries.n < replica_last_proposal(r)) {
+    const uint64_t bytes = unique_growth_at(r, p->after + p->entries.n + 1, bound);
+    *(uint64_t *)queue_push(&p->entries) = bytes;
+    p->bytes += bytes;
+  }
+}
+
+enum unique_verdict replica_admit_unique(struct replica *r, const struct command *command,
+                                         uint64_t free_bytes, uint64_t *needed_bytes) {
+  struct pending_growth *p = &r->pending_growth;
+  const bool awaits_index = r->applied < p->declared_index && p->declared_index <= replica_last_proposal(r);
+  const enum unique_estimate bound = awaits_index ? UNIQUE_BOUND_FOR_ANY_INDEXES : UNIQUE_BOUND;
+  if (!awaits_index && store_count_unique_indexes(r->store) == 0) return UNIQUE_FITS;
+  const uint64_t bytes_max = store_unique_growth_bytes(r->store, command, bound);
+  if (bytes_max == 0) return UNIQUE_FITS;
+  follow_proposals(r, bound);
+  if (p->bytes + bytes_max <= free_bytes) return UNIQUE_FITS;
+  if (awaits_index) return UNIQUE_UNKNOWN;
+
+  const uint64_t bytes = store_unique_growth_bytes(r->store, command, UNIQUE_COUNTED);
+  if (bytes == 0) return UNIQUE_FITS;
+  for (; p->counted_n < p->entries.n && p->bytes + bytes > free_bytes; p->counted_n++) {
+    uint64_t *pending = queue_at(&p->entries, p->counted_n);
+    p->bytes -= *pending;
+    *pending = unique_growth_at(r, p->after + p->counted_n + 1, UNIQUE_COUNTED);
+    p->bytes += *pending;
+  }
+  *needed_bytes = bytes;
+  return p->bytes + bytes <= free_bytes ? UNIQUE_FITS : UNIQUE_TOO_LARGE;
 }

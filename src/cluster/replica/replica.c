@@ -45,6 +45,7 @@ struct replica *replica_new(const struct replica_options *options) {
   r->bytes_left = APPLIED_BYTES_PER_TURN;
   r->queued = QUEUE_OF(struct waiter);
   r->waiting = QUEUE_OF(struct waiter);
+  r->pending_growth.entries = QUEUE_OF(uint64_t);
   r->results = QUEUE_OF(struct replica_result);
   r->schemas.logged = r->schemas.queued = QUEUE_OF(struct coracle_raft_entry *);
   pending_init(&r->pending, options->store_key);
@@ -68,6 +69,7 @@ void replica_free(struct replica *r) {
   store_free(r->store);
   queue_close(&r->queued);
   queue_close(&r->waiting);
+  queue_close(&r->pending_growth.entries);
   queue_close(&r->results);
   queue_close(&r->schemas.logged);
   queue_close(&r->schemas.queued);
@@ -94,8 +96,7 @@ static void answer(struct replica *r, struct queue *waiters, struct replica_resu
     *(struct replica_result *)queue_push(&r->results) = *result;
 }
 
-/* Ends the requests that are in the log: nobody knows whether they will take effect. */
-static void lose_waiting(struct replica *r) {
+void replica_lose_waiting(struct replica *r) {
   while (r->waiting.n > 0) answer(r, &r->waiting, &(struct replica_result){.verdict = REPLICA_UNKNOWN});
 }
 
@@ -116,7 +117,7 @@ void replica_refuse(struct replica *r) {
 
 void replica_abandon(struct replica *r) {
   reads_abandon(r);
-  lose_waiting(r);
+  replica_lose_waiting(r);
   refuse_queued(r, REPLICA_NOT_LEADER);
 }
 
@@ -142,6 +143,7 @@ void replica_propose(struct replica *r, struct coracle_raft_entry *entry, uint64
   r->queued_bytes += entry->bytes;
   r->pending_bytes += growth_bytes;
   schemas_note_entry(&r->schemas.queued, entry);
+  pending_growth_note_proposal(r, entry);
 }
 
 struct document_version replica_newest_version(struct replica *r, struct slice collection, struct slice id) {
@@ -278,6 +280,7 @@ static void apply_committed(struct replica *r) {
     assert(entry != NULL && entry->index == r->applied + 1);
     if (waiter != NULL && waiter->index != entry->index) waiter = NULL;
     assert(waiter == NULL || (waiter->term == entry->term && entry->type == CORACLE_RAFT_COMMAND));
+    if (!entry_memory_admit(r, entry)) break;
     spend_work(r, 1);
     budget_spend(&r->bytes_left, entry->bytes);
     if (entry->type == CORACLE_RAFT_COMMAND) {
@@ -359,7 +362,7 @@ static void lose_uncommitted(struct replica *r) {
     if (waiter->index > r->committed || entry == NULL || entry->term != waiter->term) break;
     *(struct waiter *)queue_push(&kept) = *waiter;
   }
-  lose_waiting(r);
+  replica_lose_waiting(r);
   queue_close(&r->waiting);
   r->waiting = kept;
 }
@@ -372,6 +375,7 @@ static void replace_store(struct replica *r, struct store *store) {
   r->store = store;
   store_limit_deletions(store, r->deletions_max);
   store_set_account(store, r->account);
+  entry_memory_reset(r);
   r->is_emptied = false;
   r->applied = snapshot->index;
   r->established_by = snapshot->index; /* only an established cluster takes one */
@@ -412,7 +416,7 @@ void replica_carry_out(struct replica *r) {
    * this node led, and it does not say with which outcome. */
   struct store *store = persist->chunk.snapshot != NULL ? snapshots_receive(r, persist) : NULL;
   if (store != NULL) {
-    lose_waiting(r);
+    replica_lose_waiting(r);
     replace_store(r, store);
   }
   for (size_t i = 0; i < effects->chunk_requests_n; i++)
@@ -525,7 +529,7 @@ size_t replica_turn_units(const struct replica *r) {
 }
 
 bool replica_is_behind(const struct replica *r) {
-  return !r->is_emptied && r->applied < r->committed && !replica_lacks_memory(r);
+  return !r->is_emptied && r->applied < r->committed && r->memory.shortage == SHORTAGE_NONE;
 }
 
 /* ---- Handing leadership on ---- */

@@ -106,11 +106,21 @@ bool replica_is_storing_snapshot(const struct replica *);
 void replica_limit_memory(struct replica *, uint64_t log_bytes, uint64_t left_bytes);
 /* As store_set_account(), also for the stores that replace this one. */
 void replica_set_account(struct replica *, struct memory_account);
-/* The tables of unique indexes cannot be given up, and a few bytes of the log may add megabytes to them. Once
- * they have taken the account's memory for entries, this is true on a follower: it applies no entries, and
- * must not be given entries or chunks of an image. */
+/* A follower names its memory limit in this header when it accepts a replication stream. */
+#define MEMORY_LIMIT_HEADER "Coracle-Memory-Limit"
+/* Estimates the memory that every node needs for this store, whatever indexes it gives up. */
+uint64_t replica_essential_bytes(const struct replica *);
+/* Returns what the account had for that use, less what those bytes have grown since. */
+uint64_t replica_memory_left(const struct replica *, enum memory_use);
+/* To be called before a message with data is given to the core: with a chunk of an image, or else NULL. */
+void replica_announce_chunk(struct replica *, const struct coracle_raft_message *chunk);
+/* Returns true if the next committed entry does not fit, or the unique values of that chunk. The replica must
+ * then not be given entries or chunks. A new account may end that. */
 bool replica_lacks_memory(const struct replica *);
-/* Estimates what the next chunk of an incoming image adds to those tables. */
+/* Returns the memory that the next entry still lacks after all indexes have given way, or 0. The requests
+ * that waited for this entry or a later one have then ended with REPLICA_UNKNOWN. */
+uint64_t replica_missing_bytes(const struct replica *);
+/* Returns the memory for which that chunk waits, or 0. The next account must count it as used. */
 uint64_t replica_next_chunk_bytes(const struct replica *);
 /* Whether the store is clearly smaller than it has been since the start, or since replica_discard_log(). */
 bool replica_has_shrunk(const struct replica *);
@@ -218,6 +228,16 @@ bool replica_knows_tokens(const struct replica *);
 /* Queues a command for the next replica_flush(). Takes over the entry. With it, store_bytes() may grow by up
  * to `growth_bytes`. `waiter` comes back in one result; NULL: there is none. */
 void replica_propose(struct replica *, struct coracle_raft_entry *entry, uint64_t growth_bytes, void *waiter);
+enum unique_verdict {
+  UNIQUE_FITS,
+  UNIQUE_TOO_LARGE,
+  UNIQUE_UNKNOWN, /* until the declaration of a unique index is applied */
+};
+/* Says whether the unique tables would grow by at most `free_bytes`, with this command and all entries that
+ * are not applied yet. A command that adds nothing always fits. With UNIQUE_TOO_LARGE, *needed_bytes is the
+ * command's own growth. */
+enum unique_verdict replica_admit_unique(struct replica *, const struct command *, uint64_t free_bytes,
+                                         uint64_t *needed_bytes);
 /* Returns the document as it will be once all proposals are applied, if they go as predicted. A pending
  * version's revision may only be used in a COMMAND_IF_BASE, and only before the replica's next step. */
 struct document_version replica_newest_version(struct replica *, struct slice collection, struct slice id);

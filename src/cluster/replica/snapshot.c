@@ -436,9 +436,7 @@ struct store *snapshots_receive(struct replica *r, const struct coracle_raft_per
     s->incoming_bytes = persist->chunk.snapshot->bytes;
   }
   assert(s->incoming != NULL && s->incoming_index == index);
-  const uint64_t unique_bytes_before = replica_unique_bytes(r);
   check(image_decoder_feed(s->incoming, persist->chunk.data, persist->chunk.n) == 0, index);
-  s->chunk_unique_bytes = replica_unique_bytes(r) - unique_bytes_before;
   s->incoming_received = persist->chunk.offset + persist->chunk.n;
   s->turn_received += persist->chunk.n;
   if (!persist->chunk.installs) return NULL;
@@ -458,6 +456,13 @@ static void drop_store(struct replica *r) {
   r->is_emptied = true;
   s->emptied_commit = r->committed;
   reads_store_emptied(r);
+}
+
+void snapshots_drop_store_for(struct replica *r, uint64_t index) {
+  if (r->is_emptied || replica_is_behind(r) || index <= r->committed) return;
+  if (r->snapshots.incoming_index != index) drop_incoming(r);
+  r->snapshots.incoming_index = index;
+  drop_store(r);
 }
 
 /* A node without any memory takes no chunk, so it has to make room before the first. */

@@ -424,6 +424,51 @@ int image_decoder_feed(struct image_decoder *d, const void *data, size_t n) {
   return error;
 }
 
+/* Counts the records that lie wholly in the input. A record that began earlier counts with its bound. */
+static uint64_t growth_of_records(const struct image_decoder *d, struct reader *in) {
+  uint8_t head[IMAGE_RECORD_BYTES];
+  uint64_t documents = store_documents(d->store), bytes = 0;
+  size_t head_bytes = d->head_bytes;
+  if (d->store->unique.n == 0 || documents >= d->documents) return 0;
+  if (d->record != NULL) {
+    const struct command put = {.type = COMMAND_PUT, .collection = slice_of("")};
+    if (get_raw(in, record_bytes(d->record) - d->data_bytes) == NULL) return 0;
+    bytes = store_unique_growth_bytes(d->store, &put, UNIQUE_BOUND_FOR_ANY_INDEXES);
+    documents++;
+  }
+  memcpy(head, d->head, head_bytes);
+  for (; documents < d->documents && gather(in, head, &head_bytes, sizeof head);
+       documents++, head_bytes = 0) {
+    struct reader r = reader_of(head + sizeof(uint64_t), sizeof head - sizeof(uint64_t));
+    struct command put = {.type = COMMAND_PUT};
+    put.body.n = get_u32(&r);
+    const size_t id_field = get_u16(&r);
+    put.id.n = id_field % RECORD_EXPIRES;
+    put.collection.n = get_u8(&r);
+    put.collection.at = (const char *)get_raw(in, put.collection.n);
+    put.id.at = (const char *)get_raw(in, put.id.n);
+    put.body.at = (const char *)get_raw(in, put.body.n);
+    if (id_field & RECORD_EXPIRES) get_raw(in, EXPIRY_BYTES);
+    if (!reader_ok(in) || put.collection.n > COLLECTION_BYTES_MAX || put.id.n > DOCUMENT_ID_BYTES_MAX) break;
+    bytes += store_unique_growth_bytes(d->store, &put, UNIQUE_COUNTED);
+  }
+  return bytes;
+}
+
+uint64_t image_decoder_unique_growth_bytes(const struct image_decoder *d, const void *data, size_t n) {
+  struct reader in = reader_of(data, n);
+  if (d != NULL) return growth_of_records(d, &in);
+  /* Only a decoder can read the declarations, which precede the documents. */
+  struct image_decoder *trial = image_decoder_new((const uint8_t[STORE_HASH_KEY_BYTES]){0});
+  const uint8_t *header = get_raw(&in, IMAGE_HEADER_BYTES), *rest = NULL;
+  if (header != NULL && image_decoder_feed(trial, header, IMAGE_HEADER_BYTES) == 0 && trial->has_unique)
+    rest = get_raw(&in, trial->rest_bytes);
+  const bool has_declarations = rest != NULL && image_decoder_feed(trial, rest, trial->rest_bytes) == 0;
+  const uint64_t bytes = has_declarations ? growth_of_records(trial, &in) : 0;
+  image_decoder_free(trial);
+  return bytes;
+}
+
 int image_decoder_finish(struct image_decoder *d, struct store **store) {
   assert(!d->failed && d->store != NULL);
   d->failed = true;

@@ -124,6 +124,8 @@ MUST_CHECK struct store *image_decoder_abandon(struct image_decoder *);
  * image_decoder_free() may follow then. The input is not trusted: memory grows with the bytes that came, plus
  * one document. */
 MUST_CHECK int image_decoder_feed(struct image_decoder *, const void *data, size_t n);
+/* Estimates what those bytes would add to the unique tables. The decoder is NULL for the first bytes. */
+uint64_t image_decoder_unique_growth_bytes(const struct image_decoder *, const void *data, size_t n);
 /* Hands the store over to the caller, after the last byte. CORACLE_EMALFORMED, and no store, when the image
  * is not complete, or its state hash is that of other documents. The decoder must still be freed. */
 MUST_CHECK int image_decoder_finish(struct image_decoder *, struct store **);

@@ -297,6 +297,9 @@ struct unique_values {
 /* Returns false if the document has too many values. */
 bool unique_values_find(struct unique_values *, const struct declaration *, enum uniqueness,
                         const uint8_t key[STORE_HASH_KEY_BYTES], struct slice document);
+/* Counts the same values, repeated ones too, without their digests. Returns 0 for too many. */
+size_t unique_values_count(const struct declaration *, const uint8_t key[STORE_HASH_KEY_BYTES],
+                           struct slice document);
 /* Returns the digest of a document that has one of these JSON values in each of the index's fields. */
 struct digest unique_values_digest(const struct slice values[], size_t n, enum uniqueness,
                                    const uint8_t key[STORE_HASH_KEY_BYTES]);

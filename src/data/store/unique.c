@@ -26,6 +26,7 @@ struct unique_index {
   uint64_t bytes;      /* of the claims and their entries */
   /* The claims that a staged transaction has released, for lookups; the journal owns them. Owned, or NULL. */
   struct table *released;
+  bool lacks_released; /* there was no memory for that, so the index serves no lookups meanwhile */
 
   /* The check. All zero once the index is enforced. */
   uint64_t since;      /* log index of the declaration */
@@ -160,18 +161,25 @@ static bool claim_values(struct store *store, struct unique_index *u, uint64_t h
 /* One change of one index, kept until it is known whether the write as a whole is accepted. */
 struct journal_entry {
   struct unique_index *index;
-  uint64_t hash;
-  struct claim *claim; /* NULL for an unchecked document */
+  const struct unique_change *change;
+  struct claim *claim; /* NULL for an unchecked document, and if it is freed */
   bool is_added;
+  bool is_freed; /* an undo reads the old document again, so that a replacement needs no memory */
 };
 
 static void add_to_journal(struct unique_indexes *m, struct journal_entry entry) {
   bytes_append(&m->journal, &entry, sizeof entry);
 }
 
-static void keep_for_lookups(struct unique_index *u, struct claim *claim) {
+/* Returns false if no lookup needs the released claim, or if there is no memory to keep it. */
+static bool keep_for_lookups(struct store *store, struct unique_index *u, struct claim *claim) {
+  if (store->staged == NULL || u->kind != UNIQUE_CASELESS || u->lacks_released) return false;
+  /* Ready indexes must not lose their memory to this, so it counts as a build. */
+  u->lacks_released = !account_draw(&store->indexes.account, MEMORY_FOR_BUILDS, memory_for_values(claim->n));
+  if (u->lacks_released) return false;
   if (u->released == NULL) u->released = memory_zalloc(sizeof *u->released);
   for (size_t i = 0; i < claim->n; i++) table_insert(u->released, claim->values[i].low, claim);
+  return true;
 }
 
 static void release_old_values(struct store *store, const struct unique_change *change) {
@@ -181,12 +189,14 @@ static void release_old_values(struct store *store, const struct unique_change *
     struct unique_index *u = &m->all[i];
     struct claim *claim = table_search(u->table, change->hash, claim_is_of_document, change->old);
     if (claim == NULL && !is_unchecked(u, change->old)) continue;
+    bool is_freed = false;
     if (claim != NULL) {
       claim_unlink(m, u, change->hash, claim);
-      if (store->staged != NULL && u->kind == UNIQUE_CASELESS) keep_for_lookups(u, claim);
       store->indexes.work += claim->n;
+      is_freed = !keep_for_lookups(store, u, claim);
+      if (is_freed) claim_free(claim);
     }
-    add_to_journal(m, (struct journal_entry){u, change->hash, claim, .is_added = false});
+    add_to_journal(m, (struct journal_entry){u, change, is_freed ? NULL : claim, .is_freed = is_freed});
   }
 }
 
@@ -201,7 +211,7 @@ static bool claim_new_values(struct store *store, const struct unique_change *ch
       if (!claim_values(store, u, change->hash, change->record, &claim, violation)) return false;
       if (claim == NULL) continue;
     }
-    add_to_journal(m, (struct journal_entry){u, change->hash, claim, .is_added = true});
+    add_to_journal(m, (struct journal_entry){u, change, claim, .is_added = true});
   }
   return true;
 }
@@ -220,18 +230,29 @@ static struct journal_entry take_from_journal(struct unique_indexes *m) {
 }
 
 static void undo_newest_change(struct store *store) {
-  const struct journal_entry e = take_from_journal(&store->unique);
+  struct journal_entry e = take_from_journal(&store->unique);
+  if (e.is_freed) {
+    const bool is_claimed =
+        claim_values(store, e.index, e.change->hash, e.change->old, &e.claim, &(struct store_operation){0});
+    assert(is_claimed); /* all later changes are undone */
+    return;
+  }
   if (e.claim == NULL) return;
   store->indexes.work += e.claim->n;
   if (e.is_added) {
-    claim_unlink(&store->unique, e.index, e.hash, e.claim);
+    claim_unlink(&store->unique, e.index, e.change->hash, e.claim);
     claim_free(e.claim);
   } else {
-    claim_link(&store->unique, e.index, e.hash, e.claim);
+    claim_link(&store->unique, e.index, e.change->hash, e.claim);
   }
 }
 
-bool unique_update_step(struct store *store, struct unique_update *update, size_t work_max) {
+static void charge_growth(struct store *store, uint64_t bytes_before) {
+  const uint64_t bytes = store->unique.bytes;
+  if (bytes > bytes_before) account_charge(&store->indexes.account, bytes - bytes_before);
+}
+
+static bool update_tables(struct store *store, struct unique_update *update, size_t work_max) {
   while (store->indexes.work <= work_max) {
     if (update->violation.record != NULL) {
       if (store->unique.journal.n == 0) return true;
@@ -250,16 +271,25 @@ bool unique_update_step(struct store *store, struct unique_update *update, size_
   return false;
 }
 
+bool unique_update_step(struct store *store, struct unique_update *update, size_t work_max) {
+  const uint64_t bytes_before = store->unique.bytes;
+  const bool is_done = update_tables(store, update, work_max);
+  charge_growth(store, bytes_before);
+  return is_done;
+}
+
 void unique_update_end(struct store *store) {
   struct unique_indexes *m = &store->unique;
   while (m->journal.n > 0) {
     const struct journal_entry e = take_from_journal(m);
+    if (e.is_freed) continue;
     if (e.claim == NULL)
       e.index->unchecked = e.is_added ? e.index->unchecked + 1 : e.index->unchecked - 1;
     else if (!e.is_added)
       claim_free(e.claim);
   }
   for (size_t i = 0; store->staged != NULL && i < m->n; i++) {
+    m->all[i].lacks_released = false;
     if (m->all[i].released == NULL) continue;
     table_close(m->all[i].released);
     free(m->all[i].released);
@@ -456,7 +486,9 @@ enum store_outcome store_check_unique(struct store *store, const struct command 
   store->unique.steps++;
   if (u == NULL || u->kind != c->unique) return STORE_NOT_FOUND;
   state_hash_subtract(&store->state_hash, index_state_hash(u));
+  const uint64_t bytes_before = store->unique.bytes;
   check_documents(store, u, c->work, &failure);
+  charge_growth(store, bytes_before);
   struct unique_index *replaced = NULL;
   if (failure.n == 0 && u->unchecked == 0) {
     replaced = find_index(store, c->collection, c->id, false);
@@ -522,7 +554,7 @@ bool store_next_caseless_index(const struct store *store, const struct store_vie
   while (is_on_collection(&store->unique, first + *position, collection)) {
     const struct unique_index *u = &store->unique.all[first + (*position)++];
     const struct declaration *d = u->declaration;
-    if (u->kind != UNIQUE_CASELESS || is_checking(u)) continue;
+    if (u->kind != UNIQUE_CASELESS || is_checking(u) || u->lacks_released) continue;
     const struct declared_index *in_view =
         declared_indexes_find(&view->indexes, collection, declaration_member(d));
     if (in_view == NULL || in_view->declaration != d) continue;
@@ -581,17 +613,96 @@ uint64_t store_unique_memory_bytes(const struct store *store) {
 }
 
 /* This assumes one value for each document. The leader pauses a check that needs more than there is. */
+uint64_t store_unique_table_bytes(const struct store *store, struct slice collection) {
+  return store_count(store, collection) * memory_for_values(1);
+}
+
 bool store_unique_fits_in_memory(const struct store *store, struct slice collection, struct slice name,
                                  uint64_t *bytes) {
   struct store_index index;
   *bytes = 0;
   const bool plain_fits = store_find_index(store, collection, name, &index) ||
                           store_index_fits_in_memory(store, collection, name, bytes);
-  *bytes += store_count(store, collection) * memory_for_values(1);
+  *bytes += store_unique_table_bytes(store, collection);
   uint64_t all_bytes = *bytes;
   for (size_t i = 0; i < store->unique.n; i++)
     all_bytes += store->unique.all[i].unchecked * memory_for_values(1);
   return plain_fits && all_bytes <= store->indexes.account.left[MEMORY_FOR_BUILDS];
+}
+
+size_t store_count_unique_indexes(const struct store *store) {
+  return store->unique.n;
+}
+
+/* ---- The memory that a command will take ---- */
+
+enum { JOURNAL_BYTES_PER_CLAIM = 4 * sizeof(struct journal_entry) }; /* two, in a buffer that doubles */
+
+static uint64_t memory_for_claim(size_t values) {
+  return values > 0 ? memory_for_values(values) : 0;
+}
+
+/* Each document costs a step one unit of work, and each of its values another. The last may go beyond. */
+static uint64_t growth_of_step(const struct store *store, const struct command *step) {
+  const struct unique_index *u = find_index(store, step->collection, step->id, true);
+  const uint64_t documents = u != NULL ? u->unchecked : store_count(store, step->collection);
+  if (step->work == 0) return 0;
+  return smaller_of(documents * memory_for_values(UNIQUE_VALUES_MAX),
+                    (step->work + UNIQUE_VALUES_MAX) * memory_for_values(1) / 2);
+}
+
+static size_t count_different_values(const struct store *store, const struct unique_index *u,
+                                     struct slice body) {
+  struct unique_values values;
+  size_t n = 0;
+  if (!unique_values_find(&values, u->declaration, u->kind, store->table.hash_key, body)) return 0;
+  for (size_t i = 0; i < values.n; i++) {
+    size_t first = 0;
+    while (memcmp(&values.all[first], &values.all[i], sizeof *values.all) != 0) first++;
+    n += first == i;
+  }
+  return n;
+}
+
+static uint64_t growth_of_put(const struct store *store, const struct unique_index *u,
+                              const struct command *put) {
+  const uint8_t *key = store->table.hash_key;
+  const uint64_t hash = table_hash(&store->table, put->collection, put->id);
+  const struct store_record *old = store_find(store, hash, put->collection, put->id);
+  const struct claim *claim = old != NULL ? table_search(u->table, hash, claim_is_of_document, old) : NULL;
+  size_t old_n = claim != NULL ? claim->n : 0, n = unique_values_count(u->declaration, key, put->body);
+  /* A staged transaction may have released the claim already. */
+  if (claim == NULL && old != NULL && store->staged != NULL && !is_unchecked(u, old))
+    old_n = unique_values_count(u->declaration, key, store_record_body(old));
+  /* A document that repeats its values must not seem to grow with each replacement. */
+  if (n > old_n && claim != NULL && claim->n < claim->capacity)
+    n = count_different_values(store, u, put->body);
+  return n > old_n ? memory_for_claim(n) - memory_for_claim(old_n) + JOURNAL_BYTES_PER_CLAIM : 0;
+}
+
+static uint64_t growth_of_write(const struct store *store, const struct command *write,
+                                enum unique_estimate estimate) {
+  const struct unique_indexes *m = &store->unique;
+  const uint64_t claim_bytes_max = memory_for_values(UNIQUE_VALUES_MAX) + JOURNAL_BYTES_PER_CLAIM;
+  uint64_t bytes = 0;
+  if (write->type != COMMAND_PUT) return 0;
+  if (estimate == UNIQUE_BOUND_FOR_ANY_INDEXES) bytes = STORE_INDEXES_OF_ONE_MAX * claim_bytes_max;
+  for (size_t i = first_position(m, write->collection); is_on_collection(m, i, write->collection); i++)
+    bytes += estimate == UNIQUE_COUNTED ? growth_of_put(store, &m->all[i], write) : claim_bytes_max;
+  return bytes;
+}
+
+uint64_t store_unique_growth_bytes(const struct store *store, const struct command *command,
+                                   enum unique_estimate estimate) {
+  if (command->type == COMMAND_CHECK_UNIQUE || command->type == COMMAND_DECLARE_UNIQUE)
+    return growth_of_step(store, command);
+  uint64_t bytes = growth_of_write(store, command, estimate);
+  for (size_t i = 0; command->operations != NULL && i < command->operations_n; i++)
+    bytes += growth_of_write(store, &command->operations[i], estimate);
+  struct command write;
+  for (struct slice left = command->encoded_operations; command_next(&left, &write);)
+    bytes += growth_of_write(store, &write, estimate);
+  return bytes;
 }
 
 /* ---- Images ---- */

@@ -29,9 +29,21 @@ struct store_unique store_find_unique(const struct store *, struct slice collect
 bool store_has_unique_index(const struct store *, struct slice collection);
 /* Returns the memory of the tables of all unique indexes. */
 uint64_t store_unique_memory_bytes(const struct store *);
+/* Estimates the table of a new unique index. */
+uint64_t store_unique_table_bytes(const struct store *, struct slice collection);
 /* Like store_index_fits_in_memory(), for a unique index. The plain index may exist already. */
 bool store_unique_fits_in_memory(const struct store *, struct slice collection, struct slice name,
                                  uint64_t *bytes);
+size_t store_count_unique_indexes(const struct store *);
+
+enum unique_estimate {
+  UNIQUE_COUNTED,               /* from the values in the documents */
+  UNIQUE_BOUND,                 /* an upper bound that reads no document */
+  UNIQUE_BOUND_FOR_ANY_INDEXES, /* the same, which also holds after further declarations */
+};
+/* Returns the memory that the tables and their journal would take for a command, decoded or not. A write that
+ * frees memory counts as 0, since the others may take effect without it. */
+uint64_t store_unique_growth_bytes(const struct store *, const struct command *, enum unique_estimate);
 
 /* An enforced caseless index, in whose table a list can look values up. */
 struct caseless_index {

@@ -19,6 +19,7 @@ _Static_assert((int)STORE_HASH_KEY_BYTES == (int)crypto_shorthash_siphashx24_KEY
 struct walk {
   const uint8_t *key;
   bool is_caseless;
+  bool only_counts;   /* `found` stays empty */
   struct slice rest;  /* the part of the document that is not read yet */
   struct bytes *text; /* scratch space */
   size_t seen;        /* values so far, including nulls and the values inside of others */
@@ -157,8 +158,11 @@ static void add_value(struct walk *w) {
     take_token(w);
     return;
   }
-  const struct digest digest = digest_value(w);
-  w->found[w->found_n++] = digest;
+  if (w->only_counts)
+    take_token(w);
+  else
+    w->found[w->found_n] = digest_value(w);
+  w->found_n++;
 }
 
 /* Adds the values to which the path leads from the next value, beginning with its step number `depth`. Inside
@@ -217,6 +221,7 @@ bool unique_values_find(struct unique_values *values, const struct declaration *
   bool is_within_limit = true;
   w.key = key;
   w.is_caseless = kind == UNIQUE_CASELESS;
+  w.only_counts = false;
   w.text = &text;
   values->n = 0;
   for (size_t field = 0; field < index->fields_n; field++) {
@@ -235,4 +240,23 @@ bool unique_values_find(struct unique_values *values, const struct declaration *
   }
   bytes_close(&text);
   return is_within_limit;
+}
+
+size_t unique_values_count(const struct declaration *index, const uint8_t key[STORE_HASH_KEY_BYTES],
+                           struct slice document) {
+  struct bytes text = {0};
+  struct walk w; /* not zeroed as a whole, since it is large */
+  size_t n = 1;
+  w.key = key;
+  w.only_counts = true;
+  w.text = &text;
+  for (size_t field = 0; field < index->fields_n && n > 0; field++) {
+    w.seen = w.found_n = 0;
+    w.rest = document;
+    if (has_token(&w)) follow_path(&w, &index->fields[field], 0, false);
+    n *= w.found_n;
+    if (w.seen > UNIQUE_VALUES_MAX || n > UNIQUE_VALUES_MAX) n = 0;
+  }
+  bytes_close(&text);
+  return n;
 }

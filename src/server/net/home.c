@@ -362,15 +362,50 @@ static void on_progress(void *argument, uint64_t done_bytes, uint64_t all_bytes)
   service_notify(notice);
 }
 
+/* Returns how many bytes of the snapshot are sure to fit into memory. Waits while next to none do. */
+static uint64_t await_memory(struct recovery *recovery) {
+  enum {
+    MIB = 1024 * 1024,
+    LEFT_BYTES_MIN = 2 * MIB,
+    GROWTH_FACTOR_MAX = 1024, /* of a document's bytes, in the tables of unique indexes */
+    POLL_MS = 200,
+  };
+  uint64_t left_bytes = memory_left_bytes();
+  if (recovery->loaded_bytes == 0) recovery->left_bytes = left_bytes;
+  if (left_bytes >= LEFT_BYTES_MIN) return left_bytes / GROWTH_FACTOR_MAX;
+
+  /* The rest is assumed to be like the loaded part. A node needs an eighth more to work. */
+  const double loaded_bytes = (double)recovery->loaded_bytes + 1;
+  const double used_bytes = (double)(recovery->left_bytes - smaller_of(recovery->left_bytes, left_bytes));
+  const double all_bytes = used_bytes / loaded_bytes * (double)recovery->found.snapshot.bytes;
+  const uint64_t missing_mib = (uint64_t)((all_bytes * 9 / 8 - used_bytes + LEFT_BYTES_MIN) / MIB) + 1;
+  log_printf(
+      recovery->log, NODE_LOG_ERROR,
+      "waiting for memory: this node needs about %" PRIu64
+      " MiB more memory to load its snapshot. Give the process more memory; it then continues by itself",
+      missing_mib);
+  while ((left_bytes = memory_left_bytes()) < 2 * LEFT_BYTES_MIN) {
+    service_notify("EXTEND_TIMEOUT_USEC=60000000\nSTATUS=waiting for memory to load the snapshot");
+    uv_sleep(POLL_MS);
+  }
+  recovery->left_bytes = left_bytes + (uint64_t)used_bytes;
+  return left_bytes / GROWTH_FACTOR_MAX;
+}
+
 /* Reads the snapshot for the node. All of it was verified a moment ago, so an error now is the disk's
  * failure, and ends the process. */
 static bool next_image(void *argument, struct slice *piece) {
   struct recovery *recovery = argument;
   struct disk_fault fault = {0};
-  if (snapshot_reader_next(recovery->found.image, piece, &fault) != 0) {
+  struct slice *unloaded = &recovery->unloaded;
+  if (unloaded->n == 0 && snapshot_reader_next(recovery->found.image, unloaded, &fault) != 0) {
     log_printf(recovery->log, NODE_LOG_ERROR, "exiting: %s", fault.text);
     _exit(1);
   }
+  *piece = *unloaded;
+  if (piece->n == 0) return true;
+  piece->n = (size_t)smaller_of(piece->n, await_memory(recovery));
+  *unloaded = (struct slice){piece->at + piece->n, unloaded->n - piece->n};
   recovery->loaded_bytes += piece->n;
   on_progress(recovery, recovery->loaded_bytes, recovery->found.snapshot.bytes);
   return true;

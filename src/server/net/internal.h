@@ -517,6 +517,8 @@ struct recovery {
   struct node_restored restored; /* for struct node_options; its parts belong to `found` */
   uint64_t started_ms, told_ms, took_ms;
   uint64_t loaded_bytes; /* of the snapshot, by the node */
+  struct slice unloaded; /* the rest of the piece that was read last */
+  uint64_t left_bytes;   /* of memory, before the snapshot was loaded */
 };
 /* Reads the directory, which no other process uses, and changes nothing. The struct is all zero before. 0, or
  * CORACLE_EIO with one sentence in `why`: then nothing is open. */

@@ -7,6 +7,7 @@
  *   standbys.c     members that never vote: the protocol version that they need, and their lag
  *   view.c         the node as the HTTP endpoints see it, with the reasons why it takes no writes
  *   resources.c    shortages of memory, disk space and processor time
+ *   capacity.c     how far unique indexes may grow, and the wait for memory
  *   integrity.c    stops a node whose data differs from the leader's, or is gone
  *   fencing.c      stops a cluster that a recovered one has replaced
  *   unique_steps.c the leader advances the check of a unique index
@@ -208,6 +209,13 @@ struct fencing {
   uint64_t alarm_until_ms, next_log_ms;
 };
 
+struct capacity {
+  uint64_t max_bytes, used_bytes; /* of memory, as last measured; 0: never */
+  uint64_t missing_bytes;         /* the node waits for so much more; or 0 */
+  uint64_t next_log_ms;           /* earliest time of the next log line about that */
+  char waiting[STAYS_BYTES_MAX];  /* the same as a sentence */
+};
+
 struct node {
   struct node_options options;
   char name[NODE_NAME_BYTES_MAX + 1];
@@ -250,6 +258,7 @@ struct node {
   struct events events;
   struct forget forget;
   struct fencing fencing;
+  struct capacity capacity;
   struct {
     uint64_t applied;  /* store_unique_steps() when the last step was due */
     uint64_t retry_ms; /* when another is due, even if that number is the same */
@@ -383,6 +392,12 @@ enum storage_condition classify_free_memory(enum storage_condition before, uint6
 /* Returns how many bytes the log may grow by before the next snapshot. */
 uint64_t log_memory_budget_bytes(uint64_t max_bytes, uint64_t left_bytes);
 
+/* capacity.c */
+/* Handles NODE_MEMORY, after the replica has got its account. */
+void capacity_update(struct node *, uint64_t max_bytes, uint64_t left_bytes);
+/* Completes a leader's view that has its members, and its other reasons to stop writes. */
+void capacity_fill_view(struct node *, struct api_view *);
+
 /* integrity.c */
 /* Sends new store hashes and returns whether it did. Ends the process if this node's hash was wrong. */
 bool integrity_check_hashes(struct node *);
@@ -409,6 +424,8 @@ void fencing_fill_view(struct node *, struct api_view *);
 /* Returns when unique_steps_propose() has something to do; UINT64_MAX: never. */
 uint64_t unique_steps_wakeup_ms(const struct node *);
 void unique_steps_propose(struct node *);
+/* Returns the most memory that the next step takes, or 0 if no check is running. */
+uint64_t unique_steps_growth_bytes(const struct node *);
 /* Proposes an entry that changes nothing, if the cluster's protocol version has unique indexes. */
 void unique_steps_propose_empty(struct node *);
 

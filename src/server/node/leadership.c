@@ -240,7 +240,10 @@ static bool can_take_writes(struct node *node, const struct coracle_raft_peer_st
   const uint64_t silent_ms = node->outbox.now_ms - peer->last_contact_ms;
   if (!peer->voter) return false;
   if (is_self(node, peer)) return !storage_lacks_room(&node->storage);
-  if (peers_storage_of(node->peers, peer->id) != STORAGE_FINE) return false;
+  /* A leader that waits for memory cannot even delete, which a voter that is only short of memory can. */
+  const enum storage_condition storage = peers_storage_of(node->peers, peer->id);
+  const bool can_delete = storage == STORAGE_MEMORY_SHORT && node->capacity.missing_bytes > 0;
+  if (storage != STORAGE_FINE && !can_delete) return false;
   return peer->link && silent_ms < node->options.settings.election_timeout_ms &&
          peer->match >= node->handover.commit_before;
 }

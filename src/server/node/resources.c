@@ -2,7 +2,7 @@
  *
  * Free memory is compared with three thresholds. Below the first, documents may not grow. Below the second,
  * they may not be replaced either. Below the third, a follower stops reading the leader's log. Below half
- * of that, it stops applying what it has read, if unique indexes could grow by it.
+ * of that, a node applies no entry that adds data (replica/memory.c).
  *
  * The log counts as used memory. If a snapshot would free enough of it, the node takes one instead of
  * rejecting writes. They continue meanwhile within a margin. Beyond it a leader answers 503, and a follower
@@ -163,7 +163,9 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
   const uint64_t budget_bytes = log_memory_budget_bytes(max_bytes, free_at_restart);
   const bool was_waiting = waits_for_log_drop(node);
   const enum storage_condition before = node->memory;
-  const enum storage_condition memory = shorten_log(node, max_bytes, free_bytes, budget_bytes);
+  /* A node that waits for memory takes nothing more, whatever is left beside the entry that does not fit. */
+  const bool waits = replica_missing_bytes(node->replica) > 0;
+  const enum storage_condition memory = shorten_log(node, max_bytes, waits ? 0 : free_bytes, budget_bytes);
   node->memory = memory;
   node->memory_is_nearly_short = memory <= STORAGE_MEMORY_SHORT && is_nearly_short(max_bytes, free_bytes);
   node->storage.memory_short = memory != STORAGE_FINE && !waits_for_log_drop(node);

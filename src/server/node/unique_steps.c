@@ -23,19 +23,30 @@ static void propose(struct node *node, const struct command *step) {
   replica_propose(node->replica, entry, 0, NULL);
 }
 
+static bool find_next_step(const struct node *node, struct command *step) {
+  const size_t turn = node->options.operations_per_turn; /* tests make turns short */
+  if (!store_next_unique_step(replica_store(node->replica), step)) return false;
+  step->work = (uint16_t)(turn != 0 && turn < STEP_WORK ? turn : STEP_WORK);
+  return true;
+}
+
+uint64_t unique_steps_growth_bytes(const struct node *node) {
+  struct command step;
+  if (!find_next_step(node, &step)) return 0;
+  return store_unique_growth_bytes(replica_store(node->replica), &step, UNIQUE_BOUND);
+}
+
 void unique_steps_propose(struct node *node) {
   const struct store *store = replica_store(node->replica);
   struct command step;
-  if (node->outbox.now_ms < unique_steps_wakeup_ms(node) || !store_next_unique_step(store, &step)) return;
+  if (node->outbox.now_ms < unique_steps_wakeup_ms(node) || !find_next_step(node, &step)) return;
   node->unique_steps.applied = store_unique_steps(store);
   node->unique_steps.retry_ms = node->outbox.now_ms + RETRY_MS;
 
   /* No node can give up the memory that a step takes, so the check pauses while memory is short. */
   const struct api_view *view = node_view(node);
   if (view->writes_stopped != NULL || view->disk_full != NULL || view->memory_short != NULL) return;
-  const size_t turn = node->options.operations_per_turn; /* tests make turns short */
-  step.work = (uint16_t)(turn != 0 && turn < STEP_WORK ? turn : STEP_WORK);
-  propose(node, &step);
+  if (!view->pauses_unique_check) propose(node, &step);
 }
 
 /* A step without work is harmless, whether or not an index has that name. */

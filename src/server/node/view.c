@@ -185,6 +185,7 @@ static void fill_refusals(struct node *node, struct api_view *view, const struct
   view->has_older_follower = peers_level(node->peers) < PROTOCOL_WRITE_STREAMS;
   view->writes_resume_soon = join_begins(node->join, situation);
   if (node->handover.stays[0] != '\0') view->report.handover_failure = node->handover.stays;
+  capacity_fill_view(node, view);
   if (view->is_transferring) return; /* writes wait: the next leader may have room */
   const enum storage_condition memory = shortage_of_memory(node, &situation->raft);
   view->disk_full = shortage_of_disks(node, &situation->raft);
@@ -224,6 +225,8 @@ const struct api_view *node_view(struct node *node) {
                         .report.is_temporary = node->options.settings.is_temporary,
                         .report.no_vote_reason = join_voteless_reason(node->join),
                         .storage = node->options.durable ? shortage_of_storage(node) : STORAGE_IN_MEMORY,
+                        .memory_limit_bytes = node->capacity.max_bytes,
+                        .missing_memory_bytes = node->capacity.missing_bytes,
                         .measures = node->options.measures,
                         .report.progress = &node->progress.shown,
                         .report.events = &node->events.shown,

@@ -86,6 +86,34 @@ bool write_require_space(const struct exchange *x, uint64_t growth_bytes) {
   return false;
 }
 
+bool write_explain_unique_too_large(const struct exchange *x, uint64_t needed_bytes, struct error *error) {
+  enum { KIB = 1024 };
+  if (store_is_busy(replica_store(x->replica)))
+    return error_set(error, PROBLEM_BUSY,
+                     "Memory is short while a dropped collection or index is still being freed; try again.");
+  return error_set(error, PROBLEM_STORE_FULL,
+                   "Unique indexes would need %" PRIu64
+                   " KiB more memory for this request, which %s does not have. Delete documents or a unique "
+                   "index, write fewer values, or give the process more memory.",
+                   (needed_bytes + KIB - 1) / KIB, x->view->unique_limited_by);
+}
+
+/* No node can give up the table of a unique index, so each must have the memory before the write commits. */
+static bool require_unique_space(const struct exchange *x, const struct command *command,
+                                 uint64_t growth_bytes, struct error *error) {
+  if (x->view->unique_limited_by == NULL) return true;
+  const uint64_t documents_bytes = replica_pending_bytes(x->replica) + growth_bytes;
+  const uint64_t free_bytes =
+      x->view->unique_free_bytes - smaller_of(x->view->unique_free_bytes, documents_bytes);
+  uint64_t needed_bytes = 0;
+  const enum unique_verdict verdict = replica_admit_unique(x->replica, command, free_bytes, &needed_bytes);
+  if (verdict == UNIQUE_UNKNOWN)
+    return error_set(
+        error, PROBLEM_BUSY,
+        "A unique index is being declared, and memory may be too low for this write; try again.");
+  return verdict == UNIQUE_FITS || write_explain_unique_too_large(x, needed_bytes, error);
+}
+
 /* ---- Origins ---- */
 
 _Static_assert((int)GRANT_NAME_BYTES_MAX <= (int)ORIGIN_TOKEN_BYTES_MAX, "an origin holds any token's name");
@@ -172,6 +200,7 @@ bool writes_try_propose(struct exchange *x, const struct command *command, uint6
   whole.clock_ms = replica_clock_ms(x->replica, x->view->now_ms);
   const uint64_t version = command_protocol(&whole);
   if (!require_protocol_version(x, version, error) || !x->api->routes->admit(x, command, error)) return false;
+  if (!require_unique_space(x, command, growth_bytes, error)) return false;
   struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, command_size(&whole));
   if (entry == NULL)
     return error_set(error, PROBLEM_BUSY, "The node has no memory for this write now. Try again.");

@@ -13,10 +13,12 @@ bool write_has_space(const struct exchange *, uint64_t growth_bytes);
 void write_explain_no_space(const struct exchange *, uint64_t growth_bytes, struct error *);
 /* Rejects the request if the store has no room for `growth_bytes`: with 507, or 503 if it will have soon. */
 bool write_require_space(const struct exchange *, uint64_t growth_bytes);
+/* Describes that unique indexes would grow beyond view->unique_free_bytes. Returns false. */
+bool write_explain_unique_too_large(const struct exchange *, uint64_t needed_bytes, struct error *);
 /* Sets call->write_origin for a request that has reached the leader. */
 void write_note_origin(struct exchange *);
 /* Proposes the command with the request's idempotency key and origin. Rejects the request if a member is too
- * old for the command, or if memory runs out. */
+ * old for the command, if its unique values do not fit, or if memory runs out. */
 bool writes_propose(struct exchange *, const struct command *, uint64_t growth_bytes);
 /* Like writes_propose(), but writes no response on failure. */
 bool writes_try_propose(struct exchange *, const struct command *, uint64_t growth_bytes, struct error *);

@@ -114,6 +114,8 @@ struct api_view {
   size_t connections_max;
   bool is_stopping; /* the node got SIGTERM, and only finishes running requests */
   enum storage_condition storage;
+  uint64_t memory_limit_bytes;     /* the most memory that this process can have; 0 if unknown */
+  uint64_t missing_memory_bytes;   /* it applies no more of the log until it has so much more; or 0 */
   const struct measures *measures; /* memory, disk and timing figures of the process; may be NULL */
 
   /* The cluster, as far as this node knows it. */
@@ -155,6 +157,10 @@ struct api_view {
   const char *memory_short;   /* set if memory is low, so writes that add data are rejected */
   bool memory_full;           /* until the next snapshot, memory is too low even to replace a document */
   bool drops_log;             /* a snapshot is about to free enough of this node's memory */
+  /* The node whose memory limits the unique indexes, or NULL if no limit is known. */
+  const char *unique_limited_by;
+  uint64_t unique_free_bytes; /* they may grow by so much, on this leader and on a majority of the voters */
+  bool pauses_unique_check;   /* memory is too low to check more documents for a new unique index */
   bool has_older_follower;    /* some follower runs an old version that forwards writes over plain HTTP */
 
   /* These fields say how a follower can reach the leader. */

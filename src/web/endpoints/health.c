@@ -208,6 +208,11 @@ static void add_capacity_findings(struct bytes *out, const struct api_view *view
                 "The documents take %" PRIu64 " %% of the --max-data-bytes of node %s, which is %" PRIu64
                 ". Raise that limit, or delete documents.",
                 data_percent, view->name, facts->data_bytes_max);
+  if (view->missing_memory_bytes > 0)
+    add_finding(out, "waits_for_memory", WARNING, view->name,
+                "Node %s needs %" PRIu64
+                " MiB more memory, and applies no writes until then. Give the process more memory.",
+                view->name, view->missing_memory_bytes / 1024 / 1024 + 1);
   if (facts->indexes_without_memory_n > 0) {
     char others[sizeof ", and 18446744073709551615 more"] = "";
     if (facts->indexes_without_memory_n > 1)

@@ -5,7 +5,7 @@ import re
 
 import process
 import pytest
-from client import wait_until
+from client import NETWORK_ERRORS, wait_until
 from documents import Writer, documents, wait_same
 from old_data.make import TEN_YEARS_S, fill, use_every_feature, write_until_snapshot
 from old_nodes import COMPACT, OLD_BINARY, compare_states, of_old_nodes
@@ -15,6 +15,7 @@ from process import BINARY
 from test_old_data import check_declarations, check_keys, check_searches, undo_mistakes
 from members.test_standby import add_standby, wait_copied
 from recovery.test_forget import forget
+from storage import test_unique_memory as unique_memory
 
 
 @EITHER
@@ -106,3 +107,17 @@ def test_a_cluster_with_every_feature_goes_back(make_cluster, monkeypatch, tmp_p
     compare_states(leader)
     wait_copied(leader, standby)
     wait_same(cluster.nodes)
+
+
+def test_a_directory_that_outgrew_the_old_version_opens_with_more_memory(make_cluster):
+    """The old version commits a transaction whose unique values do not fit, and exits when it applies it."""
+    cluster = of_old_nodes(make_cluster(1))
+    (node,) = cluster.nodes
+    unique_memory.cap(node, 32)
+    cluster.start().wait_leader()
+    unique_memory.declare(node)
+    with pytest.raises(NETWORK_ERRORS):
+        unique_memory.write(node, 0, 500)
+    assert node.exit_status() == 1 and node.logged("out of memory")
+    node.binary = BINARY
+    unique_memory.wait_for_memory_and_continue(node, "to apply log entry", 499)

@@ -6,6 +6,7 @@
 #include "api/access.h"
 #include "api/leader.h"
 #include "api/outcomes.h"
+#include "api/proposals.h"
 #include "endpoints/write/tally.h"
 #include "store/field_index.h"
 #include "store/unique.h"
@@ -57,7 +58,8 @@ bool index_admit_declaration(const struct exchange *x, const struct index_declar
   return true;
 }
 
-/* Checks that the index fits in the leader's memory. A follower that runs low stops building its own copy. */
+/* Checks that the index fits in the leader's memory. A follower that runs low stops building its own copy,
+ * but cannot do without the table of a unique index. */
 static bool index_fits_in_memory(const struct exchange *x, const struct index_declaration *d, bool is_unique,
                                  struct error *error) {
   enum { MIB = 1024 * 1024 };
@@ -65,6 +67,7 @@ static bool index_fits_in_memory(const struct exchange *x, const struct index_de
   uint64_t bytes;
   if (x->view->drops_log) return error_set(error, PROBLEM_BUSY, "%s", LOG_DROP_DETAIL);
   if (x->view->memory_short != NULL) return error_set(error, PROBLEM_STORE_FULL, "%s", x->view->memory_short);
+  const uint64_t table_bytes = is_unique ? store_unique_table_bytes(store, d->collection) : 0;
   bool fits;
   if (is_unique)
     fits = store_unique_fits_in_memory(store, d->collection, d->name, &bytes);
@@ -72,6 +75,8 @@ static bool index_fits_in_memory(const struct exchange *x, const struct index_de
     fits = store_caseless_order_fits_in_memory(store, d->collection, d->name, &bytes);
   else
     fits = store_index_fits_in_memory(store, d->collection, d->name, &bytes);
+  if (fits && x->view->unique_limited_by != NULL && table_bytes > x->view->unique_free_bytes)
+    return write_explain_unique_too_large(x, table_bytes, error);
   return fits || error_set(error, PROBLEM_STORE_FULL,
                            "There is not enough memory for this index, which needs about %" PRIu64
                            " MiB; delete another index or documents, or add memory.%s",
@@ -125,7 +130,8 @@ static void explain_failure(const struct exchange *x, struct index_declaration *
 
 /* Waits for the next log entry, unless the check makes no progress. */
 static bool await_check(struct exchange *x, struct job *job, bool is_stalled, struct error *error) {
-  if (x->view->role == CORACLE_RAFT_LEADER && x->view->memory_short != NULL && !x->view->drops_log)
+  if (x->view->role == CORACLE_RAFT_LEADER && !x->view->drops_log &&
+      (x->view->memory_short != NULL || x->view->pauses_unique_check))
     return error_set(error, PROBLEM_STORE_FULL,
                      "The index is not unique yet: its check is paused, because memory is short. Delete "
                      "documents or add memory, and repeat the request; or delete the index.");

@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "store/search.h"
+#include "store/unique.h"
 
 enum { PROPOSALS_MAX = 128, FIRST_INDEX = 17, TURN_WORK = 512 };
 
@@ -279,6 +280,12 @@ void fake_replica_downgrade(struct replica *replica) {
 uint64_t replica_moved_count(const struct replica *replica) {
   (void)replica;
   return 0;
+}
+
+enum unique_verdict replica_admit_unique(struct replica *replica, const struct command *command,
+                                         uint64_t free_bytes, uint64_t *needed_bytes) {
+  *needed_bytes = store_unique_growth_bytes(replica->store, command, UNIQUE_COUNTED);
+  return *needed_bytes <= free_bytes ? UNIQUE_FITS : UNIQUE_TOO_LARGE;
 }
 
 uint64_t replica_pending_bytes(const struct replica *replica) {

@@ -1,0 +1,252 @@
+/* Goal: the leader accepts the unique values that a majority can hold, and no more. A node without memory for
+ * a committed entry gives up its indexes, waits, and continues by itself. Method: the nodes are told how much
+ * memory is left; none is used for it. */
+#include "world_core.h"
+
+#include <stdio.h>
+
+#include "node/internal.h"
+#include "node_talk.h"
+#include "store/unique.h"
+#include "unit.h"
+
+#define COLLECTION "/v1/collections/c"
+
+enum {
+  MIB = 1 << 20,
+  LIMIT = 32 * MIB,
+  NEWS_MS = 200,
+  LONG_MS = 20000,
+  DOCUMENT_BYTES = 4000, /* a document with 128 values takes so much in one unique table */
+};
+
+static struct replica *replica_of(struct world *w, int node) {
+  return node_replica(world_node(w, node));
+}
+
+static void measure(struct world *w, int node, uint64_t max_bytes, uint64_t left_bytes) {
+  process_step(w, node,
+               (struct node_event){.type = NODE_MEMORY, .max_bytes = max_bytes, .left_bytes = left_bytes});
+  process_poke(w, node);
+}
+
+static void keep_measuring(struct world *w, int node, uint64_t left_bytes) {
+  for (int i = 0; i < 10; i++) {
+    measure(w, node, LIMIT, left_bytes);
+    world_run(w, NEWS_MS / 10);
+  }
+}
+
+static struct world *with_unique_index(int nodes) {
+  struct world *w = world_new_formed(
+      &(struct world_options){.seed = 1, .nodes = nodes, .durable = true, .one_cluster = true});
+  assert_answer(w, world_leader(w), "PUT", COLLECTION "/indexes/owner,slots?unique=true", NULL, 201, NULL);
+  return w;
+}
+
+/* Up to 8 owners and 16 slots give the values. */
+static void put_document(struct bytes *out, int number, int values) {
+  bytes_printf(out, "{\"owner\":[%d", 8 * number);
+  for (int i = 1; i < values / 16; i++) bytes_printf(out, ",%d", 8 * number + i);
+  bytes_append_string(out, "],\"slots\":[0");
+  for (int i = 1; i < values && i < 16; i++) bytes_printf(out, ",%d", i);
+  bytes_append_string(out, "]}");
+}
+
+/* Returns a transaction that writes the documents `first` to `first + n - 1`. */
+static const char *transaction(struct bytes *out, int first, int n, int values, int first_owner) {
+  out->n = 0;
+  for (int i = 0; i < n; i++) {
+    bytes_printf(out, "%s{\"method\":\"put\",\"path\":\"c/%d\",\"body\":", i > 0 ? "," : "{\"operations\":[",
+                 first + i);
+    put_document(out, first_owner + i, values);
+    bytes_append_string(out, "}");
+  }
+  bytes_append_string(out, "]}");
+  return bytes_text(out);
+}
+
+static void assert_transaction(struct world *w, int first, int n, int values, int status, const char *has) {
+  struct bytes body = {0};
+  assert_answer(w, world_leader(w), "POST", "/v1/transactions", transaction(&body, first, n, values, first),
+                status, has);
+  bytes_close(&body);
+}
+
+static struct wire *send(struct world *w, int node, const char *request, const char *type, const char *body) {
+  struct bytes text = {0};
+  struct wire *wire = world_connect(w, node);
+  bytes_printf(&text, "%s HTTP/1.1\r\nHost: x\r\nContent-Type: %s\r\nContent-Length: %zu\r\n\r\n%s", request,
+               type, strlen(body), body);
+  wire_send_text(w, wire, bytes_text(&text));
+  bytes_close(&text);
+  return wire;
+}
+
+/* Leaves so many bytes for unique indexes. The limit is small, so that memory is not short with them. */
+static void leave_for_unique(struct world *w, int node, uint64_t bytes) {
+  const uint64_t part_bytes = bytes / 4;
+  measure(w, node, 32 * part_bytes, 3 * part_bytes + bytes);
+}
+
+/* ---- The leader counts ---- */
+
+TEST(every_kind_of_write_is_counted) {
+  struct world *w = with_unique_index(1);
+  struct bytes document = {0};
+  put_document(&document, 7, 128);
+  assert_transaction(w, 0, 1, 1, 200, NULL);
+  replica_discard_log(replica_of(w, 0));
+  world_run(w, NEWS_MS);
+  leave_for_unique(w, 0, DOCUMENT_BYTES - 500);
+  const char *cause = "Unique indexes would need 4 KiB more memory for this request, which a does not have";
+  assert_answer(w, 0, "PUT", COLLECTION "/new", bytes_text(&document), 507, cause);
+  assert_answer(w, 0, "POST", COLLECTION, bytes_text(&document), 507, cause);
+  assert_answer(w, 0, "PATCH", COLLECTION "/0", bytes_text(&document), 507, cause);
+  assert_answer(w, 0, "PATCH", COLLECTION "?owner:exists=true&limit=5", bytes_text(&document), 507, cause);
+  assert_transaction(w, 2, 1, 128, 507, cause);
+  struct wire *import = send(w, 0, "POST " COLLECTION, NDJSON, bytes_text(&document));
+  WORLD_UNTIL(w, wire_has(import, cause), LONG_MS);
+  assert_transaction(w, 2, 3, 10, 200, NULL); /* their upper bound does not fit */
+  bytes_close(&document);
+  world_free(w);
+}
+
+TEST(replacements_and_deletions_need_no_memory) {
+  struct world *w = with_unique_index(1);
+  struct bytes body = {0};
+  assert_transaction(w, 200, 200, 128, 200, NULL);
+  assert_answer(w, 0, "PUT", COLLECTION "/twice", "{\"owner\":1,\"slots\":[1,1,2]}", 201, NULL);
+  measure(w, 0, LIMIT, LIMIT / 32 * 5 / 2);
+  assert_int_equal(node_view(world_node(w, 0))->unique_free_bytes, 0);
+  assert_answer(w, 0, "POST", "/v1/transactions", transaction(&body, 200, 200, 128, 500), 200, NULL);
+  assert_answer(w, 0, "PUT", COLLECTION "/twice", "{\"owner\":1,\"slots\":[3,3,4]}", 200, NULL);
+  assert_answer(w, 0, "PUT", COLLECTION "/twice", "{\"owner\":1,\"slots\":[3,4,5]}", 507, "Unique indexes");
+  assert_answer(w, 0, "DELETE", COLLECTION "/200", NULL, 204, NULL);
+  bytes_close(&body);
+  world_free(w);
+}
+
+/* Sends three transactions that cannot commit, and returns how many are accepted once they can. */
+static int count_accepted(int values) {
+  struct world *w = with_unique_index(3);
+  const int leader = world_leader(w);
+  struct bytes body = {0};
+  struct wire *wires[3];
+  int accepted = 0;
+  leave_for_unique(w, leader, 25 * DOCUMENT_BYTES);
+  for (int i = 1; i < 3; i++) world_block(w, leader, (leader + i) % 3, false, true);
+  for (int i = 0; i < 3; i++) {
+    transaction(&body, 10 * i, 10, values, 10 * i);
+    wires[i] = send(w, leader, "POST /v1/transactions", "application/json", bytes_text(&body));
+  }
+  world_run(w, 20);
+  for (int i = 0; i < 3; i++) accepted += !wire_has(wires[i], "HTTP/1.1 507");
+  assert_int_equal(replica_last_proposal(replica_of(w, leader)),
+                   replica_applied(replica_of(w, leader)) + (uint64_t)accepted);
+  bytes_close(&body);
+  world_free(w);
+  return accepted;
+}
+
+TEST(pending_writes_count_with_their_real_values) {
+  assert_int_equal(count_accepted(128), 2);
+  assert_int_equal(count_accepted(64), 3);
+}
+
+TEST(a_write_behind_a_pending_declaration_waits_for_it) {
+  struct world *w = formed(1, 3);
+  const int leader = world_leader(w);
+  leave_for_unique(w, leader, 50 * DOCUMENT_BYTES);
+  for (int i = 1; i < 3; i++) world_block(w, leader, (leader + i) % 3, false, true);
+  send(w, leader, "PUT " COLLECTION "/indexes/owner,slots?unique=true", "application/json", "");
+  WORLD_UNTIL(w, replica_last_proposal(replica_of(w, leader)) > replica_applied(replica_of(w, leader)),
+              LONG_MS);
+  assert_transaction(w, 0, 100, 128, 503, "A unique index is being declared");
+  world_free(w);
+}
+
+static void name_limit(struct world *w, int follower, uint64_t max_bytes) {
+  measure(w, follower, max_bytes, max_bytes);
+  world_run(w, ELECTION_TIMEOUT_MS);
+}
+
+TEST(a_majority_must_hold_the_values) {
+  enum { SMALL = 5 * MIB };
+  struct world *w = with_unique_index(3);
+  const int leader = world_leader(w), first = (leader + 1) % 3, second = (leader + 2) % 3;
+  for (int i = 0; i < 3; i++) measure(w, i, LIMIT, LIMIT / 2);
+  for (int i = 1; i < 3; i++) world_cut(w, leader, (leader + i) % 3); /* the first streams name no limit */
+  name_limit(w, first, SMALL);
+  assert_transaction(w, 0, 200, 128, 200, NULL);
+  name_limit(w, second, SMALL);
+  assert_int_equal(world_leader(w), leader);
+  assert_transaction(w, 200, 10, 128, 507, "does not have");
+  assert_answer(w, leader, "PUT", COLLECTION "/indexes/owner?unique=true", NULL, 507, "does not have");
+  name_limit(w, second, LIMIT);
+  assert_transaction(w, 200, 10, 128, 200, NULL);
+  world_free(w);
+}
+
+TEST(a_check_pauses_while_its_next_step_may_not_fit) {
+  struct world *w = formed(1, 1);
+  for (int i = 0; i < 20; i++) assert_answer(w, 0, "POST", COLLECTION, "{}", 201, NULL);
+  measure(w, 0, 60000, 60000); /* one value in each document would fit */
+  assert_answer(w, 0, "PUT", COLLECTION "/indexes/owner?unique=true", NULL, 507, "its check is paused");
+  world_run(w, LONG_MS);
+  assert_int_equal(
+      store_find_unique(replica_store(replica_of(w, 0)), slice_of("c"), slice_of("owner")).unchecked, 20);
+  measure(w, 0, LIMIT, LIMIT);
+  world_run(w, ELECTION_TIMEOUT_MS);
+  assert_answer(w, 0, "PUT", COLLECTION "/indexes/owner?unique=true", NULL, 200, NULL);
+  world_free(w);
+}
+
+/* ---- A committed entry does not fit ---- */
+
+/* The leader loses its memory after it has proposed a transaction of 1.2 MB in the unique table. */
+static struct wire *outgrow_the_leader(struct world *w) {
+  const int leader = world_leader(w);
+  struct replica *replica = replica_of(w, leader);
+  struct bytes body = {0};
+  assert_transaction(w, 1000, 1, 128, 200, NULL);
+  struct wire *wire =
+      send(w, leader, "POST /v1/transactions", "application/json", transaction(&body, 0, 300, 128, 0));
+  WORLD_UNTIL(w, replica_last_proposal(replica) > replica_applied(replica), LONG_MS);
+  for (int i = 0; i < w->options.nodes; i++)
+    if (i != leader) world_limit_memory(w, i, 5); /* they take deletions, but no more documents */
+  keep_measuring(w, leader, MIB);
+  bytes_close(&body);
+  return wire;
+}
+
+TEST(a_node_gives_up_its_indexes_and_then_waits) {
+  struct world *w = with_unique_index(1);
+  struct wire *wire = outgrow_the_leader(w);
+  assert_true(wire_has(wire, "outcome_unknown"));
+  WORLD_CHECK(w, world_has_logged(w, 0, "Node a needs 5 MiB more memory to apply log entry"));
+  assert_answer(w, 0, "GET", COLLECTION "/indexes/owner,slots?consistency=stale", NULL, 200, "memory_short");
+  assert_answer(w, 0, "GET", "/v1/cluster", NULL, 200, "waits_for_memory");
+  assert_answer(w, 0, "DELETE", COLLECTION "/1000", NULL, 503, "needs 5 MiB more memory");
+  keep_measuring(w, 0, LIMIT / 2);
+  world_run(w, NEWS_MS);
+  assert_answer(w, 0, "GET", COLLECTION "/299", NULL, 200, NULL);
+  WORLD_CHECK(w, world_has_logged(w, 0, "no longer waits for memory"));
+  world_free(w);
+}
+
+TEST(a_waiting_leader_hands_over_and_a_deletion_brings_it_back) {
+  struct world *w = with_unique_index(3);
+  const int former = world_leader(w);
+  outgrow_the_leader(w);
+  for (int i = 0; i < LONG_MS / NEWS_MS; i++) keep_measuring(w, former, MIB);
+  const int leader = world_leader(w);
+  WORLD_CHECK(w, leader >= 0 && leader != former);
+  assert_answer(w, leader, "GET", COLLECTION "/299", NULL, 200, NULL);
+  assert_answer(w, leader, "DELETE", COLLECTION, NULL, 204, NULL);
+  for (int i = 0; i < LONG_MS / NEWS_MS; i++)
+    keep_measuring(w, former, replica_is_emptied(replica_of(w, former)) ? LIMIT / 2 : MIB);
+  assert_int_equal(replica_applied(replica_of(w, former)), replica_applied(replica_of(w, leader)));
+  assert_int_equal(replica_missing_bytes(replica_of(w, former)), 0);
+  world_free(w);
+}
