@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/node.h"
+#include "store/loans.h"
 #include "store/search.h"
 
 #include <assert.h>
@@ -510,7 +511,9 @@ void replica_begin_turn(struct replica *r) {
   snapshots_make_room(r);
   /* A start applies its own log first. An index that came early would get those documents one by one. */
   if (r->applied >= r->restored_index || !replica_is_behind(r)) {
-    spend_work(r, store_build_indexes_step(r->store, (r->work_left + 1) / 2));
+    /* Adding long arrays under a view copies leaves faster than those of ended views are freed. */
+    if (r->snapshots.retired_views.n == 0 || !store_limits_copies(r->store))
+      spend_work(r, store_build_indexes_step(r->store, (r->work_left + 1) / 2));
     spend_work(r, store_search_step(r->store, (r->work_left + 1) / 2));
   }
   snapshots_tidy(r);

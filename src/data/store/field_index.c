@@ -742,7 +742,8 @@ void store_set_account(struct store *store, struct memory_account account) {
   struct declared_indexes *m = &store->indexes;
   m->account = account;
   declared_indexes_unshare(m);
-  if (account.left[MEMORY_FOR_BUILDS] == 0 && m->removed_n == 0) discard_oversized_index(store);
+  if (account.left[MEMORY_FOR_BUILDS] == 0 && m->removed_n == 0 && !store_has_copies(store))
+    discard_oversized_index(store);
   for (size_t i = 0; i < m->n; i++) {
     struct declared_index *index = &m->all[i];
     /* A build holds old versions of documents, so it takes memory even while its index does not grow. */

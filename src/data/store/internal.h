@@ -17,6 +17,7 @@
  *   search_queue.c  the changes that a search has yet to index
  *   expiring.c      the clock, and such a tree in the order of time
  *   view.c          the whole store as of one revision
+ *   loans.c         the memory that the views of requests keep
  *   defragment.c    moves records and nodes out of sparse slabs
  *   image.c         the whole store as bytes, and back */
 #ifndef CORACLE_STORE_INTERNAL_H
@@ -24,6 +25,7 @@
 
 #include "base/codec.h"
 #include "base/hash_table.h"
+#include "base/list.h"
 #include "store/account.h"
 #include "store/defragment.h"
 #include "store/field_index.h"
@@ -476,6 +478,26 @@ void deletions_forget(struct deletions *);
 /* The revision is at least that of the last deletion. An empty id: the collection was dropped. */
 void deletions_add(struct deletions *, uint64_t revision, struct slice collection, struct slice id);
 
+/* ---- Lent views (loans.c) ---- */
+
+/* All zero: the view is not lent. */
+struct loan {
+  struct list_link of_lender; /* until the view begins to be freed */
+  struct list_link of_store;  /* until the view or the store is freed */
+  void *borrower;
+  uint64_t kept_bytes; /* of its documents that the store no longer has */
+  uint64_t own_bytes;  /* the part of them that no older loan had when they were replaced */
+};
+/* Call these before a document is replaced or deleted, a collection of so many bytes is dropped, and the
+ * store is freed. */
+void loans_count_outdated(struct store *, const struct store_record *old);
+void loans_count_drop(struct store *, struct slice collection, uint64_t bytes);
+void loans_outlive_store(struct store *);
+/* Returns true if an outdated lent view or a staged transaction keeps memory, which will be free later. */
+bool store_has_copies(const struct store *);
+/* Returns how much lent views, or a staged transaction's copy, may keep now. UINT64_MAX: any amount. */
+uint64_t copies_allowance_bytes(const struct store *);
+
 /* ---- Defragmenting (defragment.c) ---- */
 
 /* How far a pass has come. All zero: at its beginning. */
@@ -531,6 +553,7 @@ struct store {
   struct store_body_filter body_filter; /* all zero in a node, which keeps all bodies */
   struct defragment_cursor defragmented;
   struct view_generation *new_views, *marked_views; /* references */
+  struct list *loans; /* of struct store_view, oldest first; owned, and changed also by readers */
 };
 
 struct store_view {
@@ -538,6 +561,8 @@ struct store_view {
   struct view_generation *generation; /* a reference */
   struct keys_view keys;
   struct declared_indexes indexes;
+  bool has_index_contents;
+  struct loan loan;
   struct bytes unique;            /* the unique indexes, as they stand in an image; owned */
   struct search_pin *search_pins; /* the first, or NULL; owned */
   struct store_numbers numbers;

@@ -2,7 +2,10 @@
  *
  * The entry is committed, and its conditions hold. No other entry is applied meanwhile, no record moves, and
  * no index is built. Readers see nothing of the transaction: views get the indexes from before it, and
- * lookups in unique indexes still find the old documents (unique.c). */
+ * lookups in unique indexes still find the old documents (unique.c).
+ *
+ * The earlier indexes keep each leaf that the transaction changes, so they draw on the account. If they do
+ * not fit, they are freed, and views get no contents of indexes until the transaction ends. */
 #include "store/internal.h"
 
 #include "base/memory.h"
@@ -13,6 +16,8 @@
 struct staged_transaction {
   uint64_t revision;
   struct declared_indexes indexes_before;
+  bool has_copy;         /* indexes_before has its contents */
+  uint64_t copied_bytes; /* that the updates have allocated so far */
   struct unique_update unique;
   size_t indexed_n;               /* changes that the other indexes have got */
   struct unique_change changes[]; /* unique.n of them; their new records are owned */
@@ -36,6 +41,7 @@ void staged_begin(struct store *store, uint64_t revision, const struct unique_ch
   memcpy(s->changes, changes, n * sizeof *changes);
   s->revision = revision;
   s->indexes_before = declared_indexes_share(&store->indexes, true);
+  s->has_copy = true;
   s->unique = (struct unique_update){.changes = s->changes, .n = n};
   store->staged = s;
   store->indexes.work += n;
@@ -48,30 +54,67 @@ bool staged_free_old_indexes(struct store *store, size_t operations) {
   return declared_indexes_free_step(&store->old_indexes, operations * RELEASED_PER_OPERATION);
 }
 
+/* Only differences of the result have a meaning. */
+static uint64_t allocated_bytes(const struct store *store) {
+  return slab_used_bytes() + store->indexes.copied_word_bytes;
+}
+
+/* Draws so many more bytes for the copy. If they do not fit, it gives the copy up, and returns false: further
+ * updates would copy leaves until it is freed. The copy also keeps any index that the node gives up, so it
+ * goes first. */
+static bool keep_copy(struct store *store, uint64_t bytes) {
+  struct staged_transaction *s = store->staged;
+  if (!s->has_copy) return true;
+  s->copied_bytes += bytes;
+  if (account_draw(&store->indexes.account, MEMORY_FOR_INDEXES, bytes) &&
+      s->copied_bytes < copies_allowance_bytes(store))
+    return true;
+  assert(store->old_indexes.n == 0);
+  store->old_indexes = s->indexes_before;
+  s->indexes_before = declared_indexes_share(&store->old_indexes, false);
+  s->has_copy = false;
+  return false;
+}
+
+/* Returns false if the step must end. */
+static bool update_next_change(struct store *store, size_t work_max) {
+  struct staged_transaction *s = store->staged;
+  struct declared_indexes *indexes = &store->indexes;
+  const struct store_record *old = s->changes[s->indexed_n].old;
+  struct store_record *record = s->changes[s->indexed_n].record;
+  const struct slice body = record != NULL ? store_record_body(record) : (struct slice){0};
+  if (old != NULL && declared_indexes_have_many_arrays(indexes, store_record_collection(old)) &&
+      !declared_indexes_scan_ahead(store, store_record_collection(old), store_record_id(old), body, work_max))
+    return false;
+  declared_indexes_apply_write(indexes, old, record);
+  declared_indexes_end_scans(indexes);
+  s->indexed_n++;
+  return true;
+}
+
 bool staged_step(struct store *store, uint64_t revision, size_t work_max) {
   struct staged_transaction *s = store->staged;
   struct declared_indexes *indexes = &store->indexes;
   assert(s->revision == revision && work_max < SIZE_MAX);
   /* A series of large transactions leaves no other time for freeing. */
   if (!staged_free_old_indexes(store, work_max + 1)) return false;
-  if (!unique_update_step(store, &s->unique, work_max)) return false;
-  for (; s->unique.violation.record == NULL && s->indexed_n < s->unique.n; s->indexed_n++) {
+  if (!keep_copy(store, 0) || !unique_update_step(store, &s->unique, work_max)) return false;
+  while (s->unique.violation.record == NULL && s->indexed_n < s->unique.n) {
     if (indexes->work > work_max) return false;
-    const struct store_record *old = s->changes[s->indexed_n].old;
-    struct store_record *record = s->changes[s->indexed_n].record;
-    const struct slice body = record != NULL ? store_record_body(record) : (struct slice){0};
-    if (old != NULL && declared_indexes_have_many_arrays(indexes, store_record_collection(old)) &&
-        !declared_indexes_scan_ahead(store, store_record_collection(old), store_record_id(old), body,
-                                     work_max))
-      return false;
-    declared_indexes_apply_write(indexes, old, record);
-    declared_indexes_end_scans(indexes);
+    const uint64_t before = allocated_bytes(store);
+    const bool continues = update_next_change(store, work_max);
+    const uint64_t after = allocated_bytes(store);
+    if (!keep_copy(store, after - smaller_of(after, before)) || !continues) return false;
   }
   return indexes->work <= work_max;
 }
 
 const struct declared_indexes *store_visible_indexes(const struct store *store) {
   return store->staged != NULL ? &store->staged->indexes_before : &store->indexes;
+}
+
+bool store_hides_indexes(const struct store *store) {
+  return store->staged != NULL && !store->staged->has_copy;
 }
 
 static void end_staging(struct store *store) {

@@ -21,10 +21,13 @@ struct store *store_new(const uint8_t key[STORE_HASH_KEY_BYTES]) {
   store->searches.discarded = QUEUE_OF(struct search_queue *);
   store->new_views = view_generation_new();
   store->marked_views = view_generation_new();
+  store->loans = memory_alloc(sizeof *store->loans);
+  list_init(store->loans);
   return store;
 }
 
 bool store_free_step(struct store *store, size_t records) {
+  loans_outlive_store(store);
   if (!keys_free_step(&store->keys, records / RECORDS_PER_KEYS_CHUNK + 1)) return false;
   if (!staged_free_step(store, records)) return false;
   if (!unique_indexes_free_step(store, records)) return false;
@@ -44,6 +47,7 @@ bool store_free_step(struct store *store, size_t records) {
   bytes_close(&store->defragmented.id);
   view_generation_unref(store->new_views);
   view_generation_unref(store->marked_views);
+  free(store->loans);
   free(store);
   return true;
 }
@@ -235,6 +239,7 @@ static void count_change(struct store *store, const struct store_record *old, st
     change.bytes -= record_bytes(old);
     change.expiring -= old->expires;
     store->outdated_bytes += record_bytes(old);
+    loans_count_outdated(store, old);
   }
   state_hash_add(&store->state_hash, change.hash);
   if (collection_is_tokens(collection)) state_hash_add(&store->tokens_hash, change.hash);
@@ -299,6 +304,7 @@ bool store_drop(struct store *store, struct slice collection) {
   struct store_record *entry = record_tree_find(&store->collections, collection, (struct slice){0});
   if (entry == NULL) return false;
   const struct totals totals = totals_of(entry);
+  loans_count_drop(store, collection, totals.bytes);
   const struct record_tree documents = record_tree_cut(&store->index, collection);
   *(struct record_tree *)queue_push(&store->dropped) = documents;
   store->documents -= record_tree_records(&documents);

@@ -38,6 +38,7 @@ static struct store_view *take(const struct store *store, bool with_index_conten
   *view = (struct store_view){.index = record_tree_share(&store->index),
                               .generation = store->new_views,
                               .indexes = declared_indexes_share(indexes, with_index_contents),
+                              .has_index_contents = with_index_contents,
                               .numbers = {.revision = store->revision,
                                           .documents = store->documents,
                                           .keys = store_idempotency_key_count(store),
@@ -61,11 +62,17 @@ struct store_view *store_view_take_documents(const struct store *store) {
   return take(store, true);
 }
 
+struct store_view *store_view_take_records(const struct store *store) {
+  return take(store, false);
+}
+
 bool store_view_free_step(struct store_view *view, size_t records) {
+  if (list_is_linked(&view->loan.of_lender)) list_remove(&view->loan.of_lender);
   if (!keys_view_free_step(&view->keys, records / RECORDS_PER_KEYS_CHUNK + 1)) return false;
   if (!declared_indexes_free_step(&view->indexes, records)) return false;
   if (!search_pins_free_step(view, records)) return false;
   if (!record_tree_free_step(&view->index, records)) return false;
+  if (list_is_linked(&view->loan.of_store)) list_remove(&view->loan.of_store);
   bytes_close(&view->unique);
   view_generation_unref(view->generation);
   free(view);

@@ -25,6 +25,11 @@ struct store_view *store_view_take(const struct store *);
  * Lists may come thousands of times a second. Images live so long that writes would copy most of an index for
  * them. */
 struct store_view *store_view_take_documents(const struct store *);
+/* Returns true while a large transaction has changed the indexes, and has no memory for a copy of them. Views
+ * then get no contents of indexes, so a list should wait for the next entry. */
+bool store_hides_indexes(const struct store *);
+/* Takes a view for an export, which needs neither the keys nor the contents of the indexes. */
+struct store_view *store_view_take_records(const struct store *);
 /* Frees what only this view still holds, which grows with every write while the view lives. NULL is fine. */
 void store_view_free(struct store_view *);
 /* Does the same in slices of about `records` records, and at least one. Returns whether all is done; the view

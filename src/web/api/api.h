@@ -14,6 +14,7 @@
 #include "auth/grants.h"
 #include "http/request.h"
 #include "replica/replica.h"
+#include "store/loans.h"
 
 struct api;
 struct api_routes;
@@ -106,10 +107,10 @@ struct api_call {
   /* Set from the request's head, by dispatch.c. An endpoint may clear `keep_alive`. */
   const struct route *route; /* the route is NULL if none matches */
   const char *origin;        /* the value of Access-Control-Allow-Origin, or NULL; not owned */
-  char *member_origin; /* the storage of `origin` if another member served the web page; owned, or NULL */
-  struct bytes prefix; /* the path prefix that a reverse proxy adds, such as "/db"; owned */
+  char *member_origin;   /* the storage of `origin` if another member served the web page; owned, or NULL */
+  struct bytes prefix;   /* the path prefix that a reverse proxy adds, such as "/db"; owned */
   struct address client; /* the client's address, for the log; its family is NONE if it is unknown */
-  bool by_https;       /* the client uses HTTPS, so URLs in the response do too */
+  bool by_https;         /* the client uses HTTPS, so URLs in the response do too */
   bool keep_alive;
   bool head_only;
   bool http_1_0;
@@ -151,12 +152,12 @@ struct api_call {
   /* A write that may be slow, but is too frequent for a new connection, has a group. A follower forwards it
    * only together with writes of the same group. Group 0 has all quick writes. */
   uint64_t forwarding_group;
-  bool streams;        /* the response may be sent in parts, before it is complete */
-  bool is_watching;    /* the request waits for changes, and may never end by itself */
-  int blocks_others;   /* counts what the job holds and others wait for; the caller must not hold it back */
+  bool streams;          /* the response may be sent in parts, before it is complete */
+  bool is_watching;      /* the request waits for changes, and may never end by itself */
+  int blocks_others;     /* counts what the job holds and others wait for; the caller must not hold it back */
   size_t reserved_bytes; /* the working memory that the job has reserved (job_reserve()) */
   size_t wanted_bytes;   /* a reservation that was not granted; the next step needs it */
-  size_t units;        /* the caller charges this work, done outside api_step_job(), to the turn */
+  size_t units;          /* the caller charges this work, done outside api_step_job(), to the turn */
   size_t body_bytes_max; /* the caller fills `body` up to this size; 0 means the rest is not needed */
 
   /* Set by the caller. */
@@ -241,9 +242,11 @@ struct api_sender {
 struct api_sender api_sender_of(const struct api_call *);
 /* Returns true if the request is a job that has changed nothing so far. */
 bool api_job_has_no_effect(const struct api_call *);
-/* Ends such a job with 503. Nothing of its response may have left. */
+/* Returns the waiter of a job that must end, because its view keeps too much memory. */
+struct costly_loan api_find_costly_view(const struct api *, const struct replica *);
+/* Ends a job without an effect with 503. Nothing of its response may have left. */
 void api_shed_job(struct api *, const struct api_view *, struct replica *, struct api_call *,
-                  struct bytes *out);
+                  const char *detail, struct bytes *out);
 /* Frees the view of a job that has to wait. A read starts again at its next step, so `out` is emptied. */
 void api_postpone_job(struct api *, const struct api_view *, struct replica *, struct api_call *,
                       void *waiter, struct bytes *out);

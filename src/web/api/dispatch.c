@@ -331,14 +331,12 @@ bool api_cancel(struct replica *replica, struct api_call *call) {
 }
 
 void api_shed_job(struct api *api, const struct api_view *view, struct replica *replica,
-                  struct api_call *call, struct bytes *out) {
+                  struct api_call *call, const char *detail, struct bytes *out) {
   const struct response r = response_new(api, view, call, out);
   assert(api_job_has_no_effect(call));
   api_cancel(replica, call);
   call->streams = false;
-  respond_problem(&r, PROBLEM_BUSY,
-                  "This node is overloaded: too many long requests are waiting. This one had no effect; try "
-                  "again. `coracle top` shows what keeps the node busy.");
+  respond_problem(&r, PROBLEM_BUSY, "%s", detail);
 }
 
 static void postponed_read_release(struct job *job) {

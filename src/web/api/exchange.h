@@ -71,6 +71,7 @@ struct api {
   struct watchers *watchers;                /* the requests that wait for documents to change; owned */
   struct list in_flight[IN_FLIGHT_BUCKETS]; /* running requests, hashed by their idempotency key */
   struct list woken;                        /* jobs that job_wake() has woken, oldest first */
+  struct list loans;                        /* the views of requests (store/loans.h) */
   struct activity *activity;                /* the table of request shapes (api/activity.h); owned */
   struct state *states;                     /* the objects that api_endpoint_state() created; owned */
 };

@@ -65,6 +65,15 @@ bool job_try_propose(struct exchange *x, struct job *job, const struct command *
   return true;
 }
 
+void job_borrow_view(const struct exchange *x, struct store_view *view) {
+  if (x->call->job != NULL && x->call->job->has_proposed) return; /* a 503 would say that it had no effect */
+  store_view_lend(view, replica_store(x->replica), &x->api->loans, x->waiter);
+}
+
+struct costly_loan api_find_costly_view(const struct api *api, const struct replica *replica) {
+  return store_find_costly_loan(replica_store(replica), &api->loans);
+}
+
 /* The replica frees store snapshots one at a time, a little in each event loop turn, so it could fall behind
  * when many list requests end in one turn. Most snapshots share all their records with the store and are
  * cheap to free, so they are freed here at once. */

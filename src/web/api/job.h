@@ -72,6 +72,9 @@ enum api_action job_propose(struct exchange *, struct job *, const struct comman
 /* Like job_propose(), but returns false and writes no response if memory runs out. */
 bool job_try_propose(struct exchange *, struct job *, const struct command *, uint64_t growth_bytes,
                      struct error *);
+/* Notes that the request has just taken this view. If the view keeps too much memory later, the request is
+ * ended between two steps. So the job must free the view before it proposes anything. */
+void job_borrow_view(const struct exchange *, struct store_view *);
 /* Frees a store snapshot in steps, so as not to block the event loop, or at once if the replica is NULL. */
 void job_free_store_view(struct replica *, struct store_view *);
 

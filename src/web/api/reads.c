@@ -184,6 +184,23 @@ enum api_action read_run_again(struct exchange *x) {
   return await_store(x, WAIT_DEFAULT_MS);
 }
 
+static enum api_action respond_indexes_hidden(const struct exchange *x, enum replica_verdict verdict) {
+  if (verdict != REPLICA_TOO_LATE) return respond_read_failed(x, verdict);
+  return respond_problem(&x->response, PROBLEM_BUSY,
+                         "This node is short of memory, so lists wait until it has applied a large "
+                         "transaction. Try again, or ask another node.");
+}
+
+enum api_action read_await_indexes(struct exchange *x) {
+  if (x->call->saved == NULL) save_request(x, x->route->run, respond_read_failed);
+  x->call->saved->on_failure = respond_indexes_hidden;
+  x->call->read = (struct replica_read){.waiter = x->waiter,
+                                        .min_revision = replica_applied(x->replica) + 1,
+                                        .deadline_ms = x->view->now_ms + WAIT_DEFAULT_MS};
+  replica_read(x->replica, &x->call->read);
+  return API_WAITING;
+}
+
 enum api_action read_run_or_wait(struct exchange *x, endpoint *run) {
   struct read_consistency *wanted = &x->consistency;
   const bool asks_leader = !wanted->stale || x->call->needs_token_check;

@@ -15,6 +15,8 @@ enum api_action read_wait_until_current(struct exchange *, endpoint *, read_fail
 enum api_action read_resume_after_wait(struct exchange *, enum replica_verdict);
 /* Runs the endpoint of a read again, after its job was closed. The read first waits as a new one does. */
 enum api_action read_run_again(struct exchange *);
+/* Runs a read's endpoint again after the next entry. Call this while store_hides_indexes() is true. */
+enum api_action read_await_indexes(struct exchange *);
 
 uint64_t known_commit_index(const struct api_view *);
 enum api_action respond_read_failed(const struct exchange *, enum replica_verdict);

@@ -34,6 +34,7 @@ struct api *api_new(const struct api_options *options) {
   api->watchers = watchers_new(api->secret);
   for (size_t i = 0; i < IN_FLIGHT_BUCKETS; i++) list_init(&api->in_flight[i]);
   list_init(&api->woken);
+  list_init(&api->loans);
   return api;
 }
 

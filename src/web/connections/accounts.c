@@ -6,7 +6,7 @@
  *
  * - An account that holds more than a small part of the bound waits for room: with a large body when half of
  *   the bound is used, and with any other request or answer at three quarters. So uploads never hold up
- *   reads, and one token never holds up another.
+ *   reads, and one token never holds up another. Requests about the node and its cluster do not wait.
  * - While clients wait, the stalled clients of such accounts are closed.
  * - When the bound is exceeded all the same, the largest account loses waiting jobs, and then clients. The
  *   largest job does not count for that, as far as the node has memory: others wait for its end.
@@ -198,6 +198,7 @@ void connections_limit_memory(struct connections *c, uint64_t max_bytes, uint64_
   if (bound > max_bytes / API_CLIENTS_MEMORY_PART) bound = max_bytes / API_CLIENTS_MEMORY_PART;
   c->numbers.bytes_max = bound > least ? bound : least;
   c->may_resume = c->waiting_n + c->numbers.queued > 0;
+  c->checks_views = true;
   slots_limit_memory(c, spare_bytes);
 }
 

@@ -13,14 +13,22 @@
  * No wait can deadlock. A job waits only for memory of jobs that do not wait here. One that has asked for a
  * latch was admitted before, and waits only for the large job, which loses that role when it stops running.
  *
+ * Views. A job whose view keeps too many old documents and indexes in memory is ended (store/loans.h).
+ *
  * Each token has its own queues. A request gets 503 if its queue is too long, or it has waited too long. */
 #include "connections/internal.h"
+
+#include <inttypes.h>
 
 enum {
   SMALL_JOB_BYTES = 128 * 1024,
   WASTED_UNITS_MAX = 64 * SLICE_UNITS, /* see needs_slot() */
   WASTED_PART = 16,
 };
+
+static const char overloaded[] =
+    "This node is overloaded: too many long requests are waiting. This one had no effect; try "
+    "again. `coracle top` shows what keeps the node busy.";
 
 /* ---- Job slots ---- */
 
@@ -159,12 +167,12 @@ static bool can_be_shed(const struct call *call) {
 }
 
 /* Answers with 503. This may free the call, and others of its connection. */
-static void shed(struct connections *c, struct call *call) {
+static void shed(struct connections *c, struct call *call, const char *detail) {
   assert(can_be_shed(call));
   end_wait(c, call);
   call->answer.n = 0;
   if (call->client->receiving == call) call->api.keep_alive = false;
-  api_shed_job(c->api, c->view, c->replica, &call->api, &call->answer);
+  api_shed_job(c->api, c->view, c->replica, &call->api, detail, &call->answer);
   admission_release(c, call);
   call_complete(c, call);
 }
@@ -188,7 +196,7 @@ static void wait_for_slot(struct connections *c, struct call *call) {
   assert(!call->api.blocks_others && !call_has_begun(call));
   if (call->has_scanned) call->account->wasted_units += SLICE_UNITS;
   if (queue_is_too_long(c, call) && can_be_shed(call)) {
-    shed(c, call);
+    shed(c, call, overloaded);
     return;
   }
   api_postpone_job(c->api, c->view, c->replica, &call->api, call, &call->answer);
@@ -300,15 +308,47 @@ static struct call *find_overdue(const struct connections *c, const struct clien
 }
 
 void admission_check_deadline(struct connections *c, struct client *client) {
-  for (struct call *call; c->numbers.queued > 0 && (call = find_overdue(c, client)) != NULL;) shed(c, call);
+  for (struct call *call; c->numbers.queued > 0 && (call = find_overdue(c, client)) != NULL;)
+    shed(c, call, overloaded);
 }
 
 bool admission_shed_newest(struct connections *c, const struct account *account) {
   for (size_t queue = QUEUES_N; queue-- > 0;) {
     struct list_link *last = list_last(&account->queues[queue]);
     if (last == NULL || !can_be_shed(CONTAINER_OF(last, struct call, queued))) continue;
-    shed(c, CONTAINER_OF(last, struct call, queued));
+    shed(c, CONTAINER_OF(last, struct call, queued), overloaded);
     return true;
   }
   return false;
+}
+
+/* ---- Old views ---- */
+
+static void end_for_view(struct connections *c, struct call *call) {
+  static const char detail[] =
+      "This node is short of memory, and this request kept the old versions of too many documents that have "
+      "changed since it began. It had no effect. Try again when there are fewer writes, ask for less, or "
+      "give the node more memory.";
+  if (can_be_shed(call) && call_is_in(call, CALL_JOB_STATES | STATE(CALL_WAITS)))
+    shed(c, call, detail);
+  else
+    client_evict(c, call->client, detail);
+}
+
+void admission_end_costly_views(struct connections *c) {
+  enum { ENDED_MAX = 8 }; /* one turn has time to look for so many */
+  for (size_t i = 0; c->checks_views && i < ENDED_MAX; i++) {
+    const struct costly_loan loan = api_find_costly_view(c->api, c->replica);
+    struct call *call = loan.borrower;
+    c->checks_views = call != NULL;
+    if (call == NULL) return;
+    const char *method, *pattern;
+    api_call_get_route(&call->api, &method, &pattern);
+    outbox_log(c->outbox, NODE_LOG_WARN,
+               "memory is low: ending %s %s after %" PRIu64 " ms, because it keeps about %" PRIu64
+               " KiB of outdated documents and indexes. Its client can try again when there are fewer "
+               "writes; or add memory",
+               method, pattern, (timing_now_us(c) - call->begun_us) / 1000, loan.bytes / 1024);
+    end_for_view(c, call);
+  }
 }

@@ -540,9 +540,9 @@ void calls_release(struct connections *c, struct client *client) {
   for (struct call *call; (call = client_first_call(client)) != NULL;) {
     /* A read is answered only when it is first. So many reads, on a connection that takes its time, cost the
      * memory of one answer; the state only becomes newer meanwhile. A read with a job slot does not wait for
-     * memory here, since those that wait for its slot may hold it all. */
+     * memory here, since those that wait for its slot may hold it all. Nor does a probe. */
     if (call->state == CALL_IS_DUE && has_room(call) && !turn_is_spent(c, client) &&
-        (call->slot != JOB_UNLIMITED || !accounts_must_wait(c, client, false)))
+        (call->slot != JOB_UNLIMITED || client->rank == RANK_FIRST || !accounts_must_wait(c, client, false)))
       complete_due(c, call);
     const bool is_done = call->state == CALL_IS_DONE;
     /* The answer of a second leader need not hold for the first attempt. */
@@ -602,6 +602,7 @@ void connections_begin_turn(struct connections *c, const struct api_view *view) 
   api_poll_leader(c->api, view);
   log_openness(c);
   poll_activity(c);
+  admission_end_costly_views(c);
   continue_put_off(c, RANK_FIRST, NODE_TURN_UNITS);
   continue_put_off(c, RANK_UNAUTHENTICATED, UNAUTHENTICATED_UNITS);
   accounts_resume(c);

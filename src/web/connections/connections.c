@@ -265,7 +265,8 @@ static void take_request(struct connections *c, struct client *client) {
   bool waits = !may_begin || turn_is_spent(c, client);
   if (!waits && accounts_are_tight(c) && client->rank != RANK_FIRST && !client->is_shared) {
     if (!client->is_checked && !client_check_head(c, client, false, false)) return;
-    waits = accounts_must_wait(c, client, false);
+    /* An operator needs the node's status most when it is overloaded. */
+    waits = api_classify_request(c->api, request) != API_CLASS_STATUS && accounts_must_wait(c, client, false);
   }
   if (waits && !client_is_deferred(client)) client_move(client, CLIENT_DEFERS);
   if (waits) return;

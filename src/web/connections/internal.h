@@ -297,6 +297,7 @@ struct connections {
   struct call *large_job; /* the only large one that runs while memory is tight; may be NULL */
   size_t reserved_bytes;  /* of all jobs; not a part of numbers.bytes */
   size_t ceiling_bytes;   /* the most that numbers.bytes may be, with the largest job */
+  bool checks_views;      /* memory was measured since the views last fitted */
   bool awaits_snapshot;   /* see connections_await_snapshot() */
 
   /* The turn. */
@@ -460,6 +461,8 @@ void admission_check_deadline(struct connections *, struct client *);
 /* Answers one waiting job of the account with 503. Returns false if there is none. */
 bool admission_shed_newest(struct connections *, const struct account *);
 size_t admission_largest_job_bytes(const struct connections *);
+/* Ends some of the jobs whose views keep too much memory. Call it between requests, once in a turn. */
+void admission_end_costly_views(struct connections *);
 
 /* connection_slots.c */
 /* Connections may take so much more memory. Idle ones are closed if there are too many for that. */

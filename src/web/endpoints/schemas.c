@@ -353,6 +353,7 @@ static enum api_action settle(struct exchange *x, struct schema_change *c) {
   if (c->order != replica_proposal_order(x->replica)) await_proposals(x, c);
   if (replica_applied(x->replica) < c->settled_index) return job_await_next_entry(x, &c->job, ENTRY_WAIT_MS);
   c->view = store_view_take_documents(replica_store(x->replica));
+  job_borrow_view(x, c->view);
   c->stage = STAGE_READING;
   return API_WORKING;
 }

@@ -389,5 +389,6 @@ enum api_action csv_export(struct exchange *x, const struct selection *s) {
   const struct scan_goal goal = {
       .first = is_sorted && wanted > SELECTION_SORTED_MAX ? SELECTION_SORTED_MAX + 1 : wanted};
   for (size_t i = 0; i < 2; i++) scan_open(&e->scans[i], replica_store(x->replica), x->collection, s, &goal);
+  job_borrow_view(x, e->scans[0].view); /* the other one keeps the same memory */
   return job_begin(x, &e->job, &type);
 }

@@ -290,7 +290,8 @@ static struct export *begin(struct exchange *x, bool is_backup) {
   response_begin_stream(&x->response, media_name(MEDIA_NDJSON));
   if (a->head_only) return NULL;
   struct export *e = memory_zalloc(sizeof *e);
-  e->view = store_view_take(replica_store(x->replica));
+  e->view = store_view_take_records(replica_store(x->replica));
+  job_borrow_view(x, e->view);
   e->grant = grant_ref(x->call->grant);
   e->left = UINT64_MAX;
   e->is_backup = is_backup;
@@ -477,6 +478,7 @@ enum api_action export_selection_as_ndjson(struct exchange *x, const struct sele
   e->skipped = s->offset;
   e->left = s->limit;
   scan_open(&e->scan, replica_store(x->replica), x->collection, s, &goal);
+  job_borrow_view(x, e->scan.view);
   x->call->streams = true;
   return job_begin(x, &e->job, &type);
 }

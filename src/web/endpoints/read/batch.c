@@ -55,10 +55,11 @@ struct batch {
   struct json_cursor unparsed;  /* the reads that are not parsed yet */
   struct bytes head;            /* the response's status line and headers, written when the view was taken */
   struct reading reading;
-  bool is_stale;        /* the request has ?consistency=stale */
-  uint64_t deadline_ms; /* until then it waits for a search index that is being built */
-  bool awaits_search;   /* the current step has found such an index */
-  size_t reads_bytes;   /* the memory that the parsed reads hold */
+  bool is_stale; /* the request has ?consistency=stale */
+  uint64_t
+      deadline_ms;    /* until then it waits for a search index that is being built, or for hidden indexes */
+  bool awaits_search; /* the current step has found such an index */
+  size_t reads_bytes; /* the memory that the parsed reads hold */
   size_t reads_n, reads_max, results_max, done_n;
   struct named_read *reads;     /* owned; has room for reads_max */
   struct read_result **results; /* owned; those that are begun and not yet written are owned too */
@@ -110,12 +111,16 @@ static bool open_reads(struct exchange *x, struct batch *b, size_t *budget) {
  * index only while the store has not changed since the view. */
 static bool take_view(struct exchange *x, struct batch *b, size_t *budget) {
   struct reading *r = &b->reading;
+  const bool awaits_indexes =
+      store_hides_indexes(replica_store(x->replica)) && x->view->now_ms < b->deadline_ms;
   for (size_t i = 0; i < b->reads_n; i++) {
-    if (!named_read_has_match(&b->reads[i])) continue;
+    if (b->reads[i].id.at != NULL) continue;
     const enum search_readiness readiness =
-        search_check_index(x, b->reads[i].collection, b->deadline_ms, &r->error);
+        named_read_has_match(&b->reads[i])
+            ? search_check_index(x, b->reads[i].collection, b->deadline_ms, &r->error)
+            : SEARCH_MAY_RUN;
     if (readiness == SEARCH_IS_REFUSED) return reject_read(x, i, &r->error);
-    b->awaits_search = readiness == SEARCH_MUST_WAIT;
+    b->awaits_search = readiness == SEARCH_MUST_WAIT || awaits_indexes;
     if (b->awaits_search) return true;
     x->call->job_kind = JOB_SCAN; /* a pause has given up the job slot */
   }

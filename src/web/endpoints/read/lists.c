@@ -7,6 +7,7 @@
 #include "api/content.h"
 #include "api/job.h"
 #include "api/parameters.h"
+#include "api/reads.h"
 #include "base/memory.h"
 #include "endpoints/bulk/bulk.h"
 #include "endpoints/endpoints.h"
@@ -55,6 +56,7 @@ enum api_action collection_get(struct exchange *x) {
     const struct selection *s = &listing->selection;
     enum api_action action;
     shape_name_list(x, s);
+    if (store_hides_indexes(replica_store(x->replica))) return read_await_indexes(x);
     if (s->query.has_match && !search_require_index(x, &action)) return action;
     x->call->job_kind = x->media & MEDIA_EXPORTS ? JOB_EXPORT : JOB_SCAN;
     if (s->grouping != NULL) return begin_groups(x, s);

@@ -8,6 +8,7 @@
 
 void reading_open(struct reading *r, const struct exchange *x) {
   r->view = store_view_take_documents(replica_store(x->replica));
+  job_borrow_view(x, r->view);
 }
 
 void reading_free_view(struct reading *r, struct replica *replica) {

@@ -222,6 +222,7 @@ static void add_to_footprint(struct footprint *f, struct check *check) {
 
 bool checks_lack_index(const struct checks *k, const struct store *store) {
   struct store_index index;
+  if (store_hides_indexes(store)) return true;
   if (store_index_work_is_done(store)) return false;
   for (const struct check *check = k->all; check < k->all + k->n; check++) {
     if (!is_list(check)) continue;

@@ -158,6 +158,23 @@ static void close_scan(struct replica *replica, struct change *c) {
   c->is_scanning = false;
 }
 
+/* Closes the scan, so that an unsorted one can continue on a new view. */
+static void suspend_scan(struct replica *replica, struct change *c) {
+  if (c->is_scanning && c->scan.given > 0 && c->selection->query.keys_n == 0) {
+    c->after.n = 0;
+    bytes_append_slice(&c->after, c->scan.place.id);
+  }
+  close_scan(replica, c);
+}
+
+/* Returns true if the view must not outlive a batch, because the change would run short of the memory that
+ * its own view keeps. A sorted patch needs its view to the end; a sorted deletion can start again. */
+static bool lacks_room_for_view(const struct exchange *x, const struct change *c) {
+  if (is_claim(c) || (c->selection->query.keys_n > 0 && !is_delete(c))) return false;
+  const uint64_t bytes = is_delete(c) ? 0 : 2 * VIEW_BYTES_MAX; /* in the view, and in the log */
+  return !store_has_room_for_view(replica_store(x->replica), slice_of_bytes(&c->collection), bytes);
+}
+
 static void discard_candidates(struct replica *replica, struct change *c) {
   claim_permit_release(&c->permit);
   writer_clear(&c->writer);
@@ -323,6 +340,7 @@ static enum api_action propose(struct exchange *x, struct change *c) {
   if (status == WRITER_MORE) return API_WORKING;
   if (status == WRITER_REFUSED) return fail(x, c, NULL, &error);
   if (skips_pending_writes(c)) close_scan(x->replica, c);
+  if (lacks_room_for_view(x, c)) suspend_scan(x->replica, c);
   c->awaited = AWAITED_OUTCOME;
   return API_WAITING;
 }
@@ -461,14 +479,13 @@ static uint64_t matches_wanted(const struct exchange *x, const struct change *c)
 /* Opens the scan. An unsorted scan that is open continues on a new view, so that the old versions of the
  * changed documents are freed. A sorted one cannot: a patch may move a document ahead of the scan. */
 static void open_scan(struct exchange *x, struct change *c) {
-  const bool may_sort_too_many = c->selection->query.keys_n > 0 && c->limit > SELECTION_SORTED_MAX;
+  const bool may_sort_too_many =
+      c->selection->query.keys_n > 0 && c->limit > SELECTION_SORTED_MAX && c->progress->changed_n == 0;
   struct scan_goal goal = {.first = matches_wanted(x, c), .counts = may_sort_too_many};
-  if (c->is_scanning) {
-    c->after.n = 0;
-    bytes_append_slice(&c->after, c->scan.place.id);
-    goal.after = slice_of_bytes(&c->after);
-  }
-  close_scan(x->replica, c);
+  const bool continues = c->is_scanning || !is_claim(c);
+  if (lacks_room_for_view(x, c)) goal.first = smaller_of(goal.first, COMMAND_BATCH_MAX);
+  suspend_scan(x->replica, c);
+  if (continues) goal.after = slice_of_bytes(&c->after);
   scan_open(&c->scan, replica_store(x->replica), slice_of_bytes(&c->collection), c->selection, &goal);
   c->is_scanning = true;
   c->view_bytes = 0;
@@ -476,6 +493,8 @@ static void open_scan(struct exchange *x, struct change *c) {
 
 static enum api_action find_candidate(struct exchange *x, struct change *c, size_t *budget) {
   const bool is_sorted = c->selection->query.keys_n > 0;
+  if (!c->is_scanning && c->writer.n == 0 && store_hides_indexes(replica_store(x->replica)))
+    return await(x, c, AWAITED_ENTRY);
   if (!c->is_scanning && skips_pending_writes(c) &&
       !claim_permit_acquire(&c->permit, x, slice_of_bytes(&c->collection)))
     return API_SLEEPING;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "index/field_tree.h"
+#include "store/account.h"
 #include "store/defragment.h"
 #include "store/field_index.h"
 #include "store/unique.h"
@@ -13,6 +14,7 @@ enum { N = COMMAND_TRANSACTION_MAX, FILLED = 2, SHIFTED = 3, WORK = 200 };
 
 static struct command writes[N];
 static char ids[N][8], bodies[N][32];
+static size_t hidden_steps; /* in which readers got no plain index */
 
 static struct command shift_values(size_t by) {
   static const struct command_once keys[] = {{.key = "fill"}, {.key = "shift"}};
@@ -44,10 +46,12 @@ static void assert_readers_see(const struct store *store, size_t shift) {
   struct store_view *view = store_view_take_documents(store);
   struct field_index plain[2 * STORE_INDEXES_OF_ONE_MAX];
   struct caseless_index unique;
-  assert_int_equal(store_view_field_indexes(view, slice_of("c"), plain), 1);
-  assert_int_equal(field_tree_entry_count(plain->values), N);
-  struct field_cursor cursor = {.tree = plain->values};
-  for (size_t i = 0; i < N; i++) {
+  const bool is_hidden = store_hides_indexes(store);
+  hidden_steps += is_hidden;
+  assert_int_equal(store_view_field_indexes(view, slice_of("c"), plain), !is_hidden);
+  assert_true(is_hidden || field_tree_entry_count(plain->values) == N);
+  struct field_cursor cursor = {.tree = is_hidden ? NULL : plain->values};
+  for (size_t i = 0; !is_hidden && i < N; i++) {
     const struct store_record *record = field_cursor_document(&cursor, i);
     assert_ptr_equal(record, store_get(store, slice_of("c"), store_record_id(record)));
   }
@@ -79,15 +83,18 @@ static bool apply_in_steps(struct store *store, const struct command *command, s
   return error == 0;
 }
 
-TEST(readers_see_all_of_it_or_nothing) {
+static void check_all_or_nothing(uint64_t left_bytes) {
+  hidden_steps = 0;
   for (int is_rejected = 0; is_rejected <= 1; is_rejected++) {
     struct store *store = filled_store(), *at_once = filled_store();
     const struct command shift = shift_values(1);
     struct store_result result;
     if (is_rejected) writes[N - 1].body = writes[0].body;
+    store_set_account(store, memory_account_of(left_bytes, left_bytes, UINT64_MAX));
     assert_true(apply_in_steps(store, &shift, N, &result));
     assert_int_equal(result.outcome, is_rejected ? STORE_REFUSED : STORE_DONE);
     assert_int_equal(result.failed, is_rejected ? N - 1 : 0);
+    assert_false(store_hides_indexes(store));
     assert_readers_see(store, is_rejected ? 0 : 1);
 
     assert_int_equal(outcome(at_once, SHIFTED, &shift), result.outcome);
@@ -102,12 +109,42 @@ TEST(readers_see_all_of_it_or_nothing) {
   }
 }
 
+TEST(readers_see_all_of_it_or_nothing) {
+  check_all_or_nothing(UINT64_MAX);
+  assert_int_equal(hidden_steps, 0);
+}
+
+TEST(a_copy_that_does_not_fit_is_given_up) {
+  struct store *store = filled_store();
+  const bool has_slabs = slab_used_bytes() > 0; /* a sanitized build counts no copies */
+  store_free(store);
+  check_all_or_nothing(10000);
+  assert_true(hidden_steps > 0 || !has_slabs);
+}
+
+TEST(deletions_need_no_memory_for_a_copy) {
+  struct store *store = filled_store();
+  struct store_result result;
+  struct store_index index;
+  for (size_t i = 0; i < N; i++)
+    writes[i] = (struct command){.type = COMMAND_DELETE, .collection = slice_of("c"), .id = slice_of(ids[i])};
+  const struct command deletions = {.type = COMMAND_TRANSACTION, .operations = writes, .operations_n = N};
+  store_set_account(store, memory_account_of(0, 0, UINT64_MAX));
+  hidden_steps = 0;
+  assert_true(apply_in_steps(store, &deletions, N, &result));
+  assert_true(hidden_steps > 0 && result.outcome == STORE_DONE);
+  assert_true(store_find_index(store, slice_of("c"), slice_of("v"), &index) && index.is_ready);
+  store_result_close(&result);
+  store_free(store);
+}
+
 TEST(a_snapshot_can_be_taken_or_replace_the_store_in_between) {
   for (size_t steps = 1; steps <= 16; steps += 3) {
     struct store *store = filled_store();
     struct bytes before = encode_store(store);
     const struct command shift = shift_values(1);
     if (steps % 2 == 0) writes[N - 1].body = writes[0].body;
+    if (steps % 4 < 2) store_set_account(store, memory_account_of(0, 0, UINT64_MAX));
     assert_false(apply_in_steps(store, &shift, steps, &(struct store_result){0}));
     struct bytes image = encode_store(store);
     assert_true(slice_equal(slice_of_bytes(&image), slice_of_bytes(&before)));

@@ -634,3 +634,92 @@ TEST(patches_of_a_large_document_wait_for_memory) {
   }
   node_free(node);
 }
+
+/* ---- Memory that views keep ---- */
+
+enum { SHORT_LEFT = MEMORY / 32 * 3, LARGE_N = 8 }; /* views may keep a 64th of the memory */
+
+static void write_large_documents(void) {
+  for (int i = 0; i < LARGE_N; i++) {
+    char head[300];
+    snprintf(head, sizeof head, UPLOAD("blog/%d", WITH(BLOG)), i);
+    assert_in_range(upload(head), 200, 201);
+  }
+}
+
+/* The last request has a view too, but waits behind the unread response before it. */
+TEST(readers_are_ended_only_if_their_views_keep_too_much) {
+  static const char *const requests[] = {
+      HEAD("GET /v1/collections", LINES WITH(TOKEN)), HEAD("GET /v1/collections/blog", LINES WITH(BLOG)),
+      HEAD("GET /v1/collections/blog?text:exists=true", LINES WITH(BLOG)),
+      HEAD("GET /v1/collections/blog", "Accept: text/csv\r\n" WITH(BLOG)),
+      HEAD("GET /v1/collections/blog/large", WITH(BLOG))
+          HEAD("GET /v1/collections/blog?sort=n&limit=1&consistency=stale", WITH(BLOG))};
+  enum { READERS = sizeof requests / sizeof *requests };
+  struct connection *readers[READERS];
+  start_shared(CONNECTIONS_MAX);
+  write_large_documents();
+  for (int i = 0; i < READERS; i++) readers[i] = hold(requests[i]);
+  for (int i = 0; i < 10; i++) settle();
+  tell_memory(MEMORY, SHORT_LEFT);
+  settle();
+  tell_memory(MEMORY, MEMORY / 2);
+  write_large_documents();
+  tell_memory(MEMORY, MEMORY / 2);
+  settle();
+  for (int i = 0; i < READERS; i++) assert_true(is_open(readers[i]) && readers[i]->answers_n == 1);
+
+  const struct connection *newer = hold(requests[0]);
+  tell_memory(MEMORY, SHORT_LEFT);
+  settle();
+  for (int i = 0; i < READERS - 1; i++) assert_false(is_open(readers[i]));
+  assert_true(is_open(newer));
+  readers[READERS - 1]->reads = true;
+  settle();
+  assert_true(readers[READERS - 1]->answers_n == 2 && readers[READERS - 1]->status == 503);
+  node_free(node);
+}
+
+TEST(lists_wait_for_a_transaction_that_has_no_copy_of_the_indexes) {
+  struct bytes body = {0}, request = {0};
+  start_shared(CONNECTIONS_MAX);
+  assert_int_equal(ask_anew(HEAD("PUT /v1/collections/blogs/indexes/n", WITH(BLOG)))->status, 201);
+  for (int deletes = 0; deletes <= 1; deletes++) {
+    body.n = request.n = 0;
+    for (int i = 0; i < COMMAND_TRANSACTION_MAX; i++)
+      bytes_printf(&body, "%s{\"path\":\"blogs/%d\",\"method\":%s}", i == 0 ? "{\"operations\":[" : ",", i,
+                   deletes ? "\"delete\"" : "\"put\",\"body\":{\"n\":1}");
+    bytes_printf(&request, HEAD("POST /v1/transactions", JSON "Content-Length: %zu\r\n" WITH(BLOG)) "%s]}",
+                 body.n + 2, bytes_text(&body));
+    if (deletes) tell_memory(MEMORY, MEMORY / 16);
+    struct connection *writer = come(), *reader = come();
+    int waits_n = 0;
+    send_some(writer, bytes_text(&request), request.n);
+    for (int i = 0; i < 1000 && writer->answers_n == 0; i++) {
+      const int answers_n = reader->answers_n;
+      ask(reader, HEAD("GET /v1/collections/blogs?n:eq=1&limit=1&consistency=stale", WITH(BLOG)));
+      if (reader->answers_n > answers_n) continue;
+      waits_n++;
+      expect_answers(reader, answers_n + 1);
+      assert_int_equal(writer->answers_n, 1);
+    }
+    expect_answers(writer, 1);
+    assert_int_equal(waits_n, deletes);
+  }
+  bytes_close(&body);
+  bytes_close(&request);
+  node_free(node);
+}
+
+TEST(the_status_of_the_node_does_not_wait_for_memory) {
+  static const char *const requests[] = {
+      HEAD("GET /v1/activity", WITH(TOKEN)), HEAD("GET /metrics", WITH(TOKEN)),
+      HEAD("GET /v1/cluster", WITH(TOKEN)), HEAD("GET /readyz", WITH(TOKEN))};
+  start_shared(CONNECTIONS_MAX);
+  for (int i = 0; i < 40; i++) hold(HEAD("GET /v1/collections/blog/large", WITH(TOKEN)));
+  settle();
+  assert_int_equal(ask_anew(READ_WITH(TOKEN))->answers_n, 0);
+  for (size_t i = 0; i < sizeof requests / sizeof *requests; i++)
+    assert_int_equal(ask_anew(requests[i])->status, 200);
+  node_free(node);
+}

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "patch_case.h"
+#include "store/account.h"
 #include "unit.h"
 
 #define READY ITEMS "?state:eq=ready"
@@ -70,6 +71,35 @@ static void open_and_prepare(struct client *c, int jobs, const char *method, con
 static void run_to_end(struct client *c) {
   while (ask_on(c)) continue;
   ask_end(c);
+}
+
+/* The old versions in its own view would make the node reject the rest of the change. */
+TEST(a_change_keeps_no_view_while_memory_is_short) {
+  static const char *const cases[][4] = {
+      {"PATCH", ITEMS "?due:gt=0&limit=all", COUNT, "{\"changed\":900}"},
+      {"DELETE", READY "&limit=all", NULL, "{\"changed\":900}"},
+      {"DELETE", READY "&sort=-due&limit=700", NULL, "{\"changed\":700}"},
+  };
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    struct client c;
+    open_with_jobs(&c, 900);
+    struct store *store = (struct store *)(uintptr_t)replica_store(c.replica);
+    fake_replica_write(c.replica, &(struct command){.type = COMMAND_DECLARE_INDEX,
+                                                    .collection = slice_of("items"),
+                                                    .id = slice_of("due")});
+    store_set_account(store, memory_account_of(0, UINT32_MAX, UINT64_MAX));
+    struct store_record *first = store_record_ref(store_get(store, slice_of("items"), slice_of("j0")));
+    run_to_proposal(&c, cases[i][0], cases[i][1], cases[i][2] != NULL ? PATCH : "Prefer: return=minimal\r\n",
+                    cases[i][2]);
+    while (store_get(store, slice_of("items"), slice_of("j0")) == first) assert_true(ask_on(&c));
+    assert_int_equal(first->references, 1);
+    store_record_unref(first);
+    run_to_end(&c);
+    assert_string_equal(c.body, cases[i][3]);
+    assert_count(&c, ITEMS "?due:lte=200", i == 2 ? "200" : "0");
+    assert_count(&c, ITEMS "?due:gt=2000", "0");
+    client_close(&c);
+  }
 }
 
 TEST(matches_are_changed_up_to_the_limit) {
