@@ -8,7 +8,7 @@ NAME =
 # ROOM is the former name of MODULE.
 MODULE = $(ROOM)
 
-TORTURES = processes once sale bookings unique schemas search limits locks desk holders calls undo moments power sim
+TORTURES = processes once sale bookings unique schemas search limits fill locks desk holders calls undo moments power sim
 PYTHON_BENCHES = abuse change contention groups history_cost index_build lists overload postgres previous reads restart rolling sdk search standby streams tls undo year
 BENCHES = $(sort backup busy checks compare distance export page schemas static turns unique validator $(PYTHON_BENCHES))
 
@@ -283,6 +283,9 @@ torture-search: everything
 
 torture-limits: everything
 	CORACLE_AT_ONCE=32 $(CLUSTER_TEST) -s test/cluster/api/test_routes_at_limits.py
+
+torture-fill: everything
+	CORACLE_FILL_SEEDS=$${CORACLE_FILL_SEEDS:-1..30} $(CLUSTER_TEST) --maxfail=0 test/cluster/storage/test_fill.py
 
 torture-unique: KILLS = 20
 torture-unique: everything
