@@ -125,13 +125,14 @@ class Collection:
     def estimate(self):
         """Returns the bytes of memory and the microseconds that a document takes. Both only size the plan."""
         shape = self.shape
-        entries = sum(shape.elements if index in ("tags", "links") else 1.5 for index in self.indexes)
+        elements = shape.elements * sum(index in ("tags", "links") for index in self.indexes)
+        entries = elements + 1.5 * len(self.indexes)
         unique_entries = shape.owners * shape.slots
         text = shape.text_bytes + 50
         searched, in_word_index = text * bool(self.search), min(text + 100, 65_535) * ("*" in self.indexes)
         memory = 1.1 * shape.mean_bytes + 60 + 12 * entries + 30 * unique_entries + 0.6 * searched + in_word_index
-        work = 12 + shape.mean_bytes / 500 + 0.7 * entries + unique_entries + searched / 35 + in_word_index / 10
-        return memory, work
+        indexing = len(self.indexes) + elements / 3 + unique_entries + searched / 35 + in_word_index / 10
+        return memory, 12 + shape.mean_bytes / 500 + indexing
 
     def __str__(self):
         return (f"about {self.planned} {self.shape}; indexes {self.indexes}, search {self.search}, "

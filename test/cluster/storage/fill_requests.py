@@ -1,7 +1,6 @@
 """Every kind of request for test_fill.py, at the largest size that docs/limits.md allows, and its expected result."""
 
 import collections
-import contextlib
 import http.client
 import json
 import socket
@@ -245,7 +244,7 @@ WRITES = [put_new, put_existing, patch_unindexed, patch_indexed, delete_many, ch
 
 
 class SlowExport:
-    """An export of one collection, or a backup of all. Nobody reads it until finish(), so the node keeps its view."""
+    """An export of one collection, or a backup of all. The node keeps its view of the documents until the end."""
 
     def __init__(self, node, exported, is_backup):
         self.is_backup = is_backup
@@ -254,19 +253,31 @@ class SlowExport:
         path = "/v1/collections" if is_backup else exported[0].path
         self.socket.sendall(request_bytes("GET", f"{path}?wait_ms=3000", headers={"Accept": NDJSON}))
         self.response = http.client.HTTPResponse(self.socket)
-        with contextlib.suppress(*NETWORK_ERRORS):
+        self.parts, self.end = [], None  # `end` says why the node ended it early
+        try:
             self.response.begin()
+            if self.response.status != 200:
+                self.end = self.response.read()
+                assert self.response.status in (503, 504), self.end
+        except NETWORK_ERRORS as error:
+            self.end = repr(error)
+
+    def read(self, size=None):
+        """A node closes a connection from which nothing is read for long."""
+        if self.end is None:
+            try:
+                self.parts.append(self.response.read(size))
+            except NETWORK_ERRORS as error:
+                self.end = repr(error)
 
     def finish(self):
         """Compares it with the model of its beginning. Returns False if the node refused it or broke it off."""
         with self.socket, self.response:
-            if self.response.status != 200:
-                assert self.response.status in (503, 504, "UNKNOWN"), self.response.read()
-                return False
-            try:
-                lines = self.response.read().splitlines()
-            except NETWORK_ERRORS:
-                return False
+            self.read()
+        if self.end is not None:
+            print("an export ended early:", self.end)
+            return False
+        lines = b"".join(self.parts).splitlines()
         if self.is_backup:
             assert json.loads(lines[-1]).get("end"), lines[-1][:300]
             lines = [line for line in lines if b'"document":' in line[:60]]

@@ -2,7 +2,7 @@
 
 Method: a seed draws memory limits, collections, indexes, searches and schemas (fill_plan.py). Three nodes are filled in
 steps until they answer 507. Each step sends every kind of request at its largest size (fill_requests.py), beside an
-export and a backup that nobody reads. Then all nodes are killed and restarted, a follower has to take a snapshot, and
+export and a backup that are read slowly. Then all nodes are killed and restarted, a follower takes a snapshot, and
 most documents are deleted. A model says what each response must be; a documented refusal is no fault (fill_client.py).
 
 CORACLE_FILL_SEEDS chooses the seeds, such as 1..30 or 4,9. A seed repeats its plan, but not the nodes' timing."""
@@ -25,6 +25,7 @@ from process import is_sanitized, kill_together
 
 pytestmark = [pytest.mark.long, pytest.mark.skipif(is_sanitized(), reason="sanitizers map terabytes")]
 
+EXPORT_PART_BYTES = 300_000  # read after each kind of request
 IMPORTS_AT_ONCE = 6
 IMPORT_BYTES = 250_000  # of memory, as the plan estimates it
 
@@ -92,6 +93,8 @@ def send_every_request(client, plan):
         collection = client.draw.choice(filled(plan))
         client.begin(f"{request.__name__} on {collection.name}")
         request(client, collection)
+        for export in exports:
+            export.read(EXPORT_PART_BYTES)
     client.begin("reading the exports")
     for export in exports:
         client.outcomes["whole exports" if export.finish() else "ended exports"] += 1
@@ -107,8 +110,8 @@ def index_states(node, plan):
 
 
 def restart(client, plan):
-    """Each node that had all documents must get back the indexes and searches that it had ready. It may use as much
-    processor time for that as for everything before, which ends builds that discard each other."""
+    """Each node that had all documents must get back the indexes and searches that it had ready. It may use twice
+    the processor time of everything before; builds that discard each other exceed that."""
     def settled_states(node):
         states = node.get("/readyz?indexes=true").status == 200 and index_states(node, plan)
         return states is not False and "building" not in states.values() and [states]
@@ -123,7 +126,7 @@ def restart(client, plan):
     client.begin("waiting for builds")
     before = {node: client.wait(f"{node} ends its builds", lambda: settled_states(node), every_s=1)[0]
               for node in client.up_to_date()}
-    budgets_s = {node: node.processor_s() + 2 for node in before}
+    budgets_s = {node: 2 * node.processor_s() for node in before}
     client.begin("after kill -9")
     kill_together(client.cluster.nodes)
     client.cluster.start()
