@@ -450,6 +450,8 @@ export interface QueryPlan {
   returned: number;
   /** The request that declares the index that would help. */
   advice: string | null;
+  /** Names a path that leads through an array without a `*`. */
+  warning?: string;
 }
 
 /** For each field that holds an id, the collection in which to look it up. */

@@ -6,6 +6,7 @@
 #include "fuzz.h"
 
 #include "filter/overreach.h"
+#include "filter/stars.h"
 
 #define PICK(from) (from)[fuzz_byte(in) % (sizeof(from) / sizeof *(from))]
 
@@ -86,6 +87,7 @@ static enum judgement evaluate(struct slice filter, struct slice document, size_
     FUZZ_CHECK(query.alternatives_n <= QUERY_ALTERNATIVES_MAX);
     const bool overreaches = query_overreaches(&query, &fault);
     FUZZ_CHECK(overreaches == (fault.n > 0));
+    query_doubt_missing_stars(&query, (struct slice){0});
     judge_begin(&judge, document);
   }
   while (is_right && judgement == JUDGEMENT_MORE) {

@@ -6,7 +6,7 @@ import { hasDottedName, rejectPathsInDocument } from './dotted.js';
 import {
   conditionHeaders, copyAsJson, documentOf, encodePatch, newDocumentOf, query, segment, writeParameters,
 } from './encode.js';
-import { hasCode, revisionOf } from './errors.js';
+import { hasCode, revisionOf, warnOnce } from './errors.js';
 import { claimMatch, deleteMatches, patchMatches } from './filtered.js';
 import { getByIds } from './ids.js';
 import { importDocuments } from './import.js';
@@ -240,7 +240,9 @@ export class Collection {
     const name = segment(String(check('The first argument of index()', FIELD_NAMES, fields)));
     const parameters = query({ unique: unique === 'caseless' ? unique : isOn(unique) || undefined, collation });
     try {
-      await this.#db.request('PUT', `${this.path}/indexes/${name}${parameters}`, { retry: 'plain', signal });
+      const path = `${this.path}/indexes/${name}${parameters}`;
+      const reply = await this.#db.request('PUT', path, { retry: 'plain', signal });
+      if (reply.body?.warning) warnOnce(`index() in "${this.name}": ${reply.body.warning}`);
     } catch (error) {
       const isUnknown = hasCode(error, 'invalid_parameter') && error.message.startsWith('collation is not a parameter');
       throw isUnknown ? tooOld('An index with a collation', error, '0.4.0') : error;

@@ -59,3 +59,15 @@ export const revisionOf = ({ headers }) => Number(headers.get('ETag')?.replace(/
 
 /** These codes say that a document is not the one that a conditional write has expected. @param {unknown} code */
 export const isMismatch = (code) => ['precondition_failed', 'document_not_found', 'patch_test_failed'].includes(`${code}`);
+
+const WARNINGS_MAX = 100;
+/** @type {Set<string>} */
+const printedWarnings = new Set();
+
+/** A process prints each kind of warning once. The kinds are limited, since some have names from a user's input.
+ *  @param {string} message */
+export function warnOnce(message, kind = message) {
+  if (printedWarnings.has(kind) || printedWarnings.size === WARNINGS_MAX) return;
+  printedWarnings.add(kind);
+  console.warn(`coracle: ${message}`);
+}

@@ -2,6 +2,7 @@
 //
 // Only a condition that is never right is refused. The others get a warning, since migrations use them.
 
+import { warnOnce } from './errors.js';
 import { conditionsOf, isContainer } from './filter.js';
 
 const WARNINGS = {
@@ -13,16 +14,11 @@ const WARNINGS = {
     'isNull: false. To test the elements of an array, use notContains.',
 };
 
-/** A process prints each warning once. @type {Set<string>} */
-const printedWarnings = new Set();
-
 /** @param {'deleteAll' | 'patchAll' | 'claim'} call @param {string} collection @param {object} filter a valid one */
 export function guardChange(call, collection, filter) {
   for (const { field, operator, operand, isNegated } of conditionsOf(filter)) {
-    const warn = (/** @type {string} */ warning) => {
-      if (!printedWarnings.has(warning)) console.warn(`coracle: ${call}() in "${collection}": "${field}" ${warning}`);
-      printedWarnings.add(warning);
-    };
+    const warn = (/** @type {string} */ warning) =>
+      warnOnce(`${call}() in "${collection}": "${field}" ${warning}`, warning);
     const isId = field === 'id' || field === '/id';
     const excludesValue = operator === (isNegated ? 'eq' : 'ne');
     const excludesList = operator === (isNegated ? 'in' : 'notIn');

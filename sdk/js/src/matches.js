@@ -71,7 +71,8 @@ async function sendInAnyForm(path, matches, send, sendInBody) {
 
 /** Returns a read of /v1/reads, which a transaction's check takes too. @param {Matches} matches */
 export function readOf({ name, selection: { conditions, rest, whole }, parameters }) {
-  const given = Object.entries(parameters).filter(([parameter, value]) => isGiven(parameter, value));
+  const { guard, ...others } = parameters;
+  const given = Object.entries(others).filter(([parameter, value]) => isGiven(parameter, value));
   // An index serves a range better as a condition than in JSON, where it has two alternatives.
   const hasWhere = conditions.length > 0 && conditions.join().length <= WHERE_BYTES_MAX;
   return {
@@ -79,6 +80,7 @@ export function readOf({ name, selection: { conditions, rest, whole }, parameter
     ...(hasWhere ? { where: conditions.map(decodeURIComponent), filter: rest } : { filter: whole }),
     ...Object.fromEntries(given.map(([parameter, value]) => [parameter, String(value)])),
     ...(parameters.buckets && { buckets: parse(parameters.buckets) }), // a read takes more edges in an array
+    ...(guard && { guard }),
   };
 }
 

@@ -1,6 +1,6 @@
 // The calls that declare which fields of a collection `match` searches.
 
-import { hasCode } from './errors.js';
+import { hasCode, warnOnce } from './errors.js';
 import { tooOld } from './matches.js';
 import { TEXT, check, checkOptions, isPlainObject, optionsOf } from './options.js';
 
@@ -33,7 +33,8 @@ async function requestSearch(db, collection, method, { signal }, body) {
 export async function declareSearch(db, collection, fields, given) {
   const options = checkOptions(DECLARE_SEARCH, given);
   check('The first argument of declareSearch()', WEIGHTS, fields);
-  await requestSearch(db, collection, 'PUT', options, { fields, language: options.language });
+  const reply = await requestSearch(db, collection, 'PUT', options, { fields, language: options.language });
+  if (reply?.body?.warning) warnOnce(`declareSearch() in "${collection.name}": ${reply.body.warning}`);
 }
 
 /** @param {Coracle} db @param {Collection} collection @param {api.Abortable} [options] */

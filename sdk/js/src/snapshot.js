@@ -12,7 +12,7 @@ import { nextTask } from './time.js';
 /** @import { Coracle } from './client.js' */
 /** @import { Matches, Page } from './matches.js' */
 
-/** @typedef {{path: string, limit?: string, count?: unknown}} Read */
+/** @typedef {{path: string, limit?: string, count?: unknown, guard?: unknown}} Read */
 
 const READS_MAX = 1000;
 const SHORT_PAGE_MAX = 1000;
@@ -59,6 +59,7 @@ export class Snapshot {
   #isReading = false;
   #isClosed = false;
   #hasOldNode = false;
+  #hasOldGuard = false;
 
   /** @param {Coracle} db @param {AbortSignal} [signal] */
   constructor(db, signal) {
@@ -208,19 +209,21 @@ export class Snapshot {
     }
   }
 
-  /** Asks only for the etags of the reads that are not `wanted`. Nodes of 0.3.0 cannot do that for a list.
+  /** Asks only for the etags of the reads that are not `wanted`. Nodes of 0.3.0 cannot do that for a list, and those
+   *  of 0.4.0 take only true for a guard.
    *  @param {[string, Read][]} all @param {Set<string>} wanted @returns {Promise<any[]>} */
   async #send(all, wanted) {
     const brief = all.map(([key, read]) => {
-      if (wanted.has(key)) return read;
+      if (wanted.has(key)) return read.guard && this.#hasOldGuard ? { ...read, guard: true } : read;
       if (read.path.includes('/')) return { ...read, fields: 'id' };
-      return this.#hasOldNode ? read : { ...read, documents: false };
+      return { ...read, guard: undefined, documents: this.#hasOldNode ? undefined : false };
     });
     try {
       return await sendReads(this.#db, brief, { signal: this.#signal });
     } catch (error) {
-      if (this.#hasOldNode || !String(error).includes('unknown field "documents"')) throw error;
-      this.#hasOldNode = true;
+      if (!this.#hasOldNode && String(error).includes('unknown field "documents"')) this.#hasOldNode = true;
+      else if (!this.#hasOldGuard && String(error).includes('guard of a read must be')) this.#hasOldGuard = true;
+      else throw error;
       return this.#send(all, wanted);
     }
   }

@@ -184,7 +184,8 @@ export class Transaction {
     const matches = matchesOf(call, { name }, filter, options);
     const patch = call === 'patchAll' ? encodePatch(changes) : undefined;
     const [body, isDotted] = patch ? [copyAsJson(patch), hasDottedName(changes, patch)] : [];
-    const parameters = { ...matches.parameters, fields: isDotted ? undefined : 'id', count: false, guard: true };
+    const guard = body ?? 'delete';
+    const parameters = { ...matches.parameters, fields: isDotted ? undefined : 'id', count: false, guard };
     const most = limit === 'all' ? Infinity : Number(limit);
     const wanted = { ...matches, parameters, limit: Math.min(most, WRITES_MAX + 1) };
     /** @type {any} */

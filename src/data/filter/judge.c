@@ -572,11 +572,16 @@ static bool is_decimal(struct slice text) {
          strchr("-0123456789", text.at[0]) != NULL && json_check(text, no_seed, &error);
 }
 
-/* Tests a string against a doubtful condition. Sets *doubt if the usual test has another result. */
-static bool meets_strictly(const struct condition *c, struct slice string, const struct condition **doubt,
+static void set_doubt(struct judge *strict, const struct condition *c, uint64_t stars) {
+  strict->doubt = c;
+  strict->doubt_stars = stars;
+}
+
+/* Tests a string against a doubtful condition. Sets the doubt if the usual test has another result. */
+static bool meets_strictly(const struct condition *c, struct slice string, struct judge *strict,
                            size_t *budget) {
   if (c->op == OPERATOR_CONTAINS) {
-    *doubt = c;
+    set_doubt(strict, c, 0);
     return false;
   }
   const struct slice text = {string.at + 1, string.n - 2};
@@ -586,7 +591,7 @@ static bool meets_strictly(const struct condition *c, struct slice string, const
   struct operand number = {.type = JSON_NUMBER, .scalar = json_trim(slice_of_bytes(&c->operands[0].text))};
   const struct condition numeric = {.op = c->op, .operands = &number, .operands_n = 1};
   const bool meets_as_number = meets(&numeric, json_trim(text), budget);
-  if (meets_as_number != meets_as_text) *doubt = c;
+  if (meets_as_number != meets_as_text) set_doubt(strict, c, 0);
   return meets_as_number;
 }
 
@@ -595,7 +600,7 @@ static enum judgement judge_value(struct judge *j, const struct condition *c, st
                                   size_t *budget) {
   if (value.at == NULL) return JUDGEMENT_FAILS;
   if (j->strict != NULL && c->is_doubtful && json_type(value) == JSON_STRING)
-    return judgement_of(meets_strictly(c, value, &j->strict->doubt, budget));
+    return judgement_of(meets_strictly(c, value, j->strict, budget));
   switch (c->op) {
   case OPERATOR_EQ_CONTAINER:
     if (json_type(value) != c->operands[0].type) return JUDGEMENT_FAILS;
@@ -625,24 +630,38 @@ static enum judgement judge_value(struct judge *j, const struct condition *c, st
   return judgement_of(meets(c, value, budget));
 }
 
+/* Returns true if the strict evaluation must look into arrays. A path that has found its one value has met
+ * none that it could not enter. */
+static bool implies_stars(const struct judge *j, const struct condition *c) {
+  return j->strict != NULL && c->stars != 0 && (c->rest.n > 0 || j->finder.found[c->path].at == NULL);
+}
+
 /* Tests the values of a field with * in its path, until one meets the positive form of the condition. */
 static enum judgement judge_any_value(struct judge *j, const struct condition *c, size_t *budget) {
   enum judgement judgement = JUDGEMENT_FAILS;
-  if (!j->has_values) json_values_begin(&j->values, c->rest, j->finder.found[c->path], false);
+  if (!j->has_values && implies_stars(j, c)) {
+    json_values_begin(&j->values, c->field, j->document, false);
+    j->values.implied_stars = c->stars;
+  } else if (!j->has_values) {
+    json_values_begin(&j->values, c->rest, j->finder.found[c->path], false);
+  }
   while (judgement == JUDGEMENT_FAILS) {
     const enum json_values_result next =
         j->is_within ? JSON_VALUES_NEXT : json_values_next(&j->values, budget);
     if (next == JSON_VALUES_END) break;
     judgement = next == JSON_VALUES_MORE ? JUDGEMENT_MORE : judge_value(j, c, j->values.value, budget);
   }
+  if (judgement == JUDGEMENT_HOLDS && c->widens_without_star && json_values_used_stars(&j->values) != 0)
+    set_doubt(j->strict, c, json_values_used_stars(&j->values));
   j->has_values = judgement == JUDGEMENT_MORE;
   return judgement;
 }
 
 static enum judgement judge_condition(struct judge *j, const struct condition *c, size_t *budget) {
   const enum judgement positive =
-      c->rest.n > 0 ? judge_any_value(j, c, budget)
-                    : judge_value(j, c, c->field.n > 0 ? j->finder.found[c->path] : j->document, budget);
+      c->rest.n > 0 || implies_stars(j, c)
+          ? judge_any_value(j, c, budget)
+          : judge_value(j, c, c->field.n > 0 ? j->finder.found[c->path] : j->document, budget);
   if (positive == JUDGEMENT_MORE) return positive;
   return judgement_of((positive == JUDGEMENT_HOLDS) != c->is_negated);
 }

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "filter/internal.h"
+#include "filter/stars.h"
 
 /* ---- Mistaken values ---- */
 
@@ -104,7 +105,26 @@ bool query_has_mistaken_value(const struct query *q, struct bytes *message) {
          (has_mistaken_value(q->filter, false, message) || has_empty_contains(q->filter, message));
 }
 
-void condition_explain_doubt(const struct condition *c, struct bytes *message) {
+static void explain_missing_star(const struct json_path *path, uint64_t stars, struct bytes *message) {
+  const struct json_path array = {path->steps, (size_t)__builtin_ctzll(stars)};
+  path_append_with_stars(&array, 0, message);
+  bytes_append_string(message, " is an array, so the path ");
+  path_append_with_stars(path, 0, message);
+  bytes_append_string(message, " finds nothing. With ");
+  path_append_with_stars(path, stars, message);
+  bytes_append_string(message,
+                      ", which tests the elements, the document would not match. Write that path. If you "
+                      "do mean such documents, add the condition that ");
+  path_append_with_stars(&array, 0, message);
+  bytes_append_string(message, " exists.");
+}
+
+void judge_explain_doubt(const struct judge *judge, struct bytes *message) {
+  const struct condition *c = judge->doubt;
+  if (judge->doubt_stars != 0) {
+    explain_missing_star(&c->field, judge->doubt_stars, message);
+    return;
+  }
   assert(c->is_doubtful);
   append_field(c, message);
   if (c->op == OPERATOR_CONTAINS) {

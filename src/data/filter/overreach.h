@@ -12,8 +12,9 @@ bool query_overreaches(const struct query *, struct bytes *message);
  * callers that do not check doubts (struct judge), so contains="" counts as blank. */
 bool query_has_mistaken_value(const struct query *, struct bytes *message);
 
-/* Appends why a document has met judge->doubt by accident, and the remedy. It begins with the field's name.
+/* Appends why a document has met the judge's doubt by accident, and the remedy. It begins with a field's
+ * name.
  */
-void condition_explain_doubt(const struct condition *doubt, struct bytes *message);
+void judge_explain_doubt(const struct judge *, struct bytes *message);
 
 #endif

@@ -61,12 +61,14 @@ enum query_operator {
 struct condition {
   const struct operator_row *row; /* the operator that the client has named; NULL for a choice */
   enum query_operator op;
-  bool is_negated;        /* it holds if no value of the field meets the operator, or the field is missing */
-  bool is_plain;          /* it comes from MEMBER=VALUE, and the same parameter adds more operands */
-  bool is_doubtful;       /* strings may meet it by accident: see struct judge. Set by query_finish() */
-  struct json_path field; /* all steps; not owned. It has none for a choice, or for an element itself */
-  size_t path;            /* number of the field's path in query->paths, or in the paths of its `any` */
-  struct json_path rest;  /* the steps of the field from its first * on; `path` ends before them */
+  bool is_negated;  /* it holds if no value of the field meets the operator, or the field is missing */
+  bool is_plain;    /* it comes from MEMBER=VALUE, and the same parameter adds more operands */
+  bool is_doubtful; /* strings may meet it by accident: see struct judge. Set by query_finish() */
+  bool widens_without_star; /* a missing * can only add matches. Set with `stars` */
+  uint64_t stars;           /* the steps before which a strict judge implies a *; see filter/stars.h */
+  struct json_path field;   /* all steps; not owned. It has none for a choice, or for an element itself */
+  size_t path;              /* number of the field's path in query->paths, or in the paths of its `any` */
+  struct json_path rest;    /* the steps of the field from its first * on; `path` ends before them */
   struct operand *operands; /* owned; EQ, EQ_CASELESS and CONTAINS may have any number */
   size_t operands_n, operands_capacity;
   size_t text_bytes_max;    /* length of the longest operand */
@@ -159,7 +161,7 @@ struct query {
   size_t alternatives_n;        /* the highest number of a filter */
   size_t filter_bytes;          /* an upper bound on the memory of the filter, and of a judge for it */
   size_t filter_units;          /* the work of reading the filter, with that of query_finish() */
-  bool has_doubtful_condition;  /* set by query_finish() */
+  bool has_doubtful_condition;  /* set by query_finish() and query_doubt_missing_stars() */
   bool has_empty_not;           /* the filter has "$not":{} */
   unsigned protocol;            /* the protocol version that its filter and order need, or 0 */
   bool is_caseless;             /* the keys order strings as search_fold() leaves them */
@@ -273,9 +275,10 @@ enum judgement { JUDGEMENT_MORE, JUDGEMENT_HOLDS, JUDGEMENT_FAILS };
 
 /* All zero except for `query` and `checks_doubts` before the first use.
  *
- * Two kinds of conditions are doubtful: every string contains "", and a number that is also compared as text
- * finds "19.90" less than 5. With `checks_doubts`, a match is evaluated once more, strictly: no string
- * contains "", and such decimals compare as numbers. If it fails then, it still holds, but with a `doubt`. */
+ * Three kinds of conditions are doubtful: every string contains "", a number that is also compared as text
+ * finds "19.90" less than 5, and a path without its * finds nothing in an array. With `checks_doubts`, a
+ * match is evaluated once more, strictly: no string contains "", such decimals compare as numbers, and such
+ * paths get their *. If it fails then, it still holds, but with a `doubt`. */
 struct judge {
   const struct query *query;         /* not owned */
   struct slice document;             /* not owned */
@@ -300,6 +303,7 @@ struct judge {
 
   bool checks_doubts;
   const struct condition *doubt; /* after JUDGEMENT_HOLDS: a condition that was met by accident, or NULL */
+  uint64_t doubt_stars;          /* the steps of its path that lack a *, or 0 for the other kinds */
   struct judge *strict; /* during the strict evaluation, the judge of the whole document; else NULL */
 };
 

@@ -7,7 +7,9 @@
 
 struct values_level {
   struct walker walker;
-  size_t index; /* of the next element */
+  size_t index;    /* of the next element */
+  size_t step;     /* the number of the path's step that chooses among the items */
+  bool is_implied; /* a * that the path lacks chooses all items instead */
 };
 
 struct json_path json_path_split(struct json_path *path) {
@@ -23,12 +25,16 @@ void json_values_begin(struct json_values *v, struct json_path path, struct slic
   v->path = path;
   v->opens_arrays = opens_arrays;
   v->has_arrived = from.at != NULL;
-  v->depth = 0;
+  v->depth = v->steps_n = 0;
+  v->implied_stars = 0;
 }
 
-static void enter_value(struct json_values *v) {
-  ARRAY_GROW(v->levels, v->capacity, v->path.n + 1);
-  v->levels[v->depth++] = (struct values_level){.walker = walker_of(v->value)};
+static void enter_value(struct json_values *v, bool is_array) {
+  const bool is_implied = is_array && v->steps_n < v->path.n && (v->implied_stars >> v->steps_n & 1) != 0 &&
+                          (v->depth == 0 || !v->levels[v->depth - 1].is_implied);
+  ARRAY_GROW(v->levels, v->capacity, v->depth + 1);
+  v->levels[v->depth++] =
+      (struct values_level){.walker = walker_of(v->value), .step = v->steps_n, .is_implied = is_implied};
 }
 
 enum json_values_result json_values_next(struct json_values *v, size_t *budget) {
@@ -36,9 +42,9 @@ enum json_values_result json_values_next(struct json_values *v, size_t *budget) 
     if (v->has_arrived) {
       const bool is_array = *v->value.at == '[';
       v->has_arrived = false;
-      if (v->depth >= v->path.n && !(v->depth == v->path.n && is_array && v->opens_arrays))
+      if (v->steps_n >= v->path.n && !(v->steps_n == v->path.n && is_array && v->opens_arrays))
         return JSON_VALUES_NEXT;
-      if (is_array || *v->value.at == '{') enter_value(v);
+      if (is_array || *v->value.at == '{') enter_value(v, is_array);
     }
     if (v->depth == 0) return JSON_VALUES_END;
     struct values_level *level = &v->levels[v->depth - 1];
@@ -48,9 +54,11 @@ enum json_values_result json_values_next(struct json_values *v, size_t *budget) 
       v->depth--;
       continue;
     }
-    const struct json_step *step = &v->path.steps[v->depth - 1];
+    const struct json_step *step = &v->path.steps[level->step];
+    v->steps_n = level->step + !level->is_implied;
     v->value = level->walker.item.value;
-    if (!level->walker.is_object && (v->depth > v->path.n || slice_is(step->name, "*"))) {
+    if (!level->walker.is_object &&
+        (level->is_implied || level->step == v->path.n || slice_is(step->name, "*"))) {
       v->has_arrived = true;
     } else if (level->walker.is_object ? name_is(level->walker.item.name, step->name)
                                        : level->index++ == step->index) {
@@ -58,6 +66,13 @@ enum json_values_result json_values_next(struct json_values *v, size_t *budget) 
       level->walker.at = level->walker.end; /* no other item has this name or index */
     }
   }
+}
+
+uint64_t json_values_used_stars(const struct json_values *v) {
+  uint64_t stars = 0;
+  for (size_t i = 0; i < v->depth; i++)
+    if (v->levels[i].is_implied) stars |= UINT64_C(1) << v->levels[i].step;
+  return stars;
 }
 
 void json_values_close(struct json_values *v) {

@@ -12,6 +12,7 @@
 #include "api/preconditions.h"
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/missing_stars.h"
 #include "endpoints/write/audit.h"
 #include "endpoints/write/index.h"
 #include "store/field_index.h"
@@ -93,6 +94,7 @@ static void append_index_fields(struct bytes *out, struct slice name) {
   bytes_append_string(out, "]");
 }
 
+/* Leaves the object open. */
 static void append_index(struct bytes *out, const struct store *store, const struct store_index *index) {
   const struct store_unique unique = store_find_unique(store, index->collection, index->member);
   array_begin_object(out);
@@ -111,13 +113,14 @@ static void append_index(struct bytes *out, const struct store *store, const str
     field_u64(out, "documents_left", unique.unchecked);
     bytes_append_string(out, "}");
   }
-  bytes_append_string(out, "}");
 }
 
 static enum api_action respond_with_index(const struct exchange *x, int status,
                                           const struct store_index *index) {
   struct bytes body = {0};
   append_index(&body, replica_store(x->replica), index);
+  warn_of_index(x, index->collection, index->member, &body);
+  bytes_append_string(&body, "}");
   return respond_json(&x->response, status, &body);
 }
 
@@ -139,8 +142,10 @@ enum api_action indexes_get(struct exchange *x) {
   struct bytes body = {0};
   bytes_append_string(&body, "[");
   for (size_t i = 0; store_index_at(store, i, &index); i++) {
-    if (access_sees(x, index.collection)) append_index(&body, store, &index);
     x->call->units += LISTED_INDEX_UNITS;
+    if (!access_sees(x, index.collection)) continue;
+    append_index(&body, store, &index);
+    bytes_append_string(&body, "}");
   }
   bytes_append_string(&body, "]");
   return respond_json(&x->response, 200, &body);

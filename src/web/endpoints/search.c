@@ -14,6 +14,7 @@
 #include "api/proposals.h"
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/missing_stars.h"
 #include "endpoints/write/audit.h"
 #include "endpoints/write/tally.h"
 #include "search/declaration.h"
@@ -43,6 +44,7 @@ static enum api_action respond_with_search(const struct exchange *x, int status,
   field_string(&body, "state", slice_of(states[index.state]));
   field_u64(&body, "documents", index.documents);
   field_u64(&body, "memory_bytes", index.memory_bytes);
+  warn_of_search(x, collection, text, &body);
   bytes_append_string(&body, "}");
   return respond_json(&x->response, status, &body);
 }

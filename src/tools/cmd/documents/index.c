@@ -197,8 +197,19 @@ static enum outcome remove_index(struct client *client, const struct document_op
   return OUTCOME_DONE;
 }
 
+/* Prints the warning of the response that has declared the index. Returns false if there is none. */
+static bool print_warning(const struct client *client) {
+  struct bytes text = {0}, shown = {0};
+  terminal_show(text_of(response_of(client, JSON_OBJECT), "warning", &text), SIZE_MAX, &shown);
+  const bool has_warning = shown.n > 0;
+  if (has_warning && fflush(stdout) == 0) fprintf(stderr, "hint: %s\n", bytes_text(&shown));
+  bytes_close(&text);
+  bytes_close(&shown);
+  return has_warning;
+}
+
 static void hint_about_index(struct client *client, const struct document_options *options) {
-  if (hint_about_collection(client, options) || options->words) return;
+  if (print_warning(client) || hint_about_collection(client, options) || options->words) return;
   struct slice fields[INDEX_FIELDS_MAX];
   const size_t n = index_name_fields(slice_of(options->arguments.at[1]), fields);
   for (size_t i = 0; i < n; i++) hint_about_field(client, options, fields[i]);

@@ -5,6 +5,7 @@
 
 #include "api/call.h"
 #include "base/memory.h"
+#include "endpoints/missing_stars.h"
 #include "query/advice.h"
 
 /* Appends an index's name, percent-encoded so that no field name can end a header value or a log line. */
@@ -106,8 +107,8 @@ static void append_source_field(struct bytes *out, const char *name, const struc
   bytes_append_string(out, "}");
 }
 
-void explain_write_plan(const struct exchange *x, const struct scan *scan, size_t returned,
-                        struct bytes *body) {
+size_t explain_write_plan(const struct exchange *x, const struct scan *scan, size_t returned,
+                          struct bytes *body) {
   struct bytes advice = {0};
   bytes_append_string(body, "{");
   append_source_field(body, "page", scan, scan->source, false);
@@ -119,8 +120,10 @@ void explain_write_plan(const struct exchange *x, const struct scan *scan, size_
     field_string(body, "advice", slice_of_bytes(&advice));
   else
     field_null(body, "advice");
+  const size_t units = warn_of_selection(x, scan->collection, scan->selection, body);
   bytes_append_string(body, "}");
   bytes_close(&advice);
+  return units;
 }
 
 /* The slow-request log is written after the list's job has ended, so its text is an attachment. */

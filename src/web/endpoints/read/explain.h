@@ -13,8 +13,8 @@ void explain_write_plain_timing(struct bytes *out, uint64_t examined);
 
 /* Writes the Server-Timing header. This function and the next two need a scan that has ended. */
 void explain_write_scan_timing(struct bytes *out, const struct scan *);
-/* Writes the body of the response to ?explain=true. */
-void explain_write_plan(const struct exchange *, const struct scan *, size_t returned, struct bytes *body);
+/* Writes the body of the response to ?explain=true, and returns the units of work. */
+size_t explain_write_plan(const struct exchange *, const struct scan *, size_t returned, struct bytes *body);
 /* If the scan examined many documents, saves a note for the slow-request log that suggests an index. */
 void explain_save_log_advice(const struct exchange *, const struct scan *);
 

@@ -8,6 +8,7 @@
 #include "endpoints/body_path.h"
 #include "endpoints/read/expansion.h"
 #include "filter/overreach.h"
+#include "filter/stars.h"
 
 enum {
   READ_UNITS = 1024,            /* cost of parsing one read, apart from its bytes */
@@ -23,6 +24,7 @@ enum field_kind {
   FIELD_REPEATED, /* likewise, but each string of an array is a parameter of its own */
   FIELD_OBJECT,
   FIELD_ARRAY, /* a string, or an array that is passed on as JSON, and has its own limits */
+  FIELD_GUARD, /* no parameter; see read_guard() */
 };
 
 static const struct field {
@@ -37,7 +39,7 @@ static const struct field {
     {"q", FIELD_SCALAR, false},      {"search", FIELD_LIST, false},      {"group", FIELD_LIST, false},
     {"sum", FIELD_LIST, false},      {"min", FIELD_LIST, false},         {"max", FIELD_LIST, false},
     {"avg", FIELD_LIST, false},      {"explain", FIELD_SCALAR, false},   {"documents", FIELD_SCALAR, false},
-    {"match", FIELD_SCALAR, false},  {"words", FIELD_SCALAR, false},     {"guard", FIELD_SCALAR, false},
+    {"match", FIELD_SCALAR, false},  {"words", FIELD_SCALAR, false},     {"guard", FIELD_GUARD, false},
 };
 enum { FIELDS_N = sizeof fields / sizeof *fields };
 
@@ -146,11 +148,6 @@ static bool take_own_parameters(struct named_read *read, struct parameters *p, u
       if (read->omits_documents || slice_is(field.value, "true")) continue;
       return error_set(error, PROBLEM_INVALID_READ, "The field documents of a read must be true or false.");
     }
-    if (slice_is(field.name, "guard")) {
-      read->is_guarded = slice_is(field.value, "true");
-      if (read->is_guarded || slice_is(field.value, "false")) continue;
-      return error_set(error, PROBLEM_INVALID_READ, "The field guard of a read must be true or false.");
-    }
     if (slice_is(field.name, "limit") && slice_to_u64(field.value, &number)) {
       read->only_counts = number == 0;
       *limit = number;
@@ -204,6 +201,19 @@ static bool parse_as_get(struct named_read *read, const struct exchange *x, stru
   return is_valid;
 }
 
+/* Sets *change to the patch, or to an empty text for a delete. With true the change is unknown, and may be a
+ * migration that needs a path without its *. */
+static bool read_guard(struct named_read *read, struct slice value, struct slice *change,
+                       struct error *error) {
+  const enum json_type type = json_type(value);
+  if (type == JSON_ARRAY || type == JSON_OBJECT) *change = value;
+  if (type == JSON_STRING && json_strings_equal(value, slice_of("\"delete\""))) *change = slice_of("");
+  read->is_guarded = change->at != NULL || type == JSON_TRUE || slice_is(value, "\"true\"");
+  return read->is_guarded || type == JSON_FALSE || slice_is(value, "\"false\"") ||
+         error_set(error, PROBLEM_INVALID_READ,
+                   "The field guard of a read takes \"delete\", a patch, true or false.");
+}
+
 /* The client means to change the matches, so it must not get more than it can mean. */
 static bool check_guarded_list(const struct named_read *read, struct error *error) {
   const struct selection *s = &read->listing->selection;
@@ -224,7 +234,7 @@ static bool check_guarded_list(const struct named_read *read, struct error *erro
 
 bool named_read_parse(struct named_read *read, const struct exchange *x, struct slice object, size_t *budget,
                       struct error *error) {
-  struct slice path = {0}, values[FIELDS_N] = {{0}}, unknown = {0};
+  struct slice path = {0}, values[FIELDS_N] = {{0}}, unknown = {0}, change = {0};
   budget_spend(budget, READ_UNITS + object.n);
   if (json_type(object) != JSON_OBJECT)
     return error_set(error, PROBLEM_INVALID_READ,
@@ -250,6 +260,8 @@ bool named_read_parse(struct named_read *read, const struct exchange *x, struct 
       is_valid =
           error_set(error, PROBLEM_INVALID_READ,
                     "A read of one document takes only fields and expand; leave %s out.", fields[i].name);
+    else if (fields[i].kind == FIELD_GUARD)
+      is_valid = read_guard(read, values[i], &change, error);
     else
       is_valid = add_field(&p, &fields[i], values[i], error);
   }
@@ -257,6 +269,8 @@ bool named_read_parse(struct named_read *read, const struct exchange *x, struct 
     is_valid = parse_as_get(read, x, &p, budget, error) &&
                expansions_check_access(read->listing->expansions, x, error);
   bytes_close(&p.text);
+  if (is_valid && change.at != NULL)
+    budget_spend(budget, query_doubt_missing_stars(&read->listing->selection.query, change));
   return is_valid && (!read->is_guarded || check_guarded_list(read, error));
 }
 

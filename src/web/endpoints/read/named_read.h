@@ -16,7 +16,7 @@ struct named_read {
   struct list_parameters *listing; /* owned; NULL for a document without parameters */
   bool only_counts;                /* "limit":0 asks for the count alone */
   bool omits_documents;            /* "documents":false asks for the rest of the result, such as its etag */
-  bool is_guarded;                 /* "guard":true applies the guards of a change by filter */
+  bool is_guarded;                 /* "guard" applies the guards of a change by filter */
   size_t bytes;                    /* the memory that the read holds */
 };
 

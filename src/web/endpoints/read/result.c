@@ -100,10 +100,10 @@ static void end_list(const struct read_result *result, struct reading *r, uint64
   if (!has_more) bytes_append_string(&r->text, "null");
 }
 
-static bool write_plan(struct reading *r, const struct exchange *x, const struct scan *scan,
-                       size_t returned) {
+static bool write_plan(struct reading *r, const struct exchange *x, const struct scan *scan, size_t returned,
+                       size_t *budget) {
   bytes_append_string(&r->text, "{\"status\":200,\"etag\":null,\"plan\":");
-  explain_write_plan(x, scan, returned, &r->text);
+  budget_spend(budget, explain_write_plan(x, scan, returned, &r->text));
   return true;
 }
 
@@ -134,7 +134,7 @@ static bool guard_rows(struct read_result *result, struct reading *r, size_t *bu
     if (g->is_within) return false;
     if (g->judge.doubt == NULL) continue;
     struct bytes message = {0};
-    condition_explain_doubt(g->judge.doubt, &message);
+    judge_explain_doubt(&g->judge, &message);
     reading_fail(r, "The change is refused because of a document in which %s", bytes_text(&message));
     bytes_close(&message);
     return false;
@@ -148,7 +148,7 @@ static bool write_page(struct read_result *result, struct reading *r, const stru
   struct page *page = &result->page;
   if (!page_find(page, r, budget) || !guard_rows(result, r, budget)) return false;
   if (result->read->only_counts) page->rows_n = 0;
-  if (listing->explains) return write_plan(r, x, &page->scan, page->rows_n);
+  if (listing->explains) return write_plan(r, x, &page->scan, page->rows_n, budget);
   begin_list(result, r);
   if (!page_write(page, r, x, budget)) return false;
   const struct place *last = page_next_after(page);
@@ -164,7 +164,7 @@ static bool write_groups(struct read_result *result, struct reading *r, const st
   if (!group_page_find(page, r, budget)) return false;
   if (result->read->only_counts) page->first = page->end = 0;
   if (result->read->listing->explains)
-    return write_plan(r, x, &page->scan, (size_t)(page->end - page->first));
+    return write_plan(r, x, &page->scan, (size_t)(page->end - page->first), budget);
   begin_list(result, r);
   while (page->taken < page->end && r->text.n - result->text_from < PAGE_BYTES_MAX) {
     if (*budget == 0) return false;

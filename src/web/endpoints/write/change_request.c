@@ -8,6 +8,7 @@
 #include "endpoints/endpoints.h"
 #include "endpoints/write/patch.h"
 #include "filter/overreach.h"
+#include "filter/stars.h"
 
 static bool is_filter(struct slice name) {
   return memchr(name.at, ':', name.n) != NULL || slice_is(name, "id") || slice_is(name, "where") ||
@@ -76,14 +77,16 @@ bool change_read_body(struct exchange *x, struct slice *patch, enum json_patch_k
     of_patch.checked = &checked;
   }
   *patch = patches ? json_trim(of_patch.body) : (struct slice){0};
-  return !patches || patch_read_body(&of_patch, kind, is_plain);
+  if (patches && !patch_read_body(&of_patch, kind, is_plain)) return false;
+  x->call->units += query_doubt_missing_stars(&ensure_list_parameters(x)->selection.query, *patch);
+  return true;
 }
 
 bool change_check_match(const struct judge *judge, struct error *error) {
   assert(judge->checks_doubts);
   if (judge->doubt == NULL) return true;
   struct bytes message = {0};
-  condition_explain_doubt(judge->doubt, &message);
+  judge_explain_doubt(judge, &message);
   error_set(error, PROBLEM_INVALID_PARAMETER, "The change stops before a document in which %s",
             bytes_text(&message));
   bytes_close(&message);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "filter/overreach.h"
+#include "filter/stars.h"
 #include "unit.h"
 
 /* Returns the text with double quotes in place of single ones. It lasts until the next call. */
@@ -59,4 +60,88 @@ TEST(only_a_match_by_accident_has_a_doubt) {
     judge_close(&judge);
     query_close(&query);
   }
+}
+
+#define TEAM "{'id':1,'m':[{'role':'x'},{'user':'ada','to':[{'k':1}]}],'in':{'m':[{'user':'bo'}]}}"
+#define NO_USER "{'m.user':{'exists':false}}"
+
+/* Returns the message about a filter that matches TEAM, or an empty text if the change may go on. */
+static struct bytes explain_change(const char *filter, const char *patch, size_t slice_units) {
+  static const uint8_t seed[JSON_SEED_BYTES];
+  struct query query = {0};
+  struct judge judge = {.query = &query, .checks_doubts = true};
+  struct bytes message = {0};
+  assert_true(query_add_json(&query, slice_of(requoted(filter)), &message));
+  query_finish(&query, seed);
+  query_doubt_missing_stars(&query, slice_of(requoted(patch)));
+  judge_begin(&judge, slice_of(requoted(TEAM)));
+  enum judgement judgement = JUDGEMENT_MORE;
+  while (judgement == JUDGEMENT_MORE) judgement = judge_step(&judge, &(size_t){slice_units});
+  if (judgement != JUDGEMENT_HOLDS) fail_msg("%s does not match", filter);
+  if (judge.doubt != NULL) judge_explain_doubt(&judge, &message);
+  judge_close(&judge);
+  query_close(&query);
+  return message;
+}
+
+TEST(a_path_without_its_star_has_a_doubt_unless_the_array_is_named) {
+  static const struct {
+    const char *filter, *patch, *meant; /* `meant` is NULL if the change may go on */
+  } rows[] = {
+      {NO_USER, "", "m.*.user"},
+      {"{'m.user':{'isNull':true}}", "", "m.*.user"},
+      {"{'m.user':{'ne':'ada'}}", "", "m.*.user"},
+      {"{'/m/user':{'notIn':['ada','bo']}}", "", "m.*.user"},
+      {"{'m.user':{'notContains':'AD'}}", "", "m.*.user"},
+      {"{'$not':{'m.user':'ada','id':1}}", "", "m.*.user"},
+      {"{'$not':{'m.to':{'any':{'k':1}}}}", "", "m.*.to"},
+      {"{'$not':{'m':{'any':{'to.k':1}}}}", "", "to.*.k"},
+      {"{'m':{'any':{'user':'ada','to.k':{'ne':1}}}}", "", "to.*.k"},
+      {"{'m.to.k':{'ne':1}}", "", "m.*.to.*.k"},
+      {"{'m.*.to.k':{'ne':1}}", "", "m.*.to.*.k"},
+      {"{'m.1.to.k':{'ne':1}}", "", "m.1.to.*.k"},
+      {"{'$or':[{'m':{'exists':false}}," NO_USER "]}", "", "m.*.user"},
+      {"{'m.user':{'exists':false},'m.none':{'exists':false}}", "", "m.*.user"},
+      {"{'in':{'exists':true},'in.m.user':{'ne':'bo'}}", "", "in.m.*.user"},
+      {NO_USER, "{'idle':true,'in':{'m':1}}", "m.*.user"},
+      {"{'in.m.user':{'ne':'bo'}}", "{'in':{'idle':true}}", "in.m.*.user"},
+      {NO_USER, "[{'op':'add','path':'/m/-','value':1}]", "m.*.user"},
+      {NO_USER, "[1,{'path':2},{'path':'m'},{'op':'remove','path':'/mm'}]", "m.*.user"},
+
+      {"{'m.user':{'ne':'bo'}}", "", NULL},
+      {"{'m.none':{'exists':false}}", "", NULL},
+      {"{'m.0.user':{'exists':false}}", "", NULL},
+      {"{'m':{'ne':'ada'}}", "", NULL},
+      {"{'$or':[" NO_USER ",{'id':1}]}", "", NULL},
+      {"{'$or':[" NO_USER ",{'m.user':'ada'}]}", "", NULL},
+      {"{'m':{'exists':true},'m.user':{'exists':false}}", "", NULL},
+      {"{'m.0':{'exists':true},'$or':[" NO_USER ",{'id':2}]}", "", NULL},
+      {"{'m':{'any':{'role':'x'}},'m.user':{'exists':false}}", "", NULL},
+      {"{'m':{'any':{'to':{'exists':true}}},'m.*.to.k':{'ne':1}}", "", NULL},
+      {NO_USER, "{'m':{'user':'ada'}}", NULL},
+      {NO_USER, "{'\\u006d':null}", NULL},
+      {"{'in.m.user':{'ne':'bo'}}", "{'in':null}", NULL},
+      {"{'m':{'any':{'user':'ada','to.k':{'ne':1}}}}", "{'m':[]}", NULL},
+      {NO_USER, "[{'op':'move','from':'/m/1','path':'/owner'}]", NULL},
+      {NO_USER, "[{'op':'replace','path':'','value':{}}]", NULL},
+  };
+  for (size_t i = 0; i < 2 * sizeof rows / sizeof *rows; i++) {
+    struct bytes message = explain_change(rows[i / 2].filter, rows[i / 2].patch, i % 2 == 0 ? 1 : SIZE_MAX);
+    char wanted[64];
+    snprintf(wanted, sizeof wanted, "With %s,", rows[i / 2].meant != NULL ? rows[i / 2].meant : "");
+    if (rows[i / 2].meant != NULL ? strstr(bytes_text(&message), wanted) == NULL : message.n > 0)
+      fail_msg("%s and %s: %s", rows[i / 2].filter, rows[i / 2].patch, bytes_text(&message));
+    bytes_close(&message);
+  }
+}
+
+TEST(an_ordinary_change_evaluates_no_match_again) {
+  static const uint8_t seed[JSON_SEED_BYTES];
+  struct query query = {0};
+  struct bytes fault = {0};
+  assert_true(query_add_json(&query, slice_of(requoted("{'a':{'ne':1},'b.c':1,'d.*':{'ne':1}}")), &fault));
+  query_finish(&query, seed);
+  assert_int_equal(query_doubt_missing_stars(&query, slice_of("{}")), 0);
+  assert_false(query.has_doubtful_condition);
+  query_close(&query);
 }

@@ -1,0 +1,17 @@
+/* Points out a path that leads through an array without a *, and so finds nothing there. Plans, indexes and
+ * searches have this as their field "warning". Only the first documents of the collection are examined. */
+#ifndef CORACLE_ENDPOINTS_MISSING_STARS_H
+#define CORACLE_ENDPOINTS_MISSING_STARS_H
+
+#include "api/exchange.h"
+#include "query/selection.h"
+
+/* Each of these appends the field to an open object, if one of the paths lacks a *. The first returns its
+ * units of work. */
+size_t warn_of_selection(const struct exchange *, struct slice collection, const struct selection *,
+                         struct bytes *out);
+void warn_of_index(const struct exchange *, struct slice collection, struct slice name, struct bytes *out);
+void warn_of_search(const struct exchange *, struct slice collection, struct slice declaration,
+                    struct bytes *out);
+
+#endif
