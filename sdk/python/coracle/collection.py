@@ -22,7 +22,7 @@ from .cluster import _MINIMAL, _Cluster
 from .cursors import _paginate
 from .errors import Conflict, CoracleError, Document, Unavailable, _ignoring, _is_final, _unavailable
 from .filters import Filter
-from .guards import _check_delete
+from .guards import _check_delete, _pass_on_warning
 from .ids import _get_by_ids
 from .imports import _Import
 from .lists import Changes, _DistinctPages, _find_current_node, _follow, _Pages
@@ -390,7 +390,8 @@ class _Collection(_Named[T]):
         uniqueness = unique if unique == "caseless" else _flag("unique", unique) or None
         query = _query(unique=uniqueness, **_order(None, collation))
         try:
-            await self._db._request("PUT", f"{self._path}/indexes/{name}{query}", retry="plain")
+            reply = await self._db._request("PUT", f"{self._path}/indexes/{name}{query}", retry="plain")
+            _pass_on_warning(self.name, reply.body)
         except CoracleError as error:
             if str(error).startswith("collation is not a parameter"):
                 raise _too_old("An index with a collation", "0.4.0") from error
@@ -402,7 +403,8 @@ class _Collection(_Named[T]):
         such as "english", a word also finds its other forms."""
         if not isinstance(fields, Mapping):
             raise _wrong("fields", fields, 'a dict with a weight for each field, such as {"title": 3, "body": 1}')
-        await self._request_search("PUT", body={"fields": fields, "language": language})
+        if reply := await self._request_search("PUT", body={"fields": fields, "language": language}):
+            _pass_on_warning(self.name, reply.body)
 
     @_call
     async def get_search(self) -> Document | None:

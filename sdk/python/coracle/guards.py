@@ -21,6 +21,12 @@ def _warn_once(message: str, *values: object) -> None:
         _log.warning(message, *values)
 
 
+def _pass_on_warning(collection: str, declaration: Document | None) -> None:
+    """Logs the node's warning about an index or a search."""
+    if declaration and "warning" in declaration:
+        _log.warning('In "%s": %s', collection, declaration["warning"])
+
+
 def _comparisons(encoded: Document, is_negated: bool = False) -> Iterator[tuple[str, str | None, Any]]:
     """Yields the field, operator and operand of each condition outside `any`. Under $not, it yields the opposite
     operator, or None if there is none."""

@@ -44,7 +44,7 @@ class _Snapshot:
         self.reads: dict[str, Document] = {}  # The key of a document's read is its path, and that of a list its JSON.
         self.etags: dict[str, str | None] = {}
         self.changed = ""  # the key of the read that has caused the conflict
-        self._has_old_node = False
+        self._has_old_node = self._has_old_guard = False
         self._readers: list[_Reader] = []  # They wait for their results.
         self._late: list[_Reader] | None = None  # They have had no result yet when the function returned.
 
@@ -137,8 +137,13 @@ class _Snapshot:
         return results
 
     async def _send(self, reads: dict[str, Document], wanted: dict[str, Document]) -> dict[str, Document]:
-        """Asks only for the etags of the reads that are not `wanted`. Nodes of 0.3.0 cannot do that for a list."""
+        """Asks only for the etags of the reads that are not `wanted`. Nodes of 0.3.0 cannot do that for a list,
+        and those of 0.4.0 take only true for a guard."""
         of_list: Document = {} if self._has_old_node else {"documents": False}
+        reads = {
+            key: {**read, "guard": True} if "guard" in read and (self._has_old_guard or key not in wanted) else read
+            for key, read in reads.items()
+        }
         brief = [
             read if key in wanted else {**read, **({"fields": "id"} if "/" in read["path"] else of_list)}
             for key, read in reads.items()
@@ -146,9 +151,12 @@ class _Snapshot:
         try:
             return dict(zip(reads, await _send_reads(self._db, brief)))
         except CoracleError as error:
-            if self._has_old_node or 'unknown field "documents"' not in str(error):
+            if not self._has_old_node and 'unknown field "documents"' in str(error):
+                self._has_old_node = True
+            elif not self._has_old_guard and "guard of a read must be" in str(error):
+                self._has_old_guard = True
+            else:
                 raise
-        self._has_old_node = True
         return await self._send(reads, wanted)
 
     def require_open(self) -> None:

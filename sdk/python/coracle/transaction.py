@@ -180,7 +180,8 @@ class _Transaction:
         the collection. If it fails, as with transaction_too_large beyond 1,000 writes, the whole transaction fails."""
         query = _matches_to_change(self._db, _collection_name(collection), filter, q, search, sort, collation)
         patch, options = _EncodedPatch(changes), _write_options(expires_in, renew)
-        documents = await self._list_to_change(query.with_parameters(fields=None if patch.dotted else "id"), limit)
+        query = query.with_parameters(fields=None if patch.dotted else "id", guard=patch.body)
+        documents = await self._list_to_change(query, limit)
         for document in documents:
             for name in patch.dotted:
                 name.check(document)
@@ -197,7 +198,7 @@ class _Transaction:
         """Like patch_all(). An empty filter is an error."""
         query = _matches_to_change(self._db, _collection_name(collection), filter, q, search, sort, collation)
         _check_delete(query.selection.whole)
-        documents = await self._list_to_change(query.with_parameters(fields="id"), limit)
+        documents = await self._list_to_change(query.with_parameters(fields="id", guard="delete"), limit)
         for document in documents:
             self.delete(collection, document["id"])
         self._unfinished_changes -= 1
@@ -206,7 +207,7 @@ class _Transaction:
     async def _list_to_change(self, query: _Query, limit: object) -> builtins.list[Document]:
         most = _WRITES_MAX + 1 if limit == "all" else min(_count("limit", limit, "all"), _WRITES_MAX + 1)
         try:
-            page = await self._read(query.with_parameters(count=False, guard=True)._replace(limit=most))
+            page = await self._read(query.with_parameters(count=False)._replace(limit=most))
         except CoracleError as error:
             if 'unknown field "guard"' in str(error):
                 raise _too_old("A change by filter in a transaction", "0.4.0") from error
