@@ -18,7 +18,7 @@ const DOTTED = /^([^.[\]]+)[.[\]]+([^.[\]])/;
 const isDotted = ({ path }) => path.includes('.') || path.includes('[');
 
 /** @param {unknown} changes @param {any} patch the result of encodePatch() @returns {boolean} */
-export const hasDottedName = (changes, patch) => patch !== changes && patch.some(isDotted);
+export const hasDottedName = (changes, patch) => patch !== changes && Array.isArray(patch) && patch.some(isDotted);
 
 /** @param {any} document @param {api.Operation[]} patch */
 export function rejectPaths(document, patch) {

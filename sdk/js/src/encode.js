@@ -111,21 +111,49 @@ function hasChange(value) {
   return false;
 }
 
+// The marks for elements of arrays are described in docs/internals/http.md.
+export const ELEMENTS = '$elements';
+export const isPosition = (/** @type {string} */ name) => /^(0|[1-9]\d{0,18})$/.test(name);
+
+/** @param {Record<string, any>} changes */
+const givenFields = (changes) => Object.keys(changes).filter((field) => changes[field] !== undefined);
+
+/** Returns the merge patch, or a copy with a mark in each object that may name elements.
+ *  @param {any} value @returns {any} */
+function markElements(value, isRoot = false) {
+  if (!isRecord(value) || typeof value.toJSON === 'function') return value;
+  const fields = givenFields(value);
+  let marked = !isRoot && fields.length > 0 && fields.every(isPosition) ? { ...value, [ELEMENTS]: null } : value;
+  for (const field of fields) {
+    const inner = markElements(value[field]);
+    if (Object.is(inner, value[field])) continue;
+    if (marked === value) marked = { ...value };
+    marked[field] = inner;
+  }
+  return marked;
+}
+
 /** Appends the operations of a JSON patch that have the effect of a merge patch.
- *  @param {api.Operation[]} operations @param {Record<string, any>} changes @param {string} parent */
-function appendOperations(operations, changes, parent) {
-  const nested = parent && { parents: true }; // Nodes before 0.4.0 ignore this, and need the objects to exist.
-  for (const field of Object.keys(changes)) {
+ *  @param {api.Operation[]} operations @param {Record<string, any>} changes @param {string} parent
+ *  @param {number} merge how many of the objects down to `changes` have no change such as increment() */
+function appendOperations(operations, changes, parent, merge) {
+  const nested = parent && { parents: true, merge }; // Nodes before 0.4.0 ignore this, and need the objects to exist.
+  const fields = givenFields(changes);
+  // A name makes an object of an array, which must happen before a position is set.
+  if (merge > 0) fields.sort((a, b) => Number(isPosition(a)) - Number(isPosition(b)));
+  // An empty object needs an operation that only makes its parents.
+  if (fields.length === 0) operations.push({ op: 'exclude', path: `${parent}/${ELEMENTS}`, value: null, ...nested });
+  for (const field of fields) {
     const path = `${parent}/${/[~/]/.test(field) ? field.replaceAll('~', '~0').replaceAll('/', '~1') : field}`;
     let value = changes[field];
     // An instance of a class is merged in its JSON form, as it is in a patch without changes.
-    const isObject = typeof value === 'object' && !(value instanceof ExactNumber);
-    if (isObject && !hasChange(value)) value = copyAsJson(value, field);
+    const isPlain = typeof value === 'object' && !(value instanceof ExactNumber) && !hasChange(value);
+    if (isPlain) value = copyAsJson(value, field);
     if (value instanceof Change) operations.push({ ...value.operation, path, ...nested });
-    else if (isRecord(value)) appendOperations(operations, value, path);
+    else if (isRecord(value)) appendOperations(operations, value, path, isPlain ? merge + 1 : 0);
     else if (value !== undefined) operations.push({ op: 'add', path, value, ...nested });
     // To remove a missing field is an error, so it was added first.
-    if (value === null) operations.push({ op: 'remove', path });
+    if (value === null) operations.push({ op: 'remove', path, ...nested });
   }
   return operations;
 }
@@ -136,10 +164,10 @@ export function mergePatch(changes) {
   throw new TypeError(`The patch is ${describeValue(changes)}, but must be an object such as { status: "open" }.`);
 }
 
-/** Returns the patch itself, or a JSON patch if it has a change such as increment(). @param {any} changes */
+/** Returns a JSON patch if the patch is one, or has a change such as increment(). @param {any} changes */
 export function encodePatch(changes) {
   if (Array.isArray(changes)) return changes;
-  if (isRecord(changes)) return hasChange(changes) ? appendOperations([], changes, '') : changes;
+  if (isRecord(changes)) return hasChange(changes) ? appendOperations([], changes, '', 0) : markElements(changes, true);
   const advice = 'an object such as { status: "open", replies: increment(1) }, or an array of operations';
   throw new TypeError(`The patch is ${describeValue(changes)}, but must be ${advice}.`);
 }

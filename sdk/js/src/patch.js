@@ -1,7 +1,7 @@
 // Applies a patch as a node does, so that a transaction can read what it has patched. The node's result is the one
 // that is stored.
 
-import { copyAsJson } from './encode.js';
+import { ELEMENTS, copyAsJson, isPosition } from './encode.js';
 import { Conflict } from './errors.js';
 import { ExactNumber, parse, stringify } from './json.js';
 import { isPlainObject } from './options.js';
@@ -23,9 +23,19 @@ function childOf(holder, step) {
   return canHold && Object.hasOwn(holder, step) ? holder[step] : undefined;
 }
 
-/** Like childOf(), but a missing or null field becomes an object. @param {any} holder @param {string} step */
-function parentOf(holder, step) {
-  if (isPlainObject(holder) && (childOf(holder, step) ?? null) === null) setField(holder, step, {});
+/** Tells whether a merge replaces the value by an object, to take these further steps.
+ *  @param {unknown} value @param {string[]} steps */
+function isReplaced(value, [next, ...later]) {
+  if (!Array.isArray(value)) return value !== undefined && !isPlainObject(value);
+  return isPosition(next) ? value.length === 0 && (next !== '0' || later.length > 0) : next !== '-';
+}
+
+/** Like childOf(), but a missing or null field becomes an object.
+ *  @param {any} holder @param {string[]} steps the step and all later ones @param {number} merged */
+function parentOf(holder, [step, ...later], merged) {
+  const child = childOf(holder, step);
+  const isUnset = isPlainObject(holder) && (child ?? null) === null;
+  if (isUnset || (later.length <= merged && isReplaced(child, later))) setField(holder, step, {});
   return childOf(holder, step);
 }
 
@@ -69,9 +79,20 @@ function isEqual(x, y) {
   return fields.length === Object.keys(y).length && fields.every((field) => isEqual(x[field], childOf(y, field)));
 }
 
+const failForElement = () => failPatch('null removes no element of an array');
+
 /** @param {any} target @param {any} patch @returns {any} */
 function merge(target, patch) {
   if (!isPlainObject(patch)) return patch;
+  if (Array.isArray(target) && patch[ELEMENTS] === null) {
+    const names = Object.keys(patch).filter((name) => name !== ELEMENTS);
+    if (names.length > 0 && names.every((name) => isPosition(name) && Number(name) < target.length)) {
+      return target.map((element, i) => {
+        if (patch[i] === undefined) return element;
+        return patch[i] === null ? failForElement() : merge(element, patch[i]);
+      });
+    }
+  }
   const merged = isPlainObject(target) ? target : {};
   for (const [field, value] of Object.entries(patch)) {
     if (value === null) delete merged[field];
@@ -82,15 +103,23 @@ function merge(target, patch) {
 
 /** The place that a JSON pointer names, and its value before any change. */
 class Slot {
-  /** @param {{document: unknown}} root @param {string} pointer */
-  constructor(root, pointer, makesParents = false) {
+  /** @param {{document: unknown}} root @param {string} pointer @param {Record<string, any>} [operation] */
+  constructor(root, pointer, { op, parents, merge: merged } = {}) {
     if (typeof pointer !== 'string' || !POINTER.test(pointer)) {
       failPatch(`"${pointer}" is no JSON pointer`, 'invalid_patch');
     }
     const steps = `document${pointer}`.split('/').map((step) => step.replaceAll('~1', '/').replaceAll('~0', '~'));
     this.pointer = pointer;
-    this.step = String(steps.pop());
-    this.holder = steps.reduce(makesParents ? parentOf : childOf, root);
+    this.step = steps[steps.length - 1];
+    const makesParents = parents === true && op !== 'copy' && op !== 'move';
+    this.merges = makesParents && Number.isInteger(merged) && merged >= 0;
+    /** @type {any} */
+    this.holder = root;
+    for (let i = 0; i < steps.length - 1; i++) {
+      this.holder = makesParents
+        ? parentOf(this.holder, steps.slice(i), this.merges ? merged : 0)
+        : childOf(this.holder, steps[i]);
+    }
     this.value = childOf(this.holder, this.step);
   }
 
@@ -129,8 +158,8 @@ class Slot {
 
 /** @type {Record<string, (slot: Slot, operation: Record<string, any>, root: {document: unknown}) => void>} */
 const PATCH_OPERATIONS = {
-  add: (slot, { value }) => slot.add(value),
-  remove: (slot) => slot.remove(),
+  add: (slot, { value }) => (slot.merges && slot.value !== undefined ? slot.set(value) : slot.add(value)),
+  remove: (slot) => (slot.merges && Array.isArray(slot.holder) ? failForElement() : slot.remove()),
   replace(slot, { value }) {
     if (slot.existing !== value) slot.set(value);
   },
@@ -172,8 +201,7 @@ function operate(document, operations) {
     if (operation.value === undefined && !['remove', 'copy', 'move'].includes(op)) {
       failPatch(`"${op}" has no value`, 'invalid_patch');
     }
-    const makesParents = operation.parents === true && op !== 'copy' && op !== 'move';
-    PATCH_OPERATIONS[op](new Slot(root, operation.path, makesParents), operation, root);
+    PATCH_OPERATIONS[op](new Slot(root, operation.path, operation), operation, root);
   }
   return root.document;
 }

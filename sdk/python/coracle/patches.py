@@ -16,6 +16,10 @@ Patch = Union[Mapping[str, Any], Sequence[Mapping[str, Any]]]
 
 _match_path = re.compile(r"([^.\[\]]+)[.\[\]]+[^.\[\]]").match
 
+# The marks for elements of arrays are described in docs/internals/http.md.
+_ELEMENTS = "$elements"
+_is_position = re.compile("0|[1-9][0-9]{0,18}").fullmatch
+
 
 def increment(value: Number = 1, *, min: Number | None = None, max: Number | None = None, start: Number = 0) -> _Change:
     """Adds to a number atomically. A missing field counts as `start`. Passing `min` or `max` is a Conflict."""
@@ -80,25 +84,40 @@ class _EncodedPatch:
         if not isinstance(changes, (dict, Mapping, list, tuple)):
             raise _wrong("The patch", changes, 'a dict such as {"n": increment(1)}, or a list of operations')
         self.dotted: list[_DottedName] = []
-        self.body: object = list(self._operations(changes, ())) if _has_change(changes) else changes
+        self.body: object = list(self._operations(changes, (), 0)) if _has_change(changes) else _marked(changes, True)
 
-    def _operations(self, value: Any, steps: tuple[str, ...]) -> Iterator[Document]:
-        """Yields the JSON patch that has the effect of a merge patch."""
-        nested = {"parents": True} if len(steps) > 1 else {}  # Nodes before 0.4.0 need the objects to exist.
+    def _operations(self, value: Any, steps: tuple[str, ...], merge: int) -> Iterator[Document]:
+        """Yields the JSON patch that has the effect of a merge patch. `merge` counts the objects around the value
+        that have no change such as increment()."""
+        nested = {"parents": True, "merge": merge} if len(steps) > 1 else {}  # Nodes before 0.4.0 ignore this.
         if _kind_of(value) == "change":
             yield {**value.operation, "path": _pointer(steps), **nested}
         elif _is_model(type(value)):
-            yield from self._operations(_dump_model(value), steps)
+            yield from self._operations(_dump_model(value), steps, merge)
         elif isinstance(value, Mapping):
-            for field, inner in value.items():
-                name = _field_name(field)
+            merge = 0 if _has_change(value) else merge + 1
+            fields = [(_field_name(field), inner) for field, inner in value.items()]
+            if merge:  # A name makes an object of an array, which must happen before a position is set.
+                fields.sort(key=lambda field: bool(_is_position(field[0])))
+            # An empty object needs an operation that only makes its parents.
+            for name, inner in fields or [(_ELEMENTS, exclude(None))]:
                 if path := _match_path(name):
                     self.dotted.append(_DottedName(steps, name, path[1]))
-                yield from self._operations(inner, (*steps, name))
+                yield from self._operations(inner, (*steps, name), merge)
         else:
             yield {"op": "add", "path": _pointer(steps), "value": value, **nested}
             if value is None:  # To remove a missing field is an error, so it was added first.
-                yield {"op": "remove", "path": _pointer(steps)}
+                yield {"op": "remove", "path": _pointer(steps), **nested}
+
+
+def _marked(value: object, is_root: bool = False) -> object:
+    """Returns the merge patch with a mark in each object that may name elements."""
+    if not isinstance(value, Mapping):
+        return value
+    marked = {field: _marked(inner) for field, inner in value.items()}
+    if marked and not is_root and all(_is_position(_field_name(field)) for field in marked):
+        marked[_ELEMENTS] = None
+    return marked
 
 
 def _has_change(value: object) -> bool:

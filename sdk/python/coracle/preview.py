@@ -11,10 +11,11 @@ from decimal import Decimal
 from typing import Any
 
 from .errors import Conflict, Document
+from .patches import _ELEMENTS, _is_position
 
 _MISSING: Any = object()
 _SUM_DIGITS_MAX = 1000
-_is_index = re.compile("0|[1-9][0-9]{0,9}").fullmatch
+_NULL_FOR_ELEMENT = "None removes no element of an array"
 _is_pointer = re.compile("(/([^/~]|~[01])*)*").fullmatch
 
 
@@ -40,6 +41,14 @@ def _is_equal(a: object, b: object) -> bool:
 def _merge(target: object, patch: object) -> Any:
     if not isinstance(patch, dict):
         return patch
+    if isinstance(target, list) and patch.get(_ELEMENTS, _MISSING) is None:
+        elements = {name: value for name, value in patch.items() if name != _ELEMENTS}
+        if elements and all(_child(target, name) is not _MISSING for name in elements):
+            for name, value in elements.items():
+                if value is None:
+                    raise _misfit(_NULL_FOR_ELEMENT)
+                target[int(name)] = _merge(target[int(name)], value)
+            return target
     merged = target if isinstance(target, dict) else {}
     for field, value in patch.items():
         if value is None:
@@ -50,24 +59,39 @@ def _merge(target: object, patch: object) -> Any:
 
 
 def _child(holder: object, step: str) -> Any:
-    if isinstance(holder, list) and _is_index(step) and int(step) < len(holder):
+    if isinstance(holder, list) and _is_position(step) and int(step) < len(holder):
         return holder[int(step)]
     return holder.get(step, _MISSING) if isinstance(holder, dict) else _MISSING
+
+
+def _is_replaced(value: object, steps: list[str]) -> bool:
+    """Tells whether a merge replaces the value by an object, to take these further steps."""
+    if not isinstance(value, list):
+        return value is not _MISSING and not isinstance(value, dict)
+    return not value and steps != ["0"] if _is_position(steps[0]) else steps[0] != "-"
 
 
 class _Slot:
     """The place that a JSON pointer names, and its value before any change. `root` has the document under ""."""
 
-    def __init__(self, root: Document, pointer: object, makes_parents: bool = False) -> None:
+    def __init__(self, root: Document, pointer: object, operation: Document | None = None) -> None:
         if not isinstance(pointer, str) or not _is_pointer(pointer):
             raise _misfit(f"{pointer!r} is no JSON pointer", "invalid_patch")
-        *parents, self._step = [step.replace("~1", "/").replace("~0", "~") for step in pointer.split("/")]
+        steps = [step.replace("~1", "/").replace("~0", "~") for step in pointer.split("/")]
+        given = operation or {}
+        makes_parents = given.get("parents") is True and given.get("op") not in ("copy", "move")
+        merged = given["merge"] if makes_parents and type(given.get("merge")) is int else -1
+        self._step, self.merges = steps[-1], merged >= 0
         self._holder: Any = root
-        for step in parents:
-            if makes_parents and isinstance(self._holder, dict) and self._holder.get(step) is None:
-                self._holder[step] = {}
+        for at, step in enumerate(steps[:-1], 1):
+            is_unset = makes_parents and isinstance(self._holder, dict) and self._holder.get(step) is None
+            if is_unset or (len(steps) - at <= merged and _is_replaced(_child(self._holder, step), steps[at:])):
+                self._holder[int(step) if isinstance(self._holder, list) else step] = {}
             self._holder = _child(self._holder, step)
         self.pointer, self.value = pointer, _child(self._holder, self._step)
+
+    def is_element(self) -> bool:
+        return isinstance(self._holder, list) and self.value is not _MISSING
 
     def existing(self) -> Any:
         if self.value is _MISSING:
@@ -85,7 +109,7 @@ class _Slot:
         holder, step = self._holder, self._step
         if isinstance(holder, dict):
             holder[step] = value
-        elif isinstance(holder, list) and (step == "-" or (_is_index(step) and int(step) <= len(holder))):
+        elif isinstance(holder, list) and (step == "-" or (_is_position(step) and int(step) <= len(holder))):
             holder.insert(len(holder) if step == "-" else int(step), value)
         else:
             raise _misfit(f'there is no place for "{self.pointer}"')
@@ -122,12 +146,14 @@ def _operate(document: Document, patch: list[Any], parse: Callable[[bytes], Any]
         if not isinstance(operation, dict):
             raise _misfit("an operation is no dict", "invalid_patch")
         op, value = operation.get("op"), operation.get("value")
-        slot = _Slot(root, operation.get("path"), operation.get("parents") is True and op not in ("copy", "move"))
+        slot = _Slot(root, operation.get("path"), operation)
         if "value" not in operation and op not in ("remove", "copy", "move"):
             raise _misfit(f"the operation {op!r} has no value", "invalid_patch")
         if op == "add":
-            slot.add(value)
+            (slot.set if slot.merges and slot.is_element() else slot.add)(value)
         elif op == "remove":
+            if slot.merges and slot.is_element():
+                raise _misfit(_NULL_FOR_ELEMENT)
             slot.remove()
         elif op == "replace":
             slot.existing()

@@ -65,10 +65,12 @@ struct operations {
   size_t index;
   struct walker walker; /* over its members; in PHASE_SEEK over the array */
   struct {
-    struct slice op, path, from, value, min, max, parents; /* .at is NULL: the operation has none */
-    struct slice misnamed[INCREMENT_FIELDS];      /* a name that resembles each of these; .at is NULL: none */
+    struct slice op, path, from, value, min, max, parents, merge; /* .at is NULL: the operation has none */
+    struct slice misnamed[INCREMENT_FIELDS]; /* a name that resembles each of these; .at is NULL: none */
   } members;
   enum operation_type type;
+  bool merges;             /* it has "parents" and "merge" */
+  uint64_t merged_parents; /* the value of "merge" */
   struct bytes path, from; /* decoded; owned */
   struct slice value;      /* the new one */
   size_t levels_max;       /* of objects and arrays in the value, as far as is known without looking */
@@ -76,10 +78,10 @@ struct operations {
   const char *measured;    /* the end of the part that was skipped */
   struct locator locator;
   struct comparer comparer;
-  bool has_element;       /* PHASE_SEEK has found the value */
-  bool is_comparing;      /* PHASE_SEEK is in the middle of an element */
-  struct bytes name;      /* owned */
-  struct bytes computed;  /* the text of a sum, or of the array that an include or exclude builds; owned */
+  bool has_element;      /* PHASE_SEEK has found the value */
+  bool is_comparing;     /* PHASE_SEEK is in the middle of an element */
+  struct bytes name;     /* owned */
+  struct bytes computed; /* the text of a sum, or of the array that an include or exclude builds; owned */
 };
 
 /* The state of a merge patch. */
@@ -88,7 +90,10 @@ struct merger {
   struct walker members[JSON_DEPTH_MAX]; /* of the patch, for each of these objects */
   struct bytes name;                     /* owned */
   struct value *fresh; /* an object that has just come out of the patch, and may contain nulls; NULL: none */
-  const char *null;    /* in the patch: there is no null from the last search up to here */
+  struct slice elements_patch; /* the patch for an array that is being opened; .at is NULL: none */
+  size_t last_position;        /* the greatest name in that patch */
+  bool is_seeking;             /* the element for the current member is not found yet */
+  const char *null;            /* in the patch: there is no null from the last search up to here */
 };
 
 struct json_patch {
@@ -105,6 +110,9 @@ struct json_patch {
   struct json_patch_fault fault;
   struct bytes advice; /* the fault's detail, if it quotes the patch; owned */
 };
+
+static const char NULL_FOR_ELEMENT[] = "In a patch, null removes a field, but no element of an array. Use "
+                                       "exclude, or the operation \"remove\" of a JSON patch.";
 
 /* ---- JSON Patch: reading an operation ---- */
 
@@ -228,6 +236,8 @@ static enum json_patch_progress begin_operation(struct json_patch *p) {
     return fail(p, JSON_PATCH_INVALID,
                 "\"min\" and \"max\" apply only to \"op\":\"increment\". Use that operation, or leave the "
                 "limits out.");
+  o->merges = is_a(o->members.parents, JSON_TRUE) && is_a(o->members.merge, JSON_NUMBER) &&
+              !operation_types[type].has_from && slice_to_u64(o->members.merge, &o->merged_parents);
   o->value = o->members.value;
   o->levels_max = JSON_DEPTH_MAX - 2; /* the value is in an object in an array */
 
@@ -255,9 +265,9 @@ static enum json_patch_progress read_members(struct json_patch *p, size_t *budge
     const char *name;
     struct slice *value;
   } known[] = {
-      {"op", &o->members.op},           {"path", &o->members.path}, {"from", &o->members.from},
-      {"value", &o->members.value},     {"min", &o->members.min},   {"max", &o->members.max},
-      {"parents", &o->members.parents},
+      {"op", &o->members.op},           {"path", &o->members.path},   {"from", &o->members.from},
+      {"value", &o->members.value},     {"min", &o->members.min},     {"max", &o->members.max},
+      {"parents", &o->members.parents}, {"merge", &o->members.merge},
   };
   const enum walked walked = walker_next(&o->walker, budget);
   if (walked == WALKED_MORE) return JSON_PATCH_MORE;
@@ -324,7 +334,8 @@ static enum json_patch_progress place(struct json_patch *p, struct slice value, 
     struct value *around = l->path.values[l->path.depth - 1];
     struct parts *parts = around->parts;
     const size_t bytes_before = value_bytes(around);
-    const bool replaces = o->type == OPERATION_REPLACE || o->type == OPERATION_INCREMENT;
+    const bool replaces =
+        o->type == OPERATION_REPLACE || o->type == OPERATION_INCREMENT || (o->merges && l->part != NULL);
     if (!parts->is_object && !replaces) {
       parts_insert_element(tree, parts, l->part, value);
     } else if (l->part != NULL) {
@@ -352,19 +363,41 @@ static enum json_patch_progress put(struct json_patch *p, size_t *budget) {
   return place(p, p->operations.value, budget) == JSON_PATCH_FAILED ? JSON_PATCH_FAILED : next_operation(p);
 }
 
+/* Returns true if "merge" lets an object replace the value at which the path has ended, and then moves the
+ * locator to that value. An array with elements is not given up for a position that it lacks. */
+static bool find_merged_parent(struct operations *o) {
+  struct locator *l = &o->locator;
+  if (!o->merges) return false;
+  const bool is_array = value_type(l->value) == JSON_ARRAY;
+  const struct slice token = slice_of_bytes(&l->token);
+  size_t steps_left = is_array, index;
+  for (size_t i = 0; i < l->rest.n; i++) steps_left += l->rest.at[i] == '/';
+  if (value_type(l->value) == JSON_OBJECT || steps_left > o->merged_parents ||
+      l->path.depth == (size_t)is_array)
+    return false;
+  if (!is_array) return true;
+  if (slice_is(token, "-") || (pointer_token_index(token, &index) && l->value->parts->values > 0))
+    return false;
+  l->part = CONTAINER_OF(l->value, struct part, value);
+  l->path.depth--;
+  return true;
+}
+
 /* The path has led nowhere. If it ended at a missing or null field, "parents" lets it continue in a new
  * object. */
 static enum json_patch_progress make_parent(struct json_patch *p, size_t *budget) {
   struct operations *o = &p->operations;
   struct locator *l = &o->locator;
   const bool is_field = l->path.depth > 0 && l->path.values[l->path.depth - 1]->parts->is_object;
-  if (!is_a(o->members.parents, JSON_TRUE) || operation_types[o->type].has_from || !is_field ||
-      (l->part != NULL && value_type(l->value) != JSON_NULL))
+  const bool replaces = find_merged_parent(o);
+  if (!replaces && (!is_a(o->members.parents, JSON_TRUE) || operation_types[o->type].has_from || !is_field ||
+                    (l->part != NULL && value_type(l->value) != JSON_NULL)))
     return fail(p, JSON_PATCH_NO_TARGET, l->detail);
   if (l->path.depth == JSON_DEPTH_MAX)
     return fail(p, JSON_PATCH_TOO_DEEP, "The document would be nested too deeply.");
   if (place(p, slice_of("{}"), budget) == JSON_PATCH_FAILED) return JSON_PATCH_FAILED;
   l->value = &l->part->value;
+  if (replaces) locator_begin(l, &p->tree, slice_of_bytes(&o->path));
   return JSON_PATCH_MORE;
 }
 
@@ -476,6 +509,8 @@ static enum json_patch_progress find_path(struct json_patch *p, size_t *budget) 
   if (o->type == OPERATION_REMOVE) {
     if (o->locator.path.depth == 0)
       return fail(p, JSON_PATCH_NO_TARGET, "A patch cannot remove the whole document; use DELETE.");
+    if (o->merges && !o->locator.path.values[o->locator.path.depth - 1]->parts->is_object)
+      return fail(p, JSON_PATCH_NO_TARGET, NULL_FOR_ELEMENT);
     if (p->rejects_mistakes && may_choose(o)) return go_to(p, PHASE_TAKE_TESTED);
     remove_found(&o->locator);
     return next_operation(p);
@@ -648,6 +683,72 @@ static bool is_path(const struct json_patch *p, const struct parts *object, stru
          (value_type(&part->value) == JSON_ARRAY && next >= '0' && next <= '9');
 }
 
+/* Returns true if the object has JSON_MERGE_ELEMENTS, and otherwise only positions. Sets the greatest. */
+static bool names_elements(struct slice patch, size_t *last, size_t *budget) {
+  struct slice name, value;
+  bool has_mark = false, has_position = false;
+  *last = 0;
+  for (struct json_cursor cursor = json_open(patch); json_next_member(&cursor, &name, &value);) {
+    size_t index;
+    budget_spend(budget, 1 + (name.n + value.n) / 4);
+    if (slice_is(name, JSON_MERGE_ELEMENTS) && json_type(value) == JSON_NULL) {
+      has_mark = true;
+      continue;
+    }
+    if (!pointer_token_index((struct slice){name.at + 1, name.n - 2}, &index)) return false;
+    has_position = true;
+    if (index > *last) *last = index;
+  }
+  return has_mark && has_position;
+}
+
+/* Merges a value of the patch, which is not null, into a field or element of the innermost open value. */
+static void merge_part(struct json_patch *p, struct part *part, struct slice patch, size_t *budget) {
+  struct merger *m = &p->merger;
+  const enum json_type type = json_type(patch) == JSON_OBJECT ? value_type(&part->value) : JSON_NULL;
+  if (part->value.parts == NULL && part->value.text.at == patch.at) { /* merged with itself */
+    expect_nulls(m, &part->value);
+  } else if (type == JSON_OBJECT) {
+    descend(m, &part->value, patch);
+  } else if (type == JSON_ARRAY && p->rejects_mistakes && names_elements(patch, &m->last_position, budget)) {
+    m->elements_patch = patch;
+    descend(m, &part->value, patch);
+  } else {
+    parts_replace(m->path.values[m->path.depth - 1]->parts, part, patch);
+    expect_nulls(m, &part->value);
+  }
+}
+
+/* The array has just been opened. If it lacks a position, the patch replaces it, as the RFC says. */
+static void check_positions(struct merger *m) {
+  struct value *array = m->path.values[m->path.depth - 1];
+  if (array->parts->values <= m->last_position) {
+    const struct value *around = m->path.values[--m->path.depth - 1];
+    const size_t bytes_before = value_bytes(around);
+    parts_replace(around->parts, CONTAINER_OF(array, struct part, value), m->elements_patch);
+    path_resized(&m->path, m->path.depth, bytes_before);
+    expect_nulls(m, array);
+  }
+  m->elements_patch = (struct slice){0};
+}
+
+/* False: the member is null. */
+static bool merge_element(struct json_patch *p, struct slice name, struct slice patch, size_t *budget) {
+  struct merger *m = &p->merger;
+  const size_t depth = m->path.depth;
+  const struct value *array = m->path.values[depth - 1];
+  size_t index;
+  if (!pointer_token_index((struct slice){name.at + 1, name.n - 2}, &index)) return true; /* the mark */
+  if (json_type(patch) == JSON_NULL) return false;
+  struct part *part = parts_element(&p->tree, array->parts, index, budget);
+  m->is_seeking = part == NULL;
+  if (part == NULL) return true;
+  const size_t bytes_before = value_bytes(array);
+  merge_part(p, part, patch, budget);
+  path_resized(&m->path, depth, bytes_before);
+  return true;
+}
+
 /* False: the member is a mistake, which p->advice explains. */
 static bool merge_member(struct json_patch *p, struct slice name, struct slice patch, size_t *budget) {
   struct merger *m = &p->merger;
@@ -670,13 +771,8 @@ static bool merge_member(struct json_patch *p, struct slice name, struct slice p
   } else if (part == NULL) {
     part = parts_append_member(&p->tree, parts, name, hash, patch, budget);
     expect_nulls(m, &part->value);
-  } else if (part->value.parts == NULL && part->value.text.at == patch.at) { /* merged with itself */
-    expect_nulls(m, &part->value);
-  } else if (json_type(patch) == JSON_OBJECT && value_type(&part->value) == JSON_OBJECT) {
-    descend(m, &part->value, patch);
   } else {
-    parts_replace(parts, part, patch);
-    expect_nulls(m, &part->value);
+    merge_part(p, part, patch, budget);
   }
   path_resized(&m->path, depth, bytes_before);
   return true;
@@ -692,15 +788,24 @@ static enum json_patch_progress merge(struct json_patch *p, size_t *budget) {
     struct value *object = m->path.values[m->path.depth - 1];
     struct walker *members = &m->members[m->path.depth - 1];
     if (!value_open(&p->tree, object, budget)) return JSON_PATCH_MORE;
-    switch (walker_next(members, budget)) {
+    if (m->elements_patch.at != NULL) {
+      check_positions(m);
+      continue;
+    }
+    switch (m->is_seeking ? WALKED_ITEM : walker_next(members, budget)) {
     case WALKED_MORE:
       return JSON_PATCH_MORE;
     case WALKED_ITEM:
-      if (!merge_member(p, members->item.name, members->item.value, budget)) return fail_with_advice(p);
+      if (object->parts->is_object) {
+        if (!merge_member(p, members->item.name, members->item.value, budget)) return fail_with_advice(p);
+      } else if (!merge_element(p, members->item.name, members->item.value, budget)) {
+        return fail(p, JSON_PATCH_NO_TARGET, NULL_FOR_ELEMENT);
+      }
+      if (m->is_seeking) return JSON_PATCH_MORE;
       break;
     case WALKED_ALL:
       /* Nulls further on in the patch may make room, so members are counted at the end of an object. */
-      if (object->parts->values > JSON_MEMBERS_MAX)
+      if (object->parts->is_object && object->parts->values > JSON_MEMBERS_MAX)
         return fail(p, JSON_PATCH_TOO_MANY, "The patch would give an object too many fields.");
       m->path.depth--;
     }

@@ -2,6 +2,11 @@
  * "include" and "exclude", and JSON Merge Patch (RFC 7396). An operation with "parents":true first makes an
  * object of each missing or null field that its path leads through.
  *
+ * The clients write {lines: {1: {n: 3}}} for an element of an array, in either kind of patch. Older nodes
+ * ignore the two marks that they send for it. An object of a merge patch has JSON_MERGE_ELEMENTS. An
+ * operation has "merge":N beside "parents", so that it replaces an element and does not insert one, and so
+ * that its last N parents become objects as they would in a merge patch.
+ *
  * The parts of a document that a patch does not touch keep their bytes: spelling of numbers, escapes, order
  * of members, and white space within values. New values have the bytes that they have in the patch.
  *
@@ -23,6 +28,10 @@ enum {
    * times the work of as many operations all over an array of half a million elements. */
   JSON_PATCH_WORK_MAX = 1024,
 };
+
+/* An object with this name, whose value is null, is merged into the elements of an array if all its other
+ * names are positions in it. That needs json_patch_reject_mistakes(). */
+#define JSON_MERGE_ELEMENTS "\"$elements\""
 
 enum json_patch_kind { JSON_PATCH, JSON_MERGE_PATCH };
 

@@ -1,0 +1,79 @@
+"""Goal: a position in a patch changes that element, and an increment does not change what the rest of a patch means.
+Method: each patch is sent with and without an increment, and a transaction reads its result before the node has it."""
+
+import json
+
+import pytest
+from test_cases import increment, methods_of, stored
+from test_reads import fill
+from test_transactions import begin, end
+
+REFUSED = "refused"
+LINES = [{"sku": "oar", "n": 1}, {"sku": "sail", "n": 2}]
+# Each case has a field's value, its patch, the result, and the result beside an increment if that is another.
+CASES = [
+    (LINES, {"1": {"n": 3}}, [LINES[0], {"sku": "sail", "n": 3}]),
+    (LINES, {"1": {"n": None}, "0": 7}, [7, {"sku": "sail"}]),
+    (LINES, {"0": {"$setTo": {"n": None}}}, [{"n": None}, LINES[1]]),
+    (LINES, {"0": {"$setTo": None}}, [None, LINES[1]]),
+    (LINES, {"1": {"n": increment(1), "sku": "jib"}}, [LINES[0], {"sku": "jib", "n": 3}]),
+    (LINES, {"1": {}}, LINES),
+    ([[1, 2], [3]], {"0": {"1": 5}}, [[1, 5], [3]]),
+    ([None, "a"], {"0": {"k": 1}, "1": {"k": {"1": 2}}}, [{"k": 1}, {"k": {"1": 2}}]),
+    (list(range(200)), {"199": "z", "70": "m"}, [*range(70), "m", *range(71, 199), "z"]),
+    (["a", "b"], {"0": None}, REFUSED),
+    ({"1": "a"}, {"1": "b", "2024": {"7": None}}, {"1": "b", "2024": {}}),
+    (None, {"0": "a"}, {"0": "a"}),
+    (None, {}, {}),
+    ({"a": 1}, {"b": {"c": {}}}, {"a": 1, "b": {"c": {}}}),
+    ("text", {"a": {"b": 1}}, {"a": {"b": 1}}),
+    ({"a": 5}, {"a": {}}, {"a": {}}),
+    ([], {"2024": 5}, {"2024": 5}),
+    (["a"], {"0": "b", "name": "c"}, {"0": "b", "name": "c"}),
+    (["a"], {"01": "b"}, {"01": "b"}),
+    (["a"], {"0": "b", "5": "c"}, {"0": "b", "5": "c"}, REFUSED),
+    (["a"], {"1": "b"}, {"1": "b"}, ["a", "b"]),
+    (["a"], {"-": "b"}, {"-": "b"}, ["a", "b"]),
+    (["a"], {"n": increment(1)}, REFUSED),
+    (5, {"n": increment(1)}, REFUSED),
+]
+
+
+@pytest.mark.parametrize("beside", [{}, {"count": increment(1)}], ids=["alone", "beside-increment"])
+def test_what_a_patch_means(connect, cluster, name, beside):
+    fill(cluster.leader, name, [{"id": str(id), "field": old} for id, (old, *_) in enumerate(CASES)])
+    client = connect()
+
+    def outcome(*command):
+        event = client.begin(*command).event()
+        return event["result"]["field"] if "result" in event else event["code"] == "patch_not_applicable" and REFUSED
+
+    for id, (old, patch, *results) in enumerate(CASES):
+        wanted = results[-1 if beside else 0]
+        begin(client).tx("patch", name, id, {"field": patch, **beside})
+        assert outcome("tx", "get", name, id) == wanted, (old, patch)
+        assert end(client, fail="Undo.")["message"] == "Undo."
+        assert outcome("collection", name, "patch", id, {"field": patch, **beside}) == wanted, (old, patch)
+
+
+def test_every_call_with_a_patch(connect, cluster, name):
+    client = connect()
+    call, _ = methods_of(client, name)
+    call("add_all", [{"id": "a", "tags": [0] * 4}, {"id": "b", "tags": {"x": 0}}])
+    everything = {"id": {"exists": True}}
+    call("patch_all", everything, {"tags": {"0": 1}})
+    call("claim", everything, {"tags": {"1": 2}})
+    begin(client).tx("patch_all", name, everything, {"tags": {"2": 3}})
+    assert end(client) == {"result": None}
+    begin(client).tx("patch", name, "a", {"tags": {"3": 4}})
+    assert end(client) == {"result": None}
+    assert [document["tags"] for document in stored(cluster, name)] == [[1, 2, 3, 4], {"x": 0, "0": 1, "2": 3}]
+
+
+def test_a_merge_patch_over_http_replaces_the_array(cluster, name):
+    path = f"/v1/collections/{name}/a"
+    for media, mark in ("json", {}), ("merge-patch+json", {"$elements": None}):
+        cluster.leader.request("PUT", path, json.dumps({"lines": LINES}))
+        patch = json.dumps({"lines": {"1": 3, **mark}})
+        reply = cluster.leader.request("PATCH", path, patch, {"Content-Type": f"application/{media}"})
+        assert reply.json()["lines"] == {"1": 3}
