@@ -94,6 +94,10 @@ function firstDayOfPeriod(every, day, n) {
  *  @param {Date} moment */
 const edgeOfMoment = (moment) => moment.toISOString().replace(/(((T00)?:00)?:00)?\.000Z$/, '');
 
+/** West of Greenwich, a plain date sorts before the moment at which its day begins. The mark tells a node to count it
+ *  for that day. @param {string | number} edge @param {string} day */
+const markEdge = (edge, day) => (String(edge).startsWith(`${day}T`) ? `${edge} day` : edge);
+
 /** @param {api.Periods} periods */
 function namesOfPeriods(periods) {
   for (const name of Object.keys({ ...periods, ...PERIOD_OPTIONS })) {
@@ -107,14 +111,16 @@ function namesOfPeriods(periods) {
   const [first, last] = [calendar.dayOf(from), calendar.dayOf(to)];
   if (last < first) throw new RangeError('In buckets, `to` is before `from`.');
   /** @type {PeriodNames['names']} */
-  const names = new Map();
+  const days = new Map();
+  /** @param {[string | number, string]} entry @returns {[string | number, string]} */
+  const named = ([edge, day]) => [markEdge(edge, day), day.slice(0, PERIOD_NAME_LENGTHS[every])];
   for (let n = 0; n <= PERIODS_MAX; n++) {
     const day = firstDayOfPeriod(every, first, n);
     const start = calendar.startOf(day);
     const edge = epoch ? start / { seconds: 1000, milliseconds: 1 }[epoch] : edgeOfMoment(new Date(start));
     // A day that the zone has skipped has the same edge as the next, which replaces it.
-    names.set(edge, new Date(day).toISOString().slice(0, PERIOD_NAME_LENGTHS[every]));
-    if (day > last) return names;
+    days.set(edge, new Date(day).toISOString().slice(0, PERIOD_NAME_LENGTHS.day));
+    if (day > last) return new Map(Array.from(days, named));
   }
   throw new RangeError(`buckets can have ${PERIODS_MAX} periods. Choose longer periods, or a shorter time.`);
 }

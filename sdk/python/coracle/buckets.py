@@ -23,7 +23,7 @@ _PERIOD_NAME_LENGTHS = {"day": 10, "week": 10, "month": 7, "year": 4}
 class Periods:
     """The periods of a calendar, from the one that has `first` to the one that has `last`. Weeks begin on Monday.
 
-    The field holds ISO 8601 times in UTC, or with `epoch` numbers since 1970."""
+    The field holds ISO 8601 times in UTC or plain dates, or with `epoch` numbers since 1970."""
 
     _coracle_kind = "periods"
     every: Literal["day", "week", "month", "year"]
@@ -87,6 +87,12 @@ def _edge_of_moment(moment: datetime, epoch: str | None) -> object:
     return re.sub(r"(((T00)?:00)?:00)?\+00:00$", "", moment.astimezone(timezone.utc).isoformat())
 
 
+def _mark_edge(edge: object, day: str) -> object:
+    """West of Greenwich, a plain date sorts before the moment at which its day begins. The mark tells a node to count
+    it for that day."""
+    return f"{edge} day" if str(edge).startswith(f"{day}T") else edge
+
+
 def _names_of_periods(periods: Periods) -> dict[object, str]:
     if periods.every not in _PERIOD_NAME_LENGTHS:
         raise _wrong("every", periods.every, '"day", "week", "month" or "year"')
@@ -96,15 +102,15 @@ def _names_of_periods(periods: Periods) -> dict[object, str]:
     first, last = _calendar_day("first", periods.first, zone), _calendar_day("last", periods.last, zone)
     if last < first:
         raise ValueError("In buckets, `last` is before `first`.")
-    names = {}
+    days = {}
     for n in range(_PERIODS_MAX + 1):
         day = _first_day_of_period(periods.every, first, n)
         # If the clocks skip or repeat midnight, this has the offset from before that. A day that the zone has skipped
         # has the same edge as the next, which replaces it.
         start = datetime(day.year, day.month, day.day, tzinfo=zone)
-        names[_edge_of_moment(start, periods.epoch)] = day.isoformat()[:_PERIOD_NAME_LENGTHS[periods.every]]
+        days[_edge_of_moment(start, periods.epoch)] = day.isoformat()
         if day > last:
-            return names
+            return {_mark_edge(edge, text): text[:_PERIOD_NAME_LENGTHS[periods.every]] for edge, text in days.items()}
     raise ValueError(f"buckets can have {_PERIODS_MAX} periods. Choose longer periods, or a shorter time.")
 
 

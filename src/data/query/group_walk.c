@@ -237,15 +237,6 @@ static struct slice value_of_field(struct group_walk *w, const struct run *run, 
   }
 }
 
-static uint64_t find_end_of_bucket(struct group_walk *w, const struct run *run, size_t *budget) {
-  const struct grouping *g = w->groups->grouping;
-  const size_t next = grouping_count_edges(g, value_of_field(w, run, 0), budget);
-  struct value_key edge;
-  value_key_first(&edge, KEY_CONTAINER);
-  if (next < g->edges_n) value_key_of(&edge, g->edges[next]);
-  return rank_of_value(w, run, w->best.parts_n - 1, &edge, budget);
-}
-
 /* Narrows run->ranks to the first run in them, and fills in the rest. */
 static void find_run(struct group_walk *w, struct run *run, size_t *budget) {
   const struct layout *l = &w->best;
@@ -273,8 +264,10 @@ static void find_run(struct group_walk *w, struct run *run, size_t *budget) {
         run->ranks.end = rank_of_type(w, run, n - 1, KEY_CONTAINER, budget);
         return;
       }
-      if (l->has_buckets) {
-        run->ranks.end = find_end_of_bucket(w, run, budget);
+      struct value_key end;
+      if (l->has_buckets &&
+          grouping_find_end_of_bucket(w->groups->grouping, value_key_slice(last), &end, budget)) {
+        run->ranks.end = rank_of_value(w, run, n - 1, &end, budget);
         return;
       }
     }

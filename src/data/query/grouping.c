@@ -252,19 +252,47 @@ bool grouping_read_edges(struct grouping *g, struct slice list, const uint8_t se
   return true;
 }
 
-size_t grouping_count_edges(const struct grouping *g, struct slice value, size_t *budget) {
+/* Sets the key at which the edge divides times. If its bucket also has a plain date, returns that date's
+ * key, which points into *key. Otherwise it returns an empty slice. */
+static struct slice read_edge(const struct grouping *g, size_t i, struct value_key *key) {
+  enum { DATE_KEY_BYTES = 1 + sizeof "2026-03-01" - 1, MARK_BYTES = sizeof BUCKET_DAY_MARK - 1 };
+  value_key_of(key, g->edges[i]);
+  if (key->bytes[0] != KEY_STRING || key->n <= DATE_KEY_BYTES + MARK_BYTES ||
+      key->bytes[DATE_KEY_BYTES] != 'T' ||
+      memcmp(key->bytes + key->n - MARK_BYTES, BUCKET_DAY_MARK, MARK_BYTES) != 0)
+    return (struct slice){0};
+  key->n -= MARK_BYTES;
+  return (struct slice){(const char *)key->bytes, DATE_KEY_BYTES};
+}
+
+static size_t count_edges_as_text(const struct grouping *g, struct slice key, size_t *budget) {
   enum { COMPARISON_UNITS = 16 };
-  struct value_key key, edge;
+  struct value_key edge;
   size_t low = 0, high = g->edges_n;
-  value_key_of(&key, value); /* a value may be long, so it is read only once */
   while (low < high) {
     const size_t middle = (low + high) / 2;
-    value_key_of(&edge, g->edges[middle]);
-    if (slice_compare(value_key_slice(&edge), value_key_slice(&key)) <= 0)
+    read_edge(g, middle, &edge);
+    if (slice_compare(value_key_slice(&edge), key) <= 0)
       low = middle + 1;
     else
       high = middle;
     budget_spend(budget, COMPARISON_UNITS + g->edges[middle].n / 4);
   }
   return low;
+}
+
+size_t grouping_count_edges(const struct grouping *g, struct slice value, size_t *budget) {
+  struct value_key key, edge;
+  value_key_of(&key, value); /* a value may be long, so it is read only once */
+  const size_t n = count_edges_as_text(g, value_key_slice(&key), budget);
+  return n + (n < g->edges_n && slice_equal(read_edge(g, n, &edge), value_key_slice(&key)));
+}
+
+bool grouping_find_end_of_bucket(const struct grouping *g, struct slice key, struct value_key *end,
+                                 size_t *budget) {
+  const size_t next = count_edges_as_text(g, key, budget);
+  value_key_first(end, KEY_CONTAINER);
+  const struct slice date = next < g->edges_n ? read_edge(g, next, end) : (struct slice){0};
+  if (date.n > 0 && slice_compare(key, date) < 0) end->n = (uint8_t)date.n;
+  return !slice_equal(key, date);
 }

@@ -6,6 +6,7 @@
 #define CORACLE_QUERY_GROUPING_H
 
 #include "filter/query.h"
+#include "index/field_key.h"
 
 enum {
   GROUP_FIELDS_MAX = 4,
@@ -15,6 +16,10 @@ enum {
   BUCKET_EDGE_BYTES_MAX = 100,    /* of one edge as JSON; such an edge has an exact key in an index */
   BUCKETS_BYTES_MAX = 128 * 1024, /* of all edges */
 };
+
+/* West of Greenwich, a day begins at a time such as 2026-03-01T05, and the plain date 2026-03-01 sorts before
+ * that. An edge that ends with this mark takes its own date into its bucket too. */
+#define BUCKET_DAY_MARK " day"
 
 enum column_kind { COLUMN_GROUP, COLUMN_COUNT, COLUMN_SUM, COLUMN_MIN, COLUMN_MAX, COLUMN_AVG, COLUMN_KINDS };
 /* The name of each kind, as a query parameter and as a field of the response. */
@@ -58,6 +63,10 @@ size_t grouping_memory_bytes(const struct grouping *);
 
 /* Returns how many edges are at or before a value. With none or all of them, the value is in no bucket. */
 size_t grouping_count_edges(const struct grouping *, struct slice value, size_t *budget);
+/* Sets *end to the first key after `key` that may be in another bucket. Returns false for the plain date of a
+ * marked edge, since the keys right after it are in another bucket. */
+bool grouping_find_end_of_bucket(const struct grouping *, struct slice key, struct value_key *end,
+                                 size_t *budget);
 /* Returns the field of a column, or NULL if its path has a *. */
 const struct json_path *grouping_plain_field(const struct grouping *, size_t column);
 /* Returns true if an index can supply the totals: there are none, or only the min and max of one plain field,

@@ -51,6 +51,23 @@ def test_each_moment_is_in_the_period_of_its_local_date(connect, language, name)
             assert counts(groups, field) == expected, (zone, every, field)
 
 
+def test_a_plain_date_counts_for_its_own_day(connect, language, name):
+    client = connect()
+    days = [date(2026, 2, 26) + timedelta(n) for n in range(5)]
+    moments = [datetime(2026, 2, 26, tzinfo=timezone.utc) + timedelta(hours=n) for n in range(0, 120, 2)]
+    texts = [*map(str, days), *map(str, days), *(f"{each:%Y-%m-%dT%H:%M}" for each in moments)]
+    client.collection(name, "index", "indexed")
+    client.collection(name, "add_all", [{"scanned": text, "indexed": text} for text in texts])
+    for zone in "America/New_York", "America/Noronha", "Pacific/Pago_Pago", "UTC", "Pacific/Kiritimati":
+        local = [*days, *days, *(each.astimezone(ZoneInfo(zone)).date() for each in moments)]
+        for every, first, last in ("day", days[1], days[3]), ("month", date(2026, 2, 1), date(2026, 3, 31)):
+            expected = Counter(NAMES[every](day) if first <= day <= last else None for day in local)
+            buckets = periods(language, every, zone, str(first), str(last))
+            for field in "scanned", "indexed":
+                assert counts(client.collection(name, "groups", {}, by=field, buckets=buckets), field) == expected, zone
+    assert client.collection(name, "explain", {}, by="indexed", buckets=buckets)["page"]["method"] == "groups"
+
+
 def test_buckets_work_in_every_kind_of_read(connect, language, name):
     client = connect()
     client.collection(name, "add_all", [{"n": 5, "at": "2024-12-31T18:30:00Z"}, {"n": 10.0, "at": "1999"}, {"n": 99}])
