@@ -159,7 +159,7 @@ export interface Collection<T, Read = T> {
   addAll(documents: Iterable<Draft<T>>, options?: AddAllOptions): Promise<Stored<Read>['id'][]>;
   put(id: Id, document: Draft<T>, options?: PutOptions & Abortable): Promise<Stored<Read>>;
   /** Returns the patched document. It is `undefined` if the response was lost and that version is gone already. */
-  patch(id: Id, changes: Patch<T>, options?: PatchOptions & Abortable): Promise<Stored<Read> | undefined>;
+  patch(id: Id, changes: AnyPatch<T>, options?: PatchOptions & Abortable): Promise<Stored<Read> | undefined>;
   /** Replaces the document by the result of `change`, which runs again if another write came in between. */
   update(
     id: Id,
@@ -176,10 +176,12 @@ export interface Collection<T, Read = T> {
   ): Promise<Row<Read, E> | undefined>;
   first(filter: Filter<T>, options?: FirstOptions<T>): Promise<Stored<Read> | undefined>;
   /** All matching documents, each once. Pages are fetched as they are needed. */
+  list(filter: Filter<T>, options: Unchecked): List<Scored<Read, Expand>>;
   list<E extends Expand = never>(filter: Filter<T>, options: ListOptions<T> & Scoring<T, E>): List<Scored<Read, E>>;
   list<E extends Expand>(filter: Filter<T>, options: ListOptions<T> & Expanding<T, E>): List<Row<Read, E>>;
   list(filter?: Filter<T>, options?: ListOptions<T>): List<Stored<Read>>;
   /** One page of the matches, 100 by default, and the number of all matches. */
+  page(filter: Filter<T>, options: Unchecked): Promise<Page<Scored<Read, Expand>>>;
   page<E extends Expand = never>(
     filter: Filter<T>,
     options: ListOptions<T> & Scoring<T, E>,
@@ -207,14 +209,14 @@ export interface Collection<T, Read = T> {
 
   /** Returns the number of changed documents. This is no transaction. Unlike other writes, it is not repeated if a
    *  node fails meanwhile: it throws `outcome_unknown`. */
-  patchAll(filter: Filter<T>, changes: Patch<T>, options?: PatchAllOptions<T>): Promise<number>;
+  patchAll(filter: Filter<T>, changes: AnyPatch<T>, options?: PatchAllOptions<T>): Promise<number>;
   /** Like `patchAll`. An empty filter is an error. */
   deleteAll(filter: Filter<T>, options?: ChangeAllOptions<T>): Promise<number>;
   /** Patches the first match, and returns it like `read`. Concurrent claims get different documents, provided that the
    *  patch makes a document stop matching. */
   claim(
     filter: Filter<T>,
-    changes: Patch<T>,
+    changes: AnyPatch<T>,
     options?: ClaimOptions<T>,
   ): Promise<{ document: Stored<Read>; revision: number } | undefined>;
   /** Deletes all documents. */
@@ -252,8 +254,12 @@ export interface SearchDeclaration {
 
 // ---- Schemas ----
 
-/** A JSON Schema of draft 4 or later. The second form admits interfaces, such as the one of Valibot. */
-export type JsonSchema = { readonly [keyword: string]: unknown } | { readonly $schema?: string | undefined } | boolean;
+/** A JSON Schema of draft 4 or later. The second form admits interfaces, such as the one of Valibot, but no array or
+ *  validator. */
+export type JsonSchema =
+  | { readonly [keyword: string]: unknown }
+  | { readonly [keyword: string]: any; readonly $schema?: string | undefined; length?: never; parse?: never }
+  | boolean;
 /** A schema that converts itself, such as one of zod 4.2 or later. Documents must fit its output. */
 export interface StandardJsonSchema {
   readonly '~standard': { readonly jsonSchema: { output(options: { target: 'draft-2020-12' }): object } };
@@ -315,15 +321,22 @@ export function include<const V>(value: V): Change<V[]>;
 /** Removes the value from an array. */
 export function exclude<const V>(value: V): Change<V[]>;
 /** Stores exactly this value: `null` does not remove the field, and an object is not merged. */
-export function setTo<V>(value: V): Change<{ to: V }>;
+export function setTo<V>(value: V): Change<{ to: V }> & ([V] extends [Scalar] ? V : unknown);
 /** Returns `changes` if it is an object, and throws a TypeError otherwise. Pass a user's patch through it, since an
  *  array would run as a JSON patch, which can set any field. */
 export function mergePatch<P extends object>(changes: P): P;
 
 /** New values of fields, where `null` removes a field and objects are merged; or the operations of a JSON patch. */
-export type Patch<T> = Merge<T> | readonly Operation[];
+export type Patch<T> = Readable<T> | readonly Operation[];
 export type Operation = { op: string; path: string; [field: string]: unknown };
+type AnyPatch<T> = Merge<T> | Patch<T>;
 type Merge<T> = { [K in keyof T]?: NewValue<NonNullable<T[K]>> | Change<{ to: T[K] }> | null | undefined };
+/** Like `Merge`, but a program can use the values: the result of `setTo` has a type of its own only where it must. */
+type Readable<T> = { [K in keyof T]?: ReadableValue<NonNullable<T[K]>> | SetTo<T[K]> | null | undefined };
+type ReadableValue<V> = V extends Numeric | readonly unknown[] | Date ? NewValue<V> : V extends object ? Readable<V> : V;
+type SetTo<V> = [V] extends [Scalar | undefined] ? never : Change<{ to: V }> & Unset<NonNullable<V>>;
+type Unset<V> = V extends Scalar | readonly unknown[] | Date ? unknown : { [K in keyof V]?: undefined };
+type Scalar = string | Numeric | boolean;
 type NewValue<V> = V extends Numeric ? V | Change<'number'>
   : V extends readonly (infer Element)[] ? V | Change<Element[]>
   : V extends Date ? V
@@ -466,6 +479,9 @@ export interface Row<D, E> {
   expanded: { [F in keyof E]: PerElement<F, Stored<E[F] extends Collection<any, infer Read> ? Read : Untyped> | null> };
 }
 
+declare const unchecked: unique symbol;
+/** Only `any` fits this. Such options may ask for scores and for expansions. */
+type Unchecked = { [unchecked]: true };
 type Scoring<T, E> = { withScore: true; expand?: E & Record<Exclude<keyof E, Field<T>>, never> };
 /** A document with its score for `match`. A greater score is better. */
 export type Scored<D, E = never> = { score: number } & ([E] extends [never] ? { document: Stored<D> } : Row<D, E>);
@@ -579,6 +595,11 @@ export interface View {
     options: Expanding<Given<T>, E>,
   ): Planned<Row<Read, E> | undefined>;
   get<T = Untyped, Read = T>(from: Target<T, Read>, id: Id): Planned<Stored<Read> | undefined>;
+  page<T = Untyped, Read = T>(
+    from: Target<T, Read>,
+    filter: Given<Filter<T>>,
+    options: Unchecked,
+  ): Planned<Page<Scored<Read, Expand>>>;
   page<T = Untyped, Read = T, E extends Expand = never>(
     from: Target<T, Read>,
     filter: Given<Filter<T>>,
@@ -623,14 +644,14 @@ export interface Transaction {
   /** Returns the document's id. */
   add<T = Untyped>(to: Target<T>, document: Given<Draft<T>>, options?: { expiresIn?: number }): Stored<T>['id'];
   put<T = Untyped>(to: Target<T>, id: Id, document: Given<Draft<T>>, options?: PutOptions): void;
-  patch<T = Untyped>(to: Target<T>, id: Id, changes: Given<Patch<T>>, options?: PatchOptions): void;
+  patch<T = Untyped>(to: Target<T>, id: Id, changes: Given<AnyPatch<T>>, options?: PatchOptions): void;
   delete(from: Target<any>, id: Id, options?: Pick<Conditions, 'ifRevision'>): void;
   /** Lists the matches, patches each, and returns their number. Like `list`, it must come before other writes to the
    *  collection. If it fails, as with `transaction_too_large` beyond 1,000 writes, the whole transaction fails. */
   patchAll<T = Untyped>(
     to: Target<T>,
     filter: Given<Filter<T>>,
-    changes: Given<Patch<T>>,
+    changes: Given<AnyPatch<T>>,
     options?: Inner<Omit<PatchAllOptions<T>, 'timeoutSeconds'>>,
   ): Promise<number>;
   /** Like `patchAll`. An empty filter is an error. */
