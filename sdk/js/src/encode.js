@@ -1,5 +1,6 @@
 // Turns names, documents and patches into the parts of a request.
 
+import { warnOnce } from './errors.js';
 import { Change, ExactNumber, parse, stringify } from './json.js';
 import { ID, check, checkOptions, describeValue, isOn, optionsOf } from './options.js';
 
@@ -82,8 +83,12 @@ const AMOUNT = {
 };
 const INCREMENT = optionsOf('increment()', { min: AMOUNT, max: AMOUNT, from: AMOUNT });
 
-/** @param {api.Numeric} value @param {api.Bounds} [bounds] */
-export function increment(value = 1, bounds = undefined) {
+/** @param {[value?: api.Numeric | undefined, bounds?: api.Bounds | undefined]} given */
+export function increment(...given) {
+  const [value = 1, bounds] = given;
+  if (given.length > 0 && given[0] === undefined) {
+    warnOnce('increment(undefined) adds 1. Is a variable unset? To add 1, write increment(1).');
+  }
   const { min, max, from = 0 } = checkOptions(INCREMENT, bounds);
   return new Change({ op: 'increment', value: check('The value of increment()', AMOUNT, value), from, min, max });
 }
@@ -115,14 +120,31 @@ function hasChange(value) {
 export const ELEMENTS = '$elements';
 export const isPosition = (/** @type {string} */ name) => /^(0|[1-9]\d{0,18})$/.test(name);
 
-/** @param {Record<string, any>} changes */
-const givenFields = (changes) => Object.keys(changes).filter((field) => changes[field] !== undefined);
+/** How other libraries write a change of a field, and its form here. @type {Map<string, string>} */
+const OTHER_OPERATORS = new Map([
+  ['increment', 'increment(n)'],
+  ['$inc', 'increment(n)'],
+  ['decrement', 'increment(-n)'],
+  ['multiply', 'update()'],
+  ['divide', 'update()'],
+]);
+
+/** Returns the fields of an object of a patch, and warns if it seems to be an operator.
+ *  @param {Record<string, any>} changes @param {boolean} isRoot */
+function givenFields(changes, isRoot) {
+  const fields = Object.keys(changes).filter((field) => changes[field] !== undefined);
+  const meant = !isRoot && fields.length === 1 && OTHER_OPERATORS.get(fields[0]);
+  if (meant && AMOUNT.test(changes[fields[0]])) {
+    warnOnce(`A patch stores { ${fields[0]}: n } as an object. To change a number, use ${meant}.`);
+  }
+  return fields;
+}
 
 /** Returns the merge patch, or a copy with a mark in each object that may name elements.
  *  @param {any} value @returns {any} */
 function markElements(value, isRoot = false) {
   if (!isRecord(value) || typeof value.toJSON === 'function') return value;
-  const fields = givenFields(value);
+  const fields = givenFields(value, isRoot);
   let marked = !isRoot && fields.length > 0 && fields.every(isPosition) ? { ...value, [ELEMENTS]: null } : value;
   for (const field of fields) {
     const inner = markElements(value[field]);
@@ -138,7 +160,7 @@ function markElements(value, isRoot = false) {
  *  @param {number} merge how many of the objects down to `changes` have no change such as increment() */
 function appendOperations(operations, changes, parent, merge) {
   const nested = parent && { parents: true, merge }; // Nodes before 0.4.0 ignore this, and need the objects to exist.
-  const fields = givenFields(changes);
+  const fields = givenFields(changes, !parent);
   // A name makes an object of an array, which must happen before a position is set.
   if (merge > 0) fields.sort((a, b) => Number(isPosition(a)) - Number(isPosition(b)));
   // An empty object needs an operation that only makes its parents.

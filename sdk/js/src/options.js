@@ -1,6 +1,7 @@
 // Checks arguments and options before anything is sent. The client checks types; names of fields and ranges are left
 // to the node. Numbers may come as text, as they do from a URL or the environment.
 
+import { warnOnce } from './errors.js';
 import { isDate, isObjectPrototype } from './realms.js';
 
 /** The values that an argument takes. `takes` says so in an error.
@@ -142,6 +143,26 @@ const OTHER_NAMES = {
   signal: /^abortsignal$/,
 };
 
+/** These came after programs had options of their own, such as `math` and `bucket`. A similar name gets a warning. */
+const LATER_OPTIONS = ['match', 'buckets', 'withScore', 'window', 'ca', 'shape'];
+
+const LISTS = /^(list|page|paginate|first|count|groups|live|changes)\(/;
+const WRITES = /^(tx\.)?(add|addAll|put|patch|update|delete|push)\(/;
+/** Options that a call lacks, and whose absence changes its result. Each row has the names, the calls and the remedy.
+ *  An object may serve several calls, so these get only a warning. @type {[RegExp, RegExp, string][]} */
+const IGNORED_OPTIONS = [
+  [/^(merge|mergeFields|existing)$/, /^(tx\.)?put\(/, 'It replaces the document. To merge, use patch() with create.'],
+  [/^(fields|select|projection)$/, /^(tx\.)?(get|read)\(/, 'It returns all fields. Use first({ id }, { fields }).'],
+  [/^(where|filter)$/, LISTS, 'Pass the conditions as the filter, before the options.'],
+  [/^(where|filter)$/, /^(tx\.)?(get|read)\(/, 'For a condition, use first().'],
+  [/^(where|filter)$/, WRITES, 'For a condition, use ifRevision, patchAll() or deleteAll().'],
+  [/^having$/, LISTS, 'Filter the result of groups() in the program.'],
+  [/^(start(After|At)|end(Before|At)|cursor)$/, LISTS, 'Use paginate() with its cursor, or a filter with gt or lt.'],
+  [/^distinct$/, LISTS, 'Use groups() with by.'],
+  [/^(transaction|tx)$/, WRITES, 'In db.transaction(), use the calls of tx, such as tx.put().'],
+  [/^dryRun$/, WRITES, 'It writes. Only schema() has a dry run.'],
+];
+
 /** The options of all calls. One object may serve several calls, so none of these counts as a misspelling. */
 const knownOptions = new Set();
 const NO_OPTIONS = Object.freeze({});
@@ -180,11 +201,19 @@ export function checkOptions(signature, options) {
       // An unknown name without a value may be the field of a filter.
       if (value === undefined && knownOptions.has(name)) continue;
       throw new TypeError(`${call} has no option "${name}". ${advice}`);
-    } else if (value !== undefined && !knownOptions.has(name)) {
-      rejectNearMiss(signature, options, name);
+    } else if (value !== undefined) {
+      if (!knownOptions.has(name)) rejectNearMiss(signature, options, name);
+      warnIfIgnored(call, name, value);
     }
   }
   return /** @type {O} */ (options);
+}
+
+/** @param {string} call @param {string} name @param {unknown} value */
+function warnIfIgnored(call, name, value) {
+  if (!value || (name === 'existing' && value !== 'merge')) return;
+  const row = IGNORED_OPTIONS.find(([names, calls]) => names.test(name) && calls.test(call));
+  if (row) warnOnce(`${call} ignores the option "${name}". ${row[2]}`);
 }
 
 /** @param {any} value */
@@ -201,7 +230,9 @@ function rejectNearMiss({ call, kinds }, options, name) {
   for (const [meant, { test }] of kinds) {
     if (test === never || options[meant] !== undefined) continue;
     if (isTypo(given, meant.toLowerCase()) || OTHER_NAMES[meant]?.test(given)) {
-      throw new TypeError(`${call} has no option "${name}". Did you mean ${meant}?`);
+      const message = `${call} has no option "${name}". Did you mean ${meant}?`;
+      if (!LATER_OPTIONS.includes(meant)) throw new TypeError(message);
+      warnOnce(message);
     }
   }
 }

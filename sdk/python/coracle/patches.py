@@ -9,6 +9,7 @@ from typing import Any, NamedTuple, Union
 
 from .arguments import Number, _wrong
 from .errors import Document
+from .guards import _warn_once
 from .models import _dump_model, _is_model
 from .values import _Change, _kind_of, _stringify
 
@@ -19,6 +20,12 @@ _match_path = re.compile(r"([^.\[\]]+)[.\[\]]+[^.\[\]]").match
 # The marks for elements of arrays are described in docs/internals/http.md.
 _ELEMENTS = "$elements"
 _is_position = re.compile("0|[1-9][0-9]{0,18}").fullmatch
+
+# How other libraries write a change of a number, and its form here.
+_OTHER_OPERATORS = {
+    "increment": "increment(n)", "$inc": "increment(n)", "decrement": "increment(-n)", "multiply": "update()",
+    "divide": "update()",
+}
 
 
 def increment(value: Number = 1, *, min: Number | None = None, max: Number | None = None, start: Number = 0) -> _Change:
@@ -95,6 +102,8 @@ class _EncodedPatch:
         elif _is_model(type(value)):
             yield from self._operations(_dump_model(value), steps, merge)
         elif isinstance(value, Mapping):
+            if steps:
+                _warn_of_operator(value)
             merge = 0 if _has_change(value) else merge + 1
             fields = [(_field_name(field), inner) for field, inner in value.items()]
             if merge:  # A name makes an object of an array, which must happen before a position is set.
@@ -110,10 +119,18 @@ class _EncodedPatch:
                 yield {"op": "remove", "path": _pointer(steps), **nested}
 
 
+def _warn_of_operator(value: Mapping[Any, Any]) -> None:
+    for name, operand in value.items() if len(value) == 1 else ():
+        if name in _OTHER_OPERATORS and type(operand) in (int, float, Decimal):
+            _warn_once(f'A patch stores {{"{name}": n}} as a dict. To change a number, use {_OTHER_OPERATORS[name]}.')
+
+
 def _marked(value: object, is_root: bool = False) -> object:
     """Returns the merge patch with a mark in each object that may name elements."""
     if not isinstance(value, Mapping):
         return value
+    if not is_root:
+        _warn_of_operator(value)
     marked = {field: _marked(inner) for field, inner in value.items()}
     if marked and not is_root and all(_is_position(_field_name(field)) for field in marked):
         marked[_ELEMENTS] = None

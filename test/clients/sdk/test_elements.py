@@ -77,3 +77,13 @@ def test_a_merge_patch_over_http_replaces_the_array(cluster, name):
         patch = json.dumps({"lines": {"1": 3, **mark}})
         reply = cluster.leader.request("PATCH", path, patch, {"Content-Type": f"application/{media}"})
         assert reply.json()["lines"] == {"1": 3}
+
+
+def test_an_operator_of_other_libraries_gets_a_warning(connect, name):
+    client = connect()
+    client.collection(name, "patch", "a", {"increment": 1, "a": {"decrement": "Less"}}, create=True)
+    assert client.warnings() == []
+    client.collection(name, "patch", "a", {"n": {"decrement": 1}})
+    client.collection(name, "patch", "a", {"m": {"multiply": 2}, "count": increment(1)})
+    first, second = client.warnings()
+    assert "use increment(-n)" in first and "use update()" in second
