@@ -123,3 +123,21 @@ def test_a_status_page_does_not_pass_for_a_node(tmp_path, fake_node):
     assert "does not respond like a Coracle node" in run(tmp_path, *delete, status=FAILED).stderr
     proxy.replies["DELETE", f"/db{DOCUMENT}"] = 204, "", {}
     run(tmp_path, *delete, status=0)
+
+
+@pytest.mark.parametrize("file", ["blocked.ndjson", "blocked.csv"])
+def test_an_emptied_collection_is_exported_on_request(coracle, tmp_path, file):
+    export = "export", "blocked", "--file", tmp_path / file, "--overwrite"
+    coracle("put", "blocked", "ada", "{}")
+    coracle(*export, "--allow-empty")
+    coracle("delete", "blocked", "ada")
+    assert "--allow-empty" in coracle(*export, status=MISSING) and "ada" in (tmp_path / file).read_text()
+    assert json.loads(coracle(*export, "--allow-empty"))["documents"] == 0
+    assert "ada" not in (tmp_path / file).read_text()
+
+
+def test_a_path_without_its_star(coracle, tmp_path, node):
+    coracle("put", "teams", "a", '{"members": [{"user": "ada"}]}')
+    assert "write members.*.user" in coracle("list", "teams", "members.user:eq=ada", "--explain", "--output", "text")
+    added = run(tmp_path, "index", "add", "teams", "members.user", CORACLE_NODE=node.address)
+    assert "write members.*.user" in added.stderr

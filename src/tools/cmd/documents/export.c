@@ -127,7 +127,7 @@ static enum outcome check_empty_export(struct client *client, const struct docum
   if (outcome != OUTCOME_DONE || has_documents) return outcome;
   client_fail(client,
               "the collection %s has no documents, so the file stays as it is. Check the name with 'coracle "
-              "list'. To export an empty collection, remove the file first",
+              "list'. To export an empty collection, add --allow-empty",
               options->arguments.at[0]);
   return OUTCOME_MISSING;
 }
@@ -138,7 +138,7 @@ static enum outcome export_to_file(struct client *client, const struct document_
   if (!whole_file_open(client, &file, options->file, options->overwrite)) return OUTCOME_FAILED;
   struct sink sink = {.fd = file.fd, .is_csv = wants_csv(options)};
   enum outcome outcome = fetch(client, options, path, &sink);
-  if (outcome == OUTCOME_DONE && count_documents(&sink) == 0)
+  if (outcome == OUTCOME_DONE && count_documents(&sink) == 0 && !options->allow_empty)
     outcome = check_empty_export(client, options, &sink);
   if (outcome != OUTCOME_DONE) {
     whole_file_drop(&file);
@@ -211,6 +211,9 @@ int export_command(int argc, char **argv) {
           .help = "Write to this file, which appears only when the export is complete. Only you may read it.",
       },
       SWITCH_OPTION("overwrite", overwrite, "Replace FILE if it exists, once the new export is complete."),
+      SWITCH_OPTION("allow-empty", allow_empty,
+                    "With --overwrite: replace FILE even if the collection has no documents. Without this, "
+                    "FILE stays, since the name may be misspelt."),
       {
           CHOICE_OPTION("format", FIELD(format)),
           .choices = "auto|ndjson|csv",
@@ -235,7 +238,8 @@ int export_command(int argc, char **argv) {
           "Exports the documents that match all filters, as they were at one moment. Filters are as for "
           "'coracle list'. 'coracle import' reads the result, a CSV table with --exported. For all "
           "collections, with their indexes, schemas and times to live, use 'coracle "
-          "backup'." EXIT_STATUSES_WITH("3 if a collection without documents would empty FILE, "),
+          "backup'." EXIT_STATUSES_WITH(
+              "3 if a collection without documents would empty FILE and --allow-empty is missing, "),
       OPTION_TABLE(table),
       .argument = "COLLECTION [FILTER]...",
       .arguments_max = OPTION_ARGUMENTS_MAX,
