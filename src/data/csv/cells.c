@@ -24,6 +24,11 @@ bool csv_is_code(struct slice text) {
   return digits(text) == text.n && ((text.n > 1 && *text.at == '0') || text.n > DIGITS_MAX);
 }
 
+bool csv_is_integer(struct slice text) {
+  if (text.n > 1 && *text.at == '-' && text.at[1] != '0') skip(&text, 1);
+  return text.n > 0 && digits(text) == text.n && !csv_is_code(text);
+}
+
 static bool begins(struct slice text, const char *s) {
   return text.n >= strlen(s) && memcmp(text.at, s, strlen(s)) == 0;
 }
@@ -183,6 +188,25 @@ bool csv_is_word(struct slice text) {
   for (size_t i = 0; i < text.n; i++)
     if (text.at[i] >= '0' && text.at[i] <= '9') return false;
   return !is_dash_for_zero(trim(text));
+}
+
+/* ---- Times ---- */
+
+bool csv_is_other_time(struct slice text) {
+  static const char form[] = "0000-00-00T00:00";
+  if (text.n < strlen(form)) return false;
+  for (size_t i = 0; i < strlen(form); i++) {
+    const char c = text.at[i];
+    if (form[i] == '0' ? c < '0' || c > '9' : c != form[i] && (form[i] != 'T' || c != ' ')) return false;
+  }
+  if (text.at[strcspn(form, "T")] == ' ') return true;
+  skip(&text, strlen(form));
+  while (begins(text, ":") || begins(text, ".")) {
+    skip(&text, 1);
+    skip(&text, digits(text));
+  }
+  return (begins(text, "+") || begins(text, "-")) && !slice_is(text, "+00:00") && !slice_is(text, "+0000") &&
+         !slice_is(text, "+00");
 }
 
 /* ---- True and false ---- */

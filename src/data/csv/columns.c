@@ -79,6 +79,7 @@ static void mark_listed(struct csv *csv, const char *list, bool is_text) {
     }
     column->stays_text = column->stays_text || is_text;
     column->has_numbers = !column->stays_text && !column->is_id;
+    column->wants_integers = !column->stays_text && column->is_id;
   }
 }
 
@@ -344,6 +345,9 @@ void csv_columns_add_row(struct csv *csv) {
     column->filled++;
     if (csv->options.exported && is_exported_code(text)) column->has_codes = true;
     if (column->stays_text || csv->options.exported) continue;
+    if (column->is_id)
+      column->has_integers = (column->filled == 1 || column->has_integers) && csv_is_integer(text);
+    if (!column->is_id && csv_is_other_time(text)) column->has_other_times = true;
     if (text.n > 1 && *text.at == '\'' && strchr("=+-@0[{", text.at[1]) != NULL) csv->has_apostrophes = true;
     if (!column->has_numbers && csv_is_shortened(text)) note(&stats->shortened, row->line, text);
     if (!column->is_id) count_cell(csv, column, stats, text);
@@ -577,6 +581,7 @@ void csv_columns_decide(struct csv *csv) {
     filled_n++;
     if (stats->booleans == column->filled) column->kind = CSV_BOOLEANS;
     if (stats->numbers[columns->decimal] == column->filled) column->kind = CSV_NUMBERS;
+    if (column->wants_integers && column->has_integers) column->kind = CSV_NUMBERS;
     stats->is_open = is_numeric(csv, i, decimal) && stats->no_number[decimal].line > 0;
   }
   for (size_t i = 0; i < columns->n && csv->questions_n < CSV_QUESTIONS_MAX; i++)

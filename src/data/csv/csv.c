@@ -521,6 +521,24 @@ const char *csv_separator_name(const struct csv *csv) {
   return "other";
 }
 
+void csv_append_note(const struct csv *csv, const struct csv_column *column, struct bytes *out) {
+  if (column->has_other_times) {
+    bytes_append_string(out, "these times are compared as text, and sort wrongly among the clients' times; "
+                             "write them in UTC as 2026-03-01T23:30:00.000Z");
+  } else if (column->wants_integers && !column->has_integers && !csv->options.exported) {
+    bytes_append_string(
+        out, "the ids stay text, since not all are integers of up to 15 digits without leading zeros");
+  } else if (column->has_integers && !column->wants_integers) {
+    bytes_printf(out, "if other tables refer to these ids by number, use %s",
+                 csv->options.is_request ? "numbers=" : "--numbers=");
+    if (slice_is(slice_of_bytes(&column->name), "id"))
+      bytes_append_string(out, "id");
+    else
+      bytes_printf(out, csv->options.is_request ? "%%23%zu" : "'#%zu'",
+                   (size_t)(column - csv->columns.all) + 1);
+  }
+}
+
 void csv_describe(const struct csv *csv, struct bytes *out) {
   static const char *const kinds[] = {
       [CSV_TEXT] = "text", [CSV_NUMBERS] = "numbers", [CSV_BOOLEANS] = "true or false"};
@@ -542,6 +560,10 @@ void csv_describe(const struct csv *csv, struct bytes *out) {
     if (column->has_signs)
       bytes_printf(out, " (use %s to import them as numbers)",
                    csv->options.is_request ? "numbers=" : "--numbers");
+    struct bytes note = {0};
+    csv_append_note(csv, column, &note);
+    if (note.n > 0 && column->filled > 0) bytes_printf(out, " (%s)", bytes_text(&note));
+    bytes_close(&note);
   }
 }
 

@@ -127,7 +127,10 @@ struct csv_column {
   struct bytes member; /* owned; the field name as a JSON string; "id" for the id column */
   enum csv_kind kind;
   uint64_t filled;      /* number of cells that become a field of their document */
-  bool is_id;           /* the column holds the ids, which stay text */
+  bool is_id;           /* the column holds the ids, which stay text unless `wants_integers` */
+  bool wants_integers;  /* the option `numbers` lists the ids; it drops no symbol or word from those */
+  bool has_integers;    /* the ids are all integers, spelled as JSON spells them */
+  bool has_other_times; /* a cell is a time that sorts wrongly among those of the clients */
   bool is_left_out;     /* the column is CSV_REFUSED */
   bool stays_text;      /* the option `text` lists the column */
   bool has_numbers;     /* the option `numbers` lists the column */
@@ -197,6 +200,8 @@ void csv_rewind(struct csv *);
 void csv_explain(const struct csv *, struct bytes *out);
 /* Appends a readable summary of how the file was read, without a final line break. */
 void csv_describe(const struct csv *, struct bytes *out);
+/* Appends advice on the column's ids or times, as a sentence in lower case, if there is any. */
+void csv_append_note(const struct csv *, const struct csv_column *, struct bytes *out);
 /* Appends the text as one shell word, quoted if necessary. */
 void csv_shell_word(struct slice, struct bytes *out);
 /* Returns "comma", "semicolon", "tab" or "bar"; "other" if the file has named another with sep=. */

@@ -76,6 +76,10 @@ size_t csv_space(struct slice);
 bool csv_number(struct slice, enum csv_decimal, bool allows_symbols, struct bytes *out);
 /* True for digits that must stay text: they have a leading zero, or are too many for a double. */
 bool csv_is_code(struct slice);
+/* True for an integer that names the same document as its text, and that a column of numbers would take. */
+bool csv_is_integer(struct slice);
+/* True for a date and time with a space for the T, or with an offset from UTC. */
+bool csv_is_other_time(struct slice);
 /* True for a long number that a spreadsheet has rounded, such as 4.00638E+12. */
 bool csv_is_shortened(struct slice);
 /* True for a placeholder for a missing number, such as n/a or #DIV/0! */

@@ -18,7 +18,8 @@
           .initial_help = "the columns that contain only numbers are read as numbers",                       \
           .max = 64 * 1024,                                                                                  \
           .help = "Columns to read as numbers although they contain symbols, as in $9.50 or 12%, or "        \
-                  "occasional words, such as n/a. The symbols and words are dropped.",                       \
+                  "occasional words, such as n/a. The symbols and words are dropped. Ids become "            \
+                  "numbers if all are integers.",                                                            \
       },                                                                                                     \
       {                                                                                                      \
           TEXT_OPTION("missing", "WORD,...", offsetof(type, csv.missing)),                                   \

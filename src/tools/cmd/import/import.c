@@ -481,7 +481,8 @@ static void append_command_for_refused(const struct import *import, struct bytes
     place++; /* the reasons are the first column there */
     if (column->kind == CSV_NUMBERS) options.csv.decimal = columns->decimal;
     if (column->is_id && reading->id != NULL) append_column(column, place, &id);
-    if (column->has_numbers) append_column(column, place, &numbers);
+    if (column->has_numbers || (column->is_id && column->kind == CSV_NUMBERS))
+      append_column(column, place, &numbers);
     if (column->stays_text || column->could_be_values) append_column(column, place, &text);
   }
   options.csv.id = (const char *)id.data;

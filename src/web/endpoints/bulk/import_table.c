@@ -218,6 +218,10 @@ static void append_report(const struct csv *csv, struct bytes *out) {
       field_string(out, "name", slice_of_bytes(&column->name));
       field_text(out, "type", types[column->kind]);
       if (column->has_signs) field_bool(out, "has_signs", true);
+      struct bytes note = {0};
+      csv_append_note(csv, column, &note);
+      if (note.n > 0) field_string(out, "note", slice_of_bytes(&note));
+      bytes_close(&note);
       bytes_append_string(out, "}");
     }
     bytes_append_string(out, "]");
