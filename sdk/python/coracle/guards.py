@@ -24,7 +24,7 @@ def _warn_once(message: str, *values: object) -> None:
 def _pass_on_warning(collection: str, declaration: Document | None) -> None:
     """Logs the node's warning about an index or a search."""
     if declaration and "warning" in declaration:
-        _log.warning('In "%s": %s', collection, declaration["warning"])
+        _warn_once(f'In "{collection}": {declaration["warning"]}')
 
 
 def _comparisons(encoded: Document, is_negated: bool = False) -> Iterator[tuple[str, str | None, Any]]:
