@@ -275,7 +275,7 @@ static void spend_work(struct replica *r, size_t operations) {
 /* When all nodes were restarted, a log of a million entries may become committed at once. Applied in one go,
  * it would keep this node from answering for seconds. So a turn applies only a part. */
 static void apply_committed(struct replica *r) {
-  while (replica_is_behind(r) && r->work_left > 0 && r->bytes_left > 0) {
+  while (replica_is_behind(r) && r->work_left > 0 && r->bytes_left > 0 && !store_writes_must_wait(r->store)) {
     const struct coracle_raft_entry *entry = coracle_raft_entry_at(r->raft, r->applied + 1);
     const struct waiter *waiter = queue_at(&r->waiting, 0);
     assert(entry != NULL && entry->index == r->applied + 1);
@@ -510,7 +510,7 @@ void replica_begin_turn(struct replica *r) {
   apply_committed(r);
   snapshots_make_room(r);
   /* A start applies its own log first. An index that came early would get those documents one by one. */
-  if (r->applied >= r->restored_index || !replica_is_behind(r)) {
+  if (r->applied >= r->restored_index || !replica_is_behind(r) || store_writes_must_wait(r->store)) {
     /* Adding long arrays under a view copies leaves faster than those of ended views are freed. */
     if (r->snapshots.retired_views.n == 0 || !store_limits_copies(r->store))
       spend_work(r, store_build_indexes_step(r->store, (r->work_left + 1) / 2));

@@ -391,16 +391,25 @@ bool field_entries_compare(struct bytes *changes, struct field_span fields, cons
 }
 
 /* Returns the number of changes. */
-static size_t add_compared_changes(struct field_batch *batch, struct field_tree *tree,
+static size_t add_compared_changes(struct field_batch *batch, struct field_entries *entries,
                                    const struct store_record *record, const struct bytes *changes) {
   struct reader reader = reader_of(changes->data, changes->n);
   const size_t n = get_u8(&reader);
   for (size_t i = 0; i < n; i++) {
-    struct field_key *key = field_batch_add(batch, tree, record, get_u8(&reader) != 0);
+    const bool removes = get_u8(&reader) != 0;
+    struct field_key *key = field_batch_add(batch, &entries->trees[TREE_ELEMENTS], record, removes);
+    entries->long_entries = removes ? entries->long_entries - 1 : entries->long_entries + 1;
     key->n = get_u16(&reader);
     memcpy(key->bytes, get_raw(&reader, key->n), key->n);
   }
   return n;
+}
+
+static void count_array(struct field_entries *entries, const struct key_set *keys) {
+  entries->deferred_n += keys->array == ARRAY_DEFERRED;
+  if (keys->array != ARRAY_LONG) return;
+  entries->long_n++;
+  entries->long_entries += keys->n;
 }
 
 size_t field_entries_update(struct field_entries *entries, struct field_span fields,
@@ -418,14 +427,17 @@ size_t field_entries_update(struct field_entries *entries, struct field_span fie
     if (t == TREE_ELEMENTS && find_deferred_key(&d.old, entries, old)) {
       entries->deferred_n--;
     } else if (t == TREE_ELEMENTS && fields.element_changes != NULL) {
-      changes += add_compared_changes(batch, tree, record, fields.element_changes);
+      changes += add_compared_changes(batch, entries, record, fields.element_changes);
       continue;
     } else {
       find_keys(&d.old, t, fields, before, false);
     }
-    find_keys(&d.now, t, fields, after, defers);
-    entries->long_n = entries->long_n + (d.now.array == ARRAY_LONG) - (d.old.array == ARRAY_LONG);
-    entries->deferred_n += d.now.array == ARRAY_DEFERRED;
+    find_keys(&d.now, t, fields, after, defers || entries->defers_all);
+    count_array(entries, &d.now);
+    if (d.old.array == ARRAY_LONG) {
+      entries->long_n--;
+      entries->long_entries -= d.old.n;
+    }
     for (; find_different_key(&d); changes++)
       take_different_key(&d, field_batch_add(batch, tree, d.removes ? old : record, d.removes));
     units += close_difference(&d);
@@ -441,13 +453,13 @@ size_t field_entries_collect(struct field_entries *entries, struct field_sorter 
   for (enum index_tree tree = 0; tree < INDEX_TREES; tree++) {
     struct key_set keys;
     struct field_key key;
-    find_keys(&keys, tree, fields, values, false);
+    find_keys(&keys, tree, fields, values, entries->defers_all);
     for (size_t i = 0; i < keys.n; i++) {
       field_sorter_add(sorters[tree], make_key(&keys, i, &key), values->record->number);
       units += ENTRY_UNITS + key.n;
     }
     units += keys.units;
-    entries->long_n += keys.array == ARRAY_LONG;
+    count_array(entries, &keys);
     bytes_close(&keys.elements);
   }
   return units;

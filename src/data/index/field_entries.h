@@ -4,7 +4,8 @@
  * for a long array can be *deferred*: the document then has the single entry KEY_DEFERRED in the tree of
  * elements, which makes it a candidate for every value. The store adds the real entries in later turns. It
  * also defers them ahead of a log entry that would have to remove many of them. If the entry changes only a
- * few, the store finds those ahead of it instead. */
+ * few, the store finds those ahead of it instead. An index that lacks memory leaves all long arrays deferred.
+ */
 #ifndef CORACLE_INDEX_FIELD_ENTRIES_H
 #define CORACLE_INDEX_FIELD_ENTRIES_H
 
@@ -29,8 +30,10 @@ struct field_entries {
   struct field_tree trees[INDEX_TREES];
   struct number_table *numbers; /* a reference, or NULL; all field indexes of a collection have the same */
   uint64_t long_n;              /* documents with a long array that is not deferred */
+  uint64_t long_entries;        /* of those arrays */
   uint64_t deferred_n;          /* documents whose elements are deferred */
   unsigned kept_trees;          /* the set of trees that stay complete while another one is built */
+  bool defers_all;              /* updates and builds defer every long array */
 };
 
 /* The values that one scan of a document found for a list of paths. */

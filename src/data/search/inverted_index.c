@@ -39,6 +39,7 @@ struct inverted_index {
 
   struct merge_input inputs[2];
   size_t inputs_n, output;
+  uint64_t merge_bytes_max;
   struct dictionary_writer writer;
 };
 
@@ -167,13 +168,14 @@ static void tidy_segment(struct inverted_index *index, size_t number, size_t *bu
       chosen[n++] = i;
   budget_spend(budget, SEGMENT_UNITS * v->segments_n);
   if (n == 1 && !is_sparse(s)) return;
+  for (size_t i = 0; i < n; i++) bytes += v->segments[chosen[i]]->texts->dictionary.data.n;
+  if (bytes > index->merge_bytes_max) return;
 
   for (size_t i = 0; i < n; i++) {
     s = v->segments[chosen[i]];
     index->inputs[i] = (struct merge_input){.segment = chosen[i],
                                             .numbers = memory_alloc(s->documents_n * sizeof(uint16_t))};
     term_cursor_seek(&index->inputs[i].cursor, &s->texts->dictionary, slice_of(""));
-    bytes += s->texts->dictionary.data.n;
   }
   bytes_reserve(&index->writer.dictionary.data, bytes); /* growing would copy megabytes in one turn */
   index->inputs_n = n;
@@ -337,6 +339,7 @@ struct inverted_index *inverted_index_new(const struct search_declaration *decla
   index->fields_n = declaration->paths.n;
   index->field_bits = text_field_bits(declaration);
   index->open = NO_SEGMENT;
+  index->merge_bytes_max = UINT64_MAX;
   index->inverter.stemmer.language = declaration->language;
   memcpy(index->inverter.seed, seed, JSON_SEED_BYTES);
   return index;
@@ -358,10 +361,18 @@ uint64_t inverted_index_documents(const struct inverted_index *index) {
   return index->current.documents;
 }
 
+uint64_t inverted_index_buffered_bytes(const struct inverted_index *index) {
+  return inverter_bytes(&index->inverter) + dictionary_bytes(&index->writer.dictionary);
+}
+
 uint64_t inverted_index_bytes(const struct inverted_index *index) {
-  const uint64_t bytes = sizeof *index + index->written_bytes + record_map_bytes(&index->locations);
-  if (index->open == NO_SEGMENT) return bytes;
-  return bytes + segment_bytes(index->current.segments[index->open]) + inverter_bytes(&index->inverter);
+  const uint64_t bytes = sizeof *index + index->written_bytes + record_map_bytes(&index->locations) +
+                         inverted_index_buffered_bytes(index);
+  return index->open == NO_SEGMENT ? bytes : bytes + segment_bytes(index->current.segments[index->open]);
+}
+
+void inverted_index_limit_merges(struct inverted_index *index, uint64_t bytes) {
+  index->merge_bytes_max = bytes;
 }
 
 struct index_version inverted_index_share(const struct inverted_index *index, size_t *budget) {

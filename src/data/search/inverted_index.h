@@ -47,8 +47,11 @@ bool inverted_index_step(struct inverted_index *, size_t *budget);
 bool inverted_index_is_idle(const struct inverted_index *);
 
 uint64_t inverted_index_documents(const struct inverted_index *);
-/* Returns the index's memory, without the dictionary that is being written. */
 uint64_t inverted_index_bytes(const struct inverted_index *);
+/* Returns the part of those bytes that a flush and the end of a merge would free. */
+uint64_t inverted_index_buffered_bytes(const struct inverted_index *);
+/* From now on, no merge begins that would allocate more. A new index has no limit. */
+void inverted_index_limit_merges(struct inverted_index *, uint64_t bytes);
 
 /* The index must be flushed and idle. */
 struct index_version inverted_index_share(const struct inverted_index *, size_t *budget);

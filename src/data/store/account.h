@@ -42,8 +42,11 @@ MUST_CHECK static inline bool account_draw(struct memory_account *account, enum 
 
 /* A new store has no limit. */
 void store_set_account(struct store *, struct memory_account);
-/* Gives up the next of the indexes and searches. Later steps free its memory. Returns false if none is left.
- */
+/* Gives up the next of the indexes and searches, in the order of memory.c. While the last one is not freed
+ * yet, it frees a part of that instead. Returns false if nothing is left to give up or to free. */
 bool store_give_way(struct store *);
+/* Returns true if indexing or freeing must catch up before the next entry is applied. Calls of
+ * store_build_indexes_step() and store_search_step() end that. */
+bool store_writes_must_wait(const struct store *);
 
 #endif

@@ -1,17 +1,17 @@
-/* Declares and builds a store's indexes, and limits their memory.
+/* Declares a store's indexes, and keeps them up to date.
  *
  * Declarations are replicated commands. Each node builds the contents (field_index.h) for itself, in slices
- * (index_build.c). Queries use an index only once it is complete, and writes then keep it up to date. A store
- * without indexes pays nothing for any of this.
+ * (index_upkeep.c). Queries use an index only once it is complete, and writes then keep it up to date. A
+ * store without indexes pays nothing for any of this.
  *
  * Queries also work without indexes. So when memory runs short, a node discards an index's contents, and
- * rebuilds them when there is room. */
+ * rebuilds them when there is room. memory.c decides which. */
 #include "store/index_build.h"
 
 #include "base/array.h"
+#include "base/list.h"
 #include "base/memory.h"
 #include "store/numeric_ids.h"
-#include "store/search.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -20,13 +20,7 @@ _Static_assert(STORE_INDEXES_OF_ONE_MAX *INDEX_FIELDS_MAX <= JSON_PATHS_MAX, "on
 
 /* ---- Contents ---- */
 
-static uint64_t estimate_bytes_for_document(struct field_span fields, const struct field_values *values) {
-  return fields.n > 0 ? field_entries_estimate_bytes(fields, values)
-                      : word_index_estimate_bytes(values->record);
-}
-
-/* Leaves out the table of numbers, which belongs to several indexes. */
-static uint64_t contents_bytes(const struct index_contents *c) {
+uint64_t index_contents_bytes(const struct index_contents *c) {
   uint64_t bytes = c->words.bytes + (c->build != NULL ? index_build_bytes(c->build) : 0);
   for (size_t t = 0; t < INDEX_TREES; t++) bytes += c->entries.trees[t].bytes;
   return bytes;
@@ -52,37 +46,6 @@ static bool contents_free_step(struct index_contents *c, size_t records) {
   if (!number_table_unref_step(c->entries.numbers, records)) return false;
   c->entries.numbers = NULL;
   return word_index_free_step(&c->words, records);
-}
-
-/* Estimates the mean bytes per document of the index's unbuilt parts, from samples spread over the
- * collection. Never returns 0. Adds the cost, in store operations, to *work. */
-static uint64_t estimate_mean_document_bytes(const struct declared_index *index,
-                                             const struct record_tree *documents, size_t *work) {
-  enum { SAMPLES = 16 };
-  const struct slice collection = declaration_collection(index->declaration);
-  const uint64_t first = record_tree_rank(documents, &(struct record_key){.collection = collection});
-  const uint64_t n = record_tree_count(documents, collection);
-  struct json_paths paths = {0};
-  const struct field_span fields = declaration_add_fields(index->declaration, unbuilt_trees(index), &paths);
-  uint64_t bytes = 0;
-  for (uint64_t i = 0; n > 0 && i < SAMPLES; i++) {
-    struct store_record *const *records;
-    struct field_values values;
-    record_tree_run_at(documents, first + n * i / SAMPLES, &records);
-    *work += field_values_find(&values, &paths, records[0]);
-    bytes += estimate_bytes_for_document(fields, &values);
-  }
-  const uint64_t bytes_min = field_tree_entry_bytes((struct slice){0});
-  return bytes / SAMPLES > bytes_min ? bytes / SAMPLES : bytes_min;
-}
-
-static uint64_t estimate_unbuilt_bytes(const struct declared_index *index,
-                                       const struct record_tree *documents) {
-  const uint64_t n = record_tree_count(documents, declaration_collection(index->declaration));
-  size_t work = 0;
-  const uint64_t entry_bytes =
-      index->entry_bytes != 0 ? index->entry_bytes : estimate_mean_document_bytes(index, documents, &work);
-  return (n - smaller_of(n, index->documents)) * entry_bytes;
 }
 
 /* ---- Declarations ---- */
@@ -128,7 +91,7 @@ size_t index_name_fields(struct slice name, struct slice fields[INDEX_FIELDS_MAX
   return 1;
 }
 
-static struct declaration *declaration_new(struct slice collection, struct slice member) {
+struct declaration *declaration_new(struct slice collection, struct slice member) {
   struct declaration *d = memory_alloc(sizeof *d + collection.n + member.n);
   struct slice fields[INDEX_FIELDS_MAX] = {0};
   struct json_paths paths = {0};
@@ -150,7 +113,7 @@ static struct declaration *declaration_new(struct slice collection, struct slice
   return d;
 }
 
-static void declaration_unref(struct declaration *d) {
+void declaration_unref(struct declaration *d) {
   if (--d->references > 0) return;
   struct json_paths paths = {0};
   declaration_add_fields(d, 0, &paths);
@@ -167,10 +130,6 @@ static int compare_declaration(const struct declaration *d, struct slice collect
 static size_t find_index_position(const struct declared_indexes *m, struct slice collection,
                                   struct slice member) {
   return FIRST_WHERE(i, 0, m->n, compare_declaration(m->all[i].declaration, collection, member) >= 0);
-}
-
-static bool is_index_on_collection(const struct declared_indexes *m, size_t i, struct slice collection) {
-  return i < m->n && slice_equal(declaration_collection(m->all[i].declaration), collection);
 }
 
 /* The positions of the indexes of one collection. */
@@ -215,8 +174,12 @@ static struct numbering numbering_of(const struct declared_indexes *m, struct sl
   return numbering_in(m, indexes_of(m, collection));
 }
 
-/* Gives a field index the table of its collection, or a new one. */
-static void attach_numbers(struct declared_indexes *m, struct declared_index *index) {
+const struct number_table *declared_indexes_numbers(const struct declared_indexes *m,
+                                                    struct slice collection) {
+  return numbering_of(m, collection).table;
+}
+
+void declared_index_attach_numbers(struct declared_indexes *m, struct declared_index *index) {
   struct field_entries *entries = &index->contents.entries;
   if (index->declaration->fields_n == 0 || entries->numbers != NULL) return;
   struct number_table *table = numbering_of(m, declaration_collection(index->declaration)).table;
@@ -225,20 +188,12 @@ static void attach_numbers(struct declared_indexes *m, struct declared_index *in
 }
 
 /* The indexes that have a table count equal shares of it. */
-static uint64_t index_bytes(const struct declared_indexes *m, const struct declared_index *index) {
-  const struct numbering numbering = numbering_of(m, declaration_collection(index->declaration));
+uint64_t declared_index_bytes(const struct store *store, const struct declared_index *index) {
+  const struct numbering numbering =
+      numbering_of(&store->indexes, declaration_collection(index->declaration));
   const bool has_table = numbering.indexes_n > 0 && index->contents.entries.numbers != NULL;
-  return contents_bytes(&index->contents) + (has_table ? numbering.table->bytes / numbering.indexes_n : 0);
-}
-
-/* Estimates by how much the table of numbers must grow for an index to be built. */
-static uint64_t estimate_numbering_bytes(const struct declared_indexes *m, const struct declared_index *index,
-                                         const struct record_tree *documents) {
-  if (index->declaration->fields_n == 0) return 0;
-  const struct slice collection = declaration_collection(index->declaration);
-  const struct number_table *table = numbering_of(m, collection).table;
-  const uint64_t n = record_tree_count(documents, collection);
-  return number_table_estimate_bytes(table != NULL ? n - smaller_of(n, table->documents) : n);
+  return index_contents_bytes(&index->contents) +
+         (has_table ? numbering.table->bytes / numbering.indexes_n : 0);
 }
 
 bool store_index_at(const struct store *store, size_t i, struct store_index *index) {
@@ -248,9 +203,10 @@ bool store_index_at(const struct store *store, size_t i, struct store_index *ind
                                 .member = declaration_member(member->declaration),
                                 .has_caseless_order = member->has_caseless_order,
                                 .is_ready = member->is_ready,
-                                .lacks_memory = member->lacks_memory,
+                                .lacks_memory = member->lacks_memory && !is_about_to_restart(store, member),
+                                .skips_long_arrays = member->is_ready && member->contents.entries.defers_all,
                                 .documents = member->documents,
-                                .memory_bytes = index_bytes(&store->indexes, member)};
+                                .memory_bytes = declared_index_bytes(store, member)};
   return true;
 }
 
@@ -308,7 +264,7 @@ enum store_outcome store_declare_index(struct store *store, struct slice collect
 /* store_build_indexes_step() frees the contents later, in steps. Those of a few documents are freed at once,
  * because a client can fill and drop small collections faster than there are steps. A build may hold many
  * more documents than its index has. */
-static void discard_contents(struct declared_indexes *m, struct index_contents contents, uint64_t documents) {
+void index_contents_discard(struct declared_indexes *m, struct index_contents contents, uint64_t documents) {
   enum { FEW_DOCUMENTS = 512 };
   const struct field_tree *trees = contents.entries.trees;
   if (documents <= FEW_DOCUMENTS && trees[TREE_VALUES].entries <= FEW_DOCUMENTS &&
@@ -321,17 +277,10 @@ static void discard_contents(struct declared_indexes *m, struct index_contents c
 static void discard_index_entries(struct declared_indexes *m, struct declared_index *index) {
   assert(*m->references == 1);
   if (index->contents.entries.kept_trees != 0) index->entry_bytes = 0; /* that estimate was for one tree */
-  discard_contents(m, index->contents, index->documents);
+  index_contents_discard(m, index->contents, index->documents);
   *index = (struct declared_index){.declaration = index->declaration,
                                    .has_caseless_order = index->has_caseless_order,
                                    .entry_bytes = index->entry_bytes};
-}
-
-/* Also raises the size estimate, or an index that outgrows its estimate would be rebuilt for ever. */
-static void discard_index_for_memory(struct declared_indexes *m, struct declared_index *index) {
-  if (index->entry_bytes < UINT16_MAX) index->entry_bytes += index->entry_bytes / 2;
-  discard_index_entries(m, index);
-  index->lacks_memory = true;
 }
 
 enum store_outcome store_add_caseless_order(struct store *store, struct slice collection,
@@ -343,13 +292,14 @@ enum store_outcome store_add_caseless_order(struct store *store, struct slice co
   state_hash_subtract(&store->state_hash, declaration_state_hash(index));
   if (index->is_ready) { /* its other trees serve lists while the new one is built */
     index->contents.entries.kept_trees = index->declaration->plain_trees;
-    index->charged_bytes = contents_bytes(&index->contents);
+    index->charged_bytes = index_contents_bytes(&index->contents);
     index->is_ready = false;
     index->documents = 0;
   } else {
     discard_index_entries(&store->indexes, index);
   }
   index->entry_bytes = 0;
+  index->need = (struct memory_need){0};
   index->has_caseless_order = store->indexes.may_have_work = true;
   state_hash_add(&store->state_hash, declaration_state_hash(index));
   return STORE_CREATED;
@@ -373,9 +323,82 @@ void declared_indexes_clear_entries(struct declared_indexes *m, struct slice col
   const size_t first = find_index_position(m, collection, (struct slice){0});
   for (size_t i = first; is_index_on_collection(m, i, collection); i++) discard_index_entries(m, &m->all[i]);
   for (size_t i = first; is_index_on_collection(m, i, collection); i++) {
-    attach_numbers(m, &m->all[i]);
+    declared_index_attach_numbers(m, &m->all[i]);
     m->all[i].is_ready = true;
   }
+}
+
+/* ---- Giving way ---- */
+
+uint64_t declared_index_array_bytes(const struct declared_index *index) {
+  enum { SHARE_MIN = 4 };
+  const struct field_entries *entries = &index->contents.entries;
+  if (entries->defers_all || entries->long_n == 0) return 0;
+  uint64_t all_n = entries->long_entries + index->documents; /* the entries of a build are in its sorters */
+  if (index->is_ready) all_n = index->documents + entries->trees[TREE_ELEMENTS].entries;
+  if (entries->long_entries < all_n / SHARE_MIN) return 0;
+  return (uint64_t)((double)index_contents_bytes(&index->contents) * (double)entries->long_entries /
+                    (double)all_n);
+}
+
+void declared_index_fall_back(struct store *store, struct declared_index *index) {
+  const uint64_t bytes = declared_index_array_bytes(index);
+  memory_note_loss(store, &index->array_need, (struct build_size){bytes, bytes},
+                   index->contents.entries.long_n, bytes);
+  index->contents.entries.defers_all = store->indexes.may_have_work = true;
+  index->shrunk_numbers = 0;
+}
+
+void declared_index_give_up(struct store *store, struct declared_index *index) {
+  const uint64_t bytes = index_contents_bytes(&index->contents), given_bytes = store->memory.given_bytes;
+  struct build_size size = {bytes, bytes};
+  if (!index->is_ready) { /* the rest of a build is extrapolated, and is at least what the samples suggest */
+    const uint64_t n = record_tree_count(&store->index, declaration_collection(index->declaration));
+    if (index->documents > 0 && index->documents < n)
+      size.expected_bytes += bytes / index->documents * (n - index->documents);
+    if (size.expected_bytes < n * index->entry_bytes) size.expected_bytes = n * index->entry_bytes;
+  }
+  memory_note_loss(store, &index->need, size, indexed_collection_bytes(store, index), 0);
+  if (declared_index_array_bytes(index) > 0) { /* the next build is another one, and much smaller */
+    declared_index_fall_back(store, index);
+    index->need = (struct memory_need){0};
+  }
+  store->memory.given_bytes = given_bytes + declared_index_bytes(store, index);
+  const struct declared_index before = *index;
+  discard_index_entries(&store->indexes, index);
+  index->contents.entries.defers_all = before.contents.entries.defers_all;
+  index->need = before.need;
+  index->array_need = before.array_need;
+  index->lacks_memory = true;
+}
+
+bool declared_indexes_are_shrinking(const struct store *store) {
+  for (size_t i = 0; store->indexes.may_have_work && i < store->indexes.n; i++)
+    if (is_shrinking(&store->indexes.all[i])) return true;
+  return false;
+}
+
+/* Writes defer their long arrays too, so one pass over the numbers finds all that are left. */
+static void defer_long_arrays(struct declared_indexes *m, struct declared_index *index, size_t until) {
+  while (m->work < until && is_shrinking(index)) {
+    assert(index->shrunk_numbers <= UINT32_MAX);
+    const struct store_record *record =
+        number_table_find(index->contents.entries.numbers, (uint32_t)index->shrunk_numbers++);
+    m->work += record != NULL ? declared_index_update_trees(index, TREES_ELEMENTS, record, record) : 1;
+  }
+}
+
+void declared_indexes_release(struct store *store, size_t operations) {
+  enum { RELEASED_PER_OPERATION = 4 }; /* records */
+  struct declared_indexes *m = &store->indexes;
+  const size_t until = m->work + operations;
+  declared_indexes_unshare(m);
+  if (m->removed_n > 0) {
+    m->work = until;
+    if (contents_free_step(&m->removed[m->removed_n - 1], operations * RELEASED_PER_OPERATION))
+      m->removed_n--;
+  }
+  for (size_t i = 0; store->staged == NULL && i < m->n; i++) defer_long_arrays(m, &m->all[i], until);
 }
 
 /* ---- Writes ---- */
@@ -479,11 +502,12 @@ void declared_indexes_end_scans(struct declared_indexes *m) {
 }
 
 /* Updates a collection's n indexes for a write. */
-static void update_indexes(struct declared_indexes *m, struct declared_index *indexes, size_t n,
+static void update_indexes(struct store *store, struct declared_index *indexes, size_t n,
                            const struct store_record *old, const struct store_record *record) {
   /* An entry is applied in one turn. Once it has taken so many operations, it leaves words and long arrays
    * for later. */
   enum { ENTRY_WORK_MAX = 768 };
+  struct declared_indexes *m = &store->indexes;
   const struct slice id = store_record_id(old != NULL ? old : record);
   const struct document_scan *scan = find_scan(m, old);
 
@@ -507,25 +531,24 @@ static void update_indexes(struct declared_indexes *m, struct declared_index *in
   else
     m->work += field_values_find(&before, &paths, old);
   m->work += field_values_find(&after, &paths, record);
+  uint64_t bytes_before = 0, bytes = 0;
   for (size_t i = 0; i < n; i++) {
-    if (fields[i].trees == 0 || (changes_only_words && fields[i].n > 0)) continue;
-    if (old == NULL && account_is_used_up(&m->account)) {
-      discard_index_for_memory(m, &indexes[i]);
-      continue;
-    }
-    const uint64_t bytes_before = contents_bytes(&indexes[i].contents);
+    const bool is_touched = fields[i].trees != 0 && !(changes_only_words && fields[i].n > 0);
+    /* The overdraft is used up if one entry grows the indexes faster than others are freed. */
+    const bool has_no_memory = is_touched && record != NULL && memory_is_overdrawn(&store->memory);
+    if (has_no_memory) declared_index_give_up(store, &indexes[i]);
+    bytes_before += index_contents_bytes(&indexes[i].contents);
+    if (!is_touched || has_no_memory) continue;
     const struct word_index *words = &indexes[i].contents.words;
     const uint64_t copied_before = words->copied_bytes;
     m->work +=
         declared_index_update(&indexes[i], fields[i], &before, &after, &batch, m->work >= ENTRY_WORK_MAX);
     m->copied_word_bytes += words->copied_bytes - copied_before;
     if (word_index_has_pending(words) || indexes[i].contents.entries.deferred_n > 0) m->may_have_work = true;
-    if (record == NULL || !account_is_used_up(&m->account)) continue;
-    /* A replacement can add entries too, for the elements of an array. */
-    field_batch_apply(&batch);
-    if (contents_bytes(&indexes[i].contents) > bytes_before) discard_index_for_memory(m, &indexes[i]);
   }
   field_batch_apply(&batch);
+  for (size_t i = 0; i < n; i++) bytes += index_contents_bytes(&indexes[i].contents);
+  memory_resize(store, MEMORY_FOR_INDEXES, bytes_before, bytes);
 }
 
 void declared_indexes_apply_write(struct declared_indexes *m, const struct store_record *old,
@@ -545,12 +568,17 @@ void declared_indexes_apply_write(struct declared_indexes *m, const struct store
 
   /* The trees read ids through the table, so it must have the document as long as any of them does. */
   const bool has_number = numbering.table != NULL && old != NULL && number_table_has(numbering.table, old);
-  if (record != NULL && has_number)
+  struct store *store = CONTAINER_OF(m, struct store, indexes);
+  if (record != NULL && has_number) {
     number_table_replace(numbering.table, old, record);
-  else if (record != NULL && numbering.table != NULL)
+  } else if (record != NULL && numbering.table != NULL) {
+    const uint64_t table_bytes = numbering.table->bytes;
     number_table_add(numbering.table, record, numbering.held);
-  if (is_covered) update_indexes(m, &m->all[range.first], range.n, old, record);
+    memory_resize(store, MEMORY_FOR_INDEXES, table_bytes, numbering.table->bytes);
+  }
+  if (is_covered) update_indexes(store, &m->all[range.first], range.n, old, record);
   if (record == NULL && has_number) number_table_replace(numbering.table, old, NULL);
+  if (store->memory.overdraft_bytes > 0) memory_settle(store);
 }
 
 void declared_indexes_move(struct declared_indexes *m, const struct store_record *old,
@@ -561,235 +589,7 @@ void declared_indexes_move(struct declared_indexes *m, const struct store_record
   if (table != NULL && number_table_has(table, old)) number_table_replace(table, old, copy);
   struct declared_index *index = declared_indexes_find(m, collection, slice_of("*"));
   if (index != NULL && trees_with_id(index, store_record_id(old)) != 0)
-    update_indexes(m, index, 1, old, copy);
-}
-
-/* ---- Building ---- */
-
-static bool is_building(const struct declared_index *index) {
-  return !index->is_ready && !index->lacks_memory;
-}
-
-/* Begins to build as many of a collection's n indexes as fit into the budget. The others wait for memory. */
-static void begin_builds(struct declared_indexes *m, struct declared_index *indexes, size_t n,
-                         const struct record_tree *documents) {
-  /* Estimate only now: while a snapshot loads, indexes are declared before the documents are verified. A
-   * step has time for one estimate, since the samples may be long. */
-  for (struct declared_index *index = indexes; index < indexes + n; index++) {
-    if (!is_building(index) || index->entry_bytes != 0) continue;
-    index->entry_bytes = estimate_mean_document_bytes(index, documents, &m->work);
-    return;
-  }
-  uint64_t left_bytes = m->account.left[MEMORY_FOR_BUILDS];
-  bool has_counted_numbers = false;
-  for (struct declared_index *index = indexes; index < indexes + n; index++) {
-    if (!is_building(index)) continue;
-    uint64_t bytes = estimate_unbuilt_bytes(index, documents);
-    if (!has_counted_numbers) bytes += estimate_numbering_bytes(m, index, documents);
-    index->lacks_memory = bytes > left_bytes;
-    if (index->lacks_memory) continue;
-    left_bytes -= bytes;
-    has_counted_numbers = has_counted_numbers || index->declaration->fields_n > 0;
-    attach_numbers(m, index);
-    index_build_begin(index);
-  }
-}
-
-/* Takes the growth of a build, and that of its table of numbers, off the budget. If the budget is too small,
- * it discards the index instead. */
-static void charge_growth(struct declared_indexes *m, struct declared_index *index, uint64_t *table_growth) {
-  const uint64_t bytes = contents_bytes(&index->contents);
-  const uint64_t growth = bytes - smaller_of(bytes, index->charged_bytes);
-  const uint64_t shared_growth = index->declaration->fields_n > 0 ? *table_growth : 0;
-  if (!account_draw(&m->account, MEMORY_FOR_BUILDS, growth + shared_growth)) {
-    discard_index_for_memory(m, index);
-    return;
-  }
-  *table_growth -= shared_growth;
-  index->charged_bytes += growth;
-}
-
-/* Takes one step for the collection of index `first`. Its indexes begin together, so that its documents are
- * read once. An index that is declared meanwhile waits until the others are complete. */
-static void continue_builds(struct declared_indexes *m, size_t first, const struct record_tree *documents,
-                            size_t operations) {
-  const struct slice collection = declaration_collection(m->all[first].declaration);
-  struct declared_index *begun[STORE_INDEXES_OF_ONE_MAX];
-  size_t n = 0, begun_n = 0;
-  for (; is_index_on_collection(m, first + n, collection); n++)
-    if (m->all[first + n].contents.build != NULL) begun[begun_n++] = &m->all[first + n];
-  if (begun_n == 0) {
-    begin_builds(m, &m->all[first], n, documents);
-    return;
-  }
-  const struct number_table *table = numbering_of(m, collection).table;
-  const uint64_t table_bytes = table != NULL ? table->bytes : 0;
-  const bool is_complete = index_build_step(begun, begun_n, documents, operations, &m->work);
-  uint64_t table_growth = table != NULL ? table->bytes - table_bytes : 0;
-  for (size_t i = 0; i < begun_n; i++) charge_growth(m, begun[i], &table_growth);
-  if (!is_complete || begun[0]->lacks_memory) return;
-  discard_contents(m, (struct index_contents){.build = begun[0]->contents.build}, begun[0]->documents);
-  begun[0]->contents.build = NULL;
-  begun[0]->is_ready = true;
-}
-
-static void sign_pending_documents(struct declared_indexes *m, struct declared_index *index, size_t until) {
-  while (m->work < until && word_index_has_pending(&index->contents.words)) {
-    const uint64_t bytes_before = contents_bytes(&index->contents);
-    m->work += word_index_sign_pending(&index->contents.words);
-    if (account_is_used_up(&m->account) && contents_bytes(&index->contents) > bytes_before)
-      discard_index_for_memory(m, index);
-  }
-}
-
-/* Deferred arrays wait while memory is used up. Lists examine their documents meanwhile. */
-static bool has_arrays_to_add(const struct declared_indexes *m, const struct declared_index *index) {
-  return index->contents.entries.deferred_n > 0 && !account_is_used_up(&m->account);
-}
-
-static void add_deferred_arrays(struct declared_indexes *m, struct declared_index *index, size_t until) {
-  if (m->scans.n > 0) return; /* some were deferred for the next entry */
-  while (m->work < until && has_arrays_to_add(m, index)) {
-    const struct store_record *record = field_entries_first_deferred(&index->contents.entries);
-    m->work += declared_index_update_trees(index, TREES_ELEMENTS, record, record);
-  }
-}
-
-size_t store_build_indexes_step(struct store *store, size_t operations) {
-  enum { RELEASED_PER_OPERATION = 4 }; /* records */
-  struct declared_indexes *m = &store->indexes;
-  if (store_index_work_is_done(store)) {
-    m->may_have_work = false;
-    return 0;
-  }
-  if (operations == 0) return 0;
-  if (!staged_free_old_indexes(store, operations)) return store_take_index_work_count(store);
-  declared_indexes_unshare(m);
-  const size_t until = m->work + operations;
-  if (m->removed_n > 0) {
-    m->work = until;
-    if (contents_free_step(&m->removed[m->removed_n - 1], operations * RELEASED_PER_OPERATION))
-      m->removed_n--;
-  }
-  if (store->staged != NULL) return store_take_index_work_count(store);
-  for (size_t i = 0; i < m->n; i++) {
-    sign_pending_documents(m, &m->all[i], until);
-    add_deferred_arrays(m, &m->all[i], until);
-  }
-  for (size_t i = 0; i < m->n; i++)
-    while (m->work < until && is_building(&m->all[i])) continue_builds(m, i, &store->index, until - m->work);
-  return store_take_index_work_count(store);
-}
-
-bool store_index_work_is_done(const struct store *store) {
-  for (size_t i = 0; store->indexes.may_have_work && i < store->indexes.n; i++)
-    if (is_building(&store->indexes.all[i]) ||
-        word_index_has_pending(&store->indexes.all[i].contents.words) ||
-        has_arrays_to_add(&store->indexes, &store->indexes.all[i]))
-      return false;
-  return store->indexes.removed_n == 0 && store->old_indexes.n == 0;
-}
-
-bool store_has_index_work(const struct store *store) {
-  if (store->staged == NULL) return !store_index_work_is_done(store);
-  return store->indexes.removed_n > 0 || store->old_indexes.n > 0;
-}
-
-size_t store_count_index_builds(const struct store *store) {
-  size_t n = store_count_search_builds(store);
-  for (size_t i = 0; store->indexes.may_have_work && i < store->indexes.n; i++)
-    n += is_building(&store->indexes.all[i]);
-  return n;
-}
-
-size_t store_take_index_work_count(struct store *store) {
-  const size_t work = store->indexes.work;
-  store->indexes.work = 0;
-  return work;
-}
-
-/* ---- Memory ---- */
-
-/* A leader that is low on memory rejects writes, so no write would make it give up an index. Memory is often
- * low only until the next snapshot, so indexes stay unless they are larger than the documents. */
-static void discard_oversized_index(struct store *store) {
-  enum { NEGLIGIBLE_BYTES = 1024 * 1024 };
-  struct declared_indexes *m = &store->indexes;
-  struct declared_index *largest = m->all;
-  uint64_t total_bytes = 0, largest_bytes = 0;
-  for (size_t i = 0; i < m->n; i++) {
-    const uint64_t bytes = index_bytes(m, &m->all[i]);
-    total_bytes += bytes;
-    if (bytes <= largest_bytes) continue;
-    largest = &m->all[i];
-    largest_bytes = bytes;
-  }
-  if (total_bytes > store_bytes(store) + NEGLIGIBLE_BYTES) discard_index_for_memory(m, largest);
-}
-
-bool store_give_way(struct store *store) {
-  struct declared_indexes *m = &store->indexes;
-  declared_indexes_unshare(m);
-  struct declared_index *largest = NULL;
-  for (size_t i = 0; i < m->n; i++)
-    if (index_bytes(m, &m->all[i]) > (largest != NULL ? index_bytes(m, largest) : 0)) largest = &m->all[i];
-  if (largest == NULL) return searches_give_way(store);
-  discard_index_for_memory(m, largest);
-  return true;
-}
-
-void store_set_account(struct store *store, struct memory_account account) {
-  struct declared_indexes *m = &store->indexes;
-  m->account = account;
-  declared_indexes_unshare(m);
-  if (account.left[MEMORY_FOR_BUILDS] == 0 && m->removed_n == 0 && !store_has_copies(store))
-    discard_oversized_index(store);
-  for (size_t i = 0; i < m->n; i++) {
-    struct declared_index *index = &m->all[i];
-    /* A build holds old versions of documents, so it takes memory even while its index does not grow. */
-    if (account.left[MEMORY_FOR_BUILDS] == 0 && index->contents.build != NULL)
-      discard_index_for_memory(m, index);
-    if (index->lacks_memory)
-      index->lacks_memory =
-          estimate_unbuilt_bytes(index, &store->index) + estimate_numbering_bytes(m, index, &store->index) >
-          account.left[MEMORY_FOR_BUILDS];
-    if (is_building(index) || has_arrays_to_add(m, index)) m->may_have_work = true;
-  }
-}
-
-/* Estimates the trees that an index still lacks. With the caseless order, the index may exist already. */
-static bool fits_in_memory(const struct store *store, struct slice collection, struct slice member,
-                           bool has_caseless_order, uint64_t *bytes) {
-  const struct declared_indexes *m = &store->indexes;
-  struct declared_index index = {.declaration = declaration_new(collection, member),
-                                 .has_caseless_order = has_caseless_order};
-  if (has_caseless_order && declared_indexes_find(m, collection, member) != NULL)
-    index.contents.entries.kept_trees = index.declaration->plain_trees;
-  const uint64_t table_bytes = estimate_numbering_bytes(m, &index, &store->index);
-  uint64_t all_bytes = *bytes = estimate_unbuilt_bytes(&index, &store->index) + table_bytes;
-  declaration_unref(index.declaration);
-  struct slice counted = {0}; /* the last collection whose table is counted */
-  for (size_t i = 0; i < m->n; i++) {
-    const struct declared_index *other = &m->all[i];
-    const struct slice name = declaration_collection(other->declaration);
-    if (!is_building(other)) continue;
-    all_bytes += estimate_unbuilt_bytes(other, &store->index);
-    if (other->declaration->fields_n == 0 || slice_equal(name, counted)) continue;
-    counted = name;
-    if (table_bytes == 0 || !slice_equal(name, collection))
-      all_bytes += estimate_numbering_bytes(m, other, &store->index);
-  }
-  return all_bytes <= m->account.left[MEMORY_FOR_BUILDS];
-}
-
-bool store_index_fits_in_memory(const struct store *store, struct slice collection, struct slice member,
-                                uint64_t *bytes) {
-  return fits_in_memory(store, collection, member, false, bytes);
-}
-
-bool store_caseless_order_fits_in_memory(const struct store *store, struct slice collection,
-                                         struct slice member, uint64_t *bytes) {
-  return fits_in_memory(store, collection, member, true, bytes);
+    update_indexes(CONTAINER_OF(m, struct store, indexes), index, 1, old, copy);
 }
 
 /* ---- Views, and releasing ---- */

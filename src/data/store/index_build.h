@@ -1,5 +1,4 @@
-/* Builds the contents of declared indexes. Only field_index.c uses this: it decides which indexes are built,
- * and limits their memory. */
+/* Builds the contents of declared indexes. Only field_index.c and index_upkeep.c use this. */
 #ifndef CORACLE_STORE_INDEX_BUILD_H
 #define CORACLE_STORE_INDEX_BUILD_H
 
@@ -13,6 +12,27 @@ static inline unsigned complete_trees(const struct declared_index *index) {
 }
 static inline unsigned unbuilt_trees(const struct declared_index *index) {
   return declared_trees(index) & ~complete_trees(index);
+}
+
+static inline bool is_index_on_collection(const struct declared_indexes *m, size_t i,
+                                          struct slice collection) {
+  return i < m->n && slice_equal(declaration_collection(m->all[i].declaration), collection);
+}
+
+static inline uint64_t indexed_collection_bytes(const struct store *store,
+                                                const struct declared_index *index) {
+  return store_collection_bytes(store, declaration_collection(index->declaration));
+}
+
+/* Returns true while an index that has fallen back still has entries of long arrays. */
+static inline bool is_shrinking(const struct declared_index *index) {
+  return index->is_ready && index->contents.entries.defers_all && index->contents.entries.long_n > 0;
+}
+
+/* A build that has fallen back starts again once the account shows the memory of its first attempt. */
+static inline bool is_about_to_restart(const struct store *store, const struct declared_index *index) {
+  return index->lacks_memory && index->contents.entries.defers_all && index->need.failures == 0 &&
+         store->memory.is_unmeasured;
 }
 
 /* Appends an index's fields to the paths that a document is scanned for. `paths` only borrows them. */
@@ -41,6 +61,22 @@ static inline size_t declared_index_update(struct declared_index *index, struct 
 /* Does the same for these trees of one index alone, and at once. */
 size_t declared_index_update_trees(struct declared_index *, unsigned trees, const struct store_record *old,
                                    const struct store_record *record);
+
+/* ---- field_index.c ---- */
+
+/* Returns a declaration with one reference. */
+struct declaration *declaration_new(struct slice collection, struct slice member);
+void declaration_unref(struct declaration *);
+/* Leaves out the table of numbers, which belongs to several indexes. */
+uint64_t index_contents_bytes(const struct index_contents *);
+/* Takes over contents with so many documents, and frees them now or in later steps. */
+void index_contents_discard(struct declared_indexes *, struct index_contents, uint64_t documents);
+/* Returns the collection's table of numbers, or NULL. */
+const struct number_table *declared_indexes_numbers(const struct declared_indexes *, struct slice collection);
+/* Gives a field index the table of its collection, or a new one. */
+void declared_index_attach_numbers(struct declared_indexes *, struct declared_index *);
+
+/* ---- index_build.c ---- */
 
 /* Begins to build the unbuilt trees of an index, or its words. A field index has its table of numbers. */
 void index_build_begin(struct declared_index *);

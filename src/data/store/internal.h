@@ -7,13 +7,15 @@
  *   store.c         the documents: records, changes, reading, dropping
  *   table.c         the hash table that finds a record
  *   record_tree.c   the tree in which records lie in order
- *   field_index.c   indexes on fields: declarations, writes and memory
+ *   field_index.c   indexes on fields: declarations and writes
+ *   index_upkeep.c  decides which of them are built, and does deferred work
  *   index_build.c   builds their contents in bulk
  *   numeric_ids.c   which collections have numbers as ids
  *   unique.c        unique indexes: their tables and checks
  *   unique_values.c the values of a document in a unique index
  *   staged.c        updates all indexes ahead of a large transaction
- *   search.c        searches: their declarations, builds and memory
+ *   search.c        searches: their declarations and builds
+ *   memory.c        the order in which indexes and searches give way
  *   search_queue.c  the changes that a search has yet to index
  *   expiring.c      the clock, and such a tree in the order of time
  *   view.c          the whole store as of one revision
@@ -29,6 +31,8 @@
 #include "store/account.h"
 #include "store/defragment.h"
 #include "store/field_index.h"
+#include "store/memory.h"
+#include "store/search.h"
 #include "store/store.h"
 #include "store/unique.h"
 #include "store/view.h"
@@ -209,8 +213,12 @@ struct declared_index {
   struct index_contents contents;
   uint64_t documents; /* in the contents */
   bool is_ready, lacks_memory;
-  uint64_t entry_bytes;   /* of memory for each document, estimated; 0: not yet */
-  uint64_t charged_bytes; /* the most memory that its build has had, and has taken off the budget */
+  uint64_t entry_bytes;          /* of memory for each document, estimated; 0: not yet */
+  uint64_t charged_bytes;        /* the most memory that its build has had, and has taken off the account */
+  uint64_t promised_bytes;       /* the memory that its build was expected to take */
+  struct memory_need need;       /* by the bytes of the collection */
+  struct memory_need array_need; /* of the entries of long arrays, by the number of these arrays */
+  uint64_t shrunk_numbers;       /* it has fallen back, and documents with lower numbers are deferred */
 };
 
 /* What is known ahead of a write that replaces or removes a document. */
@@ -380,6 +388,8 @@ bool staged_step(struct store *, uint64_t revision, size_t work_max);
 size_t staged_end(struct store *, struct unique_change *, struct store_operation *violation);
 /* Returns the indexes that agree with the documents. */
 const struct declared_indexes *store_visible_indexes(const struct store *);
+/* Lets a staged transaction continue without its copy of the indexes. Returns false if it has none. */
+bool staged_give_up_copy(struct store *);
 /* Frees a part of store->old_indexes. Returns true if nothing is left. */
 bool staged_free_old_indexes(struct store *, size_t operations);
 /* A part of store_free_step(), which comes before the indexes are freed. */
@@ -392,12 +402,12 @@ struct declared_searches {
   size_t n, capacity;
   size_t turn;            /* the search that had the last step */
   struct queue discarded; /* of struct search_queue *: references, until they are freed */
+  uint64_t backlog_bytes; /* of the documents in the queues of ready searches */
+  uint64_t owed_bytes;    /* of those, so many must be worked off before the next write */
 };
 
 /* Notes that a document or a search's declaration was written in the place of another. Either may be NULL. */
 void searches_apply_write(struct store *, struct store_record *old, struct store_record *record);
-/* Gives up the largest search. Returns false if none has memory. */
-bool searches_give_way(struct store *);
 /* Discards the index of a dropped collection as a whole. */
 void searches_clear(struct store *, struct slice collection);
 /* As record_tree_free_step(). */
@@ -539,6 +549,7 @@ struct store {
   struct staged_transaction *staged;   /* the next entry, if its indexes are being updated; owned, or NULL */
   struct declared_indexes old_indexes; /* from before the last staged transaction, until they are freed */
   struct declared_searches searches;
+  struct store_memory memory;
   struct expiring expiring;
   struct raised_protocol protocol;
   uint64_t forget_revision;     /* log index of the last COMMAND_FORGET; 0: there was none */

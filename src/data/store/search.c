@@ -1,4 +1,4 @@
-/* Follows the declarations of searches, builds their indexes, and limits their memory.
+/* Follows the declarations of searches, builds their indexes, and draws their memory on the account.
  *
  * A build first puts all documents into the queue, in the order of their ids, and writes to those that it has
  * passed follow them. That is much faster than writes can be, so every build ends. */
@@ -11,13 +11,12 @@
 #include <stdlib.h>
 
 enum { OPERATION_UNITS = 192 }; /* this many units take as long as one store operation */
-enum { NEGLIGIBLE_BYTES = 1024 * 1024 };
 
 struct declared_search {
   struct bytes collection; /* owned */
   enum {
     PHASE_UNSUPPORTED,
-    PHASE_WAITING,  /* for the next step, or for memory */
+    PHASE_WAITING,  /* for the next step, for other builds, or for memory */
     PHASE_LISTING,  /* the documents up to `listed_id` are in the queue */
     PHASE_INDEXING, /* the queue has not reached `listed_position` */
     PHASE_READY,
@@ -25,8 +24,13 @@ struct declared_search {
   struct search_queue *queue; /* a reference, from PHASE_LISTING on */
   struct bytes listed_id;     /* owned */
   uint64_t listed_position;
-  uint64_t allowed_bytes; /* the size that the budget last had room for */
-  double needed_share;    /* the next build waits for so much memory for each byte of the collection */
+  uint64_t charged_bytes;  /* its size when the account last saw it */
+  uint64_t buffered_bytes; /* the part of that which a flush would free */
+  uint64_t promised_bytes; /* the size that its build was expected to reach */
+  uint64_t backlog_bytes;  /* its part of the backlog of all searches */
+  struct memory_need need; /* by the bytes of the collection */
+  bool has_claimed;        /* indexes have given way for it, and it has not been ready since */
+  bool is_idle;            /* it is ready, and has had no work since it was charged; turns pass it over */
 };
 
 static size_t units_of(size_t operations) {
@@ -48,10 +52,19 @@ static struct declared_search *find_search(const struct store *store, struct sli
   return slice_equal(slice_of_bytes(&search->collection), collection) ? search : NULL;
 }
 
+static void set_backlog(struct declared_searches *searches, struct declared_search *search, uint64_t bytes) {
+  if (bytes < search->backlog_bytes)
+    searches->owed_bytes -= smaller_of(searches->owed_bytes, search->backlog_bytes - bytes);
+  searches->backlog_bytes = searches->backlog_bytes - search->backlog_bytes + bytes;
+  search->backlog_bytes = bytes;
+}
+
 /* store_search_step() frees the index later, and builds a new one. */
 static void discard_index(struct store *store, struct declared_search *search) {
   if (search->queue != NULL) {
-    search->queue->bytes_max = search->allowed_bytes + NEGLIGIBLE_BYTES;
+    const uint64_t left_bytes = store->indexes.account.left[MEMORY_FOR_INDEXES];
+    search->queue->bytes_max = search->charged_bytes + smaller_of(left_bytes, OVERDRAFT_BYTES_MAX);
+    set_backlog(&store->searches, search, 0);
     *(struct search_queue **)queue_push(&store->searches.discarded) = search->queue;
   }
   bytes_close(&search->listed_id);
@@ -77,6 +90,130 @@ static void change_declaration(struct store *store, const struct store_record *o
   }
 }
 
+/* ---- Memory ---- */
+
+static uint64_t collection_bytes(const struct store *store, const struct declared_search *search) {
+  return store_collection_bytes(store, slice_of_bytes(&search->collection));
+}
+
+static bool is_running_build(const struct declared_search *search) {
+  return search->phase == PHASE_LISTING || search->phase == PHASE_INDEXING;
+}
+
+/* The buffers of all searches together may take so much, and so may the documents in their queues. */
+static uint64_t allowance_bytes(const struct store *store) {
+  enum { SHARE = 8 };
+  return OVERDRAFT_BYTES_MAX / 2 + store->indexes.account.left[MEMORY_FOR_INDEXES] / SHARE;
+}
+
+static struct build_size size_of_build(const struct store *store, const struct declared_search *search) {
+  enum { BUFFERED_PER_BYTE = 16, BUFFERED_BYTES_MAX = 4 * 1024 * 1024 };
+  const uint64_t bytes = collection_bytes(store, search);
+  const uint64_t estimate = bytes / 2 + smaller_of(BUFFERED_PER_BYTE * bytes, BUFFERED_BYTES_MAX);
+  return memory_for_build(store, &search->need, bytes, (struct build_size){.expected_bytes = estimate});
+}
+
+static bool lacks_memory(const struct store *store, const struct declared_search *search) {
+  return search->phase == PHASE_WAITING &&
+         size_of_build(store, search).least_bytes >= store->indexes.account.left[MEMORY_FOR_BUILDS];
+}
+
+static void give_up(struct store *store, struct declared_search *search) {
+  const struct inverted_index *index = search->queue->index;
+  const uint64_t bytes = search_queue_bytes(search->queue), indexed_n = inverted_index_documents(index);
+  const uint64_t n = store_count(store, slice_of_bytes(&search->collection));
+  struct build_size size = {bytes, bytes - inverted_index_buffered_bytes(index)};
+  if (indexed_n > 0 && indexed_n < n) size.expected_bytes += size.least_bytes / indexed_n * (n - indexed_n);
+  memory_note_loss(store, &search->need, size, collection_bytes(store, search), bytes);
+  const struct declared_search before = *search;
+  discard_index(store, search);
+  search->need = before.need;
+  search->has_claimed = before.has_claimed;
+}
+
+static enum memory_use use_of(const struct declared_search *search) {
+  return search->phase == PHASE_READY ? MEMORY_FOR_INDEXES : MEMORY_FOR_BUILDS;
+}
+
+/* Merges and buffers only make the index faster, so they must not use up the account. A merge allocates all
+ * at once, and a buffer grows by doubling. */
+static void limit_buffers(const struct store *store, const struct declared_search *search) {
+  enum { BUFFERED_BYTES_MIN = 32 * 1024 }; /* smaller segments would waste more than they save */
+  struct inverted_index *index = search->queue->index;
+  const uint64_t extra_bytes = search->phase == PHASE_READY ? OVERDRAFT_BYTES_MAX / 2 : BUFFERED_BYTES_MIN;
+  const uint64_t bytes_max = store->indexes.account.left[use_of(search)] / 2 + extra_bytes;
+  inverted_index_limit_merges(index, bytes_max);
+  if (inverted_index_is_idle(index) && search->buffered_bytes > bytes_max) inverted_index_flush(index);
+}
+
+/* Draws the growth of a search on the account. A build that does not fit ends. */
+static void charge_growth(struct store *store, struct declared_search *search) {
+  const uint64_t bytes = search_queue_bytes(search->queue);
+  if (!memory_resize(store, use_of(search), search->charged_bytes, bytes)) {
+    give_up(store, search);
+    return;
+  }
+  search->charged_bytes = bytes;
+  search->buffered_bytes = inverted_index_buffered_bytes(search->queue->index);
+  limit_buffers(store, search);
+  if (search->phase != PHASE_READY) return;
+  set_backlog(&store->searches, search, search->queue->backlog_bytes);
+  search->is_idle = !search_queue_has_work(search->queue);
+}
+
+bool searches_give_up_builds(struct store *store) {
+  bool has_any = false;
+  for (size_t i = 0; i < store->searches.n; i++) {
+    if (!is_running_build(&store->searches.all[i])) continue;
+    give_up(store, &store->searches.all[i]);
+    has_any = true;
+  }
+  return has_any;
+}
+
+bool searches_give_up_largest(struct store *store) {
+  struct declared_search *largest = NULL;
+  for (size_t i = 0; i < store->searches.n; i++) {
+    struct declared_search *search = &store->searches.all[i];
+    if (search->queue != NULL && (largest == NULL || search->charged_bytes > largest->charged_bytes))
+      largest = search;
+  }
+  if (largest != NULL) give_up(store, largest);
+  return largest != NULL;
+}
+
+uint64_t searches_promised_bytes(const struct store *store) {
+  uint64_t bytes = 0;
+  for (size_t i = 0; i < store->searches.n; i++) {
+    const struct declared_search *search = &store->searches.all[i];
+    if (is_running_build(search))
+      bytes += 1 + search->promised_bytes - smaller_of(search->promised_bytes, search->charged_bytes);
+  }
+  return bytes;
+}
+
+uint64_t searches_queued_bytes(const struct store *store) {
+  uint64_t bytes = 0;
+  for (size_t i = 0; i < store->searches.n; i++) {
+    const struct declared_search *search = &store->searches.all[i];
+    if (search->phase == PHASE_WAITING && !lacks_memory(store, search))
+      bytes += size_of_build(store, search).expected_bytes;
+  }
+  return bytes;
+}
+
+uint64_t searches_claim_memory(struct store *store, uint64_t offered_bytes) {
+  for (size_t i = 0; i < store->searches.n; i++) {
+    struct declared_search *search = &store->searches.all[i];
+    if (search->has_claimed || !lacks_memory(store, search)) continue;
+    const uint64_t bytes =
+        1 + size_of_build(store, search).expected_bytes - store->indexes.account.left[MEMORY_FOR_BUILDS];
+    search->has_claimed = bytes <= offered_bytes;
+    if (search->has_claimed) return bytes;
+  }
+  return 0;
+}
+
 /* ---- Writes ---- */
 
 void searches_apply_write(struct store *store, struct store_record *old, struct store_record *record) {
@@ -84,7 +221,7 @@ void searches_apply_write(struct store *store, struct store_record *old, struct 
   const struct store_record *any = old != NULL ? old : record;
   if (slice_is(store_record_collection(any), SEARCHES_COLLECTION)) change_declaration(store, old, record);
   if (store->searches.n == 0) return;
-  const struct declared_search *search = find_search(store, store_record_collection(any));
+  struct declared_search *search = find_search(store, store_record_collection(any));
   if (search == NULL || search->queue == NULL) return;
   if (search->phase == PHASE_LISTING &&
       slice_compare(store_record_id(any), slice_of_bytes(&search->listed_id)) > 0)
@@ -93,56 +230,20 @@ void searches_apply_write(struct store *store, struct store_record *old, struct 
   size_t budget = units;
   search_queue_push(search->queue, old, record, &budget);
   store->indexes.work += (units - budget) / OPERATION_UNITS;
+  if (search->phase != PHASE_READY) return;
+  search->is_idle = false;
+  /* Beyond the allowance, a writer waits for as much indexing as it has caused. It never waits for the whole
+   * backlog, which a build or a new account may have left far too large. */
+  struct declared_searches *searches = &store->searches;
+  const uint64_t bytes_before = searches->backlog_bytes;
+  set_backlog(searches, search, search->queue->backlog_bytes);
+  if (searches->backlog_bytes > bytes_before && searches->backlog_bytes > allowance_bytes(store))
+    searches->owed_bytes += searches->backlog_bytes - bytes_before;
 }
 
 void searches_clear(struct store *store, struct slice collection) {
   struct declared_search *search = find_search(store, collection);
   if (search != NULL) discard_index(store, search);
-}
-
-/* ---- Memory ---- */
-
-static double collection_bytes(const struct store *store, const struct declared_search *search) {
-  return 1 + (double)store_collection_bytes(store, slice_of_bytes(&search->collection));
-}
-
-static bool lacks_memory(const struct store *store, const struct declared_search *search) {
-  return search->phase == PHASE_WAITING && search->needed_share * collection_bytes(store, search) >=
-                                               (double)store->indexes.account.left[MEMORY_FOR_BUILDS];
-}
-
-/* The next build waits for half as much again, or an index that does not fit would be built for ever. */
-static void discard_for_memory(struct store *store, struct declared_search *search) {
-  const uint64_t bytes = search_queue_bytes(search->queue);
-  discard_index(store, search);
-  search->needed_share = 1.5 * (double)bytes / collection_bytes(store, search);
-}
-
-/* A build takes its growth off the budget. Nothing can replace a search, so an index that is ready stays
- * until it grows while the memory is used up. */
-static void limit_memory(struct store *store, struct declared_search *search) {
-  struct memory_account *account = &store->indexes.account;
-  const uint64_t bytes = search_queue_bytes(search->queue);
-  const uint64_t growth = bytes - smaller_of(bytes, search->allowed_bytes);
-  if (search->phase == PHASE_READY) {
-    if (!account_is_used_up(account)) search->allowed_bytes = bytes;
-    if (!account_is_used_up(account) || growth <= NEGLIGIBLE_BYTES) return;
-  } else if (account->left[MEMORY_FOR_BUILDS] > 0 && /* the queue may also hold old versions */
-             account_draw(account, MEMORY_FOR_BUILDS, growth)) {
-    search->allowed_bytes += growth;
-    return;
-  }
-  discard_for_memory(store, search);
-}
-
-bool searches_give_way(struct store *store) {
-  struct declared_search *largest = NULL;
-  for (struct declared_search *s = store->searches.all; s < store->searches.all + store->searches.n; s++)
-    if (s->queue != NULL &&
-        (largest == NULL || search_queue_bytes(s->queue) > search_queue_bytes(largest->queue)))
-      largest = s;
-  if (largest != NULL) discard_for_memory(store, largest);
-  return largest != NULL;
 }
 
 /* ---- Steps ---- */
@@ -154,16 +255,26 @@ static enum search_state state_of(const struct store *store, const struct declar
 }
 
 static bool has_work(const struct store *store, const struct declared_search *search) {
-  if (search->phase == PHASE_READY) return search_queue_has_work(search->queue);
+  if (search->is_idle) return false;
+  if (search->phase == PHASE_READY)
+    return search_queue_has_work(search->queue) && !memory_is_overdrawn(&store->memory);
   return state_of(store, search) == SEARCH_BUILDING;
 }
 
-static void begin_build(const struct store *store, struct declared_search *search, size_t *budget) {
+/* Returns false if the build must wait for others, to which so much memory is promised. */
+static bool begin_build(const struct store *store, struct declared_search *search, uint64_t *promised_bytes,
+                        size_t *budget) {
   enum { BEGIN_UNITS = 16 * 1024 };
+  const uint64_t bytes = size_of_build(store, search).expected_bytes;
+  if (*promised_bytes > 0 && *promised_bytes + bytes > store->indexes.account.left[MEMORY_FOR_BUILDS])
+    return false;
   const struct store_record *declared = store_search_declaration(store, slice_of_bytes(&search->collection));
   search->queue = search_queue_new(store_record_body(declared), store->table.hash_key);
   search->phase = search->queue != NULL ? PHASE_LISTING : PHASE_UNSUPPORTED;
+  search->promised_bytes = bytes;
+  *promised_bytes += 1 + bytes;
   budget_spend(budget, BEGIN_UNITS);
+  return true;
 }
 
 static void list_documents(const struct store *store, struct declared_search *search, size_t *budget) {
@@ -180,18 +291,42 @@ static void list_documents(const struct store *store, struct declared_search *se
     search->phase = PHASE_INDEXING;
 }
 
-static void work_on_search(struct store *store, struct declared_search *search, size_t *budget) {
-  if (search->queue != NULL) limit_memory(store, search); /* searches work off the queue too */
+static void work_on_search(struct store *store, struct declared_search *search, uint64_t *promised_bytes,
+                           size_t *budget) {
   while (*budget > 0 && has_work(store, search)) {
-    if (search->queue == NULL)
-      begin_build(store, search, budget);
-    else if (search->phase == PHASE_LISTING)
+    if (search->queue == NULL) {
+      if (!begin_build(store, search, promised_bytes, budget)) return;
+    } else if (search->phase == PHASE_LISTING) {
       list_documents(store, search, budget);
-    else if (search->phase == PHASE_INDEXING && search->queue->first >= search->listed_position)
+    } else if (search->phase == PHASE_INDEXING && search->queue->first >= search->listed_position) {
       search->phase = PHASE_READY;
-    else
+      search->has_claimed = false;
+      /* The next build may need the memory of the buffers. */
+      if (inverted_index_is_idle(search->queue->index)) inverted_index_flush(search->queue->index);
+    } else {
       search_queue_step(search->queue, budget);
-    if (search->queue != NULL) limit_memory(store, search);
+    }
+    if (search->queue != NULL) charge_growth(store, search);
+  }
+}
+
+/* Returns the search with the largest buffers if those of all searches exceed the allowance, or else NULL. */
+static struct declared_search *find_search_to_flush(const struct store *store) {
+  struct declared_search *largest = NULL;
+  uint64_t total_bytes = 0;
+  for (size_t i = 0; i < store->searches.n; i++) {
+    struct declared_search *search = &store->searches.all[i];
+    total_bytes += search->buffered_bytes;
+    if (largest == NULL || search->buffered_bytes > largest->buffered_bytes) largest = search;
+  }
+  return total_bytes > allowance_bytes(store) && !memory_is_overdrawn(&store->memory) ? largest : NULL;
+}
+
+static void flush_buffers(struct store *store, size_t *budget) {
+  for (struct declared_search *search; *budget > 0 && (search = find_search_to_flush(store)) != NULL;) {
+    if (inverted_index_is_idle(search->queue->index)) inverted_index_flush(search->queue->index);
+    inverted_index_step(search->queue->index, budget);
+    charge_growth(store, search);
   }
 }
 
@@ -202,21 +337,32 @@ static bool free_discarded(struct declared_searches *searches, size_t *budget) {
   return true;
 }
 
+void searches_release(struct store *store, size_t operations) {
+  size_t budget = units_of(operations);
+  free_discarded(&store->searches, &budget);
+}
+
 size_t store_search_step(struct store *store, size_t operations) {
   struct declared_searches *searches = &store->searches;
   size_t budget = units_of(operations);
   free_discarded(searches, &budget);
+  for (size_t i = 0; i < searches->n; i++) /* writes and running searches change the queues too */
+    if (searches->all[i].queue != NULL && !searches->all[i].is_idle) charge_growth(store, &searches->all[i]);
+  memory_settle(store);
+  flush_buffers(store, &budget);
+  uint64_t promised_bytes = searches->n > 0 ? memory_promised_bytes(store) : 0;
   for (size_t i = 0; i < searches->n && budget > 0; i++) {
     searches->turn = (searches->turn + 1) % searches->n;
-    work_on_search(store, &searches->all[searches->turn], &budget);
+    work_on_search(store, &searches->all[searches->turn], &promised_bytes, &budget);
   }
+  memory_settle(store);
   return (units_of(operations) - budget) / OPERATION_UNITS;
 }
 
 bool store_has_search_work(const struct store *store) {
   for (size_t i = 0; i < store->searches.n; i++)
     if (has_work(store, &store->searches.all[i])) return true;
-  return store->searches.discarded.n > 0;
+  return store->searches.discarded.n > 0 || find_search_to_flush(store) != NULL;
 }
 
 size_t store_count_searches_in_state(const struct store *store, enum search_state state) {
@@ -257,9 +403,11 @@ struct search_pin *store_view_pin_search(struct store_view *view, const struct s
                                          struct slice collection) {
   for (struct search_pin *pin = view->search_pins; pin != NULL; pin = pin->next)
     if (slice_is(collection, pin->collection)) return pin;
-  const struct declared_search *search = find_search(store, collection);
+  struct declared_search *search = find_search(store, collection);
   assert(search != NULL && search->phase == PHASE_READY && store_view_is_current(view, store));
   assert(collection.n <= COLLECTION_BYTES_MAX);
+  search->is_idle = false; /* the pin flushes the index, which may begin a merge */
+  limit_buffers(store, search);
   struct search_pin *pin = search_pin_new(search->queue);
   memcpy(pin->collection, collection.at, collection.n);
   pin->next = view->search_pins;

@@ -17,6 +17,10 @@ static struct change *change_at(const struct search_queue *q, uint64_t position)
   return *block + position % BLOCK_CHANGES;
 }
 
+static uint64_t body_bytes_of(const struct store_record *record) {
+  return record != NULL ? record->body_bytes : 0;
+}
+
 static void release_record(struct store_record *record, size_t *budget) {
   enum { FREED_PER_UNIT = 32 };
   if (record != NULL && record->references == 1) budget_spend(budget, record->body_bytes / FREED_PER_UNIT);
@@ -30,6 +34,7 @@ static void pop_block(struct search_queue *q) {
 
 static void pop_change(struct search_queue *q, size_t *budget) {
   const struct change *change = change_at(q, q->first);
+  q->backlog_bytes -= body_bytes_of(change->old) + body_bytes_of(change->record);
   release_record(change->old, budget);
   release_record(change->record, budget);
   budget_spend(budget, CHANGE_UNITS);
@@ -86,8 +91,10 @@ void search_queue_push(struct search_queue *q, struct store_record *old, struct 
     if (q->end++ % BLOCK_CHANGES == 0)
       *(struct change **)queue_push(&q->blocks) = memory_zalloc(BLOCK_CHANGES * sizeof(struct change));
     if (old != NULL) change_at(q, position)->old = store_record_ref(old);
+    q->backlog_bytes += body_bytes_of(old);
   }
   struct change *change = change_at(q, position);
+  q->backlog_bytes = q->backlog_bytes - body_bytes_of(change->record) + body_bytes_of(record);
   store_record_unref(change->record);
   change->record = record;
   if (record != NULL) record_map_set(&q->waiting, store_record_ref(record), (uint32_t)position);

@@ -23,6 +23,7 @@ struct search_queue {
   uint64_t bytes_max;           /* pins do not make the queue and its index larger than this */
   struct queue blocks;          /* of arrays of changes; one array would take long to grow */
   uint64_t first, end;          /* the positions of the oldest change, and after the newest */
+  uint64_t backlog_bytes;       /* of the bodies of the changes' old and new records */
   struct record_map waiting;    /* the low bits of the position at which a record waits to be added */
   struct list pins;             /* those that wait, oldest first */
   enum { CHANGE_WAITS, CHANGE_COMPARES, CHANGE_REMOVES, CHANGE_ADDS, CHANGE_ENDS } stage; /* of the oldest */

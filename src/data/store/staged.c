@@ -54,6 +54,15 @@ bool staged_free_old_indexes(struct store *store, size_t operations) {
   return declared_indexes_free_step(&store->old_indexes, operations * RELEASED_PER_OPERATION);
 }
 
+bool staged_give_up_copy(struct store *store) {
+  struct staged_transaction *s = store->staged;
+  if (s == NULL || !s->has_copy || store->old_indexes.n > 0) return false;
+  store->old_indexes = s->indexes_before;
+  s->indexes_before = declared_indexes_share(&store->old_indexes, false);
+  s->has_copy = false;
+  return true;
+}
+
 /* Only differences of the result have a meaning. */
 static uint64_t allocated_bytes(const struct store *store) {
   return slab_used_bytes() + store->indexes.copied_word_bytes;
@@ -69,11 +78,7 @@ static bool keep_copy(struct store *store, uint64_t bytes) {
   if (account_draw(&store->indexes.account, MEMORY_FOR_INDEXES, bytes) &&
       s->copied_bytes < copies_allowance_bytes(store))
     return true;
-  assert(store->old_indexes.n == 0);
-  store->old_indexes = s->indexes_before;
-  s->indexes_before = declared_indexes_share(&store->old_indexes, false);
-  s->has_copy = false;
-  return false;
+  return !staged_give_up_copy(store);
 }
 
 /* Returns false if the step must end. */

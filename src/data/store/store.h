@@ -225,6 +225,7 @@ struct store_index {
   bool has_caseless_order;         /* it is declared with collation=caseless */
   bool is_ready;                   /* lists can use it */
   bool lacks_memory;               /* it is empty, and is built when there is memory for it */
+  bool skips_long_arrays;          /* for lack of memory, their documents are candidates for every value */
   uint64_t documents;              /* in the index */
   uint64_t memory_bytes;           /* of its contents, with its share of the collection's table of numbers */
 };

@@ -259,6 +259,10 @@ struct node {
   struct forget forget;
   struct fencing fencing;
   struct capacity capacity;
+  struct index_shortages {
+    struct index_shortage *all; /* owned; in the order of their names */
+    size_t n, capacity;
+  } index_shortages; /* that were logged, and have not ended */
   struct {
     uint64_t applied;  /* store_unique_steps() when the last step was due */
     uint64_t retry_ms; /* when another is due, even if that number is the same */
@@ -375,6 +379,10 @@ uint64_t standbys_lag_ms(const struct node *, const struct coracle_raft_peer_sta
 const struct api_view *node_view(struct node *);
 /* The state of this node's own storage. */
 enum storage_condition shortage_of_storage(const struct node *);
+
+/* index_shortages.c */
+/* Logs the indexes and searches that have given way, or come back, since the last call. */
+void index_shortages_log(struct node *);
 
 /* resources.c */
 /* Handles NODE_MEMORY. Returns true if the memory condition changed, so that paused streams may continue. */

@@ -132,6 +132,7 @@ void node_free(struct node *node) {
   join_free(node->join);
   api_free(node->api);
   seal_forget(node, sizeof *node); /* tokens */
+  free(node->index_shortages.all);
   free(node);
 }
 
@@ -446,6 +447,7 @@ void node_step(struct node *node, const struct node_event *event) {
     connections_limit_memory(node->connections, event->max_bytes, event->left_bytes);
     if (resources_update_memory(node, event->max_bytes, event->left_bytes)) consensus_heed_paused(node);
     capacity_update(node, event->max_bytes, event->left_bytes);
+    index_shortages_log(node);
     handover_consider(node);
     break;
   case NODE_SECRETS:

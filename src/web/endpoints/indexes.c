@@ -107,6 +107,7 @@ static void append_index(struct bytes *out, const struct store *store, const str
   field_u64(out, "memory_bytes", index->memory_bytes + unique.memory_bytes);
   field_uniqueness(out, unique.enforced);
   if (index->has_caseless_order) field_text(out, "collation", "caseless");
+  if (index->skips_long_arrays) field_u64(out, "elements_max", SHORT_ARRAY_ELEMENTS_MAX);
   if (unique.checking != UNIQUE_NONE) {
     field_open_nested(out, "check", "{");
     field_uniqueness(out, unique.checking);

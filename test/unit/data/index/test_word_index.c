@@ -218,15 +218,18 @@ TEST(the_index_gives_way_when_memory_is_short_and_comes_back) {
   limit_and_build(store, DOCUMENTS);
   assert_words_are_given_up(store);
 
-  /* A longer document needs a block of another size class, and a new one needs a slot. */
+  /* A longer document needs a block of another size class, whether it is new or not. */
   static const unsigned growing_ids[] = {0, DOCUMENTS};
+  static const char *const longer_texts[] = {"{\"a\":\"a much longer text about a pear\"}",
+                                             "{\"a\":\"a text about a pear that is several times as long as "
+                                             "the other, and so is in neither of the two size classes\"}"};
   for (unsigned i = 0; i < 2; i++) {
     limit_and_build(store, UINT64_MAX);
     struct store_view *before = store_view_take_documents(store);
     store_set_account(store, memory_account_of(0, 0, UINT64_MAX));
     write_document(store, 1, "{\"a\":\"melon\"}");
     assert_true(memory_of(store) > 0);
-    write_document(store, growing_ids[i], "{\"a\":\"a much longer text about a pear\"}");
+    write_document(store, growing_ids[i], longer_texts[i]);
     limit_and_build(store, 0);
     assert_words_are_given_up(store);
     assert_in_range(check_search(before, "apple"), DOCUMENTS - 2, DOCUMENTS);

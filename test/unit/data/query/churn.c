@@ -61,9 +61,36 @@ static void write_staged_transactions(const struct round *r) {
   }
 }
 
+static size_t count_fallbacks(const struct store *store) {
+  struct store_index index;
+  size_t n = 0;
+  for (size_t i = 0; store_index_at(store, i, &index); i++) n += index.skips_long_arrays;
+  return n;
+}
+
+/* The writes that follow meet indexes that have deferred only some of their long arrays. */
+static void fall_back(const struct round *r, size_t steps) {
+  declared_indexes_unshare(&r->store->indexes);
+  for (size_t i = 0; i < r->store->indexes.n; i++) {
+    struct declared_index *index = &r->store->indexes.all[i];
+    if (!index->is_ready || index->contents.entries.long_n == 0 || index->contents.entries.defers_all)
+      continue;
+    declared_index_fall_back(r->store, index);
+    r->counts->fallbacks++;
+  }
+  store_build_indexes_step(r->store, steps);
+}
+
+static void return_from_fallback(const struct round *r, size_t steps) {
+  const size_t n = count_fallbacks(r->store);
+  store_set_account(r->store, memory_account_of(UINT64_MAX, UINT64_MAX, UINT64_MAX));
+  r->counts->returns += count_fallbacks(r->store) < n;
+  store_build_indexes_step(r->store, steps);
+}
+
 /* A lack of memory makes the store discard the indexes. */
 static void begin_builds(const struct round *r, size_t steps) {
-  store_set_account(r->store, memory_account_of(0, 0, UINT64_MAX));
+  while (store_give_way(r->store)) continue;
   write_batch(r);
   store_set_account(r->store, memory_account_of(UINT64_MAX, UINT64_MAX, UINT64_MAX));
   for (size_t i = 0; i < steps; i++) store_build_indexes_step(r->store, 1);
@@ -96,6 +123,11 @@ void churn_indexes(struct churn *counts, struct random *random, struct replica *
     record_tree_run_at(&view->index, first + r.n * part + random_below(random, part), &records);
     r.documents[r.n] = records[0];
   }
+  counts->reads_with_fallback += count_fallbacks(r.store) > 0;
+  if (random_below(random, 16) == 0)
+    fall_back(&r, random_below(random, count));
+  else if (random_below(random, 2) == 0)
+    return_from_fallback(&r, random_below(random, count));
   const bool builds = random_below(random, 12) == 0;
   if (builds) begin_builds(&r, random_below(random, 40 + count));
   if (random_below(random, 4) == 0)
@@ -116,4 +148,5 @@ void assert_all_churn_has_happened(const struct churn *counts) {
   assert_true(counts->staged_transactions > 0);
   assert_true(counts->writes_during_builds > 0);
   assert_true(counts->old_views > 0);
+  assert_true(counts->fallbacks > 0 && counts->reads_with_fallback > 0 && counts->returns > 0);
 }

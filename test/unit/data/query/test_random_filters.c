@@ -257,7 +257,7 @@ static json_t *random_document(struct world *w, size_t number) {
   if (one_in(w, 2))
     json_object_set_new(document, "mail", one_in(w, 9) ? json_pack("[o]", random_mail(w)) : random_mail(w));
   if (one_in(w, 2)) json_object_set_new(document, "name", random_mail(w));
-  for (size_t n = below(w, 4); n > 0; n--) {
+  for (size_t n = one_in(w, 30) ? 33 : below(w, 4); n > 0; n--) { /* an index may leave out long arrays */
     json_array_append_new(json_object_get(document, "tags"), random_value(w, 1));
     json_array_append_new(json_object_get(document, "lines"),
                           json_pack("{so,so}", "a", random_scalar(w), "b", random_value(w, 1)));

@@ -858,7 +858,7 @@ TEST(a_build_waits_for_memory) {
   declare(store, "items", "a");
   assert_false(
       store_index_fits_in_memory(store, slice_of("items"), slice_of("b"), &bytes)); /* beside the first */
-  limit_and_build(store, MANY_BYTES / 2);
+  limit_and_build(store, MANY_BYTES / 7); /* less than its numbers take */
   assert_index(store, false, 0);
   limit_and_build(store, MANY_BYTES);
   assert_index(store, true, MANY);
@@ -873,7 +873,7 @@ TEST(the_table_of_numbers_counts_once_and_goes_with_the_last_index) {
   uint64_t first_bytes, second_bytes, sum = 0;
   store_index_fits_in_memory(store, slice_of("items"), slice_of("b"), &first_bytes);
   declare(store, "items", "b");
-  limit_and_build(store, first_bytes - 1);
+  limit_and_build(store, number_table_estimate_bytes(MANY));
   assert_true(store->indexes.all->lacks_memory);
   limit_and_build(store, MANY_BYTES);
   const struct field_entries *entries = &store->indexes.all->contents.entries;
@@ -917,7 +917,7 @@ TEST(an_index_does_not_grow_into_the_last_memory) {
   store_set_account(store, memory_account_of(0, 0, UINT64_MAX));
   put(store, MANY + 2, "items", "1", "{\"a\":\"a text of some thirty characters\",\"b\":1}");
   assert_index(store, true, MANY);
-  put(store, MANY + 3, "items", "new", "{}");
+  put(store, MANY + 3, "items", "new", "{\"a\":[\"an array needs a leaf of its own\"]}");
   assert_index(store, false, 0);
   const struct command drop = drop_command("items");
   outcome(store, MANY + 4, &drop);

@@ -50,17 +50,37 @@ static void assert_same_version(const struct store_view *view, const struct stor
                    record_tree_find(store_view_documents(view), slice_of(ITEMS), store_record_id(kept)));
 }
 
+static bool is_deferred(const struct field_tree *tree, const struct store_record *record) {
+  struct field_cursor cursor = {.tree = tree};
+  struct value_key part;
+  struct field_key key;
+  value_key_first(&part, KEY_DEFERRED);
+  field_key_clear(&key);
+  field_key_append(&key, &part);
+  const uint64_t rank = field_tree_rank(tree, field_key_slice(&key), store_record_id(record));
+  return rank > 0 &&
+         slice_equal(store_record_id(field_cursor_document(&cursor, rank - 1)), store_record_id(record));
+}
+
+/* If the index has fallen back, one entry stands for all those of a long array. These come first. */
 static void assert_same_tree(const struct store_view *view, const struct field_tree *built,
                              const struct field_tree *kept) {
   struct field_cursor a = {.tree = built}, b = {.tree = kept};
-  assert_int_equal(field_tree_entry_count(built), field_tree_entry_count(kept));
+  uint64_t deferred_n = 0;
+  while (deferred_n < field_tree_unknown_key_count(built) &&
+         is_deferred(built, field_cursor_document(&a, deferred_n)))
+    deferred_n++;
+  uint64_t built_rank = deferred_n;
   for (uint64_t rank = 0; rank < field_tree_entry_count(kept); rank++) {
     struct field_key one, other;
-    field_cursor_key(&a, rank, &one);
+    if (deferred_n > 0 && is_deferred(built, field_cursor_document(&b, rank))) continue;
+    assert_true(built_rank < field_tree_entry_count(built));
+    field_cursor_key(&a, built_rank, &one);
     field_cursor_key(&b, rank, &other);
     assert_true(slice_equal(field_key_slice(&one), field_key_slice(&other)));
-    assert_same_version(view, field_cursor_document(&a, rank), field_cursor_document(&b, rank));
+    assert_same_version(view, field_cursor_document(&a, built_rank++), field_cursor_document(&b, rank));
   }
+  assert_int_equal(built_rank, field_tree_entry_count(built));
 }
 
 /* Returns a hash of the ids that the index of words leaves, in whatever order. */
@@ -275,8 +295,12 @@ static void run_seed(uint64_t seed) {
       if (step % 1000 == 0) assert_same_indexes(t.built, t.kept);
     }
     assert_same_indexes(t.built, t.kept);
-    store_set_account(t.built, memory_account_of(UINT64_MAX, UINT64_MAX, UINT64_MAX));
-    build_all(t.built);
+    for (size_t i = 0; i < 2 + NAMES_N; i++) { /* long arrays come back in one index for each account */
+      store_set_account(t.built, memory_account_of(UINT64_MAX, UINT64_MAX, UINT64_MAX));
+      build_all(t.built);
+    }
+    for (size_t i = 0; i < t.built->indexes.n; i++)
+      assert_int_equal(t.built->indexes.all[i].contents.entries.deferred_n, 0);
     compare_and_renew_old_views(&t);
     for (int i = 0; i < 100; i++) write_at_random(&t, i % 2 == 0);
     assert_same_indexes(t.built, t.kept);

@@ -1,0 +1,82 @@
+/* How indexes and searches use the account (account.h), and how they give way. Private to the store. */
+#ifndef CORACLE_STORE_MEMORY_H
+#define CORACLE_STORE_MEMORY_H
+
+#include "store/account.h"
+
+/* Indexes and searches together may grow by so much beyond the account, while others give way. */
+enum { OVERDRAFT_BYTES_MAX = 1024 * 1024 };
+
+struct store_memory {
+  uint64_t measurements;   /* calls of store_set_account(); the store has no other clock of its own */
+  uint64_t spare_bytes;    /* by which indexes and searches have shrunk since the last measurement */
+  int64_t overdraft_bytes; /* their growth beyond the account, less what has given way and is freed */
+  uint64_t given_bytes;    /* have given way, and are still being freed */
+  bool is_unmeasured;      /* the account does not show all that has given way yet */
+};
+
+/* The memory that a build takes. */
+struct build_size {
+  uint64_t expected_bytes; /* with so much, it may run beside other builds */
+  uint64_t least_bytes;    /* with so much, it may try alone */
+};
+
+/* What is remembered of contents that have given way. All zero: they never have. */
+struct memory_need {
+  struct build_size size;
+  uint64_t scale;    /* the amount of data that they were for, in a unit of the owner's choice */
+  uint64_t retry_at; /* the measurement from which the least size is enough */
+  unsigned failures; /* in short succession */
+};
+
+/* ---- memory.c ---- */
+
+/* Notes that an index or a search has changed its size. A build that does not fit gets false, and must give
+ * way. For one that is ready, memory_settle() must follow. */
+bool memory_resize(struct store *, enum memory_use, uint64_t before_bytes, uint64_t bytes);
+/* Notes that contents of that size give way, and that `freed_bytes` are about to be freed. */
+void memory_note_loss(struct store *, struct memory_need *, struct build_size, uint64_t scale,
+                      uint64_t freed_bytes);
+/* Lets indexes and searches give way, as far as their growth has overdrawn the account. */
+void memory_settle(struct store *);
+static inline bool memory_is_overdrawn(const struct store_memory *memory) {
+  return memory->overdraft_bytes > OVERDRAFT_BYTES_MAX;
+}
+
+/* Returns what a build must wait for: the estimate, unless a real size is remembered. */
+struct build_size memory_for_build(const struct store *, const struct memory_need *, uint64_t scale,
+                                   struct build_size estimate);
+/* Returns what the running builds are still expected to take. That is 0 only if none runs. */
+uint64_t memory_promised_bytes(const struct store *);
+
+/* ---- field_index.c and index_upkeep.c ---- */
+
+struct declared_index;
+uint64_t declared_index_bytes(const struct store *, const struct declared_index *);
+/* Returns the memory of the entries of long arrays, or 0 if they are a small part of the index. */
+uint64_t declared_index_array_bytes(const struct declared_index *);
+/* Makes a ready index defer all long arrays. Later steps remove their entries. */
+void declared_index_fall_back(struct store *, struct declared_index *);
+void declared_index_give_up(struct store *, struct declared_index *);
+/* Returns true while entries of long arrays are left to remove. */
+bool declared_indexes_are_shrinking(const struct store *);
+/* Does that work, and frees former contents, for about so many operations. */
+void declared_indexes_release(struct store *, size_t operations);
+/* Lets the indexes come back for which a new account has room. */
+void declared_indexes_resume(struct store *);
+
+/* ---- search.c ---- */
+
+/* Gives up all builds, or else the largest search. Both return false if there is none. */
+bool searches_give_up_builds(struct store *);
+bool searches_give_up_largest(struct store *);
+/* Frees former indexes for about so many operations. */
+void searches_release(struct store *, size_t operations);
+/* Adds up what the builds still need that are running, or that only wait for their turn. */
+uint64_t searches_promised_bytes(const struct store *);
+uint64_t searches_queued_bytes(const struct store *);
+/* Finds a search that has given way, and would fit with up to `offered_bytes` more. Returns how many it
+ * lacks, or 0. A search is found only once, until it has been ready again. */
+uint64_t searches_claim_memory(struct store *, uint64_t offered_bytes);
+
+#endif
