@@ -180,7 +180,7 @@ static void append_history(struct bytes *out, const struct measures *measures) {
 static void find_indexes_without_memory(const struct exchange *x, struct health_report_inputs *facts) {
   struct store_index index;
   for (size_t i = 0; store_index_at(replica_store(x->replica), i, &index); i++) {
-    if (!index.lacks_memory || !access_sees(x, index.collection)) continue;
+    if (!(index.lacks_memory || index.skips_long_arrays) || !access_sees(x, index.collection)) continue;
     if (facts->indexes_without_memory_n++ == 0) facts->index_without_memory = index;
   }
 }
