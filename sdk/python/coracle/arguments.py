@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Any, Literal, Union
 from urllib.parse import quote
 
 from .calls import _Blocking
-from .models import _dump_model, _is_model
 from .values import _describe, _is_uuid, _stringify
 
 if TYPE_CHECKING:
@@ -48,15 +47,6 @@ def _name(name: object, what: str = "A name or an id") -> str:
 
 def _segment(name: object) -> str:
     return name if type(name) is str and _is_plain_segment(name) else quote(_name(name), safe="")
-
-
-def _document(document: object) -> Mapping[str, Any]:
-    if isinstance(document, (dict, Mapping)):
-        return document
-    if _is_model(type(document)) and isinstance(fields := _dump_model(document), dict):
-        return {name: value for name, value in fields.items() if name != "id" or value is not None}
-    advice = ". add_all() stores several" if type(document) is list else ""
-    raise _wrong("The document", document, f"a dict, or an instance of a dataclass or a pydantic model{advice}")
 
 
 def _count(what: str, value: object, word: str = "") -> int:

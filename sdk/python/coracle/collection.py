@@ -12,7 +12,7 @@ from contextlib import suppress
 from typing import Any, Literal, cast
 
 from .arguments import (
-    Expiry, Fields, Id, _conditions, _count, _document, _fields, _flag, _function, _name, _positive, _query, _segment,
+    Expiry, Fields, Id, _conditions, _count, _fields, _flag, _function, _name, _positive, _query, _segment,
     _timeout, _write_options, _wrong,
 )
 from .buckets import Buckets
@@ -20,25 +20,37 @@ from .calls import _Awaiting, _Blocking, _call, _loop
 from .clock import _backoff_seconds
 from .cluster import _MINIMAL, _Cluster
 from .cursors import _paginate
+from .documents import _document, _dump_in_patch, _updated
 from .errors import Conflict, CoracleError, Document, Unavailable, _ignoring, _is_final, _unavailable
 from .filters import Filter
 from .guards import _check_delete, _pass_on_warning
 from .ids import _get_by_ids
-from .imports import _Import
-from .lists import Changes, _DistinctPages, _find_current_node, _follow, _Pages
+from .imports import _import
+from .lists import Changes, _check_unstored, _DistinctPages, _find_current_node, _follow, _Pages
 from .live import Window, _live, _live_window, _window_query
+from .loading import _load_document
 from .matches import _changes_query, _collection_path, _send_change, _too_old
 from .messages import Reply
-from .models import _is_model, _load_document, _merge_edits
+from .models import _dump_model, _is_model
+from .names import _listed_paths, _patch_paths, _UnstoredName, _unstored_names
 from .patches import Patch, _EncodedPatch, _pointer
 from .queries import (
     Collation, CursorPage, Expand, Page, Row, Scored, T, Words, _count_query, _document_path, _first_query,
-    _groups_query, _list_query, _loader, _matches, _matches_to_change, _Named, _order, _Query, _ranked,
+    _groups_query, _list_query, _loader, _matches, _matches_to_change, _model_of, _Named, _order, _Query, _ranked,
+    _with_unstored,
 )
 from .reads import _explain, _read_together
 from .schemas import Schema, SchemaCheck, _declare_schema, _request_schema
 from .signatures import _First, _Get, _Later, _List, _Paginate, _Stream
 from .turns import _Turn
+
+
+def _encode_patch(db: _Cluster, collection: object, changes: object) -> _EncodedPatch:
+    return _EncodedPatch(_dump_in_patch(db, _model_of(collection), changes))
+
+
+def _aliased_names(collection: object, changes: object) -> list[_UnstoredName]:
+    return [name for name in _unstored_names(_model_of(collection), _patch_paths(changes)) if name.stored]
 
 
 class _Collection(_Named[T]):
@@ -92,7 +104,7 @@ class _Collection(_Named[T]):
     @_call
     async def add(self, document: T, *, expires_in: int | None = None) -> T:
         """Stores a new document, and returns it. The cluster makes an id if it has none."""
-        body = _document(document)
+        body = _document(self._db, self._model, document)
         reply = await self._db._request("POST", self._path + _query(**_write_options(expires_in)), body)
         if reply.body:
             return self._load(reply.body)
@@ -110,7 +122,7 @@ class _Collection(_Named[T]):
 
     async def _put(self, id: Id, document: object, options: Document, conditions: dict[str, str]) -> T:
         path = f"{self._path}/{_segment(id)}{_query(**options) if options else ''}"
-        body = _document(document)
+        body = _document(self._db, self._model, document, id)
         reply = await self._db._request("PUT", path, body, headers=conditions)
         return self._load(reply.body or {"id": _name(id), **body})
 
@@ -122,9 +134,11 @@ class _Collection(_Named[T]):
         """Sets fields; None removes one. Returns the patched document, or None if the response was lost and that
         version is gone already."""
         path = f"{self._path}/{_segment(id)}{_query(**_write_options(expires_in, renew, create))}"
-        patch, conditions = _EncodedPatch(changes), _conditions(if_revision)
+        patch, conditions = _encode_patch(self._db, self, changes), _conditions(if_revision)
         if patch.dotted:
             await self._check_names(id, patch)
+        if aliased := _aliased_names(self, changes):
+            await self._check_aliases(id, aliased)
         reply = await self._db._request("PATCH", path, patch.body, headers=conditions)
         if reply.body:
             return self._load(reply.body)
@@ -137,6 +151,11 @@ class _Collection(_Named[T]):
     async def _check_names(self, id: Id, patch: _EncodedPatch) -> None:
         if stored := await self._get(id):
             for name in patch.dotted:
+                name.check(stored.body)
+
+    async def _check_aliases(self, id: Id, names: Sequence[_UnstoredName]) -> None:
+        if stored := await self._get(id):
+            for name in names:
                 name.check(stored.body)
 
     @_call
@@ -165,11 +184,11 @@ class _Collection(_Named[T]):
     async def _changed(self, stored: Document, change: Callable[[T], object]) -> object:
         """Returns the document that update() stores. It keeps the fields that a model does not know."""
         old = self._load(copy.deepcopy(stored) if self._model else stored)
-        before = _document(old)
+        before = _dump_model(old) if self._model else None
         new = await self._db._runtime.resolve(change(old))
         if new is None:
             raise TypeError("The function of update() must return the new document.")
-        return _merge_edits(stored, before, dict(_document(new))) if self._model else new
+        return _updated(self._db, self._model, stored, before, new) if self._model else new
 
     @_call
     async def delete(self, id: Id, *, if_revision: int | None = None) -> bool:
@@ -281,7 +300,9 @@ class _Collection(_Named[T]):
         query = _matches(self._db, self, filter, q, search, fields=_fields("fields", fields))
         query = query._replace(load=_loader(self, fields))
         changes = _changes_query(query)  # A window's poll needs a filter that fits into a URL too.
-        return _live(self._db, changes) if window is None else _live_window(self._db, _window_query(query, window))
+        if window is None:
+            return _live(self._db, changes)
+        return _live_window(self._db, _with_unstored(_window_query(query, window), self))
 
     # ---- Writing many
 
@@ -294,8 +315,8 @@ class _Collection(_Named[T]):
         stored, and the error import_incomplete lists both."""
         if existing not in (None, "replace", "merge"):
             raise _wrong("existing", existing, '"replace" or "merge"')
-        query = _query(existing=existing, **_write_options(expires_in))
-        return await _Import(self._db, self._path, query, documents).run()
+        options = {"existing": existing, **_write_options(expires_in)}
+        return await _import(self._db, self.name, self._model, documents, options)
 
     @_call
     async def patch_all(
@@ -305,9 +326,9 @@ class _Collection(_Named[T]):
     ) -> int:
         """Returns the number of changed documents. This is no transaction. Unlike other writes, it is not repeated if
         a node fails meanwhile: it raises outcome_unknown."""
-        query = _matches_to_change(self._db, self.name, filter, q, search, sort, collation)
+        query = _matches_to_change(self._db, self, filter, q, search, sort, collation, changes)
         query = query.with_parameters(**_write_options(expires_in, renew))
-        return await self._change_all(query, _EncodedPatch(changes), limit, timeout_seconds)
+        return await self._change_all(query, _encode_patch(self._db, self, changes), limit, timeout_seconds)
 
     @_call
     async def delete_all(
@@ -315,7 +336,7 @@ class _Collection(_Named[T]):
         q: str | None = None, search: Fields = None, timeout_seconds: float = 300,
     ) -> int:
         """Like patch_all(). An empty filter is an error."""
-        query = _matches_to_change(self._db, self.name, filter, q, search, sort, collation)
+        query = _matches_to_change(self._db, self, filter, q, search, sort, collation)
         _check_delete(query.selection.whole)
         return await self._change_all(query, None, limit, timeout_seconds)
 
@@ -324,6 +345,7 @@ class _Collection(_Named[T]):
         # The limit is always sent, since a DELETE without any parameter would drop the collection.
         limit = str(limit) if limit is None else limit if limit == "all" else _count("limit", limit, "all")
         seconds = _timeout("timeout_seconds", seconds)
+        await _check_unstored(self._db, query)
         method, changes = ("PATCH", await self._checked_body(query, patch)) if patch else ("DELETE", None)
 
         def send(url: str, body: object) -> Awaitable[Reply]:
@@ -349,9 +371,11 @@ class _Collection(_Named[T]):
     ) -> tuple[T, int] | None:
         """Patches the first matching document that no other client is about to change. Returns it with its revision,
         or None if nothing matches."""
-        query = _matches_to_change(self._db, self.name, filter, q, search, sort, collation)
+        query = _matches_to_change(self._db, self, filter, q, search, sort, collation, changes)
         query = query.with_parameters(limit=1, **_write_options(expires_in, renew))
-        return await _send_change(query, await self._checked_body(query, _EncodedPatch(changes)), self._send_claim)
+        patch = _encode_patch(self._db, self, changes)
+        await _check_unstored(self._db, query)
+        return await _send_change(query, await self._checked_body(query, patch), self._send_claim)
 
     async def _send_claim(self, path: str, body: object) -> tuple[T, int] | None:
         key = {"Idempotency-Key": os.urandom(16).hex()}
@@ -387,6 +411,7 @@ class _Collection(_Named[T]):
     ) -> None:
         """Declares an index, unless it exists. "*" is the index of words. With `collation` it serves that order too."""
         name = _segment(_name(_fields("The index's list of fields", fields), "The index's list of fields"))
+        _unstored_names(self._model, _listed_paths(_fields("fields", fields)))  # It warns of an alias.
         uniqueness = unique if unique == "caseless" else _flag("unique", unique) or None
         query = _query(unique=uniqueness, **_order(None, collation))
         try:
@@ -403,6 +428,7 @@ class _Collection(_Named[T]):
         such as "english", a word also finds its other forms."""
         if not isinstance(fields, Mapping):
             raise _wrong("fields", fields, 'a dict with a weight for each field, such as {"title": 3, "body": 1}')
+        _unstored_names(self._model, _listed_paths(*map(str, fields)))  # It warns of an alias.
         if reply := await self._request_search("PUT", body={"fields": fields, "language": language}):
             _pass_on_warning(self.name, reply.body)
 

@@ -13,6 +13,7 @@ from .cluster import _Cluster
 from .errors import CoracleError
 from .lists import _Pages
 from .matches import _send_reads
+from .names import _check_computed
 from .queries import CursorPage, _Query
 from .values import _stringify
 
@@ -44,6 +45,7 @@ async def _paginate(db: _Cluster, query: _Query, cursor: object) -> CursorPage[A
     sort, collation, match = (query.parameters.get(name) or "" for name in ("sort", "collation", "match"))
     order = f"{sort};{collation};{match and 'match'}\n"
     after = None if cursor in (None, "") else _decode_cursor(cursor, order)
+    await _check_computed(db, query.collection, query.unstored)
     pages = _Pages(db, query.with_parameters(after=after))
     try:
         [result] = await _send_reads(db, [pages.next_query().as_read()])

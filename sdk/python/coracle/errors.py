@@ -10,6 +10,7 @@ from typing import Any, TypedDict
 Document = dict[str, Any]
 
 _log = logging.getLogger("coracle")
+_given_warnings: set[object] = set()
 
 
 class Violation(TypedDict):
@@ -111,3 +112,10 @@ def _ignoring(*codes: str) -> Iterator[None]:
     except CoracleError as error:
         if error.code not in codes:
             raise
+
+
+def _warn_once(message: str, *values: object, key: object = None) -> None:
+    """Gives the warning once for each `key`."""
+    if (message, key) not in _given_warnings:
+        _given_warnings.add((message, key))
+        _log.warning(message, *values)

@@ -6,19 +6,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from .errors import Document, _log
+from .errors import Document, _warn_once
 from .filters import _is_junction
 
 _OPPOSITES = {"eq": "ne", "ne": "eq", "in": "notIn", "notIn": "in"}
 _ID_FIELDS = ("id", "/id")
-
-_given_warnings: set[str] = set()
-
-
-def _warn_once(message: str, *values: object) -> None:
-    if message not in _given_warnings:
-        _given_warnings.add(message)
-        _log.warning(message, *values)
 
 
 def _pass_on_warning(collection: str, declaration: Document | None) -> None:

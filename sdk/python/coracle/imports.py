@@ -2,14 +2,21 @@
 
 from __future__ import annotations
 
+import functools
 import time
-from collections.abc import Awaitable, Iterable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
-from .arguments import _document, _name, _segment, _wrong
+from .arguments import _name, _query, _segment, _wrong
 from .clock import _backoff_seconds, _new_id
 from .cluster import _Cluster
+from .documents import _document, _without_unset
 from .errors import Conflict, CoracleError, Document, Unavailable, _ignoring, _unavailable
+from .ids import _get_by_ids
+from .layouts import _layout_of
+from .lists import _Pages
+from .matches import _collection_path
+from .models import _is_model
 from .values import _Encoded, _stringify
 
 _BATCH_LINES_MAX, _BATCH_CHARACTERS_MAX = 1000, 512 * 1024
@@ -22,12 +29,31 @@ class _Line(NamedTuple):
     has_new_id: bool  # The client has made the id, so no other document can have it.
 
 
+async def _import(
+    db: _Cluster, collection: str, model: Any, documents: object, options: Document
+) -> list[str | int]:
+    if not isinstance(documents, Iterable) or isinstance(documents, (str, bytes, Mapping, Awaitable)):
+        raise _wrong("The argument of add_all()", documents, "a list or another iterable of documents")
+    lines: list[_Line] = []
+    merging: list[tuple[_Line, Callable[[Any], Document]]] = []
+    for number, each in enumerate(documents):  # Each is encoded at once, since a generator may reuse its document.
+        lines.append(line := _encode_line(db, number, body := _document(db, model, each)))
+        if options["existing"] == "merge" and _is_model(type(each)) and not line.has_new_id:
+            merge = functools.partial(_without_unset, _layout_of(type(each)), each, body, model is not None)
+            merging.append((line, merge))
+    found = await _get_by_ids(db, collection, [line.id for line, _ in merging], lambda query: _Pages(db, query).all())
+    earlier: Document = {}  # A document may be merged into one that the same call stores.
+    for (line, merge_into), stored in zip(merging, found):
+        body = merge_into(stored or earlier.get(str(line.id)))
+        earlier.setdefault(str(line.id), body)
+        lines[line.number] = _encode_line(db, line.number, body)
+    return await _Import(db, _collection_path(collection), _query(**options), lines).run()
+
+
 class _Import:
-    def __init__(self, db: _Cluster, path: str, query: str, documents: object) -> None:
-        if not isinstance(documents, Iterable) or isinstance(documents, (str, bytes, Mapping, Awaitable)):
-            raise _wrong("The argument of add_all()", documents, "a list or another iterable of documents")
+    def __init__(self, db: _Cluster, path: str, query: str, lines: list[_Line]) -> None:
         self._db, self._path, self._url = db, path, path + query
-        self._lines = [_encode_line(db, number, _document(each)) for number, each in enumerate(documents)]
+        self._lines = lines
         self._ids: list[str | int | None] = [None] * len(self._lines)  # The ids of the documents that are stored.
         self._failures: list[Document] = []
         self._in_doubt: set[int] = set()  # An attempt may have stored these lines.

@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Any, NamedTuple
 
 from .cluster import _Cluster
 from .errors import Document
 from .matches import _collection_path, _fetch_changes, _fetch_page
+from .names import _check_computed, _listed_paths
+from .patches import _pointer
 from .queries import Page, _Query
 
 _PAGE_MAX = 1000
 _FIELDS_MAX = 64
-_has_id = re.compile(r'(^|,)(/?id|"id")(,|$)').search
 
 
 class Changes(NamedTuple):
@@ -53,6 +53,8 @@ class _Pages:
         return Page(documents, result.get("count", 0))
 
     async def _next(self, fetch: Callable[[_Query], Awaitable[Document]] | None = None) -> Page[Any]:
+        if self._query.unstored and not self._position:
+            await _check_computed(self._db, self._query.collection, self._query.unstored)
         return self.take(await (fetch(self.next_query()) if fetch else _fetch_page(self._db, self.next_query())))
 
     async def all(self, fetch: Callable[[_Query], Awaitable[Document]] | None = None) -> Page[Any]:
@@ -73,10 +75,11 @@ class _DistinctPages(_Pages):
 
     def __init__(self, db: _Cluster, query: _Query) -> None:
         fields = query.parameters.get("fields") or "id"
-        can_have_id = bool(_has_id(fields)) or fields.count(",") + 1 < _FIELDS_MAX
+        has_id = ("id",) in _listed_paths(fields)
+        can_have_id = has_id or fields.count(",") + 1 < _FIELDS_MAX
         order = query.parameters.get("sort") or ("score" if "match" in query.parameters else "id")
         self._skips_repeats = can_have_id and order not in ("id", "-id")
-        self._hides_id = self._skips_repeats and not _has_id(fields)
+        self._hides_id = self._skips_repeats and not has_id
         self._given_ids: set[str] = set()
         super().__init__(db, query.with_parameters(fields=f"id,{fields}") if self._hides_id else query)
 
@@ -93,9 +96,24 @@ class _DistinctPages(_Pages):
         return is_new
 
 
+async def _check_unstored(db: _Cluster, query: _Query) -> None:
+    """Refuses a change by filter that would miss a field of its model. Only documents that have the alias are read,
+    and the first of them ends the search unless it has both names."""
+    await _check_computed(db, query.collection, query.unstored)
+    for name in query.unstored:
+        if name.stored:
+            parameters = {"q": query.parameters.get("q"), "search": query.parameters.get("search"), "count": False}
+            selection = query.selection.with_field(_pointer([*name.parents, name.stored]))
+            pages = _Pages(db, _Query(query.collection, selection, parameters), 100)
+            while not pages.is_complete:
+                for document in (await pages._next()).documents:
+                    name.check(document)
+
+
 async def _follow(db: _Cluster, query: _Query, since: str | None) -> AsyncIterator[Changes]:
     """The first batch comes at once, even if it is empty, since its position tells where the changes begin."""
     is_first = is_quiet = True
+    await _check_computed(db, query.collection, query.unstored)
     while True:
         if is_quiet:  # A node that is cut off reports no changes, and no error either.
             await _find_current_node(db, query.collection, lane="poll")

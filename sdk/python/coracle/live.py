@@ -10,6 +10,7 @@ from .cluster import _Cluster
 from .errors import Document, Unavailable, _log
 from .lists import _DistinctPages, _find_current_node
 from .matches import _fetch_changes
+from .names import _check_computed
 from .queries import Collation, _order, _Query
 from .watch import _POLL_SECONDS, _Notice, _Watch
 
@@ -67,6 +68,7 @@ async def _live(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
     since = "0"
     notice: _Notice | None = _Notice()
     watch: _Watch | None = None
+    await _check_computed(db, query.collection, query.unstored)
     try:
         while True:
             if notice and notice.end != since and not _is_earlier(notice.end, since):

@@ -8,8 +8,7 @@ from decimal import Decimal
 from typing import Any, NamedTuple, Union
 
 from .arguments import Number, _wrong
-from .errors import Document
-from .guards import _warn_once
+from .errors import Document, _warn_once
 from .models import _dump_model, _is_model
 from .values import _Change, _kind_of, _stringify
 

@@ -17,10 +17,11 @@ import math
 import re
 import socket
 import ssl
+import sys
 import time
 from collections import deque
-from collections.abc import Awaitable, Callable
-from contextlib import ExitStack
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
+from contextlib import ExitStack, suppress
 from typing import TYPE_CHECKING, Any
 
 from .addresses import _addresses_to_try, _is_stale, _note_failure, _shows_failure
@@ -256,18 +257,25 @@ class _Pool:
             limit = 1 if self.depth == 0 else _CONNECTIONS_MAX if self.depth == 1 else _PIPELINES_MAX
             wanted = min(wanted, limit - len(self.connections))
         for _ in range(wanted - len(self._opening)):
-            self._opening.add(self.loop.create_task(self._open(self.waiting[-1][0].attempt_seconds)))
+            self._opening.add(self._start(self._open(self.waiting[-1][0].attempt_seconds)))
+
+    def _start(self, coroutine: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        """Other connections may serve the calls first. The program may then end before this task, which is no fault."""
+        task = self.loop.create_task(coroutine)
+        task._log_destroy_pending = False  # type: ignore[attr-defined]
+        return task
 
     async def _open(self, seconds: float) -> None:
         import asyncio
 
+        task: Any = asyncio.current_task()  # When the program ends, there is no event loop to ask.
         try:
             await self._connect_to_any(seconds)
         except Exception as error:
             cause = TimeoutError("timed out") if isinstance(error, asyncio.TimeoutError) else error
             _fail_calls(self.waiting, lambda: _NotSent(cause))
         finally:
-            self._opening.discard(asyncio.current_task())  # type: ignore[arg-type]
+            self._opening.discard(task)
         self.flush_soon()
 
     async def _connect_to_any(self, seconds: float) -> None:
@@ -282,7 +290,7 @@ class _Pool:
         failure: Exception = OSError(f"{node.host} has no address.")
         for kind, address, share in _addresses_to_try(node, found, seconds):
             try:
-                return await asyncio.wait_for(self._connect(kind, address), share)
+                return await asyncio.wait_for(self._start(self._connect(kind, address)), share)
             except (OSError, asyncio.TimeoutError) as error:
                 _note_failure(node, address)
                 if not isinstance(failure, ssl.SSLError):  # A bad certificate says more than another address's refusal.
@@ -323,6 +331,22 @@ class _Lanes:
         self.gates = {lane: _Gate(loop, places) for lane, places in _CALLS_MAX.items()}
         self.pools: dict[tuple[_Node, _Lane | None], _Pool] = {}
         self._shapes: dict[str, _Gate] = {}  # Only shapes with a call under way have a gate.
+        # The loop may not be running when the client is collected, so the generator must not use it then.
+        hooks = sys.get_asyncgen_hooks()
+        sys.set_asyncgen_hooks(hooks.firstiter, lambda _: None)
+        self._closer = self._close_at_shutdown()
+        first_step: Any = self._closer.__anext__()
+        sys.set_asyncgen_hooks(*hooks)
+        with suppress(StopIteration):
+            first_step.send(None)
+
+    async def _close_at_shutdown(self) -> AsyncIterator[None]:
+        """The program may never close its client. asyncio.run() closes all generators that have begun, and so this."""
+        try:
+            yield
+        finally:
+            for pool in self.pools.values():
+                pool.close_unused()
 
     async def run_slow(self, send: Callable[[_Request], Awaitable[Reply]], request: _Request) -> Reply:
         shape = _shape_of(request)

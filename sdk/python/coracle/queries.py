@@ -13,7 +13,8 @@ from .cluster import _Cluster
 from .errors import Document
 from .filters import _encode_filter, _Selection
 from .guards import _check_change
-from .models import _load_document
+from .loading import _load_document
+from .names import _filter_paths, _listed_paths, _patch_paths, _sort_paths, _UnstoredName, _unstored_names
 from .values import _kind_of, _stringify
 
 T = TypeVar("T", bound=Any)  # A dict or a model. With this bound, generic code may still read fields of a T.
@@ -83,6 +84,7 @@ class _Query(NamedTuple):
     is_grouped: bool = False
     expanded: Sequence[str] = ()  # The collections that `expand` names.
     load: Callable[[Document], Any] | None = None  # It makes a model, a Row or a Scored of each document of a page.
+    unstored: Sequence[_UnstoredName] = ()  # The query uses these names, which the collection's model does not store.
 
     def with_parameters(self, **more: object) -> _Query:
         return self._replace(parameters={**self.parameters, **more})
@@ -107,6 +109,10 @@ def _collection_name(collection: Any) -> str:
     return _name(collection.name if _kind_of(collection) == "collection" else collection, "The name of a collection")
 
 
+def _model_of(collection: object) -> Any:
+    return getattr(collection, "_model", None)
+
+
 def _document_path(collection: object, id: object) -> str:
     return f"{_segment(_collection_name(collection))}/{_segment(id)}"
 
@@ -128,7 +134,7 @@ def _load(collection: object, found: Any) -> Any:
     """Returns a document, or an expansion's list of them, as the collection's model if it has one."""
     if isinstance(found, list):
         return [_load(collection, each) for each in found]
-    return _load_document(getattr(collection, "_model", None), found)
+    return _load_document(_model_of(collection), found)
 
 
 def _load_row(collection: object, expand: Any, row: Document) -> Row[Any]:
@@ -137,7 +143,7 @@ def _load_row(collection: object, expand: Any, row: Document) -> Row[Any]:
 
 
 def _loader(collection: object, fields: object, expand: object = None) -> Callable[[Document], Any] | None:
-    has_model = getattr(collection, "_model", None) is not None
+    has_model = _model_of(collection) is not None
     if has_model and fields is not None:
         raise TypeError("A model would show its defaults in place of the other fields. Use db[name] with `fields`.")
     if expand is not None:
@@ -181,20 +187,35 @@ def _matches(
     db: _Cluster, collection: object, filter: object, q: object, search: object, **parameters: object
 ) -> _Query:
     selection = _encode_filter({} if filter is None else filter, db._time_format)
-    return _Query(_collection_name(collection), selection, {**_words(q, search), **parameters})
+    query = _Query(_collection_name(collection), selection, {**_words(q, search), **parameters})
+    return _with_unstored(query, collection)
+
+
+def _with_unstored(query: _Query, collection: object, changes: object = None) -> _Query:
+    """Notes the names that the model does not store. A backfill may ask whether a computed field exists."""
+    if (model := _model_of(collection)) is None:
+        return query
+    # The order of groups names their totals, and no fields.
+    listed = [] if "group" in query.parameters else list(_sort_paths(query.parameters.get("sort")))
+    listed += _listed_paths(*map(query.parameters.get, ("group", "sum", "min", "max", "avg", "search")))
+    compared = [*_filter_paths(query.selection.whole, with_exists=False), *listed]
+    names = _unstored_names(model, [*_filter_paths(query.selection.whole), *listed], _patch_paths(changes))
+    return query._replace(unstored=[name for name in names if name.stored or any(map(name.begins, compared))])
 
 
 def _matches_to_change(
-    db: _Cluster, collection: str, filter: object, q: object, search: object, sort: object, collation: object
+    db: _Cluster, collection: object, filter: object, q: object, search: object, sort: object, collation: object,
+    changes: object = None,
 ) -> _Query:
     """A change needs a filter, and an empty search box must not change everything."""
     if isinstance(q, str) and not (q := q.strip()):
         raise TypeError("q is blank, so it would select every document. Give it a word, or leave it out.")
     if q is None and search is not None:
         raise TypeError("search only names the fields in which q is looked for, but q is missing.")
-    selection = _encode_filter(filter, db._time_format)
-    _check_change(collection, selection.whole)
-    return _Query(collection, selection, {**_words(q, search), **_order(sort, collation)})
+    name, selection = _collection_name(collection), _encode_filter(filter, db._time_format)
+    _check_change(name, selection.whole)
+    query = _Query(name, selection, {**_words(q, search), **_order(sort, collation)})
+    return _with_unstored(query, collection, changes)
 
 
 def _list_query(

@@ -13,6 +13,7 @@ from .errors import CoracleError, Document
 from .filters import Filter
 from .lists import _Pages
 from .matches import _send_reads
+from .names import _check_computed
 from .queries import (
     Collation, Expand, Page, Row, Scored, T, Words, _count_query, _document_path, _encode_expand, _groups_query,
     _list_query, _load, _load_row, _Named, _Query, _ranked, _Source,
@@ -24,8 +25,8 @@ _Result = TypeVar("_Result", covariant=True)
 class Read(Generic[_Result]):
     """Describes a read. db.read() returns its result in its place."""
 
-    def __init__(self, request: Document, finish: Callable[[Document], _Result]) -> None:
-        self._request, self._finish = request, finish
+    def __init__(self, request: Document, finish: Callable[[Document], _Result], query: _Query | None = None) -> None:
+        self._request, self._finish, self._query = request, finish, query
 
     def __bool__(self) -> NoReturn:
         raise TypeError("A view only describes reads. Return this one from the function, and test its result.")
@@ -124,7 +125,7 @@ class View:
                 raise CoracleError({"code": "result_too_large", "detail": detail})
             return pick(page)
 
-        return Read(_Pages(self._db, query).next_query().as_read(), finish)
+        return Read(_Pages(self._db, query).next_query().as_read(), finish, query)
 
 
 async def _explain(db: _Cluster, collection: _Named[Any], filter: Filter | None, options: Document) -> Document:
@@ -145,6 +146,8 @@ async def _read_together(db: _Cluster, choose: Callable[[View], object]) -> Any:
     for read in reads:
         if not isinstance(read, Read):
             raise _wrong("A value that read()'s function has returned", read, "a read of its view")
+        if read._query:
+            await _check_computed(db, read._query.collection, read._query.unstored)
     results = await _send_reads(db, [read._request for read in reads]) if reads else []
     values = [read._finish(result) for read, result in zip(reads, results)]
     if isinstance(chosen, Mapping):

@@ -8,25 +8,27 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
 
-from .arguments import Expiry, Fields, Id, _conditions, _count, _document, _function, _name, _segment, _write_options
+from .arguments import Expiry, Fields, Id, _conditions, _count, _function, _name, _segment, _write_options
 from .buckets import Buckets
 from .calls import _Awaiting, _Blocking, _call
 from .claim import _WRITE_ATTEMPTS_MAX, _Claim, _new_job
 from .clock import _new_id
 from .cluster import _MINIMAL, _Cluster
-from .collection import AsyncCollection
+from .collection import AsyncCollection, _aliased_names, _encode_patch
+from .documents import _document
 from .errors import _MISMATCH, Conflict, CoracleError, Document, _is_from_signal
 from .filters import Filter
 from .guards import _check_delete
 from .ids import _get_by_ids
-from .lists import _Pages
+from .lists import _check_unstored, _Pages
 from .matches import _too_old
 from .models import _Storable
+from .names import _UnstoredName
 from .patches import Patch, _EncodedPatch
 from .preview import _apply_patch
 from .queries import (
     Collation, Expand, Page, _collection_name, _count_query, _document_path, _first_query, _groups_query, _list_query,
-    _load, _matches_to_change, _Query, _Source,
+    _load, _matches_to_change, _model_of, _Query, _Source,
 )
 from .signatures import (
     _AsyncTransactionFirst, _AsyncTransactionGet, _AsyncTransactionGetMany, _AsyncTransactionList, _TransactionFirst,
@@ -67,6 +69,7 @@ class _Transaction:
         self._locks: dict[int, _Lock[Any]] = {}  # The operation at each index tests that lock.
         self._claims: dict[int, _Claim] = {}  # The operation at each index finishes that job.
         self._unchecked: list[tuple[str, Id, _EncodedPatch]] = []  # These patches have dotted names.
+        self._aliased: list[tuple[str, Id, list[_UnstoredName]]] = []  # These patches name fields that have an alias.
 
     # ---- Reads
 
@@ -143,7 +146,7 @@ class _Transaction:
 
     def add(self, collection: _Source, document: _Storable, *, expires_in: int | None = None) -> str | int:
         """Returns the document's id."""
-        document = _document(document)
+        document = _document(self._db, _model_of(collection), document)
         given = document.get("id")
         id: str | int = _new_id() if given is None else given  # a replayed response would not tell the id
         body = {"id": id, **{field: value for field, value in document.items() if field != "id"}}
@@ -154,17 +157,19 @@ class _Transaction:
         self, collection: _Source, id: Id, document: _Storable, *, expires_in: Expiry = None,
         renew: bool | None = None, if_revision: int | None = None, if_missing: bool = False,
     ) -> None:
-        options = _write_options(expires_in, renew)
-        self._append("put", collection, id, if_revision, if_missing, body=_document(document), **options)
+        options, body = _write_options(expires_in, renew), _document(self._db, _model_of(collection), document, id)
+        self._append("put", collection, id, if_revision, if_missing, body=body, **options)
 
     def patch(
         self, collection: _Source, id: Id, changes: Patch, *, create: bool = False, expires_in: Expiry = None,
         renew: bool | None = None, if_revision: int | None = None,
     ) -> None:
-        patch, options = _EncodedPatch(changes), _write_options(expires_in, renew, create)
+        patch, options = _encode_patch(self._db, collection, changes), _write_options(expires_in, renew, create)
         self._append("patch", collection, id, if_revision, body=patch.body, **options)
         if patch.dotted:
             self._unchecked.append((_collection_name(collection), id, patch))
+        if aliased := _aliased_names(collection, changes):
+            self._aliased.append((_collection_name(collection), id, aliased))
 
     def delete(self, collection: _Source, id: Id, *, if_revision: int | None = None) -> None:
         self._append("delete", collection, id, if_revision)
@@ -178,8 +183,8 @@ class _Transaction:
     ) -> int:
         """Lists the matches, patches each, and returns their number. Like list(), it must come before other writes to
         the collection. If it fails, as with transaction_too_large beyond 1,000 writes, the whole transaction fails."""
-        query = _matches_to_change(self._db, _collection_name(collection), filter, q, search, sort, collation)
-        patch, options = _EncodedPatch(changes), _write_options(expires_in, renew)
+        query = _matches_to_change(self._db, collection, filter, q, search, sort, collation, changes)
+        patch, options = _encode_patch(self._db, collection, changes), _write_options(expires_in, renew)
         query = query.with_parameters(fields=None if patch.dotted else "id", guard=patch.body)
         documents = await self._list_to_change(query, limit)
         for document in documents:
@@ -196,7 +201,7 @@ class _Transaction:
         limit: int | Literal["all"] = "all", q: str | None = None, search: Fields = None,
     ) -> int:
         """Like patch_all(). An empty filter is an error."""
-        query = _matches_to_change(self._db, _collection_name(collection), filter, q, search, sort, collation)
+        query = _matches_to_change(self._db, collection, filter, q, search, sort, collation)
         _check_delete(query.selection.whole)
         documents = await self._list_to_change(query.with_parameters(fields="id", guard="delete"), limit)
         for document in documents:
@@ -206,6 +211,7 @@ class _Transaction:
 
     async def _list_to_change(self, query: _Query, limit: object) -> builtins.list[Document]:
         most = _WRITES_MAX + 1 if limit == "all" else min(_count("limit", limit, "all"), _WRITES_MAX + 1)
+        await _check_unstored(self._db, query)
         try:
             page = await self._read(query.with_parameters(count=False)._replace(limit=most))
         except CoracleError as error:
@@ -257,6 +263,8 @@ class _Transaction:
             raise TypeError("delete_all() or patch_all() has failed or was not awaited, so nothing is committed.")
         for collection, id, patch in self._unchecked:
             await AsyncCollection[Document](self._db, collection)._check_names(id, patch)
+        for collection, id, aliased in self._aliased:
+            await AsyncCollection[Document](self._db, collection)._check_aliases(id, aliased)
         for attempts_left in reversed(range(_WRITE_ATTEMPTS_MAX if self._operations else 0)):
             for index, claim in self._claims.items():
                 self._operations[index] = _stringify(_operation("delete", claim.queue, claim.job["id"], claim.revision))

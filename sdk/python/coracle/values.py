@@ -15,7 +15,8 @@ from typing import Any, Literal, get_args
 
 from .clock import _new_id
 from .errors import Document
-from .models import _dump_model, _is_model
+from .models import _is_model
+from .round_trips import _checked_dump
 
 
 def _kind_of(value: object) -> str | None:
@@ -38,6 +39,9 @@ class _Change:
         if _kind_of(other) != "change":
             return NotImplemented
         return bool(self.operation == other.operation)
+
+    def __reduce__(self) -> tuple[type, tuple[Document]]:
+        return type(self), (self.operation,)  # The oldest protocols of pickle cannot save slots.
 
     def __repr__(self) -> str:
         return f"{self.operation['op']}({self.operation['value']!r})"
@@ -87,7 +91,7 @@ def _encode_other(time_format: _TimeFormat, value: Any) -> object:
     if _is_uuid(value):
         return str(value)
     if _is_model(type(value)):
-        return _dump_model(value)
+        return _checked_dump(value, _THROUGH_JSON[time_format])
     if _kind_of(value) == "change":
         raise TypeError(f"{value.operation['op']}() works only in a patch, as the value of a field.")
     raise TypeError(f"JSON cannot hold a value that is {_describe(value)}. Convert it first.")
@@ -140,3 +144,11 @@ def _json_parser(parse_float: Callable[[str], Any] | None) -> Callable[[bytes | 
         return decoder.decode(text)
 
     return parse
+
+
+def _through_json(time_format: _TimeFormat, value: object, parse: Callable[[bytes], Any] = _json_parser(None)) -> Any:
+    """Returns the value as a read would give it."""
+    return parse(_stringify(value, time_format).encode())
+
+
+_THROUGH_JSON = {each: functools.partial(_through_json, each) for each in get_args(_TimeFormat)}

@@ -147,6 +147,11 @@ def test_errors_and_replies_can_be_pickled(db, name):
     assert Conflict.__module__ == "coracle"
 
 
+@pytest.mark.parametrize("protocol", range(pickle.HIGHEST_PROTOCOL + 1))
+def test_a_change_can_be_pickled(protocol):
+    assert pickle.loads(pickle.dumps(increment(2, max=5), protocol)) == increment(2, max=5)
+
+
 def test_a_subclass_sees_every_request(cluster, name):
     methods = []
 
@@ -310,6 +315,27 @@ def test_tls(ask, make_cluster, tmp_path):
 
 
 # ---- Threads, forks and event loops
+
+
+@pytest.mark.parametrize("ending", [
+    "warnings.simplefilter('default'); asyncio.run(main()); asyncio.run(main())",
+    "asyncio.new_event_loop().run_until_complete(main())",
+])
+def test_a_client_that_is_not_closed_ends_silently(cluster, ending):
+    program = f"""
+import asyncio, warnings
+from coracle import AsyncCoracle
+db = AsyncCoracle("{cluster.leader.url}")
+async def main():
+    await db["unclosed"].count()
+    async def hang(*_):
+        await asyncio.Event().wait()
+    asyncio.get_running_loop().sock_connect = hang  # The first connection must serve both calls.
+    await asyncio.gather(db["unclosed"].count(), db["unclosed"].count())
+{ending}
+"""
+    ended = subprocess.run([*DRIVERS["python"][:2], "-c", program], cwd=ROOT / "sdk/python", capture_output=True)
+    assert (ended.returncode, ended.stderr) == (0, b"")
 
 
 def test_threads_share_a_client(db, name):

@@ -169,3 +169,10 @@ def test_the_oldest_goes_first_and_an_unchanged_read_soon_holds_nobody_back():
         assert order == [[1], [2], [3], [4, 5], [6, 7], [], [], []] and not turns[0]._all.lines
 
     run(main())
+
+
+@pytest.mark.parametrize("id", ["id", "/id", '"id"', '"/id"'])
+def test_a_sorted_list_has_the_id_in_any_spelling(db, name, id):
+    db[name].put("a", {"n": 1, "a,id,b": 2})
+    assert list(db[name].list(sort="n", fields=["n", id])) == [{"id": "a", "n": 1}]
+    assert list(db[name].list(sort="n", fields='"a,id,b"')) == [{"a,id,b": 2}]

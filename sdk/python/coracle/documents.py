@@ -1,0 +1,240 @@
+"""Makes the bodies of writes from instances of models, so that a later read gives the same instance.
+
+A stored document may have more than its model knows. An update, a patch and a merging import keep that."""
+
+from __future__ import annotations
+
+import copy
+import dataclasses
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from typing import Any
+
+from .arguments import _name, _wrong
+from .clock import _new_id
+from .cluster import _Cluster
+from .errors import Document
+from .layouts import _ABSENT, _NO_LAYOUT, _Field, _Layout, _layout_of, _value_at, _with_value
+from .loading import _has_id_alias, _load_document
+from .models import _SCALARS, _dump_model, _is_model, _key_text, _Path, _pydantic_dumps, _with_own_forms
+from .patches import _has_change
+from .round_trips import _checked_dump, _fields_of, _Judge
+from .values import _THROUGH_JSON, _Change
+
+
+def _document(db: _Cluster, model: Any, document: object, id: object = None) -> Mapping[str, Any]:
+    """Returns the body that stores a document in a collection with this model, or none. A new document has no `id`."""
+    if isinstance(document, (dict, Mapping)):
+        return document
+    cls, through_json = type(document), _THROUGH_JSON[db._time_format]
+    if not _is_model(cls) or not isinstance(fields := _checked_dump(document, through_json, cls is model), dict):
+        advice = ". add_all() stores several" if cls is list else ""
+        raise _wrong("The document", document, f"a dict, or an instance of a dataclass or a pydantic model{advice}")
+    if id is None and _has_id_alias(cls):
+        with suppress(TypeError):
+            _name(fields.get("_id"))
+            fields["id"] = fields["_id"]
+    if fields.get("id", _ABSENT) is None:
+        del fields["id"]
+        if cls is model:
+            _check_id(db, model, fields, id)
+    return fields
+
+
+def _check_id(db: _Cluster, model: Any, fields: Document, id: object) -> None:
+    """A document whose id does not fit its model would make every list of the collection fail."""
+    stored = _THROUGH_JSON[db._time_format](fields)
+    try:
+        _load_document(model, {**copy.deepcopy(stored), "id": _new_id() if id is None else _name(id)})
+    except (TypeError, ValueError) as error:
+        try:
+            _load_document(model, stored)
+        except (TypeError, ValueError):
+            return
+        which = "A generated id is a string, which" if id is None else f'The id "{_name(id)}"'
+        raise ValueError(f"{which} does not fit {model.__name__}. Nothing was written. Give another id.") from error
+
+
+# ---- update()
+
+
+def _updated(db: _Cluster, model: Any, stored: Document, before: Any, new: object) -> Document:
+    """Returns a document that reads as `new`, and keeps as much of the stored one as it can."""
+    through_json, layout = _THROUGH_JSON[db._time_format], _layout_of(model)
+    after = _dump_model(_document(db, model, new, stored["id"]))
+
+    def read(document: Document) -> Any:
+        return _load_document(model, through_json({"id": stored["id"], **document}))
+
+    merged: Document = _merge_edits(layout, stored, before, after)
+    computed = {field.stored for field in layout.deep_fields if not field.inputs}
+    if computed and not computed.isdisjoint(_names_within(stored)):
+        full = _dump_with_computed(new if _is_model(type(new)) else read(after))
+        merged = _with_computed(layout, merged, [stored], full)
+    judge = _Judge(new, through_json, lambda: read(kept))
+    if judge.given and judge.facts(lambda: read(merged)) == judge.given:
+        return merged
+    # The model may need a stored field that it does not write.
+    kept: Document = after if judge.facts(lambda: read(after)) else {**merged, **after}
+    if not judge.wrong_paths(lambda: read(merged)):
+        read(merged)  # An invalid result must fail before it is stored.
+        return merged
+    # A validator converts old documents, and takes something that was kept for a sign of one.
+    for path, value in _differences(after, merged):
+        if not judge.wrong_paths(lambda: read(_with_value(kept, path, value))):
+            kept = _with_value(kept, path, value)
+    return kept
+
+
+def _merge_edits(layout: _Layout, stored: Any, before: Any, after: Any) -> Any:
+    """Applies the difference between two dumps of a model to the stored value. Fields that the model lacks stay."""
+    if not all(isinstance(each, dict) for each in (stored, before, after)):
+        return stored if repr(before) == repr(after) else after  # With ==, True would equal 1.
+    merged = {name: value for name, value in stored.items() if name in after or name not in before}
+
+    def edited(name: str, old: Any) -> Any:
+        is_new = old is _ABSENT or name not in before
+        return after[name] if is_new else _merge_edits(layout.child(name), old, before[name], after[name])
+
+    merged.update({name: edited(name, stored.get(name, _ABSENT)) for name in after})
+    # Another program may have stored a field under another name. Reads or filters would find the old value there.
+    fields = layout.choice_for(after).fields if layout.has_unstored_names else []
+    for field in (field for field in fields if field.stored in after):
+        present = [path for path in field.inputs if _value_at(merged, path) is not _ABSENT]
+        for path in present:
+            if path in (present[0], (field.name,)) and path[0] not in ("id", *(each.stored for each in fields)):
+                merged = _with_value(merged, path, edited(field.stored, _value_at(merged, path)))
+    return merged
+
+
+def _differences(base: Any, other: Any, path: _Path = ()) -> Iterator[tuple[_Path, Any]]:
+    if isinstance(base, dict) and isinstance(other, dict):
+        for name, value in other.items():
+            yield from _differences(base.get(name, _ABSENT), value, (*path, name))
+    elif repr(base) != repr(other):
+        yield path, other
+
+
+def _names_within(value: object) -> Iterator[str]:
+    if isinstance(value, dict):
+        yield from value
+    for inner in value.values() if isinstance(value, dict) else value if isinstance(value, list) else ():
+        yield from _names_within(inner)
+
+
+def _dump_with_computed(instance: object) -> Any:
+    return _dump_model(instance, lambda value: _with_own_forms(*_pydantic_dumps(value, round_trip=False)))
+
+
+def _with_computed(layout: _Layout, merged: Any, stored: list[Any], full: Any) -> Any:
+    """Renews the computed fields that are stored. Within an array, `stored` has all old elements, since nothing tells
+    which of them has become this one."""
+    if isinstance(merged, list) and isinstance(full, list) and len(merged) == len(full):
+        elements = [element for each in stored if isinstance(each, list) for element in each]
+        return [_with_computed(layout.child("*"), each, elements, fresh) for each, fresh in zip(merged, full)]
+    if not (isinstance(merged, dict) and isinstance(full, dict)):
+        return merged
+    stored = [each for each in stored if isinstance(each, dict)]
+    merged = {
+        name: _with_computed(layout.child(name), value, [each.get(name) for each in stored], full.get(name))
+        if isinstance(value, (dict, list)) else value for name, value in merged.items()
+    }
+    for field in layout.choice_for(merged).fields:
+        if not field.inputs and field.stored in full and any(field.stored in each for each in stored):
+            merged[field.stored] = full[field.stored]
+    return merged
+
+
+# ---- Merge patches
+
+
+def _stored_fields(layout: _Layout, instance: Any, form: Document) -> Iterator[tuple[_Field, Any, bool]]:
+    """Yields each field of the instance that its dump has, its value, and whether a merge would lose that value: None
+    removes a field, which is then read as its default."""
+    values, cls = _fields_of(instance), type(instance)
+    if dataclasses.is_dataclass(cls):
+        defaults = {field.name: field.default for field in dataclasses.fields(cls)}
+    else:
+        described = cls.model_fields if hasattr(cls, "model_validate") else cls.__fields__
+        defaults = {
+            name: _ABSENT if field.default_factory or getattr(field, "required", False) else field.default
+            for name, field in described.items()
+        }
+    for field in layout.choice_for(form).fields:
+        if field.name in values and field.stored in form:
+            is_lost = form[field.stored] is None and defaults.get(field.name) is not None
+            yield field, values[field.name], is_lost
+
+
+def _dump_in_patch(db: _Cluster, model: Any, changes: Any) -> Any:
+    """Returns the patch with dicts in place of its instances. If the collection has a model, the patch leaves nothing
+    behind that would make such an instance read back differently."""
+    def convert(layout: _Layout, value: Any) -> Any:
+        if type(value) in _SCALARS:
+            return value
+        if isinstance(value, Mapping):
+            return {name: convert(layout.child(name), inner) for name, inner in value.items()}
+        if not _is_model(type(value)):
+            return value
+        form = _checked_dump(value, _THROUGH_JSON[db._time_format], bool(layout.own_fields))
+        return _as_replacement(layout, value, form) if layout.own_fields else form
+
+    if not isinstance(changes, Mapping):
+        return changes
+    return convert(_layout_of(model) if model else _NO_LAYOUT, changes)
+
+
+def _as_replacement(layout: _Layout, value: Any, form: Any) -> Any:
+    if not isinstance(form, dict):
+        return form
+    own = layout.choice_for(form).fields
+    if not (own and _is_model(type(value))):  # The old keys of a dict must not stay.
+        return form if _has_change(form) else _Change({"op": "add", "value": form})
+    # The stored object may be another member of a union, or have a field under a name that is read first.
+    stale = {field.stored for field in layout.own_fields}
+    stale.update(name for field in own if field.is_renamed for name in field.other_names)
+    patch = {**dict.fromkeys(sorted(stale - {field.stored for field in own})), **form}
+    for field, inner, is_lost in _stored_fields(layout, value, form):
+        replacement = _as_replacement(field.layout, inner, form[field.stored])
+        patch[field.stored] = _Change({"op": "add", "value": None}) if is_lost else replacement
+    return patch
+
+
+def _without_unset(layout: _Layout, instance: Any, form: Any, is_read_as_model: bool, stored: Any) -> Any:
+    """Returns what a merging import writes over a stored document: the defaults of pydantic only fill gaps."""
+    if not (isinstance(form, dict) and isinstance(stored, dict)):
+        return form
+    if not _is_model(type(instance)):
+        values = {_key_text(name): value for name, value in instance.items()} if isinstance(instance, Mapping) else {}
+        return {
+            name: _without_unset(layout.child(name), values.get(name), inner, is_read_as_model, stored.get(name))
+            for name, inner in form.items()
+        }
+    result = dict(form)
+    for field, value, is_lost in _stored_fields(layout, instance, form):
+        name, is_unset = field.stored, _is_unset(instance, field.name)
+        if is_unset and name != "id" and any(_value_at(stored, at) is not _ABSENT for at in [(name,), *field.inputs]):
+            del result[name]
+        elif is_lost and is_read_as_model and not is_unset:
+            raise ValueError(
+                f'A merge would remove the field "{name}", which {type(instance).__name__} would not read as None. '
+                'Nothing was written. Use existing="replace", or patch() with set_to(None).'
+            )
+        else:
+            result[name] = _without_unset(field.layout, value, form[name], is_read_as_model, stored.get(name))
+    return result
+
+
+def _is_unset(instance: Any, name: str) -> bool:
+    if dataclasses.is_dataclass(instance):
+        return False
+    is_new, value = hasattr(instance, "model_dump"), getattr(instance, name)
+    if name in (instance.model_fields_set if is_new else instance.__fields_set__):
+        return False
+    if not isinstance(value, (list, dict, set)) and not _is_model(type(value)):
+        return True
+    # The program may have changed the default in place.
+    with suppress(KeyError, TypeError):  # A factory may need the other fields.
+        field = (type(instance).model_fields if is_new else instance.__fields__)[name]
+        return bool(value == (field.default_factory() if field.default_factory else field.default))
+    return False

@@ -1,0 +1,260 @@
+"""The names under which a model stores and reads its fields, at every depth.
+
+pydantic can write a field under one name and read it under another. The client stores the name that pydantic writes,
+and renames the field before pydantic reads it."""
+
+from __future__ import annotations
+
+import dataclasses
+import functools
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+from typing import Any, NamedTuple, get_args, get_origin, get_type_hints
+
+from .models import _is_model, _Path
+
+_ABSENT: Any = object()
+
+
+class _Field(NamedTuple):
+    name: str  # in Python
+    stored: str
+    inputs: list[_Path]  # The model reads the first of these that a document has. A computed field has none.
+    layout: _Layout
+    tags: list[Any] | None = None  # the values of a Literal
+
+    @property
+    def is_renamed(self) -> bool:
+        return bool(self.inputs) and (self.stored,) not in self.inputs
+
+    @property
+    def other_names(self) -> set[str]:
+        return {self.name, *(path[0] for path in self.inputs if len(path) == 1)} - {self.stored}
+
+
+class _Layout:
+    """Describes an object with `fields`, an array or a dict with `elements`, or a union of `options`. Any other value
+    has none of these. The layout of a recursive model contains itself."""
+
+    def __init__(self, options: Iterable[_Layout] = (), elements: _Layout | None = None) -> None:
+        self.options, self.elements = list(options), elements
+        self.fields: list[_Field] = []
+        self.kind: str | None = None  # its type in a core schema of pydantic 2
+        self.ignores_extra, self.has_serializer = True, False
+        self._children: dict[object, _Layout] = {}
+
+    def _reach(self, is_deep: bool) -> Iterator[_Layout]:
+        found, seen = [self], {self}
+        for layout in found:
+            yield layout
+            inner = [layout.elements, *(field.layout for field in layout.fields)] if is_deep else []
+            for other in (*layout.options, *inner):
+                if other and other not in seen:
+                    seen.add(other)
+                    found.append(other)
+
+    @functools.cached_property
+    def choices(self) -> list[_Layout]:
+        return [each for each in self._reach(False) if each.fields or each.elements]
+
+    @functools.cached_property
+    def own_fields(self) -> list[_Field]:
+        """The fields of all members of a union."""
+        return [field for choice in self.choices for field in choice.fields]
+
+    @functools.cached_property
+    def deep_fields(self) -> list[_Field]:
+        return [field for layout in self._reach(True) for field in layout.fields]
+
+    @functools.cached_property
+    def has_renamed(self) -> bool:
+        return any(field.is_renamed for field in self.deep_fields)
+
+    @functools.cached_property
+    def serializes_renamed(self) -> bool:
+        renamed = [field.layout for field in self.deep_fields if field.is_renamed]
+        return any(each.has_serializer for each in _Layout(renamed)._reach(True))
+
+    @functools.cached_property
+    def has_unstored_names(self) -> bool:
+        return any(field.other_names or not field.inputs for field in self.deep_fields)
+
+    @functools.cached_property
+    def mixes_days_and_times(self) -> bool:
+        unions = [layout for layout in self._reach(True) if layout.kind == "union"]
+        return any({"date", "datetime"} <= {each.kind for each in union._reach(False)} for union in unions)
+
+    @functools.cached_property
+    def _by_name(self) -> dict[object, list[_Field]]:
+        stored: dict[object, list[_Field]] = {}
+        other: dict[object, list[_Field]] = {}
+        for field in self.own_fields:
+            stored.setdefault(field.stored, []).append(field)
+            for name in field.other_names:
+                other.setdefault(name, []).append(field)
+        return {**other, **stored}
+
+    def named(self, name: object) -> list[_Field]:
+        """Returns the fields that are stored under the name, or else those that have it as another name."""
+        return self._by_name.get(name, [])
+
+    def reads(self, name: str) -> bool:
+        return any(field.stored == name or (name,) in field.inputs for field in self.own_fields)
+
+    def child(self, step: object) -> _Layout:
+        step = step if self.named(step) else None
+        if step not in self._children:
+            elements = [each.elements for each in self.choices if each.elements]
+            found = [field.layout for field in self.named(step)] + elements
+            self._children[step] = found[0] if len(found) == 1 else _Layout(found) if found else _NO_LAYOUT
+        return self._children[step]
+
+    def choice_for(self, value: dict[str, Any]) -> _Layout:
+        """Returns the member of a union that has most likely written the object."""
+        def distance(choice: _Layout) -> float:
+            if choice.kind == "dict":
+                return 0.5  # Only a model with exactly these fields is more likely.
+            tags = [(value[each.stored], each.tags) for each in choice.fields if each.tags and each.stored in value]
+            names = {field.stored for field in choice.fields if field.inputs}
+            return len(names ^ value.keys()) + 1000 * sum(tag not in allowed for tag, allowed in tags)
+
+        choices = [each for each in self.choices if each.fields or each.kind == "dict"] or [_NO_LAYOUT]
+        return choices[0] if len(choices) == 1 else min(choices, key=distance)
+
+
+_NO_LAYOUT = _Layout()
+_layout_of: Callable[[Any], _Layout] = functools.lru_cache(maxsize=1024)(lambda model: _layout_of_hint(model, {}))
+
+
+def _layout_of_hint(hint: Any, known: dict[Any, _Layout]) -> _Layout:
+    cls = get_origin(hint) or hint
+    if not _is_model(cls):
+        if hasattr(cls, "__value__") and cls not in known:  # `type Lines = list[Line]`, which may be recursive
+            known[cls] = _Layout()
+            known[cls].options.append(_layout_of_hint(cls.__value__, known))
+        inner = _Layout(_layout_of_hint(each, known) for each in get_args(hint))
+        if isinstance(cls, type) and hasattr(cls, "__iter__"):
+            inner = _Layout(elements=inner)
+        return _Layout([inner, known[cls]]) if hasattr(cls, "__value__") else inner
+    if cls in known:
+        return known[cls]
+    layout = known[cls] = _Layout()
+    if hasattr(cls, "model_validate"):
+        cls.model_rebuild(raise_errors=False)  # A model may have deferred its schema.
+        layout.options.append(_CoreSchema(cls, known).layout(cls.__pydantic_core_schema__, {}))
+    elif hasattr(cls, "parse_obj"):
+        by_name = cls.__config__.allow_population_by_field_name
+        for name, field in cls.__fields__.items():
+            inputs: list[_Path] = [(field.alias,), (name,)] if by_name else [(field.alias,)]
+            layout.fields.append(_Field(name, field.alias, inputs, _layout_of_old_field(field, known)))
+    else:
+        hints = {}
+        with suppress(NameError):  # A class that is only written needs no hints.
+            hints = get_type_hints(cls)
+        for name in (field.name for field in dataclasses.fields(cls)):
+            layout.fields.append(_Field(name, name, [(name,)], _layout_of_hint(hints.get(name), known)))
+    return layout
+
+
+def _layout_of_old_field(field: Any, known: dict[Any, _Layout]) -> _Layout:
+    """Takes a field of pydantic 1. Its shape is 1 unless it is a container."""
+    inner = _Layout(_layout_of_old_field(each, known) for each in field.sub_fields or ())
+    inner = inner if field.sub_fields else _layout_of_hint(field.type_, known)
+    return inner if field.shape == 1 else _Layout(elements=inner)
+
+
+class _CoreSchema:
+    """Converts the core schema of a model of pydantic 2, in which all generators of aliases have run already."""
+
+    def __init__(self, model: type, known: dict[Any, _Layout]) -> None:
+        self._model, self._known = model, known
+
+    def layout(self, schema: Any, config: Any) -> _Layout:
+        kind, cls, config = schema.get("type"), schema.get("cls"), schema.get("config", config)
+        layout = self._definition(schema["ref"]) if "ref" in schema else _Layout()
+        layout.kind, layout.has_serializer = kind, "serialization" in schema
+        self._inner(schema, config, "definitions")
+        if kind == "definition-ref":
+            layout.options = [self._definition(schema["schema_ref"])]
+        elif kind == "model" and cls is not self._model and getattr(cls, "__pydantic_complete__", False):
+            layout.options = [_layout_of_hint(cls, self._known)]  # pydantic uses that class's schema too.
+        elif kind in ("model-fields", "typed-dict", "dataclass-args"):
+            fields = schema["fields"]
+            fields = fields if isinstance(fields, dict) else {field["name"]: field for field in fields}
+            layout.fields = [self._field(name, field, config) for name, field in fields.items()]
+            for field in schema.get("computed_fields") or ():
+                name = field["property_name"]
+                layout.fields.append(_Field(name, field.get("alias") or name, [], _Layout()))
+            extra = schema.get("extra_behavior") or config.get("extra_fields_behavior")
+            layout.ignores_extra = extra in (None, "ignore")
+        elif kind in ("dict", "arguments") or "items_schema" in schema:
+            layout.elements = _Layout(self._inner(schema, config, "values_schema", "items_schema", "arguments_schema"))
+        elif kind != "json":  # Its value is stored as text.
+            keys = ("schema", "choices", "lax_schema", "json_schema", "steps", "arguments_schema")
+            layout.options = self._inner(schema, config, *keys)
+        return layout
+
+    def _definition(self, ref: str) -> _Layout:
+        return self._known.setdefault((self._model, ref), _Layout())
+
+    def _inner(self, schema: Any, config: Any, *keys: str) -> list[_Layout]:
+        found: list[Any] = []
+        for key in keys:
+            value = schema.get(key) or []
+            found += value if not isinstance(value, dict) else value.values() if key == "choices" else [value]
+        found = [each[0] if isinstance(each, tuple) else each for each in found]  # A choice may have a label.
+        return [self.layout(each, config) for each in found if isinstance(each, dict)]
+
+    def _field(self, name: str, field: Any, config: Any) -> _Field:
+        alias = field.get("validation_alias") if config.get("validate_by_alias", True) else None
+        paths = [[alias]] if isinstance(alias, str) else alias or []
+        paths = [paths] if paths and isinstance(paths[0], str) else paths  # An AliasPath stands alone.
+        if not paths or config.get("populate_by_name") or config.get("validate_by_name"):
+            paths = [*paths, [name]]
+        schema = field["schema"]["schema"] if field["schema"]["type"] == "default" else field["schema"]
+        tags = [getattr(tag, "value", tag) for tag in schema["expected"]] if schema["type"] == "literal" else None
+        stored = field.get("serialization_alias") or name
+        return _Field(name, stored, [tuple(path) for path in paths], self.layout(field["schema"], config), tags)
+
+
+def _value_at(value: Any, path: _Path) -> Any:
+    for step in path:
+        if isinstance(value, list) and isinstance(step, int) and -len(value) <= step < len(value):
+            value = value[step]
+        else:
+            value = value.get(step, _ABSENT) if isinstance(value, dict) else _ABSENT
+    return value
+
+
+def _with_value(holder: Any, path: _Path, value: object) -> Any:
+    """Returns a copy that has the value at the path. It creates the objects and arrays on the way."""
+    if not path:
+        return value
+    step, inner = path[0], _with_value(_value_at(holder, path[:1]), path[1:], value)
+    if isinstance(step, str):
+        return {**(holder if isinstance(holder, dict) else {}), step: inner}
+    elements = list(holder) if isinstance(holder, list) else []
+    elements += [None] * (max(step + 1, -step) - len(elements))
+    elements[step] = inner
+    return elements
+
+
+def _as_input(layout: _Layout, value: Any) -> Any:
+    """Returns a stored value with the names that its model reads. A field that has such a name already keeps it."""
+    if not layout.has_renamed or not isinstance(value, (dict, list)):
+        return value
+    if isinstance(value, list):
+        elements = layout.child("*")
+        return [_as_input(elements, each) for each in value]
+    layout = layout.choice_for(value)
+    value = {name: _as_input(layout.child(name), inner) for name, inner in value.items()}
+    renamed = [field for field in layout.fields if field.is_renamed and field.stored in value]
+    taken = {field.stored for field in layout.fields if field.inputs and not field.is_renamed}
+    rest = {name: inner for name, inner in value.items() if name in taken or all(name != f.stored for f in renamed)}
+    result = value if layout.ignores_extra else rest  # A validator of the model may look for the stored name.
+    for field in renamed:
+        free = [path for path in field.inputs if path[0] not in taken]
+        if free and all(_value_at(rest, path) is _ABSENT for path in field.inputs):
+            path = free[0] if any(path[0] in value for path in free) else min(free, key=len)
+            result = _with_value(result, path, value[field.stored])
+    return result

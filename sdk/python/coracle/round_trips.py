@@ -1,0 +1,198 @@
+"""Reads a model back before it is written, and chooses a form that gives the same values.
+
+A model may change or omit values on purpose. So a value is wrong only if it differs both from the given one, and from
+the one that pydantic reads from its own JSON."""
+
+from __future__ import annotations
+
+import dataclasses
+import functools
+import json
+from collections import deque
+from collections.abc import Callable, Hashable, Mapping
+from contextlib import suppress
+from datetime import datetime
+from decimal import Decimal
+from enum import Enum
+from typing import Any
+
+from .errors import _is_from_signal, _warn_once
+from .layouts import _ABSENT, _as_input, _Layout, _layout_of
+from .loading import _load_pydantic, _load_value
+from .models import _dump_model, _is_model, _Path, _pydantic_dumps, _with_own_forms
+
+_Facts = dict[_Path, Any]  # Each value within an instance, in a form that can be compared. It is empty after an error.
+_ThroughJson = Callable[[Any], Any]  # It writes a value as the client does, and parses the text.
+
+
+def _fields_of(instance: Any) -> dict[str, Any]:
+    """Returns the values that an instance of a model is meant to store."""
+    if dataclasses.is_dataclass(instance):
+        described = getattr(instance, "__pydantic_fields__", {})
+        values = {field.name: getattr(instance, field.name, None) for field in dataclasses.fields(instance)}
+    elif hasattr(instance, "model_dump"):
+        described = type(instance).model_fields
+        values = {name: value for name, value in vars(instance).items() if name in described}
+        for name, value in (instance.model_extra or {}).items():
+            if not _layout_of(type(instance)).named(name):  # Otherwise it is only a copy of a field.
+                values[name] = value
+    else:
+        described, values = {name: field.field_info for name, field in instance.__fields__.items()}, vars(instance)
+    excluded = [name for name, field in described.items() if getattr(field, "exclude", None) is True]
+    return {name: value for name, value in values.items() if name not in excluded} if excluded else values
+
+
+def _facts_of(instance: object, through_json: _ThroughJson) -> _Facts:
+    """Times and numbers count as equal if the client stores them alike."""
+    facts: _Facts = {}
+
+    def add(path: _Path, value: Any) -> None:
+        inner: Any = ()
+        if value is None or type(value) in (str, int):
+            facts[path] = value
+        elif isinstance(value, (bool, Enum)):
+            facts[path] = type(value), value
+        elif isinstance(value, (float, Decimal)):
+            facts[path] = Decimal(str(value))
+        elif isinstance(value, datetime):
+            facts[path] = through_json(value)
+        elif isinstance(value, (set, frozenset)):
+            facts[path] = frozenset(frozenset(_facts_of(each, through_json).items()) for each in value)
+        elif isinstance(value, (list, tuple, deque)):
+            facts[path], inner = list, enumerate(value)
+        elif isinstance(value, Mapping):
+            facts[path], inner = dict, value.items()
+        elif _is_model(type(value)):
+            facts[path], inner = type(value), _fields_of(value).items()
+        else:
+            facts[path] = value if isinstance(value, Hashable) else repr(value)  # An array of numpy has no plain ==.
+        for step, each in inner:
+            add((*path, step), each)
+
+    add((), instance)
+    return facts
+
+
+class _Judge:
+    """Tells which values of an instance read back wrong. `reference` reads it in a way that is known to be right."""
+
+    def __init__(self, instance: object, through_json: _ThroughJson, reference: Callable[[], object]) -> None:
+        self._through_json, self._reference = through_json, reference
+        self.given = self.facts(lambda: instance)
+
+    def facts(self, read: Callable[[], object]) -> _Facts:
+        try:
+            return _facts_of(read(), self._through_json)
+        except Exception as error:  # A validator may raise anything, and an instance may contain itself.
+            if _is_from_signal(error):
+                raise
+            return {}
+
+    def wrong_paths(self, read: Callable[[], object]) -> list[_Path]:
+        # A value that differs between the two references is random or the present time, so nothing can be said of it.
+        first, found, last = self.facts(self._reference), self.facts(read), self.facts(self._reference)
+        if not first or not found:
+            return [()] if first else []
+        wrong = []
+        for path in {**first, **found}:
+            expected = first.get(path, _ABSENT)
+            if expected == last.get(path, _ABSENT):
+                if found.get(path, _ABSENT) not in (expected, self.given.get(path, _ABSENT)):
+                    wrong.append(path)
+        return wrong
+
+
+def _checked_dump(instance: Any, through_json: _ThroughJson, is_required: bool = False) -> Any:
+    """Like _dump_model(). If a value would read back wrong, this warns, or with `is_required` raises a ValueError."""
+    def report(model: type, path: _Path, advice: str) -> None:
+        field = ".".join("*" if isinstance(step, int) else str(step) for step in path)
+        what = f'The field "{field}" of {model.__name__}' if path else f"This {model.__name__}"
+        if is_required:
+            raise ValueError(f"{what} would not be read back as it is, so nothing was written. {advice}")
+        _warn_once("%s is stored, but cannot be read back as it is. %s", what, advice, key=model.__name__)
+
+    def dump_pydantic(value: Any) -> Any:
+        form, wrong = _best_form(value, through_json)
+        if wrong:
+            advice = "Check its aliases, unions and validators: they get a time in UTC, and a Decimal as a number."
+            report(type(value), wrong[0], advice)
+        return form
+
+    form, model = _dump_model(instance, dump_pydantic), type(instance)
+    if dataclasses.is_dataclass(instance) and _has_nested_model(_layout_of(model)):
+        # Other differences come from __post_init__(), or from a value that has another type than its hint.
+        judge = _Judge(instance, through_json, lambda: instance)
+        for path, found in judge.facts(lambda: _load_value(model, through_json(form))).items():
+            given: Any = judge.given.get(path)
+            if _is_model(found) and _is_model(given) and found is not given:
+                advice = "Name both classes in a union, and give each a field with a Literal of its own."
+                report(model, path, f"{given.__name__} would become {found.__name__}. {advice}")
+    return form
+
+
+def _has_nested_model(layout: _Layout) -> bool:
+    return any(field.layout.deep_fields for field in layout.own_fields)
+
+
+def _best_form(instance: Any, through_json: _ThroughJson) -> tuple[Any, list[_Path]]:
+    """Returns the form in which to store a model of pydantic, and the paths that still read back wrong."""
+    model, (dumped, native) = type(instance), _pydantic_dumps(instance)
+    layout, own = _layout_of(model), _with_own_forms(dumped, native)
+
+    def read_own_json() -> object:
+        if not hasattr(model, "model_validate"):
+            return model.parse_obj(json.loads(json.dumps(dumped)))
+        if layout.has_renamed:  # Two fields may share a name, which no renaming can undo.
+            with suppress(Exception):
+                if _facts_of(model.model_validate_json(instance.model_dump_json()), through_json) == judge.given:
+                    return instance
+        return model.model_validate_json(json.dumps(_as_input(layout, dumped)))
+
+    def wrong_paths(form: object) -> list[_Path]:
+        return judge.wrong_paths(lambda: _load_pydantic(model, through_json(form), is_lenient=False))
+
+    try:
+        stored = through_json(own)
+    except (TypeError, ValueError):  # The caller meets the same error, unless the value is a change within a patch.
+        return own, []
+    judge = _Judge(instance, through_json, read_own_json)
+    if judge.facts(lambda: _load_pydantic(model, stored, is_lenient=False)) == judge.given:
+        return own, []
+    if not (wrong := wrong_paths(own)):
+        return own, []
+
+    # Let the serializers have their way, and then give as many fields as possible the client's form, for filters.
+    ways: dict[_Path, Callable[[Any], Any] | None] = {}
+
+    def choose(path: _Path, written: Any, value: Any) -> Any:
+        path = _without_keys(layout, path)
+        if written not in (value, str(value)) and not _is_iso_text(written, value):
+            ways.setdefault(path, None)
+        way = ways.get(path, _with_fraction)
+        paths[path] = None
+        return way(value) if way else written
+
+    paths: dict[_Path, None] = {}
+    build = functools.partial(_with_own_forms, dumped, native, choose)
+    build()  # This finds the fields that have a serializer, so that all values of each get the same form.
+    if wrong_paths(build()):
+        return own, wrong
+    for path in paths:
+        for ways[path] in (lambda value: value, _with_fraction, None):
+            if not ways[path] or not wrong_paths(build()):
+                break
+    return build(), []
+
+
+def _without_keys(layout: _Layout, path: _Path) -> _Path:
+    """All values of a dict get the same form."""
+    return (path[0] if layout.named(path[0]) else "*", *_without_keys(layout.child(path[0]), path[1:])) if path else ()
+
+
+def _is_iso_text(text: object, value: object) -> bool:
+    return isinstance(value, datetime) and str(text).replace("Z", "+00:00") == value.isoformat()
+
+
+def _with_fraction(value: Any) -> Any:
+    """A validator may take an integer for cents. As 20.0, the price keeps the unit of its neighbour 19.99."""
+    return Decimal(f"{value:f}.0") if isinstance(value, Decimal) and "." not in f"{value:f}" else value

@@ -1,0 +1,400 @@
+"""Goal: what a program stores with a model, it reads back, and no name of a model makes a change hit other documents.
+Each test has a model with which that is hard. Those that need pydantic 2 are skipped with pydantic 1."""
+
+import enum
+import logging
+import os
+import sys
+from dataclasses import dataclass, field
+from datetime import date, datetime, timedelta, timezone
+from decimal import Decimal
+from typing import Annotated, Any, Optional, Union
+
+import pytest
+from conftest import ROOT
+
+pydantic = pytest.importorskip("pydantic")
+sys.path.append(str(ROOT / "sdk/python"))
+
+from coracle import Coracle, errors, increment  # noqa: E402
+from pydantic import BaseModel, Field  # noqa: E402
+
+IS_NEW = pydantic.VERSION >= "2"
+needs_pydantic_2 = pytest.mark.skipif(not IS_NEW, reason="it needs pydantic 2")
+BY_NAME = {"populate_by_name" if IS_NEW else "allow_population_by_field_name": True}
+before_validation = pydantic.model_validator(mode="before") if IS_NEW else pydantic.root_validator(pre=True)
+
+
+@pytest.fixture
+def db(cluster):
+    errors._given_warnings.clear()
+    with Coracle(cluster.leader.url) as db:
+        yield db
+
+
+@pytest.fixture
+def plain(db, name):
+    return db[name]
+
+
+@pytest.fixture
+def of(db, name):
+    """of(Model) is the collection `plain` with a model."""
+    return lambda model: db.collection(name, model=model)
+
+
+def changed(instance, **values):
+    return instance.model_copy(update=values) if IS_NEW else instance.copy(update=values)
+
+
+# ---- update()
+
+
+class Item(BaseModel):
+    version: int = 2
+    price: int
+
+    @before_validation
+    def to_cents(cls, old):
+        return {"price": old["price"] * 100} if old.get("version") == 1 or "currency" in old else old
+
+
+@pytest.mark.parametrize("mark", [{"version": 1}, {"currency": "EUR"}])
+def test_an_update_converts_an_old_document_once(of, plain, mark):
+    plain.put("oar", {**mark, "price": 20, "note": "kept"})
+    assert of(Item).update("oar", lambda item: Item(price=item.price + 50)).price == 2050
+    assert plain.get("oar") == {"id": "oar", "version": 2, "price": 2050, "note": "kept"}
+
+
+def test_an_update_converts_within_a_dataclass_and_an_array(of, plain):
+    @dataclass
+    class Cart:
+        items: list[Item]
+        version: int = 2
+        total: int = 0
+
+        def __post_init__(self):
+            self.version, self.total = 2, self.total * (100 if self.version == 1 else 1)
+
+    plain.put("a", {"items": [{"version": 1, "price": 20}], "version": 1, "total": 20})
+    assert of(Cart).update("a", lambda cart: Cart(cart.items, 2, cart.total + 50)) == Cart([Item(price=2000)], 2, 2050)
+
+
+def test_an_invalid_result_is_not_stored(of, plain):
+    plain.put("oar", {"price": 20})
+    with pytest.raises(ValueError):
+        of(Item).update("oar", lambda item: changed(item, price="much"))
+    assert plain.get("oar")["price"] == 20
+
+
+def test_a_model_may_change_and_omit_values(of, plain):
+    class Login(BaseModel):
+        n: int
+        seen: Any = None
+        password: str = Field("", exclude=True)
+
+        @before_validation
+        def stamp(cls, values):
+            return {**values, "n": values["n"] + 1, "seen": os.urandom(8).hex()}
+
+    assert of(Login).put("a", Login(n=0, password="secret")).n == 2 and "password" not in plain.get("a")
+    plain.patch("a", {"password": "stored"})
+    assert of(Login).update("a", lambda _: Login(n=10)).n == 12 and plain.get("a")["password"] == "stored"
+
+
+# ---- Aliases
+
+
+@needs_pydantic_2
+@pytest.mark.parametrize("kind, stored", [("serialization_alias", "creditCents"), ("validation_alias", "credit_cents")])
+def test_an_alias_of_one_direction(of, plain, kind, stored):
+    class Account(BaseModel):
+        credit_cents: int = Field(0, **{kind: "creditCents"})
+
+    def add_one(account):
+        return changed(account, credit_cents=account.credit_cents + 1)
+
+    assert of(Account).put("a", changed(Account(), credit_cents=5000)).credit_cents == 5000
+    assert plain.get("a") == {"id": "a", stored: 5000}
+    for name in ("creditCents", "credit_cents"):
+        plain.put("a", {name: 5000})
+        assert of(Account).update("a", add_one).credit_cents == 5001
+        assert plain.get("a") == {"id": "a", name: 5001, stored: 5001}
+    plain.put("a", {stored: "much"})
+    with pytest.raises(ValueError):
+        of(Account).get("a")
+
+
+@needs_pydantic_2
+def test_aliases_that_cannot_be_read_back(of, plain, caplog):
+    class Person(BaseModel):
+        first: str = Field(serialization_alias="name")
+        last: str = Field(serialization_alias="name")
+
+    class Report(BaseModel):
+        days: Annotated[int, pydantic.PlainSerializer(lambda n: f"{n} d")] = Field(0, serialization_alias="duration")
+
+    with pytest.raises(ValueError, match='"first" of Person would not be read back'):
+        of(Person).put("a", Person(first="Ada", last="King"))
+    assert plain.count() == 0
+    assert of(Report).put("a", Report(days=3)).days == 0 and "Report ignores" in caplog.text
+
+
+class Line(BaseModel, **BY_NAME):
+    unit_price: int = Field(1, alias="unitPrice")
+
+
+class Order(BaseModel, **BY_NAME):
+    paid_at: Optional[str] = Field(None, alias="paidAt")
+    best_line: Line = Field(Line(), alias="bestLine")
+    lines: list[Line] = [Line()]
+    by_day: dict[str, Optional[Line]] = {"monday": Line()}
+    n: int = 0
+
+
+UNPAID = {"paid_at": {"isNull": True}}
+MISTAKES = [
+    ("delete_all", [UNPAID], {}), ("patch_all", [UNPAID, {"n": 1}], {}), ("patch_all", [{}, {"paid_at": "now"}], {}),
+    ("delete_all", [{"$or": [{"n": 7}, {"$not": {"/paid_at": {"exists": True}}}]}], {}),
+    ("patch_all", [UNPAID, {"paidAt": "now"}], {}), ("delete_all", [{"n": 0}], {"sort": "-paid_at", "limit": 1}),
+    ("delete_all", [{"lines.*.unit_price": {"ne": 1}}], {}), ("delete_all", [{"best_line.unitPrice": {"ne": 1}}], {}),
+    ("delete_all", [{"lines": {"any": {"unit_price": {"isNull": True}}}}], {}),
+    ("patch", ["a", {"paid_at": None}], {}), ("patch", ["a", {"bestLine": {"unit_price": increment()}}], {}),
+    ("patch", ["a", {"by_day": {"monday": {"unit_price": 2}}}], {}),
+    ("patch", ["a", [{"op": "add", "path": "/lines/0/unit_price", "value": 2}]], {}),
+]
+
+
+def test_a_change_stops_before_a_document_that_has_only_the_alias(db, of, plain):
+    orders = of(Order)
+    orders.put("a", Order(paid_at="2026-03-01"))
+    stored = plain.get("a")
+    for method, values, options in MISTAKES:
+        with pytest.raises(TypeError, match='Order stores ".*" as '):
+            getattr(orders, method)(*values, **options)
+        with pytest.raises(TypeError, match="Order stores"):
+            db.transaction(lambda tx: getattr(tx, method)(orders, *values, **options))
+    with pytest.raises(TypeError, match='"paid_at" as "paidAt"'):
+        orders.claim(UNPAID, {"n": 1})
+    assert plain.get("a") == stored
+
+
+def test_documents_with_the_names_of_the_model_work(of, plain):
+    orders = of(Order)
+    plain.add_all([{"id": "paid", "paid_at": "2026-03-01"}, {"id": "unpaid", "paid_at": None}, {"id": "new"}])
+    assert orders.patch("new", {"paid_at": "today"}).paid_at == "today"
+    assert orders.update("new", lambda order: changed(order, paid_at=None)).paid_at is None
+    assert orders.delete_all(UNPAID) == 2 and orders.count() == 1
+    plain.put("other", {"paidAt": "2026-03-02"})  # A migration has both names.
+    move = [{"op": "move", "from": "/paidAt", "path": "/paid_at"}]
+    assert orders.patch_all({"paid_at": {"exists": False}}, move) == 1
+
+
+@pytest.mark.parametrize("read", [
+    lambda orders: orders.count(UNPAID), lambda orders: orders.page(sort="paid_at"),
+    lambda orders: orders.groups(by="paid_at"), lambda orders: orders.index("paid_at", unique=True),
+    lambda orders: next(orders.live(window={"sort": "paid_at"})),
+])
+def test_a_read_warns_once(of, read, caplog):
+    with caplog.at_level(logging.WARNING):
+        assert of(Order).count({"paidAt": None, "id": "a"}) == 0 and not caplog.messages
+        read(of(Order))
+        read(of(Order))
+    assert caplog.messages == ['Order stores "paid_at" as "paidAt". Use that name.']
+
+
+# ---- Times and numbers
+
+
+@needs_pydantic_2
+@pytest.mark.parametrize("is_cents, stored", [(lambda v: isinstance(v, int), 20.0), (lambda v: True, 2000)])
+def test_a_price_in_cents(of, plain, is_cents, stored):
+    class Offer(BaseModel):
+        at: datetime
+        price: Annotated[
+            Decimal, pydantic.PlainSerializer(lambda v: int(v * 100), when_used="json"),
+            pydantic.BeforeValidator(lambda v: Decimal(str(v)) / 100 if is_cents(v) else v),
+        ]
+
+    offer = Offer(at="2026-06-01T14:00:00+02:00", price=2000)
+    assert of(Offer).put("a", offer) == offer
+    assert repr(plain.get("a")) == repr({"id": "a", "at": "2026-06-01T12:00:00.000Z", "price": stored})
+    assert repr(plain.put("b", {"offer": offer})["offer"]["price"]) == repr(stored)
+
+
+def test_a_time_that_would_change_a_value_is_refused(db, of, plain, caplog):
+    class Shift(BaseModel):
+        at: datetime
+        hour: str = ""
+
+        @before_validation
+        def local_hour(cls, values):
+            return {**values, "hour": str(values["at"])[11:13]}
+
+    shift = Shift(at=datetime(2026, 6, 1, 14, tzinfo=timezone(timedelta(hours=2))))
+    for write in (
+        lambda: of(Shift).add(shift), lambda: of(Shift).add_all([shift]),
+        lambda: db.transaction(lambda tx: tx.put(of(Shift), "a", shift)),
+    ):
+        with pytest.raises(ValueError, match='"hour" of Shift'):
+            write()
+    assert plain.count() == 0
+    assert plain.add(shift)["hour"] == "14" and "cannot be read back" in caplog.text  # It may be read only as a dict.
+
+
+# ---- Dataclasses
+
+
+@dataclass
+class Cash:
+    cents: int
+
+
+@dataclass
+class Card:
+    cents: int
+    charge: str = ""
+
+
+@dataclass
+class Voucher:
+    cents: int
+
+
+@dataclass
+class Sale:
+    payments: list[Union[Cash, Card, Voucher]] = field(default_factory=list)
+    last: Union[Card, Cash, None] = None
+    fee: Optional[Cash] = None
+    id: Optional[int] = None
+
+
+def test_a_union_keeps_the_class(of, plain):
+    sales = of(Sale)
+    sales.put(1, Sale([Card(900, "ch_1")], Cash(5)))
+    sale = sales.update(1, lambda old: Sale([*old.payments, Cash(100)], old.last))
+    assert sale == Sale([Card(900, "ch_1"), Cash(100)], Cash(5), id=1)
+    plain.put(2, {"payments": [{"cents": 1, "charge": "ch_2", "unknown": 1}]})
+    assert sales.get(2).payments == [Card(1, "ch_2")]
+    with pytest.raises(ValueError, match="Voucher would become Cash"):
+        sales.put(3, Sale([Voucher(1)]))
+    with pytest.raises(ValueError, match="Card would become Cash"):
+        sales.put(3, Sale(fee=Card(1)))
+
+
+def test_keys_and_aliases_of_types(of):
+    typing = pytest.importorskip("typing" if sys.version_info >= (3, 12) else "typing_extensions")
+    if not hasattr(typing, "TypeAliasType"):
+        pytest.skip("this Python has no `type Day = date`")
+    Level, Day = enum.IntEnum("Level", "LOW"), typing.TypeAliasType("Day", date)
+
+    @dataclass
+    class Plan:
+        days: dict[Level, Optional[Day]]
+
+    plan = Plan({Level.LOW: date(2026, 6, 1)})
+    assert repr(of(Plan).put("a", plan)) == repr(plan)
+
+
+# ---- Ids
+
+
+def test_an_id_that_would_not_fit_is_refused(db, of, plain):
+    class Ticket(BaseModel):
+        id: Optional[int] = None
+
+    for model in (Sale, Ticket):
+        for write in (
+            lambda: of(model).add(model()), lambda: of(model).add_all([model()]), lambda: of(model).put("a", model()),
+            lambda: db.transaction(lambda tx: tx.add(of(model), model())),
+        ):
+            with pytest.raises(ValueError, match="does not fit"):
+                write()
+        assert plain.count() == 0
+        assert of(model).put(5, model()).id == 5 and of(model).add(model(id=6)).id == 6
+        plain.drop()
+
+
+@pytest.mark.parametrize("extra", ["ignore", "forbid"])
+def test_an_id_with_the_alias_of_mongodb(of, extra):
+    class User(BaseModel, extra=extra):
+        id: Optional[str] = Field(None, alias="_id")
+
+    users = of(User)
+    user = users.add(User())
+    assert user.id and users.get(user.id) == users.first({"id": user.id}) == users.update(user.id, changed) == user
+    assert users.add(User(_id="ada")) == users.get("ada") and users.add_all([User(_id="bo")]) == ["bo"]
+
+
+# ---- Merges
+
+
+class Address(BaseModel):
+    city: str = "Bonn"
+    floor: Optional[int] = 1
+    note: Optional[str] = None
+    rooms: dict[str, int] = {}
+
+
+class Customer(BaseModel):
+    id: str
+    name: str = ""
+    credit: int = 0
+    tags: list[str] = []
+    address: Address = Address()
+
+
+def test_a_merging_import_keeps_unset_fields(of, plain):
+    customers = of(Customer)
+    plain.put("a", {"credit": 500, "tags": ["old"], "address": {"city": "Ulm", "floor": 3}})
+    given = Customer(id="a", name="Ada", address=Address(floor=4))
+    given.tags.append("new")
+    assert customers.add_all([given, Customer(id="b")], existing="merge") == ["a", "b"]
+    assert customers.get("a") == changed(given, credit=500, address=Address(city="Ulm", floor=4))
+    assert customers.count({"credit": 0, "address.city": "Bonn"}) == 1
+    with pytest.raises(ValueError, match='remove the field "floor"'):
+        customers.add_all([Customer(id="a", address=Address(floor=None))], existing="merge")
+
+
+def test_a_model_in_a_patch_is_read_back(db, of, plain):
+    address = Address(floor=None, rooms={"new": 1})
+    for patch in (of(Customer).patch, lambda *values: db.transaction(lambda tx: tx.patch(of(Customer), *values))):
+        plain.put("a", {"address": {"floor": 3, "note": "old", "rooms": {"old": 1}, "unknown": "kept"}})
+        patch("a", {"address": address})
+        assert plain.get("a")["address"] == {"city": "Bonn", "floor": None, "rooms": {"new": 1}, "unknown": "kept"}
+    of(Sale).put(1, Sale(last=Card(1, "ch_1")))
+    assert of(Sale).patch(1, {"last": Cash(2)}).last == Cash(2)
+
+
+# ---- Computed fields
+
+
+@needs_pydantic_2
+def test_computed_fields(db, of, plain, caplog):
+    class Visit(BaseModel):
+        start: int
+        later: list["Visit"] = []  # noqa: F821
+
+        @pydantic.computed_field
+        def end(self) -> int:
+            return self.start + 2
+
+    visits, late = of(Visit), {"end": {"gt": 11}}
+    assert visits.count(late) == 0  # The program may be about to store such documents.
+    visits.put("a", Visit(start=10, later=[Visit(start=20)]))
+    for query in (
+        lambda: visits.count(late), lambda: visits.paginate(sort="end"), lambda: visits.groups(sum="end"),
+        lambda: visits.first({"later.*.end": 22}), lambda: visits.delete_all({"$not": late}),
+        lambda: db.transaction(lambda tx: tx.count(visits, late)), lambda: db.read(lambda v: [v.count(visits, late)]),
+        lambda: next(visits.live(late)), lambda: next(visits.changes(late)), lambda: visits.claim(late, {}),
+    ):
+        with pytest.raises(TypeError, match='Visit computes ".*end"'):
+            query()
+    assert visits.count({"end": {"exists": False}}) == 1
+    visits.update("a", changed)
+    assert "end" not in plain.get("a")
+
+    plain.put("b", Visit(start=10, later=[Visit(start=20)]).model_dump())
+    assert visits.count(late) == 1 and "Some documents" in caplog.text
+    visits.update("b", lambda _: Visit(start=0, later=[Visit(start=5)]))
+    assert plain.get("b") == {"id": "b", **Visit(start=0, later=[Visit(start=5)]).model_dump()}

@@ -1,0 +1,165 @@
+"""Goal: whatever pydantic can write and read back, the client returns equal, but for its documented forms of times and
+numbers. So it does with dataclasses. The models are random, and pydantic is the installed one, in version 1 or 2.
+
+CORACLE_MODELS=2000 tries that many models, and CORACLE_MODELS=17,40 only those with these seeds."""
+
+import dataclasses
+import importlib.util
+import os
+import subprocess
+import sys
+from collections import Counter
+from contextlib import suppress
+from datetime import datetime
+from decimal import Decimal
+
+import pytest
+from conftest import ROOT
+
+pydantic = pytest.importorskip("pydantic")
+sys.path.append(str(ROOT / "sdk/python"))
+
+from coracle import Coracle  # noqa: E402
+from random_models import IS_NEW, program, run  # noqa: E402
+
+CHOSEN = os.environ.get("CORACLE_MODELS", "60")
+SEEDS = [int(seed) for seed in CHOSEN.split(",") if seed] if "," in CHOSEN else range(int(CHOSEN))
+RELEASE = "fbb55ecb0a5851a8408a01134e5578232893d89c"  # 0.4.0
+
+
+def comparable(value):
+    """== alone would overlook another class in pydantic 1, and take True for 1."""
+    if isinstance(value, pydantic.BaseModel) or dataclasses.is_dataclass(value):
+        return type(value), comparable({**vars(value), **(getattr(value, "model_extra", None) or {})})
+    if isinstance(value, dict):
+        return {(type(key), key): comparable(inner) for key, inner in value.items()}
+    if isinstance(value, (list, tuple)):
+        return type(value), [comparable(inner) for inner in value]
+    if isinstance(value, datetime) and value.tzinfo:
+        return value.replace(microsecond=value.microsecond // 1000 * 1000)
+    return Decimal(str(value)) if type(value) in (int, float, Decimal) else (type(value), value)
+
+
+def pydantic_reads_back(generated):
+    def read(instance):
+        if dataclasses.is_dataclass(instance):
+            return instance
+        if IS_NEW:
+            return instance.model_validate_json(instance.model_dump_json(by_alias=True, round_trip=True))
+        return instance.parse_raw(instance.json(by_alias=True))
+
+    with suppress(Exception):
+        return all(comparable(read(each)) == comparable(each) for each in (generated.first, generated.second))
+    return False
+
+
+def each_program(check):
+    """Runs the check for each program that pydantic reads back, and counts the results. pydantic 2 cannot read a field
+    that it writes under another alias. The client must, so such a program is judged without its aliases."""
+    results, failures = Counter(), []
+    for seed in SEEDS:
+        source = program(seed)
+        try:
+            is_judged = IS_NEW and pydantic_reads_back(run(program(seed, has_aliases=False)))
+            generated = run(source)
+        except (TypeError, RuntimeError):  # pydantic refuses some combinations of its features.
+            results["invalid"] += 1
+            continue
+        try:
+            is_judged = is_judged or pydantic_reads_back(generated)
+            results[check(generated, f"m{seed}") if is_judged else "not read back by pydantic"] += 1
+        except Exception as error:
+            failures.append((len(source), f"seed {seed}: {error!r:.2000}\n{source}"))
+    print(dict(results))
+    shortest = "\n\n".join(text for _, text in sorted(failures)[:5])
+    assert len(failures) == 0, f"{len(failures)} programs fail. The shortest:\n{shortest}"
+    return results
+
+
+@pytest.fixture(scope="module")
+def node(make_cluster):
+    return make_cluster(1).start().nodes[0]
+
+
+@pytest.fixture
+def db(node):
+    with Coracle(node.url) as db:
+        yield db
+
+
+def test_what_is_stored_is_read_back(db):
+    def check(generated, name):
+        first, second = generated.first, generated.second
+        models, plain = db.collection(name, model=generated.Model), db[name]
+
+        def expect(call, instance, *results):
+            for found in (*results, models.get("a")):
+                assert comparable(found) == comparable(instance), f"after {call}: {found!r}, of {plain.get('a')}"
+
+        expect("put", first, models.put("a", first))
+        models.add_all([second], existing="replace")
+        expect("add_all", second)
+        expect("a transaction", first, db.transaction(lambda tx: tx.put(models, "a", first) or tx.get(models, "a")))
+
+        config = getattr(first, "model_config", None) or getattr(getattr(first, "__config__", None), "__dict__", {})
+        unknown = {} if config.get("extra") in ("allow", "forbid") else {"unknown": "stays"}
+        old = [{"version": 1, "amount": 20}, {"old": True, "amount": 20}] if hasattr(first, "to_cents") else []
+        for earlier in ({}, *old):
+            models.put("a", first)
+            plain.patch("a", {**unknown, **earlier})
+            expect(f"an update with {earlier}", second, models.update("a", lambda _: second))
+            assert unknown.items() <= plain.get("a").items()
+
+        if "extra='allow'" not in generated.source:  # Such a model shows the stored fields that a patch keeps.
+            holders = db.collection(name, model=generated.Holder)
+            holders.put("b", generated.make(generated.Holder, inner=first))
+            assert comparable(holders.patch("b", {"inner": second}).inner) == comparable(second), f"{plain.get('b')}"
+        plain.drop()
+        return "equal"
+
+    assert each_program(check)["equal"] >= len(SEEDS) // 2
+
+
+@pytest.fixture
+def released(node, tmp_path):
+    archive = subprocess.run(["git", "archive", f"{RELEASE}:sdk/python"], cwd=ROOT, capture_output=True)
+    if archive.returncode != 0:
+        pytest.skip("the repository's history is missing")
+    subprocess.run(["tar", "-x"], input=archive.stdout, cwd=tmp_path, check=True)
+    spec = importlib.util.spec_from_file_location("released", tmp_path / "coracle/__init__.py")
+    module = sys.modules["released"] = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+    with module.Coracle(node.url) as db:
+        yield db
+
+
+def has_default(value):
+    """A field that 0.4.0 could not read may have the value of its default."""
+    if IS_NEW and isinstance(value, pydantic.BaseModel):
+        if type(value).model_fields.keys() - value.model_fields_set.difference(value.model_extra or ()):
+            return True
+    if isinstance(value, pydantic.BaseModel) or dataclasses.is_dataclass(value):
+        value = vars(value)
+    return isinstance(value, (dict, list, tuple)) and any(
+        map(has_default, value.values() if isinstance(value, dict) else value)
+    )
+
+
+def test_the_forms_of_0_4_0_stay(db, released):
+    """Both clients store the same text, and read it alike, wherever the older one has read it back."""
+    def check(generated, name):
+        new, old = (client.collection(name, model=generated.Model) for client in (db, released))
+        wanted, read = comparable(generated.first), None
+        with suppress(TypeError, ValueError):
+            read = old.put("a", generated.first)
+        result = "wrong in 0.4.0" if comparable(read) != wanted else "by luck" if has_default(read) else "same"
+        if result != "wrong in 0.4.0":
+            assert comparable(new.get("a")) == wanted
+        if result == "same":
+            stored = repr(db[name].get("a"))
+            new.put("a", generated.first)
+            assert repr(db[name].get("a")) == stored and comparable(old.get("a")) == wanted
+        db[name].drop()
+        return result
+
+    assert each_program(check)["same"] >= len(SEEDS) // 5
