@@ -163,7 +163,9 @@ def send_snapshot(client, plan):
     current = client.up_to_date()
     follower = min((node for node in caps if node is not client.leader), key=lambda n: (n in current, caps[n]))
     follower.kill()
-    fill_requests.delete_by_filter(client, client.draw.choice(filled(plan)))
+    collection = client.draw.choice(filled(plan))
+    rank = min(document.rank for document in collection.documents.values())
+    fill_requests.delete_ranks(client, collection, rank, rank + len(RANKS) // 30)  # at least one document
     answer = client.insist("POST", "/v1/cluster/forget")
     assert answer.status == 202, answer
     client.wait("the others have dropped their logs", lambda: all(

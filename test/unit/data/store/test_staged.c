@@ -6,6 +6,7 @@
 #include "store/account.h"
 #include "store/defragment.h"
 #include "store/field_index.h"
+#include "store/loans.h"
 #include "store/unique.h"
 #include "store_images.h"
 #include "unit.h"
@@ -55,8 +56,10 @@ static void assert_readers_see(const struct store *store, size_t shift) {
     const struct store_record *record = field_cursor_document(&cursor, i);
     assert_ptr_equal(record, store_get(store, slice_of("c"), store_record_id(record)));
   }
-  assert_true(store_next_caseless_index(store, view, slice_of("c"), &(size_t){0}, &unique));
-  for (size_t i = 0; i <= N; i++) {
+  /* Without the memory to keep the old values, a staged transaction leaves lookups to a scan. */
+  const bool has_lookups = store_next_caseless_index(store, view, slice_of("c"), &(size_t){0}, &unique);
+  assert_true(has_lookups || store_limits_copies(store));
+  for (size_t i = 0; has_lookups && i <= N; i++) {
     char text[16];
     const struct slice value = {text, (size_t)snprintf(text, sizeof text, "\"v%zu\"", i)};
     const struct store_record *found;
