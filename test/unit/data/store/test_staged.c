@@ -6,7 +6,6 @@
 #include "store/account.h"
 #include "store/defragment.h"
 #include "store/field_index.h"
-#include "store/loans.h"
 #include "store/unique.h"
 #include "store_images.h"
 #include "unit.h"
@@ -16,6 +15,7 @@ enum { N = COMMAND_TRANSACTION_MAX, FILLED = 2, SHIFTED = 3, WORK = 200 };
 static struct command writes[N];
 static char ids[N][8], bodies[N][32];
 static size_t hidden_steps; /* in which readers got no plain index */
+static bool is_short_of_memory;
 
 static struct command shift_values(size_t by) {
   static const struct command_once keys[] = {{.key = "fill"}, {.key = "shift"}};
@@ -42,8 +42,13 @@ static struct store *filled_store(void) {
   return store;
 }
 
+static void limit_memory(struct store *store, uint64_t left_bytes) {
+  store_set_account(store, memory_account_of(left_bytes, left_bytes, UINT64_MAX));
+  is_short_of_memory = left_bytes < UINT64_MAX;
+}
+
 /* Both kinds of index must have exactly the stored documents. */
-static void assert_readers_see(const struct store *store, size_t shift) {
+static void assert_readers_see(const struct store *store, size_t shift, bool may_lack_lookups) {
   struct store_view *view = store_view_take_documents(store);
   struct field_index plain[2 * STORE_INDEXES_OF_ONE_MAX];
   struct caseless_index unique;
@@ -58,7 +63,7 @@ static void assert_readers_see(const struct store *store, size_t shift) {
   }
   /* Without the memory to keep the old values, a staged transaction leaves lookups to a scan. */
   const bool has_lookups = store_next_caseless_index(store, view, slice_of("c"), &(size_t){0}, &unique);
-  assert_true(has_lookups || store_limits_copies(store));
+  assert_true(has_lookups || may_lack_lookups);
   for (size_t i = 0; has_lookups && i <= N; i++) {
     char text[16];
     const struct slice value = {text, (size_t)snprintf(text, sizeof text, "\"v%zu\"", i)};
@@ -78,7 +83,7 @@ static bool apply_in_steps(struct store *store, const struct command *command, s
   command_encode(command, entry);
   for (size_t i = 0; i < steps && error == CORACLE_EBUSY; i++) {
     store_defragment_step(store, &(struct slab_mover){.moves_all = true}, WORK, UINT32_MAX);
-    assert_readers_see(store, 0);
+    assert_readers_see(store, 0, is_short_of_memory && i > 0);
     error = store_apply_in_steps(store, SHIFTED, entry, bytes, WORK, result);
     assert_in_range(store_take_index_work_count(store), 0, i == 0 ? N : 2 * WORK);
   }
@@ -93,12 +98,12 @@ static void check_all_or_nothing(uint64_t left_bytes) {
     const struct command shift = shift_values(1);
     struct store_result result;
     if (is_rejected) writes[N - 1].body = writes[0].body;
-    store_set_account(store, memory_account_of(left_bytes, left_bytes, UINT64_MAX));
+    limit_memory(store, left_bytes);
     assert_true(apply_in_steps(store, &shift, N, &result));
     assert_int_equal(result.outcome, is_rejected ? STORE_REFUSED : STORE_DONE);
     assert_int_equal(result.failed, is_rejected ? N - 1 : 0);
     assert_false(store_hides_indexes(store));
-    assert_readers_see(store, is_rejected ? 0 : 1);
+    assert_readers_see(store, is_rejected ? 0 : 1, false);
 
     assert_int_equal(outcome(at_once, SHIFTED, &shift), result.outcome);
     struct bytes image = encode_store(store);
@@ -132,7 +137,7 @@ TEST(deletions_need_no_memory_for_a_copy) {
   for (size_t i = 0; i < N; i++)
     writes[i] = (struct command){.type = COMMAND_DELETE, .collection = slice_of("c"), .id = slice_of(ids[i])};
   const struct command deletions = {.type = COMMAND_TRANSACTION, .operations = writes, .operations_n = N};
-  store_set_account(store, memory_account_of(0, 0, UINT64_MAX));
+  limit_memory(store, 0);
   hidden_steps = 0;
   assert_true(apply_in_steps(store, &deletions, N, &result));
   assert_true(hidden_steps > 0 && result.outcome == STORE_DONE);
@@ -147,7 +152,7 @@ TEST(a_snapshot_can_be_taken_or_replace_the_store_in_between) {
     struct bytes before = encode_store(store);
     const struct command shift = shift_values(1);
     if (steps % 2 == 0) writes[N - 1].body = writes[0].body;
-    if (steps % 4 < 2) store_set_account(store, memory_account_of(0, 0, UINT64_MAX));
+    limit_memory(store, steps % 4 < 2 ? 0 : UINT64_MAX);
     assert_false(apply_in_steps(store, &shift, steps, &(struct store_result){0}));
     struct bytes image = encode_store(store);
     assert_true(slice_equal(slice_of_bytes(&image), slice_of_bytes(&before)));
