@@ -191,10 +191,10 @@ size_t store_build_indexes_step(struct store *store, size_t operations) {
   for (size_t i = 0; i < m->n; i++) do_deferred_work(store, &m->all[i], until);
   /* If not all fit, searches come first. */
   uint64_t promised_bytes = memory_promised_bytes(store) + searches_queued_bytes(store);
+  bool may_begin = true; /* once a build waits, the later ones need not be estimated in each turn */
   for (size_t i = 0; i < m->n; i++)
-    while (m->work < until && is_building(&m->all[i]) &&
-           continue_builds(store, i, until - m->work, &promised_bytes))
-      continue;
+    while (m->work < until && is_building(&m->all[i]) && (may_begin || m->all[i].contents.build != NULL))
+      if (!continue_builds(store, i, until - m->work, &promised_bytes)) may_begin = false;
   return store_take_index_work_count(store);
 }
 

@@ -72,7 +72,8 @@ bool searches_give_up_builds(struct store *);
 bool searches_give_up_largest(struct store *);
 /* Frees former indexes for about so many operations. */
 void searches_release(struct store *, size_t operations);
-/* Adds up what the builds still need that are running, or that only wait for their turn. */
+/* Adds up what the builds still need that are running, or that only wait for their turn. The latter sum ends
+ * once it exceeds the memory for builds. */
 uint64_t searches_promised_bytes(const struct store *);
 uint64_t searches_queued_bytes(const struct store *);
 /* Finds a search that has given way, and would fit with up to `offered_bytes` more. Returns how many it

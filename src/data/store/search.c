@@ -114,8 +114,11 @@ static struct build_size size_of_build(const struct store *store, const struct d
 }
 
 static bool lacks_memory(const struct store *store, const struct declared_search *search) {
-  return search->phase == PHASE_WAITING &&
-         size_of_build(store, search).least_bytes >= store->indexes.account.left[MEMORY_FOR_BUILDS];
+  const uint64_t left_bytes = store->indexes.account.left[MEMORY_FOR_BUILDS];
+  if (search->phase != PHASE_WAITING) return false;
+  /* A first build has no least size. Each turn asks this of all searches, so it must not look that up. */
+  if (search->need.failures == 0 && !store->memory.is_unmeasured) return left_bytes == 0;
+  return size_of_build(store, search).least_bytes >= left_bytes;
 }
 
 static void give_up(struct store *store, struct declared_search *search) {
@@ -194,7 +197,7 @@ uint64_t searches_promised_bytes(const struct store *store) {
 
 uint64_t searches_queued_bytes(const struct store *store) {
   uint64_t bytes = 0;
-  for (size_t i = 0; i < store->searches.n; i++) {
+  for (size_t i = 0; i < store->searches.n && bytes <= store->indexes.account.left[MEMORY_FOR_BUILDS]; i++) {
     const struct declared_search *search = &store->searches.all[i];
     if (search->phase == PHASE_WAITING && !lacks_memory(store, search))
       bytes += size_of_build(store, search).expected_bytes;
@@ -261,13 +264,18 @@ static bool has_work(const struct store *store, const struct declared_search *se
   return state_of(store, search) == SEARCH_BUILDING;
 }
 
-/* Returns false if the build must wait for others, to which so much memory is promised. */
+/* Returns false if the build must wait for others, to which so much memory is promised. The turn's later
+ * builds then wait too. */
 static bool begin_build(const struct store *store, struct declared_search *search, uint64_t *promised_bytes,
                         size_t *budget) {
   enum { BEGIN_UNITS = 16 * 1024 };
+  const uint64_t left_bytes = store->indexes.account.left[MEMORY_FOR_BUILDS];
+  if (*promised_bytes > left_bytes) return false;
   const uint64_t bytes = size_of_build(store, search).expected_bytes;
-  if (*promised_bytes > 0 && *promised_bytes + bytes > store->indexes.account.left[MEMORY_FOR_BUILDS])
+  if (*promised_bytes > 0 && *promised_bytes + bytes > left_bytes) {
+    *promised_bytes += bytes;
     return false;
+  }
   const struct store_record *declared = store_search_declaration(store, slice_of_bytes(&search->collection));
   search->queue = search_queue_new(store_record_body(declared), store->table.hash_key);
   search->phase = search->queue != NULL ? PHASE_LISTING : PHASE_UNSUPPORTED;
