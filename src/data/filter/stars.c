@@ -80,6 +80,11 @@ static uint64_t named_by_pointer(struct slice pointer, const struct json_path *p
   return ALL_ARRAYS;
 }
 
+static bool changes_one_element(struct slice operation) {
+  struct slice op;
+  return json_member(operation, "op", &op) && (slice_is(op, "\"include\"") || slice_is(op, "\"exclude\""));
+}
+
 static uint64_t named_by_operations(struct slice patch, const struct json_path *path) {
   static const char *const fields[] = {"path", "from"};
   struct bytes pointer = {0}, token = {0};
@@ -90,6 +95,7 @@ static uint64_t named_by_operations(struct slice patch, const struct json_path *
       if (!json_member(operation, fields[i], &value) || json_type(value) != JSON_STRING) continue;
       pointer.n = 0;
       json_decode(value, &pointer);
+      if (changes_one_element(operation)) bytes_append_string(&pointer, "/-");
       named |= named_by_pointer(slice_of_bytes(&pointer), path, &token);
     }
   }

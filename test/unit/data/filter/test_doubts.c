@@ -106,6 +106,8 @@ TEST(a_path_without_its_star_has_a_doubt_unless_the_array_is_named) {
       {NO_USER, "{'idle':true,'in':{'m':1}}", "m.*.user"},
       {"{'in.m.user':{'ne':'bo'}}", "{'in':{'idle':true}}", "in.m.*.user"},
       {NO_USER, "[{'op':'add','path':'/m/-','value':1}]", "m.*.user"},
+      {NO_USER, "[{'op':'include','path':'/m','value':1}]", "m.*.user"},
+      {NO_USER, "[{'op':'exclude','path':'/m','value':1}]", "m.*.user"},
       {NO_USER, "[1,{'path':2},{'path':'m'},{'op':'remove','path':'/mm'}]", "m.*.user"},
 
       {"{'m.user':{'ne':'bo'}}", "", NULL},
