@@ -353,7 +353,7 @@ static void on_progress(void *argument, uint64_t done_bytes, uint64_t all_bytes)
   char text[PROGRESS_TEXT_BYTES], notice[PROGRESS_TEXT_BYTES + 64];
   const uint64_t now_ms = shell_now_ms();
   if (done_bytes == 0 && recovery->loaded_bytes == 0) warn_of_memory(recovery, all_bytes);
-  if (now_ms - recovery->told_ms < PROGRESS_MS || all_bytes == 0) return;
+  if (now_ms - recovery->told_ms < PROGRESS_MS || done_bytes == 0 || all_bytes == 0) return;
   recovery->told_ms = now_ms;
   snprintf(text, sizeof text, "%s: %" PRIu64 " %% of %.1f MB", what,
            (uint64_t)((double)done_bytes * 100 / (double)all_bytes), (double)all_bytes / 1e6);
