@@ -140,6 +140,20 @@ function givenFields(changes, isRoot) {
   return fields;
 }
 
+/** Returns the patch, or a copy without objects like `{ 0: undefined }`. As `{}`, they would replace an array.
+ *  @param {any} value @returns {any} */
+function withoutUnsetElements(value, isRoot = false) {
+  if (!isRecord(value) || typeof value.toJSON === 'function') return value;
+  const fields = Object.keys(value);
+  let result = value;
+  for (const field of fields) {
+    const inner = withoutUnsetElements(value[field]);
+    if (!Object.is(inner, value[field])) result = { ...result, [field]: inner };
+  }
+  const isUnset = fields.length > 0 && fields.every((field) => result[field] === undefined && isPosition(field));
+  return isUnset && !isRoot ? undefined : result;
+}
+
 /** Returns the merge patch, or a copy with a mark in each object that may name elements.
  *  @param {any} value @returns {any} */
 function markElements(value, isRoot = false) {
@@ -189,7 +203,10 @@ export function mergePatch(changes) {
 /** Returns a JSON patch if the patch is one, or has a change such as increment(). @param {any} changes */
 export function encodePatch(changes) {
   if (Array.isArray(changes)) return changes;
-  if (isRecord(changes)) return hasChange(changes) ? appendOperations([], changes, '', 0) : markElements(changes, true);
+  if (isRecord(changes)) {
+    const given = withoutUnsetElements(changes, true);
+    return hasChange(given) ? appendOperations([], given, '', 0) : markElements(given, true);
+  }
   const advice = 'an object such as { status: "open", replies: increment(1) }, or an array of operations';
   throw new TypeError(`The patch is ${describeValue(changes)}, but must be ${advice}.`);
 }

@@ -2,8 +2,10 @@
 Method: each patch is sent with and without an increment, and a transaction reads its result before the node has it."""
 
 import json
+import subprocess
 
 import pytest
+from conftest import DRIVERS, ROOT
 from test_cases import increment, methods_of, stored
 from test_reads import fill
 from test_transactions import begin, end
@@ -77,6 +79,19 @@ def test_a_merge_patch_over_http_replaces_the_array(cluster, name):
         patch = json.dumps({"lines": {"1": 3, **mark}})
         reply = cluster.leader.request("PATCH", path, patch, {"Content-Type": f"application/{media}"})
         assert reply.json()["lines"] == {"1": 3}
+
+
+def test_an_undefined_element_leaves_its_array(cluster, name):
+    program = f"""
+        import {{ Coracle, increment }} from '{(ROOT / "sdk/js/coracle.js").as_uri()}';
+        const lists = new Coracle(['{cluster.leader.url}']).collection('{name}');
+        await lists.put('a', {{ y: [1, 2], z: {{ y: [[3]] }} }});
+        const patch = {{ y: {{ 0: undefined }}, z: {{ y: {{ 0: {{ 0: undefined }} }} }} }};
+        await lists.patch('a', patch);
+        console.log(JSON.stringify(await lists.patch('a', {{ ...patch, n: increment(1) }})));
+    """
+    printed = subprocess.check_output([DRIVERS["js"][0], "--input-type=module", "-e", program])
+    assert json.loads(printed) == {"id": "a", "y": [1, 2], "z": {"y": [[3]]}, "n": 1}
 
 
 def test_an_operator_of_other_libraries_gets_a_warning(connect, name):
