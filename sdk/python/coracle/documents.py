@@ -1,12 +1,12 @@
 """Makes the bodies of writes from instances of models, so that a later read gives the same instance.
 
-A stored document may have more than its model knows. An update, a patch and a merging import keep that."""
+A stored document may have more than its model knows. An update and a patch keep that."""
 
 from __future__ import annotations
 
 import copy
 import dataclasses
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from typing import Any
 
@@ -16,9 +16,9 @@ from .cluster import _Cluster
 from .errors import Document
 from .layouts import _ABSENT, _NO_LAYOUT, _Field, _Layout, _layout_of, _value_at, _with_value
 from .loading import _has_id_alias, _load_document
-from .models import _SCALARS, _dump_model, _is_model, _key_text, _Path, _pydantic_dumps, _with_own_forms
+from .models import _SCALARS, _dump_model, _is_model, _Path, _pydantic_dumps, _with_own_forms
 from .patches import _has_change
-from .round_trips import _checked_dump, _fields_of, _Judge
+from .round_trips import _checked_dump, _dump_and_misreads, _fields_of, _Judge, _Misread, _report, _ThroughJson
 from .values import _THROUGH_JSON, _Change
 
 
@@ -26,8 +26,15 @@ def _document(db: _Cluster, model: Any, document: object, id: object = None) -> 
     """Returns the body that stores a document in a collection with this model, or none. A new document has no `id`."""
     if isinstance(document, (dict, Mapping)):
         return document
-    cls, through_json = type(document), _THROUGH_JSON[db._time_format]
-    if not _is_model(cls) or not isinstance(fields := _checked_dump(document, through_json, cls is model), dict):
+    fields, misreads = _dump_document(db, model, document, id)
+    _report(misreads, type(document) is model)
+    return fields
+
+
+def _dump_document(db: _Cluster, model: Any, document: object, id: object) -> tuple[Document, list[_Misread]]:
+    cls = type(document)
+    fields, misreads = _dump_and_misreads(document, _THROUGH_JSON[db._time_format]) if _is_model(cls) else (None, [])
+    if not isinstance(fields, dict):
         advice = ". add_all() stores several" if cls is list else ""
         raise _wrong("The document", document, f"a dict, or an instance of a dataclass or a pydantic model{advice}")
     if id is None and _has_id_alias(cls):
@@ -38,7 +45,7 @@ def _document(db: _Cluster, model: Any, document: object, id: object = None) -> 
         del fields["id"]
         if cls is model:
             _check_id(db, model, fields, id)
-    return fields
+    return fields, misreads
 
 
 def _check_id(db: _Cluster, model: Any, fields: Document, id: object) -> None:
@@ -60,12 +67,29 @@ def _check_id(db: _Cluster, model: Any, fields: Document, id: object) -> None:
 
 def _updated(db: _Cluster, model: Any, stored: Document, before: Any, new: object) -> Document:
     """Returns a document that reads as `new`, and keeps as much of the stored one as it can."""
-    through_json, layout = _THROUGH_JSON[db._time_format], _layout_of(model)
-    after = _dump_model(_document(db, model, new, stored["id"]))
+    through_json = _THROUGH_JSON[db._time_format]
+    after, misreads = (new, []) if isinstance(new, Mapping) else _dump_document(db, model, new, stored["id"])
 
     def read(document: Document) -> Any:
         return _load_document(model, through_json({"id": stored["id"], **document}))
 
+    try:
+        result = _edited(_layout_of(model), through_json, read, stored, before, _dump_model(after), new)
+    except (TypeError, ValueError):
+        _report(misreads, type(new) is model)
+        raise
+    if misreads:  # They may concern only values that the function has not changed, and that keep their stored form.
+        judge = _Judge(new, through_json, lambda: new)
+        if wrong := judge.wrong_paths(lambda: read(result)):
+            ends = {path[start:] for path in wrong for start in range(len(path))}
+            _report([each for each in misreads if each.path in ends or wrong == [()]], type(new) is model)
+    return result
+
+
+def _edited(
+    layout: _Layout, through_json: _ThroughJson, read: Callable[[Document], Any], stored: Document, before: Any,
+    after: Document, new: object,
+) -> Document:
     merged: Document = _merge_edits(layout, stored, before, after)
     computed = {field.stored for field in layout.deep_fields if not field.inputs}
     if computed and not computed.isdisjoint(_names_within(stored)):
@@ -198,43 +222,3 @@ def _as_replacement(layout: _Layout, value: Any, form: Any) -> Any:
         replacement = _as_replacement(field.layout, inner, form[field.stored])
         patch[field.stored] = _Change({"op": "add", "value": None}) if is_lost else replacement
     return patch
-
-
-def _without_unset(layout: _Layout, instance: Any, form: Any, is_read_as_model: bool, stored: Any) -> Any:
-    """Returns what a merging import writes over a stored document: the defaults of pydantic only fill gaps."""
-    if not (isinstance(form, dict) and isinstance(stored, dict)):
-        return form
-    if not _is_model(type(instance)):
-        values = {_key_text(name): value for name, value in instance.items()} if isinstance(instance, Mapping) else {}
-        return {
-            name: _without_unset(layout.child(name), values.get(name), inner, is_read_as_model, stored.get(name))
-            for name, inner in form.items()
-        }
-    result = dict(form)
-    for field, value, is_lost in _stored_fields(layout, instance, form):
-        name, is_unset = field.stored, _is_unset(instance, field.name)
-        if is_unset and name != "id" and any(_value_at(stored, at) is not _ABSENT for at in [(name,), *field.inputs]):
-            del result[name]
-        elif is_lost and is_read_as_model and not is_unset:
-            raise ValueError(
-                f'A merge would remove the field "{name}", which {type(instance).__name__} would not read as None. '
-                'Nothing was written. Use existing="replace", or patch() with set_to(None).'
-            )
-        else:
-            result[name] = _without_unset(field.layout, value, form[name], is_read_as_model, stored.get(name))
-    return result
-
-
-def _is_unset(instance: Any, name: str) -> bool:
-    if dataclasses.is_dataclass(instance):
-        return False
-    is_new, value = hasattr(instance, "model_dump"), getattr(instance, name)
-    if name in (instance.model_fields_set if is_new else instance.__fields_set__):
-        return False
-    if not isinstance(value, (list, dict, set)) and not _is_model(type(value)):
-        return True
-    # The program may have changed the default in place.
-    with suppress(KeyError, TypeError):  # A factory may need the other fields.
-        field = (type(instance).model_fields if is_new else instance.__fields__)[name]
-        return bool(value == (field.default_factory() if field.default_factory else field.default))
-    return False

@@ -2,22 +2,22 @@
 
 from __future__ import annotations
 
-import functools
 import time
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
+from collections.abc import Awaitable, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from .arguments import _name, _query, _segment, _wrong
 from .clock import _backoff_seconds, _new_id
-from .cluster import _Cluster
-from .documents import _document, _without_unset
+from .cluster import _MINIMAL, _Cluster
+from .documents import _document
 from .errors import Conflict, CoracleError, Document, Unavailable, _ignoring, _unavailable
 from .ids import _get_by_ids
-from .layouts import _layout_of
 from .lists import _Pages
 from .matches import _collection_path
+from .merges import _Merge
 from .models import _is_model
-from .values import _Encoded, _stringify
+from .patches import _EncodedPatch, _has_change
+from .values import _THROUGH_JSON, _Encoded, _stringify
 
 _BATCH_LINES_MAX, _BATCH_CHARACTERS_MAX = 1000, 512 * 1024
 
@@ -27,6 +27,7 @@ class _Line(NamedTuple):
     id: str | int
     text: str
     has_new_id: bool  # The client has made the id, so no other document can have it.
+    is_patch: bool = False  # The text is a JSON patch, since a merging import cannot store null.
 
 
 async def _import(
@@ -35,24 +36,27 @@ async def _import(
     if not isinstance(documents, Iterable) or isinstance(documents, (str, bytes, Mapping, Awaitable)):
         raise _wrong("The argument of add_all()", documents, "a list or another iterable of documents")
     lines: list[_Line] = []
-    merging: list[tuple[_Line, Callable[[Any], Document]]] = []
+    merging: list[tuple[_Line, _Merge]] = []
     for number, each in enumerate(documents):  # Each is encoded at once, since a generator may reuse its document.
         lines.append(line := _encode_line(db, number, body := _document(db, model, each)))
         if options["existing"] == "merge" and _is_model(type(each)) and not line.has_new_id:
-            merge = functools.partial(_without_unset, _layout_of(type(each)), each, body, model is not None)
-            merging.append((line, merge))
+            merging.append((line, _Merge(model, each, body, _THROUGH_JSON[db._time_format])))
     found = await _get_by_ids(db, collection, [line.id for line, _ in merging], lambda query: _Pages(db, query).all())
     earlier: Document = {}  # A document may be merged into one that the same call stores.
-    for (line, merge_into), stored in zip(merging, found):
-        body = merge_into(stored or earlier.get(str(line.id)))
-        earlier.setdefault(str(line.id), body)
-        lines[line.number] = _encode_line(db, line.number, body)
-    return await _Import(db, _collection_path(collection), _query(**options), lines).run()
+    for (line, merge), stored in zip(merging, found):
+        body, earlier[str(line.id)] = merge.into(earlier.get(str(line.id)) or stored or {})
+        if _has_change(body):
+            text = _stringify(_EncodedPatch(body).body, db._time_format)
+            lines[line.number] = line._replace(text=text, is_patch=True)
+        else:
+            lines[line.number] = _encode_line(db, line.number, body)
+    return await _Import(db, _collection_path(collection), options, lines).run()
 
 
 class _Import:
-    def __init__(self, db: _Cluster, path: str, query: str, lines: list[_Line]) -> None:
-        self._db, self._path, self._url = db, path, path + query
+    def __init__(self, db: _Cluster, path: str, options: Document, lines: list[_Line]) -> None:
+        self._db, self._path, self._url = db, path, path + _query(**options)
+        self._patch_query = _query(**{**options, "existing": None, "create": True})
         self._lines = lines
         self._ids: list[str | int | None] = [None] * len(self._lines)  # The ids of the documents that are stored.
         self._failures: list[Document] = []
@@ -62,7 +66,7 @@ class _Import:
     async def run(self) -> list[str | int]:
         try:
             for batch in self._batches():
-                await self._store(batch)
+                await (self._patch(batch[0]) if batch[0].is_patch else self._store(batch))
         except CoracleError as error:
             error.problem.update(ids=self._ids, failures=self._failures)
             raise
@@ -81,13 +85,32 @@ class _Import:
         batch: list[_Line] = []
         size = 0
         for line in self._lines:
+            if line.is_patch and batch:
+                yield batch
+                batch = []
             batch.append(line)
             size += len(line.text)
-            if len(batch) == _BATCH_LINES_MAX or size >= _BATCH_CHARACTERS_MAX:
+            if line.is_patch or len(batch) == _BATCH_LINES_MAX or size >= _BATCH_CHARACTERS_MAX:
                 yield batch
                 batch, size = [], 0
         if batch:
             yield batch
+
+    async def _patch(self, line: _Line) -> None:
+        url = f"{self._path}/{_segment(line.id)}{self._patch_query}"
+        headers = {"Prefer": f"{_MINIMAL['Prefer']}, {self._headers['Prefer']}"}
+        try:
+            await self._db._request("PATCH", url, _Encoded(line.text), headers=headers)
+            self._ids[line.number] = line.id
+        except CoracleError as error:
+            if isinstance(error, Unavailable) or error.status in (401, 403):  # These end a batch too.
+                raise
+            self._note_failure(line, error.problem)
+
+    def _note_failure(self, line: _Line, result: Document) -> None:
+        problem = {name: result.get(name) for name in ("status", "code", "detail")}
+        problem.update({name: result[name] for name in ("path", "rule") if name in result})
+        self._failures.append({"index": line.number, "id": line.id, **problem})
 
     async def _store(self, batch: list[_Line]) -> None:
         deadline, failures = time.monotonic() + self._db.retry_seconds, 0
@@ -115,9 +138,7 @@ class _Import:
                 elif result["status"] < 300 or await self._was_stored_before(line, result):
                     self._ids[line.number] = line.id
                 else:
-                    problem = {name: result.get(name) for name in ("status", "code", "detail")}
-                    problem.update({name: result[name] for name in ("path", "rule") if name in result})
-                    self._failures.append({"index": line.number, "id": line.id, **problem})
+                    self._note_failure(line, result)
             if not (batch := again):
                 return
             if time.monotonic() >= deadline:

@@ -104,6 +104,10 @@ async def _check_unstored(db: _Cluster, query: _Query) -> None:
         if name.stored:
             parameters = {"q": query.parameters.get("q"), "search": query.parameters.get("search"), "count": False}
             selection = query.selection.with_field(_pointer([*name.parents, name.stored]))
+            if name.is_removed:  # If a document has both names, the patch is taken for a cleanup of the stray one.
+                both = selection.with_field(_pointer([*name.parents, name.name]))
+                if (await _Pages(db, _Query(query.collection, both, parameters, limit=1)).all()).documents:
+                    continue
             pages = _Pages(db, _Query(query.collection, selection, parameters), 100)
             while not pages.is_complete:
                 for document in (await pages._next()).documents:

@@ -27,6 +27,7 @@ class _UnstoredName(NamedTuple):
     parents: _Steps
     name: str
     stored: str | None  # A computed field has none.
+    is_removed: bool = False  # A patch removes this field, and the call has no other use of the name.
 
     def spelt(self, last: str) -> str:
         return ".".join([*self.parents, last])

@@ -13,6 +13,7 @@ from .cluster import _Cluster
 from .errors import Document
 from .filters import _encode_filter, _Selection
 from .guards import _check_change
+from .layouts import _value_at
 from .loading import _load_document
 from .names import _filter_paths, _listed_paths, _patch_paths, _sort_paths, _UnstoredName, _unstored_names
 from .values import _kind_of, _stringify
@@ -199,7 +200,12 @@ def _with_unstored(query: _Query, collection: object, changes: object = None) ->
     listed = [] if "group" in query.parameters else list(_sort_paths(query.parameters.get("sort")))
     listed += _listed_paths(*map(query.parameters.get, ("group", "sum", "min", "max", "avg", "search")))
     compared = [*_filter_paths(query.selection.whole, with_exists=False), *listed]
-    names = _unstored_names(model, [*_filter_paths(query.selection.whole), *listed], _patch_paths(changes))
+    selecting = [*_filter_paths(query.selection.whole), *listed]
+    names = [
+        name._replace(is_removed=True)
+        if _value_at(changes, (*name.parents, name.name)) is None and not any(map(name.begins, selecting)) else name
+        for name in _unstored_names(model, selecting, _patch_paths(changes))
+    ]
     return query._replace(unstored=[name for name in names if name.stored or any(map(name.begins, compared))])
 
 

@@ -14,12 +14,12 @@ from contextlib import suppress
 from datetime import datetime
 from decimal import Decimal
 from enum import Enum
-from typing import Any
+from typing import Any, NamedTuple
 
 from .errors import _is_from_signal, _warn_once
 from .layouts import _ABSENT, _as_input, _Layout, _layout_of
 from .loading import _load_pydantic, _load_value
-from .models import _dump_model, _is_model, _Path, _pydantic_dumps, _with_own_forms
+from .models import _dump_model, _is_model, _key_text, _Path, _pydantic_dumps, _with_own_forms
 
 _Facts = dict[_Path, Any]  # Each value within an instance, in a form that can be compared. It is empty after an error.
 _ThroughJson = Callable[[Any], Any]  # It writes a value as the client does, and parses the text.
@@ -42,12 +42,14 @@ def _fields_of(instance: Any) -> dict[str, Any]:
     return {name: value for name, value in values.items() if name not in excluded} if excluded else values
 
 
-def _facts_of(instance: object, through_json: _ThroughJson) -> _Facts:
-    """Times and numbers count as equal if the client stores them alike."""
+def _facts_of(instance: object, through_json: _ThroughJson, as_text: bool = False) -> _Facts:
+    """Times and numbers count as equal if the client stores them alike. `as_text` makes a UUID or the like equal to
+    its text, and a member of an Enum to its value."""
     facts: _Facts = {}
 
     def add(path: _Path, value: Any) -> None:
         inner: Any = ()
+        value = value.value if as_text and isinstance(value, Enum) else value
         if value is None or type(value) in (str, int):
             facts[path] = value
         elif isinstance(value, (bool, Enum)):
@@ -57,13 +59,15 @@ def _facts_of(instance: object, through_json: _ThroughJson) -> _Facts:
         elif isinstance(value, datetime):
             facts[path] = through_json(value)
         elif isinstance(value, (set, frozenset)):
-            facts[path] = frozenset(frozenset(_facts_of(each, through_json).items()) for each in value)
+            facts[path] = frozenset(frozenset(_facts_of(each, through_json, as_text).items()) for each in value)
         elif isinstance(value, (list, tuple, deque)):
             facts[path], inner = list, enumerate(value)
         elif isinstance(value, Mapping):
-            facts[path], inner = dict, value.items()
+            facts[path], inner = dict, ((_key_text(key) if as_text else key, each) for key, each in value.items())
         elif _is_model(type(value)):
             facts[path], inner = type(value), _fields_of(value).items()
+        elif as_text:
+            facts[path] = str(value)
         else:
             facts[path] = value if isinstance(value, Hashable) else repr(value)  # An array of numpy has no plain ==.
         for step, each in inner:
@@ -76,13 +80,15 @@ def _facts_of(instance: object, through_json: _ThroughJson) -> _Facts:
 class _Judge:
     """Tells which values of an instance read back wrong. `reference` reads it in a way that is known to be right."""
 
-    def __init__(self, instance: object, through_json: _ThroughJson, reference: Callable[[], object]) -> None:
-        self._through_json, self._reference = through_json, reference
+    def __init__(
+        self, instance: object, through_json: _ThroughJson, reference: Callable[[], object], as_text: bool = False
+    ) -> None:
+        self._through_json, self._reference, self._as_text = through_json, reference, as_text
         self.given = self.facts(lambda: instance)
 
     def facts(self, read: Callable[[], object]) -> _Facts:
         try:
-            return _facts_of(read(), self._through_json)
+            return _facts_of(read(), self._through_json, self._as_text)
         except Exception as error:  # A validator may raise anything, and an instance may contain itself.
             if _is_from_signal(error):
                 raise
@@ -102,20 +108,42 @@ class _Judge:
         return wrong
 
 
-def _checked_dump(instance: Any, through_json: _ThroughJson, is_required: bool = False) -> Any:
-    """Like _dump_model(). If a value would read back wrong, this warns, or with `is_required` raises a ValueError."""
-    def report(model: type, path: _Path, advice: str) -> None:
+class _Misread(NamedTuple):
+    """A value that would read back wrong. The path begins at `model`, which may be nested in a dataclass."""
+
+    model: type
+    path: _Path
+    advice: str
+    is_minor: bool = False  # Its only cause is that a time or a number is rounded, or that a value becomes its text.
+
+
+def _report(misreads: list[_Misread], is_required: bool) -> None:
+    """Warns, or with `is_required` raises a ValueError unless all are minor."""
+    for model, path, advice, is_minor in misreads:
         field = ".".join("*" if isinstance(step, int) else str(step) for step in path)
         what = f'The field "{field}" of {model.__name__}' if path else f"This {model.__name__}"
-        if is_required:
+        if is_required and not is_minor:
             raise ValueError(f"{what} would not be read back as it is, so nothing was written. {advice}")
         _warn_once("%s is stored, but cannot be read back as it is. %s", what, advice, key=model.__name__)
 
+
+def _checked_dump(instance: Any, through_json: _ThroughJson, is_required: bool = False) -> Any:
+    form, misreads = _dump_and_misreads(instance, through_json)
+    _report(misreads, is_required)
+    return form
+
+
+def _dump_and_misreads(instance: Any, through_json: _ThroughJson) -> tuple[Any, list[_Misread]]:
+    """Like _dump_model(), but chooses the forms that read back best."""
+    misreads: list[_Misread] = []
+
     def dump_pydantic(value: Any) -> Any:
-        form, wrong = _best_form(value, through_json)
-        if wrong:
-            advice = "Check its aliases, unions and validators: they get a time in UTC, and a Decimal as a number."
-            report(type(value), wrong[0], advice)
+        form, wrong, is_minor = _best_form(value, through_json)
+        advice = (
+            "Check its aliases, unions and validators: they get a time in UTC and to milliseconds, a Decimal as a "
+            "number, and a UUID as text."
+        )
+        misreads.extend(_Misread(type(value), path, advice, is_minor) for path in wrong)
         return form
 
     form, model = _dump_model(instance, dump_pydantic), type(instance)
@@ -126,41 +154,64 @@ def _checked_dump(instance: Any, through_json: _ThroughJson, is_required: bool =
             given: Any = judge.given.get(path)
             if _is_model(found) and _is_model(given) and found is not given:
                 advice = "Name both classes in a union, and give each a field with a Literal of its own."
-                report(model, path, f"{given.__name__} would become {found.__name__}. {advice}")
-    return form
+                misreads.append(_Misread(model, path, f"{given.__name__} would become {found.__name__}. {advice}"))
+    return form, misreads
 
 
 def _has_nested_model(layout: _Layout) -> bool:
     return any(field.layout.deep_fields for field in layout.own_fields)
 
 
-def _best_form(instance: Any, through_json: _ThroughJson) -> tuple[Any, list[_Path]]:
-    """Returns the form in which to store a model of pydantic, and the paths that still read back wrong."""
+def _best_form(instance: Any, through_json: _ThroughJson) -> tuple[Any, list[_Path], bool]:
+    """Returns the form in which to store a model of pydantic, the paths that still read back wrong, and whether they
+    are minor."""
     model, (dumped, native) = type(instance), _pydantic_dumps(instance)
     layout, own = _layout_of(model), _with_own_forms(dumped, native)
 
-    def read_own_json() -> object:
+    def read_json(form: object) -> object:
         if not hasattr(model, "model_validate"):
-            return model.parse_obj(json.loads(json.dumps(dumped)))
-        if layout.has_renamed:  # Two fields may share a name, which no renaming can undo.
+            return model.parse_obj(json.loads(json.dumps(form)))
+        return model.model_validate_json(json.dumps(_as_input(layout, form)))
+
+    def read_own_json() -> object:
+        if layout.has_renamed and hasattr(model, "model_validate"):  # No renaming helps two fields that share a name.
             with suppress(Exception):
                 if _facts_of(model.model_validate_json(instance.model_dump_json()), through_json) == judge.given:
                     return instance
-        return model.model_validate_json(json.dumps(_as_input(layout, dumped)))
+        return read_json(dumped)
 
-    def wrong_paths(form: object) -> list[_Path]:
+    def wrong_paths(judge: _Judge, form: object) -> list[_Path]:
         return judge.wrong_paths(lambda: _load_pydantic(model, through_json(form), is_lenient=False))
+
+    def rounded(_: _Path, written: Any, value: Any) -> Any:
+        if _is_iso_text(written, value) and value.utcoffset() is not None:
+            return value.isoformat(timespec="milliseconds")  # It keeps its offset: another day or hour is not minor.
+        return str(through_json(value)) if isinstance(value, Decimal) and written == str(value) else written
 
     try:
         stored = through_json(own)
     except (TypeError, ValueError):  # The caller meets the same error, unless the value is a change within a patch.
-        return own, []
+        return own, [], False
     judge = _Judge(instance, through_json, read_own_json)
     if judge.facts(lambda: _load_pydantic(model, stored, is_lenient=False)) == judge.given:
-        return own, []
-    if not (wrong := wrong_paths(own)):
-        return own, []
+        return own, [], False
+    if not (wrong := wrong_paths(judge, own)):
+        return own, [], False
+    if (form := _form_with_serializers(layout, dumped, native, functools.partial(wrong_paths, judge))) is not _ABSENT:
+        return form, [], False
 
+    read_rounded = functools.partial(read_json, _with_own_forms(dumped, native, rounded))
+    lenient = _Judge(instance, through_json, read_rounded, as_text=True)
+    if not lenient.facts(read_rounded) or judge.wrong_paths(lambda: read_json(dumped)):
+        return own, wrong, False
+    if not wrong_paths(lenient, own):
+        return own, wrong, True
+    form = _form_with_serializers(layout, dumped, native, functools.partial(wrong_paths, lenient))
+    return (own, wrong, False) if form is _ABSENT else (form, wrong_paths(judge, form), True)
+
+
+def _form_with_serializers(layout: _Layout, dumped: Any, native: Any, wrong_paths: Callable[[Any], object]) -> Any:
+    """Returns _ABSENT if no form reads back right."""
     # Let the serializers have their way, and then give as many fields as possible the client's form, for filters.
     ways: dict[_Path, Callable[[Any], Any] | None] = {}
 
@@ -176,12 +227,12 @@ def _best_form(instance: Any, through_json: _ThroughJson) -> tuple[Any, list[_Pa
     build = functools.partial(_with_own_forms, dumped, native, choose)
     build()  # This finds the fields that have a serializer, so that all values of each get the same form.
     if wrong_paths(build()):
-        return own, wrong
+        return _ABSENT
     for path in paths:
         for ways[path] in (lambda value: value, _with_fraction, None):
             if not ways[path] or not wrong_paths(build()):
                 break
-    return build(), []
+    return build()
 
 
 def _without_keys(layout: _Layout, path: _Path) -> _Path:

@@ -112,9 +112,16 @@ else:
     CONFIGS += [["allow_population_by_field_name=True"], ["smart_union=True"]]
 
 # A document of version 1 has its amount in euros. The field "old" marks a document from before the versions.
+# The field "hour" is derived from a time as it is stored, with its offset.
 CONVERTER = '''
     version: int = Field(2, alias="version"{0})
     amount: int = Field(0, alias="amount"{0})
+    seen: Optional[datetime] = Field(None, alias="seen"{0})
+    hour: str = Field("", alias="hour"{0})
+
+    {1}
+    def local_hour(cls, old):
+        return {{**old, "hour": str(old["seen"])[11:13]}} if isinstance(old, dict) and old.get("seen") else old
 
     {1}
     def to_cents(cls, old):
@@ -187,16 +194,17 @@ class Writer:
         config = [each for each in config if self.has_aliases or "camel" not in each]
         required, optional = [], []
         for field, (hint, value) in fields:
-            options = [f"default_factory=lambda: {value()}"] if chance() < 0.4 else []
+            default = "default_factory=lambda: " if is_dataclass or chance() < 0.5 else "default="
+            options = [default + value()] if chance() < (0.8 if field == "kind" else 0.4) else []
             if not is_dataclass and chance() < 0.35:
                 options += [choose(ALIASES).format(field)] * self.has_aliases
             line = f"    {field}: {hint} = {'dataclasses.field' if is_dataclass else 'Field'}({', '.join(options)})"
-            (optional if "default_factory" in line else required).append(line if options else f"    {field}: {hint}")
+            (optional if default in line else required).append(line if options else f"    {field}: {hint}")
         lines, more = required + optional, [lambda: ""]
         if not is_member and not is_dataclass:
             if chance() < 0.2:
                 lines.append(CONVERTER)
-                more.append(lambda: f", version=2, amount={choose([0, 50, 2050])}")
+                more.append(lambda: f", version=2, amount={choose([0, 50, 2050])}, seen=None, hour=''")
             if chance() < 0.2 and IS_NEW:
                 lines.append("    @computed_field\n    def size(self) -> int:\n        return 7")
             if "extra='allow'" in config and depth > 0:

@@ -8,7 +8,8 @@ import sys
 from dataclasses import dataclass, field
 from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
-from typing import Annotated, Any, Optional, Union
+from typing import Annotated, Any, Literal, Optional, Union
+from uuid import UUID
 
 import pytest
 from conftest import ROOT
@@ -16,7 +17,7 @@ from conftest import ROOT
 pydantic = pytest.importorskip("pydantic")
 sys.path.append(str(ROOT / "sdk/python"))
 
-from coracle import Coracle, errors, increment  # noqa: E402
+from coracle import Coracle, CoracleError, errors, increment  # noqa: E402
 from pydantic import BaseModel, Field  # noqa: E402
 
 IS_NEW = pydantic.VERSION >= "2"
@@ -85,6 +86,39 @@ def test_an_invalid_result_is_not_stored(of, plain):
     with pytest.raises(ValueError):
         of(Item).update("oar", lambda item: changed(item, price="much"))
     assert plain.get("oar")["price"] == 20
+
+
+class Stay(BaseModel):
+    start: datetime
+    end: datetime
+    price: Decimal = Decimal(0)
+    summary: str = ""
+    n: int = 0
+
+    @before_validation
+    def summarize(cls, values):
+        start, end = (datetime.fromisoformat(str(values[name]).replace("Z", "+00:00")) for name in ("start", "end"))
+        if end <= start:
+            raise ValueError("It must end after its start.")
+        return {**values, "summary": f"{start.date()}, {end - start}, {values.get('price', 0)} EUR"}
+
+
+@pytest.mark.parametrize("stored", [
+    {"start": "2026-03-01T23:30:00-05:00", "end": "2026-03-02T08:00:00-05:00"},
+    {"start": "2026-03-01T00:00:00.000100Z", "end": "2026-03-01T00:00:00.000900Z"},
+    {"start": "2026-03-01T00:00:00.123456Z", "end": "2026-03-01T00:00:09.654321Z"},
+    {"start": "2026-03-01T00:00:00Z", "end": "2026-03-02T00:00:00Z", "price": "19.90"},
+])
+def test_an_update_is_judged_by_what_it_stores(of, plain, stored, caplog):
+    plain.put("a", stored)
+    before = of(Stay).get("a")
+    assert of(Stay).update("a", lambda stay: changed(stay, n=1)) == changed(before, n=1)
+    assert stored.items() <= plain.get("a").items() and not caplog.messages
+    with pytest.raises(ValueError, match='"summary" of Stay'):
+        of(Stay).update("a", lambda _: Stay(start="2026-04-01T23:30:00-05:00", end="2026-04-03T00:00:00Z"))
+    with pytest.raises(ValueError, match="This Stay would not be read back"):
+        of(Stay).update("a", lambda _: Stay(start="2026-04-01T00:00:00.000100Z", end="2026-04-01T00:00:00.000900Z"))
+    assert plain.get("a")["n"] == 1
 
 
 def test_a_model_may_change_and_omit_values(of, plain):
@@ -190,6 +224,18 @@ def test_documents_with_the_names_of_the_model_work(of, plain):
     assert orders.patch_all({"paid_at": {"exists": False}}, move) == 1
 
 
+def test_a_stray_field_can_be_removed(db, of, plain):
+    every = {"id": {"exists": True}}
+    for patch_all in (of(Order).patch_all, lambda *values: db.transaction(lambda tx: tx.patch_all(of(Order), *values))):
+        plain.add_all([{"id": "a", "paidAt": "x", "paid_at": "y"}, {"id": "b", "paidAt": "x"}], existing="replace")
+        for mistake in ((every, {"paid_at": "z"}), (UNPAID, {"paid_at": None}), ({"id": "b"}, {"paid_at": None})):
+            with pytest.raises(TypeError, match="Order stores"):
+                patch_all(*mistake)
+        patch_all(every, {"paid_at": None})
+        assert list(plain.list()) == [{"id": "a", "paidAt": "x"}, {"id": "b", "paidAt": "x"}]
+        assert patch_all({"paid_at": {"exists": True}}, {"paid_at": None}) == 0
+
+
 @pytest.mark.parametrize("read", [
     lambda orders: orders.count(UNPAID), lambda orders: orders.page(sort="paid_at"),
     lambda orders: orders.groups(by="paid_at"), lambda orders: orders.index("paid_at", unique=True),
@@ -240,6 +286,22 @@ def test_a_time_that_would_change_a_value_is_refused(db, of, plain, caplog):
             write()
     assert plain.count() == 0
     assert plain.add(shift)["hour"] == "14" and "cannot be read back" in caplog.text  # It may be read only as a dict.
+
+
+def test_a_value_that_follows_a_rounded_time_gets_a_warning(of, caplog):
+    stay = Stay(start="2026-03-01T00:00:00.123456Z", end="2026-03-01T00:00:09.654321Z", price=Decimal("19.90"))
+    assert of(Stay).add(stay).summary == "2026-03-01, 0:00:09.531000, 19.9 EUR"
+    assert '"summary" of Stay is stored, but' in caplog.text
+
+
+@needs_pydantic_2
+def test_a_value_may_become_its_text(of):
+    class Link(BaseModel):
+        to: Union[UUID, str]
+        days: list[Union[date, str]]
+
+    link = Link(to=UUID(int=5), days=[date(2026, 6, 1)])
+    assert of(Link).add(link) == Link(to=str(link.to), days=["2026-06-01"])
 
 
 # ---- Dataclasses
@@ -352,8 +414,76 @@ def test_a_merging_import_keeps_unset_fields(of, plain):
     assert customers.add_all([given, Customer(id="b")], existing="merge") == ["a", "b"]
     assert customers.get("a") == changed(given, credit=500, address=Address(city="Ulm", floor=4))
     assert customers.count({"credit": 0, "address.city": "Bonn"}) == 1
-    with pytest.raises(ValueError, match='remove the field "floor"'):
-        customers.add_all([Customer(id="a", address=Address(floor=None))], existing="merge")
+    customers.add_all([Customer(id="a", address=Address(floor=None))], existing="merge")
+    assert customers.get("a") == changed(given, credit=500, address=Address(city="Ulm", floor=None))
+
+
+def test_a_merging_import_writes_the_defaults_that_mean_something(of, plain):
+    class ByCard(BaseModel):
+        kind: Literal["card"] = "card"
+        fee: int = 0
+
+    class ByBank(BaseModel):
+        kind: Literal["bank"] = "bank"
+        fee: int = 0
+
+    class Account(Item):
+        id: str
+        pay: Union[ByCard, ByBank]
+        token: str = Field(default_factory=lambda: os.urandom(8).hex())
+        low: int = 0
+        high: int = 100
+        credit: int = 0
+
+        @before_validation
+        def to_cents(cls, old):
+            if old.get("low", 0) > old.get("high", 100):
+                raise ValueError("The range is empty.")
+            return {**old, "version": 2, "price": old["price"] * 100} if old.get("version") == 1 else old
+
+    plain.put("a", {"version": 1, "price": 5, "pay": {"kind": "card", "fee": 3}, "token": "x", "high": 5, "credit": 9})
+    given = Account(id="a", price=700, pay=ByBank(), low=50)
+    of(Account).add_all([given], existing="merge")
+    assert of(Account).get("a") == changed(given, credit=9)
+
+
+@needs_pydantic_2
+def test_a_merging_import_writes_derived_defaults(of, plain):
+    class Post(BaseModel):
+        id: str
+        name: str
+        is_long: bool = Field(False, validate_default=True)
+        slug: str = Field(default_factory=lambda fields: fields["name"].lower())
+
+        @pydantic.field_validator("is_long")
+        def measure(cls, value, info):
+            return value or len(info.data["name"]) > 3
+
+    of(Post).put("a", Post(id="a", name="Older"))
+    of(Post).add_all([Post(id="a", name="New")], existing="merge")
+    assert plain.get("a") == {"id": "a", "name": "New", "is_long": False, "slug": "new"}
+
+
+def test_a_merging_import_stores_none(of, plain):
+    @dataclass
+    class Seat:
+        id: int
+        guest: Optional[str]
+        row: Optional[int] = 5
+        note: Optional[str] = None
+
+    seats = [Seat(1, "Ada"), Seat(2, None), Seat(3, "Bo", None), Seat(4, None), Seat(4, "Cy"), Seat(4, None)]
+    plain.put(3, {"guest": "Al", "row": 1, "note": "old", "unknown": "kept"})
+    for _ in range(2):
+        assert of(Seat).add_all(seats, existing="merge", expires_in=600) == [1, 2, 3, 4, 4, 4]
+        assert list(of(Seat).list()) == seats[:4] and plain.time_left(2) <= 600
+    assert plain.get(2) == {"id": 2, "guest": None, "row": 5} and plain.get(3)["unknown"] == "kept"
+
+    plain.schema({"properties": {"row": {"type": "integer"}}}, existing="keep")
+    with pytest.raises(CoracleError) as caught:
+        of(Seat).add_all([Seat(5, "Di", None), Seat(6, None)], existing="merge")
+    assert caught.value.code == "import_incomplete" and caught.value.problem["ids"] == [None, 6]
+    assert [(each["index"], each["path"]) for each in caught.value.problem["failures"]] == [(0, "/row")]
 
 
 def test_a_model_in_a_patch_is_read_back(db, of, plain):

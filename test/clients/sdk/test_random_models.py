@@ -109,6 +109,9 @@ def test_what_is_stored_is_read_back(db):
             plain.patch("a", {**unknown, **earlier})
             expect(f"an update with {earlier}", second, models.update("a", lambda _: second))
             assert unknown.items() <= plain.get("a").items()
+        if old:
+            plain.patch("a", {"seen": "2026-03-01T23:30:00.000100-05:00"})
+            assert models.update("a", lambda same: same).hour == "23"
 
         if "extra='allow'" not in generated.source:  # Such a model shows the stored fields that a patch keeps.
             holders = db.collection(name, model=generated.Holder)
@@ -118,6 +121,69 @@ def test_what_is_stored_is_read_back(db):
         return "equal"
 
     assert each_program(check)["equal"] >= len(SEEDS) // 2
+
+
+def with_unset_defaults(value):
+    """Marks each field that has its default as unset, as if the program had left it out."""
+    if isinstance(value, pydantic.BaseModel):
+        for name, field in (type(value).model_fields if IS_NEW else value.__fields__).items():
+            if comparable(getattr(value, name)) == comparable((field.default_factory or (lambda: field.default))()):
+                (value.model_fields_set if IS_NEW else value.__fields_set__).discard(name)
+    for inner in children(value).values():
+        with_unset_defaults(inner)
+    return value
+
+
+def children(value):
+    is_model = isinstance(value, pydantic.BaseModel) or dataclasses.is_dataclass(value)
+    return vars(value) if is_model else value if isinstance(value, dict) else {}
+
+
+def has_none_in_dict(value):
+    return any(
+        (inner is None and isinstance(value, dict)) or has_none_in_dict(inner) for inner in children(value).values()
+    )
+
+
+def assert_merged(given, found):
+    """Only an unset field with a static or an empty default may have kept its stored value."""
+    assert type(found) is type(given) or comparable(found) == comparable(given)
+    if not children(given):
+        assert comparable(found) == comparable(given)
+    for name, value in children(given).items():
+        if isinstance(given, pydantic.BaseModel):
+            field = (type(given).model_fields if IS_NEW else given.__fields__).get(name)
+            is_set = name in (given.model_fields_set if IS_NEW else given.__fields_set__)
+            if not is_set and not (field.default_factory and value):
+                continue
+        assert_merged(value, children(found)[name])
+
+
+def test_a_merging_import_is_read_back(db):
+    """A new document reads as the instance. So does an existing one, if it would after a merge of all fields."""
+    def check(generated, name):
+        models, plain = db.collection(name, model=generated.Model), db[name]
+        given, result = with_unset_defaults(generated.second), "only new"
+        if has_none_in_dict(given):
+            return "removes a key"
+        models.add_all([given], existing="merge")
+        assert comparable(models.get("a")) == comparable(given), f"{plain.get('a')}"
+        all_fields = plain.get("a")
+        for earlier in ({}, {"version": 1, "amount": 20})[:1 + hasattr(given, "to_cents")]:
+            models.put("a", generated.first)
+            stored, found = plain.patch("a", earlier), None
+            plain.add_all([all_fields], existing="merge")
+            with suppress(TypeError, ValueError):
+                found = models.get("a")
+            if comparable(found) == comparable(given):
+                plain.put("a", stored)
+                models.add_all([given], existing="merge")
+                assert_merged(given, models.get("a"))
+                result = "merged"
+        plain.drop()
+        return result
+
+    assert each_program(check)["merged"] >= len(SEEDS) // 4
 
 
 @pytest.fixture
