@@ -5,7 +5,7 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from typing import Any, Literal, NamedTuple, get_origin
+from typing import Any, Literal, NamedTuple, get_args, get_origin
 
 from .documents import _stored_fields
 from .errors import Document
@@ -128,15 +128,16 @@ def _without(holder: Any, path: _Path) -> Any:
 
 
 def _has_plain_default(instance: Any, name: str) -> bool:
-    """Tells whether a field of pydantic is unset, and its value says nothing. A Literal may name a class or a version,
-    and a factory or a validator may compute the value."""
+    """Tells whether a field of pydantic is unset, and its value says nothing. A Literal of one value names a
+    class or a version, and a factory or a validator may compute the value."""
     if dataclasses.is_dataclass(instance):
         return False
     is_new, value = hasattr(instance, "model_dump"), getattr(instance, name)
     field = (type(instance).model_fields if is_new else instance.__fields__).get(name)
     if field is None or name in (instance.model_fields_set if is_new else instance.__fields_set__):
         return False
-    if get_origin(field.annotation if is_new else field.outer_type_) is Literal:
+    hint = field.annotation if is_new else field.outer_type_
+    if get_origin(hint) is Literal and len(get_args(hint)) == 1:
         return False
     if field.validate_default if is_new else field.validate_always:
         return False

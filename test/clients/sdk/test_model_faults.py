@@ -434,6 +434,7 @@ def test_a_merging_import_writes_the_defaults_that_mean_something(of, plain):
         low: int = 0
         high: int = 100
         credit: int = 0
+        status: Literal["open", "closed"] = "open"
 
         @before_validation
         def to_cents(cls, old):
@@ -442,9 +443,10 @@ def test_a_merging_import_writes_the_defaults_that_mean_something(of, plain):
             return {**old, "version": 2, "price": old["price"] * 100} if old.get("version") == 1 else old
 
     plain.put("a", {"version": 1, "price": 5, "pay": {"kind": "card", "fee": 3}, "token": "x", "high": 5, "credit": 9})
+    plain.patch("a", {"status": "closed"})
     given = Account(id="a", price=700, pay=ByBank(), low=50)
     of(Account).add_all([given], existing="merge")
-    assert of(Account).get("a") == changed(given, credit=9)
+    assert of(Account).get("a") == changed(given, credit=9, status="closed")
 
 
 @needs_pydantic_2
