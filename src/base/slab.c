@@ -506,8 +506,8 @@ static bool drain_without_slabs(void) {
   return true;
 }
 
-bool slab_drain_sparse(enum slab_pool pool, uint64_t reserve_bytes) {
-  enum { TOLERATED_BYTES = 2 * 1024 * 1024, TOLERATED_SHARE = 16 };
+bool slab_drain_sparse(enum slab_pool pool, uint64_t reserve_bytes, bool is_urgent) {
+  enum { TOLERATED_BYTES = 2 * 1024 * 1024, TOLERATED_SHARE = 16, URGENT_DIVISOR = 8 };
   struct size_class *classes = allocator.classes[pool];
   uint64_t free_bytes = 0;
   bool is_draining = false;
@@ -515,7 +515,8 @@ bool slab_drain_sparse(enum slab_pool pool, uint64_t reserve_bytes) {
   if (IS_SANITIZED) return pool == SLAB_DOCUMENTS && drain_without_slabs();
   for (size_t i = 0; i < SIZE_CLASSES; i++)
     if (classes[i].free_bytes >= CLASS_FREE_BYTES_MIN) free_bytes += classes[i].free_bytes;
-  if (free_bytes <= TOLERATED_BYTES + allocator.used_bytes[pool] / TOLERATED_SHARE) return false;
+  const uint64_t tolerated_bytes = TOLERATED_BYTES + allocator.used_bytes[pool] / TOLERATED_SHARE;
+  if (free_bytes <= tolerated_bytes / (is_urgent ? URGENT_DIVISOR : 1)) return false;
   if (pool == SLAB_DOCUMENTS) release_unused_huge_memory();
   for (size_t i = 0; i < SIZE_CLASSES; i++) {
     drain_size_class(pool, &classes[i], &reserve_bytes);

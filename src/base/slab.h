@@ -50,8 +50,9 @@ uint64_t slab_count_free_huge_pages(const char *buddyinfo);
 void slab_allow_draining(void);
 /* If the pool's free slots take over a sixteenth of its used bytes plus 2 MiB, this chooses the slabs to
  * drain, and returns whether there are any. Their objects fit into resident slots and `reserve_bytes`. A
- * sanitized build has no slabs; there this returns true now and then, and all objects should move. */
-bool slab_drain_sparse(enum slab_pool, uint64_t reserve_bytes);
+ * sanitized build has no slabs; there this returns true now and then, and all objects should move.
+ * With `is_urgent`, an eighth of those free bytes is enough. */
+bool slab_drain_sparse(enum slab_pool, uint64_t reserve_bytes, bool is_urgent);
 
 /* Moves objects of SLAB_DOCUMENTS. */
 struct slab_mover {

@@ -28,8 +28,9 @@ size_t defragment_step(struct replica *r, size_t operations) {
       smaller_of(RESERVE_BYTES_MIN + r->account.left[MEMORY_FOR_BUILDS] / RESERVE_SHARE, RESERVE_BYTES_MAX);
   if (!d->is_running && r->now_ms >= d->next_look_ms) {
     *d = (struct defragmenter){.next_look_ms = r->now_ms + LOOK_MS};
-    slab_drain_sparse(SLAB_LOG, reserve_bytes); /* entries do not move, but newer ones soon replace them */
-    d->is_running = !must_wait(r) && slab_drain_sparse(SLAB_DOCUMENTS, reserve_bytes);
+    /* Entries do not move, but newer ones soon replace them. */
+    slab_drain_sparse(SLAB_LOG, reserve_bytes, r->is_short_of_memory);
+    d->is_running = !must_wait(r) && slab_drain_sparse(SLAB_DOCUMENTS, reserve_bytes, r->is_short_of_memory);
   }
   d->has_work = d->is_running && !must_wait(r);
   if (!d->has_work) return 0;

@@ -316,6 +316,7 @@ struct replica {
   struct coracle_raft_effects effects; /* of the last step */
   uint64_t applied, committed;         /* indexes */
   size_t operations_per_turn, deletions_max;
+  bool is_short_of_memory; /* see replica_save_memory() */
   void (*on_applied)(void *argument, const struct coracle_raft_entry *, const struct store_result *);
   void *on_applied_argument;
   struct memory_account account;      /* as it was last given */

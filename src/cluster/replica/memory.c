@@ -45,6 +45,12 @@ void entry_memory_reset(struct replica *r) {
   r->memory = (struct entry_memory){.measured_bytes = replica_essential_bytes(r)};
 }
 
+void replica_save_memory(struct replica *r, bool is_short, uint64_t max_bytes) {
+  enum { DELETIONS_SHARE = 128 };
+  r->is_short_of_memory = is_short;
+  if (is_short) store_trim_deletions(r->store, max_bytes / DELETIONS_SHARE);
+}
+
 /* ---- Incoming images ---- */
 
 static uint64_t unique_bytes(const struct replica *r) {

@@ -104,6 +104,9 @@ bool replica_is_storing_snapshot(const struct replica *);
  * image from a leader needs more, the documents of this node are dropped before it is complete. UINT64_MAX,
  * as at the start: enough. */
 void replica_limit_memory(struct replica *, uint64_t log_bytes, uint64_t left_bytes);
+/* While memory is short, the replica frees what a restart would free: outdated documents of its newest image,
+ * sparse slabs, and the history of deletions beyond a small part of `max_bytes`. */
+void replica_save_memory(struct replica *, bool is_short, uint64_t max_bytes);
 /* As store_set_account(), also for the stores that replace this one. */
 void replica_set_account(struct replica *, struct memory_account);
 /* A follower names its memory limit in this header when it accepts a replication stream. */

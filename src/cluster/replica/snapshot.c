@@ -159,7 +159,8 @@ static bool newest_is_a_burden(const struct replica *r) {
   /* Giving memory back can wait for a peer that may resume, and for a disk without room for another image. */
   if (r->now_ms < s->in_demand_until_ms || s->refused_log_bytes > 0) return false;
   const bool has_shrunk = store_view_numbers(image->view)->bytes > bytes + bytes / 8 + SHRUNK_BYTES_MIN;
-  return has_shrunk || defragment_is_hindered_by_views(r);
+  /* `kept` leaves out the heads of documents and the nodes of trees, which outweigh small documents. */
+  return has_shrunk || (r->is_short_of_memory && kept > 0) || defragment_is_hindered_by_views(r);
 }
 
 bool replica_snapshot_covers_forget(const struct replica *r) {

@@ -96,6 +96,36 @@ void store_limit_deletions(struct store *store, size_t max) {
   store->deletions.max = max;
 }
 
+/* Whether a chunk of a ring lies outside the chunks from `first` to `last`, which count on without wrapping.
+ */
+static bool is_unused(size_t chunk, size_t chunks_n, uint64_t first, uint64_t last) {
+  return (chunk + chunks_n - first % chunks_n) % chunks_n > last - first;
+}
+
+void store_trim_deletions(struct store *store, uint64_t bytes) {
+  struct deletions *d = &store->deletions;
+  uint64_t names_first = d->names_end;
+  for (; d->first < d->end; d->first++) {
+    const struct deletion_entry *oldest = deletion_entry_at(d, d->first);
+    names_first = oldest->names_offset;
+    if ((d->end - d->first) * sizeof *oldest + d->names_end - names_first <= bytes) break;
+    d->since = oldest->revision;
+  }
+  for (size_t i = 0; i < DELETIONS_CHUNKS; i++) {
+    if (!is_unused(i, DELETIONS_CHUNKS, d->first / DELETIONS_PER_CHUNK, d->end / DELETIONS_PER_CHUNK))
+      continue;
+    free(d->entries[i]);
+    d->entries[i] = NULL;
+  }
+  for (size_t i = 0; i < DELETIONS_NAMES_CHUNKS; i++) {
+    if (!is_unused(i, DELETIONS_NAMES_CHUNKS, names_first / DELETIONS_NAMES_CHUNK_BYTES,
+                   d->names_end / DELETIONS_NAMES_CHUNK_BYTES))
+      continue;
+    free(d->names[i]);
+    d->names[i] = NULL;
+  }
+}
+
 void store_restart_deletion_history(struct store *store, uint64_t revision) {
   deletions_close(&store->deletions);
   store->deletions.since = revision;

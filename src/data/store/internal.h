@@ -440,8 +440,8 @@ void store_set_clock(struct store *, uint64_t clock_ms);
  * have 255 characters and its request some megabytes.
  *
  * A hash table with chains finds them. It is keyed with SipHash, because clients choose the digest of a key.
- * It has its full size from the first key on, in blocks that are allocated when a key comes to them (4 MiB in
- * all), so it never grows. With 64 bytes a key in the chunks, a million keys take 65 MiB. */
+ * It grows by one bucket with each key, so no write waits for it. A key takes 64 bytes in the chunks and 4 in
+ * the table, so a million keys take 65 MiB. */
 enum {
   KEY_BYTES = 3 * COMMAND_DIGEST_BYTES + 8 + 1 + 1 + 2, /* of one key in an image */
   KEYS_PER_CHUNK = 1024,

@@ -28,7 +28,6 @@ bool key_decode(const uint8_t bytes[KEY_BYTES], struct store_key *key) {
 /* Keys live in a ring buffer that is never full. A key's position (slot) is its sequence number % SLOTS. */
 enum { KEYS_CHUNKS = 1024, SLOTS = KEYS_CHUNKS * KEYS_PER_CHUNK, BUCKETS = SLOTS, BLOCK_BUCKETS = 512 };
 _Static_assert(STORE_KEYS_MAX <= SLOTS - KEYS_PER_CHUNK, "the oldest and the newest chunk must not overlap");
-_Static_assert((BUCKETS & (BUCKETS - 1)) == 0, "a bucket is taken from the low bits");
 
 struct idempotency_chunk {
   uint32_t references; /* reference count: one for the table, and one for each snapshot view */
@@ -42,9 +41,9 @@ _Static_assert(sizeof(struct key_entry) == 64, "an entry fills one cache line");
 
 struct idempotency_table {
   struct idempotency_chunk *chunks[KEYS_CHUNKS]; /* indexed by slot / KEYS_PER_CHUNK */
-  /* The hash buckets, in blocks that are allocated on first use. A bucket holds 1 + the slot of its newest
-   * key. */
+  /* The hash buckets, in blocks. A bucket holds 1 + the slot of its newest key. */
   uint32_t *blocks[BUCKETS / BLOCK_BUCKETS];
+  uint32_t buckets_n;
 };
 
 static struct key_entry *entry_at(const struct keys *keys, uint64_t number) {
@@ -60,12 +59,42 @@ static bool has_claimed_id(const uint8_t bytes[KEY_BYTES]) {
   return bytes[NOTE_OFFSET] >= ' ';
 }
 
-static uint32_t bucket_of(const struct keys *keys, const uint8_t digest[COMMAND_DIGEST_BYTES]) {
+static uint32_t highest_bit(uint32_t n) {
+  return UINT32_C(1) << (31 - __builtin_clz(n));
+}
+
+static uint32_t *bucket_at(const struct keys *keys, uint32_t number) {
+  return &keys->table->blocks[number / BLOCK_BUCKETS][number % BLOCK_BUCKETS];
+}
+
+/* Linear hashing: a bucket that does not exist yet is still part of the one without its highest bit. */
+static uint32_t *bucket_of(const struct keys *keys, const uint8_t digest[COMMAND_DIGEST_BYTES]) {
   uint8_t hash[crypto_shorthash_BYTES];
   uint32_t low;
   crypto_shorthash(hash, digest, COMMAND_DIGEST_BYTES, keys->hash_key);
   memcpy(&low, hash, sizeof low);
-  return low & (BUCKETS - 1);
+  const uint32_t bit = highest_bit(keys->table->buckets_n), number = low & (2 * bit - 1);
+  return bucket_at(keys, number < keys->table->buckets_n ? number : number - bit);
+}
+
+/* Adds one bucket, and moves its keys to it. Both chains keep their order. */
+static void add_bucket(struct keys *keys) {
+  const uint32_t number = keys->table->buckets_n++;
+  if (number % BLOCK_BUCKETS == 0)
+    keys->table->blocks[number / BLOCK_BUCKETS] = memory_zalloc(BLOCK_BUCKETS * sizeof(uint32_t));
+  if (number == 0) return;
+  uint32_t *const added = bucket_at(keys, number), *end = added;
+  for (uint32_t *link = bucket_at(keys, number - highest_bit(number)); *link != 0;) {
+    struct key_entry *entry = entry_at(keys, *link - 1);
+    if (bucket_of(keys, entry->bytes) != added) {
+      link = &entry->next;
+      continue;
+    }
+    *end = *link;
+    *link = entry->next;
+    end = &entry->next;
+    *end = 0;
+  }
 }
 
 static void chunk_unref(struct idempotency_chunk *chunk) {
@@ -77,10 +106,7 @@ bool store_find_idempotency_key(const struct store *store, const uint8_t key[COM
                                 struct store_key *found) {
   const struct keys *keys = &store->keys;
   if (keys->table == NULL) return false;
-  const uint32_t bucket = bucket_of(keys, key);
-  const uint32_t *block = keys->table->blocks[bucket / BLOCK_BUCKETS];
-  if (block == NULL) return false;
-  for (uint32_t at = block[bucket % BLOCK_BUCKETS]; at != 0;) {
+  for (uint32_t at = *bucket_of(keys, key); at != 0;) {
     const struct key_entry *entry = entry_at(keys, at - 1);
     if (memcmp(entry->bytes, key, COMMAND_DIGEST_BYTES) == 0) {
       bool is_valid = key_decode(entry->bytes, found);
@@ -99,8 +125,7 @@ uint64_t store_idempotency_key_count(const struct store *store) {
 /* The oldest key is the last in its bucket's chain, because new keys are inserted at the front. */
 static void forget_oldest_key(struct keys *keys) {
   const uint32_t slot = (uint32_t)(keys->first % SLOTS);
-  const uint32_t bucket = bucket_of(keys, entry_at(keys, slot)->bytes);
-  uint32_t *link = &keys->table->blocks[bucket / BLOCK_BUCKETS][bucket % BLOCK_BUCKETS];
+  uint32_t *link = bucket_of(keys, entry_at(keys, slot)->bytes);
   while (*link != slot + 1) {
     assert(*link != 0);
     link = &entry_at(keys, *link - 1)->next;
@@ -128,13 +153,12 @@ void store_add_idempotency_key(struct store *store, const uint8_t bytes[KEY_BYTE
     keys->table->chunks[slot / KEYS_PER_CHUNK] = chunk;
   }
   struct key_entry *entry = entry_at(keys, slot);
-  const uint32_t bucket = bucket_of(keys, bytes);
-  uint32_t **block = &keys->table->blocks[bucket / BLOCK_BUCKETS];
-  if (*block == NULL) *block = memory_zalloc(BLOCK_BUCKETS * sizeof **block);
+  if (keys->table->buckets_n <= store_idempotency_key_count(store)) add_bucket(keys);
+  uint32_t *bucket = bucket_of(keys, bytes);
   memcpy(entry->bytes, bytes, KEY_BYTES);
   keys->table->chunks[slot / KEYS_PER_CHUNK]->ids_n += has_claimed_id(bytes);
-  entry->next = (*block)[bucket % BLOCK_BUCKETS];
-  (*block)[bucket % BLOCK_BUCKETS] = slot + 1;
+  entry->next = *bucket;
+  *bucket = slot + 1;
   keys->end++;
 }
 

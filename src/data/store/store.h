@@ -337,6 +337,8 @@ bool deletions_contain(const struct deletions *, uint64_t revision, struct slice
 
 /* The store remembers at most `max` deletions; 0: as many as there is room for. */
 void store_limit_deletions(struct store *, size_t max);
+/* Forgets the oldest deletions until the others take about so many bytes, and frees their chunks. */
+void store_trim_deletions(struct store *, uint64_t bytes);
 /* For a store that was just made from an image: the caller will tell all deletions after that revision with
  * store_record_past_deletions(), before anything is applied. The revision is at most that of the image. */
 void store_restart_deletion_history(struct store *, uint64_t revision);

@@ -175,6 +175,7 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
   node->memory_used_bytes =
       max_bytes - smaller_of(max_bytes, free_bytes + replica_droppable_bytes(node->replica));
   replica_limit_memory(node->replica, budget_bytes, memory == STORAGE_MEMORY_OUT ? 0 : left_bytes);
+  replica_save_memory(node->replica, memory != STORAGE_FINE || node->drops_log, max_bytes);
   consensus_limit_windows(node, free_bytes);
   const bool was_stopped = replica_lacks_memory(node->replica);
   set_account(node, memory, max_bytes, free_bytes);

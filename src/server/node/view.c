@@ -168,12 +168,13 @@ static enum storage_condition shortage_of_memory(struct node *node,
     n += (size_t)snprintf(text + n, size - n, ", %s is out of contact", node->texts[i].name);
     away++;
   }
-  snprintf(text + n, size - n, "%s",
-           away > 0  ? ". Start the missing nodes, or free some memory. Reads and deletes still work."
-           : is_full ? ". Writes pause until a snapshot has compacted the log; try again in a moment. Reads "
-                       "and deletes still work."
-                     : ". Delete documents, or give the process more memory. Reads, deletes, and updates "
-                       "that do not enlarge a document still work.");
+  snprintf(text + n, size - n, ". %s %s",
+           away > 0  ? "Start the missing nodes, or free some memory."
+           : is_full ? "Writes pause until a snapshot or deletions have freed memory. If this lasts, delete "
+                       "documents by filter, drop a collection, or give the process more memory."
+                     : "Delete documents, or give the process more memory.",
+           is_full ? "Reads still work, and so do deletes without an idempotency key."
+                   : "Reads, deletes, and updates that do not enlarge a document still work.");
   return is_full ? STORAGE_MEMORY_FULL : STORAGE_MEMORY_SHORT;
 }
 
@@ -193,6 +194,7 @@ static void fill_refusals(struct node *node, struct api_view *view, const struct
                       view->writes_stopped == NULL && view->committed_own_term;
   view->memory_short = memory >= STORAGE_MEMORY_SHORT ? node->memory_short : NULL;
   view->memory_full = memory >= STORAGE_MEMORY_FULL;
+  view->memory_out = node->memory == STORAGE_MEMORY_OUT;
 }
 
 const struct api_view *node_view(struct node *node) {

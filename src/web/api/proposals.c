@@ -15,12 +15,28 @@
 /* While memory is full, a write that does not grow the store counts as this many bytes. */
 enum { REPLACEMENT_GROWTH = 1 };
 
-/* Returns true for a delete that would free nothing, but whose idempotency key would take memory. */
+/* Returns true for a delete that would free nothing, but whose idempotency key would take memory. A small
+ * document frees hardly more than its key takes, and only later. So it counts too when no memory is left. */
 static bool only_adds_a_key(const struct exchange *x, const struct command *command) {
+  enum { SMALL_BODY_BYTES = 128 };
   const struct store *store = replica_store(x->replica);
   if (idempotency_get_key_and_hash(x->call) == NULL) return false;
-  return command->type == COMMAND_DROP ? store_count(store, command->collection) == 0
-                                       : store_get(store, command->collection, command->id) == NULL;
+  if (command->type == COMMAND_DROP) return store_count(store, command->collection) == 0;
+  const struct store_record *record = store_get(store, command->collection, command->id);
+  const bool is_alone = x->id.at != NULL; /* the operations of a transaction share one key */
+  return record == NULL || (x->view->memory_out && is_alone && record->body_bytes < SMALL_BODY_BYTES);
+}
+
+/* Returns the memory that a document's first expiry takes, if memory is short. --max-data-bytes ignores it.
+ */
+static uint64_t added_expiry_bytes(const struct exchange *x, const struct command *put,
+                                   const struct store_record *current) {
+  enum {
+    EXPIRY_OVERHEAD_BYTES = 56
+  }; /* the time, and the head and place of an entry in the tree of expiry */
+  if (x->view->memory_short == NULL || current == NULL || store_record_expires_ms(current) != 0) return 0;
+  const bool sets_expiry = put->lasts_ms != 0 && !(put->lasts_ms & COMMAND_LASTS_IF_NEW);
+  return sets_expiry ? EXPIRY_OVERHEAD_BYTES + put->collection.n + put->id.n : 0;
 }
 
 uint64_t write_store_growth_bytes(const struct exchange *x, const struct command *command) {
@@ -30,7 +46,8 @@ uint64_t write_store_growth_bytes(const struct exchange *x, const struct command
   const uint64_t replaced = current != NULL ? current->body_bytes : 0;
   const uint64_t names = current != NULL ? 0 : command->collection.n + command->id.n;
   const uint64_t least = x->view->memory_full ? REPLACEMENT_GROWTH : 0;
-  return command->body.n > replaced ? names + command->body.n - replaced : least;
+  const uint64_t bytes = command->body.n + added_expiry_bytes(x, command, current);
+  return bytes > replaced ? names + bytes - replaced : least;
 }
 
 /* The leader checks the limits before it proposes. They cannot be checked when the write is applied, because

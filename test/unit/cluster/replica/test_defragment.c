@@ -115,6 +115,31 @@ TEST(a_view_that_stays_costs_only_the_reserve) {
   scene_free(s);
 }
 
+/* The deletions are too few to drop the image or to start a pass on a node that has memory. */
+TEST(a_replica_that_is_short_of_memory_frees_what_a_restart_would) {
+  struct scene *s = thinned_scene();
+  struct replica *r = s->replicas[1];
+  for (int i = 0; i < DOCUMENTS; i++)
+    if (i % KEPT_EVERY != 0) write_note(s, i, i);
+  replica_discard_log(r);
+  pass_time(s, 200);
+  for (int i = 0; i < DOCUMENTS; i += 15) delete_note(s, i);
+  pass_time(s, 200);
+  assert_int_equal(r->snapshots.images_n, 1);
+  const uint64_t resident = slab_used_bytes() + slab_resident_free_bytes(), moved = replica_moved_count(r);
+
+  replica_save_memory(r, true, MIB);
+  const struct deletions *deletions = store_deletions(replica_store(r));
+  assert_in_range(deletions->end - deletions->first, 1, 1000);
+  for (int turns = 0; slab_used_bytes() + slab_resident_free_bytes() > resident - MIB / 2; turns++) {
+    assert_true(turns < TURNS_MAX);
+    pass_time(s, 1);
+  }
+  assert_int_equal(r->snapshots.images_n, 0);
+  assert_true(replica_moved_count(r) > moved);
+  scene_free(s);
+}
+
 #ifdef __SANITIZE_ADDRESS__
 TEST(a_sanitized_replica_moves_records_too) {
   enum { WRITES = 4000 };

@@ -68,6 +68,35 @@ TEST(the_oldest_are_forgotten) {
   deletions_close(&d);
 }
 
+/* Method: both rings go round several times, and are full before some of the trims. */
+TEST(a_trim_keeps_the_newest_and_frees_the_rest) {
+  enum { N = 600000, KEPT_BYTES = 100000 };
+  struct store *store = store_new(test_hash_key);
+  struct deletions *d = &store->deletions;
+  char id[32];
+  for (unsigned i = 1; i <= N; i++) {
+    snprintf(id, sizeof id, "%025u", i);
+    deletions_add(d, i, slice_of("c"), slice_of(id));
+    if (i < N / 2 || i % 10000 != 0) continue;
+    store_trim_deletions(store, KEPT_BYTES);
+    assert_in_range(d->end - d->first, KEPT_BYTES / 51, KEPT_BYTES / 40);
+    assert_int_equal(d->since, d->first);
+    size_t chunks = 0;
+    for (size_t j = 0; j < DELETIONS_CHUNKS; j++) chunks += d->entries[j] != NULL;
+    for (size_t j = 0; j < DELETIONS_NAMES_CHUNKS; j++) chunks += d->names[j] != NULL;
+    assert_in_range(chunks, 2, 9);
+    for (unsigned number = (unsigned)d->first; number < i; number++) {
+      snprintf(id, sizeof id, "%025u", number + 1);
+      assert_deletion(d, number, number + 1, "c", id);
+    }
+  }
+  store_trim_deletions(store, 0);
+  assert_int_equal(d->since, N);
+  deletions_add(d, N + 1, slice_of("c"), slice_of("a"));
+  assert_deletion(d, N, N + 1, "c", "a");
+  store_free(store);
+}
+
 /* What is not in an image is not known after it; the log before it may tell. */
 TEST(an_image_knows_none) {
   struct store *store = store_new(test_hash_key);

@@ -222,6 +222,17 @@ static size_t allocated_bytes(void) {
          info.hblkhd; /* 0 where an allocator of its own is linked in, such as a sanitizer's */
 }
 
+/* A node that is full has no megabytes for its first keys. */
+TEST(few_keys_take_little_memory) {
+  enum { KEYS = 10 * 1024 };
+  struct store *store = store_new(test_hash_key);
+  const size_t before = allocated_bytes();
+  remember(store, 0, KEYS);
+  assert_in_range((allocated_bytes() - before) / KEYS, 0, 80);
+  for (uint64_t i = 0; i < KEYS; i++) assert_true(is_known(store, i));
+  store_free(store);
+}
+
 /* The oldest is forgotten, whether or not it came again in between; what a view saw it goes on seeing; a
  * store that is made of the image is the same, and goes on in the same way. */
 TEST(the_newest_million) {

@@ -110,6 +110,46 @@ TEST(nor_be_replaced_without_any_room) {
   world_free(w);
 }
 
+TEST(a_first_expiry_adds_data) {
+  struct world *w = formed_with_document(2);
+  const int leader = world_leader(w);
+  assert_answer(w, leader, "PUT", COLLECTION "/lock?expires_in=1000", "{}", 201, NULL);
+  set_left_of_all(w, SOME_LEFT);
+  assert_answer(w, leader, "PUT", TARGET "?expires_in=1000", "{\"n\":2}", 507, "\"store_full\"");
+  assert_answer(w, leader, "PATCH", TARGET "?expires_in=1000", "{\"n\":2}", 507, "\"store_full\"");
+  assert_answer(w, leader, "PATCH", TARGET, "{\"n\":2}", 200, NULL);
+  assert_answer(w, leader, "PUT", COLLECTION "/lock?expires_in=2000", "{}", 200, NULL);
+  world_free(w);
+}
+
+static void assert_keyed_delete(struct world *w, const char *id, const char *expected) {
+  struct bytes request = {0};
+  struct wire *wire = world_connect(w, 0);
+  bytes_printf(&request, "DELETE " COLLECTION "/%s HTTP/1.1\r\nHost: x\r\nIdempotency-Key: %s\r\n\r\n", id,
+               id);
+  wire_send_text(w, wire, bytes_text(&request));
+  WORLD_UNTIL(w, wire_has(wire, expected), LONG_MS);
+  bytes_close(&request);
+}
+
+TEST(a_delete_may_not_spend_the_last_memory_on_its_key) {
+  struct world *w = world_new_formed(&(struct world_options){.seed = 1, .nodes = 1, .durable = true});
+  struct bytes large = {0};
+  bytes_printf(&large, "{\"text\":\"%200s\"}", "");
+  assert_answer(w, 0, "PUT", COLLECTION "/large", bytes_text(&large), 201, NULL);
+  assert_answer(w, 0, "PUT", COLLECTION "/a", "{}", 201, NULL);
+  assert_answer(w, 0, "PUT", COLLECTION "/b", "{}", 201, NULL);
+  set_left(w, 0, LITTLE_LEFT);
+  assert_keyed_delete(w, "a", "HTTP/1.1 204");
+  assert_keyed_delete(w, "missing", "deletes without an idempotency key");
+  set_left(w, 0, NOTHING_LEFT);
+  assert_keyed_delete(w, "b", "HTTP/1.1 503");
+  assert_keyed_delete(w, "large", "HTTP/1.1 204");
+  assert_answer(w, 0, "DELETE", COLLECTION "/b", NULL, 204, NULL);
+  bytes_close(&large);
+  world_free(w);
+}
+
 /* Sends a write when a snapshot begins. Returns true if it is answered only after the snapshot. */
 static bool waits_for_snapshot(uint64_t left_mib, const char *method, const char *target, const char *body) {
   struct world *w = world_new_formed(&(struct world_options){
