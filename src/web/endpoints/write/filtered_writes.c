@@ -132,7 +132,7 @@ struct change {
 
   struct store_record **documents; /* references to the changed documents; owned; NULL if not wanted */
   size_t documents_n, written_n;
-  size_t documents_bytes; /* their size, once the response has begun */
+  size_t documents_bytes; /* what they count for, once the response has begun */
   struct selected_row row;
   struct bytes body; /* the unsent part of the response; owned */
 };
@@ -220,6 +220,8 @@ static enum api_action begin_response(struct exchange *x, struct change *c) {
   claim_permit_release(&c->permit);
   close_scan(x->replica, c);
   for (size_t i = 0; i < c->documents_n; i++) c->documents_bytes += c->documents[i]->body_bytes;
+  /* These documents take no new memory. Counted in full, they could end the connection after the change. */
+  c->documents_bytes = smaller_of(c->documents_bytes, api_clients_bytes_min(0) / 2);
   bytes_append_string(&c->body, "{");
   field_u64(&c->body, "changed", c->progress->changed_n);
   if (x->call->minimal || c->documents_n < c->progress->changed_n || c->documents == NULL)

@@ -150,6 +150,23 @@ TEST(a_delete_may_not_spend_the_last_memory_on_its_key) {
   world_free(w);
 }
 
+TEST(a_deletion_gets_its_response_although_that_exceeds_the_memory_for_clients) {
+  struct world *w = formed(1, 1);
+  struct talk talk;
+  struct bytes document = {0};
+  bytes_printf(&document, "{\"text\":\"%60000s\"}", "");
+  for (int i = 0; i < 200; i++) assert_answer(w, 0, "POST", COLLECTION, bytes_text(&document), 201, NULL);
+  bytes_close(&document);
+  process_step(w, 0, (struct node_event){.type = NODE_MEMORY, .max_bytes = 64 << 20, .left_bytes = 20 << 20});
+  talk_open(&talk, w, 0);
+  say(&talk, "DELETE " COLLECTION "?id:exists=true&limit=1000 HTTP/1.1\r\nHost: x\r\n\r\n");
+  WORLD_UNTIL(w, heard(&talk) == 1, LONG_MS);
+  assert_int_equal(talk.last.status, 200);
+  assert_true(talk.last.body.n > 200 * 60000);
+  talk_close(&talk);
+  world_free(w);
+}
+
 /* Sends a write when a snapshot begins. Returns true if it is answered only after the snapshot. */
 static bool waits_for_snapshot(uint64_t left_mib, const char *method, const char *target, const char *body) {
   struct world *w = world_new_formed(&(struct world_options){
