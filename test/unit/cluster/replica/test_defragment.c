@@ -82,6 +82,20 @@ static void assert_indexes_are_right(struct scene *s) {
   assert_true(store_next_expiry_ms(replica_store(s->replicas[1])) == UINT64_MAX);
 }
 
+TEST(a_replica_that_is_short_of_memory_keeps_no_outdated_image) {
+  struct scene *s = scene_new();
+  struct replica *r = s->replicas[1];
+  write_note(s, 0, 0);
+  replica_discard_log(r);
+  replica_save_memory(r, true, MIB);
+  for (int i = 0; i < 10; i++) settle(s);
+  assert_int_equal(r->snapshots.images_n, 1);
+  delete_note(s, 0);
+  for (int i = 0; i < 10; i++) settle(s);
+  assert_int_equal(r->snapshots.images_n, 0);
+  scene_free(s);
+}
+
 TEST(memory_goes_back_although_some_list_is_always_running) {
   enum { LISTS = 3 };
   struct scene *s = thinned_scene();
