@@ -131,8 +131,8 @@ void node_free(struct node *node) {
   replica_free(node->replica);
   join_free(node->join);
   api_free(node->api);
-  seal_forget(node, sizeof *node); /* tokens */
   free(node->index_shortages.all);
+  seal_forget(node, sizeof *node); /* tokens */
   free(node);
 }
 

@@ -27,18 +27,6 @@ static bool only_adds_a_key(const struct exchange *x, const struct command *comm
   return record == NULL || (x->view->memory_out && is_alone && record->body_bytes < SMALL_BODY_BYTES);
 }
 
-/* Returns the memory that a document's first expiry takes, if memory is short. --max-data-bytes ignores it.
- */
-static uint64_t added_expiry_bytes(const struct exchange *x, const struct command *put,
-                                   const struct store_record *current) {
-  enum {
-    EXPIRY_OVERHEAD_BYTES = 56
-  }; /* the time, and the head and place of an entry in the tree of expiry */
-  if (x->view->memory_short == NULL || current == NULL || store_record_expires_ms(current) != 0) return 0;
-  const bool sets_expiry = put->lasts_ms != 0 && !(put->lasts_ms & COMMAND_LASTS_IF_NEW);
-  return sets_expiry ? EXPIRY_OVERHEAD_BYTES + put->collection.n + put->id.n : 0;
-}
-
 uint64_t write_store_growth_bytes(const struct exchange *x, const struct command *command) {
   if (command->type != COMMAND_PUT)
     return x->view->memory_full && only_adds_a_key(x, command) ? REPLACEMENT_GROWTH : 0;
@@ -46,8 +34,7 @@ uint64_t write_store_growth_bytes(const struct exchange *x, const struct command
   const uint64_t replaced = current != NULL ? current->body_bytes : 0;
   const uint64_t names = current != NULL ? 0 : command->collection.n + command->id.n;
   const uint64_t least = x->view->memory_full ? REPLACEMENT_GROWTH : 0;
-  const uint64_t bytes = command->body.n + added_expiry_bytes(x, command, current);
-  return bytes > replaced ? names + bytes - replaced : least;
+  return command->body.n > replaced ? names + command->body.n - replaced : least;
 }
 
 /* The leader checks the limits before it proposes. They cannot be checked when the write is applied, because

@@ -110,15 +110,10 @@ TEST(nor_be_replaced_without_any_room) {
   world_free(w);
 }
 
-TEST(a_first_expiry_adds_data) {
+TEST(a_document_may_get_an_expiry_since_that_frees_it) {
   struct world *w = formed_with_document(2);
-  const int leader = world_leader(w);
-  assert_answer(w, leader, "PUT", COLLECTION "/lock?expires_in=1000", "{}", 201, NULL);
   set_left_of_all(w, SOME_LEFT);
-  assert_answer(w, leader, "PUT", TARGET "?expires_in=1000", "{\"n\":2}", 507, "\"store_full\"");
-  assert_answer(w, leader, "PATCH", TARGET "?expires_in=1000", "{\"n\":2}", 507, "\"store_full\"");
-  assert_answer(w, leader, "PATCH", TARGET, "{\"n\":2}", 200, NULL);
-  assert_answer(w, leader, "PUT", COLLECTION "/lock?expires_in=2000", "{}", 200, NULL);
+  assert_answer(w, world_leader(w), "PUT", TARGET "?expires_in=1000", "{\"n\":2}", 200, NULL);
   world_free(w);
 }
 
