@@ -324,6 +324,7 @@ struct unique_indexes {
   struct bytes journal;   /* of the unique_update that is under way */
   uint64_t steps;         /* see store_unique_steps() */
   struct unique_failure failure;
+  uint64_t bytes_before_update; /* `bytes` when the unique_update began that is under way; or 0 */
 };
 
 /* `record` is about to take the place of `old`. Either may be NULL. */
@@ -348,6 +349,8 @@ struct unique_update {
  * or undone. Lookups find the old documents until unique_update_end(), which must follow. */
 bool unique_update_step(struct store *, struct unique_update *, size_t work_max);
 void unique_update_end(struct store *);
+/* Returns the memory that the update under way has released, and may take again for new values or an undo. */
+uint64_t unique_update_promised_bytes(const struct store *);
 
 /* Points the claims of `old` to `record`, which is the same record or a copy of it. Moves the claims
  * themselves out of draining slabs. */

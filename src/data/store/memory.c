@@ -179,6 +179,9 @@ static void make_room_for_search(struct store *store) {
 
 void store_set_account(struct store *store, struct memory_account account) {
   struct store_memory *memory = &store->memory;
+  /* A measurement cannot show the new values that will follow the released ones. */
+  account.left[MEMORY_FOR_BUILDS] -=
+      smaller_of(account.left[MEMORY_FOR_BUILDS], unique_update_promised_bytes(store));
   store->indexes.account = account;
   memory->measurements++;
   memory->spare_bytes = 0;

@@ -273,13 +273,20 @@ static bool update_tables(struct store *store, struct unique_update *update, siz
 
 bool unique_update_step(struct store *store, struct unique_update *update, size_t work_max) {
   const uint64_t bytes_before = store->unique.bytes;
+  if (update->released_n == 0) store->unique.bytes_before_update = bytes_before;
   const bool is_done = update_tables(store, update, work_max);
   charge_growth(store, bytes_before);
   return is_done;
 }
 
+uint64_t unique_update_promised_bytes(const struct store *store) {
+  const struct unique_indexes *m = &store->unique;
+  return m->bytes_before_update - smaller_of(m->bytes_before_update, m->bytes);
+}
+
 void unique_update_end(struct store *store) {
   struct unique_indexes *m = &store->unique;
+  m->bytes_before_update = 0;
   while (m->journal.n > 0) {
     const struct journal_entry e = take_from_journal(m);
     if (e.is_freed) continue;

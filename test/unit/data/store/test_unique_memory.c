@@ -40,6 +40,8 @@ TEST(the_count_equals_the_growth) {
   store_free(store);
 }
 
+static uint64_t measured_bytes = UINT64_MAX; /* left for builds after each step; UINT64_MAX: not measured */
+
 /* Gives document i the value i + shift. With `clashes`, the last one repeats the value of the first. */
 static enum store_outcome shift_values(struct store *store, int shift, bool clashes, bool *had_lookups) {
   static char ids[DOCUMENTS][16], bodies[DOCUMENTS][32];
@@ -61,6 +63,8 @@ static enum store_outcome shift_values(struct store *store, int shift, bool clas
     if (!store_next_caseless_index(store, view, slice_of("c"), &(size_t){0}, &unique)) *had_lookups = false;
     store_view_free(view);
     store_take_index_work_count(store);
+    if (measured_bytes < UINT64_MAX)
+      store_set_account(store, memory_account_of(measured_bytes, UINT64_MAX, UINT64_MAX));
   }
   const enum store_outcome found = result.outcome;
   store_result_close(&result);
@@ -80,5 +84,20 @@ TEST(without_memory_old_values_are_freed_at_once_and_come_back) {
   const struct command twin = put_command("c", "twin", "{\"v\":150}");
   assert_int_equal(outcome(store, store_revision(store) + 1, &twin), STORE_NOT_UNIQUE);
   assert_int_equal(shift_values(store, 1, false, &had_lookups), STORE_DONE);
+  store_free(store);
+}
+
+/* Keeping an old value allocates next to nothing. The memory is missed only when the new values follow. */
+TEST(a_measurement_does_not_forget_the_old_values_that_are_kept) {
+  struct store *store = store_with_index("v");
+  bool had_lookups;
+  assert_int_equal(shift_values(store, 0, false, &had_lookups), STORE_DONE);
+  measured_bytes = store_unique_memory_bytes(store) / 2;
+  assert_int_equal(shift_values(store, 1000, false, &had_lookups), STORE_DONE);
+  assert_false(had_lookups);
+  measured_bytes = store_unique_memory_bytes(store) * 2;
+  assert_int_equal(shift_values(store, 2000, false, &had_lookups), STORE_DONE);
+  assert_true(had_lookups);
+  measured_bytes = UINT64_MAX;
   store_free(store);
 }
