@@ -14,6 +14,7 @@ enum {
   PROCESS_BYTES = 4 * MIB, /* of a node without documents */
   /* Unique indexes leave so many 32nds of the limit free, so that documents can still be replaced. */
   RESERVED_PARTS = 3,
+  ADVISED_PARTS = 7, /* a waiting node asks for so many 32nds beyond what the entry is counted to need */
   WAITING_LOG_INTERVAL_MS = 60000,
 };
 
@@ -30,8 +31,8 @@ void capacity_update(struct node *node, uint64_t max_bytes, uint64_t left_bytes)
     c->missing_bytes = c->next_log_ms = 0;
     return;
   }
-  /* With just the missing bytes, the node would apply the entry and then have no memory for any write. */
-  c->missing_bytes = missing_bytes + (max_bytes + missing_bytes) / (32 - RESERVED_PARTS) * RESERVED_PARTS;
+  /* The missing bytes leave out what the allocator wastes, and the memory for any later write. */
+  c->missing_bytes = missing_bytes + (max_bytes + missing_bytes) / (32 - ADVISED_PARTS) * ADVISED_PARTS;
   snprintf(c->waiting, sizeof c->waiting,
            "Node %s needs %" PRIu64 " MiB more memory to apply log entry %" PRIu64
            ". Give the process more memory; it then continues by itself",

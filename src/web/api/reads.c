@@ -74,6 +74,10 @@ enum api_action respond_read_failed(const struct exchange *x, enum replica_verdi
                            " within %" PRIu64 " ms; try again, wait longer with wait_ms, or ask the leader.",
                            x->view->applied, wanted->min_revision, wanted->wait_ms);
   if (replica_is_emptied(x->replica)) return respond_store_still_loading(x);
+  if (x->view->missing_memory_bytes > 0)
+    return respond_problem(&x->response, PROBLEM_READ_TIMED_OUT,
+                           "This node waits for memory, and applies no writes until it has more; ask another "
+                           "node, or give the process more memory.");
   return respond_problem(&x->response, PROBLEM_READ_TIMED_OUT,
                          "The leader did not confirm the read within %" PRIu64
                          " ms; try again, or read with consistency=stale.",

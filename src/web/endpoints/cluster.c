@@ -357,6 +357,9 @@ static bool reject_if_reads_would_fail(const struct exchange *x) {
   if (x->consistency.stale && !view->is_stopping) return false;
   if (view->is_stopping)
     respond_not_ready(&x->response, "This node is stopping; ask another node.");
+  else if (view->missing_memory_bytes > 0)
+    respond_not_ready(&x->response, "This node waits for memory, and applies no writes until it has more; "
+                                    "ask another node, or give the process more memory.");
   else if (view->snapshot_bytes > 0)
     respond_node_is_lagging(x);
   else if (view->leader == NULL)

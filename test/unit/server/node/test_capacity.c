@@ -224,10 +224,12 @@ TEST(a_node_gives_up_its_indexes_and_then_waits) {
   struct world *w = with_unique_index(1);
   struct wire *wire = outgrow_the_leader(w);
   assert_true(wire_has(wire, "outcome_unknown"));
-  WORLD_CHECK(w, world_has_logged(w, 0, "Node a needs 5 MiB more memory to apply log entry"));
+  WORLD_CHECK(w, world_has_logged(w, 0, "Node a needs 10 MiB more memory to apply log entry"));
   assert_answer(w, 0, "GET", COLLECTION "/indexes/owner,slots?consistency=stale", NULL, 200, "memory_short");
   assert_answer(w, 0, "GET", "/v1/cluster", NULL, 200, "waits_for_memory");
-  assert_answer(w, 0, "DELETE", COLLECTION "/1000", NULL, 503, "needs 5 MiB more memory");
+  assert_answer(w, 0, "DELETE", COLLECTION "/1000", NULL, 503, "needs 10 MiB more memory");
+  assert_answer(w, 0, "GET", "/readyz", NULL, 503, "waits for memory");
+  assert_answer(w, 0, "GET", COLLECTION "/1000?wait_ms=100", NULL, 504, "waits for memory");
   keep_measuring(w, 0, LIMIT / 2);
   world_run(w, NEWS_MS);
   assert_answer(w, 0, "GET", COLLECTION "/299", NULL, 200, NULL);
