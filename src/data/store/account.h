@@ -16,10 +16,11 @@ enum memory_use {
 
 struct memory_account {
   uint64_t left[MEMORY_USES]; /* bytes that each use may still take */
+  bool is_rebuilding;         /* the node has restarted, and builds may take more than usual */
 };
 
 static inline struct memory_account memory_account_of(uint64_t builds, uint64_t indexes, uint64_t entries) {
-  return (struct memory_account){{builds, indexes, entries}};
+  return (struct memory_account){.left = {builds, indexes, entries}};
 }
 
 /* Returns true if an index that is ready must free its entries, rather than take one more. */
@@ -45,6 +46,8 @@ void store_set_account(struct store *, struct memory_account);
 /* Gives up the next of the indexes and searches, in the order of memory.c. While the last one is not freed
  * yet, it frees a part of that instead. Returns false if nothing is left to give up or to free. */
 bool store_give_way(struct store *);
+/* Returns true while an index that has given way is coming back, or may do so once other work has ended. */
+bool store_is_restoring_indexes(const struct store *);
 /* Returns true if indexing or freeing must catch up before the next entry is applied. Calls of
  * store_build_indexes_step() and store_search_step() end that. */
 bool store_writes_must_wait(const struct store *);

@@ -229,14 +229,43 @@ size_t store_take_index_work_count(struct store *store) {
 
 /* ---- Memory ---- */
 
+static uint64_t missing_array_bytes(const struct declared_index *index) {
+  const struct memory_need *need = &index->array_need;
+  const struct field_entries *entries = &index->contents.entries;
+  if (!entries->defers_all) return 0;
+  return index->is_ready ? need->size.least_bytes / need->scale * entries->deferred_n
+                         : need->size.least_bytes;
+}
+
+static uint64_t missing_bytes(const struct declared_indexes *m) {
+  uint64_t bytes = 0;
+  for (size_t i = 0; i < m->n; i++) {
+    bytes += missing_array_bytes(&m->all[i]);
+    if (m->all[i].lacks_memory) bytes += m->all[i].need.size.least_bytes;
+  }
+  return bytes;
+}
+
+bool store_is_restoring_indexes(const struct store *store) {
+  const struct declared_indexes *m = &store->indexes;
+  bool is_incomplete = false;
+  for (size_t i = 0; i < m->n; i++) {
+    const struct declared_index *index = &m->all[i];
+    is_incomplete |=
+        index->lacks_memory || (index->array_need.failures > 0 && index->contents.entries.deferred_n > 0);
+  }
+  return is_incomplete && (store->memory.is_unmeasured || !store_index_work_is_done(store));
+}
+
 /* Long arrays come back in one index at a time, and after all builds. */
 static void resume_long_arrays(struct store *store, struct declared_index *index) {
   struct field_entries *entries = &index->contents.entries;
   if (!index->is_ready || !entries->defers_all || store->memory.is_unmeasured) return;
-  const struct memory_need *need = &index->array_need;
+  /* The node cannot have held all its indexes, so a part of them is not worth rejecting writes for. */
+  if (store->indexes.account.is_rebuilding && !store->memory.restores_all) return;
   /* No attempt may fail here, since growth does not stop where builds do. So all arrays must fit. */
-  uint64_t bytes = need->size.least_bytes / need->scale * entries->deferred_n;
-  if (store->memory.measurements < need->retry_at) bytes += bytes / 2 * need->failures;
+  uint64_t bytes = missing_array_bytes(index);
+  if (memory_needs_margin(store, &index->array_need)) bytes += bytes / 2 * index->array_need.failures;
   if (bytes >= store->indexes.account.left[MEMORY_FOR_BUILDS]) return;
   if (!store_index_work_is_done(store) || store_count_search_builds(store) > 0) return;
   entries->defers_all = false;
@@ -246,6 +275,8 @@ static void resume_long_arrays(struct store *store, struct declared_index *index
 void declared_indexes_resume(struct store *store) {
   struct declared_indexes *m = &store->indexes;
   declared_indexes_unshare(m);
+  store->memory.restores_all =
+      m->account.is_rebuilding && missing_bytes(m) < m->account.left[MEMORY_FOR_BUILDS];
   for (size_t i = 0; i < m->n; i++) {
     struct declared_index *index = &m->all[i];
     if (index->lacks_memory) index->lacks_memory = lacks_memory(store, index);

@@ -53,6 +53,11 @@ void memory_note_loss(struct store *store, struct memory_need *need, struct buil
   memory->is_unmeasured = true;
 }
 
+/* A first failure after a restart says little, since the builds have competed at their peaks. */
+bool memory_needs_margin(const struct store *store, const struct memory_need *need) {
+  return store->memory.measurements < need->retry_at && !(store->memory.restores_all && need->failures == 1);
+}
+
 /* Estimates can be several times too high. So a build that runs alone finds out by trying. */
 struct build_size memory_for_build(const struct store *store, const struct memory_need *need, uint64_t scale,
                                    struct build_size estimate) {
@@ -62,8 +67,7 @@ struct build_size memory_for_build(const struct store *store, const struct memor
     size.expected_bytes = (uint64_t)((double)need->size.expected_bytes * growth * (1 + need->failures / 2.0));
     size.least_bytes = (uint64_t)((double)need->size.least_bytes * (growth < 1 ? growth : 1));
   }
-  if (store->memory.is_unmeasured || store->memory.measurements < need->retry_at)
-    size.least_bytes = size.expected_bytes;
+  if (store->memory.is_unmeasured || memory_needs_margin(store, need)) size.least_bytes = size.expected_bytes;
   return size;
 }
 

@@ -13,6 +13,7 @@ struct store_memory {
   int64_t overdraft_bytes; /* their growth beyond the account, less what has given way and is freed */
   uint64_t given_bytes;    /* have given way, and are still being freed */
   bool is_unmeasured;      /* the account does not show all that has given way yet */
+  bool restores_all; /* the account is for rebuilding, and has room for all indexes that have given way */
 };
 
 /* The memory that a build takes. */
@@ -43,6 +44,8 @@ static inline bool memory_is_overdrawn(const struct store_memory *memory) {
   return memory->overdraft_bytes > OVERDRAFT_BYTES_MAX;
 }
 
+/* Returns true if contents that have given way come back only with a margin. */
+bool memory_needs_margin(const struct store *, const struct memory_need *);
 /* Returns what a build must wait for: the estimate, unless a real size is remembered. */
 struct build_size memory_for_build(const struct store *, const struct memory_need *, uint64_t scale,
                                    struct build_size estimate);

@@ -174,8 +174,11 @@ static void add_to_journal(struct unique_indexes *m, struct journal_entry entry)
 /* Returns false if no lookup needs the released claim, or if there is no memory to keep it. */
 static bool keep_for_lookups(struct store *store, struct unique_index *u, struct claim *claim) {
   if (store->staged == NULL || u->kind != UNIQUE_CASELESS || u->lacks_released) return false;
-  /* Ready indexes must not lose their memory to this, so it counts as a build. */
-  u->lacks_released = !account_draw(&store->indexes.account, MEMORY_FOR_BUILDS, memory_for_values(claim->n));
+  /* Ready indexes must not lose their memory to this, so it counts as a build. After a restart, the real
+   * builds need all that is left. */
+  struct memory_account *account = &store->indexes.account;
+  u->lacks_released =
+      account->is_rebuilding || !account_draw(account, MEMORY_FOR_BUILDS, memory_for_values(claim->n));
   if (u->lacks_released) return false;
   if (u->released == NULL) u->released = memory_zalloc(sizeof *u->released);
   for (size_t i = 0; i < claim->n; i++) table_insert(u->released, claim->values[i].low, claim);

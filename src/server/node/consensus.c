@@ -261,9 +261,9 @@ void consensus_restore(struct node *node, const struct node_restored *restored) 
                                       .context = restored->image,
                                       .lacks_members = restored->image_lacks_members};
   node->rebuilds_indexes = true;
-  /* A process whose memory is measured adds nothing to its store before the first measurement. */
-  if (node->options.measures != NULL)
-    replica_set_account(node->replica, memory_account_of(UINT64_MAX, UINT64_MAX, 0));
+  /* A process whose memory is measured adds nothing to its store, and begins no build, before the first
+   * measurement. */
+  if (node->options.measures != NULL) replica_set_account(node->replica, memory_account_of(0, 0, 0));
   const int error = replica_restore(node->replica, &restored->raft, &image, node->outbox.now_ms, &effects);
   if (error == CORACLE_RAFT_ENOMEM) memory_exhausted();
   if (error != 0) {

@@ -65,7 +65,8 @@ static bool has_rebuilt_indexes(const struct node *node) {
   struct coracle_raft_status status;
   coracle_raft_status(replica_raft(node->replica), node->outbox.now_ms, &status);
   return !replica_is_incomplete(node->replica, &status, &(uint64_t){0}) && !node->drops_log &&
-         store_count_index_builds(store) + store_count_search_builds(store) == 0;
+         store_count_index_builds(store) + store_count_search_builds(store) == 0 &&
+         !store_is_restoring_indexes(store);
 }
 
 /* Building an index must not use so much memory that the node starts to reject writes. The builds after a
@@ -81,7 +82,7 @@ static void set_account(struct node *node, enum storage_condition memory, uint64
                                  ? free_bytes
                                  : part_bytes * memory_thresholds[STORAGE_MEMORY_FULL].begins_below,
       [MEMORY_FOR_ENTRIES] = part_bytes / 2};
-  struct memory_account account;
+  struct memory_account account = {.is_rebuilding = node->rebuilds_indexes};
   for (size_t use = 0; use < MEMORY_USES; use++)
     account.left[use] = free_bytes - smaller_of(free_bytes, reserved[use]);
   replica_set_account(node->replica, account);

@@ -140,6 +140,32 @@ TEST(a_build_of_long_arrays_falls_back_and_returns_when_there_is_room) {
   store_free(store);
 }
 
+/* Lets two indexes fall back, and offers so many eighths of their full size for rebuilding. Returns how many
+ * are whole when the store no longer restores any. */
+static int count_rebuilt(uint64_t eighths) {
+  struct store *store = store_new(test_hash_key);
+  for (size_t i = 0; i < 100; i++) write_random(store, 0, 0, 400);
+  declare_index(store, "a");
+  declare_index(store, "a,n");
+  finish(store);
+  const uint64_t limit_bytes = used_bytes(store) / 8 * eighths;
+  while (!index_of(store, "a").skips_long_arrays || !index_of(store, "a,n").skips_long_arrays)
+    assert_true(store_give_way(store));
+  while (store_is_restoring_indexes(store)) {
+    finish(store);
+    const uint64_t left_bytes = limit_bytes - smaller_of(limit_bytes, used_bytes(store));
+    store_set_account(store, (struct memory_account){{left_bytes, UINT64_MAX, UINT64_MAX}, true});
+  }
+  const int n = !index_of(store, "a").skips_long_arrays + !index_of(store, "a,n").skips_long_arrays;
+  store_free(store);
+  return n;
+}
+
+TEST(after_a_restart_long_arrays_return_without_a_margin_if_all_fit) {
+  assert_int_equal(count_rebuilt(10), 2);
+  assert_int_equal(count_rebuilt(7), 0);
+}
+
 TEST(an_index_is_built_although_its_estimate_is_too_high) {
   enum { DOCUMENTS = 2000, LIMIT_BYTES = 25 * DOCUMENTS };
   struct store *store = store_new(test_hash_key);

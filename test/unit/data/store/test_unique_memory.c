@@ -99,5 +99,9 @@ TEST(a_measurement_does_not_forget_the_old_values_that_are_kept) {
   assert_int_equal(shift_values(store, 2000, false, &had_lookups), STORE_DONE);
   assert_true(had_lookups);
   measured_bytes = UINT64_MAX;
+  store_set_account(store,
+                    (struct memory_account){{UINT64_MAX, UINT64_MAX, UINT64_MAX}, .is_rebuilding = true});
+  assert_int_equal(shift_values(store, 3000, false, &had_lookups), STORE_DONE);
+  assert_false(had_lookups);
   store_free(store);
 }
