@@ -507,7 +507,7 @@ static bool drain_without_slabs(void) {
 }
 
 bool slab_drain_sparse(enum slab_pool pool, uint64_t reserve_bytes, bool is_urgent) {
-  enum { TOLERATED_BYTES = 2 * 1024 * 1024, TOLERATED_SHARE = 16, URGENT_DIVISOR = 8 };
+  enum { TOLERATED_BYTES = 1024 * 1024, TOLERATED_SHARE = 16, URGENT_DIVISOR = 8 };
   struct size_class *classes = allocator.classes[pool];
   uint64_t free_bytes = 0;
   bool is_draining = false;

@@ -48,7 +48,7 @@ uint64_t slab_count_free_huge_pages(const char *buddyinfo);
 /* Enables slab_drain_sparse(). Only a process with one node calls this. In the simulator, a node's behaviour
  * must not depend on the allocations of other nodes or of earlier runs. */
 void slab_allow_draining(void);
-/* If the pool's free slots take over a sixteenth of its used bytes plus 2 MiB, this chooses the slabs to
+/* If the pool's free slots take over a sixteenth of its used bytes plus 1 MiB, this chooses the slabs to
  * drain, and returns whether there are any. Their objects fit into resident slots and `reserve_bytes`. A
  * sanitized build has no slabs; there this returns true now and then, and all objects should move.
  * With `is_urgent`, an eighth of those free bytes is enough. */
