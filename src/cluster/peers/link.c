@@ -371,6 +371,19 @@ static bool has_to_wait(const struct peers *p, const struct link *link) {
          ((link->holds_frame && lacks_memory(p)) || storage_is_behind(p->storage));
 }
 
+/* A large entry is copied for the log, the disk and the store. On a full node that leaves no memory for a
+ * buffer that has doubled, or that stays after the frame. `frame_bytes` is the length of the incomplete
+ * frame. */
+static void fit_buffer(struct bytes *in, size_t frame_bytes) {
+  enum { LARGE_BYTES = 2 * 1024 * 1024, NEXT_READ_BYTES = 256 * 1024 };
+  const size_t bytes = (frame_bytes > in->n ? frame_bytes : in->n) + NEXT_READ_BYTES;
+  const bool must_grow = frame_bytes >= LARGE_BYTES && in->capacity < bytes;
+  const bool may_shrink = bytes <= LARGE_BYTES && in->capacity > LARGE_BYTES;
+  if (!must_grow && !may_shrink) return;
+  in->data = memory_realloc(in->data, bytes);
+  in->capacity = bytes;
+}
+
 bool peers_next(struct peers *p, struct node_stream *stream, struct peers_event *event) {
   struct link *link = link_of(stream);
   if (stream->closing || stream->kind == STREAM_REACH) return false;
@@ -379,10 +392,11 @@ bool peers_next(struct peers *p, struct node_stream *stream, struct peers_event 
   if (link->state < LINK_PROVING) return false;
   if (stream->is_for_writes) return writes_next(p, stream, event);
 
+  size_t needed = 0;
   while (!stream->closing && !has_to_wait(p, link)) {
     uint8_t *data = stream->in.data + link->used;
     const size_t n = stream->in.n - link->used;
-    size_t needed, consumed = 0;
+    size_t consumed = 0;
     struct frame frame;
     int found = link->holds_frame             ? 1
                 : link->state == LINK_PROVING ? link_open_first(p, link, data, n, &needed)
@@ -407,6 +421,7 @@ bool peers_next(struct peers *p, struct node_stream *stream, struct peers_event 
   const bool is_next = link->used > 0;
   bytes_consume(&stream->in, link->used);
   link->used = 0;
+  if (link->state == LINK_OPEN && !has_to_wait(p, link)) fit_buffer(&stream->in, needed);
   outbox_stream_pause(p->outbox, stream, has_to_wait(p, link));
   if ((stream->in.n == 0 || stream->paused) && link->state == LINK_OPEN)
     stream->deadline_ms = UINT64_MAX;
