@@ -283,7 +283,7 @@ struct entry_memory {
   uint64_t chunk_index; /* of its image */
 };
 
-/* What the entries that a leader has not applied yet will add to the unique tables. */
+/* The growth of the unique tables that a leader expects from its unapplied entries. */
 struct pending_growth {
   struct queue entries;    /* of uint64_t: the bytes of each */
   size_t counted_n;        /* the first so many are counted, and the others are upper bounds */

@@ -22,7 +22,7 @@ struct build_size {
   uint64_t least_bytes;    /* with so much, it may try alone */
 };
 
-/* What is remembered of contents that have given way. All zero: they never have. */
+/* The size and the failures of an index that has given way. All zero: it never has. */
 struct memory_need {
   struct build_size size;
   uint64_t scale;    /* the amount of data that they were for, in a unit of the owner's choice */

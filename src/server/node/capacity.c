@@ -1,4 +1,4 @@
-/* What the nodes can hold of the data that none of them can give up (replica/memory.c).
+/* Estimates the nodes' free memory for unique tables, which no node can give up (replica/memory.c).
  *
  * The leader knows its own free memory. Of a follower it knows the limit, and estimates the use from the
  * store, which is the same on all nodes. A node that still lacks memory for a committed entry says so. */

@@ -155,7 +155,7 @@ struct api_view {
   const char *disk_full;      /* set if the leader's disk, or too many voters' disks, are full */
   bool has_reserve;           /* the disk is full, but reserved space still allows access token changes */
   const char *memory_short;   /* set if memory is low, so writes that add data are rejected */
-  bool memory_full;           /* until the next snapshot, memory is too low even to replace a document */
+  bool memory_full;           /* memory is too low even to replace a document */
   bool memory_out;            /* this node itself has next to no memory left */
   bool drops_log;             /* a snapshot is about to free enough of this node's memory */
   /* The node whose memory limits the unique indexes, or NULL if no limit is known. */
