@@ -350,6 +350,7 @@ struct link {
   size_t out_ready;   /* bytes of stream->out that leave as they are; plain frames follow, to be sealed */
   size_t used;        /* bytes at the front of stream->in that were taken */
   bool holds_frame;   /* the next frame is decrypted already, and waits for memory */
+  bool holds_header;  /* the next frame is large, and its rest is not read until there is memory for it */
   size_t waited_from; /* of the frame that has begun, so many bytes were there when its deadline was set */
   uint64_t silent_ms; /* for so long no byte came, though this side would have read it */
   uint8_t token[WRITE_TOKEN_BYTES];    /* to a follower: the token that it is shown */

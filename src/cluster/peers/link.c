@@ -56,6 +56,10 @@ void peers_release(struct peers *p, struct node_stream *stream) {
     return;
   }
   if (p->leader == link) p->leader = NULL; /* of a node that is stopping */
+  if (p->leader == NULL && (link->holds_frame || link->holds_header)) {
+    replica_announce_frame(p->replica, 0, 0);
+    replica_announce_chunk(p->replica, NULL);
+  }
   list_remove(&link->in_links);
   outbox_stream_free(p->outbox, stream);
   seal_forget(link, sizeof *link); /* keys, and a token */
@@ -354,6 +358,7 @@ static bool lacks_memory(const struct peers *p) {
 
 static bool has_no_memory_for(struct peers *p, const struct link *link, const struct frame *frame) {
   struct coracle_raft_message chunk;
+  replica_announce_frame(p->replica, frame->payload.n, link->stream->in.capacity);
   if (!raft_frame_has_data(frame)) return false;
   const bool is_chunk = frame->type == FRAME_SNAPSHOT &&
                         raft_message_from_frame(frame, link->peer, join_id(p->join), &chunk) == 0;
@@ -368,12 +373,11 @@ static bool has_no_memory_for(struct peers *p, const struct link *link, const st
  */
 static bool has_to_wait(const struct peers *p, const struct link *link) {
   return link->stream->kind == STREAM_LEADER && link->state == LINK_OPEN &&
-         ((link->holds_frame && lacks_memory(p)) || storage_is_behind(p->storage));
+         (((link->holds_frame || link->holds_header) && lacks_memory(p)) || storage_is_behind(p->storage));
 }
 
-/* A large entry is copied for the log, the disk and the store. On a full node that leaves no memory for a
- * buffer that has doubled, or that stays after the frame. `frame_bytes` is the length of the incomplete
- * frame. */
+/* replica_copies_bytes() leaves no memory for a buffer that has doubled, or that stays after a large frame.
+ * `frame_bytes` is the length of the incomplete frame. */
 static void fit_buffer(struct bytes *in, size_t frame_bytes) {
   enum { LARGE_BYTES = 2 * 1024 * 1024, NEXT_READ_BYTES = 256 * 1024 };
   const size_t bytes = (frame_bytes > in->n ? frame_bytes : in->n) + NEXT_READ_BYTES;
@@ -404,6 +408,8 @@ bool peers_next(struct peers *p, struct node_stream *stream, struct peers_event 
     if (found == 0 && link->state == LINK_PROVING && needed > FIRST_FRAME_BYTES_MAX) found = CORACLE_ELIMIT;
     if (found == 1) found = frame_next(data, n, &consumed, &needed, &frame);
     link->holds_frame = found == 1 && link == p->leader && has_no_memory_for(p, link, &frame);
+    link->holds_header =
+        found == 0 && link == p->leader && !replica_announce_frame(p->replica, needed, stream->in.capacity);
     if (found == 0 || link->holds_frame) break;
     const enum frame_verdict verdict = found == 1 ? receive_frame(p, link, &frame, event) : VERDICT_REFUSED;
     if (verdict == VERDICT_REFUSED) {

@@ -281,6 +281,7 @@ struct entry_memory {
   size_t yields_n;      /* so many indexes give way next */
   uint64_t chunk_bytes; /* a chunk that did not fit would add so much to the unique tables; or 0 */
   uint64_t chunk_index; /* of its image */
+  uint64_t frame_bytes; /* a large frame of entries that did not fit needs so much; or 0 */
 };
 
 /* The growth of the unique tables that a leader expects from its unapplied entries. */

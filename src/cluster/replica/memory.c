@@ -80,11 +80,28 @@ void replica_announce_chunk(struct replica *r, const struct coracle_raft_message
 
 bool replica_lacks_memory(const struct replica *r) {
   if (r->memory.shortage != SHORTAGE_NONE && !r->is_emptied) return true;
-  return r->memory.chunk_bytes > left_for_chunks(r);
+  return r->memory.frame_bytes > 0 || r->memory.chunk_bytes > left_for_chunks(r);
 }
 
-uint64_t replica_next_chunk_bytes(const struct replica *r) {
-  return r->memory.chunk_bytes;
+uint64_t replica_awaited_bytes(const struct replica *r) {
+  return r->memory.frame_bytes + r->memory.chunk_bytes;
+}
+
+/* ---- Incoming entries ---- */
+
+uint64_t replica_copies_bytes(uint64_t entries_bytes) {
+  /* One copy is in the log, and one in the store. The third is first in the stream, and then on its way to
+   * the disk. */
+  enum { COPIES = 3, SMALL_BYTES = 1024 * 1024 };
+  return COPIES * beyond(entries_bytes, SMALL_BYTES);
+}
+
+bool replica_announce_frame(struct replica *r, uint64_t frame_bytes, uint64_t buffer_bytes) {
+  const uint64_t bytes = beyond(replica_copies_bytes(frame_bytes), smaller_of(buffer_bytes, frame_bytes));
+  const bool fits = bytes == 0 || bytes <= replica_memory_left(r, MEMORY_FOR_ENTRIES);
+  if (!fits && r->memory.frame_bytes == 0) r->memory.yields_n = 1;
+  r->memory.frame_bytes = fits ? 0 : bytes;
+  return fits;
 }
 
 /* ---- Committed entries ---- */
@@ -150,23 +167,44 @@ bool entry_memory_admit(struct replica *r, const struct coracle_raft_entry *entr
   return true;
 }
 
+static bool is_freeing(const struct replica *r) {
+  return replica_is_releasing(r) || store_has_index_work(r->store) || store_has_search_work(r->store);
+}
+
+/* Gives up more indexes and searches than the last call, since measurements may be half a second apart, and a
+ * node may have a thousand small indexes. Returns false if none was left. */
+static bool give_way(struct replica *r) {
+  enum { YIELDS_MAX = 64 };
+  struct entry_memory *m = &r->memory;
+  size_t n = 0;
+  while (n < m->yields_n && store_give_way(r->store)) n++;
+  m->yields_n = smaller_of(m->yields_n + n, YIELDS_MAX);
+  return n > 0;
+}
+
 /* Takes the next step for an entry that did not fit. Only a new measurement shows what the last has freed. */
 static void relieve_shortage(struct replica *r) {
-  enum { YIELDS_MAX = 64 };
   struct entry_memory *m = &r->memory;
   if (remaining_growth(r) <= left_for_entries(r)) {
     m->shortage = SHORTAGE_NONE;
     return;
   }
-  const bool is_freeing =
-      replica_is_releasing(r) || store_has_index_work(r->store) || store_has_search_work(r->store);
-  if (m->shortage == SHORTAGE_FREEING && is_freeing) return;
-  /* Measurements may be half a second apart, and a node may have a thousand small indexes. */
-  size_t n = 0;
-  while (n < m->yields_n && store_give_way(r->store)) n++;
-  m->yields_n = smaller_of(m->yields_n + n, YIELDS_MAX);
-  if (n == 0) m->shortage = SHORTAGE_WAITING;
+  if (m->shortage == SHORTAGE_FREEING && is_freeing(r)) return;
+  if (!give_way(r)) m->shortage = SHORTAGE_WAITING;
   if (m->shortage == SHORTAGE_WAITING) replica_lose_waiting(r);
+}
+
+/* Lets a frame in if the new account, which counts it as used, has something left. Otherwise the frame may
+ * be the next that a majority needs. So indexes give way, unless a snapshot is about to free the log. */
+static void relieve_frame(struct replica *r) {
+  struct entry_memory *m = &r->memory;
+  uint64_t *left_bytes = &r->account.left[MEMORY_FOR_ENTRIES];
+  if (*left_bytes > 0) {
+    *left_bytes += smaller_of(m->frame_bytes, UINT64_MAX - *left_bytes);
+    m->frame_bytes = 0;
+  } else if (!is_freeing(r) && !replica_is_storing_snapshot(r) && !snapshots_are_due(r)) {
+    give_way(r);
+  }
 }
 
 void replica_set_account(struct replica *r, struct memory_account account) {
@@ -183,6 +221,7 @@ void replica_set_account(struct replica *r, struct memory_account account) {
   if (r->memory.chunk_bytes > 0 && account_is_used_up(&account))
     snapshots_drop_store_for(r, r->memory.chunk_index);
   if (r->memory.shortage != SHORTAGE_NONE) relieve_shortage(r);
+  if (r->memory.frame_bytes > 0) relieve_frame(r);
 }
 
 uint64_t replica_missing_bytes(const struct replica *r) {

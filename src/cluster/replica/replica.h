@@ -117,14 +117,20 @@ uint64_t replica_essential_bytes(const struct replica *);
 uint64_t replica_memory_left(const struct replica *, enum memory_use);
 /* To be called before a message with data is given to the core: with a chunk of an image, or else NULL. */
 void replica_announce_chunk(struct replica *, const struct coracle_raft_message *chunk);
-/* Returns true if the next committed entry does not fit, or the unique values of that chunk. The replica must
- * then not be given entries or chunks. A new account may end that. */
+/* Returns the memory that a follower needs for the copies of entries of this size, beyond what its thresholds
+ * always leave free. */
+uint64_t replica_copies_bytes(uint64_t entries_bytes);
+/* To be called with the length of the leader's next frame, or 0, and the size of the buffer that it is read
+ * into. Returns false if the frame must wait. */
+bool replica_announce_frame(struct replica *, uint64_t frame_bytes, uint64_t buffer_bytes);
+/* Returns true if the next committed entry does not fit, or that frame, or the unique values of that chunk.
+ * The replica must then not be given entries or chunks. A new account may end that. */
 bool replica_lacks_memory(const struct replica *);
 /* Returns the memory that the next entry still lacks after all indexes have given way, or 0. The requests
  * that waited for this entry or a later one have then ended with REPLICA_UNKNOWN. */
 uint64_t replica_missing_bytes(const struct replica *);
-/* Returns the memory for which that chunk waits, or 0. The next account must count it as used. */
-uint64_t replica_next_chunk_bytes(const struct replica *);
+/* Returns the memory for which that frame or chunk waits, or 0. The next account must count it as used. */
+uint64_t replica_awaited_bytes(const struct replica *);
 /* Whether the store is clearly smaller than it has been since the start, or since replica_discard_log(). */
 bool replica_has_shrunk(const struct replica *);
 /* Takes a snapshot, and keeps none of the log before it. If the last snapshot has all that is applied, this

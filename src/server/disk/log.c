@@ -52,8 +52,8 @@ uint64_t frame_bytes(size_t records_n) {
   return (bare + FRAME_ALIGNMENT - 1) / FRAME_ALIGNMENT * FRAME_ALIGNMENT;
 }
 
-uint64_t frame_put(struct bytes *frame, const struct segment_header *header, uint64_t chain, uint64_t offset,
-                   const void *records, size_t n) {
+static uint64_t put_frame_header(struct bytes *frame, const struct segment_header *header, uint64_t chain,
+                                 uint64_t offset, const void *records, size_t n) {
   enum { SECTOR = FILES_SECTOR_BYTES };
   const size_t bytes = (size_t)frame_bytes(n);
   assert(n > 0 && n <= FRAME_RECORDS_BYTES_MAX);
@@ -65,7 +65,6 @@ uint64_t frame_put(struct bytes *frame, const struct segment_header *header, uin
   for (; at + SECTOR <= n; at += SECTOR) zero_sectors += is_all_zero((const uint8_t *)records + at, SECTOR);
 
   frame->n = 0;
-  bytes_reserve(frame, bytes);
   bytes_append(frame, frame_magic, sizeof frame_magic);
   put_u32(frame, (uint32_t)n);
   put_u32(frame, (uint32_t)offset);
@@ -74,9 +73,21 @@ uint64_t frame_put(struct bytes *frame, const struct segment_header *header, uin
   put_u64(frame, XXH3_64bits_withSeed(records, n, header->checksum));
   const uint64_t checksum = XXH3_64bits_withSeed(frame->data, frame->n, header->checksum);
   put_u64(frame, checksum);
-  bytes_append(frame, records, n);
+  return checksum;
+}
+
+static void put_frame_end(struct bytes *frame, size_t records_n) {
+  const size_t end = frame->n + (size_t)frame_bytes(records_n) - FRAME_HEADER_BYTES - records_n;
   bytes_append(frame, frame_end_mark, sizeof frame_end_mark);
-  while (frame->n < bytes) put_u8(frame, 0);
+  while (frame->n < end) put_u8(frame, 0);
+}
+
+uint64_t frame_put(struct bytes *frame, const struct segment_header *header, uint64_t chain, uint64_t offset,
+                   const void *records, size_t n) {
+  const uint64_t checksum = put_frame_header(frame, header, chain, offset, records, n);
+  bytes_reserve(frame, (size_t)frame_bytes(n) - frame->n);
+  bytes_append(frame, records, n);
+  put_frame_end(frame, n);
   return checksum;
 }
 
@@ -382,6 +393,27 @@ static int write_zeros(struct log *log, uint64_t offset, size_t n, struct disk_f
   return error;
 }
 
+/* Writes a frame at the end of the log, and returns its checksum in *chain. The records of a large frame are
+ * written from where they are, since a full node has no memory for another copy. */
+static int write_frame(struct log *log, const void *records, size_t n, uint64_t *chain,
+                       struct disk_fault *fault) {
+  enum { COPIED_BYTES_MAX = 512 * 1024 };
+  struct bytes *frame = &log->frame;
+  if (frame->capacity > 2 * COPIED_BYTES_MAX) bytes_close(frame); /* a start reads whole frames into it */
+  if (n <= COPIED_BYTES_MAX) {
+    *chain = frame_put(frame, &log->header, log->chain, log->end, records, n);
+    return io_write(log->files, log->file, log->name, log->end, frame->data, frame->n, fault);
+  }
+  const uint64_t records_at = log->end + FRAME_HEADER_BYTES;
+  *chain = put_frame_header(frame, &log->header, log->chain, log->end, records, n);
+  int error = io_write(log->files, log->file, log->name, log->end, frame->data, frame->n, fault);
+  if (error == 0) error = io_write(log->files, log->file, log->name, records_at, records, n, fault);
+  if (error != 0) return error;
+  frame->n = 0;
+  put_frame_end(frame, n);
+  return io_write(log->files, log->file, log->name, records_at + n, frame->data, frame->n, fault);
+}
+
 static int append_frame(struct log *log, const void *records, size_t n, struct disk_fault *fault) {
   enum { ZEROS_AHEAD_BYTES = 256 * 1024 };
   int error = 0;
@@ -411,7 +443,6 @@ static int append_frame(struct log *log, const void *records, size_t n, struct d
     error = begin_segment(log, bytes, fault);
     if (error != 0) return error;
   }
-  const uint64_t chain = frame_put(&log->frame, &log->header, log->chain, log->end, records, n);
 
   /* A sync takes longer where the file system has to note that a part of a file was written for the first
    * time. So the first frame that gets there brings zeros for those after it. They go first: a frame that
@@ -423,7 +454,8 @@ static int append_frame(struct log *log, const void *records, size_t n, struct d
     if (error != 0) return error;
     log->zeroed = end + zeros_n;
   }
-  error = io_write(log->files, log->file, log->name, log->end, log->frame.data, (size_t)bytes, fault);
+  uint64_t chain;
+  error = write_frame(log, records, n, &chain, fault);
   if (error == CORACLE_EFULL) log->dirty_bytes = bytes;
   if (error == 0) error = io_sync(log->files, log->file, log->name, fault);
   if (error != 0) return error;

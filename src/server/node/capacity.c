@@ -1,4 +1,5 @@
-/* Estimates the nodes' free memory for unique tables, which no node can give up (replica/memory.c).
+/* Estimates the nodes' free memory for unique tables and for the copies of a large write. No node can do
+ * without these (replica/memory.c).
  *
  * The leader knows its own free memory. Of a follower it knows the limit, and estimates the use from the
  * store, which is the same on all nodes. A node that still lacks memory for a committed entry says so. */
@@ -14,6 +15,8 @@ enum {
   PROCESS_BYTES = 4 * MIB, /* of a node without documents */
   /* Unique indexes leave so many 32nds of the limit free, so that documents can still be replaced. */
   RESERVED_PARTS = 3,
+  COPIES_SHARE = 2,              /* the copies of a large write may borrow this share of those parts */
+  SMALL_LIMIT_BYTES = 256 * MIB, /* with a higher limit, that share holds the copies of any write */
   ADVISED_PARTS = 7, /* a waiting node asks for so many 32nds beyond what the entry is counted to need */
   WAITING_LOG_INTERVAL_MS = 60000,
 };
@@ -21,10 +24,11 @@ enum {
 void capacity_update(struct node *node, uint64_t max_bytes, uint64_t left_bytes) {
   struct capacity *c = &node->capacity;
   const uint64_t missing_bytes = replica_missing_bytes(node->replica);
+  const bool is_small = max_bytes < SMALL_LIMIT_BYTES || c->max_bytes < SMALL_LIMIT_BYTES;
   c->max_bytes = max_bytes;
   c->used_bytes = max_bytes - smaller_of(max_bytes, left_bytes);
   peers_set_memory_limit(node->peers, max_bytes,
-                         store_count_unique_indexes(replica_store(node->replica)) > 0);
+                         is_small || store_count_unique_indexes(replica_store(node->replica)) > 0);
   if (missing_bytes == 0) {
     if (c->missing_bytes > 0)
       outbox_log(&node->outbox, NODE_LOG_INFO, "this node no longer waits for memory");
@@ -56,8 +60,9 @@ static uint64_t free_bytes_of_follower(struct node *node, uint64_t id, uint64_t 
 void capacity_fill_view(struct node *node, struct api_view *view) {
   struct {
     uint64_t free_bytes;
-    const char *name;
+    const struct api_member *member;
   } followers[CORACLE_RAFT_MEMBERS_MAX]; /* the voters in contact, with the most free memory first */
+  uint64_t limit_bytes = node->capacity.max_bytes;
   size_t voters = 0, n = 0;
   if (node->capacity.max_bytes == 0) return;
   if (node->capacity.missing_bytes > 0 && view->writes_stopped == NULL)
@@ -75,12 +80,16 @@ void capacity_fill_view(struct node *node, struct api_view *view) {
     size_t at = n++;
     for (; at > 0 && followers[at - 1].free_bytes < free_bytes; at--) followers[at] = followers[at - 1];
     followers[at].free_bytes = free_bytes;
-    followers[at].name = member->name;
+    followers[at].member = member;
   }
   const size_t needed = smaller_of(voters / 2, n); /* for a majority with this leader */
   if (needed > 0 && followers[needed - 1].free_bytes < view->unique_free_bytes) {
     view->unique_free_bytes = followers[needed - 1].free_bytes;
-    view->unique_limited_by = followers[needed - 1].name;
+    view->unique_limited_by = followers[needed - 1].member->name;
   }
+  const uint64_t other_bytes =
+      needed > 0 ? peers_memory_limit_of(node->peers, followers[needed - 1].member->id) : 0;
+  if (other_bytes > 0 && other_bytes < limit_bytes) limit_bytes = other_bytes;
+  view->copies_free_bytes = view->unique_free_bytes + limit_bytes / 32 * RESERVED_PARTS / COPIES_SHARE;
   view->pauses_unique_check = unique_steps_growth_bytes(node) > view->unique_free_bytes;
 }

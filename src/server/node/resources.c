@@ -155,7 +155,7 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
    * log and a snapshot that is to replace it. */
   const bool replaces_log = replica_is_emptied(node->replica) && !replica_is_lost(node->replica);
   const uint64_t promised_bytes =
-      (replaces_log ? 0 : replica_evicted_bytes(node->replica)) + replica_next_chunk_bytes(node->replica);
+      (replaces_log ? 0 : replica_evicted_bytes(node->replica)) + replica_awaited_bytes(node->replica);
   const uint64_t free_bytes = left_bytes - smaller_of(left_bytes, promised_bytes);
   /* A restart also loads the documents deleted since the last snapshot. Their size only lowers the log's
    * memory budget, so the next snapshot comes sooner. It must not block writes: users delete to free

@@ -118,6 +118,22 @@ static bool require_unique_space(const struct exchange *x, const struct command 
   return verdict == UNIQUE_FITS || write_explain_unique_too_large(x, needed_bytes, error);
 }
 
+/* A follower takes a large entry only if it has memory for its copies. An entry that no majority takes would
+ * block all later writes, and so the deletes that could free the memory. */
+static bool require_space_for_copies(const struct exchange *x, size_t entry_bytes, struct error *error) {
+  enum { KIB = 1024 };
+  const uint64_t needed_bytes = replica_copies_bytes(entry_bytes);
+  if (needed_bytes == 0 || x->view->unique_limited_by == NULL) return true;
+  if (needed_bytes + replica_pending_bytes(x->replica) <= x->view->copies_free_bytes) return true;
+  if (replica_is_storing_snapshot(x->replica) ||
+      replica_last_proposal(x->replica) > replica_applied(x->replica))
+    return error_set(error, PROBLEM_BUSY, "Memory is too low for a write of this size just now; try again.");
+  return error_set(error, PROBLEM_STORE_FULL,
+                   "This write has %zu KiB, and %s has too little memory for its copies. Write at most 1 MiB "
+                   "at a time, delete documents, or give the process more memory.",
+                   entry_bytes / KIB, x->view->unique_limited_by);
+}
+
 /* ---- Origins ---- */
 
 _Static_assert((int)GRANT_NAME_BYTES_MAX <= (int)ORIGIN_TOKEN_BYTES_MAX, "an origin holds any token's name");
@@ -205,7 +221,9 @@ bool writes_try_propose(struct exchange *x, const struct command *command, uint6
   const uint64_t version = command_protocol(&whole);
   if (!require_protocol_version(x, version, error) || !x->api->routes->admit(x, command, error)) return false;
   if (!require_unique_space(x, command, growth_bytes, error)) return false;
-  struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, command_size(&whole));
+  const size_t entry_bytes = command_size(&whole);
+  if (!require_space_for_copies(x, entry_bytes, error)) return false;
+  struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, entry_bytes);
   if (entry == NULL)
     return error_set(error, PROBLEM_BUSY, "The node has no memory for this write now. Try again.");
   command_encode(&whole, entry->data);

@@ -158,9 +158,10 @@ struct api_view {
   bool memory_full;           /* memory is too low even to replace a document */
   bool memory_out;            /* this node itself has next to no memory left */
   bool drops_log;             /* a snapshot is about to free enough of this node's memory */
-  /* The node whose memory limits the unique indexes, or NULL if no limit is known. */
+  /* The node whose memory limits the unique indexes and large writes, or NULL if no limit is known. */
   const char *unique_limited_by;
   uint64_t unique_free_bytes; /* they may grow by so much, on this leader and on a majority of the voters */
+  uint64_t copies_free_bytes; /* the copies of a large write may take so much there, for a moment */
   bool pauses_unique_check;   /* memory is too low to check more documents for a new unique index */
   bool has_older_follower;    /* some follower runs an old version that forwards writes over plain HTTP */
 

@@ -1,5 +1,6 @@
 """Nodes whose data comes close to their memory limit, or exceeds it."""
 
+import json
 import re
 import resource
 
@@ -120,3 +121,25 @@ def test_a_follower_says_how_much_memory_a_snapshot_needs(make_cluster):
     raise_cap(follower, 64 + int(re.search(r"about (\d+) MiB more, plus", follower.log()).group(1)))
     follower.wait_logged("installed the leader's snapshot")
     assert count(follower) == 7000
+
+
+def test_a_smaller_follower_survives_large_transactions(make_cluster):
+    """Method: each transaction of 1 KB makes an entry of 4 MB, and the follower has less free than its copies need."""
+    cluster = make_cluster(3, ["--compact-bytes", str(4 * MIB)])
+    leader, larger, smaller = cluster.nodes
+    for node, mebibytes in zip(cluster.nodes, (256, 256, 40)):
+        cap(node, mebibytes)
+    cluster.wait_leader([leader.start()])
+    larger.start()
+    smaller.start()
+    assert cluster.wait_formed()[0] is leader
+    for number in range(90):
+        assert leader.put(str(number), '{"n":0,"pad":"%s"}' % ("x" * 200_000), "articles").status == 201
+    for value in range(1, 6):
+        operations = [{"method": "patch", "path": f"articles/{n}", "body": {"n": value}} for n in range(20)]
+        body = json.dumps({"operations": operations})
+        wait_until("it commits", lambda: leader.request("POST", "/v1/transactions", body).status == 200)
+    wait_until("it stops", lambda: smaller.logged("memory is low") or not smaller.is_running)
+    assert smaller.is_running
+    raise_cap(smaller, 256)
+    wait_until("it catches up", lambda: b'"n":5' in smaller.get("/v1/collections/articles/0").body)

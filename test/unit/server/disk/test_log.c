@@ -58,6 +58,14 @@ TEST_WITH(test_long_frame, set_up, tear_down) {
   log_case_expect(&c);
 }
 
+/* Such frames are written in parts. */
+TEST_WITH(test_frames_of_over_half_a_megabyte, set_up, tear_down) {
+  c.data_bytes = 1000;
+  for (size_t entries = 600; entries < 606; entries++) ok(log_case_add(&c, entries, 1));
+  ok(log_case_add(&c, 1, 1));
+  log_case_expect(&c);
+}
+
 /* The spare is what the next segment is made of. */
 TEST_WITH(test_spare, set_up, tear_down) {
   c.data_bytes = 900;

@@ -252,3 +252,86 @@ TEST(a_waiting_leader_hands_over_and_a_deletion_brings_it_back) {
   assert_int_equal(replica_missing_bytes(replica_of(w, former)), 0);
   world_free(w);
 }
+
+/* ---- The copies of a large write ---- */
+
+static struct world *with_large_documents(void) {
+  struct world *w = formed(1, 3);
+  struct bytes path = {0}, body = {0};
+  bytes_printf(&body, "{\"n\":0,\"text\":\"%0*d\"}", 50000, 0);
+  for (int i = 0; i < 80; i++) {
+    path.n = 0;
+    bytes_printf(&path, COLLECTION "/%d", i);
+    assert_answer(w, world_leader(w), "PUT", bytes_text(&path), bytes_text(&body), 201, NULL);
+  }
+  world_run(w, NEWS_MS);
+  bytes_close(&path);
+  bytes_close(&body);
+  return w;
+}
+
+/* Patches `n` of those documents, so that the entry has 50 KB for each. */
+static struct wire *send_large_write(struct world *w, int n) {
+  struct bytes body = {0};
+  for (int i = 0; i < n; i++)
+    bytes_printf(&body, "%s{\"method\":\"patch\",\"path\":\"c/%d\",\"body\":{\"n\":%d}}",
+                 i > 0 ? "," : "{\"operations\":[", i, n / 10);
+  bytes_append_string(&body, "]}");
+  struct wire *wire =
+      send(w, world_leader(w), "POST /v1/transactions", "application/json", bytes_text(&body));
+  bytes_close(&body);
+  return wire;
+}
+
+static void assert_large_write(struct world *w, int n, const char *has) {
+  struct wire *wire = send_large_write(w, n);
+  WORLD_UNTIL(w, wire_has(wire, "\r\n\r\n"), LONG_MS);
+  WORLD_CHECK(w, wire_has(wire, has));
+  wire_close(w, wire);
+}
+
+TEST(a_follower_reads_a_large_write_only_when_its_copies_fit) {
+  struct world *w = with_large_documents();
+  const int leader = world_leader(w), follower = (leader + 1) % 3;
+  assert_answer(w, leader, "PUT", COLLECTION "/indexes/n", NULL, 201, NULL);
+  keep_measuring(w, follower, LIMIT / 4);
+  const uint64_t before = replica_applied(replica_of(w, follower));
+  assert_large_write(w, 80, "HTTP/1.1 200");
+  for (int i = 0; i < 5; i++) keep_measuring(w, follower, LIMIT / 4);
+  assert_int_equal(replica_last_proposal(replica_of(w, follower)), before);
+  assert_answer(w, follower, "GET", COLLECTION "/indexes/n?consistency=stale", NULL, 200, "memory_short");
+  for (int i = 0; i < 5; i++) keep_measuring(w, follower, LIMIT / 2);
+  assert_int_equal(replica_applied(replica_of(w, follower)), replica_applied(replica_of(w, leader)));
+  world_free(w);
+}
+
+TEST(the_wait_for_a_write_ends_with_its_leader) {
+  struct world *w = with_large_documents();
+  const int former = world_leader(w), first = (former + 1) % 3, second = (former + 2) % 3;
+  keep_measuring(w, first, LIMIT / 4);
+  keep_measuring(w, second, LIMIT / 4);
+  send_large_write(w, 80);
+  WORLD_UNTIL(w, replica_lacks_memory(replica_of(w, first)) && replica_lacks_memory(replica_of(w, second)),
+              LONG_MS);
+  keep_measuring(w, first, LIMIT / 4);
+  world_kill(w, former);
+  for (int i = 0; i < LONG_MS / NEWS_MS; i++) keep_measuring(w, i % 2 == 0 ? first : second, LIMIT / 4);
+  WORLD_CHECK(w, world_leader(w) >= 0);
+  assert_answer(w, world_leader(w), "PUT", COLLECTION "/new", "{}", 201, NULL);
+  world_free(w);
+}
+
+TEST(a_majority_must_hold_the_copies) {
+  enum { SMALL = 16 * MIB };
+  struct world *w = with_large_documents();
+  const int leader = world_leader(w), first = (leader + 1) % 3, second = (leader + 2) % 3;
+  for (int i = 0; i < 3; i++) measure(w, i, 8 * LIMIT, 4 * LIMIT);
+  for (int i = 1; i < 3; i++) world_cut(w, leader, (leader + i) % 3);
+  name_limit(w, first, SMALL);
+  name_limit(w, second, SMALL);
+  assert_large_write(w, 80, "has too little memory for its copies");
+  assert_large_write(w, 40, "HTTP/1.1 200");
+  name_limit(w, second, LIMIT);
+  assert_large_write(w, 80, "HTTP/1.1 200");
+  world_free(w);
+}
