@@ -196,8 +196,9 @@ export interface Collection<T, Read = T> {
   paginate(filter?: Filter<T>, options?: PaginateOptions<T>): Promise<CursorPage<Stored<Read>>>;
   count(filter?: Filter<T>, options?: RankedSearch<T> & Abortable): Promise<number>;
   groups(filter: Filter<T>, options: GroupOptions<T>): Promise<Group[]>;
-  /** Runs `page` or `groups` with these arguments, and tells how the node has found the documents. */
-  explain(filter?: Filter<T>, options?: ListOptions<T> | GroupOptions<T>): Promise<QueryPlan>;
+  /** Runs `page` or `groups` with these arguments, and tells how the node has found the documents. With
+   *  `count: false` it runs the first page of `list`, and with `limit: 0` it runs `count`. */
+  explain(filter?: Filter<T>, options?: (ListOptions<T> & { count?: unknown }) | GroupOptions<T>): Promise<QueryPlan>;
   /** The changes of matching documents, without end. The first batch comes at once, even if it has only a position. */
   changes(filter?: Filter<T>, options?: ChangesOptions<T>): AsyncGenerator<Changes<Stored<Read>>, void>;
   /** Calls `show` with all matching documents in the order of their ids, or with a window, now and after each change. */

@@ -15,9 +15,11 @@ import { parse, stringify } from './json.js';
  *  @typedef {{name: string, selection: Selection, parameters: Record<string, any>, signal?: AbortSignal,
  *             attemptSeconds?: number, retrySeconds?: number}} Matches */
 
-/** `next` is the next page's `after`, or for groups its `offset`.
- *  @typedef {{documents: any[], count: number, next: string | number | null}} Page */
+/** `next` is the next page's `after`, or for groups its `offset`. Only a GET tells the number `examined`.
+ *  @typedef {{documents: any[], count: number, next: string | number | null, examined?: number}} Page */
 
+export const PAGE_MAX = 1000; // of a GET, and of any read before version 0.4.0
+export const LONG_PAGE_MAX = 50_000;
 const URL_BYTES_MAX = 8192;
 const SHORT_URL_BYTES_MAX = 7000; // leaves room for the cursor in Link
 const WHERE_BYTES_MAX = 4096; // a read has 8 KiB for all but its `filter`
@@ -100,20 +102,34 @@ export async function sendReads(db, reads, options) {
   }
 }
 
-/** @param {Coracle} db @param {Matches} matches @returns {Promise<Page>} */
-export function fetchPage(db, matches) {
-  const { name, parameters, signal, attemptSeconds, retrySeconds } = matches;
+/** The node is too old or lacks the memory, or a proxy passes only GET. @param {any} error */
+const isRefusedRead = (error) => hasCode(error, 'cluster_too_old') || (error?.status >= 400 && error.status < 500);
+
+/** Only a read of /v1/reads can count without finding a document, or return a long page. If it is refused, a GET with
+ *  the nearest limit takes its place.
+ *  @param {Coracle} db @param {Matches & {isGrouped?: boolean}} matches @returns {Promise<Page>} */
+export async function fetchPage(db, matches) {
+  const { name, parameters, isGrouped, signal, attemptSeconds, retrySeconds } = matches;
   const options = { signal, attemptSeconds, retrySeconds };
   const get = async (/** @type {string} */ url) => {
     const { body, headers } = await db.request('GET', url, options);
     const link = /(\?[^>]*)>; rel="next"/.exec(headers.get('Link') ?? '')?.[1];
     const next = new URLSearchParams(link).get('after');
-    return { documents: body, count: Number(headers.get('X-Total-Count')), next };
+    const examined = Number(/examined;desc=(\d+)/.exec(headers.get('Server-Timing') ?? '')?.[1] ?? 0);
+    return { documents: body, count: Number(headers.get('X-Total-Count')), next, examined };
   };
-  const post = async () => (await sendReads(db, [readOf(matches)], options))[0];
-  // A GET returns at least one document.
-  const inUrl = parameters.limit === 0 ? { ...matches, parameters: { ...parameters, limit: 1 } } : matches;
-  return sendInAnyForm(`/v1/collections/${segment(name)}`, inUrl, get, post);
+  const post = async (/** @type {Matches} */ page) => (await sendReads(db, [readOf(page)], options))[0];
+  const isLong = !isGrouped && parameters.limit > PAGE_MAX;
+  if (isLong || (parameters.limit === 0 && parameters.count !== false)) {
+    try {
+      return await post(matches);
+    } catch (error) {
+      if (!isRefusedRead(error)) throw error;
+    }
+  }
+  const limit = isLong ? PAGE_MAX : parameters.limit === 0 ? 1 : parameters.limit;
+  const short = { ...matches, parameters: { ...parameters, limit } };
+  return sendInAnyForm(`/v1/collections/${segment(name)}`, short, get, () => post(short));
 }
 
 /** Sends a change by filter, or a claim.

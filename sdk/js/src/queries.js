@@ -3,6 +3,7 @@
 import { BUCKETS, encodeBuckets, withPeriodName } from './buckets.js';
 import { isGiven, nameOf, searchParameters } from './encode.js';
 import { encodeFilter } from './filter.js';
+import { LONG_PAGE_MAX, PAGE_MAX } from './matches.js';
 import {
   ANY, COUNT, FIELDS, FLAG, MATCHING, NO_EXPAND, POSITIVE, RANKED_SEARCH, SORTING, checkOptions, isOn, isPlainObject,
   optionsOf, orNull, refused,
@@ -16,7 +17,7 @@ import {
  *  @typedef {Matches & {limit: number, isGrouped?: boolean, expanded?: string[], hasScores?: boolean,
  *                       periods?: PeriodNames}} Query */
 
-const PAGE_MAX = 1000;
+const COSTLY_FACTOR = 4; // a page is costly if the node examines so many documents for each that it returns
 const FIELDS_MAX = 64;
 const SET_SIZE_MAX = 2 ** 23; // V8 throws beyond twice that
 const HAS_ID = /(^|,)("?)\/?id\2(,|$)/;
@@ -142,13 +143,27 @@ class SeenIds {
   }
 }
 
+/** In an order without an index, each page costs the node a pass over all matches, so the pages become long. A limit
+ *  far above what fits into a page would only make the node sort more.
+ *  @param {Query} wanted @param {Page} page @param {number} size that the page could have had */
+function nextPageSize({ parameters }, { documents: { length }, examined }, size) {
+  if (length < PAGE_MAX) return PAGE_MAX;
+  // A search passes over the matches of other pages without examining them.
+  if (length < size || examined === undefined || parameters.match) return Math.min(2 * length, LONG_PAGE_MAX);
+  return examined > COSTLY_FACTOR * length ? Math.min(examined, LONG_PAGE_MAX) : PAGE_MAX;
+}
+
 /** Yields pages until the limit is reached. A node ends a page early if it is large.
  *  @param {Query} wanted @param {(page: Matches) => Page | Promise<Page>} fetch @returns {AsyncGenerator<Page>} */
 export async function* pagesOf(wanted, fetch) {
   const seen = canRepeat(wanted) ? new SeenIds(wanted) : undefined;
-  for (let left = wanted.limit, position = {}; ; ) {
-    const page = finishPage(wanted, await fetch(pageRequest(wanted, left, { ...position, ...seen?.parameters })), left);
-    if (seen) page.documents = page.documents.filter((row) => seen.isNew(row));
+  for (let left = wanted.limit, size = PAGE_MAX, position = {}; ; ) {
+    const request = pageRequest(wanted, left, { ...position, ...seen?.parameters }, size);
+    const page = finishPage(wanted, await fetch(request), left);
+    if (seen) {
+      size = nextPageSize(wanted, page, size);
+      page.documents = page.documents.filter((row) => seen.isNew(row));
+    }
     yield page;
     left -= page.documents.length;
     if (left === 0 || page.next === null) return;
@@ -157,8 +172,8 @@ export async function* pagesOf(wanted, fetch) {
 }
 
 /** @param {Query} wanted @param {number} left @param {object} [position] @returns {Matches} */
-export function pageRequest(wanted, left, position) {
-  const limit = wanted.isGrouped ? left : Math.min(left, PAGE_MAX);
+export function pageRequest(wanted, left, position, size = PAGE_MAX) {
+  const limit = wanted.isGrouped ? left : Math.min(left, size);
   const parameters = { ...wanted.parameters, limit: limit === Infinity ? undefined : limit, ...position };
   return { ...wanted, parameters };
 }

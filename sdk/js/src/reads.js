@@ -50,11 +50,13 @@ const VIEW = Object.freeze({
     planPage(groupsQuery(collection, filter, options), ({ documents }) => documents),
 });
 
-/** Runs a page, or groups if the options ask for them, and returns the plan.
+/** Runs a page, or what the options ask for: groups, or the first page of a list. Returns the plan.
  *  @param {Coracle} db @param {unknown} collection @param {unknown} filter @param {any} options */
-export async function explainRead(db, collection, filter, options) {
+export async function explainRead(db, collection, filter = {}, options = undefined) {
   const isGrouped = ['by', 'sum', 'min', 'max', 'avg'].some((name) => options?.[name]);
-  const read = { ...VIEW[isGrouped ? 'groups' : 'page'](collection, filter, options).read, explain: true };
+  const call = options?.count === false ? 'list' : 'page';
+  const wanted = isGrouped ? groupsQuery(collection, filter, options) : listQuery(call, collection, filter, options);
+  const read = { ...readOf(pageRequest(wanted, wanted.limit)), explain: true };
   return (await sendReads(db, [read], { signal: options?.signal }))[0].plan;
 }
 

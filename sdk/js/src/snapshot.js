@@ -6,7 +6,7 @@
 import { copyAsJson } from './encode.js';
 import { Conflict, CoracleError } from './errors.js';
 import { stringify } from './json.js';
-import { readOf, sendReads } from './matches.js';
+import { LONG_PAGE_MAX, PAGE_MAX, readOf, sendReads } from './matches.js';
 import { nextTask } from './time.js';
 
 /** @import { Coracle } from './client.js' */
@@ -15,12 +15,10 @@ import { nextTask } from './time.js';
 /** @typedef {{path: string, limit?: string, count?: unknown, guard?: unknown}} Read */
 
 const READS_MAX = 1000;
-const SHORT_PAGE_MAX = 1000;
-const LONG_PAGE_MAX = 50_000;
 const REFUSED_READS = [400, 413, 422]; // The node is too old for a long page, or lacks the memory.
 
 /** Groups have no field count here, and every node takes any limit for them. @param {Read} read */
-const isLongRead = (read) => 'count' in read && Number(read.limit) > SHORT_PAGE_MAX;
+const isLongRead = (read) => 'count' in read && Number(read.limit) > PAGE_MAX;
 
 /** A promise that notes whether the program waits for it. `await` calls then() only for a subclass.
  *  @extends {Promise<any>} */
@@ -185,7 +183,7 @@ export class Snapshot {
     return keys.map((key, i) => {
       const result = resultOf.get(key);
       // This limit gives the same etag, and a check examines nothing behind the page.
-      const limit = isLongRead(reads[i]) && `${Math.max(result.documents.length, SHORT_PAGE_MAX)}`;
+      const limit = isLongRead(reads[i]) && `${Math.max(result.documents.length, PAGE_MAX)}`;
       this.seen.set(key, { read: limit ? { ...reads[i], limit } : reads[i], etag: result.etag });
       // Two callers must not share one document, which either may change.
       if (given.has(key)) return copyAsJson(result);
@@ -198,9 +196,9 @@ export class Snapshot {
    *  to stay unchanged between two pages. @param {[string, Read][]} all @param {Set<string>} wanted */
   async #fetch(all, wanted) {
     const isLong = all.map(([key, read]) => !this.seen.has(key) && isLongRead(read));
-    const limit = `${SHORT_PAGE_MAX}`;
+    const limit = `${PAGE_MAX}`;
     const results = await this.#send(all.map(([key, read], i) => [key, isLong[i] ? { ...read, limit } : read]), wanted);
-    const isCut = results.some((page, i) => isLong[i] && page.next && page.documents.length === SHORT_PAGE_MAX);
+    const isCut = results.some((page, i) => isLong[i] && page.next && page.documents.length === PAGE_MAX);
     try {
       return isCut ? await this.#send(all, wanted) : results;
     } catch (error) {

@@ -275,7 +275,8 @@ class _Collection(_Named[T]):
 
     @_call
     async def explain(self, /, filter: Filter | None = None, **options: object) -> Document:
-        """Runs page() or groups() with these arguments, and tells how the node has found the documents."""
+        """Runs page() or groups() with these arguments, and tells how the node has found the documents. With
+        count=False it runs the first page of list(), and with limit=0 it runs count()."""
         return await _explain(self._db, self, filter, options)
 
     @_loop

@@ -7,12 +7,12 @@ from typing import Any, NamedTuple
 
 from .cluster import _Cluster
 from .errors import Document
-from .matches import _collection_path, _fetch_changes, _fetch_page
+from .matches import _LONG_PAGE_MAX, _PAGE_MAX, _collection_path, _fetch_changes, _fetch_page
 from .names import _check_computed, _listed_paths
 from .patches import _pointer
 from .queries import Page, _Query
 
-_PAGE_MAX = 1000
+_COSTLY_FACTOR = 4  # A page is costly if the node examines so many documents for each that it returns.
 _FIELDS_MAX = 64
 
 
@@ -78,15 +78,28 @@ class _DistinctPages(_Pages):
         has_id = ("id",) in _listed_paths(fields)
         can_have_id = has_id or fields.count(",") + 1 < _FIELDS_MAX
         order = query.parameters.get("sort") or ("score" if "match" in query.parameters else "id")
-        self._skips_repeats = can_have_id and order not in ("id", "-id")
+        self._is_sorted = order not in ("id", "-id")
+        self._skips_repeats = can_have_id and self._is_sorted
         self._hides_id = self._skips_repeats and not has_id
         self._given_ids: set[str] = set()
         super().__init__(db, query.with_parameters(fields=f"id,{fields}") if self._hides_id else query)
 
     def take(self, result: Document) -> Page[Any]:
+        if self._is_sorted:
+            self._size = self._next_size(len(result["documents"]), result.get("examined"))
         if self._skips_repeats:
             result["documents"] = [row for row in result["documents"] if self._is_new(row)]
         return super().take(result)
+
+    def _next_size(self, returned: int, examined: int | None) -> int:
+        """In an order without an index, each page costs the node a pass over all matches, so the pages become long. A
+        limit far above what fits into a page would only make the node sort more."""
+        if returned < _PAGE_MAX:
+            return _PAGE_MAX
+        # A search passes over the matches of other pages without examining them.
+        if returned < self._size or examined is None or "match" in self._query.parameters:
+            return min(2 * returned, _LONG_PAGE_MAX)
+        return min(examined, _LONG_PAGE_MAX) if examined > _COSTLY_FACTOR * returned else _PAGE_MAX
 
     def _is_new(self, row: Document) -> bool:
         document = row["document"] if self._query.expanded or self._query.parameters.get("with") else row

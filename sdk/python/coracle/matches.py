@@ -15,6 +15,8 @@ from .cluster import _Cluster
 from .errors import CoracleError, Document
 from .queries import _Query
 
+_PAGE_MAX = 1000  # This holds for a GET, and for any read before version 0.4.0.
+_LONG_PAGE_MAX = 50_000
 _URL_BYTES_MAX = 8192
 _SHORT_URL_BYTES_MAX = 7000  # This leaves room for the cursor in Link.
 
@@ -23,6 +25,7 @@ _is_old_refusal = re.compile("(filter|collation|expand) is not a parameter|DELET
 # A node before 0.4.0 refuses the options of that version with these, in a URL and in a read.
 _find_unknown_option = re.compile('(?:A read has the unknown field ")?(match|buckets)(?:"| is not a parameter)').match
 _find_cursor = re.compile(r'[?&]after=([^&>]*)[^>]*>; rel="next"').search
+_find_examined = re.compile(r"examined;desc=(\d+)").search
 
 
 class _FilterTooNew(TypeError):
@@ -86,18 +89,34 @@ async def _send_reads(db: _Cluster, reads: Sequence[Document]) -> list[Document]
 
 
 async def _fetch_page(db: _Cluster, query: _Query) -> Document:
-    """Returns a page in the form of a read's result."""
+    """Returns a page in the form of a read's result. That of a GET also tells how many documents were `examined`.
+
+    Only a read of /v1/reads can count without finding a document, or return a long page. If it is refused, a GET with
+    the nearest limit takes its place."""
     async def get(url: str) -> Document:
         _, headers, documents = await db._request("GET", url)
         cursor = _find_cursor(headers.get("Link", ""))
-        count = int(headers.get("X-Total-Count", 0))
-        return {"documents": documents, "count": count, "next": unquote(cursor[1]) if cursor else None}
+        examined = _find_examined(headers.get("Server-Timing", ""))
+        return {
+            "documents": documents, "count": int(headers.get("X-Total-Count", 0)),
+            "next": unquote(cursor[1]) if cursor else None, "examined": int(examined[1]) if examined else 0,
+        }
 
     async def post() -> Document:
         return (await _send_reads(db, [query.as_read()]))[0]
 
-    in_url = query.with_parameters(limit=1) if query.parameters["limit"] == 0 else query  # A GET takes no limit of 0.
-    return await _send_in_any_form(_collection_path(query.collection), in_url, get, post)
+    limit = query.parameters["limit"]
+    is_long = not query.is_grouped and limit > _PAGE_MAX
+    if is_long or (limit == 0 and query.parameters.get("count") is not False):
+        try:
+            return await post()
+        except CoracleError as error:
+            # The node is too old or lacks the memory, or a proxy passes only GET.
+            if error.code != "cluster_too_old" and not 400 <= (error.status or 0) < 500:
+                raise
+    if is_long or limit == 0:
+        query = query.with_parameters(limit=_PAGE_MAX if is_long else 1)
+    return await _send_in_any_form(_collection_path(query.collection), query, get, post)
 
 
 async def _send_change(query: _Query, patch: object, send: Callable[[str, object], Awaitable[_R]]) -> _R:

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, Generic, Literal, NoReturn, TypeVar, overload
 
-from .arguments import Fields, Id, _count, _wrong
+from .arguments import Fields, Id, _count, _flag, _wrong
 from .buckets import Buckets
 from .calls import _R
 from .cluster import _Cluster
 from .errors import CoracleError, Document
 from .filters import Filter
 from .lists import _Pages
-from .matches import _send_reads
+from .matches import _PAGE_MAX, _send_reads
 from .names import _check_computed
 from .queries import (
     Collation, Expand, Page, Row, Scored, T, Words, _count_query, _document_path, _encode_expand, _groups_query,
@@ -130,8 +130,12 @@ class View:
 
 async def _explain(db: _Cluster, collection: _Named[Any], filter: Filter | None, options: Document) -> Document:
     is_grouped = any(options.get(name) for name in ("by", "sum", "min", "max", "avg"))
+    is_list = _flag("count", options.pop("count", None)) is False and not is_grouped
+    if is_list and options.get("limit") is None:
+        options["limit"] = _PAGE_MAX
     describe: Any = View(db).groups if is_grouped else View(db).page
-    [result] = await _send_reads(db, [{**describe(collection, filter, **options)._request, "explain": True}])
+    read = {**describe(collection, filter, **options)._request, "explain": True}
+    [result] = await _send_reads(db, [{**read, "count": False} if is_list else read])
     plan: Document = result["plan"]
     return plan
 

@@ -12,13 +12,11 @@ from dataclasses import dataclass
 from .calls import _Awaiting
 from .cluster import _Cluster
 from .errors import Conflict, CoracleError, Document, _is_from_signal
-from .lists import _PAGE_MAX
-from .matches import _send_reads
+from .matches import _PAGE_MAX, _send_reads
 from .queries import _Query
 from .values import _stringify
 
 _READS_MAX = 1000
-_LONG_PAGE_MAX = 50_000
 _REFUSED = (400, 413, 422)  # The node is too old for a long page, or lacks the memory.
 _CONTINUATION_SECONDS = 1
 _LOOP_TURNS = 3  # A new task reaches its first read within so many turns of the event loop, also through gather().

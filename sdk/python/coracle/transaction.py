@@ -21,7 +21,7 @@ from .filters import Filter
 from .guards import _check_delete
 from .ids import _get_by_ids
 from .lists import _check_unstored, _Pages
-from .matches import _too_old
+from .matches import _LONG_PAGE_MAX, _too_old
 from .models import _Storable
 from .names import _UnstoredName
 from .patches import Patch, _EncodedPatch
@@ -34,7 +34,7 @@ from .signatures import (
     _AsyncTransactionFirst, _AsyncTransactionGet, _AsyncTransactionGetMany, _AsyncTransactionList, _TransactionFirst,
     _TransactionGet, _TransactionGetMany, _TransactionList,
 )
-from .snapshot import _LONG_PAGE_MAX, _Snapshot
+from .snapshot import _Snapshot
 from .turns import _Turn
 from .values import _Encoded, _stringify
 

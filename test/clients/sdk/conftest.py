@@ -129,17 +129,18 @@ class Proxy(http.server.ThreadingHTTPServer):
 
     lose     it takes effect, but the connection is closed in place of its response
     504      it takes effect, but the response is 504
+    403      it is refused, and does not reach the node
     keep     the connection is closed, and the request waits in `kept` for the test to send it
     Bytes are sent as the body of a 200, in place of the response of the request, which has taken effect.
     A function is called after the request has taken effect, and then the response is lost.
 
-    After cut(), no request gets a response. `seen` has the method and path of each request."""
+    After cut(), no request gets a response. `seen` has the method and path of each request, and `bodies` its body."""
 
     def __init__(self, node):
         super().__init__((LOOPBACK, 0), ProxyHandler)
         self.node, self.url = node, f"http://{LOOPBACK}:{self.server_port}"
         self.rules, self.kept, self.is_cut, self.closed = [], queue.Queue(), False, threading.Event()
-        self.seen = []
+        self.seen, self.bodies = [], []
 
     def once(self, pattern, fault):
         self.rules.append((pattern, fault))
@@ -156,6 +157,7 @@ class ProxyHandler(http.server.BaseHTTPRequestHandler):
     def handle_any(self):
         proxy, body = self.server, self.rfile.read(int(self.headers.get("Content-Length", 0))) or None
         proxy.seen.append(f"{self.command} {self.path}")
+        proxy.bodies.append(body)
         rule = next((rule for rule in proxy.rules if re.match(rule[0], f"{self.command} {self.path}")), None)
         fault = rule and proxy.rules.pop(proxy.rules.index(rule))[1]
 
@@ -166,6 +168,8 @@ class ProxyHandler(http.server.BaseHTTPRequestHandler):
             return proxy.closed.wait()
         if fault == "keep":
             return proxy.kept.put(forward)
+        if fault == 403:
+            return self.send_error(403)
         answer = forward()
         if callable(fault):
             fault()

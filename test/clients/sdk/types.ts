@@ -228,6 +228,7 @@ const [hit] = await orders.list({}, { match: 'oar', withScore: true }).toArray()
 const [hits] = await db.read((view) => [view.page(orders, {}, { match: 'oar', withScore: true, expand: { user: users } })]);
 numbers.push(hit.score, hit.document.total, hits.documents[0].score, hits.documents[0].expanded.user?.name.length);
 numbers.push((await orders.explain({}, { by: 'user' })).examined);
+numbers.push((await orders.explain({}, { limit: 20, count: false })).examined);
 tickets.live({}, show, { window: { sort: '-created', limit: 10 } });
 // @ts-expect-error
 hit.expanded;
