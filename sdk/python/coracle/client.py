@@ -97,7 +97,7 @@ class Coracle(_Client[Lock, Queue], _Blocking):
     def _set_up(self) -> None:
         self._runtime, self._transport = _Threads(), _Sockets()
 
-    def _request(self, *values: Any, lane: object = None, **options: Any) -> Awaitable[Reply]:
+    def _request(self, *values: Any, lane: object = None, shape: str = "", **options: Any) -> Awaitable[Reply]:
         """A program may have replaced request(), such as to trace all requests. Threads need no lanes."""
         if type(self).request is _OWN_REQUEST and "request" not in self.__dict__:
             return self._send(*values, **options)

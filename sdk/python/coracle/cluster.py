@@ -102,7 +102,7 @@ class _Cluster:
     def _send(
         self, method: str, path: str, body: object = None, *, headers: Mapping[str, str] | None = None,
         retry: str = "key", retry_seconds: float | None = None, attempt_seconds: float | None = None,
-        lane: _Lane | None = None,
+        lane: _Lane | None = None, shape: str = "",
     ) -> Awaitable[Reply]:
         lines, data, is_ndjson = _header_lines(headers) if headers else {}, b"", False
         if body is not None:
@@ -113,10 +113,10 @@ class _Cluster:
         if request.is_write and retry == "key" and "idempotency-key" not in lines:
             lines["idempotency-key"] = f"Idempotency-Key: {os.urandom(16).hex()}\r\n"
         request.retry_seconds = self.retry_seconds if retry_seconds is None else retry_seconds
-        request.may_repeat, request.is_ndjson = retry != "never", is_ndjson
+        request.may_repeat, request.is_ndjson, request.shape = retry != "never", is_ndjson, shape
         return self._transport.admit(self._try_nodes, request)
 
-    # This is request() for the client's own calls, which may name a lane.
+    # This is request() for the client's own calls, which may name a lane and a shape.
     _request = _send
 
     async def _try_nodes(self, request: _Request) -> Reply:

@@ -74,11 +74,18 @@ async def _send_in_any_form(
     raise _too_old(f"The option {option}" if option else "A filter of this length") from refusal
 
 
+def _shape_of_read(read: Document) -> object:
+    return read["path"].partition("/")[0], [condition.partition("=")[0] for condition in read.get("where", ())], *read
+
+
 async def _send_reads(db: _Cluster, reads: Sequence[Document]) -> list[Document]:
     """Returns the results, which are all of one moment."""
     are_documents = all("/" in read["path"] for read in reads)
+    shape = "" if are_documents else str([_shape_of_read(read) for read in reads])
     try:
-        reply = await db._request("POST", "/v1/reads", {"reads": reads}, lane="read" if are_documents else "slow")
+        reply = await db._request(
+            "POST", "/v1/reads", {"reads": reads}, lane="read" if are_documents else "slow", shape=shape
+        )
     except CoracleError as error:
         _raise_if_option_is_unknown(error)
         if error.code == "not_found":

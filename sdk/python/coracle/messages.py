@@ -72,6 +72,7 @@ class _Request:
     retry_seconds = 0.0  # No further attempt begins after this time.
     may_repeat = True  # It may be sent again after an attempt whose outcome is unknown.
     is_ndjson = False  # Its body and its response have one value on each line.
+    shape = ""  # It replaces the shape that the method and the path suggest.
 
     def __init__(
         self, method: str, path: str, headers: dict[str, str], body: bytes, attempt_seconds: float, lane: _Lane | None

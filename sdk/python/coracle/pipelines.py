@@ -349,7 +349,7 @@ class _Lanes:
                 pool.close_unused()
 
     async def run_slow(self, send: Callable[[_Request], Awaitable[Reply]], request: _Request) -> Reply:
-        shape = _shape_of(request)
+        shape = request.shape or _shape_of(request)
         gate = self._shapes.setdefault(shape, _Gate(self.loop, _CALLS_OF_SHAPE_MAX))
         try:
             return await gate.run(lambda _: self.gates["slow"].run(send, request), request)
