@@ -1,24 +1,23 @@
-// Fills and measures the servers that postgres.py has started. The settings come as JSON on standard input.
+// Fills the servers with Debian's package index, and measures the queries of postgres_rows.mjs at the client.
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { createRequire } from 'node:module';
-import { json } from 'node:stream/consumers';
 import { setTimeout } from 'node:timers/promises';
-import { Coracle } from '../../sdk/js/coracle.js';
 import { rowsWith } from './postgres_rows.mjs';
+import {
+  connectToPostgres, db, exitIfNone, isChosen, loadDocuments, printRow, printTitles, settings,
+} from './postgres_servers.mjs';
 
 /** @import { Collection } from '../../sdk/js/coracle.js' */
 /** @import { Row } from './postgres_rows.mjs' */
 /** @typedef {() => Promise<any>} Call */
 
-const settings = await json(process.stdin);
-const db = new Coracle(settings.url, { attemptSeconds: 120, retrySeconds: 120 });
 const PAGE = { limit: 20 };
 const WARMING_ROUNDS = 3; // they open the connections, and let V8 compile both clients
 const ARTICLES_PER_COPY = 50000;
 const DEEP_SHARE = 0.8; // of the documents come before the deep page
 const SEARCH_TOLERANCE = 0.05; // of the matches, since the two servers have different stemmers
+const CELL_WIDTH = 22;
 
 // ---- Documents
 
@@ -77,6 +76,17 @@ const INDEXES = {
   ],
 };
 
+/** The tables of the schema `typed` have a column for each field that a query uses. `doc` stands for the others. */
+const TYPED_COLUMNS = {
+  packages: `doc->>'package' AS package, doc->>'section' AS section, doc->>'priority' AS priority,
+             doc->>'sha256' AS sha256, (doc->'size')::bigint AS size, doc->'tag' AS tag, doc->'depends' AS depends,
+             doc::json`,
+  likes: `doc->>'article' AS article, doc->>'user' AS "user", (doc->'created')::bigint AS created`,
+};
+
+/** @param {string} statement on jsonb */
+const withColumns = (statement) => statement.replace(/\(doc->'(\w+)'\)::bigint|doc->>?'(\w+)'/g, '$1$2');
+
 /** @param {string} name @param {Iterable<object>} documents @param {any[][]} indexes */
 async function loadCoracle(name, documents, indexes) {
   const collection = db.collection(name);
@@ -86,20 +96,21 @@ async function loadCoracle(name, documents, indexes) {
   return collection;
 }
 
-/** @param {any} sql @param {string} table @param {object[]} documents @param {any[][]} indexes */
-async function loadPostgres(sql, table, documents, indexes) {
-  // By default, each scan would have to decompress the documents of over 2 KB.
-  await sql.unsafe(`CREATE TABLE ${table} (id text PRIMARY KEY, doc jsonb) WITH (toast_tuple_target = 8160)`);
-  for (let i = 0; i < documents.length; i += 2000) {
-    const batch = sql.json(documents.slice(i, i + 2000));
-    await sql`INSERT INTO ${sql(table)} SELECT value->>'id', value FROM jsonb_array_elements(${batch})`;
+/** @param {any} sql @param {keyof INDEXES} table @param {object[]} documents */
+async function loadPostgres(sql, table, documents) {
+  await loadDocuments(sql, table, documents);
+  await sql.unsafe(`CREATE TABLE typed.${table} WITH (toast_tuple_target = 8160)
+                    AS SELECT id, ${TYPED_COLUMNS[table]} FROM ${table}`);
+  await sql.unsafe(`ALTER TABLE typed.${table} ADD PRIMARY KEY (id)`);
+  for (const [, definition] of INDEXES[table]) {
+    await sql.unsafe(`CREATE INDEX ON ${table} ${definition}`);
+    await sql.unsafe(`CREATE INDEX ON typed.${table} ${withColumns(definition)}`);
   }
-  for (const [, definition] of indexes) await sql.unsafe(`CREATE INDEX ON ${table} ${definition}`);
 }
 
 /** @param {any} sql @param {keyof INDEXES} name @param {object[]} documents */
 async function loadBoth(sql, name, documents) {
-  await Promise.all([loadCoracle(name, documents, INDEXES[name]), loadPostgres(sql, name, documents, INDEXES[name])]);
+  await Promise.all([loadCoracle(name, documents, INDEXES[name]), loadPostgres(sql, name, documents)]);
   const sample = documents.filter((_, i) => i % 50 === 0);
   const bytes = Math.round(JSON.stringify(sample).length / sample.length);
   console.log(`${documents.length} ${name} of about ${bytes} bytes`);
@@ -143,28 +154,25 @@ function medianAndSpread(values) {
   return `${sorted[sorted.length >> 1]} (${sorted[0]}–${sorted.at(-1)})`;
 }
 
-/** @param {string} name @param {string[]} cells */
-function printRow(name, cells) {
-  console.log(`| ${[name.padEnd(30), ...cells.map((cell) => cell.padEnd(22))].join(' | ')} |`);
-}
-
 /** @param {string[]} titles */
-function printHead(titles) {
+function printHead([first, ...others]) {
   console.log(`\nMilliseconds for a call: the median (lowest–highest) of ${settings.rounds} rounds.\n`);
-  printRow('query', [...titles, 'ratio']);
-  console.log('|---|---|---|---|');
+  printTitles([first, ...others.flatMap((title) => [title, 'ratio'])], CELL_WIDTH);
 }
 
-/** @param {Row} row @param {[Call, Call]} calls */
+/** The ratios divide the first call's time by that of each other. @param {Row} row @param {Call[]} calls */
 async function measureRow({ name, atOnce = 1 }, calls) {
-  const times = [[], []];
+  const times = calls.map(() => []);
+  const sides = [...calls.keys()];
   for (let round = -WARMING_ROUNDS; round < settings.rounds; round++) {
-    for (const side of round % 2 === 0 ? [0, 1] : [1, 0]) {
+    for (const side of sides.reverse()) {
       const time = await timeOf(calls[side], atOnce);
       if (round >= 0) times[side].push(time);
     }
   }
-  printRow(name, [...times, times[0].map((time, round) => time / times[1][round])].map(medianAndSpread));
+  const [first, ...others] = times;
+  const cells = others.flatMap((other) => [other, first.map((time, round) => time / other[round])]);
+  printRow(name, [first, ...cells].map(medianAndSpread), CELL_WIDTH);
 }
 
 /** @param {Row} row @param {any} ours @param {any[]} theirs */
@@ -200,15 +208,14 @@ async function describeSearches(sql, packages) {
 /** @param {number} documents */
 function chooseRows(documents) {
   const all = rowsWith(Math.floor(DEEP_SHARE * documents)).filter((row) => row.isIndexedPage || !settings.growth);
-  const chosen = all.filter(({ name }) => new RegExp(settings.only).test(name));
-  assert(chosen.length > 0, `--only matches none of these rows: ${all.map(({ name }) => name).join('; ')}`);
-  return chosen;
+  return all.filter(({ name }) => isChosen('debian', name));
 }
 
 /** @param {object[]} index */
 async function compareWithPostgres(index) {
-  const driver = createRequire(new URL('../clients/', import.meta.url))('postgres');
-  const sql = (driver.default ?? driver)({ ...settings.connection, max: 16 });
+  const sql = connectToPostgres({ max: 16 });
+  const typed = connectToPostgres({ max: 16, connection: { search_path: 'typed,public' } });
+  await sql`CREATE SCHEMA typed`;
   const rows = chooseRows(index.length * settings.copies);
   const needed = new Set(rows.map(({ data }) => data));
   const [packages, likes] = [db.collection('packages'), db.collection('likes')];
@@ -223,20 +230,21 @@ async function compareWithPostgres(index) {
   await sql`CHECKPOINT`;
 
   const [{ server_version: version }] = await sql`SHOW server_version`;
-  printHead(['Coracle', `PostgreSQL ${version.split(' ')[0]}`]);
+  printHead(['Coracle', `PostgreSQL ${version.split(' ')[0]}, jsonb`, 'typed columns']);
   for (const row of rows) {
     const ours = () => row.ask(row.data === 'likes' ? likes : packages, PAGE);
-    const theirs = () => sql.unsafe(row.sql, [], { prepare: true });
+    const statements = [[sql, row.sql], [typed, withColumns(row.sql)]];
+    const theirs = statements.map(([pool, text]) => () => pool.unsafe(text, [], { prepare: true }));
     try {
-      checkAnswers(row, await ours(), await theirs());
-      await measureRow(row, [ours, theirs]);
+      for (const ask of theirs) checkAnswers(row, await ours(), await ask());
+      await measureRow(row, [ours, ...theirs]);
     } catch (error) {
       console.error(`The row "${row.name}" has failed: ${error.message}`);
       process.exitCode = 1;
     }
   }
   if (needed.has('search')) await describeSearches(sql, packages);
-  await sql.end();
+  await Promise.all([sql.end(), typed.end()]);
 }
 
 /** The pages have only ids, since the two collections give documents of different sizes. @param {object[]} index */
@@ -251,4 +259,5 @@ async function compareSizes(index) {
   }
 }
 
+exitIfNone(chooseRows(0));
 await (settings.growth ? compareSizes : compareWithPostgres)(readPackageIndex());

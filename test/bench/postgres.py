@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Queries on Debian's package index from Node.js, beside PostgreSQL's jsonb.
+"""Queries from Node.js on Debian's package index, flights and WordNet, beside PostgreSQL's jsonb and typed columns.
 
-This file starts the servers. postgres.mjs fills and measures them, and postgres_rows.mjs has the queries.
-docs/internals/benchmarks.md describes the method."""
+This file starts the servers. postgres.mjs fills and measures them with the package index, and postgres_shapes.mjs with
+the other data. docs/internals/benchmarks.md describes the method."""
 
 import argparse
 import contextlib
@@ -25,6 +25,7 @@ from process import Process, die_with_parent, free_port
 # All data and each sort fit into memory, as in Coracle. Compiling these queries takes longer than it saves.
 SETTINGS = ["shared_buffers=2GB", "work_mem=256MB", "maintenance_work_mem=512MB", "random_page_cost=1.1", "jit=off"]
 SETTINGS += ["max_wal_size=4GB", "unix_socket_directories="]
+NO_ROWS_STATUS = 3  # of a script, if --only chooses none of its rows
 
 
 def major_version(program: Path) -> int:
@@ -69,19 +70,31 @@ def running_postgres() -> Iterator[dict[str, object]]:
             server.stop(signal.SIGQUIT)
 
 
-def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
+def run_script(name: str, make_cluster: ClusterMaker, options: argparse.Namespace) -> int:
+    """Runs a script with servers of its own, and returns its exit status."""
     with contextlib.nullcontext() if options.growth else running_postgres() as connection:
-        leader, _ = make_cluster(1, STEADY).start().wait_formed()
-        settings = json.dumps(vars(options) | {"url": leader.url, "connection": connection})
-        command = ["node", Path(__file__).with_suffix(".mjs")]
-        if subprocess.run(command, input=settings, text=True, preexec_fn=die_with_parent, check=False).returncode:
-            raise Failure("see the messages above")
+        cluster = make_cluster(1, STEADY).start()
+        leader, _ = cluster.wait_formed()
+        settings = json.dumps(vars(options) | {"url": leader.url, "pid": leader.pid, "connection": connection})
+        command = ["node", Path(__file__).with_name(name)]
+        status = subprocess.run(command, input=settings, text=True, preexec_fn=die_with_parent, check=False).returncode
+        cluster.kill_all()
+        return status
+
+
+def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
+    scripts = ["postgres.mjs"] if options.growth else ["postgres.mjs", "postgres_shapes.mjs"]
+    statuses = {run_script(name, make_cluster, options) for name in scripts} - {NO_ROWS_STATUS}
+    if not statuses:
+        raise Failure("--only matches no row. postgres_rows.mjs and postgres_shapes_rows.mjs have their names.")
+    if statuses != {0}:
+        raise Failure("see the messages above")
 
 
 if __name__ == "__main__":
     parser = parser_of(__doc__, rounds=7, seconds=0.1)
-    parser.add_argument("--only", default="", help="a regular expression for the names of the rows to run")
-    parser.add_argument("--every", type=int, default=1, metavar="N", help="take only every Nth package")
+    parser.add_argument("--only", default="", help="a regular expression for rows, such as ^flights: or a row's name")
+    parser.add_argument("--every", type=int, default=1, metavar="N", help="take only every Nth document")
     size = parser.add_mutually_exclusive_group()
     size.add_argument("--copies", type=int, default=4, help="of the package index (4)")
     size.add_argument("--growth", action="store_true", help="Coracle alone: indexed pages at 10 copies and at 1")
