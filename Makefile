@@ -181,7 +181,8 @@ test-tsan: build-tsan
 # Packages come with npm the first time, and when their list has changed. Nothing of them is run in installing.
 NODE_MODULES = test/clients/node_modules/.package-lock.json
 FRAMEWORKS = test/clients/surroundings/node_modules/.package-lock.json
-$(NODE_MODULES) $(FRAMEWORKS): %/node_modules/.package-lock.json: %/package.json %/package-lock.json
+BENCH_DATA = test/bench/data/node_modules/.package-lock.json
+$(NODE_MODULES) $(FRAMEWORKS) $(BENCH_DATA): %/node_modules/.package-lock.json: %/package.json %/package-lock.json
 	@sh cmake/setup.sh clients
 	cd $* && npm ci --ignore-scripts --no-audit --no-fund
 	@touch $@
@@ -341,6 +342,7 @@ bench-static:
 	  --without ceiling,redis,etcd --only writes,reads,lists,changes,import --connections 1,64 $(ARGS)"
 
 bench-postgres bench-sdk: $(NODE_MODULES)
+bench-postgres: $(BENCH_DATA)
 $(PYTHON_BENCHES:%=bench-%): bench-%: build | setup-all
 	$(BENCH_PYTHON) test/bench/$*.py $(CORACLE) $(ARGS)
 
