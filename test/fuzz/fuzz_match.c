@@ -2,7 +2,7 @@
  * every language and mode. */
 #include "base/memory.h"
 #include "fuzz.h"
-#include "search/ranking.h"
+#include "search/cursor.h"
 
 #include <libstemmer.h>
 

@@ -6,7 +6,7 @@
 
 #include "filter/order.h"
 #include "query/grouping.h"
-#include "search/ranking.h"
+#include "search/cursor.h"
 #include "store/store.h"
 
 enum { SELECTION_SORTED_MAX = 100000 }; /* maximum offset + limit of a list that is sorted in memory */
@@ -35,7 +35,7 @@ static inline bool selection_wraps_documents(const struct selection *s) {
 }
 
 /* Sets the cursor: an id, or for a sorted selection the sort values and the id, or a short cursor.
- * A ranked selection has the cursors of search/ranking.h. The order must be set before this call. Returns
+ * A ranked selection has the cursors of search/cursor.h. The order must be set before this call. Returns
  * false if the cursor does not match the sort keys. */
 bool selection_set_after(struct selection *, struct slice after);
 /* Appends a short cursor, for sort values that are too long for a URL: a digest of them, and the id. It is

@@ -38,15 +38,7 @@ void ranking_limit_scores(struct ranking *, struct score_range);
 bool ranking_is_at_end(const struct ranking *);
 /* Starts again at the first match. */
 void ranking_rewind(struct ranking *);
-
-/* ---- Cursors ----
- *
- * Any write changes all scores a little. So a cursor carries the statistics of the first page, and later
- * pages neither repeat nor skip a document. */
-
-/* Appends the cursor for a match that the ranking has returned. */
-void ranking_write_cursor(const struct ranking *, float score, struct slice id, struct bytes *out);
-/* Returns false if the text is no cursor. *id points into it. */
-bool ranking_read_cursor(struct slice text, struct ranking_statistics *, float *score, struct slice *id);
+/* Valid once the ranking has returned a match. A cursor carries them to the next page (search/cursor.h). */
+const struct ranking_statistics *ranking_statistics_of(const struct ranking *);
 
 #endif

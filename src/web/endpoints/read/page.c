@@ -111,7 +111,7 @@ void page_write_cursor(const struct page *p, struct bytes *out) {
   const struct query *query = &p->scan.selection->query;
   const struct place *last = page_next_after(p);
   if (query_is_ranked(query))
-    ranking_write_cursor(p->scan.search.ranking, last->score, last->id, out);
+    ranking_write_cursor(ranking_statistics_of(p->scan.search.ranking), last->score, last->id, out);
   else if (query->keys_n > 0)
     order_write(query, last, out);
   else
