@@ -1,8 +1,10 @@
 #include "search/declaration.h"
 
+#include "base/codec.h"
 #include "json/values.h"
 
 #include <libstemmer.h>
+#include <sodium.h>
 
 #define EXAMPLE "{\"fields\":{\"title\":3,\"body\":1},\"language\":\"english\"}"
 
@@ -44,6 +46,27 @@ static bool add_field(struct search_declaration *d, struct slice quoted, struct 
   bytes_printf(fault, "The weight of %.*s must be a whole number from 1 to %d.", (int)quoted.n, quoted.at,
                SEARCH_WEIGHT_MAX);
   return false;
+}
+
+static int compare_paths(const struct json_path *a, const struct json_path *b) {
+  for (size_t i = 0; i < a->n && i < b->n; i++) {
+    const int order = slice_compare(a->steps[i].name, b->steps[i].name);
+    if (order != 0) return order;
+  }
+  return (a->n > b->n) - (a->n < b->n);
+}
+
+/* Moves the last field to its place among the others, which are sorted. */
+static void sort_last_field(struct search_declaration *d) {
+  size_t at = d->paths.n - 1;
+  const struct json_path path = d->paths.paths[at];
+  const uint32_t weight = d->weights[at];
+  for (; at > 0 && compare_paths(&d->paths.paths[at - 1], &path) > 0; at--) {
+    d->paths.paths[at] = d->paths.paths[at - 1];
+    d->weights[at] = d->weights[at - 1];
+  }
+  d->paths.paths[at] = path;
+  d->weights[at] = weight;
 }
 
 static bool set_language(struct search_declaration *d, struct slice value, struct bytes *fault) {
@@ -99,6 +122,7 @@ bool search_declaration_parse(struct search_declaration *d, struct slice text, s
   for (struct json_cursor cursor = json_open(fields); json_next_member(&cursor, &name, &value);) {
     if (d->paths.n > 0) bytes_append_string(&d->text, ",");
     if (!add_field(d, name, value, fault)) return false;
+    sort_last_field(d);
   }
   if (d->paths.n == 0) {
     bytes_append_string(fault, "A search needs at least one field, as in " EXAMPLE ".");
@@ -114,4 +138,29 @@ bool search_declaration_parse(struct search_declaration *d, struct slice text, s
 void search_declaration_close(struct search_declaration *d) {
   json_paths_close(&d->paths);
   bytes_close(&d->text);
+}
+
+bool search_declarations_share_index(const struct search_declaration *a, const struct search_declaration *b) {
+  if (a->language != b->language || a->paths.n != b->paths.n) return false;
+  for (size_t i = 0; i < a->paths.n; i++)
+    if (!json_path_equal(&a->paths.paths[i], &b->paths.paths[i]) ||
+        !json_path_equal(&a->rests[i], &b->rests[i]))
+      return false;
+  return true;
+}
+
+uint64_t search_declaration_hash(const struct search_declaration *d) {
+  static const uint8_t no_key[crypto_shorthash_KEYBYTES];
+  struct bytes text = {0};
+  for (size_t i = 0; i < d->paths.n; i++) {
+    const struct json_path whole = {d->paths.paths[i].steps, d->paths.paths[i].n + d->rests[i].n};
+    for (size_t step = 0; step < whole.n; step++) name_quote(whole.steps[step].name, &text);
+    bytes_append_u64(&text, d->weights[i]);
+  }
+  if (d->language != NULL) bytes_append_string(&text, d->language);
+  uint8_t hash[crypto_shorthash_BYTES];
+  crypto_shorthash(hash, text.data, text.n, no_key);
+  bytes_close(&text);
+  struct reader r = reader_of(hash, sizeof hash);
+  return get_u64(&r);
 }

@@ -13,6 +13,8 @@ enum {
   SEARCH_WEIGHT_MAX = 100,
 };
 
+/* Fields are numbered by their sorted paths, whatever their order in the text. So all nodes add up a score in
+ * one order, and an index serves every declaration that has its fields and its language. */
 struct search_declaration {
   struct json_paths paths;                   /* each field up to its first * */
   struct json_path rests[SEARCH_FIELDS_MAX]; /* see json_path_split() */
@@ -25,5 +27,10 @@ struct search_declaration {
  * caller closes the declaration in both cases. */
 bool search_declaration_parse(struct search_declaration *, struct slice text, struct bytes *fault);
 void search_declaration_close(struct search_declaration *);
+
+/* Returns true if they differ at most in their weights. */
+bool search_declarations_share_index(const struct search_declaration *, const struct search_declaration *);
+/* Returns a hash of the fields, their weights and the language. It is the same on all nodes. */
+uint64_t search_declaration_hash(const struct search_declaration *);
 
 #endif

@@ -71,6 +71,22 @@ static void discard_index(struct store *store, struct declared_search *search) {
   *search = (struct declared_search){.collection = search->collection, .phase = PHASE_WAITING};
 }
 
+/* Weights are applied when a search runs, so new ones need no new index. */
+static void replace_declaration(struct store *store, struct declared_search *search, struct slice old_text,
+                                struct slice new_text) {
+  struct search_declaration before = {0}, after = {0};
+  struct bytes fault = {0};
+  const bool are_valid = search_declaration_parse(&before, old_text, &fault) &&
+                         search_declaration_parse(&after, new_text, &fault);
+  if (!are_valid || !search_declarations_share_index(&before, &after))
+    discard_index(store, search);
+  else if (search->queue != NULL)
+    memcpy(search->queue->declaration.weights, after.weights, sizeof after.weights);
+  search_declaration_close(&before);
+  search_declaration_close(&after);
+  bytes_close(&fault);
+}
+
 static void change_declaration(struct store *store, const struct store_record *old,
                                const struct store_record *record) {
   struct declared_searches *searches = &store->searches;
@@ -86,7 +102,7 @@ static void change_declaration(struct store *store, const struct store_record *o
     bytes_close(&searches->all[at].collection);
     memmove(searches->all + at, searches->all + at + 1, (--searches->n - at) * sizeof *searches->all);
   } else if (!slice_equal(store_record_body(old), store_record_body(record))) {
-    discard_index(store, &searches->all[at]);
+    replace_declaration(store, &searches->all[at], store_record_body(old), store_record_body(record));
   }
 }
 

@@ -41,6 +41,8 @@ bool store_has_search_work(const struct store *);
 /* Returns the view's pin for a collection. At the first call, the search must be ready, and the store must
  * not have changed since the view was taken. The view owns the pin, which may outlive the store. */
 struct search_pin *store_view_pin_search(struct store_view *, const struct store *, struct slice collection);
+/* Returns the declaration as it was when the view was taken. */
+const struct search_declaration *search_pin_declaration(const struct search_pin *);
 /* Works off the queue up to the pin. Returns NULL if the budget ran out. */
 const struct index_version *search_pin_step(struct search_pin *, size_t *budget);
 /* Returns true if the store has discarded the index, and reaching the pin would make it grow much. Nothing

@@ -152,6 +152,7 @@ void search_queue_step(struct search_queue *q, size_t *budget) {
   inverted_index_flush(q->index);
   if (!inverted_index_is_idle(q->index)) return;
   pin->version = inverted_index_share(q->index, budget);
+  pin->version.declaration = &pin->declaration;
   list_remove(&pin->link);
 }
 
@@ -159,10 +160,14 @@ void search_queue_step(struct search_queue *q, size_t *budget) {
 
 struct search_pin *search_pin_new(struct search_queue *q) {
   struct search_pin *pin = memory_alloc(sizeof *pin);
-  *pin = (struct search_pin){.queue = q, .position = q->end};
+  *pin = (struct search_pin){.queue = q, .position = q->end, .declaration = q->declaration};
   q->references++;
   list_append(&q->pins, &pin->link);
   return pin;
+}
+
+const struct search_declaration *search_pin_declaration(const struct search_pin *pin) {
+  return &pin->declaration;
 }
 
 bool search_pin_is_lost(const struct search_pin *pin) {
@@ -197,6 +202,7 @@ struct search_queue *search_queue_new(struct slice declaration, const uint8_t se
     free(q);
     return NULL;
   }
+  bytes_close(&q->declaration.text);
   q->references = 1;
   q->bytes_max = UINT64_MAX;
   q->index = inverted_index_new(&q->declaration, seed);

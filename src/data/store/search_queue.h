@@ -17,15 +17,15 @@ struct text_comparison {
 };
 
 struct search_queue {
-  size_t references; /* of the store and of pins */
-  struct search_declaration declaration;
-  struct inverted_index *index; /* owned */
-  uint64_t bytes_max;           /* pins do not make the queue and its index larger than this */
-  struct queue blocks;          /* of arrays of changes; one array would take long to grow */
-  uint64_t first, end;          /* the positions of the oldest change, and after the newest */
-  uint64_t backlog_bytes;       /* of the bodies of the changes' old and new records */
-  struct record_map waiting;    /* the low bits of the position at which a record waits to be added */
-  struct list pins;             /* those that wait, oldest first */
+  size_t references;                     /* of the store and of pins */
+  struct search_declaration declaration; /* its weights may change; it has no text */
+  struct inverted_index *index;          /* owned */
+  uint64_t bytes_max;                    /* pins do not make the queue and its index larger than this */
+  struct queue blocks;                   /* of arrays of changes; one array would take long to grow */
+  uint64_t first, end;                   /* the positions of the oldest change, and after the newest */
+  uint64_t backlog_bytes;                /* of the bodies of the changes' old and new records */
+  struct record_map waiting; /* the low bits of the position at which a record waits to be added */
+  struct list pins;          /* those that wait, oldest first */
   enum { CHANGE_WAITS, CHANGE_COMPARES, CHANGE_REMOVES, CHANGE_ADDS, CHANGE_ENDS } stage; /* of the oldest */
   struct text_comparison comparison;
 };
@@ -33,6 +33,8 @@ struct search_queue {
 struct search_pin {
   struct search_queue *queue; /* a reference */
   uint64_t position;
+  struct search_declaration
+      declaration;              /* a shallow copy of the queue's, which keeps the weights of its time */
   struct list_link link;        /* in queue->pins, until ... */
   struct index_version version; /* ... this is set */
   struct search_pin *next;      /* of the same view */
