@@ -60,11 +60,9 @@ static void search_own_text(const struct match_query *query, struct slice text, 
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
   struct fuzz_input input = {data, data + n};
-  struct ranking_statistics statistics;
-  struct slice id;
-  float score;
-  if (ranking_read_cursor((struct slice){(const char *)data, n}, &statistics, &score, &id))
-    FUZZ_CHECK(statistics.n > 0 && score > 0 && id.n > 0);
+  static const uint8_t key[SEARCH_CURSOR_KEY_BYTES];
+  struct search_cursor cursor;
+  FUZZ_CHECK(!search_cursor_read(&cursor, key, (struct slice){(const char *)data, n}));
 
   const uint8_t options = fuzz_byte(&input);
   struct bytes text = {0};

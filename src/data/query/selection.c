@@ -8,9 +8,6 @@ enum { SHORT_CURSOR_HEAD_BYTES = 1 + 2 * crypto_shorthash_BYTES };
 
 bool selection_set_after(struct selection *s, struct slice after) {
   bytes_append_slice(&s->after, after);
-  if (query_is_ranked(&s->query) && after.n > 0)
-    return ranking_read_cursor(slice_of_bytes(&s->after), &s->statistics, &s->after_place.score,
-                               &s->after_place.id);
   s->has_short_cursor = s->query.keys_n > 0 && after.n > SHORT_CURSOR_HEAD_BYTES && after.at[0] == '~';
   if (s->has_short_cursor) {
     s->after_place.id = (struct slice){(const char *)s->after.data + SHORT_CURSOR_HEAD_BYTES,
@@ -21,6 +18,12 @@ bool selection_set_after(struct selection *s, struct slice after) {
     return order_read(&s->query, slice_of_bytes(&s->after), &s->after_place, &s->after_id);
   s->after_place.id = slice_of_bytes(&s->after);
   return true;
+}
+
+void selection_set_ranked_after(struct selection *s, const struct search_cursor *cursor) {
+  bytes_append_slice(&s->after, cursor->id);
+  s->after_place = (struct place){.id = slice_of_bytes(&s->after), .score = cursor->score};
+  s->statistics = cursor->statistics;
 }
 
 void selection_write_short_cursor(const struct selection *s, const struct place *place, struct bytes *out) {

@@ -35,9 +35,10 @@ static inline bool selection_wraps_documents(const struct selection *s) {
 }
 
 /* Sets the cursor: an id, or for a sorted selection the sort values and the id, or a short cursor.
- * A ranked selection has the cursors of search/cursor.h. The order must be set before this call. Returns
- * false if the cursor does not match the sort keys. */
+ * The order must be set before this call. Returns false if the cursor does not match the sort keys. */
 bool selection_set_after(struct selection *, struct slice after);
+/* Sets the cursor of a ranked selection, and keeps only its id in `after`. */
+void selection_set_ranked_after(struct selection *, const struct search_cursor *);
 /* Appends a short cursor, for sort values that are too long for a URL: a digest of them, and the id. It is
  * valid as long as that document has these values. */
 void selection_write_short_cursor(const struct selection *, const struct place *, struct bytes *out);

@@ -40,6 +40,8 @@ struct date_cache {
   char text[sizeof "Sun, 06 Nov 1994 08:49:37 GMT" + 8]; /* empty before the first response */
 };
 
+enum { API_CURSOR_KEY_BYTES = 32 };
+
 /* The node-wide state of the HTTP API. The fields up to `origins` are copied from struct api_options. */
 struct api {
   const struct api_routes *routes;
@@ -56,10 +58,11 @@ struct api {
   uint64_t level;
   struct cors_origin_list origins;
 
-  char token[TOKEN_DIGITS + 1];                /* the hex token that other nodes must send to this node */
-  uint8_t proof_keys[2][HTTP_PROOF_KEY_BYTES]; /* keys to verify that a client knows a cluster secret */
-  uint8_t token_key[HTTP_PROOF_KEY_BYTES];     /* the key from which new access tokens are derived */
-  uint8_t secret[API_SECRET_BYTES];            /* this process's random key for hash tables */
+  char token[TOKEN_DIGITS + 1];                 /* the hex token that other nodes must send to this node */
+  uint8_t proof_keys[2][HTTP_PROOF_KEY_BYTES];  /* keys to verify that a client knows a cluster secret */
+  uint8_t cursor_keys[2][API_CURSOR_KEY_BYTES]; /* from those secrets; the first encrypts cursors */
+  uint8_t token_key[HTTP_PROOF_KEY_BYTES];      /* the key from which new access tokens are derived */
+  uint8_t secret[API_SECRET_BYTES];             /* this process's random key for hash tables */
   struct grants grants;
   struct nonces nonces;
   bool has_logged_open;   /* api_is_open_without_token() is true, and a warning about that was logged */

@@ -47,6 +47,9 @@ void api_set_secrets(struct api *api, const uint8_t *secret, const uint8_t *othe
   const bool has_other = !sodium_is_zero(other, HTTP_SECRET_BYTES);
   http_proof_key(secret, api->proof_keys[0]);
   http_proof_key(has_other ? other : secret, api->proof_keys[1]);
+  for (size_t i = 0; i < 2; i++)
+    crypto_generichash(api->cursor_keys[i], API_CURSOR_KEY_BYTES, (const uint8_t *)"coracle cursor",
+                       strlen("coracle cursor"), i == 1 && has_other ? other : secret, HTTP_SECRET_BYTES);
   /* The write token is sent unencrypted, so it must not be enough to predict the tokens that this process
    * generates. */
   crypto_generichash(api->token_key, sizeof api->token_key, (const uint8_t *)api->token, sizeof api->token,
@@ -81,6 +84,7 @@ void api_free(struct api *api) {
   grants_close(&api->grants);
   sodium_memzero(api->token, sizeof api->token);
   sodium_memzero(api->proof_keys, sizeof api->proof_keys);
+  sodium_memzero(api->cursor_keys, sizeof api->cursor_keys);
   sodium_memzero(api->token_key, sizeof api->token_key);
   sodium_memzero(&api->nonces, sizeof api->nonces);
   sodium_memzero(api->secret, sizeof api->secret);

@@ -103,6 +103,8 @@ struct list_parameters {
   struct selection selection;
   struct expansions *expansions; /* the value of ?expand= (read/expansion.h); owned, or NULL */
   struct bytes link;         /* the request's URL without its paging parameters, for the Link header; owned */
+  uint64_t search_hash;      /* of a ranked list's collection and words */
+  uint64_t fingerprint;      /* from the cursor of a ranked list */
   bool has_json_server_page; /* the request uses json-server's paging: _start, _end, _page or _limit */
   bool explains;             /* respond with the query plan instead of the documents */
 };

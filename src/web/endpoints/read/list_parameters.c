@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
 #include "endpoints/read/expansion.h"
+#include "endpoints/read/ranked_cursor.h"
 
 enum { LIMIT_DEFAULT = 100, JSON_SERVER_LIMIT_DEFAULT = 10 };
 enum { CURSOR_BYTES_USUAL = 1024 }; /* space that a link leaves for its paging parameters, if it can */
@@ -436,15 +437,13 @@ static bool read_grouping(const struct exchange *x, struct selection *s) {
   return reject_unless_valid(x, is_valid, &message) && reject_filters_on_totals(x, s->grouping);
 }
 
-static bool read_cursor(const struct exchange *x, struct selection *s) {
-  const bool is_ranked = query_is_ranked(&s->query);
+static bool read_cursor(const struct exchange *x, struct list_parameters *listing) {
+  const bool is_ranked = query_is_ranked(&listing->selection.query);
   if (is_ranked && x->media & MEDIA_EXPORTS && parameter_is_given(x, "after"))
     return reject_parameter(x, "An export with match is in the order of the scores, so it cannot continue "
                                "after an id. Leave out after, or use offset.");
-  if (selection_set_after(s, parameter_text(x, "after"))) return true;
-  if (is_ranked)
-    return reject_parameter(x, "In a list with match, the parameter after must come from the previous page. "
-                               "Request the first page without this parameter, then follow the Link header.");
+  if (is_ranked) return ranked_cursor_read(x, listing);
+  if (selection_set_after(&listing->selection, parameter_text(x, "after"))) return true;
   return reject_parameter(x, "In a sorted list, the parameter after must hold a document's sort values and "
                              "id, such as after=[12.5,\"grace\"]. Request the first page without this "
                              "parameter, then follow the Link header.");
@@ -542,7 +541,7 @@ bool list_parse_parameters(struct exchange *x) {
   }
   if (s->with_score && !s->query.has_match)
     return reject_parameter(x, "Only a search has scores. Add match=WORDS, or leave out with=score.");
-  if (!read_cursor(x, s)) return false;
+  if (!read_cursor(x, listing)) return false;
   /* A strict parser of the header takes none of these characters in a URL, but only > would end it. A long
    * URL keeps the others, since their escapes could make it too long to follow. */
   const bool has_url = x->request->target.n > 0; /* a read of POST /v1/reads has none */

@@ -127,11 +127,11 @@ struct page_job {
 
 /* Appends the position of a page's last document. It gets the short form if the URL would be too long
  * otherwise. An offset is no way out, since a write between two pages would repeat or skip documents. */
-static void append_cursor(const struct page *page, struct bytes *link) {
+static void append_cursor(const struct exchange *x, const struct page *page, struct bytes *link) {
   const struct selection *s = page->scan.selection;
   const size_t before = link->n;
   struct bytes cursor = {0};
-  page_write_cursor(page, &cursor);
+  page_write_cursor(x, page, &cursor);
   percent_encode(link, (struct slice){(const char *)cursor.data, smaller_of(cursor.n, LINK_BYTES_MAX)});
   if (link->n > LINK_BYTES_MAX && s->query.keys_n > 0) {
     link->n = before;
@@ -142,8 +142,8 @@ static void append_cursor(const struct page *page, struct bytes *link) {
   bytes_close(&cursor);
 }
 
-static void write_selection_page_link(const struct page *page, const struct list_parameters *listing,
-                                      const struct response *a) {
+static void write_selection_page_link(const struct exchange *x, const struct page *page,
+                                      const struct list_parameters *listing) {
   const struct selection *s = &listing->selection;
   const uint64_t next = s->offset + page->written_n;
   struct bytes link = {0};
@@ -154,9 +154,9 @@ static void write_selection_page_link(const struct page *page, const struct list
     bytes_append_string(&link, "limit=");
     bytes_append_u64(&link, s->limit);
     bytes_append_string(&link, "&after=");
-    append_cursor(page, &link);
+    append_cursor(x, page, &link);
   }
-  write_next_link_header(a, &link);
+  write_next_link_header(&x->response, &link);
 }
 
 static enum api_action page_job_step(struct exchange *x, struct job *job, size_t *budget) {
@@ -176,7 +176,7 @@ static enum api_action page_job_step(struct exchange *x, struct job *job, size_t
   explain_write_scan_timing(out, &page->scan);
   explain_save_log_advice(x, &page->scan);
   if (listing->explains) explain_write_plan(x, &page->scan, page->rows_n, &r->text);
-  if (page_next_after(page) != NULL) write_selection_page_link(page, listing, &x->response);
+  if (page_next_after(page) != NULL) write_selection_page_link(x, page, listing);
   return reading_send(r, x, budget);
 }
 

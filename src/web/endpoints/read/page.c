@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "endpoints/read/ranked_cursor.h"
 #include "endpoints/read/search_wait.h"
 
 /* Ends a scan of the reading's view, which the reading frees. */
@@ -33,6 +34,7 @@ void page_open(struct page *p, struct reading *r, const struct exchange *x, stru
   const struct scan_goal goal = {
       .first = kept + 1, .offset = is_past_end ? 0 : s->offset, .counts = !s->is_uncounted};
   scan_open_view(&p->scan, r->view, replica_store(x->replica), collection, s, &goal);
+  if (query_is_ranked(&s->query) && !ranked_cursor_fits(p, &r->error)) r->has_failed = true;
 }
 
 /* A sorted list keeps the matches up to the end of the page, except those that its plan skips by their ranks.
@@ -107,11 +109,11 @@ const struct place *page_next_after(const struct page *p) {
   return has_more ? &p->rows[p->written_n - 1].place : NULL;
 }
 
-void page_write_cursor(const struct page *p, struct bytes *out) {
+void page_write_cursor(const struct exchange *x, const struct page *p, struct bytes *out) {
   const struct query *query = &p->scan.selection->query;
   const struct place *last = page_next_after(p);
   if (query_is_ranked(query))
-    ranking_write_cursor(ranking_statistics_of(p->scan.search.ranking), last->score, last->id, out);
+    ranked_cursor_write(x, p, out);
   else if (query->keys_n > 0)
     order_write(query, last, out);
   else

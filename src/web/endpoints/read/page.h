@@ -41,7 +41,7 @@ bool page_write(struct page *, struct reading *, const struct exchange *, size_t
 /* Returns the position of the last row that was written, or NULL if no page follows. */
 const struct place *page_next_after(const struct page *);
 /* Appends that position as a value of ?after=. A page must follow. */
-void page_write_cursor(const struct page *, struct bytes *out);
+void page_write_cursor(const struct exchange *, const struct page *, struct bytes *out);
 size_t page_memory_bytes(const struct page *);
 void page_close(struct page *);
 

@@ -108,10 +108,10 @@ static bool write_plan(struct reading *r, const struct exchange *x, const struct
 }
 
 /* Appends the value of "after" for the next page, as a JSON string. */
-static void append_next_cursor(const struct page *page, struct bytes *out) {
+static void append_next_cursor(const struct exchange *x, const struct page *page, struct bytes *out) {
   enum { CURSOR_BYTES_MAX = 2048 }; /* escaped once more, it still leaves space for a read's other fields */
   struct bytes cursor = {0};
-  page_write_cursor(page, &cursor);
+  page_write_cursor(x, page, &cursor);
   if (cursor.n > CURSOR_BYTES_MAX) {
     cursor.n = 0;
     selection_write_short_cursor(page->scan.selection, page_next_after(page), &cursor);
@@ -153,7 +153,7 @@ static bool write_page(struct read_result *result, struct reading *r, const stru
   if (!page_write(page, r, x, budget)) return false;
   const struct place *last = page_next_after(page);
   end_list(result, r, page->scan.total, last != NULL);
-  if (last != NULL) append_next_cursor(page, &r->text);
+  if (last != NULL) append_next_cursor(x, page, &r->text);
   explain_save_log_advice(x, &page->scan);
   return true;
 }
