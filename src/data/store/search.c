@@ -395,15 +395,25 @@ size_t store_count_searches_in_state(const struct store *store, enum search_stat
   return n;
 }
 
-struct search_status store_search_status(const struct store *store, struct slice collection) {
-  const struct declared_search *search = find_search(store, collection);
-  if (search == NULL) return (struct search_status){.state = SEARCH_UNDECLARED};
-  struct search_status status = {.state = state_of(store, search)};
+static struct search_status status_of(const struct store *store, const struct declared_search *search) {
+  struct search_status status = {.collection = slice_of_bytes(&search->collection),
+                                 .state = state_of(store, search)};
   if (search->queue != NULL) {
     status.documents = inverted_index_documents(search->queue->index);
     status.memory_bytes = search_queue_bytes(search->queue);
   }
   return status;
+}
+
+struct search_status store_search_status(const struct store *store, struct slice collection) {
+  const struct declared_search *search = find_search(store, collection);
+  return search != NULL ? status_of(store, search) : (struct search_status){.state = SEARCH_UNDECLARED};
+}
+
+bool store_search_at(const struct store *store, size_t position, struct search_status *status) {
+  if (position >= store->searches.n) return false;
+  *status = status_of(store, &store->searches.all[position]);
+  return true;
 }
 
 bool searches_free_step(struct store *store, size_t records) {

@@ -23,12 +23,15 @@ enum search_state {
 };
 
 struct search_status {
+  struct slice collection; /* valid until the store changes; empty if undeclared */
   enum search_state state;
   uint64_t documents; /* indexed so far */
   uint64_t memory_bytes;
 };
 
 struct search_status store_search_status(const struct store *, struct slice collection);
+/* Searches are sorted by collection. Returns false if there is none at this position. */
+bool store_search_at(const struct store *, size_t position, struct search_status *);
 size_t store_count_searches_in_state(const struct store *, enum search_state);
 static inline size_t store_count_search_builds(const struct store *store) {
   return store_count_searches_in_state(store, SEARCH_BUILDING);

@@ -138,6 +138,22 @@ static void append_indexes(const struct exchange *x, struct bytes *out) {
   bytes_append_string(out, "]");
 }
 
+static void append_searches(const struct exchange *x, struct bytes *out) {
+  struct search_status search;
+  field_open_nested(out, "searches", "[");
+  for (size_t i = 0; store_search_at(replica_store(x->replica), i, &search); i++) {
+    const uint64_t uses = shape_search_uses(x->api, search.collection);
+    array_begin_object(out);
+    field_string(out, "collection", search.collection);
+    field_u64(out, "memory_bytes", search.memory_bytes);
+    field_u64(out, "uses", uses);
+    field_bool(out, "unused", uses == 0 && search.state == SEARCH_READY && search.documents > 0);
+    bytes_append_string(out, "}");
+    x->call->units += LISTED_INDEX_UNITS;
+  }
+  bytes_append_string(out, "]");
+}
+
 enum api_action activity_get(struct exchange *x) {
   const struct activity *a = x->api->activity;
   const uint64_t seconds = parameter_number(x, "seconds", 0);
@@ -151,6 +167,7 @@ enum api_action activity_get(struct exchange *x) {
   append_running(x, &body);
   append_collections(x, &body);
   append_indexes(x, &body);
+  append_searches(x, &body);
   bytes_append_string(&body, "}");
   x->call->units += body.n / 2;
   return respond_json(&x->response, 200, &body);

@@ -187,13 +187,9 @@ static void find_indexes_without_memory(const struct exchange *x, struct health_
 
 /* Returns the first collection whose search lacks memory, or an empty name. */
 static struct slice find_search_without_memory(const struct store *store) {
-  struct slice collection = {0};
-  if (store_count_searches_in_state(store, SEARCH_LACKS_MEMORY) == 0) return collection;
-  for (const struct store_record *declared;
-       (declared = store_after(store, slice_of(SEARCHES_COLLECTION), collection)) != NULL;) {
-    collection = store_record_id(declared);
-    if (store_search_status(store, collection).state == SEARCH_LACKS_MEMORY) return collection;
-  }
+  struct search_status search;
+  for (size_t i = 0; store_search_at(store, i, &search); i++)
+    if (search.state == SEARCH_LACKS_MEMORY) return search.collection;
   return (struct slice){0};
 }
 

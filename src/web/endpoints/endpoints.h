@@ -50,7 +50,7 @@ extern const struct parameter schema_parameters[];
 bool schema_change_validate(struct exchange *);
 
 /* Search declarations: search.c */
-endpoint search_put, search_get, search_delete;
+endpoint search_put, search_get, search_delete, searches_get;
 bool search_change_validate(struct exchange *);
 
 /* The change feed: changes.c */

@@ -8,6 +8,9 @@
 #include "base/measures.h"
 #include "coracle/version.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/search.h"
+#include "endpoints/write/index.h"
+#include "store/unique.h"
 
 /* ---- The text format ----
  *
@@ -346,6 +349,44 @@ static void append_document_metrics(const struct exchange *x, struct bytes *out)
                history->reach_s);
 }
 
+/* The labels name no collection, since the right to watch does not show those. */
+static void append_index_metrics(const struct exchange *x, struct bytes *out) {
+  static const char count[] = "coracle_indexes", memory[] = "coracle_index_memory_bytes";
+  enum { LISTS, SEARCHES, KINDS };
+  static const char *const kinds[KINDS] = {[LISTS] = "kind=\"list\"", [SEARCHES] = "kind=\"search\""};
+  const struct store *store = replica_store(x->replica);
+  uint64_t in_state[KINDS][SEARCH_READY + 1] = {0}, bytes[KINDS] = {0};
+  struct store_index index;
+  struct search_status search;
+  for (size_t i = 0; store_index_at(store, i, &index); i++) {
+    const enum search_state unready = index.lacks_memory ? SEARCH_LACKS_MEMORY : SEARCH_BUILDING;
+    in_state[LISTS][index.is_ready ? SEARCH_READY : unready]++;
+    bytes[LISTS] +=
+        index.memory_bytes + store_find_unique(store, index.collection, index.member).memory_bytes;
+    x->call->units += LISTED_INDEX_UNITS;
+  }
+  for (size_t i = 0; store_search_at(store, i, &search); i++) {
+    in_state[SEARCHES][search.state]++;
+    bytes[SEARCHES] += search.memory_bytes;
+    x->call->units += LISTED_INDEX_UNITS;
+  }
+
+  struct bytes labels = {0};
+  append_metric_header(out, count, "gauge",
+                       "Number of declared indexes and searches, by their state on this node.");
+  for (size_t kind = 0; kind < KINDS; kind++)
+    for (int state = SEARCH_UNSUPPORTED; state <= SEARCH_READY; state++) {
+      if (kind == LISTS && state == SEARCH_UNSUPPORTED) continue;
+      labels.n = 0;
+      bytes_printf(&labels, "%s,state=\"%s\"", kinds[kind], search_state_name((enum search_state)state));
+      append_integer_sample(out, count, slice_of_bytes(&labels), in_state[kind][state]);
+    }
+  bytes_close(&labels);
+  append_metric_header(out, memory, "gauge", "Memory that indexes and searches take on this node.");
+  for (size_t kind = 0; kind < KINDS; kind++)
+    append_integer_sample(out, memory, slice_of(kinds[kind]), bytes[kind]);
+}
+
 /* The metrics named process_* use the standard names of the Prometheus client libraries. */
 static void append_process_metrics(const struct api_view *view, struct bytes *out) {
   const struct measures *measures = view->measures;
@@ -396,6 +437,7 @@ enum api_action metrics_get(struct exchange *x) {
   append_standby_metrics(view, &text);
   append_access_metrics(x, &text);
   append_document_metrics(x, &text);
+  append_index_metrics(x, &text);
   append_gauge(&text, "coracle_connections", "Number of open client connections.", view->report.connections);
   append_gauge(&text, "coracle_connections_limit",
                "Maximum number of client connections: --max-connections, or fewer if memory is low.",

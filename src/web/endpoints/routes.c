@@ -76,6 +76,8 @@ static const struct route routes[] = {
      .body_types = TYPE_JSON, .check = search_change_validate},
     {PATH_SEARCH, HTTP_DELETE_, BY_WRITER, NEED_WRITE, search_delete, TAKES(wait_parameters),
      .check = search_change_validate},
+    {"/v1/searches", HTTP_GET_, BY_READER, NEED_READ, searches_get, TAKES(READ_PARAMETERS),
+     .produces = MEDIA_JSON},
     {"/v1/changes", HTTP_GET_, BY_ANY, NEED_READ, changes_get,
      TAKES(wait_parameters, changes_parameters, filter_parameters),
      .produces = MEDIA_JSON | MEDIA_NDJSON | MEDIA_EVENTS, .flags = ROUTE_ENDLESS,

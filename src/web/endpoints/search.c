@@ -1,4 +1,4 @@
-/* The endpoints that declare, remove and show a collection's search.
+/* The endpoints that declare, remove and show searches.
  *
  * A change first does a linearizable read. If there is nothing to change, it writes no log entry. So an
  * application can declare its search at every start, and a DELETE never raises the protocol version. */
@@ -16,6 +16,7 @@
 #include "endpoints/endpoints.h"
 #include "endpoints/missing_stars.h"
 #include "endpoints/write/audit.h"
+#include "endpoints/write/index.h"
 #include "endpoints/write/tally.h"
 #include "search/declaration.h"
 #include "store/search.h"
@@ -30,20 +31,30 @@ static enum api_action respond_not_found(const struct exchange *x) {
                          "{\"fields\":{\"title\":3,\"body\":1}}.");
 }
 
+const char *search_state_name(enum search_state state) {
+  static const char *const names[] = {[SEARCH_UNDECLARED] = "building", /* a later entry has removed it */
+                                      [SEARCH_UNSUPPORTED] = "unsupported",
+                                      [SEARCH_LACKS_MEMORY] = "memory_short",
+                                      [SEARCH_BUILDING] = "building",
+                                      [SEARCH_READY] = "ready"};
+  return names[state];
+}
+
+/* Leaves the object open. */
+static void append_search(const struct store *store, struct slice collection, struct slice text,
+                          struct bytes *out) {
+  const struct search_status index = store_search_status(store, collection);
+  bytes_append(out, text.at, text.n - 1); /* without the closing brace */
+  field_string(out, "collection", collection);
+  field_text(out, "state", search_state_name(index.state));
+  field_u64(out, "documents", index.documents);
+  field_u64(out, "memory_bytes", index.memory_bytes);
+}
+
 static enum api_action respond_with_search(const struct exchange *x, int status, struct slice collection,
                                            struct slice text) {
-  static const char *const states[] = {[SEARCH_UNDECLARED] = "building", /* a later entry has removed it */
-                                       [SEARCH_UNSUPPORTED] = "unsupported",
-                                       [SEARCH_LACKS_MEMORY] = "memory_short",
-                                       [SEARCH_BUILDING] = "building",
-                                       [SEARCH_READY] = "ready"};
-  const struct search_status index = store_search_status(replica_store(x->replica), collection);
   struct bytes body = {0};
-  bytes_append(&body, text.at, text.n - 1); /* without the closing brace */
-  field_string(&body, "collection", collection);
-  field_string(&body, "state", slice_of(states[index.state]));
-  field_u64(&body, "documents", index.documents);
-  field_u64(&body, "memory_bytes", index.memory_bytes);
+  append_search(replica_store(x->replica), collection, text, &body);
   warn_of_search(x, collection, text, &body);
   bytes_append_string(&body, "}");
   return respond_json(&x->response, status, &body);
@@ -53,6 +64,25 @@ enum api_action search_get(struct exchange *x) {
   const struct store_record *declared = store_search_declaration(replica_store(x->replica), x->collection);
   if (declared == NULL) return respond_not_found(x);
   return respond_with_search(x, 200, x->collection, store_record_body(declared));
+}
+
+enum api_action searches_get(struct exchange *x) {
+  enum { COPIED_PER_UNIT = 16 };
+  const struct store *store = replica_store(x->replica);
+  struct search_status search;
+  struct bytes body = {0};
+  bytes_append_string(&body, "[");
+  for (size_t i = 0; store_search_at(store, i, &search); i++) {
+    x->call->units += LISTED_INDEX_UNITS;
+    if (!access_sees(x, search.collection)) continue;
+    if (body.n > 1) bytes_append_string(&body, ",");
+    const struct store_record *declared = store_search_declaration(store, search.collection);
+    append_search(store, search.collection, store_record_body(declared), &body);
+    bytes_append_string(&body, "}");
+  }
+  bytes_append_string(&body, "]");
+  x->call->units += body.n / COPIED_PER_UNIT;
+  return respond_json(&x->response, 200, &body);
 }
 
 /* ---- For PUT and restores ---- */
@@ -78,8 +108,8 @@ static bool may_add_search(const struct exchange *x, struct error *error) {
   if (x->call->grant->collections.n == 0)
     return all_n < SEARCHES_MAX ||
            error_set(error, PROBLEM_TOO_MANY_SEARCHES,
-                     "At most %d collections can have a search. Delete a search that you do not need; a "
-                     "backup lists them before its documents.",
+                     "At most %d collections can have a search. Delete a search that you do not need; "
+                     "GET /v1/searches lists them.",
                      SEARCHES_MAX);
   size_t own_n = tally_count(x->api, TALLY_OF_SEARCHES, x->call->grant->name);
   for (const struct store_record *search = store_after(store, searches, (struct slice){0}); search != NULL;

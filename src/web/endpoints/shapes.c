@@ -45,6 +45,11 @@ uint64_t shape_index_uses(struct api *api, const struct store_index *index) {
   return counter != NULL ? counter->uses : 0;
 }
 
+/* A search is counted as an index with an empty name, which no other index can have. */
+uint64_t shape_search_uses(struct api *api, struct slice collection) {
+  return shape_index_uses(api, &(struct store_index){.collection = collection, .member = slice_of("")});
+}
+
 static void count_use(const struct exchange *x, struct slice collection, struct slice name) {
   struct index_uses *all = api_endpoint_state(x->api, &index_uses_type);
   if (all->new_n == NEW_COUNTERS_MAX) {
@@ -52,6 +57,10 @@ static void count_use(const struct exchange *x, struct slice collection, struct 
     struct store_index index;
     for (size_t i = 0; store_index_at(replica_store(x->replica), i, &index); i++)
       add_uses(&declared, hash_index(index.collection, index.member), shape_index_uses(x->api, &index));
+    struct search_status search;
+    for (size_t i = 0; store_search_at(replica_store(x->replica), i, &search); i++)
+      add_uses(&declared, hash_index(search.collection, slice_of("")),
+               shape_search_uses(x->api, search.collection));
     close_uses(all);
     *all = (struct index_uses){.counters = declared.counters};
   }
@@ -72,6 +81,7 @@ static void count_indexes(const struct exchange *x, const struct scan *scan) {
   for (size_t i = 0; i < plan->indexes_n; i++)
     if (used >> i & 1) count_use(x, scan->collection, plan->indexes[i].name);
   if (uses_words) count_use(x, scan->collection, slice_of("*"));
+  if (scan->selection->query.has_match) count_use(x, scan->collection, slice_of(""));
 }
 
 /* ---- Lists ---- */

@@ -16,5 +16,6 @@ void shape_name_list(const struct exchange *, const struct selection *);
 void shape_count_scan(const struct exchange *, struct scan *);
 /* Returns how many scans have used the index since this node started. */
 uint64_t shape_index_uses(struct api *, const struct store_index *);
+uint64_t shape_search_uses(struct api *, struct slice collection);
 
 #endif
