@@ -30,7 +30,8 @@ static void set_number(json_t *object, const char *name, uint64_t n) {
 
 /* ---- Merging ---- */
 
-/* Adds one node's shapes or indexes to `merged`. `known` finds a merged row by the fields that identify it.
+/* Adds one node's shapes, indexes or searches to `merged`. `known` finds a merged row by the fields that
+ * identify it.
  */
 static void merge_rows(json_t *merged, json_t *known, const json_t *rows) {
   static const char *const identity[] = {"token", "method", "route", "collection", "query", "name"};
@@ -100,10 +101,11 @@ static json_t *activity_of(const struct survey *survey, const struct cluster_mem
 /* Returns the object that --output json prints. It has "collections" only if some node has answered. */
 static json_t *merge(const struct survey *survey, const struct cluster_view *view) {
   json_t *nodes = json_array(), *shapes = json_array(), *running = json_array(), *indexes = json_array();
-  json_t *report =
-      json_pack("{sosososo}", "nodes", nodes, "shapes", shapes, "running", running, "indexes", indexes);
+  json_t *searches = json_array();
+  json_t *report = json_pack("{sososososo}", "nodes", nodes, "shapes", shapes, "running", running, "indexes",
+                             indexes, "searches", searches);
   json_t *known = json_object(), *row;
-  bool is_complete = true;
+  bool is_complete = true, has_all_searches = true;
   size_t i;
   for (const struct cluster_member *member = view->members; member < view->members + view->members_n;
        member++) {
@@ -120,6 +122,8 @@ static json_t *merge(const struct survey *survey, const struct cluster_view *vie
     set_number(node, "span_ms", number_field(activity, "span_ms"));
     merge_rows(shapes, known, json_object_get(activity, "shapes"));
     merge_rows(indexes, known, json_object_get(activity, "indexes"));
+    merge_rows(searches, known, json_object_get(activity, "searches"));
+    has_all_searches &= json_object_get(activity, "searches") != NULL; /* 0.4.0 does not report them */
     json_array_foreach(json_object_get(activity, "running"), i, row) {
       json_object_set_new(row, "node", json_string(member->name));
       json_array_append(running, row);
@@ -133,6 +137,8 @@ static json_t *merge(const struct survey *survey, const struct cluster_view *vie
   /* A node that has not answered may be the only one that uses an index. */
   for (i = 0; !is_complete && i < json_array_size(indexes); i++)
     json_object_set(json_array_get(indexes, i), "unused", json_false());
+  for (i = 0; !(is_complete && has_all_searches) && i < json_array_size(searches); i++)
+    json_object_set(json_array_get(searches, i), "unused", json_false());
   sort_by_greatest(shapes, "work");
   sort_by_greatest(running, "time_us");
   sort_by_greatest(json_object_get(report, "collections"), "bytes");
@@ -289,17 +295,26 @@ static void append_running(const json_t *running, size_t rows_max, struct bytes 
   end_table(&table, running, i, out);
 }
 
+static uint64_t memory_in_collection(const json_t *indexes, const char *collection) {
+  uint64_t bytes = 0;
+  const json_t *index;
+  size_t i;
+  json_array_foreach(indexes, i, index) {
+    if (strcmp(string_field(index, "collection"), collection) == 0)
+      bytes += number_field(index, "memory_bytes");
+  }
+  return bytes;
+}
+
 static void append_collections(const json_t *report, size_t rows_max, struct bytes *out) {
-  const json_t *collections = json_object_get(report, "collections"), *index;
+  const json_t *collections = json_object_get(report, "collections");
   if (json_array_size(collections) == 0) return;
   struct table table = begin_table("COLLECTION,DOCUMENTS,SIZE,INDEXES", "0111", out);
-  size_t i = 0, at;
+  size_t i = 0;
   for (const json_t *row; i < rows_max && (row = json_array_get(collections, i)) != NULL; i++) {
-    uint64_t index_bytes = 0;
-    json_array_foreach(json_object_get(report, "indexes"), at, index) {
-      if (strcmp(string_field(index, "collection"), string_field(row, "name")) == 0)
-        index_bytes += number_field(index, "memory_bytes");
-    }
+    const char *name = string_field(row, "name");
+    const uint64_t index_bytes = memory_in_collection(json_object_get(report, "indexes"), name) +
+                                 memory_in_collection(json_object_get(report, "searches"), name);
     name_cell(&table, row, "name");
     count_cell(&table, row, "documents");
     size_cell(&table, number_field(row, "bytes"));
@@ -311,19 +326,30 @@ static void append_collections(const json_t *report, size_t rows_max, struct byt
                  GROUPED(json_array_size(collections)));
 }
 
+/* Begins the table at its first row. A search has no name. */
+static void add_unused_rows(struct table *table, const json_t *rows, struct bytes *out) {
+  const json_t *row;
+  size_t i;
+  json_array_foreach(rows, i, row) {
+    if (!json_is_true(json_object_get(row, "unused"))) continue;
+    if (table->columns == 0) *table = begin_table("UNUSED INDEX,COLLECTION,SIZE", "001", out);
+    if (json_object_get(row, "name") != NULL)
+      name_cell(table, row, "name");
+    else
+      table_cell(table, "(ranked search)");
+    name_cell(table, row, "collection");
+    size_cell(table, number_field(row, "memory_bytes"));
+  }
+}
+
 static void append_unused_indexes(const json_t *report, struct bytes *out) {
   struct table table = {0};
   char span[CLUSTER_TEXT_SPAN_MAX];
   uint64_t uptime_ms = UINT64_MAX;
   const json_t *row;
   size_t i;
-  json_array_foreach(json_object_get(report, "indexes"), i, row) {
-    if (!json_is_true(json_object_get(row, "unused"))) continue;
-    if (table.columns == 0) table = begin_table("UNUSED INDEX,COLLECTION,SIZE", "001", out);
-    name_cell(&table, row, "name");
-    name_cell(&table, row, "collection");
-    size_cell(&table, number_field(row, "memory_bytes"));
-  }
+  add_unused_rows(&table, json_object_get(report, "indexes"), out);
+  add_unused_rows(&table, json_object_get(report, "searches"), out);
   if (table.columns == 0) return;
   table_end(&table, out);
   json_array_foreach(json_object_get(report, "nodes"), i, row) {

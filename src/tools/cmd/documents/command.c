@@ -2,7 +2,6 @@
 
 #include "cmd/documents/hints.h"
 #include "cmd/documents/output.h"
-#include "csv/csv.h"
 #include "filter/query.h"
 #include "http/response.h"
 
@@ -34,29 +33,6 @@ static enum outcome check_fields(struct client *client, const struct document_op
   return OUTCOME_DONE;
 }
 
-/* No command declares a search, so the message has the request for curl. */
-static void explain_undeclared_search(struct client *client, const char *collection) {
-  struct bytes url = {0}, curl = {0};
-  const bool needs_token = client->credentials.authorization[0] != '\0' || client->credentials.is_needed;
-  const bool has_demanded_tls = strcmp(client->credentials.encrypted, client->current) == 0;
-  const bool has_scheme = strstr(client->current, "://") != NULL;
-  if (!has_scheme) bytes_append_string(&url, has_demanded_tls ? "https://" : "http://");
-  bytes_printf(&url, "%s/v1/collections/%s/search/current", client->current, collection);
-  bytes_append_string(&curl, needs_token ? "--location-trusted --oauth2-bearer \"$CORACLE_TOKEN\" " : "-L ");
-  csv_shell_word(slice_of_bytes(&url), &curl);
-  if (client->options->ca != NULL) {
-    bytes_append_string(&curl, " --cacert ");
-    csv_shell_word(slice_of(client->options->ca), &curl);
-  }
-  client_fail(client,
-              "--match needs a declared search, and %s has none; --search works without one. To declare one, "
-              "run this with your own fields, their weights and their language: "
-              "curl -X PUT --json '{\"fields\":{\"title\":3,\"body\":1},\"language\":\"english\"}' %s",
-              collection, bytes_text(&curl));
-  bytes_close(&url);
-  bytes_close(&curl);
-}
-
 /* Rewords a 400 whose advice would mislead at a command line. An older node takes a parameter that it does
  * not know for a mistyped filter. */
 static enum outcome explain_rejection(struct client *client, const struct document_options *options) {
@@ -71,7 +47,12 @@ static enum outcome explain_rejection(struct client *client, const struct docume
     return OUTCOME_FAILED;
   }
   if (strstr(client->error, "needs a declared search") != NULL)
-    explain_undeclared_search(client, options->arguments.at[0]);
+    client_fail(
+        client,
+        "--match needs a declared search, and %s has none; --search works without one. To declare one, "
+        "run this with your own fields, their weights and their language: "
+        "coracle index add %s title:3,body --ranked --language english",
+        options->arguments.at[0], options->arguments.at[0]);
   return OUTCOME_INVALID;
 }
 

@@ -1,9 +1,10 @@
-/* `coracle index` lists, adds and removes indexes. These requests take no idempotency key, but each is safe
- * to repeat. */
+/* `coracle index` lists, adds and removes indexes and ranked searches. These requests take no idempotency
+ * key, but each is safe to repeat. */
 #include "cmd/commands.h"
 #include "cmd/documents/command.h"
 #include "cmd/documents/hints.h"
 #include "cmd/documents/output.h"
+#include "filter/query.h"
 #include "http/response.h"
 #include "store/field_index.h"
 #include "terminal/clock.h"
@@ -44,16 +45,48 @@ static struct slice response_of(const struct client *client, enum json_type type
   return output_is_json(body, type) ? body : slice_of("null");
 }
 
+/* An index has an array of fields, and a search has an object with their weights. */
+static bool is_search(struct slice index) {
+  return json_type(field_of(index, "fields")) == JSON_OBJECT;
+}
+
 static const char *kind_of(struct slice index) {
+  if (is_search(index)) return "ranked search";
   const struct slice unique = field_of(index, "unique");
   if (json_type(unique) == JSON_TRUE) return "unique";
   if (json_type(unique) == JSON_STRING) return "unique, caseless";
   return slice_is(field_of(index, "member"), "\"" WORDS_INDEX "\"") ? "words" : "plain";
 }
 
-/* Returns the words that follow the kind. */
-static const char *order_of(struct slice index) {
-  return json_type(field_of(index, "collation")) == JSON_STRING ? ", with caseless order" : "";
+/* Returns the kind with its order or language. The text lives in `buffer`. */
+static const char *describe_kind(struct slice index, struct bytes *buffer) {
+  struct bytes text = {0};
+  const struct slice language = text_of(index, "language", &text);
+  buffer->n = 0;
+  bytes_append_string(buffer, kind_of(index));
+  if (json_type(field_of(index, "collation")) == JSON_STRING)
+    bytes_append_string(buffer, ", with caseless order");
+  if (language.n > 0 && !slice_is(language, "none")) {
+    bytes_append_string(buffer, ", ");
+    terminal_show(language, SIZE_MAX, buffer);
+  }
+  bytes_close(&text);
+  return bytes_text(buffer);
+}
+
+/* Returns the fields as 'index add' takes them. They live in `buffer`. */
+static struct slice fields_of(struct slice index, struct bytes *buffer) {
+  if (!is_search(index)) return text_of(index, "member", buffer);
+  struct slice name, weight;
+  buffer->n = 0;
+  for (struct json_cursor cursor = json_open(field_of(index, "fields"));
+       json_next_member(&cursor, &name, &weight);) {
+    if (buffer->n > 0) bytes_append_string(buffer, ",");
+    json_decode(name, buffer);
+    bytes_append_string(buffer, ":");
+    bytes_append_slice(buffer, weight);
+  }
+  return slice_of_bytes(buffer);
 }
 
 static void append_state(struct slice index, struct bytes *out) {
@@ -63,49 +96,133 @@ static void append_state(struct slice index, struct bytes *out) {
                  GROUPED(number_of(check, "documents_left")));
   else if (slice_is(state, "\"ready\""))
     bytes_append_string(out, "ready");
+  else if (slice_is(state, "\"unsupported\""))
+    bytes_append_string(out, "not built, since this node lacks the language");
   else
     bytes_append_string(out, slice_is(state, "\"memory_short\"") ? "short of memory" : "being built");
 }
 
-/* ---- The actions ---- */
+static enum outcome get(struct client *client, const struct document_options *options, const char *path) {
+  const struct http_client_call call = {.method = "GET", .url = path, .timeout_ms = RETRY_ATTEMPT_MS};
+  return retry_request(client, call, options->timeout_ms);
+}
 
-static enum outcome list_indexes(struct client *client, const struct document_options *options) {
+static void append_search_path(struct slice collection, struct bytes *out) {
+  bytes_append_string(out, "/v1/collections/");
+  percent_encode(out, collection);
+  bytes_append_string(out, "/search/current");
+}
+
+/* ---- Listing ---- */
+
+struct index_list {
+  struct client *client;
+  const struct document_options *options;
+  struct table table;
+};
+
+static void list_index(struct index_list *list, struct slice index) {
   static const char *const titles[] = {"collection", "fields", "kind", "documents", "bytes", "state"};
-  const struct http_client_call call = {
-      .method = "GET", .url = "/v1/indexes", .timeout_ms = RETRY_ATTEMPT_MS};
-  const enum outcome outcome = retry_request(client, call, options->timeout_ms);
-  if (outcome != OUTCOME_DONE) return outcome;
-  const struct slice indexes = response_of(client, JSON_ARRAY);
-  if (json_type(indexes) != JSON_ARRAY) return fail_on_response(client);
-
-  struct table table = {.columns = sizeof titles / sizeof *titles, .right = "000110"};
+  const struct option_arguments *arguments = &list->options->arguments;
+  struct table *table = &list->table;
   struct bytes text = {0};
-  struct slice index;
-  for (struct json_cursor cursor = json_open(indexes); json_next_element(&cursor, &index);) {
-    const struct slice collection = text_of(index, "collection", &text);
-    if (options->arguments.n > 0 && !slice_is(collection, options->arguments.at[0])) continue;
-    if (options->client.output == CLIENT_JSON) {
-      output_json(index, true);
-      continue;
+  const struct slice collection = text_of(index, "collection", &text);
+  const bool is_wanted = arguments->n == 0 || slice_is(collection, arguments->at[0]);
+  if (is_wanted && list->options->client.output == CLIENT_JSON) {
+    output_json(index, true);
+  } else if (is_wanted) {
+    if (table->columns == 0) {
+      *table = (struct table){.columns = sizeof titles / sizeof *titles, .right = "000110"};
+      for (size_t i = 0; i < table->columns; i++) table_cell(table, "%s", titles[i]);
     }
-    if (table.cells.n == 0)
-      for (size_t i = 0; i < table.columns; i++) table_cell(&table, "%s", titles[i]);
-    table_text(&table, collection, SIZE_MAX);
-    table_text(&table, text_of(index, "member", &text), SIZE_MAX);
-    table_cell(&table, "%s%s", kind_of(index), order_of(index));
-    table_cell(&table, "%s", GROUPED(number_of(index, "documents")));
-    table_cell(&table, "%s", GROUPED(number_of(index, "memory_bytes")));
+    table_text(table, collection, SIZE_MAX);
+    table_text(table, fields_of(index, &text), SIZE_MAX);
+    table_cell(table, "%s", describe_kind(index, &text));
+    table_cell(table, "%s", GROUPED(number_of(index, "documents")));
+    table_cell(table, "%s", GROUPED(number_of(index, "memory_bytes")));
     text.n = 0;
     append_state(index, &text);
-    table_cell(&table, "%s", bytes_text(&text));
+    table_cell(table, "%s", bytes_text(&text));
   }
-  text.n = 0;
-  table_end(&table, &text);
-  if (text.n == 0 && options->client.output == CLIENT_TEXT) bytes_append_string(&text, "No indexes.\n");
-  client_print(&text);
   bytes_close(&text);
+}
+
+static enum outcome list_array_at(struct index_list *list, const char *path) {
+  const enum outcome outcome = get(list->client, list->options, path);
+  if (outcome != OUTCOME_DONE) return outcome;
+  const struct slice indexes = response_of(list->client, JSON_ARRAY);
+  if (json_type(indexes) != JSON_ARRAY) return fail_on_response(list->client);
+  struct slice index;
+  for (struct json_cursor cursor = json_open(indexes); json_next_element(&cursor, &index);)
+    list_index(list, index);
   return OUTCOME_DONE;
 }
+
+/* The status is also 404 from a node before 0.4.0, which has no searches. */
+static enum outcome list_search_of(struct index_list *list, struct slice collection) {
+  struct bytes path = {0};
+  append_search_path(collection, &path);
+  const enum outcome outcome = get(list->client, list->options, bytes_text(&path));
+  bytes_close(&path);
+  if (outcome != OUTCOME_DONE) return list->client->reply.status == 404 ? OUTCOME_DONE : outcome;
+  const struct slice search = response_of(list->client, JSON_OBJECT);
+  if (!is_search(search)) return fail_on_response(list->client);
+  list_index(list, search);
+  return OUTCOME_DONE;
+}
+
+/* A node of 0.4.0 cannot list its searches, so this asks for that of each collection. It misses empty
+ * collections. */
+static enum outcome list_searches_one_by_one(struct index_list *list) {
+  struct client *client = list->client;
+  struct bytes path = {0}, page = {0}, name = {0};
+  enum outcome outcome = OUTCOME_DONE;
+  for (bool has_more = true; has_more && outcome == OUTCOME_DONE;) {
+    path.n = page.n = 0;
+    bytes_append_string(&path, "/v1/collections?limit=1000");
+    add_parameter(&path, slice_of("after"), name.n > 0 ? bytes_text(&name) : NULL);
+    outcome = get(client, list->options, bytes_text(&path));
+    if (outcome != OUTCOME_DONE) break;
+    has_more = client->reply.link.n > 0;
+    bytes_append_slice(&page, response_of(client, JSON_ARRAY));
+    if (json_type(slice_of_bytes(&page)) != JSON_ARRAY) {
+      outcome = fail_on_response(client);
+      break;
+    }
+    struct json_cursor cursor = json_open(slice_of_bytes(&page));
+    for (struct slice row; outcome == OUTCOME_DONE && json_next_element(&cursor, &row);)
+      outcome = list_search_of(list, text_of(row, "name", &name));
+  }
+  bytes_close(&path);
+  bytes_close(&page);
+  bytes_close(&name);
+  return outcome;
+}
+
+static enum outcome list_searches(struct index_list *list) {
+  const struct option_arguments *arguments = &list->options->arguments;
+  const enum outcome outcome = list_array_at(list, "/v1/searches");
+  if (list->client->reply.status != 404) return outcome;
+  if (arguments->n == 0) return list_searches_one_by_one(list);
+  const enum outcome of_one = list_search_of(list, slice_of(arguments->at[0]));
+  return list->client->reply.status == 403 ? OUTCOME_DONE : of_one; /* the lists hide such a collection too */
+}
+
+static enum outcome list_indexes(struct client *client, const struct document_options *options) {
+  struct index_list list = {.client = client, .options = options};
+  struct bytes text = {0};
+  enum outcome outcome = list_array_at(&list, "/v1/indexes");
+  if (outcome == OUTCOME_DONE) outcome = list_searches(&list);
+  if (list.table.columns > 0)
+    table_end(&list.table, &text);
+  else if (outcome == OUTCOME_DONE && options->client.output == CLIENT_TEXT)
+    bytes_append_string(&text, "No indexes.\n");
+  client_print(&text);
+  bytes_close(&text);
+  return outcome;
+}
+
+/* ---- Adding and removing ---- */
 
 /* Prints the documents that keep an index from being unique. */
 static void print_duplicates(struct slice documents) {
@@ -139,6 +256,14 @@ static void explain_timeout(struct client *client, const char *path) {
     client_fail(client, "the index may not be unique yet, so repeat the command: %s", error);
 }
 
+static void print_change(const char *change, struct slice index) {
+  struct bytes kind = {0}, state = {0};
+  append_state(index, &state);
+  printf("%s (%s). It is %s.\n", change, describe_kind(index, &kind), bytes_text(&state));
+  bytes_close(&kind);
+  bytes_close(&state);
+}
+
 static enum outcome add_index(struct client *client, const struct document_options *options,
                               const char *path) {
   struct bytes text = {0};
@@ -167,32 +292,90 @@ static enum outcome add_index(struct client *client, const struct document_optio
     output_json(body, true);
     return OUTCOME_DONE;
   }
-  append_state(body, &text);
-  printf("%s (%s%s). It is %s.\n", client->reply.status == 201 ? "Added the index" : "The index exists",
-         kind_of(body), order_of(body), bytes_text(&text));
+  print_change(client->reply.status == 201 ? "Added the index" : "The index exists", body);
   if (!slice_is(field_of(body, "state"), "\"ready\""))
     printf("%sLists work without it until 'coracle index' shows it as ready.\n",
            options->unique ? "Duplicates are rejected already. " : "");
-  bytes_close(&text);
+  return OUTCOME_DONE;
+}
+
+/* Cuts the weight off a field such as title:3. Returns 0, which the node refuses, if that is no number. */
+static uint64_t take_weight(struct slice *field) {
+  size_t after_colon = field->n;
+  while (after_colon > 0 && field->at[after_colon - 1] != ':') after_colon--;
+  if (after_colon == 0) return 1;
+  const struct slice digits = {field->at + after_colon, field->n - after_colon};
+  uint64_t weight;
+  field->n = after_colon - 1;
+  return slice_to_u64(digits, &weight) ? weight : 0;
+}
+
+/* Turns title:3,body into a declaration, which the node checks. */
+static void append_declaration(const char *fields, struct slice language, struct bytes *out) {
+  const char *separator = "";
+  bytes_append_string(out, "{\"fields\":{");
+  for (struct slice list = slice_of(fields), field; query_next_item(&list, &field); separator = ",") {
+    const uint64_t weight = take_weight(&field);
+    bytes_append_string(out, separator);
+    if (output_is_json(field, JSON_STRING)) /* a name with a comma is in quotes */
+      bytes_append_slice(out, field);
+    else
+      json_append_string(out, field);
+    bytes_append_string(out, ":");
+    bytes_append_u64(out, weight);
+  }
+  bytes_append_string(out, "},\"language\":");
+  json_append_string(out, language.n > 0 ? language : slice_of("none"));
+  bytes_append_string(out, "}");
+}
+
+/* Without --language, a search keeps its language. A new weight would otherwise end the stemming. */
+static enum outcome add_search(struct client *client, const struct document_options *options,
+                               const char *path) {
+  enum outcome outcome = get(client, options, path);
+  const bool is_new = reply_has_error_code(&client->reply, "search_not_found");
+  if (outcome != OUTCOME_DONE && !is_new) return outcome;
+  struct bytes language = {0}, declaration = {0};
+  append_declaration(options->arguments.at[1],
+                     options->language != NULL
+                         ? slice_of(options->language)
+                         : text_of(response_of(client, JSON_OBJECT), "language", &language),
+                     &declaration);
+  const struct http_client_call call = {
+      .method = "PUT", .url = path, .json = bytes_text(&declaration), .timeout_ms = RETRY_ATTEMPT_MS};
+  outcome = retry_request(client, call, options->timeout_ms);
+  bytes_close(&language);
+  bytes_close(&declaration);
+  if (outcome != OUTCOME_DONE) return outcome;
+  const struct slice body = response_of(client, JSON_OBJECT);
+  if (!is_search(body)) return fail_on_response(client);
+
+  if (options->client.output == CLIENT_JSON) {
+    output_json(body, true);
+    return OUTCOME_DONE;
+  }
+  print_change(is_new ? "Added the index" : "Replaced the index", body);
+  if (!slice_is(field_of(body, "state"), "\"ready\""))
+    printf("--match works once 'coracle index' shows it as ready.\n");
   return OUTCOME_DONE;
 }
 
 static enum outcome remove_index(struct client *client, const struct document_options *options,
                                  const char *path) {
   /* A repeated DELETE may find the index gone, so a GET decides whether there was one. */
-  struct http_client_call call = {.method = "GET", .url = path, .timeout_ms = RETRY_ATTEMPT_MS};
-  enum outcome outcome = retry_request(client, call, options->timeout_ms);
-  if (reply_has_error_code(&client->reply, "index_not_found")) {
+  const char *missing = options->ranked ? "search_not_found" : "index_not_found";
+  enum outcome outcome = get(client, options, path);
+  if (reply_has_error_code(&client->reply, missing)) {
     client_fail(client, "%s has no such index; 'coracle index' lists the indexes", options->arguments.at[0]);
     return OUTCOME_MISSING;
   }
   if (outcome != OUTCOME_DONE) return outcome;
   const char *kind = kind_of(response_of(client, JSON_OBJECT));
-  call.method = "DELETE";
+  const struct http_client_call call = {.method = "DELETE", .url = path, .timeout_ms = RETRY_ATTEMPT_MS};
   outcome = retry_request(client, call, options->timeout_ms);
   if (outcome == OUTCOME_UNAVAILABLE)
     client_fail(client, "the index may have been removed: %s", client->error);
-  if (outcome != OUTCOME_DONE && !reply_has_error_code(&client->reply, "index_not_found")) return outcome;
+  if (outcome != OUTCOME_DONE && !reply_has_error_code(&client->reply, missing)) return outcome;
   if (options->client.output == CLIENT_TEXT) printf("Removed the index (%s).\n", kind);
   return OUTCOME_DONE;
 }
@@ -210,6 +393,13 @@ static bool print_warning(const struct client *client) {
 
 static void hint_about_index(struct client *client, const struct document_options *options) {
   if (print_warning(client) || hint_about_collection(client, options) || options->words) return;
+  if (options->ranked) {
+    for (struct slice list = slice_of(options->arguments.at[1]), field; query_next_item(&list, &field);) {
+      take_weight(&field);
+      hint_about_field(client, options, field);
+    }
+    return;
+  }
   struct slice fields[INDEX_FIELDS_MAX];
   const size_t n = index_name_fields(slice_of(options->arguments.at[1]), fields);
   for (size_t i = 0; i < n; i++) hint_about_field(client, options, fields[i]);
@@ -218,10 +408,19 @@ static void hint_about_index(struct client *client, const struct document_option
 static enum outcome run(struct client *client, const struct document_options *options) {
   if (options->action == LIST) return list_indexes(client, options);
   struct bytes path = {0};
-  bytes_printf(&path, "/v1/collections/%s/indexes/", options->arguments.at[0]);
-  percent_encode(&path, slice_of(options->words ? WORDS_INDEX : options->arguments.at[1]));
-  const enum outcome outcome =
-      (options->action == ADD ? add_index : remove_index)(client, options, bytes_text(&path));
+  if (options->ranked) {
+    append_search_path(slice_of(options->arguments.at[0]), &path);
+  } else {
+    bytes_printf(&path, "/v1/collections/%s/indexes/", options->arguments.at[0]);
+    percent_encode(&path, slice_of(options->words ? WORDS_INDEX : options->arguments.at[1]));
+  }
+  enum outcome outcome;
+  if (options->action == REMOVE)
+    outcome = remove_index(client, options, bytes_text(&path));
+  else
+    outcome = (options->ranked ? add_search : add_index)(client, options, bytes_text(&path));
+  if (options->ranked && reply_has_error_code(&client->reply, "not_found"))
+    client_fail_node_too_old(client, "--ranked");
   bytes_close(&path);
   if (options->action == ADD && outcome == OUTCOME_DONE) hint_about_index(client, options);
   return outcome;
@@ -233,11 +432,27 @@ static bool is_list_of_fields(const char *name) {
   return name[0] == '/' || strchr(name, ',') == NULL || index_name_fields(slice_of(name), fields) > 1;
 }
 
+static const char *find_fault_of_search(const struct document_options *options) {
+  if (options->action == LIST) return "'index list' takes only a collection, and also lists ranked searches";
+  if (options->unique || options->caseless || options->caseless_order || options->words)
+    return "--ranked cannot be combined with --unique, --caseless, --caseless-order or --words";
+  if (options->arguments.n == 0) return "COLLECTION is missing";
+  if (options->action == REMOVE && options->arguments.n > 1)
+    return "a collection has only one ranked search, so 'index remove --ranked' takes no fields";
+  if (options->action == ADD && options->arguments.n == 1)
+    return "FIELD is missing: give the fields to search with their weights, such as title:3,body";
+  return NULL;
+}
+
 static bool check_index(const void *values, struct bytes *why) {
   const struct document_options *options = values;
   const struct option_arguments *arguments = &options->arguments;
   const char *fault = NULL;
-  if (options->action != ADD && (options->unique || options->caseless))
+  if (options->language != NULL && (options->action != ADD || !options->ranked))
+    fault = "--language applies only to 'index add --ranked'";
+  else if (options->ranked)
+    fault = find_fault_of_search(options);
+  else if (options->action != ADD && (options->unique || options->caseless))
     fault = "--unique and --caseless apply only to 'index add'";
   else if (options->caseless_order && (options->action != ADD || options->words))
     fault = "--caseless-order applies only to 'index add' with fields";
@@ -263,7 +478,8 @@ static bool check_index(const void *values, struct bytes *why) {
 int index_command(int argc, char **argv) {
   static const struct option_action actions[] = {
       [LIST] = {"list", "[COLLECTION]",
-                "Lists the indexes, with their state on the node that answers. This is the default."},
+                "Lists the indexes and ranked searches, with their state on the node that answers. This is "
+                "the default."},
       [ADD] =
           {"add", "COLLECTION FIELD,...",
            "Adds an index on one to four fields, unless it exists. Each node builds it in the background."},
@@ -280,6 +496,15 @@ int index_command(int argc, char **argv) {
           "Also speed up lists that sort with --collation caseless. This can be added to an existing "
           "index, and does not affect its uniqueness."),
       SWITCH_OPTION("words", words, "In place of fields: the index of words, which speeds up --search."),
+      SWITCH_OPTION(
+          "ranked", ranked,
+          "The collection's ranked search, which --match needs. 'index add' takes up to 16 fields with "
+          "weights from 1 to 100, as in title:3,body, and replaces the search that exists. 'index "
+          "remove' takes no fields."),
+      PARAMETER_OPTION(
+          language, "NAME",
+          "With --ranked: the language by which words are stemmed, such as english. Without it, a "
+          "search keeps its language, and a new one has none."),
       COMMON_OPTIONS,
   };
   static const struct option_command command = {
