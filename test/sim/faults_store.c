@@ -20,7 +20,9 @@ static void vary_command(const struct replica *leader, struct command *command) 
   if (choice == 2) {
     command->type = declares ? COMMAND_DECLARE_SEARCH : COMMAND_REMOVE_SEARCH;
     /* The field is a JSON pointer, since the model would take "v":1 for the value of a client. */
-    if (declares) command->body = slice_of("{\"fields\":{\"/v\":1},\"language\":\"none\"}");
+    static const char *const declarations[] = {"{\"fields\":{\"/v\":1},\"language\":\"none\"}",
+                                               "{\"fields\":{\"/v\":2},\"language\":\"none\"}"};
+    if (declares) command->body = slice_of(declarations[replica_applied(leader) / 4 % 2]);
   }
 }
 

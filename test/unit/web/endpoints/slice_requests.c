@@ -292,6 +292,8 @@ static const struct slice_request schemas[] = {
     {200, "PUT", SCHEMA "?existing=keep", JSON, TEXTS("8")},
     GET(200, SCHEMA "?" READ),
     GET(200, SCHEMA "?" STALE),
+    GET(200, "/v1/searches?" READ),
+    GET(200, "/v1/searches?" STALE),
     GET(200, "/v1/schemas?" READ),
     GET(200, "/v1/schemas?" STALE),
     {201, "PUT", ITEMS "/x", JSON, "{" LARGE ",\"body\":\"$JSON$JSON$JSON$JSON$JSON$JSON end1\"}"},
