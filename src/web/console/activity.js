@@ -7,10 +7,10 @@ import { isReached } from './nodes.js';
 /** @typedef {RequestShape & {missing_index: string | null, missing_collation?: string} & Record<'calls' | 'work' |
  *   'time_us' | 'waited_us' | 'slowest_us' | 'examined' | 'returned' | 'errors' | 'conflicts', number>} ShapeRow */
 /** @typedef {RequestShape & {time_us: number, node: string}} RunningRow */
-/** @typedef {{collection: string, name: string, memory_bytes: number, unused: boolean}} IndexRow */
+/** @typedef {{collection: string, name?: string, memory_bytes: number, unused: boolean}} IndexRow */
 /** @typedef {{node: string, load_percent: number, uptime_ms: number, shapes: ShapeRow[], running: RunningRow[],
  *   collections: {name: string, documents: number, bytes: number}[], more_collections: boolean,
- *   indexes: IndexRow[]}} NodeActivity */
+ *   indexes: IndexRow[], searches?: IndexRow[]}} NodeActivity */
 /** @typedef {Awaited<ReturnType<typeof loadActivity>>} Activity */
 
 const IDENTITY = ['token', 'method', 'route', 'collection', 'query', 'name'];
@@ -56,12 +56,17 @@ export async function loadActivity(isRecent) {
   }
   const running = nodes.flatMap(({ node, running: rows }) => rows.map((row) => ({ ...row, node })));
   const newest = nodes.find(({ node }) => node === leader?.name) ?? nodes.at(0);
+  // A search is an index without a name. A node of 0.4.0 does not report it, and may be the only one that uses it.
+  const areReported = nodes.every(({ searches }) => searches);
+  const searches = nodes
+    .flatMap((node) => node.searches ?? [])
+    .map((search) => ({ ...search, unused: search.unused && areReported }));
   return {
     nodes,
     faults,
     shapes: mergedRows(nodes.flatMap(({ shapes }) => shapes)).sort((a, b) => b.work - a.work),
     running: running.sort((a, b) => b.time_us - a.time_us),
-    indexes: mergedRows(nodes.flatMap(({ indexes }) => indexes)),
+    indexes: mergedRows([...nodes.flatMap(({ indexes }) => indexes), ...searches]),
     collections: newest?.collections.sort((a, b) => b.bytes - a.bytes) ?? [],
     hasMoreCollections: newest?.more_collections,
   };

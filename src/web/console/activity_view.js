@@ -90,7 +90,8 @@ const unusedEntries = ({ indexes, faults }) =>
   indexes
     .filter(({ unused }) => unused && faults.length === 0)
     .map(({ collection, name, memory_bytes: bytes }) => {
-      const about = make('div', {}, collectionLink(collection), `: the index ${indexText(name)}`);
+      const title = name === undefined ? 'the ranked search' : `the index ${indexText(name)}`;
+      const about = make('div', {}, collectionLink(collection), `: ${title}`);
       return make('li', {}, make('b', {}, sizeOf(bytes)), about);
     });
 

@@ -1,26 +1,27 @@
-// The indexes of a collection: what each node has built of them, and the dialogs that make and remove one.
+// The indexes and the ranked search of a collection: what each node has built of them, and the dialogs for indexes.
 
 import { ActionDialog, radios, VERBATIM } from './action_dialog.js';
 import { askNode, cluster } from './cluster.js';
 import { curl } from './curl.js';
 import { CurlLine } from './curl_line.js';
 import { Dialog } from './dialog.js';
-import { button, fill, make, refresh, say } from './dom.js';
-import { pathTo } from './fields.js';
+import { button, make, refresh, say } from './dom.js';
+import { suggestFields } from './field_suggestions.js';
 import { here } from './nodes.js';
 import { tell } from './notices.js';
 import { ask, askText, hasCode, messageOf, pathOf, Problem, rest, write } from './request.js';
 import { may } from './rights.js';
 import { hashOf } from './route.js';
+import { searchOf, searchPath } from './search.js';
+import { openSearchDeclaration, openSearchRemoval } from './search_dialogs.js';
 import { counted, sizeOf } from './written.js';
 
 const EVERY_MS = 1000;
 const WORDS = '*'; // the name of the index of words
 const FIELDS_MAX = 4;
-const SAMPLE = 20; // documents whose fields are suggested
 const NONE = 'This collection has no indexes, so filters, search and order read all of its documents.';
 /** @type {Record<string, string>} */
-const STATES = { memory_short: 'not built: memory is short' };
+const STATES = { memory_short: 'not built: memory is short', unsupported: 'not built: the language is missing' };
 
 /** @param {string} collection @param {string} name */
 const indexPath = (collection, name) => `${pathOf(collection)}/indexes/${encodeURIComponent(name)}`;
@@ -46,13 +47,39 @@ const askEachNode = () =>
     }),
   );
 
+/** @param {string} name of the node @param {Index | Search | undefined} own @param {boolean} hasAnswered */
+function stateItem(name, own, hasAnswered) {
+  const state = own ? (STATES[own.state] ?? own.state) : hasAnswered ? 'not there yet' : 'no answer';
+  const memory = own?.memory_bytes ? `, ${sizeOf(own.memory_bytes)}` : '';
+  const needsAttention = own !== undefined && own.state in STATES;
+  return make('li', { class: needsAttention && 'attention' }, name && make('b', {}, `${name}: `), state + memory);
+}
+
 /** @param {Index} index @param {{name: string, indexes: Index[] | undefined}} node */
 function stateOn({ collection, member }, { name, indexes }) {
   const own = indexes?.find((other) => other.collection === collection && other.member === member);
-  const state = own ? (STATES[own.state] ?? own.state) : indexes ? 'not there yet' : 'no answer';
-  const memory = own?.memory_bytes ? `, ${sizeOf(own.memory_bytes)}` : '';
-  const isShort = own?.state === 'memory_short';
-  return make('li', { class: isShort && 'attention' }, name && make('b', {}, `${name}: `), state + memory);
+  return stateItem(name, own, indexes !== undefined);
+}
+
+/** @param {string} collection @param {Search} search */
+async function searchEntry(collection, search) {
+  const states = await Promise.all(
+    cluster().members.map(async ({ name, url, role }) => {
+      const body = role ? (await askNode(url, `${searchPath(collection)}?consistency=stale`))?.body : undefined;
+      return stateItem(name, body?.fields ? body : undefined, body?.code === 'search_not_found');
+    }),
+  );
+  const fields = Object.entries(search.fields).map(([path, weight]) => `${path} ×${weight}`);
+  const kind = search.language === 'none' ? 'ranked search' : `ranked search, ${search.language}`;
+  const warning = search.warning && make('small', { class: 'attention' }, search.warning);
+  return make(
+    'li',
+    {},
+    make('div', {}, make('code', {}, fields.join(', ')), make('small', {}, kind), warning),
+    make('ul', { class: 'states' }, ...(states.length > 0 ? states : [stateItem('', search, true)])),
+    may('write', collection) &&
+      button('Remove', () => openSearchRemoval(collection), { 'aria-label': 'Remove the ranked search' }),
+  );
 }
 
 /** @param {string} collection */
@@ -62,9 +89,14 @@ export async function openIndexes(collection) {
   const list = make('ul', { class: 'entries' });
   const state = make('p', { role: 'status' });
   const create = button('New index', () => openNewIndex(collection), { class: 'main' });
+  /** @type {Search | undefined} */
+  let search;
+  // The button is hidden until the search is known, so that a new declaration never replaces one unseen.
+  const declare = button('', () => openSearchDeclaration(collection, search), { hidden: true });
+  const actions = may('write', collection) && make('footer', { class: 'actions' }, declare, create);
   const line = new CurlLine();
   line.show(curl(`${here().url}/v1/indexes`));
-  window.open(state, list, may('write', collection) && make('footer', { class: 'actions' }, create), line.element);
+  window.open(state, list, actions, line.element);
 
   /** @param {Index} index @param {Parameters<typeof stateOn>[1][]} nodes */
   const entry = (index, nodes) => {
@@ -82,11 +114,21 @@ export async function openIndexes(collection) {
   };
   while (!signal.aborted) {
     try {
-      const [{ text }, nodes] = await Promise.all([askText('/v1/indexes', { signal, isQuiet: true }), askEachNode()]);
+      const request = { signal, isQuiet: true };
+      const [{ text }, nodes, declared] = await Promise.all([
+        askText('/v1/indexes', request),
+        askEachNode(),
+        searchOf(collection, request),
+      ]);
       const all = /** @type {Index[]} */ (JSON.parse(text));
       const own = all.filter((index) => index.collection === collection);
-      refresh(list, ...own.map((index) => entry(index, nodes.length > 0 ? nodes : [{ name: '', indexes: all }])));
-      say(state, own.length > 0 ? '' : NONE);
+      const entries = own.map((index) => entry(index, nodes.length > 0 ? nodes : [{ name: '', indexes: all }]));
+      if (declared) entries.push(await searchEntry(collection, declared));
+      search = declared;
+      say(declare, search ? 'Change the ranked search' : 'New ranked search');
+      declare.hidden = false;
+      refresh(list, ...entries);
+      say(state, entries.length > 0 ? '' : NONE);
     } catch (error) {
       say(state, messageOf(error));
     }
@@ -114,7 +156,7 @@ function openRemoval({ collection, member, unique }) {
 /** The inputs for the fields of an index. The next one appears when the last one is filled.
  * @param {string} collection @param {string[]} given */
 function fieldInputs(collection, given) {
-  const suggestions = make('datalist', { id: 'index-fields' });
+  const suggestions = suggestFields(collection);
   const inputs = Array.from({ length: FIELDS_MAX }, (_, n) =>
     make('input', {
       ...{ ...VERBATIM, list: suggestions.id, value: given[n], required: n === 0 },
@@ -126,11 +168,6 @@ function fieldInputs(collection, given) {
     for (const [n, input] of inputs.entries()) input.hidden = n > last + 1;
   };
   reveal();
-  const suggest = (/** @type {{text: string}} */ { text }) => {
-    const names = new Set(JSON.parse(text).flatMap(Object.keys));
-    fill(suggestions, ...[...names].slice(0, 200).map((name) => make('option', { value: pathTo(name) })));
-  };
-  askText(`${pathOf(collection)}?limit=${SAMPLE}`, { isQuiet: true }).then(suggest, () => {});
   const element = make(
     'fieldset',
     { oninput: reveal },

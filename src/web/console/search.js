@@ -12,14 +12,24 @@ export const withoutMatch = (query) => query.filter(([name]) => name !== 'match'
 export const asInAddress = (query) =>
   query.filter(([name]) => name !== 'words').map(([name, value]) => [name === 'match' ? 'q' : name, value]);
 
+/** @param {string} collection */
+export const searchPath = (collection) => `${pathOf(collection)}/search/current`;
+
+/** Returns the collection's search, if it has one.
+ * @param {string} collection @param {Asking} request @returns {Promise<Search | undefined>} */
+export async function searchOf(collection, request) {
+  try {
+    return JSON.parse((await askText(searchPath(collection), request)).text);
+  } catch (error) {
+    // An older node or a proxy may answer like this too.
+    if (error instanceof Problem && [400, 403, 404].includes(error.status)) return undefined;
+    throw error;
+  }
+}
+
 /** Returns the fields of the collection's search, or none if the node cannot answer `match` now.
  * @param {string} collection @param {AbortSignal} signal */
 export async function searchedFields(collection, signal) {
-  try {
-    const { state, fields } = JSON.parse((await askText(`${pathOf(collection)}/search/current`, { signal })).text);
-    return state === 'ready' ? Object.keys(fields) : [];
-  } catch (error) {
-    if (error instanceof Problem && [400, 403, 404].includes(error.status)) return []; // also an older node, or a proxy
-    throw error;
-  }
+  const search = await searchOf(collection, { signal });
+  return search?.state === 'ready' ? Object.keys(search.fields) : [];
 }

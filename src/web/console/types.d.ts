@@ -155,6 +155,15 @@ interface Index {
   check?: { documents_left: number };
 }
 
+/** As GET /v1/collections/{collection}/search/current has it. */
+interface Search {
+  fields: Record<string, number>;
+  language: string;
+  state: string;
+  memory_bytes: number;
+  warning?: string;
+}
+
 /** What an import does with a document whose id exists. */
 type Existing = 'fail' | 'replace' | 'merge';
 
