@@ -50,21 +50,21 @@ def findings(node):
     return {finding["code"] for finding in node.view()["health"]["findings"]}
 
 
-def store_batch(node, first):
+def store_batch(node, first, make=article):
     """Returns the statuses of one import. A retry replaces the articles that are stored already."""
-    lines = "".join(json.dumps(article(number)) + "\n" for number in range(first, first + BATCH))
+    lines = "".join(json.dumps(make(number)) + "\n" for number in range(first, first + BATCH))
     path = f"{ARTICLES}?existing=replace"
     answer = request_following(node, "POST", path, lines, {"Content-Type": NDJSON}, PATIENCE_S)
     return {line["status"] for line in results_of(answer.body)} if answer.status == 200 else {answer.status}
 
 
-def fill(node, before_batch=lambda: None):
+def fill(node, before_batch=lambda: None, make=article):
     """Adds articles until the first 507, and returns how many there are. It retries only what a client may."""
     stored = count(node)
     while True:
         before_batch()
         statuses = wait_until(
-            "an import ends", lambda: not (s := store_batch(node, stored)) & {503, 504} and s, PATIENCE_S
+            "an import ends", lambda: not (s := store_batch(node, stored, make)) & {503, 504} and s, PATIENCE_S
         )
         if 507 in statuses:
             return count(node)

@@ -2,7 +2,8 @@
 
 import pytest
 from client import wait_until
-from full_nodes import cap, check_documents, check_indexes, declare, fill, findings, index_states
+from full_nodes import ARTICLES, PATIENCE_S, article, cap, check_documents, check_indexes, declare, fill, findings
+from full_nodes import index_states
 from old_nodes import OLD_BINARY
 from old_protocol_10 import PATIENT
 from old_protocol_12 import replace_all
@@ -54,3 +55,32 @@ def test_full_nodes_are_upgraded_and_go_back(make_cluster, measured):
     states = [wait_until("builds end", lambda: "building" not in (s := index_states(n)) and s) for n in cluster.nodes]
     measured(f"three nodes of 100 MiB went from {before} to {stored} articles; the indexes of 0.4.0 are then {states}")
     assert stored > before
+
+
+def ticket(number):
+    """An article with what people type into a help desk: codes, addresses, versions and apostrophes."""
+    code, version = f"KT-{number % 97}-{number}", f"{number % 9}.{number % 40}"
+    return article(number) | {"title": f"{code} for kim.lee{number % 5000}@example.org: O'Neil's Wi-Fi {version}"}
+
+
+def test_a_full_node_keeps_a_search_of_all_its_text(make_cluster, measured):
+    """Goal: today's terms take more memory than those of 0.4.0, but the index of a full node still fits. The search
+    is the node's only index, so nothing can give way for it."""
+    cluster = make_cluster(1, PATIENT)
+    (node,) = cluster.nodes
+    node.binary = OLD_BINARY
+    cap(node, 100)
+    cluster.start().wait_leader()
+    path = f"{ARTICLES}/search/current"
+    assert node.request("PUT", path, '{"fields":{"title":3,"text":1},"language":"english"}').status == 201
+    stored = fill(node, make=ticket)
+
+    def search_bytes():
+        wait_until("the build ends", lambda: node.get("/readyz?indexes=true").status == 200, PATIENCE_S)
+        found = node.get(f"{ARTICLES}?match=wi-fi&limit=1&wait_ms=60000")
+        assert found.status == 200 and int(found.header("x-total-count")) == stored, found
+        return node.get(path).json()["memory_bytes"]
+
+    before = search_bytes()
+    replace_all(cluster, cluster.nodes, BINARY)
+    measured(f"the search of {stored} tickets takes {search_bytes()} bytes, and {before} with 0.4.0")
