@@ -43,7 +43,7 @@ class Row:
 
     @property
     def is_read(self):
-        is_of_data = self.path.startswith(("/v1/collections", "/v1/indexes", "/v1/schemas"))
+        is_of_data = self.path.startswith(("/v1/collections", "/v1/indexes", "/v1/schemas", "/v1/searches"))
         return is_of_data and not self.is_write and self.method != "OPTIONS"
 
     @property
@@ -177,6 +177,8 @@ SEARCHES = [
         Row("search fields", "GET", SEARCH, 200, before=WITH_SEARCH, shows=r'"fields":\{"n":1\},"language":"none"'),
         Row("missing search fields", "GET", SEARCH, 404, "search_not_found"),
         Row("search fields, head", "HEAD", SEARCH, 200, before=WITH_SEARCH),
+        Row("searches", "GET", "/v1/searches", 200, before=WITH_SEARCH, shows=r'"fields":\{"n":1\},"language":"none"'),
+        Row("searches, head", "HEAD", "/v1/searches", 200),
     ),
     Row("put of a search", "PUT", SEARCH, 201, body=IN_N, expected=NO_STORE, shows='"language":"none"'),
     Row("put of a search again", "PUT", SEARCH, 200, body=IN_N, before=WITH_SEARCH),

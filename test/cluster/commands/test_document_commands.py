@@ -202,6 +202,7 @@ def test_an_unfinished_index_is_not_called_unique(coracle, fake_node):
         ("PUT", f"{path}?unique=true"): problem(504, "outcome_unknown", "Not yet."),
         ("GET", path): ok(checked),
         ("GET", "/v1/indexes"): ok([checked]),
+        ("GET", "/v1/searches"): ok([]),
     }
     way = ["--node", node.address, "--output", "text"]
     assert "being built" in coracle("index", "add", "a", "n", *way)

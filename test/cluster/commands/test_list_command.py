@@ -1,12 +1,11 @@
 """The options of `coracle list`, sizes with units, and the hints that commands give about mistakes."""
 
 import json
-import subprocess
 
 import pytest
 from client import DEADLINE_S
 from fake_node import ok, problem
-from process import begin, clean_environment, run
+from process import begin, run
 from terminal import Terminal
 
 USAGE, MISSING = 2, 3
@@ -73,15 +72,15 @@ def test_explain(coracle):
     assert ["page.method", "scan"] in cells(coracle(*words, "--output", "text"))
 
 
-def test_match_after_the_proposed_declaration(coracle, tmp_path):
+def test_match_after_the_proposed_declaration(coracle):
     def ids(command, *words):
         return [row["id"] for row in rows(coracle(command, "posts", "--match", *words))]
 
-    (curl,) = {
-        coracle(command, "posts", "--match", "boat", status=USAGE).stderr.partition(": curl ")[2]
+    (proposed,) = {
+        coracle(command, "posts", "--match", "boat", status=USAGE).stderr.partition(": coracle ")[2]
         for command in ("list", "count", "export")
     }
-    subprocess.run(f"curl -fsS --retry 3 {curl}", shell=True, check=True, env=clean_environment(tmp_path))
+    coracle(*proposed.split())
     assert ids("list", "small boat") == ids("export", "small boat") == ["b", "a"]
     assert ids("list", "cheap ro") == [] and ids("list", "cheap ro", "--words", "typing") == ["b"]
     assert rows(coracle("count", "posts", "--match", "cheap sail", "--words", "any")) == [1]

@@ -79,6 +79,7 @@ NEEDS = {
     "GET /v1/collections/{collection}/search/current": ("read", "", None, None),
     "PUT /v1/collections/{collection}/search/current": ("write", "", '{"fields":{"n":1}}', JSON),
     "DELETE /v1/collections/{collection}/search/current": ("write", "", None, None),
+    "GET /v1/searches": ("read", "", None, None),
     "GET /v1/schemas": ("read", "", None, None),
     "POST /v1/reads": ("read", "", '{"reads":[{"path":"COLLECTION"}]}', JSON),
     "GET /v1/indexes": ("read", "", None, None),
@@ -152,7 +153,7 @@ def table():
         for kind in KINDS:
             seen, other = (kind.allow(route, place) for place in PLACES)
             names = re.search("COLLECTION|{collection}", route + str(NEEDS[route]))
-            is_list = route in ("GET /v1/collections", "GET /v1/indexes", "GET /v1/schemas")
+            is_list = route in ("GET /v1/collections", "GET /v1/indexes", "GET /v1/schemas", "GET /v1/searches")
             shows_own = kind.collections and seen and (names or is_list)
             cells.append("own" if shows_own else "yes" if seen or other else "")
         lines.append(f"| `{route}` | " + " | ".join(cells) + " |")

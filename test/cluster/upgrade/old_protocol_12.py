@@ -1,6 +1,7 @@
 """Clusters with fbb55ecb, which is 0.4.0 and has today's protocol version. It is run as old_nodes.py is, with that
 program."""
 
+import json
 import re
 
 import process
@@ -45,6 +46,36 @@ def test_each_version_leads_and_sends_its_snapshot(make_cluster, founder, other)
     assert version(c) == 12 and "versions differ" in command(c, "status").stdout
     older = re.findall(r"(\w+) runs 0\.4\.0: upgrade it to", command(c, "upgrade").stdout)
     assert sorted(older) == [node.name for node in cluster.nodes if node.binary == OLD_BINARY]
+
+
+def test_searches_between_the_versions(make_cluster):
+    """Goal: a node refuses the other version's cursor, whose scores differ from its own. Today's commands manage the
+    searches of an old node, and do not call a search unused while such a node may use it."""
+    cluster = start_mixed(make_cluster, OLD_BINARY, BINARY, PATIENT)
+    old, _, new = cluster.nodes
+    assert (old.binary, new.binary) == (OLD_BINARY, BINARY)
+    make_leader(cluster, old)
+    for number in range(3):
+        assert old.put(f"p{number}", '{"title":"boat"}', "posts").status == 201
+    for collection in ("posts", "empty"):
+        command(old, "index", "add", collection, "title:2", "--ranked", status=0)
+    for node in cluster.nodes:
+        wait_until("it has built the index", lambda: node.get("/readyz?indexes=true").status == 200)
+    assert "(ranked search)" not in command(new, "top", "--once", status=0).stdout
+
+    for giver, taker in ((old, new), (new, old)):
+        link = re.match("<(.*)>", giver.get("/v1/collections/posts?match=boat&limit=2").header("link"))[1]
+        assert [post["id"] for post in giver.get(link).json()] == ["p2"]
+        refused = taker.get(link)
+        assert refused.status == 400 and "parameter after" in refused.json()["detail"]
+
+    def listed(*words):
+        lines = command(old, "index", "list", *words, "--output", "json", status=0).stdout.splitlines()
+        return [(one["collection"], one["fields"]) for one in map(json.loads, lines) if "member" not in one]
+
+    assert listed() == [("posts", {"title": 2})] and listed("empty") == [("empty", {"title": 2})]
+    command(old, "index", "remove", "posts", "--ranked", status=0)
+    assert listed() == listed("posts") == []
 
 
 def replace_all(cluster, voters, binary):
