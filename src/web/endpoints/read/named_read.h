@@ -17,6 +17,7 @@ struct named_read {
   bool only_counts;                /* "limit":0 asks for the count alone */
   bool omits_documents;            /* "documents":false asks for the rest of the result, such as its etag */
   bool is_guarded;                 /* "guard" applies the guards of a change by filter */
+  bool has_content_etag;           /* "etag":"content" asks for an etag of only what the read returns */
   size_t bytes;                    /* the memory that the read holds */
 };
 

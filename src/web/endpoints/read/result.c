@@ -7,6 +7,7 @@
 #include "endpoints/read/page.h"
 #include "endpoints/shapes.h"
 #include "filter/overreach.h"
+#include "json/compact.h"
 
 struct document_result {
   const struct store_record *record; /* NULL if there is no such document; the view owns it */
@@ -25,9 +26,13 @@ struct guard {
 struct read_result {
   const struct named_read *read; /* not owned */
   enum { RESULT_DOCUMENT, RESULT_PAGE, RESULT_GROUPS } kind;
-  bool has_begun;      /* the beginning of the result is written */
-  size_t text_from;    /* the offset in the reading's text at which the result begins */
-  struct guard *guard; /* owned, or NULL */
+  bool has_begun;                  /* the beginning of the result is written */
+  size_t text_from;                /* the offset in the reading's text at which the result begins */
+  struct guard *guard;             /* owned, or NULL */
+  bool is_written;                 /* all is written, except a content etag and the closing brace */
+  size_t documents_to;             /* the offset at which a list's documents end */
+  size_t digested_to;              /* the offset up to which a content etag covers the text */
+  struct json_compactor compactor; /* for a content etag */
   union {
     struct document_result document;
     struct page page;
@@ -42,6 +47,7 @@ static bool write_document(struct read_result *result, struct reading *r, const 
   static const struct list_parameters no_parameters;
   const struct list_parameters *listing =
       result->read->listing != NULL ? result->read->listing : &no_parameters;
+  const bool shows_revision = !result->read->has_content_etag;
   struct document_result *d = &result->document;
   if (d->record == NULL) {
     bytes_append_string(&r->text, "{\"status\":404,\"etag\":null,\"document\":null");
@@ -50,24 +56,25 @@ static bool write_document(struct read_result *result, struct reading *r, const 
   if (!result->has_begun) {
     const uint64_t expires_in_s = seconds_until_expiry(d->record, x->response.clock_ms);
     result->has_begun = true;
+    result->text_from = result->digested_to = result->compactor.at = r->text.n;
     x->call->usage.examined++;
     x->call->usage.returned++;
     bytes_append_string(&r->text, "{\"status\":200");
-    if (listing->expansions == NULL) field_etag(&r->text, d->record->revision);
-    field_u64(&r->text, "revision", d->record->revision);
-    if (expires_in_s > 0) field_u64(&r->text, "expires_in", expires_in_s);
+    if (shows_revision && listing->expansions == NULL) field_etag(&r->text, d->record->revision);
+    if (shows_revision) field_u64(&r->text, "revision", d->record->revision);
+    if (shows_revision && expires_in_s > 0) field_u64(&r->text, "expires_in", expires_in_s);
     field_name(&r->text, "document");
   }
   if (!d->is_expanding) {
     if (!selected_row_write(&d->row, &listing->selection, d->record, 0, &r->text, budget)) return false;
     if (listing->expansions == NULL) return true;
     d->is_expanding = true;
-    reading_begin_etag(r);
+    if (shows_revision) reading_begin_etag(r);
     reading_digest_document(r, d->record, budget);
     expander_begin(&d->expander, listing->expansions, d->record, r);
   }
   if (!expander_step(&d->expander, r, x, budget)) return false;
-  reading_end_etag(r);
+  if (shows_revision) reading_end_etag(r);
   return true;
 }
 
@@ -76,26 +83,23 @@ static bool write_document(struct read_result *result, struct reading *r, const 
 static void begin_list(struct read_result *result, struct reading *r) {
   if (result->has_begun) return;
   result->has_begun = true;
-  result->text_from = r->text.n;
+  result->text_from = result->digested_to = result->compactor.at = r->text.n;
   bytes_append_string(&r->text, "{\"status\":200,\"documents\":");
   if (result->kind == RESULT_GROUPS) bytes_append_string(&r->text, "[");
-  reading_begin_etag(r);
+  if (!result->read->has_content_etag) reading_begin_etag(r);
 }
 
 /* Writes the fields "count" and "etag", and the name of the field "next". */
-static void end_list(const struct read_result *result, struct reading *r, uint64_t count, bool has_more) {
+static void end_list(struct read_result *result, struct reading *r, uint64_t count, bool has_more) {
   const bool is_counted = !result->read->listing->selection.is_uncounted;
-  if (result->read->omits_documents) { /* they were written, since their size decides where a page ends */
-    r->text.n = result->text_from;
-    bytes_append_string(&r->text, "{\"status\":200");
-  }
+  result->documents_to = r->text.n;
   if (is_counted)
     field_u64(&r->text, "count", count);
   else
     field_null(&r->text, "count");
   reading_digest_number(r, is_counted ? count : UINT64_MAX);
   reading_digest_number(r, has_more);
-  reading_end_etag(r);
+  if (!result->read->has_content_etag) reading_end_etag(r);
   field_name(&r->text, "next");
   if (!has_more) bytes_append_string(&r->text, "null");
 }
@@ -185,7 +189,33 @@ static bool write_groups(struct read_result *result, struct reading *r, const st
   return true;
 }
 
+/* Removes the documents. They were written, since their size decides where a page ends. */
+static void omit_documents(const struct read_result *result, struct bytes *text) {
+  const size_t from = result->text_from + strlen("{\"status\":200");
+  const size_t to = result->documents_to - result->compactor.removed_bytes;
+  memmove(text->data + from, text->data + to, text->n - to);
+  text->n -= to - from;
+}
+
 /* ---- Any read ---- */
+
+/* A content etag is the digest of the result's text, so it covers whatever a read returns. The text is
+ * compacted first, since a patch removes white space around fields that it does not change. Returns false if
+ * the budget ran out. */
+static bool write_content_etag(struct read_result *result, struct reading *r, size_t *budget) {
+  enum { PIECE_BYTES = 4096 }; /* the digest depends on the pieces, so their size must never change */
+  if (!json_compact_step(&result->compactor, &r->text, budget)) return false;
+  if (result->digested_to == result->text_from) reading_begin_etag(r);
+  for (;;) {
+    const size_t n = smaller_of(r->text.n - result->digested_to, PIECE_BYTES);
+    reading_digest_text(r, (struct slice){(const char *)r->text.data + result->digested_to, n}, budget);
+    result->digested_to += n;
+    if (result->digested_to == r->text.n) break;
+    if (*budget == 0) return false;
+  }
+  reading_end_etag(r);
+  return true;
+}
 
 struct read_result *read_result_new(const struct named_read *read, struct reading *r,
                                     const struct exchange *x, size_t *budget) {
@@ -216,12 +246,17 @@ struct read_result *read_result_new(const struct named_read *read, struct readin
 bool read_result_step(struct read_result *result, struct reading *r, const struct exchange *x,
                       size_t *budget) {
   enum { RESULT_UNITS = 512 };
-  const bool is_written = result->kind == RESULT_DOCUMENT ? write_document(result, r, x, budget)
-                          : result->kind == RESULT_PAGE   ? write_page(result, r, x, budget)
-                                                          : write_groups(result, r, x, budget);
+  if (!result->is_written)
+    result->is_written = result->kind == RESULT_DOCUMENT ? write_document(result, r, x, budget)
+                         : result->kind == RESULT_PAGE   ? write_page(result, r, x, budget)
+                                                         : write_groups(result, r, x, budget);
   if (result->kind == RESULT_PAGE) shape_count_scan(x, &result->page.scan);
   if (result->kind == RESULT_GROUPS) shape_count_scan(x, &result->groups.scan);
-  if (!is_written) return false;
+  if (!result->is_written) return false;
+  if (result->has_begun) { /* a missing document and a plan have neither an etag nor documents */
+    if (result->read->has_content_etag && !write_content_etag(result, r, budget)) return false;
+    if (result->read->omits_documents) omit_documents(result, &r->text);
+  }
   bytes_append_string(&r->text, "}");
   budget_spend(budget, RESULT_UNITS);
   return reading_require_space(r);
@@ -230,6 +265,10 @@ bool read_result_step(struct read_result *result, struct reading *r, const struc
 const struct scan *read_result_scan(const struct read_result *result) {
   if (result->kind == RESULT_DOCUMENT) return NULL;
   return result->kind == RESULT_PAGE ? &result->page.scan : &result->groups.scan;
+}
+
+bool read_result_failed_guard(const struct read_result *result) {
+  return result->guard != NULL && !result->guard->is_within && result->guard->judge.doubt != NULL;
 }
 
 size_t read_result_memory_bytes(const struct read_result *result) {
