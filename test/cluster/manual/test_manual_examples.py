@@ -30,7 +30,7 @@ def leads(terminal):
         ("api.md", 23),
         ("lists.md", 8),
         ("groups.md", 7),
-        ("reads.md", 7),
+        ("reads.md", 11),
         ("search.md", 7),
         ("changes.md", 5),
         ("import-export.md", 7),

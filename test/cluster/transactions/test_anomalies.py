@@ -13,6 +13,7 @@ from client import request_following
 
 COLLECTIONS = (f"values{number}" for number in itertools.count())
 AT_LEAST_30 = {"value": {"gte": 30}}
+LIKE = [{"op": "increment", "path": "/likes", "value": 1}]
 
 
 class Transaction:
@@ -28,6 +29,9 @@ class Transaction:
         self.checks.append({"method": "check", **read, **condition})
         return result
 
+    def read_content(self, name="", **read):
+        return self.read(path=f"{self.collection}/{name}".rstrip("/"), etag="content", **read)
+
     def get(self, name):
         return (self.read(path=f"{self.collection}/{name}")["document"] or {}).get("value")
 
@@ -38,6 +42,10 @@ class Transaction:
     def put(self, **values):
         for name, value in values.items():
             self.writes.append({"method": "put", "path": f"{self.collection}/{name}", "body": {"value": value}})
+        return self
+
+    def patch(self, name, body):
+        self.writes.append({"method": "patch", "path": f"{self.collection}/{name}", "body": body})
         return self
 
     def delete(self, name):
@@ -238,3 +246,50 @@ def test_independent_transactions_all_commit(db):
         assert (transaction.get("x"), transaction.find({"value": 100 + number})) == (10, {})
         transaction.put(**{f"new{number}": 100 + number})
     assert all(db.commit_together(*transactions))
+
+
+# ---- Reads with content etags ----
+
+CONTENT_READS = pytest.mark.parametrize(
+    "read", [{"name": "x", "fields": "value"}, {"filter": {"value": 10}, "fields": "id"}], ids=["by_id", "by_filter"]
+)
+
+
+def add_counter(db):
+    """The document has spaces, which the first patch removes."""
+    document = '{"id": "x", "value": 10, "likes": 0}'
+    assert db.leader.request("PUT", f"/v1/collections/{db.collection}/x", document).status == 200
+
+
+@CONTENT_READS
+def test_increments_of_a_field_that_nobody_has_read_all_commit(db, read):
+    add_counter(db)
+    transactions = [db.begin().patch("x", LIKE) for _ in range(6)]
+    for transaction in transactions:
+        transaction.read_content(**read)
+    assert all(db.commit_together(*transactions[:5])) and transactions[5].commit()
+    assert db.begin().read_content("x")["document"] == {"id": "x", "value": 10, "likes": 6}
+
+
+@CONTENT_READS
+def test_a_harmful_patch_behind_a_harmless_one(db, read):
+    """Goal: write skew stays impossible when the patch that causes it builds on another one that is pending."""
+    add_counter(db)
+    one, two = db.begin().patch("x", {"value": 11}), db.begin().put(y=21)
+    assert one.get("y") == 20
+    two.read_content(**read)
+    like, *pair = db.commit_together(db.begin().patch("x", LIKE), one, two)
+    assert like and sorted(pair) == [False, True]
+    assert db.values() == [{"x": 11, "y": 20}, {"x": 10, "y": 21}][pair.index(True)]
+
+
+def test_a_document_that_moves_between_two_pages(db):
+    """Goal: a reader is not confirmed if it has missed a document. Here z moves before the cursor, while x stays
+    the whole first page. Only the first page's `next` shows the change."""
+    assert db.begin().put(z=30).commit()
+    reader, pages = db.begin(), {"sort": "value", "fields": "id", "limit": 1}
+    first = reader.read_content(**pages)
+    assert db.begin().put(x=1, z=2).commit()
+    second = reader.read_content(**pages, after=first["next"])
+    assert (first["documents"] + second["documents"], second["next"]) == ([{"id": "x"}, {"id": "y"}], None)
+    assert not reader.put(total=2).commit()

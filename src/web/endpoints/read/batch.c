@@ -10,6 +10,7 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "base/node.h"
+#include "endpoints/read/explain.h"
 #include "endpoints/read/result.h"
 #include "endpoints/read/search_wait.h"
 #include "store/search.h"
@@ -60,6 +61,7 @@ struct batch {
       deadline_ms;    /* until then it waits for a search index that is being built, or for hidden indexes */
   bool awaits_search; /* the current step has found such an index */
   size_t reads_bytes; /* the memory that the parsed reads hold */
+  uint64_t examined;  /* documents that the written results have examined */
   size_t reads_n, reads_max, results_max, done_n;
   struct named_read *reads;     /* owned; has room for reads_max */
   struct read_result **results; /* owned; those that are begun and not yet written are owned too */
@@ -166,11 +168,22 @@ static bool parse_next_read(struct exchange *x, struct batch *b, size_t *budget)
   return true;
 }
 
+/* The header Server-Timing follows the last result. It names indexes only if the request has a single read.
+ */
+static void add_to_timing(struct batch *b, const struct scan *scan) {
+  b->examined += scan != NULL ? scan->examined : 1;
+  if (b->reads_n == 1 && scan != NULL)
+    explain_write_scan_timing(&b->head, scan);
+  else if (b->done_n + 1 == b->reads_n)
+    explain_write_plain_timing(&b->head, b->examined);
+}
+
 static bool evaluate_next_read(struct exchange *x, struct batch *b, size_t *budget) {
   struct reading *r = &b->reading;
   struct read_result **result = &b->results[b->done_n];
   if (*result == NULL) *result = read_result_new(&b->reads[b->done_n], r, x, budget);
   if (!read_result_step(*result, r, x, budget)) return !r->has_failed || reject_read(x, b->done_n, &r->error);
+  add_to_timing(b, read_result_scan(*result));
   read_result_free(*result);
   *result = NULL;
   if (++b->done_n == b->reads_n) b->stage = BATCH_SENDS;

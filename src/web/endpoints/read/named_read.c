@@ -25,6 +25,7 @@ enum field_kind {
   FIELD_OBJECT,
   FIELD_ARRAY, /* a string, or an array that is passed on as JSON, and has its own limits */
   FIELD_GUARD, /* no parameter; see read_guard() */
+  FIELD_ETAG,  /* no parameter; see read_etag_kind() */
 };
 
 static const struct field {
@@ -40,6 +41,7 @@ static const struct field {
     {"sum", FIELD_LIST, false},      {"min", FIELD_LIST, false},         {"max", FIELD_LIST, false},
     {"avg", FIELD_LIST, false},      {"explain", FIELD_SCALAR, false},   {"documents", FIELD_SCALAR, false},
     {"match", FIELD_SCALAR, false},  {"words", FIELD_SCALAR, false},     {"guard", FIELD_GUARD, false},
+    {"etag", FIELD_ETAG, true},
 };
 enum { FIELDS_N = sizeof fields / sizeof *fields };
 
@@ -232,6 +234,25 @@ static bool check_guarded_list(const struct named_read *read, struct error *erro
   return is_valid;
 }
 
+static bool read_etag_kind(struct named_read *read, struct slice value, struct error *error) {
+  read->has_content_etag =
+      json_type(value) == JSON_STRING && json_strings_equal(value, slice_of("\"content\""));
+  return read->has_content_etag ||
+         error_set(
+             error, PROBLEM_INVALID_READ,
+             "The field etag of a read can only be \"content\". To check that a read is unchanged, give "
+             "its etag in the field if_match of a transaction's check.");
+}
+
+/* A revision or an expiry would make the result depend on every write to the document. */
+static bool check_content_read(const struct named_read *read, struct error *error) {
+  const struct selection *s = &read->listing->selection;
+  return !(s->with_revision || s->with_expiry) ||
+         error_set(error, PROBLEM_INVALID_READ,
+                   "A read with \"etag\":\"content\" returns no revision or expiry. Leave out either etag or "
+                   "with.");
+}
+
 bool named_read_parse(struct named_read *read, const struct exchange *x, struct slice object, size_t *budget,
                       struct error *error) {
   struct slice path = {0}, values[FIELDS_N] = {{0}}, unknown = {0}, change = {0};
@@ -257,17 +278,20 @@ bool named_read_parse(struct named_read *read, const struct exchange *x, struct 
     if (values[i].at == NULL || (json_type(values[i]) == JSON_NULL && fields[i].kind != FIELD_OBJECT))
       continue;
     if (read->id.at != NULL && !fields[i].is_for_documents)
-      is_valid =
-          error_set(error, PROBLEM_INVALID_READ,
-                    "A read of one document takes only fields and expand; leave %s out.", fields[i].name);
+      is_valid = error_set(error, PROBLEM_INVALID_READ,
+                           "A read of one document takes only fields, expand and etag; leave %s out.",
+                           fields[i].name);
     else if (fields[i].kind == FIELD_GUARD)
       is_valid = read_guard(read, values[i], &change, error);
+    else if (fields[i].kind == FIELD_ETAG)
+      is_valid = read_etag_kind(read, values[i], error);
     else
       is_valid = add_field(&p, &fields[i], values[i], error);
   }
-  if (is_valid && (read->id.at == NULL || p.n > 0))
+  if (is_valid && (read->id.at == NULL || p.n > 0 || read->has_content_etag))
     is_valid = parse_as_get(read, x, &p, budget, error) &&
-               expansions_check_access(read->listing->expansions, x, error);
+               expansions_check_access(read->listing->expansions, x, error) &&
+               (!read->has_content_etag || check_content_read(read, error));
   bytes_close(&p.text);
   if (is_valid && change.at != NULL)
     budget_spend(budget, query_doubt_missing_stars(&read->listing->selection.query, change));

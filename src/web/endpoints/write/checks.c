@@ -73,7 +73,7 @@ static const struct expansions *expansions_of(const struct check *check) {
 /* An etag of the wrong kind is rejected. It could never match, so a client would try again for ever. */
 static bool read_etag(struct check *check, struct slice text, struct error *error) {
   const struct list_parameters *listing = check->read.listing;
-  if (!is_list(check) && (listing == NULL || listing->expansions == NULL)) {
+  if (!is_list(check) && !check->read.has_content_etag && (listing == NULL || listing->expansions == NULL)) {
     struct command command = {0};
     check->wants = WANTS_REVISION;
     if (preconditions_set_from_fields(text, (struct slice){0}, &command) == NULL)
@@ -211,10 +211,12 @@ static void add_to_footprint(struct footprint *f, struct check *check) {
     footprint_expect_documents(f, slice_of_bytes(&expansions->all[i].collection));
   if (is_list(check)) {
     const struct selection *s = &read->listing->selection;
-    check->list = footprint_add_list(f, read->collection, s, read->only_counts);
+    check->list = footprint_add_read(f, read);
     if (s->has_short_cursor) footprint_add_document(f, read->collection, s->after_place.id);
   } else if (check->wants == WANTS_ANY) {
     footprint_add_existence(f, read->collection, read->id);
+  } else if (check->wants == WANTS_DIGEST && read->has_content_etag) {
+    footprint_add_read(f, read);
   } else {
     footprint_add_document(f, read->collection, read->id);
   }
@@ -261,7 +263,7 @@ static enum checks_verdict reject_as_too_costly(const struct exchange *x, const 
   return CHECKS_REJECTED;
 }
 
-/* Evaluates a list, or a document with expansions, as POST /v1/reads does. */
+/* Evaluates a list, or a document whose etag is a digest, as POST /v1/reads does. */
 static enum checks_verdict evaluate_read(struct checks *k, const struct check *check,
                                          const struct exchange *x, size_t *budget, struct error *error) {
   struct reading *r = &k->reading;
@@ -272,6 +274,8 @@ static enum checks_verdict evaluate_read(struct checks *k, const struct check *c
   }
   const bool is_done = !r->has_failed && read_result_step(k->result, r, x, budget);
   if (r->has_failed) {
+    /* The read has passed its guard, so a field has changed that the etag does not cover. */
+    if (check->read.has_content_etag && read_result_failed_guard(k->result)) return CHECKS_FAILED;
     *error = r->error;
     return CHECKS_REJECTED;
   }
@@ -313,7 +317,8 @@ static void describe_failure(const struct check *check, struct error *error) {
       [WANTS_DIGEST] = {"The document or its expansions have changed.",
                         "The result of the read has changed."}};
   error_set(error, PROBLEM_PRECONDITION_FAILED, "%s Read again, and send a new transaction.",
-            details[check->wants][is_list(check)]);
+            details[check->wants]
+                   [is_list(check) || (check->wants == WANTS_DIGEST && check->read.has_content_etag)]);
 }
 
 enum checks_verdict checks_step(struct checks *k, const struct exchange *x, bool has_writes, size_t *budget,

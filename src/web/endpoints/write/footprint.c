@@ -4,9 +4,17 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "endpoints/read/expansion.h"
 
 /* Costs, as bytes of JSON parsed. */
-enum { ENTRY_UNITS = 16, WRITE_UNITS = 16, LOOKUP_UNITS = 48, LIST_UNITS = 2, NAME_BYTES_PER_UNIT = 2 };
+enum {
+  COMPARED_PER_UNIT = 16,
+  ENTRY_UNITS = 16,
+  WRITE_UNITS = 16,
+  LOOKUP_UNITS = 48,
+  LIST_UNITS = 2,
+  NAME_BYTES_PER_UNIT = 2
+};
 
 /* ---- Marks ----
  *
@@ -20,6 +28,7 @@ enum mark_flag {
   MARK_READ = 1 << 3,     /* a document whose version matters */
   MARK_EXISTS = 1 << 4,   /* a document whose existence matters */
   MARK_WRITTEN = 1 << 5,  /* a document of an expected collection that may have changed since the view */
+  MARK_CONTENT = 1 << 6,  /* a document that is a list of one */
 };
 
 struct mark {
@@ -49,12 +58,10 @@ static unsigned add_mark(struct footprint *f, uint64_t hash, unsigned flags) {
 /* ---- Building the footprint ---- */
 
 struct footprint_list {
-  struct slice collection;
-  const struct selection *selection;
-  bool only_counts;
+  const struct named_read *read; /* not owned */
   bool has_last;
-  struct place last; /* later matches are only counted */
-  struct judge judge;
+  struct place last;   /* later matches are only counted */
+  struct judge *judge; /* owned; it is large, and NULL until a write needs it */
 };
 
 void footprint_open(struct footprint *f, const struct exchange *x, const struct store_view *view) {
@@ -71,7 +78,11 @@ static void end_entry(struct footprint *f) {
 
 void footprint_close(struct footprint *f) {
   end_entry(f);
-  for (size_t i = 0; i < f->lists_n; i++) judge_close(&f->lists[i].judge);
+  for (size_t i = 0; i < f->lists_n; i++) {
+    if (f->lists[i].judge != NULL) judge_close(f->lists[i].judge);
+    free(f->lists[i].judge);
+  }
+  for (size_t i = 0; i < 2; i++) bytes_close(&f->copies[i]);
   free(f->finders);
   free(f->lists);
   hash_table_close(&f->marks);
@@ -80,6 +91,7 @@ void footprint_close(struct footprint *f) {
 
 size_t footprint_memory_bytes(const struct footprint *f) {
   return f->marks.capacity * sizeof(struct mark) + f->lists_max * sizeof *f->lists +
+         f->judges_n * sizeof(struct judge) + f->copies[0].capacity + f->copies[1].capacity +
          (f->entry != NULL ? f->entry->bytes : 0) + (f->finders != NULL ? 2 * sizeof *f->finders : 0);
 }
 
@@ -101,14 +113,13 @@ void footprint_expect_documents(struct footprint *f, struct slice collection) {
   add_mark(f, hash_of_collection(f, collection), MARK_USED | MARK_EXPECTED);
 }
 
-size_t footprint_add_list(struct footprint *f, struct slice collection, const struct selection *selection,
-                          bool only_counts) {
-  add_mark(f, hash_of_collection(f, collection), MARK_USED | MARK_LISTED);
-  *ARRAY_APPEND(f->lists, f->lists_n, f->lists_max) =
-      (struct footprint_list){.collection = collection,
-                              .selection = selection,
-                              .only_counts = only_counts,
-                              .judge = {.query = &selection->query}};
+size_t footprint_add_read(struct footprint *f, const struct named_read *read) {
+  assert(read->id.at == NULL || read->has_content_etag);
+  if (read->id.at != NULL)
+    mark_document(f, read->collection, read->id, MARK_CONTENT);
+  else
+    add_mark(f, hash_of_collection(f, read->collection), MARK_USED | MARK_LISTED);
+  *ARRAY_APPEND(f->lists, f->lists_n, f->lists_max) = (struct footprint_list){.read = read};
   return f->lists_n - 1;
 }
 
@@ -140,51 +151,107 @@ static bool begin_write(struct footprint *f, const struct exchange *x, bool is_c
   const unsigned document = flags_of(f, hash);
   const bool may_be_added = !is_complete && (collection & MARK_EXPECTED);
   if ((document & MARK_EXISTS) && write->type == COMMAND_DELETE) return true;
-  if (!(document & MARK_READ) && !may_be_added && !(collection & MARK_LISTED)) return false;
+  const bool is_listed = (collection & MARK_LISTED) || (document & MARK_CONTENT);
+  if (!(document & MARK_READ) && !may_be_added && !is_listed) return false;
 
   budget_spend(budget, LOOKUP_UNITS);
   f->old = store_view_get(f->view, replica_store(x->replica), write->collection, write->id);
-  if (collection & MARK_LISTED) f->lists_left = f->lists_n;
+  if (is_listed) f->lists_left = f->lists_n;
   if (!may_replace_old(f)) return false;
   if (may_be_added) add_mark(f, hash, MARK_WRITTEN);
   return document & MARK_READ;
 }
 
-/* Finds the bearing of a version, whose body is empty if it is missing. False: the budget ran out. */
-static bool find_bearing(struct footprint *f, struct footprint_list *list, struct slice body,
-                         enum bearing *bearing, size_t *budget) {
-  const struct query *query = &list->selection->query;
-  *bearing = BEARING_NONE;
-  if (body.n == 0) return true;
-  if (!f->is_within) judge_begin(&list->judge, body);
-  const enum judgement judgement = judge_step(&list->judge, budget);
-  f->is_within = judgement == JUDGEMENT_MORE;
-  if (judgement != JUDGEMENT_HOLDS) return !f->is_within;
+static struct judge *judge_of(struct footprint *f, struct footprint_list *list) {
+  if (list->judge != NULL) return list->judge;
+  f->judges_n++;
+  list->judge = memory_zalloc(sizeof *list->judge);
+  list->judge->query = &list->read->listing->selection.query;
+  list->judge->checks_doubts = list->read->is_guarded && list->read->has_content_etag;
+  return list->judge;
+}
 
-  *bearing = list->only_counts || list->selection->grouping != NULL ? BEARING_COUNTED : BEARING_SHOWN;
-  if (!list->has_last) return true;
-  struct place place = {.id = f->write.id};
-  judge_place(&list->judge, &place);
-  if (order_compare(query, &place, &list->last) > 0) *bearing = BEARING_COUNTED;
+/* Finds the bearing of a version, whose body is empty if it is missing, and the sort values of a match.
+ * Returns false if the budget ran out. */
+static bool find_bearing(struct footprint *f, struct footprint_list *list, struct slice body,
+                         enum bearing *bearing, struct place *place, size_t *budget) {
+  const struct selection *s = &list->read->listing->selection;
+  *bearing = body.n > 0 ? BEARING_SHOWN : BEARING_NONE;
+  *place = (struct place){.id = f->write.id};
+  if (body.n == 0 || list->read->id.at != NULL) return true;
+
+  struct judge *judge = judge_of(f, list);
+  if (!f->is_within) judge_begin(judge, body);
+  const enum judgement judgement = judge_step(judge, budget);
+  f->is_within = judgement == JUDGEMENT_MORE;
+  if (judgement != JUDGEMENT_HOLDS) {
+    *bearing = BEARING_NONE;
+    return !f->is_within;
+  }
+  judge_place(judge, place);
+  if (list->read->only_counts || s->grouping != NULL ||
+      (list->has_last && order_compare(&s->query, place, &list->last) > 0))
+    *bearing = BEARING_COUNTED;
   return true;
 }
 
-/* Finds the fields that groups are made of in one version. Returns false if the budget ran out. */
-static bool find_grouped_fields(struct footprint *f, struct json_finder *finder,
-                                const struct grouping *grouping, struct slice body, size_t *budget) {
-  if (!f->is_within) json_finder_begin(finder, &grouping->paths, body);
-  f->is_within = !json_finder_step(finder, budget);
+static bool texts_differ(const struct slice *old, const struct slice *new, size_t n, size_t *budget) {
+  for (size_t i = 0; i < n; i++) {
+    budget_spend(budget, old[i].n / COMPARED_PER_UNIT);
+    if (!slice_equal(old[i], new[i])) return true;
+  }
+  return false;
+}
+
+/* Returns true if a match keeps its place on the page, and passes the guard. Sort values are compared as
+ * text, since that is how a cursor has them. */
+static bool stays_in_place(const struct footprint *f, const struct footprint_list *list,
+                           const struct place *new_place, size_t *budget) {
+  const size_t keys_n = list->read->listing->selection.query.keys_n;
+  if (list->read->is_guarded && list->judge->doubt != NULL) return false;
+  return !texts_differ(f->old_place.values, new_place->values, keys_n, budget);
+}
+
+/* Returns the fields that the list's groups are made of, or that it expands. NULL means none. */
+static const struct json_paths *grouped_or_expanded_fields(const struct footprint_list *list) {
+  const struct list_parameters *listing = list->read->listing;
+  if (listing->selection.grouping != NULL) return &listing->selection.grouping->paths;
+  return listing->expansions != NULL ? &listing->expansions->paths : NULL;
+}
+
+/* Returns the finder of the old (0) or the new (1) version. It begins anew, unless it is in the middle. */
+static struct json_finder *finder_of(struct footprint *f, size_t version, const struct json_paths *paths,
+                                     struct slice body) {
+  if (f->finders == NULL) f->finders = memory_alloc(2 * sizeof *f->finders);
+  if (!f->is_within) json_finder_begin(&f->finders[version], paths, body);
+  return &f->finders[version];
+}
+
+/* This function and the next return false if the budget ran out. */
+static bool find_fields(struct footprint *f, size_t version, const struct json_paths *paths,
+                        struct slice body, size_t *budget) {
+  f->is_within = !json_finder_step(finder_of(f, version, paths, body), budget);
   return !f->is_within;
 }
 
-static bool grouped_fields_differ(const struct footprint *f, const struct grouping *grouping,
-                                  size_t *budget) {
-  enum { COMPARED_PER_UNIT = 16 };
-  for (size_t i = 0; i < grouping->paths.n; i++) {
-    budget_spend(budget, f->finders[0].found[i].n / COMPARED_PER_UNIT);
-    if (!slice_equal(f->finders[0].found[i], f->finders[1].found[i])) return true;
+/* Without paths, it copies the whole version. */
+static bool copy_fields(struct footprint *f, size_t version, const struct json_paths *paths,
+                        struct slice body, size_t *budget) {
+  struct bytes *copy = &f->copies[version];
+  if (!f->is_within) copy->n = 0;
+  f->compactors[version] = (struct json_compactor){0};
+  if (paths->n > 0) {
+    f->is_within = !json_finder_copy(finder_of(f, version, paths, body), copy, budget);
+  } else {
+    bytes_append_slice(copy, body);
+    budget_spend(budget, body.n / COMPARED_PER_UNIT);
   }
-  return false;
+  return !f->is_within;
+}
+
+static bool copies_differ(const struct footprint *f, size_t *budget) {
+  const struct slice old = slice_of_bytes(&f->copies[0]), new = slice_of_bytes(&f->copies[1]);
+  return texts_differ(&old, &new, 1, budget);
 }
 
 static bool end_list(struct footprint *f, bool conflicts, size_t *budget) {
@@ -197,29 +264,51 @@ static bool end_list(struct footprint *f, bool conflicts, size_t *budget) {
 /* Continues to compare f->write with the current list. Returns true on a conflict. */
 static bool compare_with_list(struct footprint *f, size_t *budget) {
   struct footprint_list *list = &f->lists[f->lists_left - 1];
-  const struct grouping *grouping = list->selection->grouping;
+  const struct named_read *read = list->read;
+  const struct selection *s = &read->listing->selection;
+  const struct json_paths *used = grouped_or_expanded_fields(list), *returned = &s->query.fields;
   const struct slice old = f->old != NULL ? store_record_body(f->old) : (struct slice){0};
   enum bearing new_bearing;
+  struct place new_place;
   switch (f->stage) {
   case COMPARES_OLD:
-    if (!slice_equal(list->collection, f->write.collection)) return end_list(f, false, budget);
-    if (!find_bearing(f, list, old, &f->old_bearing, budget)) return false;
-    if (f->old_bearing == BEARING_SHOWN) return end_list(f, may_replace_old(f), budget);
+    if (!slice_equal(read->collection, f->write.collection) ||
+        (read->id.at != NULL && !slice_equal(read->id, f->write.id)))
+      return end_list(f, false, budget);
+    if (!find_bearing(f, list, old, &f->old_bearing, &f->old_place, budget)) return false;
+    if (f->old_bearing == BEARING_SHOWN && !read->has_content_etag)
+      return end_list(f, may_replace_old(f), budget);
     break;
   case COMPARES_NEW:
-    if (!find_bearing(f, list, f->write.body, &new_bearing, budget)) return false;
+    if (!find_bearing(f, list, f->write.body, &new_bearing, &new_place, budget)) return false;
+    if (f->old_bearing == BEARING_SHOWN) {
+      if (new_bearing != BEARING_SHOWN || !stays_in_place(f, list, &new_place, budget)) return true;
+      break;
+    }
     if (new_bearing == BEARING_SHOWN) return true;
-    if (new_bearing != f->old_bearing)
-      return end_list(f, grouping != NULL || !list->selection->is_uncounted, budget);
-    if (new_bearing == BEARING_NONE || grouping == NULL) return end_list(f, false, budget);
-    if (f->finders == NULL) f->finders = memory_alloc(2 * sizeof *f->finders);
+    if (new_bearing != f->old_bearing) return end_list(f, s->grouping != NULL || !s->is_uncounted, budget);
+    if (new_bearing == BEARING_NONE || s->grouping == NULL) return end_list(f, false, budget);
     break;
   case COMPARES_OLD_FIELDS:
-    if (!find_grouped_fields(f, &f->finders[0], grouping, old, budget)) return false;
+    if (used != NULL && !find_fields(f, 0, used, old, budget)) return false;
     break;
   case COMPARES_NEW_FIELDS:
-    if (!find_grouped_fields(f, &f->finders[1], grouping, f->write.body, budget)) return false;
-    return end_list(f, grouped_fields_differ(f, grouping, budget), budget);
+    if (used == NULL) break;
+    if (!find_fields(f, 1, used, f->write.body, budget)) return false;
+    if (texts_differ(f->finders[0].found, f->finders[1].found, used->n, budget)) return true;
+    if (s->grouping != NULL) return end_list(f, false, budget);
+    break;
+  case COMPARES_OLD_COPY:
+    if (!copy_fields(f, 0, returned, old, budget)) return false;
+    break;
+  case COMPARES_NEW_COPY:
+    if (!copy_fields(f, 1, returned, f->write.body, budget)) return false;
+    if (!copies_differ(f, budget)) return end_list(f, false, budget);
+    break;
+  case COMPARES_COMPACTED:
+    for (size_t i = 0; i < 2; i++)
+      if (!json_compact_step(&f->compactors[i], &f->copies[i], budget)) return false;
+    return end_list(f, copies_differ(f, budget), budget);
   }
   f->stage++;
   return false;

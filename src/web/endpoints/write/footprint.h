@@ -9,19 +9,23 @@
  *
  * It predicts no outcome. A write is harmless only if the results stay the same whether it succeeds or fails.
  * Each write is compared with the view: all writes before it were harmless, so the view still has the
- * results. */
+ * results.
+ *
+ * A read with a content etag tolerates writes to the documents that it shows, so a later write may meet
+ * another version than the view's. Its condition then says nothing, and it counts as one that may succeed. */
 #ifndef CORACLE_ENDPOINTS_WRITE_FOOTPRINT_H
 #define CORACLE_ENDPOINTS_WRITE_FOOTPRINT_H
 
 #include "api/exchange.h"
 #include "base/hash_table.h"
-#include "query/selection.h"
+#include "endpoints/read/named_read.h"
+#include "json/compact.h"
 
 /* How a version of a document bears on a list. */
 enum bearing {
   BEARING_NONE,    /* it is missing, or does not match */
   BEARING_COUNTED, /* it matches, but the result depends on it only through a count or a group */
-  BEARING_SHOWN,   /* any change of it may change the result */
+  BEARING_SHOWN,   /* it may be on the page, or decide where the page begins or ends */
 };
 
 struct footprint {
@@ -33,6 +37,7 @@ struct footprint {
   struct hash_table marks;      /* of collections and documents */
   struct footprint_list *lists; /* owned */
   size_t lists_n, lists_max;
+  size_t judges_n; /* number of lists that have a judge */
 
   uint64_t index;                   /* of the last entry that was begun */
   struct coracle_raft_entry *entry; /* a reference to that entry until it is done, or NULL */
@@ -40,14 +45,24 @@ struct footprint {
   struct command write;             /* the write that is being compared with the lists */
   const struct store_record *old;   /* the view's version of its document, or NULL */
   size_t lists_left;                /* number of lists that `write` is yet to be compared with */
-  enum { COMPARES_OLD, COMPARES_NEW, COMPARES_OLD_FIELDS, COMPARES_NEW_FIELDS } stage; /* in that list */
-  enum bearing old_bearing; /* known after COMPARES_OLD */
-  bool is_within;           /* the budget ran out in the middle of a version */
-  struct json_finder
-      *finders; /* two, for the grouped fields of the old and the new version; owned, or NULL */
+  enum {
+    COMPARES_OLD, /* these two find the bearings of the versions */
+    COMPARES_NEW,
+    COMPARES_OLD_FIELDS, /* these find the fields that are grouped or expanded */
+    COMPARES_NEW_FIELDS,
+    COMPARES_OLD_COPY, /* these copy the fields that a read with a content etag returns */
+    COMPARES_NEW_COPY,
+    COMPARES_COMPACTED,                /* the copies differ, but maybe only in white space */
+  } stage;                             /* in that list */
+  enum bearing old_bearing;            /* known after COMPARES_OLD */
+  struct place old_place;              /* likewise, if the old version matches */
+  bool is_within;                      /* the budget ran out in the middle of a version */
+  struct json_finder *finders;         /* two, for the old and the new version; owned, or NULL */
+  struct bytes copies[2];              /* the returned fields of both versions; owned */
+  struct json_compactor compactors[2]; /* of the copies */
 };
 
-/* The view must be of the store as it is now. All names and selections must live until footprint_close(). */
+/* The view must be of the store as it is now. All names and reads must live until footprint_close(). */
 void footprint_open(struct footprint *, const struct exchange *, const struct store_view *);
 void footprint_close(struct footprint *); /* accepts an all-zero struct, and leaves it so */
 size_t footprint_memory_bytes(const struct footprint *);
@@ -58,9 +73,9 @@ void footprint_add_document(struct footprint *, struct slice collection, struct 
 void footprint_add_existence(struct footprint *, struct slice collection, struct slice id);
 /* Allows footprint_add_document() for this collection after following has begun, as expansions need it. */
 void footprint_expect_documents(struct footprint *, struct slice collection);
-/* Adds the matches of a selection, or only their number. Returns the list's number. */
-size_t footprint_add_list(struct footprint *, struct slice collection, const struct selection *,
-                          bool only_counts);
+/* Adds a list, or a document with a content etag, which counts as a list of one. The documents that it
+ * expands must be added separately. Returns the list's number. */
+size_t footprint_add_read(struct footprint *, const struct named_read *);
 /* Says that a list shows nothing of the matches after `last`, whose slices must point into the view. */
 void footprint_end_list_at(struct footprint *, size_t list, const struct place *last);
 

@@ -114,6 +114,9 @@ static const struct slice_request lists[] = {
      "}"},
     {200, "POST", "/v1/reads", JSON,
      "{\"reads\":[{\"path\":\"items\",\"where\":\"n:lt=5\",\"fields\":\"id\",\"guard\":true}]}"},
+    {200, "POST", "/v1/reads", JSON,
+     "{\"reads\":[{\"path\":\"items/3\",\"etag\":\"content\"},"
+     "{\"path\":\"items\",\"sort\":\"body\",\"limit\":3,\"documents\":false,\"etag\":\"content\"}]}"},
     {400, "POST", "/v1/reads", JSON,
      "{\"reads\":[{\"path\":\"items\",\"q\":\"note2\"},{\"path\":\"items\",\"group\":\"body\"}]}"},
     GET(200, ITEMS "/3?" READ),

@@ -28,7 +28,8 @@ __attribute__((format(printf, 1, 2))) static const char *quoted(const char *form
   return out;
 }
 
-/* Another client's write. Without an id it is a drop, and without fields a delete. */
+/* Another client's write. Without an id it is a drop, and without fields a delete. With COMMAND_IF_BASE it is
+ * a patch of the newest version, which may be pending. */
 struct write {
   const char *collection, *id, *fields;
   enum command_condition condition;
@@ -45,6 +46,11 @@ static void propose(struct client *c, struct write w) {
   if (w.fields != NULL) {
     commands[1].type = COMMAND_PUT;
     commands[1].body = slice_of(quoted("{'id':'%s',%s}", w.id, w.fields));
+  }
+  if (w.condition == COMMAND_IF_BASE) {
+    commands[1].revision =
+        replica_newest_version(c->replica, commands[1].collection, commands[1].id).revision;
+    if (commands[1].revision == 0) commands[1].condition = COMMAND_ALWAYS;
   }
   const struct command several = {.type = w.within, .operations = commands, .operations_n = 2};
   fake_replica_propose(c->replica, w.within != 0 ? &several : &commands[1]);
@@ -161,6 +167,8 @@ TEST(malformed_checks_are_rejected) {
       {WRITE "," CHECK("'path':'stays/a','if_none_match':'17'"), "invalid_precondition"},
       {WRITE "," CHECK("'path':'stays','if_match':'17'"), "invalid_precondition"},
       {WRITE "," CHECK("'path':'stays/a','expand':'guest:guests','if_match':'17'"), "invalid_precondition"},
+      {WRITE "," CHECK("'path':'stays/a','etag':'content','if_match':'17'"), "invalid_precondition"},
+      {WRITE "," CHECK("'path':'stays/a','etag':'17'"), "invalid_read"},
       {WRITE "," CHECK("'path':'stays/a','body':{}," NONE), "invalid_read"},
       {WRITE "," CHECK(NONE), "invalid_read"},
       {WRITE "," CHECK("'path':'~tokens'," NONE), "invalid_collection"},
@@ -331,6 +339,9 @@ TEST(a_new_proposal_checks_again) {
 
 #define FIRST_TWO ROOM_7 ",'sort':'day','limit':2"
 #define EXPANDED ROOM_7 ",'expand':'guest:guests'"
+#define ONLY(fields) ",'etag':'content','fields':'" fields "'"
+#define ROOM_OF_A "'path':'stays/a'" ONLY("room")
+#define EARLY "'path':'stays','filter':{'day':{'lt':3}},'guard':'delete'" ONLY("id")
 
 static const struct race {
   const char *read, *condition; /* without a condition, the check has the read's etag */
@@ -373,6 +384,39 @@ static const struct race {
     {EXPANDED, NULL, {"guests", "bob", "'age':41", 0, 0}, PASSES},
     {EXPANDED, NULL, {"guests", NULL, NULL, 0, 0}, FAILS},
     {"'path':'stays/e','expand':'guest:guests'", NULL, {"guests", "bob", NULL, 0, 0}, FAILS},
+
+    {ROOM_OF_A, NULL, {"stays", "a", "'day':2,'room':7", COMMAND_IF_BASE, 0}, PASSES},
+    {ROOM_OF_A, NULL, {"stays", "a", "'room':8", 0, COMMAND_BATCH}, FAILS},
+    {ROOM_OF_A, NULL, {"stays", "a", "'day':1", 0, 0}, FAILS},
+    {ROOM_OF_A, NULL, {"stays", "a", " 'room' : 7 ", 0, 0}, PASSES},
+    {ROOM_OF_A, NULL, {"stays", "a", "'room':8", COMMAND_IF_ABSENT, 0}, WAITS},
+    {ROOM_OF_A, NULL, {"stays", "b", "'room':8", 0, 0}, PASSES},
+    {ROOM_OF_A, NULL, {"stays", NULL, NULL, 0, 0}, FAILS},
+    {"'path':'stays/a'" ONLY("none"), NULL, {"stays", "a", NULL, 0, 0}, FAILS},
+    {"'path':'stays/z'" ONLY("none"), NULL, {"stays", "z", "'room':1", 0, 0}, FAILS},
+    {"'path':'stays/c','etag':'content'", NULL, {"stays", "c", "'room':7, 'day': 3", 0, 0}, PASSES},
+    {"'path':'stays/c','etag':'content'", NULL, {"stays", "c", "'room':7,'day':4", 0, 0}, FAILS},
+    {ROOM_OF_A ",'expand':'guest:guests'", NULL, {"stays", "a", "'room':7,'guest':'ada'", 0, 0}, PASSES},
+    {ROOM_OF_A ",'expand':'guest:guests'", NULL, {"stays", "a", "'room':7,'guest':'bob'", 0, 0}, FAILS},
+    {ROOM_7 ONLY("id"), NULL, {"stays", "a", "'room':7,'day':9", 0, COMMAND_TRANSACTION}, PASSES},
+    {ROOM_7 ONLY("id"), NULL, {"stays", "a", "'room':8", 0, 0}, FAILS},
+    {ROOM_7 ONLY("id"), NULL, {"stays", "a", NULL, 0, 0}, FAILS},
+    {ROOM_7 ONLY("id"), NULL, {"stays", "e", "'room':7", 0, 0}, FAILS},
+    {ROOM_7 ONLY("id,day"), NULL, {"stays", "a", "'room':7,'day':9", 0, 0}, FAILS},
+    {ROOM_7 ONLY("tags.*.name"), NULL, {"stays", "a", "'room':7,'tags':[{'name':1}]", 0, 0}, FAILS},
+    {ROOM_7 ",'etag':'content','sum':'day'", NULL, {"stays", "a", "'room':7,'day':1", 0, 0}, PASSES},
+    {ROOM_7 ",'etag':'content','sum':'day'", NULL, {"stays", "a", "'room':7,'day':2", 0, 0}, FAILS},
+    {FIRST_TWO ONLY("id"), NULL, {"stays", "b", "'room':7,'day':2", 0, 0}, PASSES},
+    {FIRST_TWO ONLY("id"), NULL, {"stays", "a", "'room':7,'day':0", 0, 0}, WAITS},
+    {FIRST_TWO ONLY("id"), NULL, {"stays", "a", "'room':7,'day':9", 0, 0}, FAILS},
+    {FIRST_TWO ONLY("id"), NULL, {"stays", "b", "'room':7,'day':1.5", 0, 0}, FAILS}, /* moves `next` */
+    {FIRST_TWO ONLY("id"), NULL, {"stays", "b", "'room':7,'day':2.0", 0, 0}, FAILS},
+    {FIRST_TWO ONLY("id"), NULL, {"stays", "z", "'room':7,'day':9", 0, 0}, FAILS},
+    {EXPANDED ONLY("id"), NULL, {"stays", "a", "'room':7,'guest':'ada'", 0, 0}, PASSES},
+    {EXPANDED ONLY("id"), NULL, {"stays", "a", "'room':7,'guest':'bob'", 0, 0}, FAILS},
+    {EXPANDED ONLY("id"), NULL, {"guests", "ada", "'age':37", 0, 0}, FAILS},
+    {EARLY, NULL, {"stays", "a", "'day':2", 0, 0}, PASSES},
+    {EARLY, NULL, {"stays", "a", "'day':'19.90'", 0, 0}, FAILS}, /* matches only as text */
 };
 
 TEST(a_check_holds_for_pending_writes) {
@@ -407,6 +451,25 @@ TEST(a_check_holds_for_writes_between_its_slices) {
         fail_msg("race %td after %zu slices: %s", race - races, slices, c.body);
       client_close(&c);
     }
+}
+
+/* The second patch would fail on the stored version, but the first one gives it its base. */
+TEST(a_content_check_sees_a_patch_behind_a_harmless_one) {
+  static const char *const reads[] = {ROOM_OF_A, ROOM_7 ONLY("id")};
+  for (size_t i = 0; i < 2 * sizeof reads / sizeof *reads; i++) {
+    const bool is_harmful = i % 2;
+    struct client c;
+    char condition[TEXT_BYTES];
+    open_hotel(&c);
+    read_condition(&c, reads[i / 2], condition);
+    propose(&c, (struct write){"stays", "a", "'room':7,'day':2", COMMAND_IF_BASE, 0});
+    propose(&c, (struct write){"stays", "a", is_harmful ? "'room':8" : "'room':7", COMMAND_IF_BASE, 0});
+    begin(&c, reads[i / 2], condition);
+    assert_int_equal(proposes(&c), !is_harmful);
+    finish(&c);
+    assert_int_equal(c.status, is_harmful ? 409 : 200);
+    client_close(&c);
+  }
 }
 
 TEST(a_write_that_is_lost_fails_no_check) {
@@ -459,6 +522,28 @@ TEST(a_check_starts_again_when_the_log_is_gone) {
 static void write_other_rooms(struct client *c) {
   while (fake_replica_waiting(c->replica) > 0) finish_other(c, REPLICA_APPLIED);
   for (int i = 0; i < 10; i++) propose(c, (struct write){"stays", "e", "'room':8", 0, 0});
+}
+
+static void count_days(struct client *c) {
+  char fields[64];
+  snprintf(fields, sizeof fields, "'room':7,'day':%zu", c->slices);
+  while (fake_replica_waiting(c->replica) > 1) finish_other(c, REPLICA_APPLIED);
+  propose(c, (struct write){"stays", "a", fields, COMMAND_IF_BASE, 0});
+}
+
+TEST(a_counter_on_a_match_lets_a_content_check_through) {
+  struct client c;
+  char condition[TEXT_BYTES];
+  open_hotel(&c);
+  read_condition(&c, ROOM_7 ONLY("id"), condition);
+  c.budget = 600;
+  c.between = count_days;
+  begin(&c, ROOM_7 ONLY("id"), condition);
+  assert_true(proposes(&c));
+  assert_true(c.slices > 2);
+  finish(&c);
+  assert_int_equal(c.status, 200);
+  client_close(&c);
 }
 
 TEST(endless_writes_that_do_not_match_let_a_check_through) {
@@ -528,6 +613,7 @@ static void propose_random(struct client *c, unsigned *seed) {
   write.id = ids[draw(seed, 7)];
   write.fields = draw(seed, 4) == 0 ? NULL : fields;
   write.condition = (enum command_condition)draw(seed, COMMAND_IF_PRESENT + 1);
+  if (draw(seed, 3) == 0 && write.fields != NULL) write.condition = COMMAND_IF_BASE;
   write.within = kinds[draw(seed, 3)];
   propose(c, write);
 }
@@ -546,9 +632,15 @@ TEST(a_committed_check_was_true_at_its_place) {
       "'path':'stays','sort':'room,day','offset':1,'limit':1",
       "'path':'stays','sort':'day','offset':5,'limit':1,'count':false",
       "'path':'stays','filter':{'day':{'gt':5}},'expand':'guest:guests'",
+      ROOM_OF_A,
+      "'path':'stays/e','expand':'guest:stays'" ONLY("id"),
+      ROOM_7 ONLY("id"),
+      FIRST_TWO ONLY("id"),
+      "'path':'stays','sort':'room','offset':1,'limit':2,'count':false" ONLY("room"),
+      "'path':'stays','after':'a','limit':2,'expand':'guest:guests'" ONLY("id"),
   };
   size_t passed_n = 0;
-  for (unsigned round = 0; round < 3000; round++) {
+  for (unsigned round = 0; round < 4500; round++) {
     struct client c;
     char before[TEXT_BYTES], after[TEXT_BYTES];
     unsigned seed = round;
@@ -569,5 +661,5 @@ TEST(a_committed_check_was_true_at_its_place) {
     passed_n += status == 200;
     client_close(&c);
   }
-  assert_in_range(passed_n, 1000, 2500);
+  assert_in_range(passed_n, 1500, 3750);
 }

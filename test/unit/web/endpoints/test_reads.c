@@ -118,6 +118,20 @@ TEST(lists_counts_and_groups) {
   client_close(&c);
 }
 
+TEST(server_timing_counts_the_documents_of_all_reads) {
+  struct client c;
+  open_shop(&c, LEADER);
+  for (int i = 0; i < 200; i++)
+    store(&c, "tasks", (char[]){(char)('a' + i / 20), (char)('a' + i % 20), 0},
+          i == 0 ? "{'user':'ada'}" : "{}");
+  ask(&c, "PUT", C "tasks/indexes/user", NULL, NULL);
+  read_as(&c, JSON, "{'path':'orders','filter':{'total':5}},{'path':'users/ada'}");
+  assert_header(&c, "Server-Timing", "examined;desc=4");
+  read_as(&c, JSON, "{'path':'tasks','filter':{'user':'ada'},'count':false}");
+  assert_header(&c, "Server-Timing", "examined;desc=1, index;desc=\"user\"");
+  client_close(&c);
+}
+
 TEST(a_bad_read_rejects_the_request) {
   static const char *const reads[][2] = {
       {"1", "invalid_read"},
@@ -245,11 +259,14 @@ TEST(a_long_page_needs_protocol_12_and_has_its_etag_without_documents) {
 }
 
 TEST(an_etag_changes_with_the_result_and_with_nothing_else) {
-  static const char page[] =
-      "{'path':'orders','sort':'-total','limit':2,'count':false,'expand':'user:users'}",
-                    counted[] = "{'path':'orders','limit':1}", count[] = "{'path':'orders','limit':0}",
-                    sum[] = "{'path':'orders','sum':'total'}",
-                    one[] = "{'path':'orders/1','expand':'user:users'}";
+  static const char
+      page[] = "{'path':'orders','sort':'-total','limit':2,'count':false,'expand':'user:users'}",
+      counted[] = "{'path':'orders','limit':1}", count[] = "{'path':'orders','limit':0}",
+      sum[] = "{'path':'orders','sum':'total'}", one[] = "{'path':'orders/1','expand':'user:users'}",
+      total[] = "{'path':'orders/2','fields':'total','etag':'content'}",
+      ids[] =
+          "{'path':'orders','sort':'-total','limit':2,'fields':'id','expand':'user:users','etag':'content'}",
+      sum_content[] = "{'path':'orders','sum':'total','etag':'content'}";
   static const struct {
     const char *read, *collection, *id, *body;
     bool changes;
@@ -270,6 +287,16 @@ TEST(an_etag_changes_with_the_result_and_with_nothing_else) {
       {one, "users", "ada", "{}", true},
       {one, "orders", "1", "{'user':'ada'}", true},
       {one, "orders", "2", "{}", false},
+      {total, "orders", "2", "{'note':1, 'total' : 9}", false},
+      {total, "orders", "2", "{'total':10}", true},
+      {ids, "orders", "2", "{'id':'2','total':10}", false},
+      {ids, "orders", "2", "{'id':'2','total':9,'user':'ada'}", true},
+      {ids, "orders", "1", "{'id':'1','user':'ada','total':6}", true}, /* `next` has that total */
+      {ids, "orders", "4", "{'total':0}", true},
+      {ids, "users", "ada", "{'id':'ada'}", false},
+      {ids, "users", "ada", "{}", true},
+      {sum_content, "orders", "3", "{'total':2}", true},
+      {sum_content, "orders", "3", "{'total':1,'note':1}", false},
   };
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
     struct client c;
@@ -282,6 +309,49 @@ TEST(an_etag_changes_with_the_result_and_with_nothing_else) {
     json_decref(after);
     client_close(&c);
   }
+}
+
+/* Nodes of different releases must give the same etag, so this test has one. The page is digested in several
+ * pieces. */
+TEST(a_content_etag_depends_on_the_text_alone) {
+  struct client c;
+  char id[16];
+  open_shop(&c, FOLLOWER);
+  for (int i = 0; i < 300; i++) {
+    snprintf(id, sizeof id, "%d", i);
+    store(&c, "many", id, "{'text': 'longer than thirty bytes', 'other': 1}");
+  }
+  for (c.budget = 0; c.budget < 2; c.budget++) {
+    assert_result(&c, "{'path':'many','limit':299,'fields':'text','etag':'content'}", "etag",
+                  "'\\'4ba34c5cbf7b4610beee326831b0b431\\''");
+    read_as(&c, JSON,
+            "{'path':'users/"
+            "ada'},{'path':'many','limit':299,'fields':'text','etag':'content','documents':false}");
+    assert_non_null(strstr(
+        c.body,
+        quoted(
+            "},{'status':200,'count':300,'next':'98','etag':'\\'4ba34c5cbf7b4610beee326831b0b431\\''}]}")));
+  }
+  client_close(&c);
+}
+
+TEST(a_read_with_a_content_etag_has_no_revision_or_expiry) {
+  static const char *const wrong[] = {"{'path':'users','etag':'content','with':'revision'}",
+                                      "{'path':'users','etag':'content','with':'expires_in'}",
+                                      "{'path':'users','etag':true}", "{'path':'users/ada','etag':'17'}"};
+  struct client c;
+  open_shop(&c, LEADER);
+  ask(&c, "PUT", C "users/eve?expires_in=60", JSON, "{}");
+  assert_result(&c, "{'path':'users/eve','etag':null}", "expires_in", "60");
+  read_as(&c, JSON, "{'path':'users/eve','etag':'content'},{'path':'users/bob','etag':'content'}");
+  assert_non_null(strstr(c.body, quoted("[{'status':200,'document':{'id':'eve'},'etag':'")));
+  assert_non_null(strstr(c.body, quoted("''},{'status':404,'etag':null,'document':null}]")));
+  assert_result(&c, "{'path':'users','etag':'content','explain':true,'documents':false}", "etag", "null");
+  for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
+    read_as(&c, JSON, wrong[i]);
+    assert_read_rejected(&c, 400, "invalid_read", 0);
+  }
+  client_close(&c);
 }
 
 /* ---- One moment ---- */
