@@ -32,6 +32,7 @@ struct bookings {
 
 enum lookup_kind { LOOKUP_DOCUMENT, LOOKUP_LIST, LOOKUP_GROUPS };
 enum lookup_order { ORDER_ID, ORDER_FROM, ORDER_AMOUNT_DOWN, ORDERS_N };
+enum lookup_fields { FIELDS_ALL, FIELDS_ID, FIELDS_ROOM, FIELDS_AMOUNT, FIELDS_N }; /* each has the id too */
 
 /* One read, as in POST /v1/reads. */
 struct lookup {
@@ -45,6 +46,8 @@ struct lookup {
   int first_row;     /* the page follows the id before this one; only in the order of ids */
   bool omits_count;
   bool expands; /* the guest's account comes with each document */
+  bool has_content_etag;
+  enum lookup_fields fields; /* FIELDS_ALL unless has_content_etag */
 };
 
 enum expectation {
@@ -88,6 +91,8 @@ struct booking_request {
 
 /* bookings_model.c */
 extern const char *const table_names[TABLES_N];
+/* The field that stands for a document in the text of a result. "v" stands for all fields. */
+extern const char *const shown_fields[FIELDS_N];
 struct bookings *bookings_new(void);
 void bookings_free(struct bookings *);
 /* Returns the document as it was after the entry at `index`. */

@@ -92,26 +92,30 @@ void bookings_check_change(void *sim, const struct model_change *change) {
 /* ---- Reads ---- */
 
 /* `row` is a document, or an object that has one and its expansions. */
-static void describe_row(const json_t *row, struct bytes *out) {
+static void describe_row(const struct lookup *l, const json_t *row, struct bytes *out) {
   const json_t *inner = json_object_get(row, "document"), *document = inner != NULL ? inner : row;
   if (json_is_null(document)) return;
-  bytes_printf(out, "%s: v %d guest v %d, ", text_of(document, "id"), number_of(document, "v"),
-               number_of(json_object_get(json_object_get(row, "expanded"), "guest"), "v"));
+  const json_t *guest = json_object_get(json_object_get(row, "expanded"), "guest");
+  const char *field = shown_fields[l->fields];
+  bytes_printf(out, "%s: %s %d guest %s v %d, ", text_of(document, "id"), field, number_of(document, field),
+               text_of(guest, "id"), number_of(guest, "v"));
 }
 
 /* Writes a result of POST /v1/reads as bookings_evaluate() would. */
 static void describe_result(const struct lookup *l, const json_t *result, struct bytes *out) {
   const json_t *rows = json_object_get(result, "documents");
-  if (l->kind == LOOKUP_DOCUMENT) describe_row(result, out);
+  if (l->kind == LOOKUP_DOCUMENT) describe_row(l, result, out);
   for (size_t i = 0; i < json_array_size(rows); i++) {
     const json_t *row = json_array_get(rows, i);
     if (l->kind == LOOKUP_LIST)
-      describe_row(row, out);
+      describe_row(l, row, out);
     else
       bytes_printf(out, "room %d: %d with %d, ", number_of(json_object_get(row, "group"), "room"),
                    number_of(row, "count"), number_of(json_object_get(row, "sum"), "amount"));
   }
-  if (json_is_string(json_object_get(result, "next"))) bytes_append_string(out, "more, ");
+  const char *next = text_of(result, "next"); /* an id, or an array that begins with the sort value */
+  const long value = *next == '[' ? strtol(next + 1, NULL, 10) : 0;
+  if (*next != '\0') bytes_printf(out, "more after %ld, ", l->order == ORDER_AMOUNT_DOWN ? -value : value);
   if (json_is_integer(json_object_get(result, "count")))
     bytes_printf(out, "count %d", number_of(result, "count"));
 }

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 const char *const table_names[TABLES_N] = {"bookings", "accounts", "tickets", "notes"};
+const char *const shown_fields[FIELDS_N] = {"v", "missing", "room", "amount"};
 
 struct bookings *bookings_new(void) {
   struct bookings *b = memory_zalloc(sizeof *b);
@@ -79,9 +80,12 @@ int bookings_evaluate(const struct bookings *b, const struct lookup *l, uint64_t
   for (int i = begin; i < n && i < end; i++) {
     const struct row *row = &rows[ids[i]];
     const uint64_t guest = l->expands ? bookings_row_at(b, TABLE_ACCOUNTS, row->guest, index).value : 0;
-    bytes_printf(out, "%c: v %" PRIu64 " guest v %" PRIu64 ", ", 'a' + ids[i], row->value, guest);
+    const int shown[FIELDS_N] = {(int)row->value, 0, row->room, row->amount};
+    bytes_printf(out, "%c: %s %d guest %.*s v %" PRIu64 ", ", 'a' + ids[i], shown_fields[l->fields],
+                 shown[l->fields], guest != 0, &(char){(char)('a' + row->guest)}, guest);
   }
-  if (l->kind == LOOKUP_LIST && l->limit > 0 && n > end) bytes_append_string(out, "more, ");
+  if (l->kind == LOOKUP_LIST && l->limit > 0 && n > end)
+    bytes_printf(out, "more after %d, ", sort_key(l, rows[ids[end - 1]]));
   if (l->kind == LOOKUP_LIST && !l->omits_count) bytes_printf(out, "count %d", n);
   return n;
 }

@@ -55,6 +55,8 @@ static struct lookup draw_lookup(struct sim *s) {
   static const int limits[] = {0, 0, 1, 2, 3, 100};
   struct lookup l = {.table = draw_table(s)};
   l.kind = happens(s, 25) ? LOOKUP_DOCUMENT : happens(s, 75) ? LOOKUP_LIST : LOOKUP_GROUPS;
+  l.has_content_etag = happens(s, 50);
+  if (l.has_content_etag && l.kind != LOOKUP_GROUPS) l.fields = (enum lookup_fields)below(s, FIELDS_N);
   if (l.kind == LOOKUP_DOCUMENT) {
     l.row = draw_id(s, l.table);
     l.expands = happens(s, 50);
@@ -106,6 +108,8 @@ static void append_lookup(struct bytes *out, const struct lookup *l) {
   if (l->first_row != 0) bytes_printf(out, ",\"after\":\"%c\"", 'a' + l->first_row - 1);
   if (l->omits_count) bytes_append_string(out, ",\"count\":false");
   if (l->expands) bytes_append_string(out, ",\"expand\":\"guest:accounts\"");
+  if (l->has_content_etag) bytes_append_string(out, ",\"etag\":\"content\"");
+  if (l->fields != FIELDS_ALL) bytes_printf(out, ",\"fields\":\"id,%s\"", shown_fields[l->fields]);
 }
 
 static void add_check(struct booking_request *b, struct lookup lookup) {
@@ -114,7 +118,7 @@ static void add_check(struct booking_request *b, struct lookup lookup) {
 
 static void draw_checks(struct sim *s, struct booking_request *b) {
   const struct row row = draw_row(s, b);
-  const struct lookup account = {.table = TABLE_ACCOUNTS, .row = row.guest};
+  struct lookup account = {.table = TABLE_ACCOUNTS, .row = row.guest};
   struct lookup list = {.kind = LOOKUP_LIST, .table = TABLE_BOOKINGS, .limit = below(s, 3)};
   switch (b->purpose) {
   case PURPOSE_BOOK:
@@ -125,6 +129,8 @@ static void draw_checks(struct sim *s, struct booking_request *b) {
     if (happens(s, 20)) add_check(b, account);
     break;
   case PURPOSE_TRANSFER:
+    account.has_content_etag = happens(s, 30);
+    if (account.has_content_etag) account.fields = FIELDS_AMOUNT;
     add_check(b, account);
     add_check(b, account);
     b->checks[1].lookup.row = (row.guest + 1 + below(s, GUESTS - 1)) % GUESTS;
@@ -239,7 +245,8 @@ static void append_check(struct sim *s, const struct booking_request *b, struct 
     check->expectation = EXPECT_NOTHING;
   if (is_whole && b->purpose >= PURPOSE_REPORT && happens(s, 25))
     check->expectation = happens(s, 80) ? EXPECT_SOMETHING : EXPECT_NOTHING;
-  if (l->kind == LOOKUP_DOCUMENT && !l->expands && b->purpose >= PURPOSE_REPORT && happens(s, 30)) {
+  if (l->kind == LOOKUP_DOCUMENT && !l->expands && !l->has_content_etag && b->purpose >= PURPOSE_REPORT &&
+      happens(s, 30)) {
     check->expectation = EXPECT_REVISION;
     check->revision = crowd_model(s)->applied + 1 + sim_dice(s, 4);
   }
