@@ -48,7 +48,8 @@ coracle_suite(old_5e71778 OLD 5e71778
 coracle_suite(old_507965b OLD 507965b
   COMMAND ${pytest} ${upgrade}/old_protocol_11.py ${upgrade}/old_large_transactions.py)
 coracle_suite(old_fbb55ec OLD fbb55ec
-  COMMAND ${pytest} ${upgrade}/old_protocol_12.py "${nodes}::test_upgraded_and_back[forward]")
+  COMMAND ${pytest} ${upgrade}/old_protocol_12.py ${upgrade}/old_content_etags.py
+    "${nodes}::test_upgraded_and_back[forward]")
 coracle_suite(old_full_nodes OLD fbb55ec COMMAND ${pytest} ${upgrade}/old_full_nodes.py)
 foreach(release 5e71778 507965b fbb55ec)
   coracle_suite(old_clients_${release} OLD ${release} COMMAND ${upgrade}/old_clients.sh ${commit_${release}})
