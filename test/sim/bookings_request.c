@@ -79,6 +79,18 @@ static struct lookup draw_lookup(struct sim *s) {
   return l;
 }
 
+/* Reads the amount of the account that gets most patches, or a page whose cursor probably has that amount. */
+static struct lookup draw_busy_lookup(struct sim *s) {
+  if (happens(s, 50))
+    return (struct lookup){.table = TABLE_ACCOUNTS, .has_content_etag = true, .fields = FIELDS_AMOUNT};
+  return (struct lookup){.kind = LOOKUP_LIST,
+                         .table = TABLE_ACCOUNTS,
+                         .order = ORDER_AMOUNT_DOWN,
+                         .limit = 1,
+                         .has_content_etag = true,
+                         .fields = FIELDS_ID};
+}
+
 static void append_filter(struct bytes *out, const struct lookup *l) {
   const int first = l->rooms != 0 ? __builtin_ctz(l->rooms) : 0;
   const unsigned others = l->rooms & (l->rooms - 1);
@@ -129,7 +141,7 @@ static void draw_checks(struct sim *s, struct booking_request *b) {
     if (happens(s, 20)) add_check(b, account);
     break;
   case PURPOSE_TRANSFER:
-    account.has_content_etag = happens(s, 30);
+    account.has_content_etag = happens(s, 50);
     if (account.has_content_etag) account.fields = FIELDS_AMOUNT;
     add_check(b, account);
     add_check(b, account);
@@ -147,6 +159,7 @@ static void draw_checks(struct sim *s, struct booking_request *b) {
     add_check(b, list);
     break;
   default:
+    if (happens(s, 40)) add_check(b, draw_busy_lookup(s));
     do add_check(b, draw_lookup(s));
     while (b->checks_n < CHECKS_MAX && happens(s, 30));
   }
@@ -217,6 +230,10 @@ static size_t append_writes(struct sim *s, const struct booking_request *b, stru
     table = happens(s, 50) ? TABLE_NOTES : TABLE_BOOKINGS;
   }
   append_put(s, out, table, draw_id(s, table), row);
+  if (first->kind == LOOKUP_DOCUMENT && first->table == TABLE_ACCOUNTS && first->has_content_etag) {
+    append_patch(out, first->row, b->value, happens(s, 30)); /* most leave the amount as it is */
+    return 2;
+  }
   if (!happens(s, 30)) return 1;
   append_patch(out, row.guest, b->value, 1);
   return 2;
@@ -336,7 +353,11 @@ static void draw_disturbance(struct sim *s, struct booking_request *b) {
   const enum table table = draw_table(s);
   const int kind = below(s, 100), room = below(s, ROOMS);
   bytes_append_string(&b->target, "/v1/collections");
-  if (kind < 55) {
+  if (kind < 25) { /* These form chains, in which only some patches change the amount. */
+    b->method = "PATCH";
+    bytes_append_string(&b->target, "/accounts/a");
+    append_increment(&b->body, b->value, happens(s, 30));
+  } else if (kind < 55) {
     draw_document_write(s, b, table);
   } else if (kind < 72) {
     draw_lines(s, b, table, kind >= 66);
