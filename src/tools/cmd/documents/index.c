@@ -1,7 +1,8 @@
 /* `coracle index` lists, adds and removes indexes and ranked searches. These requests take no idempotency
  * key, but each is safe to repeat. */
+#include "cmd/documents/index.h"
+
 #include "cmd/commands.h"
-#include "cmd/documents/command.h"
 #include "cmd/documents/hints.h"
 #include "cmd/documents/output.h"
 #include "filter/query.h"
@@ -20,27 +21,24 @@ enum { LAST_LOOK_MS = 2000 }; /* for the progress of a check that has outlasted 
 
 /* ---- Reading the node's JSON ---- */
 
-/* Returns the field's value, or null if it is missing. */
-static struct slice field_of(struct slice object, const char *name) {
+struct slice field_of(struct slice object, const char *name) {
   struct slice value;
   return json_type(object) == JSON_OBJECT && json_member(object, name, &value) ? value : slice_of("null");
 }
 
-static uint64_t number_of(struct slice object, const char *name) {
+uint64_t number_of(struct slice object, const char *name) {
   uint64_t number;
   return slice_to_u64(field_of(object, name), &number) ? number : 0;
 }
 
-/* Returns the content of a string field. It lives in `buffer`. */
-static struct slice text_of(struct slice object, const char *name, struct bytes *buffer) {
+struct slice text_of(struct slice object, const char *name, struct bytes *buffer) {
   const struct slice value = field_of(object, name);
   buffer->n = 0;
   if (json_type(value) == JSON_STRING) json_decode(value, buffer);
   return slice_of_bytes(buffer);
 }
 
-/* Returns the last response's body, or null if that is not JSON of this type. */
-static struct slice response_of(const struct client *client, enum json_type type) {
+struct slice response_of(const struct client *client, enum json_type type) {
   const struct slice body = json_trim(slice_of_bytes(&client->reply.body));
   return output_is_json(body, type) ? body : slice_of("null");
 }
@@ -89,7 +87,7 @@ static struct slice fields_of(struct slice index, struct bytes *buffer) {
   return slice_of_bytes(buffer);
 }
 
-static void append_state(struct slice index, struct bytes *out) {
+void append_index_state(struct slice index, struct bytes *out) {
   const struct slice state = field_of(index, "state"), check = field_of(index, "check");
   if (json_type(check) == JSON_OBJECT)
     bytes_printf(out, "being checked for duplicates, with %s documents left",
@@ -102,12 +100,17 @@ static void append_state(struct slice index, struct bytes *out) {
     bytes_append_string(out, slice_is(state, "\"memory_short\"") ? "short of memory" : "being built");
 }
 
-static enum outcome get(struct client *client, const struct document_options *options, const char *path) {
+enum outcome get_path(struct client *client, const struct document_options *options, const char *path) {
   const struct http_client_call call = {.method = "GET", .url = path, .timeout_ms = RETRY_ATTEMPT_MS};
   return retry_request(client, call, options->timeout_ms);
 }
 
-static void append_search_path(struct slice collection, struct bytes *out) {
+void append_index_path(struct slice collection, struct slice name, struct bytes *out) {
+  bytes_printf(out, "/v1/collections/%.*s/indexes/", (int)collection.n, collection.at);
+  percent_encode(out, name);
+}
+
+void append_search_path(struct slice collection, struct bytes *out) {
   bytes_append_string(out, "/v1/collections/");
   percent_encode(out, collection);
   bytes_append_string(out, "/search/current");
@@ -115,16 +118,10 @@ static void append_search_path(struct slice collection, struct bytes *out) {
 
 /* ---- Listing ---- */
 
-struct index_list {
-  struct client *client;
-  const struct document_options *options;
-  struct table table;
-};
-
 static void list_index(struct index_list *list, struct slice index) {
   static const char *const titles[] = {"collection", "fields", "kind", "documents", "bytes", "state"};
   const struct option_arguments *arguments = &list->options->arguments;
-  struct table *table = &list->table;
+  struct table *table = list->context;
   struct bytes text = {0};
   const struct slice collection = text_of(index, "collection", &text);
   const bool is_wanted = arguments->n == 0 || slice_is(collection, arguments->at[0]);
@@ -141,39 +138,37 @@ static void list_index(struct index_list *list, struct slice index) {
     table_cell(table, "%s", GROUPED(number_of(index, "documents")));
     table_cell(table, "%s", GROUPED(number_of(index, "memory_bytes")));
     text.n = 0;
-    append_state(index, &text);
+    append_index_state(index, &text);
     table_cell(table, "%s", bytes_text(&text));
   }
   bytes_close(&text);
 }
 
-static enum outcome list_array_at(struct index_list *list, const char *path) {
-  const enum outcome outcome = get(list->client, list->options, path);
+enum outcome list_array_at(struct index_list *list, const char *path) {
+  const enum outcome outcome = get_path(list->client, list->options, path);
   if (outcome != OUTCOME_DONE) return outcome;
   const struct slice indexes = response_of(list->client, JSON_ARRAY);
   if (json_type(indexes) != JSON_ARRAY) return fail_on_response(list->client);
   struct slice index;
   for (struct json_cursor cursor = json_open(indexes); json_next_element(&cursor, &index);)
-    list_index(list, index);
+    list->visit(list, index);
   return OUTCOME_DONE;
 }
 
 /* The status is also 404 from a node before 0.4.0, which has no searches. */
-static enum outcome list_search_of(struct index_list *list, struct slice collection) {
+enum outcome list_search_of(struct index_list *list, struct slice collection) {
   struct bytes path = {0};
   append_search_path(collection, &path);
-  const enum outcome outcome = get(list->client, list->options, bytes_text(&path));
+  const enum outcome outcome = get_path(list->client, list->options, bytes_text(&path));
   bytes_close(&path);
   if (outcome != OUTCOME_DONE) return list->client->reply.status == 404 ? OUTCOME_DONE : outcome;
   const struct slice search = response_of(list->client, JSON_OBJECT);
   if (!is_search(search)) return fail_on_response(list->client);
-  list_index(list, search);
+  list->visit(list, search);
   return OUTCOME_DONE;
 }
 
-/* A node of 0.4.0 cannot list its searches, so this asks for that of each collection. It misses empty
- * collections. */
-static enum outcome list_searches_one_by_one(struct index_list *list) {
+enum outcome list_searches_one_by_one(struct index_list *list) {
   struct client *client = list->client;
   struct bytes path = {0}, page = {0}, name = {0};
   enum outcome outcome = OUTCOME_DONE;
@@ -181,7 +176,7 @@ static enum outcome list_searches_one_by_one(struct index_list *list) {
     path.n = page.n = 0;
     bytes_append_string(&path, "/v1/collections?limit=1000");
     add_parameter(&path, slice_of("after"), name.n > 0 ? bytes_text(&name) : NULL);
-    outcome = get(client, list->options, bytes_text(&path));
+    outcome = get_path(client, list->options, bytes_text(&path));
     if (outcome != OUTCOME_DONE) break;
     has_more = client->reply.link.n > 0;
     bytes_append_slice(&page, response_of(client, JSON_ARRAY));
@@ -209,12 +204,13 @@ static enum outcome list_searches(struct index_list *list) {
 }
 
 static enum outcome list_indexes(struct client *client, const struct document_options *options) {
-  struct index_list list = {.client = client, .options = options};
+  struct table table = {0};
+  struct index_list list = {client, options, list_index, &table};
   struct bytes text = {0};
   enum outcome outcome = list_array_at(&list, "/v1/indexes");
   if (outcome == OUTCOME_DONE) outcome = list_searches(&list);
-  if (list.table.columns > 0)
-    table_end(&list.table, &text);
+  if (table.columns > 0)
+    table_end(&table, &text);
   else if (outcome == OUTCOME_DONE && options->client.output == CLIENT_TEXT)
     bytes_append_string(&text, "No indexes.\n");
   client_print(&text);
@@ -258,14 +254,13 @@ static void explain_timeout(struct client *client, const char *path) {
 
 static void print_change(const char *change, struct slice index) {
   struct bytes kind = {0}, state = {0};
-  append_state(index, &state);
+  append_index_state(index, &state);
   printf("%s (%s). It is %s.\n", change, describe_kind(index, &kind), bytes_text(&state));
   bytes_close(&kind);
   bytes_close(&state);
 }
 
-static enum outcome add_index(struct client *client, const struct document_options *options,
-                              const char *path) {
+enum outcome index_declare(struct client *client, const struct document_options *options, const char *path) {
   struct bytes text = {0};
   bytes_append_string(&text, path);
   if (options->unique) add_parameter(&text, slice_of("unique"), options->caseless ? "caseless" : "true");
@@ -286,8 +281,14 @@ static enum outcome add_index(struct client *client, const struct document_optio
   if (outcome == OUTCOME_INVALID && strstr(client->error, "%2F") != NULL)
     client_fail(client, "%s In this command, write / for %%2F.", client->error);
   if (outcome != OUTCOME_DONE) return outcome;
-  if (json_type(field_of(body, "state")) != JSON_STRING) return fail_on_response(client);
+  return json_type(field_of(body, "state")) == JSON_STRING ? OUTCOME_DONE : fail_on_response(client);
+}
 
+static enum outcome add_index(struct client *client, const struct document_options *options,
+                              const char *path) {
+  const enum outcome outcome = index_declare(client, options, path);
+  if (outcome != OUTCOME_DONE) return outcome;
+  const struct slice body = response_of(client, JSON_OBJECT);
   if (options->client.output == CLIENT_JSON) {
     output_json(body, true);
     return OUTCOME_DONE;
@@ -332,7 +333,7 @@ static void append_declaration(const char *fields, struct slice language, struct
 /* Without --language, a search keeps its language. A new weight would otherwise end the stemming. */
 static enum outcome add_search(struct client *client, const struct document_options *options,
                                const char *path) {
-  enum outcome outcome = get(client, options, path);
+  enum outcome outcome = get_path(client, options, path);
   const bool is_new = reply_has_error_code(&client->reply, "search_not_found");
   if (outcome != OUTCOME_DONE && !is_new) return outcome;
   struct bytes language = {0}, declaration = {0};
@@ -364,7 +365,7 @@ static enum outcome remove_index(struct client *client, const struct document_op
                                  const char *path) {
   /* A repeated DELETE may find the index gone, so a GET decides whether there was one. */
   const char *missing = options->ranked ? "search_not_found" : "index_not_found";
-  enum outcome outcome = get(client, options, path);
+  enum outcome outcome = get_path(client, options, path);
   if (reply_has_error_code(&client->reply, missing)) {
     client_fail(client, "%s has no such index; 'coracle index' lists the indexes", options->arguments.at[0]);
     return OUTCOME_MISSING;
@@ -380,8 +381,7 @@ static enum outcome remove_index(struct client *client, const struct document_op
   return OUTCOME_DONE;
 }
 
-/* Prints the warning of the response that has declared the index. Returns false if there is none. */
-static bool print_warning(const struct client *client) {
+bool print_index_warning(const struct client *client) {
   struct bytes text = {0}, shown = {0};
   terminal_show(text_of(response_of(client, JSON_OBJECT), "warning", &text), SIZE_MAX, &shown);
   const bool has_warning = shown.n > 0;
@@ -392,7 +392,7 @@ static bool print_warning(const struct client *client) {
 }
 
 static void hint_about_index(struct client *client, const struct document_options *options) {
-  if (print_warning(client) || hint_about_collection(client, options) || options->words) return;
+  if (print_index_warning(client) || hint_about_collection(client, options) || options->words) return;
   if (options->ranked) {
     for (struct slice list = slice_of(options->arguments.at[1]), field; query_next_item(&list, &field);) {
       take_weight(&field);
@@ -408,12 +408,11 @@ static void hint_about_index(struct client *client, const struct document_option
 static enum outcome run(struct client *client, const struct document_options *options) {
   if (options->action == LIST) return list_indexes(client, options);
   struct bytes path = {0};
-  if (options->ranked) {
-    append_search_path(slice_of(options->arguments.at[0]), &path);
-  } else {
-    bytes_printf(&path, "/v1/collections/%s/indexes/", options->arguments.at[0]);
-    percent_encode(&path, slice_of(options->words ? WORDS_INDEX : options->arguments.at[1]));
-  }
+  const struct slice collection = slice_of(options->arguments.at[0]);
+  if (options->ranked)
+    append_search_path(collection, &path);
+  else
+    append_index_path(collection, slice_of(options->words ? WORDS_INDEX : options->arguments.at[1]), &path);
   enum outcome outcome;
   if (options->action == REMOVE)
     outcome = remove_index(client, options, bytes_text(&path));
@@ -426,8 +425,7 @@ static enum outcome run(struct client *client, const struct document_options *op
   return outcome;
 }
 
-/* A node takes any other name with a comma for one field, and that index would serve nothing. */
-static bool is_list_of_fields(const char *name) {
+bool is_list_of_fields(const char *name) {
   struct slice fields[INDEX_FIELDS_MAX];
   return name[0] == '/' || strchr(name, ',') == NULL || index_name_fields(slice_of(name), fields) > 1;
 }

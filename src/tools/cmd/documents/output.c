@@ -330,3 +330,45 @@ void output_event(struct slice event) {
   print(&line);
   bytes_close(&text);
 }
+
+/* ---- Indented JSON ---- */
+
+static bool is_container(struct slice value) {
+  return json_type(value) == JSON_OBJECT || json_type(value) == JSON_ARRAY;
+}
+
+/* Steps to the next field or element. An element has an empty name. */
+static bool next_part(struct slice container, struct json_cursor *cursor, struct slice *name,
+                      struct slice *part) {
+  *name = (struct slice){0};
+  return json_type(container) == JSON_OBJECT ? json_next_member(cursor, name, part)
+                                             : json_next_element(cursor, part);
+}
+
+static bool holds_object(struct slice container) {
+  struct slice name, part;
+  for (struct json_cursor parts = json_open(container); next_part(container, &parts, &name, &part);)
+    if (json_type(part) == JSON_OBJECT || (json_type(part) == JSON_ARRAY && holds_object(part))) return true;
+  return false;
+}
+
+void output_append_json(struct slice value, int indent, struct bytes *out) {
+  if (!is_container(value)) {
+    terminal_show_json(value, out);
+    return;
+  }
+  const bool has_lines = indent >= 0 && holds_object(value);
+  const char *separator = "";
+  struct slice name, part;
+  bytes_append(out, value.at, 1);
+  for (struct json_cursor parts = json_open(value); next_part(value, &parts, &name, &part);) {
+    bytes_append_string(out, separator);
+    separator = has_lines || indent < 0 ? "," : ", ";
+    if (has_lines) bytes_printf(out, "\n%*s", indent + 2, "");
+    terminal_show_json(name, out);
+    if (name.n > 0) bytes_append_string(out, indent < 0 ? ":" : ": ");
+    output_append_json(part, has_lines ? indent + 2 : indent, out);
+  }
+  if (has_lines) bytes_printf(out, "\n%*s", indent, "");
+  bytes_append(out, value.at + value.n - 1, 1);
+}

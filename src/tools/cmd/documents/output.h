@@ -17,6 +17,10 @@ bool output_is_json(struct slice text, enum json_type);
 /* Prints a value and a newline. `as_one_line` replaces the line breaks in the value by spaces. */
 void output_json(struct slice value, bool as_one_line);
 
+/* Appends the value with the same meaning, safe for a terminal. An `indent` below 0 leaves out all white
+ * space. Otherwise a value that holds an object gets a line for each part. */
+void output_append_json(struct slice value, int indent, struct bytes *out);
+
 /* The kind of JSON value that each row of a table shows. */
 enum output_rows {
   OUTPUT_DOCUMENTS,

@@ -1,6 +1,7 @@
 /* `coracle schema`: shows, sets, removes and proposes a collection's schema. The exit status is an enum
  * outcome. */
-#include "client/retry.h"
+#include "cmd/schema/schema.h"
+
 #include "cmd/commands.h"
 #include "cmd/documents/output.h"
 #include "cmd/local_node.h"
@@ -29,53 +30,9 @@ struct schema_options {
   bool dry_run, keep_existing, nullable, remove, propose;
 };
 
-/* ---- JSON for people ---- */
-
-static bool is_container(struct slice value) {
-  return json_type(value) == JSON_OBJECT || json_type(value) == JSON_ARRAY;
-}
-
-/* Steps to the next field or element. An element has an empty name. */
-static bool next_part(struct slice container, struct json_cursor *cursor, struct slice *name,
-                      struct slice *part) {
-  *name = (struct slice){0};
-  return json_type(container) == JSON_OBJECT ? json_next_member(cursor, name, part)
-                                             : json_next_element(cursor, part);
-}
-
-static bool holds_object(struct slice container) {
-  struct slice name, part;
-  for (struct json_cursor parts = json_open(container); next_part(container, &parts, &name, &part);)
-    if (json_type(part) == JSON_OBJECT || (json_type(part) == JSON_ARRAY && holds_object(part))) return true;
-  return false;
-}
-
-/* Appends the value with the same meaning. An `indent` below 0 leaves out all white space. Otherwise a value
- * that holds an object gets a line for each part. */
-static void append_json(struct slice value, int indent, struct bytes *out) {
-  if (!is_container(value)) {
-    terminal_show_json(value, out);
-    return;
-  }
-  const bool has_lines = indent >= 0 && holds_object(value);
-  const char *separator = "";
-  struct slice name, part;
-  bytes_append(out, value.at, 1);
-  for (struct json_cursor parts = json_open(value); next_part(value, &parts, &name, &part);) {
-    bytes_append_string(out, separator);
-    separator = has_lines || indent < 0 ? "," : ", ";
-    if (has_lines) bytes_printf(out, "\n%*s", indent + 2, "");
-    terminal_show_json(name, out);
-    if (name.n > 0) bytes_append_string(out, indent < 0 ? ":" : ": ");
-    append_json(part, has_lines ? indent + 2 : indent, out);
-  }
-  if (has_lines) bytes_printf(out, "\n%*s", indent, "");
-  bytes_append(out, value.at + value.n - 1, 1);
-}
-
 static void print_json(struct client *client, struct slice value) {
   struct bytes text = {0};
-  append_json(value, client->options->output == CLIENT_JSON ? -1 : 0, &text);
+  output_append_json(value, client->options->output == CLIENT_JSON ? -1 : 0, &text);
   bytes_append_string(&text, "\n");
   client_print(&text);
   bytes_close(&text);
@@ -88,11 +45,9 @@ static enum outcome fail_on_server(struct client *client) {
   return OUTCOME_FAILED;
 }
 
-/* Sends a request for the schema. `query` is empty, or begins with a question mark. */
-static enum outcome request_schema(struct client *client, const struct schema_options *options,
-                                   const char *method, const char *query, const char *json) {
-  const char *collection = options->arguments.at[0];
-  struct retry retry = {.until_ms = clock_now_ms() + options->timeout_ms};
+enum outcome request_schema(struct client *client, const char *collection, uint64_t timeout_ms,
+                            const char *method, const char *query, const char *json) {
+  struct retry retry = {.until_ms = clock_now_ms() + timeout_ms};
   struct bytes path = {0};
   enum outcome outcome = OUTCOME_DONE;
   bytes_printf(&path, "/v1/collections/%s/schema/current%s", collection, query);
@@ -111,7 +66,8 @@ static enum outcome request_schema(struct client *client, const struct schema_op
 }
 
 static enum outcome show_schema(struct client *client, const struct schema_options *options) {
-  const enum outcome outcome = request_schema(client, options, "GET", "", NULL);
+  const enum outcome outcome =
+      request_schema(client, options->arguments.at[0], options->timeout_ms, "GET", "", NULL);
   const struct slice schema = json_trim(slice_of_bytes(&client->reply.body));
   if (outcome != OUTCOME_DONE) return outcome;
   if (!output_is_json(schema, JSON_OBJECT) && !slice_is(schema, "true") && !slice_is(schema, "false"))
@@ -121,7 +77,8 @@ static enum outcome show_schema(struct client *client, const struct schema_optio
 }
 
 static enum outcome remove_schema(struct client *client, const struct schema_options *options) {
-  const enum outcome outcome = request_schema(client, options, "DELETE", "", NULL);
+  const enum outcome outcome =
+      request_schema(client, options->arguments.at[0], options->timeout_ms, "DELETE", "", NULL);
   /* A missing schema is no error, since an attempt whose response was lost may have removed it. */
   if (outcome != OUTCOME_DONE && outcome != OUTCOME_MISSING) return outcome;
   if (options->client.output == CLIENT_JSON)
@@ -134,29 +91,39 @@ static enum outcome remove_schema(struct client *client, const struct schema_opt
 
 /* ---- Setting a schema ---- */
 
-/* Reads the schema, and appends it without white space. */
-static enum outcome read_schema(struct client *client, const char *path, struct bytes *schema) {
+enum outcome read_input(struct client *client, const char *path, const char *what, size_t bytes_max,
+                        struct bytes *text) {
   const bool is_stdin = strcmp(path, "-") == 0;
   const char *name = is_stdin ? "standard input" : path;
   FILE *file = is_stdin ? stdin : fopen(path, "rbe");
-  struct bytes text = {0};
   enum outcome outcome = OUTCOME_INVALID;
-  uint8_t seed[JSON_SEED_BYTES];
-  struct json_error error;
-  randombytes_buf(seed, sizeof seed);
-  if (is_stdin && isatty(STDIN_FILENO)) fputs("Type the schema, then press Ctrl-D.\n", stderr);
-  if (file != NULL) text.n = fread(bytes_reserve(&text, FILE_BYTES_MAX + 1), 1, FILE_BYTES_MAX + 1, file);
+  if (is_stdin && isatty(STDIN_FILENO)) fprintf(stderr, "Type the %s, then press Ctrl-D.\n", what);
+  while (file != NULL && !feof(file) && !ferror(file) && text->n <= bytes_max)
+    text->n += fread(bytes_reserve(text, BUFSIZ), 1, BUFSIZ, file);
   if (file == NULL || ferror(file)) {
     client_fail_on_file(client, name, "cannot be read", errno);
-  } else if (text.n > FILE_BYTES_MAX) {
-    client_fail_on_file(client, name, "is too large for a schema", 0);
-  } else if (!json_check(slice_of_bytes(&text), seed, &error)) {
-    client_fail(client, "the schema is not valid JSON at byte %zu: %s", error.offset, error.detail);
+  } else if (text->n > bytes_max) {
+    client_fail_on_file(client, name, "is too large for a", 0);
+    client_fail(client, "%s %s", client->error, what);
   } else {
-    append_json(json_trim(slice_of_bytes(&text)), -1, schema);
     outcome = OUTCOME_DONE;
   }
   if (file != NULL && !is_stdin) fclose(file);
+  return outcome;
+}
+
+/* Reads the schema, and appends it without white space. */
+static enum outcome read_schema(struct client *client, const char *path, struct bytes *schema) {
+  struct bytes text = {0};
+  uint8_t seed[JSON_SEED_BYTES];
+  struct json_error error;
+  randombytes_buf(seed, sizeof seed);
+  enum outcome outcome = read_input(client, path, "schema", FILE_BYTES_MAX, &text);
+  if (outcome == OUTCOME_DONE && !json_check(slice_of_bytes(&text), seed, &error)) {
+    client_fail(client, "the schema is not valid JSON at byte %zu: %s", error.offset, error.detail);
+    outcome = OUTCOME_INVALID;
+  }
+  if (outcome == OUTCOME_DONE) output_append_json(json_trim(slice_of_bytes(&text)), -1, schema);
   bytes_close(&text);
   return outcome;
 }
@@ -166,7 +133,7 @@ static bool read_count(struct slice object, const char *name, uint64_t *count) {
   return json_member(object, name, &value) && slice_to_u64(value, count);
 }
 
-static void print_violations(struct slice check) {
+void print_schema_violations(struct slice check) {
   static const char *const columns[] = {"id", "detail"};
   struct table table = {.columns = 2, .right = "00"};
   struct bytes text = {0};
@@ -213,7 +180,7 @@ static enum outcome report_check(struct client *client, const struct schema_opti
   if (options->client.output == CLIENT_JSON)
     print_json(client, check);
   else if (violations > 0)
-    print_violations(check);
+    print_schema_violations(check);
   else if (options->keep_existing)
     printf("Set the schema of %s. Its documents were not checked.\n", collection);
   else if (options->dry_run)
@@ -234,7 +201,8 @@ static enum outcome set_schema(struct client *client, const struct schema_option
   if (options->nullable) bytes_append_string(&query, "&nullable=true");
   enum outcome outcome = read_schema(client, options->file, &schema);
   if (outcome == OUTCOME_DONE)
-    outcome = request_schema(client, options, "PUT", bytes_text(&query), bytes_text(&schema));
+    outcome = request_schema(client, options->arguments.at[0], options->timeout_ms, "PUT", bytes_text(&query),
+                             bytes_text(&schema));
   bytes_close(&query);
   bytes_close(&schema);
   const bool has_check =
