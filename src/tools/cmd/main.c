@@ -37,7 +37,7 @@ static void print_usage(FILE *out) {
     if (subcommands[i].name[0] == '\0')
       fprintf(out, "\n%s:\n", subcommands[i].help);
     else
-      fprintf(out, "  %-8s  %s\n", subcommands[i].name, subcommands[i].help);
+      fprintf(out, "  %-12s  %s\n", subcommands[i].name, subcommands[i].help);
   }
   fputs("\n"
         "'coracle help COMMAND' describes a command and its options.\n",
