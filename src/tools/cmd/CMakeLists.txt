@@ -2,4 +2,4 @@ set_source_files_properties(main.c PROPERTIES HEADER_FILE_ONLY ON) # the program
 coracle_module(cmd)
 target_link_libraries(coracle_cmd PUBLIC Coracle::base Coracle::terminal Coracle::client Coracle::offline
   PRIVATE Coracle::api Coracle::csv Coracle::disk Coracle::endpoints Coracle::filter Coracle::http Coracle::join Coracle::json Coracle::net
-    Coracle::raft Coracle::store Coracle::tls PkgConfig::jansson PkgConfig::libsodium)
+    Coracle::raft Coracle::schema Coracle::search Coracle::store Coracle::tls PkgConfig::jansson PkgConfig::libsodium)

@@ -38,6 +38,7 @@ def leads(terminal):
         ("cluster-api.md", 6),
         ("unique.md", 7),
         ("schemas.md", 6),
+        ("declarations.md", 4),
         ("locks.md", 8),
         ("terminal.md", 9),
         ("recipes.md", 17),

@@ -14,6 +14,7 @@ from old_protocol_10 import EITHER, PATIENT, make_leader, start_mixed
 from old_protocol_11 import command, version, write_in_every_way
 from process import BINARY
 from test_old_data import check_declarations, check_keys, check_searches, undo_mistakes
+from commands.test_declarations_command import SAMPLE
 from members.test_standby import add_standby, wait_copied
 from recovery.test_forget import forget
 from storage import test_unique_memory as unique_memory
@@ -76,6 +77,22 @@ def test_searches_between_the_versions(make_cluster):
     assert listed() == [("posts", {"title": 2})] and listed("empty") == [("empty", {"title": 2})]
     command(old, "index", "remove", "posts", "--ranked", status=0)
     assert listed() == listed("posts") == []
+
+
+def test_declarations_at_an_old_node(make_cluster):
+    """Goal: `coracle declarations` works without GET /v1/searches, and says what a dump may lack."""
+    cluster = start_mixed(make_cluster, OLD_BINARY, BINARY, PATIENT)
+    old, _, new = cluster.nodes
+    make_leader(cluster, old)
+    file = old.folder / "coracle.json"
+    file.write_text(SAMPLE)
+    command(old, "declarations", "apply", file, "--prune", status=0)
+    command(old, "declarations", "diff", file, status=0)
+    assert command(new, "declarations", "dump", status=0).stdout == SAMPLE
+    dumped = command(old, "declarations", "dump", status=0)
+    assert "searches of empty collections" in dumped.stderr and '"search"' not in dumped.stdout
+    assert old.put("t", '{"subject":"Oar"}', "tickets").status == 201
+    assert command(old, "declarations", "dump", status=0).stdout == SAMPLE
 
 
 def replace_all(cluster, voters, binary):

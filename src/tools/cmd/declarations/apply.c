@@ -1,0 +1,202 @@
+/* Carries out a plan: dry runs first, then the steps by their phases, and the wait for the builds. */
+#include "cmd/declarations/declarations.h"
+#include "cmd/schema/schema.h"
+#include "terminal/clock.h"
+
+#include <stdio.h>
+
+enum { POLL_STEP_MS = 10, POLL_MAX_MS = 500, NOTICE_AFTER_POLLS = 20 };
+
+struct applier {
+  struct client *client;
+  const struct document_options *options;
+  const struct plan *plan;
+  struct bytes path, title; /* of the declaration at hand; owned */
+  size_t done_n;            /* steps */
+};
+
+static bool is_allowed(const struct applier *a, const struct step *step) {
+  return step->phase != PHASE_NEVER && (a->options->prune || !step->needs_prune);
+}
+
+static void turn_to(struct applier *a, const struct declared *item) {
+  a->path.n = a->title.n = 0;
+  if (item->kind == DECLARED_INDEX)
+    append_index_path(slice_of(item->collection), slice_of(item->name), &a->path);
+  if (item->kind == DECLARED_SEARCH) append_search_path(slice_of(item->collection), &a->path);
+  declared_append_title(item, &a->title);
+  bytes_printf(&a->title, " of %s", item->collection);
+}
+
+static enum outcome send_request(struct applier *a, const char *method, const char *json) {
+  const struct http_client_call call = {
+      .method = method, .url = bytes_text(&a->path), .json = json, .timeout_ms = RETRY_ATTEMPT_MS};
+  return retry_request(a->client, call, a->options->timeout_ms);
+}
+
+static enum outcome put_schema(struct applier *a, const struct declared *schema, const char *query) {
+  struct client *client = a->client;
+  char *json = memory_strndup((const char *)schema->json.data, schema->json.n);
+  const enum outcome outcome =
+      request_schema(client, schema->collection, a->options->timeout_ms, "PUT", query, json);
+  free(json);
+  const struct slice check = response_of(client, JSON_OBJECT);
+  if (number_of(check, "violations") == 0) return outcome;
+  print_schema_violations(check);
+  client_fail(client, "it rejects %s of %s documents; correct them, or use --keep-existing",
+              GROUPED(number_of(check, "violations")), GROUPED(number_of(check, "checked")));
+  return OUTCOME_CONFLICT;
+}
+
+static enum outcome put_search(struct applier *a, const struct declared *search) {
+  char *json = memory_strndup((const char *)search->json.data, search->json.n);
+  const enum outcome outcome = send_request(a, "PUT", json);
+  free(json);
+  if (outcome == OUTCOME_DONE) print_index_warning(a->client);
+  return outcome;
+}
+
+/* The check for duplicates may outlast --timeout, as long as it advances. */
+static enum outcome put_index(struct applier *a, enum uniqueness unique, bool has_caseless_order) {
+  struct document_options options = *a->options;
+  options.unique = unique != UNIQUE_NONE;
+  options.caseless = unique == UNIQUE_CASELESS;
+  options.caseless_order = has_caseless_order;
+  for (uint64_t left_before = UINT64_MAX;;) {
+    const enum outcome outcome = index_declare(a->client, &options, bytes_text(&a->path));
+    if (outcome == OUTCOME_DONE) print_index_warning(a->client);
+    const struct slice check = field_of(response_of(a->client, JSON_OBJECT), "check");
+    const uint64_t left = number_of(check, "documents_left");
+    if (outcome != OUTCOME_UNAVAILABLE || json_type(check) != JSON_OBJECT || left >= left_before)
+      return outcome;
+    printf("Checking %s for duplicates: %s documents are left.\n", bytes_text(&a->title), GROUPED(left));
+    fflush(stdout);
+    left_before = left;
+  }
+}
+
+/* It may be gone already, since an attempt whose response was lost may have removed it. */
+static enum outcome remove_declared(struct applier *a, const struct declared *item) {
+  static const char *const codes[] = {"index_not_found", "schema_not_found", "search_not_found"};
+  const enum outcome outcome =
+      item->kind == DECLARED_SCHEMA
+          ? request_schema(a->client, item->collection, a->options->timeout_ms, "DELETE", "", NULL)
+          : send_request(a, "DELETE", NULL);
+  return reply_has_error_code(&a->client->reply, codes[item->kind]) ? OUTCOME_DONE : outcome;
+}
+
+static enum outcome take_step(struct applier *a, const struct step *step) {
+  const struct declared *wanted = step->wanted;
+  if (step->action == STEP_REMOVE) return remove_declared(a, step->present);
+  if (wanted->kind == DECLARED_SCHEMA)
+    return put_schema(a, wanted, a->options->keep_existing ? "?existing=keep" : "");
+  if (wanted->kind == DECLARED_SEARCH) return put_search(a, wanted);
+  if (step->action == STEP_ADD) return put_index(a, wanted->unique, wanted->has_caseless_order);
+  if (step->action == STEP_SET_UNIQUE) return put_index(a, wanted->unique, false);
+  const enum outcome outcome =
+      step->action == STEP_RECREATE ? remove_declared(a, step->present) : OUTCOME_DONE;
+  return outcome == OUTCOME_DONE ? put_index(a, UNIQUE_NONE, wanted->has_caseless_order) : outcome;
+}
+
+static enum outcome run_phase(struct applier *a, enum phase phase) {
+  for (size_t i = 0; i < a->plan->steps.n; i++) {
+    const struct step *step = &a->plan->steps.at[i];
+    if (step->phase != phase || !is_allowed(a, step)) continue;
+    turn_to(a, step_subject(step));
+    const enum outcome outcome = take_step(a, step);
+    if (outcome != OUTCOME_DONE) return outcome;
+    a->done_n++;
+  }
+  return OUTCOME_DONE;
+}
+
+static enum outcome try_schemas(struct applier *a) {
+  enum outcome outcome = OUTCOME_DONE;
+  for (size_t i = 0; i < a->plan->steps.n && outcome == OUTCOME_DONE; i++) {
+    const struct declared *wanted = a->plan->steps.at[i].wanted;
+    if (wanted == NULL || wanted->kind != DECLARED_SCHEMA) continue;
+    turn_to(a, wanted);
+    outcome =
+        put_schema(a, wanted, a->options->keep_existing ? "?dry_run=true&existing=keep" : "?dry_run=true");
+  }
+  return outcome;
+}
+
+static enum outcome await_build(struct applier *a, bool must_be_ready) {
+  for (uint64_t polls = 1;; polls++) {
+    const enum outcome outcome = get_path(a->client, a->options, bytes_text(&a->path));
+    if (outcome != OUTCOME_DONE) return outcome;
+    const struct slice index = response_of(a->client, JSON_OBJECT), state = field_of(index, "state");
+    if (json_type(state) != JSON_STRING) return fail_on_response(a->client);
+    if (!slice_is(state, "\"building\"")) {
+      if (slice_is(state, "\"ready\"") || !must_be_ready) return OUTCOME_DONE;
+      struct bytes text = {0};
+      append_index_state(index, &text);
+      client_fail(a->client, "it is declared, but at %s it is %s", a->client->current, bytes_text(&text));
+      bytes_close(&text);
+      return OUTCOME_FAILED;
+    }
+    if (polls == NOTICE_AFTER_POLLS)
+      printf("Waiting for %s to build %s.\n", a->client->current, bytes_text(&a->title));
+    fflush(stdout);
+    clock_pause_ms((long)smaller_of(polls * POLL_STEP_MS, POLL_MAX_MS));
+  }
+}
+
+/* Each node builds for itself, so this asks every address of --node; the next one stands in for one that is
+ * down. It covers the whole file, since an earlier run may have ended during a build. */
+static enum outcome await_builds(struct applier *a, bool must_be_ready) {
+  const struct declarations *file = a->plan->file;
+  enum outcome outcome = OUTCOME_DONE;
+  for (size_t node = 0; node < a->client->nodes_n; node++) {
+    do client_next_node(a->client);
+    while (a->client->node_at != node);
+    for (size_t i = 0; i < file->items.n && outcome == OUTCOME_DONE; i++) {
+      if (file->items.at[i].kind == DECLARED_SCHEMA) continue;
+      turn_to(a, &file->items.at[i]);
+      outcome = await_build(a, must_be_ready);
+    }
+  }
+  return outcome;
+}
+
+/* Prints the steps in their order, and returns their number. */
+static size_t print_steps(const struct applier *a, bool allowed, const char *heading) {
+  size_t n = 0;
+  for (enum phase phase = 0; phase <= PHASE_NEVER; phase++)
+    for (size_t i = 0; i < a->plan->steps.n; i++) {
+      const struct step *step = &a->plan->steps.at[i];
+      if (step->phase != phase || is_allowed(a, step) != allowed) continue;
+      if (n++ == 0) puts(heading);
+      step_print(step);
+    }
+  return n;
+}
+
+enum outcome plan_apply(struct client *client, const struct document_options *options, struct plan *plan) {
+  if (!plan_fit_limits(client, plan, options->prune)) return OUTCOME_CONFLICT;
+  struct applier a = {.client = client, .options = options, .plan = plan};
+  const size_t planned_n = print_steps(&a, true, "Plan:");
+  enum outcome outcome = try_schemas(&a);
+  for (enum phase phase = 0; phase < PHASE_NEVER && outcome == OUTCOME_DONE; phase++) {
+    /* An index that lacks memory may get it from the removals. */
+    if (phase == PHASE_REMOVE && a.done_n < planned_n) outcome = await_builds(&a, false);
+    if (outcome == OUTCOME_DONE) outcome = run_phase(&a, phase);
+  }
+  if (outcome == OUTCOME_DONE) outcome = await_builds(&a, true);
+
+  if (outcome != OUTCOME_DONE) {
+    fflush(stdout);
+    fprintf(stderr, "coracle declarations: stopped at %s, after %zu of %zu changes\n", bytes_text(&a.title),
+            a.done_n, planned_n);
+  } else {
+    if (planned_n > 0) printf("Made %zu change%s.\n", planned_n, planned_n == 1 ? "" : "s");
+    if (print_steps(&a, false, "Left as it is:") > 0) {
+      client_fail(client, "the cluster still differs from the file");
+      outcome = OUTCOME_CONFLICT;
+    }
+  }
+  bytes_close(&a.path);
+  bytes_close(&a.title);
+  return outcome;
+}

@@ -1,0 +1,106 @@
+/* The options and actions of `coracle declarations`. */
+#include "cmd/declarations/declarations.h"
+
+#include "cmd/commands.h"
+
+#include <stdio.h>
+
+enum action { DUMP, DIFF, APPLY };
+
+static enum outcome dump(struct client *client, const struct document_options *options) {
+  struct declarations cluster = {0};
+  struct bytes text = {0};
+  const enum outcome outcome = declarations_read_cluster(client, options, NULL, &cluster);
+  for (size_t i = 0; i < cluster.items.n && outcome == OUTCOME_DONE; i++) {
+    if (cluster.items.at[i].checking == UNIQUE_NONE) continue;
+    declared_append_title(&cluster.items.at[i], &text);
+    fprintf(
+        stderr,
+        "coracle declarations: warning: %s of %s is being checked for duplicates, so its new uniqueness is "
+        "left out\n",
+        bytes_text(&text), cluster.items.at[i].collection);
+    text.n = 0;
+  }
+  if (outcome == OUTCOME_DONE) declarations_append_file(&cluster, &text);
+  client_print(&text);
+  bytes_close(&text);
+  declarations_close(&cluster);
+  return outcome;
+}
+
+static enum outcome diff(const struct plan *plan) {
+  if (plan->steps.n == 0) return OUTCOME_DONE;
+  puts("The cluster differs from the file:");
+  for (size_t i = 0; i < plan->steps.n; i++) step_print(&plan->steps.at[i]);
+  return OUTCOME_CONFLICT;
+}
+
+static enum outcome run(struct client *client, const struct document_options *options) {
+  if (options->action == DUMP) return dump(client, options);
+  struct declarations file = {0}, cluster = {0};
+  struct plan plan = {.file = &file, .cluster = &cluster};
+  enum outcome outcome = declarations_read_file(client, options->arguments.at[0], &file);
+  if (outcome == OUTCOME_DONE) outcome = declarations_read_cluster(client, options, &file, &cluster);
+  if (outcome == OUTCOME_DONE && !plan_make(&plan)) outcome = OUTCOME_INVALID;
+  if (outcome == OUTCOME_DONE)
+    outcome = options->action == DIFF ? diff(&plan) : plan_apply(client, options, &plan);
+  if (outcome == OUTCOME_DONE && plan.steps.n == 0)
+    puts(file.collections.n > 0 ? "The cluster matches the file." : "The file names no collections.");
+  ARRAY_CLOSE(plan.steps);
+  declarations_close(&file);
+  declarations_close(&cluster);
+  return outcome;
+}
+
+static bool check_options(const void *values, struct bytes *why) {
+  const struct document_options *options = values;
+  if (options->action != APPLY && (options->prune || options->keep_existing))
+    bytes_append_string(why, "--prune and --keep-existing apply only to 'declarations apply'");
+  else if (options->action == DUMP && options->arguments.n > 0)
+    bytes_append_string(why,
+                        "'declarations dump' takes no file; redirect its output, as in dump >coracle.json");
+  else if (options->action != DUMP && options->arguments.n == 0)
+    bytes_append_string(why, "FILE is missing; '-' is standard input");
+  else
+    return true;
+  return false;
+}
+
+int declarations_command(int argc, char **argv) {
+  static const struct option_action actions[] = {
+      [DUMP] = {"dump", "",
+                "Prints the cluster's declarations as sorted and indented JSON. This is the default."},
+      [DIFF] = {"diff", "FILE", "Lists how the cluster differs from the file. Nothing is changed."},
+      [APPLY] =
+          {"apply", "FILE",
+           "Checks the file, shows the changes, makes them, and waits until the nodes of --node have built "
+           "the indexes. It can be repeated after a failure."},
+  };
+  static const struct option table[] = {
+      SWITCH_OPTION(
+          "prune", prune,
+          "With apply: also remove the indexes, schemas and searches that the file lacks, and weaken "
+          "indexes as it says."),
+      SWITCH_OPTION(
+          "keep-existing", keep_existing,
+          "With apply: set schemas without checking the existing documents. Each must fit when it is "
+          "next written."),
+      CLIENT_CONNECTION_OPTIONS(struct document_options),
+      TIMEOUT_OPTION(FIELD(timeout_ms)),
+  };
+  static const struct option_command command = {
+      .name = "declarations",
+      .summary =
+          "Keeps indexes, schemas and ranked searches in a file. Collections that the file does not name "
+          "are left alone. A FILE of '-' is standard input." EXIT_STATUSES_WITH(
+              "also in the file, 4 if the cluster is left different from the file, "),
+      OPTION_TABLE(table),
+      .actions = actions,
+      .actions_n = sizeof actions / sizeof *actions,
+      .argument = "[FILE]",
+      .takes_dash = true,
+      .arguments_max = 1,
+      .check = check_options,
+  };
+  return run_command(command, argc, argv, run);
+}

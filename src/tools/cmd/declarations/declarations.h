@@ -1,0 +1,108 @@
+/* `coracle declarations` keeps indexes, schemas and ranked searches in a file.
+ *
+ * The file (file.c) and the cluster (cluster.c) are each read into a struct declarations. Their differences
+ * are the steps of a plan (plan.c), which `diff` prints and `apply` carries out (apply.c). Each step is safe
+ * to repeat, and the next run plans only what is left. */
+#ifndef CORACLE_CMD_DECLARATIONS_DECLARATIONS_H
+#define CORACLE_CMD_DECLARATIONS_DECLARATIONS_H
+
+#include "base/array.h"
+#include "cmd/documents/index.h"
+#include "store/command.h"
+
+/* ---- Declarations: file.c and cluster.c ---- */
+
+enum declared_kind { DECLARED_INDEX, DECLARED_SCHEMA, DECLARED_SEARCH, DECLARED_KINDS };
+
+struct declared {
+  enum declared_kind kind;
+  char collection[COLLECTION_BYTES_MAX + 1];
+  char name[MEMBER_BYTES_MAX + 1]; /* of an index; otherwise empty */
+  enum uniqueness unique;
+  enum uniqueness checking; /* in the cluster: the uniqueness that the documents are being checked for */
+  bool has_caseless_order;
+  struct bytes json; /* a schema after its translation, or a search; owned */
+  const char *at;    /* its place in the file's text */
+};
+
+struct declarations {
+  ARRAY_OF(struct declared) items; /* sorted by collection, kind and name, once they are all read */
+
+  /* Of a file. */
+  const char *path;
+  struct bytes text;            /* owned */
+  ARRAY_OF(char *) collections; /* also those without declarations; owned */
+
+  /* Of the cluster. */
+  size_t counts[DECLARED_KINDS]; /* in all collections that the token sees */
+  uint64_t protocol_version;
+};
+
+/* Returns the new item, which stays in place until the next one is added. The names must be valid. */
+struct declared *declarations_add(struct declarations *, enum declared_kind, struct slice collection,
+                                  struct slice name);
+void declarations_sort(struct declarations *);
+/* Returns the item that has the collection, kind and name of `like`, or NULL. */
+const struct declared *declarations_find(const struct declarations *, const struct declared *like);
+void declarations_close(struct declarations *);
+/* Appends words such as "the index email". */
+void declared_append_title(const struct declared *, struct bytes *out);
+
+/* Reads the file, and checks it with the parsers that a node uses. */
+enum outcome declarations_read_file(struct client *, const char *path, struct declarations *);
+/* Prints a message with the line of `at`, which points into the file's text. Returns false. */
+__attribute__((format(printf, 3, 4))) bool declarations_complain(const struct declarations *file,
+                                                                 const char *at, const char *format, ...);
+void declarations_append_file(const struct declarations *, struct bytes *out);
+
+/* Reads the declarations of the collections that `file` names. Without a file it reads all, and warns of
+ * those that it may have missed. */
+enum outcome declarations_read_cluster(struct client *, const struct document_options *,
+                                       const struct declarations *file, struct declarations *);
+
+/* ---- The plan: plan.c and apply.c ---- */
+
+/* Steps are carried out in this order. */
+enum phase {
+  PHASE_PREPARE, /* removals that a later step cannot do without */
+  PHASE_UNIQUE,  /* only these steps have no dry run, so they fail before others have changed anything */
+  PHASE_DECLARE,
+  PHASE_REMOVE, /* after the builds, so that the cluster is never without both an index and its successor */
+  PHASE_NEVER,
+};
+
+enum step_action {
+  STEP_ADD,
+  STEP_REPLACE, /* a schema or a search */
+  STEP_SET_UNIQUE,
+  STEP_ADD_ORDER,
+  STEP_RECREATE, /* a node ends uniqueness or a caseless order only by deleting the index */
+  STEP_REMOVE,
+};
+
+struct step {
+  enum step_action action;
+  enum phase phase;
+  bool needs_prune;
+  const struct declared *wanted, *present; /* in the file and in the cluster; one may be NULL */
+};
+
+struct plan {
+  const struct declarations *file, *cluster;
+  ARRAY_OF(struct step) steps; /* by collection */
+};
+
+/* Finds the steps. Returns false, after a message, if a node would refuse the name of a new index. */
+bool plan_make(struct plan *);
+/* Moves removals to the front where a limit on indexes needs that. Fails if the plan exceeds a limit anyway.
+ */
+bool plan_fit_limits(struct client *, struct plan *, bool prunes);
+void step_print(const struct step *);
+
+static inline const struct declared *step_subject(const struct step *step) {
+  return step->wanted != NULL ? step->wanted : step->present;
+}
+
+enum outcome plan_apply(struct client *, const struct document_options *, struct plan *);
+
+#endif

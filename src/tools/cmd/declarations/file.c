@@ -1,0 +1,369 @@
+/* Reads and writes the file:
+ *
+ *     {"collections": {"users": {"indexes": {"email": {"unique": true}}, "schema": {...}, "search": {...}}}}
+ *
+ * Values stay JSON text, so a schema's numbers keep all their digits. */
+#include "cmd/declarations/declarations.h"
+#include "cmd/documents/output.h"
+#include "cmd/schema/schema.h"
+#include "schema/schema.h"
+#include "search/declaration.h"
+#include "store/store.h"
+#include "terminal/terminal.h"
+#include "json/paths.h"
+
+#include <assert.h>
+#include <sodium.h>
+#include <stdio.h>
+
+enum {
+  FILE_BYTES_MAX = 256 << 20,
+  OUTER_LEVELS = 3, /* the objects around a schema */
+  MESSAGE_BYTES_MAX = 2000,
+};
+
+#define BYTE_ORDER_MARK "\xEF\xBB\xBF"
+#define FILE_EXAMPLE "{\"collections\": {\"users\": {\"indexes\": {\"email\": {\"unique\": true}}}}}"
+#define INDEXES_EXAMPLE "{\"status,created\": {}, \"email\": {\"unique\": true}}"
+
+/* ---- The list of declarations ---- */
+
+struct declared *declarations_add(struct declarations *all, enum declared_kind kind, struct slice collection,
+                                  struct slice name) {
+  assert(collection.n <= COLLECTION_BYTES_MAX && name.n <= MEMBER_BYTES_MAX);
+  struct declared *item = ARRAY_PUSH(all->items);
+  *item = (struct declared){.kind = kind};
+  memcpy(item->collection, collection.at, collection.n);
+  memcpy(item->name, name.at, name.n);
+  return item;
+}
+
+static int compare_items(const void *first, const void *second) {
+  const struct declared *a = first, *b = second;
+  const int order = strcmp(a->collection, b->collection);
+  if (order != 0) return order;
+  return a->kind != b->kind ? (int)a->kind - (int)b->kind : strcmp(a->name, b->name);
+}
+
+void declarations_sort(struct declarations *all) {
+  if (all->items.n > 0) qsort(all->items.at, all->items.n, sizeof *all->items.at, compare_items);
+}
+
+const struct declared *declarations_find(const struct declarations *all, const struct declared *like) {
+  if (all->items.n == 0) return NULL;
+  return bsearch(like, all->items.at, all->items.n, sizeof *like, compare_items);
+}
+
+void declarations_close(struct declarations *all) {
+  for (size_t i = 0; i < all->items.n; i++) bytes_close(&all->items.at[i].json);
+  for (size_t i = 0; i < all->collections.n; i++) free(all->collections.at[i]);
+  ARRAY_CLOSE(all->items);
+  ARRAY_CLOSE(all->collections);
+  bytes_close(&all->text);
+}
+
+void declared_append_title(const struct declared *item, struct bytes *out) {
+  static const char *const titles[] = {"the index ", "the schema", "the search"};
+  bytes_append_string(out, titles[item->kind]);
+  terminal_show(slice_of(item->name), SIZE_MAX, out);
+}
+
+/* ---- Reading ---- */
+
+bool declarations_complain(const struct declarations *file, const char *at, const char *format, ...) {
+  char message[MESSAGE_BYTES_MAX];
+  va_list arguments;
+  va_start(arguments, format);
+  vsnprintf(message, sizeof message, format, arguments);
+  va_end(arguments);
+  size_t line = 1;
+  for (const char *c = (const char *)file->text.data; c < at; c++)
+    line += *c == '\n' || (*c == '\r' && c[1] != '\n');
+  struct bytes text = {0};
+  options_show(strcmp(file->path, "-") == 0 ? "standard input" : file->path, &text);
+  bytes_printf(&text, ", line %zu: ", line);
+  terminal_show(slice_of(message), SIZE_MAX, &text);
+  fprintf(stderr, "coracle declarations: %s\n", bytes_text(&text));
+  bytes_close(&text);
+  return false;
+}
+
+/* A schema may be as deep as any JSON, and the file adds levels around it. So this checks each value at that
+ * depth by itself, and then a copy of the file in which these values are empty. */
+static bool check_in_parts(struct slice text, const uint8_t *seed, struct json_error *error) {
+  struct bytes outer = {0};
+  bytes_append_slice(&outer, text);
+  bool is_valid = true, is_in_string = false;
+  for (size_t at = 0, begin = 0, depth = 0; at < text.n && is_valid; at++) {
+    const char c = text.at[at];
+    if (c == '"') is_in_string = !is_in_string;
+    if (is_in_string) {
+      at += c == '\\';
+    } else if (c == '{' || c == '[') {
+      if (depth++ == OUTER_LEVELS) begin = at;
+    } else if ((c == '}' || c == ']') && --depth == OUTER_LEVELS) {
+      is_valid = json_check((struct slice){text.at + begin, at + 1 - begin}, seed, error);
+      if (!is_valid) error->offset += begin;
+      memset(outer.data + begin + 1, ' ', at - begin - 1);
+    }
+  }
+  is_valid = is_valid && json_check(slice_of_bytes(&outer), seed, error);
+  bytes_close(&outer);
+  return is_valid;
+}
+
+static bool check_syntax(const struct declarations *file, struct slice text) {
+  uint8_t seed[JSON_SEED_BYTES];
+  struct json_error error;
+  randombytes_buf(seed, sizeof seed);
+  if (json_check(text, seed, &error)) return true;
+  if (error.fault == JSON_TOO_DEEP && check_in_parts(text, seed, &error)) return true;
+  struct slice rest = {text.at + error.offset, text.n - error.offset}, name;
+  const char *at = rest.at;
+  bool is_name;
+  if (error.fault == JSON_EMPTY)
+    return declarations_complain(file, at, "The file is empty. An example is " FILE_EXAMPLE ".");
+  if (error.fault == JSON_NAME_TWICE && json_next_string(&rest, &name, &is_name))
+    return declarations_complain(file, at, "%.*s appears twice in one object.", (int)name.n, name.at);
+  return declarations_complain(file, at, "This is not valid JSON: %s.", error.detail);
+}
+
+/* `names` are the fields that the object may have, each in quotes. */
+static bool check_object(const struct declarations *file, struct slice object, const char *what,
+                         const char *names) {
+  struct slice name, value;
+  struct bytes decoded = {0}, plain = {0};
+  bool is_valid = json_type(object) == JSON_OBJECT;
+  if (!is_valid)
+    return declarations_complain(file, object.at, "%s is an object that may have %s.", what, names);
+  for (struct json_cursor fields = json_open(object); is_valid && json_next_member(&fields, &name, &value);) {
+    decoded.n = plain.n = 0;
+    json_decode(name, &decoded);
+    name_quote(slice_of_bytes(&decoded), &plain);
+    const char *found = strstr(names, bytes_text(&plain));
+    is_valid = found != NULL && (found == names || found[-1] == ' ');
+    if (!is_valid)
+      declarations_complain(file, name.at, "%.*s is unknown here. %s has only %s.", (int)name.n, name.at,
+                            what, names);
+  }
+  bytes_close(&decoded);
+  bytes_close(&plain);
+  return is_valid;
+}
+
+static bool is_caseless(struct slice value) {
+  return json_type(value) == JSON_STRING && json_strings_equal(value, slice_of("\"caseless\""));
+}
+
+static bool read_index(struct declarations *file, const char *collection, struct slice quoted,
+                       struct slice settings) {
+  struct bytes name = {0};
+  struct declared *index = NULL;
+  json_decode(quoted, &name);
+  if (index_member_is_valid(slice_of_bytes(&name)))
+    index = declarations_add(file, DECLARED_INDEX, slice_of(collection), slice_of_bytes(&name));
+  bytes_close(&name);
+  if (index == NULL)
+    return declarations_complain(
+        file, quoted.at,
+        "%.*s is not the name of an index. That is a path such as address.city, several "
+        "paths with commas between them, or *. It has at most %d bytes.",
+        (int)quoted.n, quoted.at, MEMBER_BYTES_MAX);
+  index->at = quoted.at;
+  if (!check_object(file, settings, "An index", "\"unique\" and \"collation\"")) return false;
+
+  struct slice value;
+  if (json_member(settings, "unique", &value) && json_type(value) != JSON_FALSE) {
+    if (json_type(value) != JSON_TRUE && !is_caseless(value))
+      return declarations_complain(file, value.at, "\"unique\" must be true, false or \"caseless\".");
+    index->unique = is_caseless(value) ? UNIQUE_CASELESS : UNIQUE_EXACT;
+    if (!unique_index_is_valid(slice_of(index->name), index->unique))
+      return declarations_complain(file, value.at,
+                                   "A unique index has one to four different fields, and cannot be *.");
+  }
+  if (json_member(settings, "collation", &value)) {
+    if (!is_caseless(value))
+      return declarations_complain(file, value.at, "\"collation\" must be \"caseless\", or be left out.");
+    if (!caseless_order_is_valid(slice_of(index->name)))
+      return declarations_complain(file, value.at,
+                                   "The index of words (*) has no order; leave \"collation\" out.");
+    index->has_caseless_order = true;
+  }
+  if (!is_list_of_fields(index->name)) /* a node accepts it, so a dump may have it */
+    declarations_complain(file, quoted.at,
+                          "warning: %.*s is not a list of up to four different fields, so it means one field "
+                          "with commas in its name.",
+                          (int)quoted.n, quoted.at);
+  return true;
+}
+
+static bool read_indexes(struct declarations *file, const char *collection, struct slice indexes) {
+  struct slice name, settings;
+  size_t n = 0;
+  if (json_type(indexes) != JSON_OBJECT)
+    return declarations_complain(file, indexes.at,
+                                 "\"indexes\" must be an object, such as " INDEXES_EXAMPLE ".");
+  for (struct json_cursor fields = json_open(indexes); json_next_member(&fields, &name, &settings);) {
+    if (++n > STORE_INDEXES_OF_ONE_MAX)
+      return declarations_complain(file, name.at, "A collection can have at most %d indexes.",
+                                   STORE_INDEXES_OF_ONE_MAX);
+    if (!read_index(file, collection, name, settings)) return false;
+  }
+  return true;
+}
+
+/* Returns the place of the value that the JSON pointer names, or of the last value on its way that exists. */
+static const char *locate(struct slice value, struct slice pointer) {
+  struct bytes text = {0};
+  struct json_paths paths = {0};
+  const bool is_path = pointer.n > 0 && json_paths_add(&paths, pointer) == NULL;
+  for (size_t i = 0; is_path && i < paths.paths[0].n && json_type(value) >= JSON_ARRAY; i++) {
+    const bool is_object = json_type(value) == JSON_OBJECT;
+    struct json_cursor parts = json_open(value);
+    struct slice name, part;
+    bool is_found = false;
+    for (uint64_t position = 0;
+         !is_found && (is_object ? json_next_member(&parts, &name, &part) : json_next_element(&parts, &part));
+         position++) {
+      text.n = 0;
+      if (is_object)
+        json_decode(name, &text);
+      else
+        bytes_append_u64(&text, position);
+      is_found = slice_equal(slice_of_bytes(&text), paths.paths[0].steps[i].name);
+    }
+    if (!is_found) break;
+    value = part;
+  }
+  json_paths_close(&paths);
+  bytes_close(&text);
+  return value.at;
+}
+
+static bool read_schema(struct declarations *file, const char *collection, struct slice value,
+                        bool is_nullable) {
+  struct declared *item = declarations_add(file, DECLARED_SCHEMA, slice_of(collection), slice_of(""));
+  output_append_json(value, -1, &item->json);
+  struct schema *schema = schema_new_translating(slice_of_bytes(&item->json), is_nullable);
+  size_t budget = SIZE_MAX;
+  const bool is_valid = schema_compile(schema, &budget) == SCHEMA_VALID;
+  struct slice path, detail;
+  if (!is_valid) {
+    const struct schema_fault fault = schema_refusal(schema);
+    declarations_complain(file, locate(value, fault.path), "%.*s", (int)fault.detail.n, fault.detail.at);
+  }
+  for (size_t i = 0; is_valid && schema_warning(schema, i, &path, &detail); i++)
+    declarations_complain(file, locate(value, path), "warning: %.*s", (int)detail.n, detail.at);
+  if (is_valid && schema_translation(schema).n > 0) {
+    item->json.n = 0;
+    bytes_append_slice(&item->json, schema_translation(schema));
+  }
+  schema_release(schema);
+  return is_valid;
+}
+
+static bool read_search(struct declarations *file, const char *collection, struct slice value) {
+  if (!check_object(file, value, "A search", "\"fields\" and \"language\"")) return false;
+  struct declared *item = declarations_add(file, DECLARED_SEARCH, slice_of(collection), slice_of(""));
+  struct search_declaration search;
+  struct bytes fault = {0};
+  const bool is_valid = search_declaration_parse(&search, value, &fault);
+  if (is_valid)
+    bytes_append_slice(&item->json, slice_of_bytes(&search.text));
+  else
+    declarations_complain(file, value.at, "%s", bytes_text(&fault));
+  search_declaration_close(&search);
+  bytes_close(&fault);
+  return is_valid;
+}
+
+static bool read_collection(struct declarations *file, struct slice quoted, struct slice object) {
+  struct bytes name = {0};
+  json_decode(quoted, &name);
+  const char *collection = *ARRAY_PUSH(file->collections) = bytes_text(&name);
+  if (!collection_name_is_valid(slice_of_bytes(&name)))
+    return declarations_complain(
+        file, quoted.at,
+        "%.*s is not a collection's name, which has up to %d letters, digits, '-', '_' and '.'.",
+        (int)quoted.n, quoted.at, COLLECTION_BYTES_MAX);
+  if (!check_object(file, object, "A collection", "\"indexes\", \"schema\", \"nullable\" and \"search\""))
+    return false;
+  struct slice value, nullable = slice_of("false");
+  if (json_member(object, "nullable", &nullable) &&
+      (!json_member(object, "schema", &value) ||
+       !(slice_is(nullable, "true") || slice_is(nullable, "false"))))
+    return declarations_complain(file, nullable.at,
+                                 "\"nullable\" must be true or false, and needs a \"schema\".");
+  if (json_member(object, "indexes", &value) && !read_indexes(file, collection, value)) return false;
+  if (json_member(object, "schema", &value) &&
+      !read_schema(file, collection, value, slice_is(field_of(object, "nullable"), "true")))
+    return false;
+  return !json_member(object, "search", &value) || read_search(file, collection, value);
+}
+
+enum outcome declarations_read_file(struct client *client, const char *path, struct declarations *file) {
+  file->path = path;
+  const enum outcome outcome = read_input(client, path, "list of declarations", FILE_BYTES_MAX, &file->text);
+  if (outcome != OUTCOME_DONE) return outcome;
+  if (strncmp(bytes_text(&file->text), BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0)
+    bytes_consume(&file->text, strlen(BYTE_ORDER_MARK));
+  const struct slice text = {bytes_text(&file->text), file->text.n}, root = json_trim(text);
+  if (!check_syntax(file, text) || !check_object(file, root, "The file", "\"collections\""))
+    return OUTCOME_INVALID;
+
+  struct slice collections = field_of(root, "collections"), name, object;
+  if (json_type(collections) != JSON_OBJECT) {
+    declarations_complain(file, locate(root, slice_of("/collections")),
+                          "The file needs the object \"collections\", as in " FILE_EXAMPLE ".");
+    return OUTCOME_INVALID;
+  }
+  for (struct json_cursor fields = json_open(collections); json_next_member(&fields, &name, &object);)
+    if (!read_collection(file, name, object)) return OUTCOME_INVALID;
+  declarations_sort(file);
+  return OUTCOME_DONE;
+}
+
+/* ---- Writing ---- */
+
+/* Appends a field's name, after a comma unless it is the first of its object. */
+static void append_name(struct bytes *out, const char *name) {
+  if (out->data[out->n - 1] != '{') bytes_append_string(out, ",");
+  name_quote(slice_of(name), out);
+  bytes_append_string(out, ":");
+}
+
+static void append_index(const struct declared *index, struct bytes *out) {
+  append_name(out, index->name);
+  bytes_append_string(out, "{");
+  if (index->has_caseless_order) bytes_append_string(out, "\"collation\":\"caseless\"");
+  if (index->unique != UNIQUE_NONE) {
+    append_name(out, "unique");
+    bytes_append_string(out, index->unique == UNIQUE_CASELESS ? "\"caseless\"" : "true");
+  }
+  bytes_append_string(out, "}");
+}
+
+void declarations_append_file(const struct declarations *all, struct bytes *out) {
+  const struct declared *items = all->items.at;
+  struct bytes json = {0};
+  bytes_append_string(&json, "{\"collections\":{");
+  for (size_t i = 0, end = 0; i < all->items.n;) {
+    while (end < all->items.n && strcmp(items[end].collection, items[i].collection) == 0) end++;
+    append_name(&json, items[i].collection);
+    bytes_append_string(&json, "{");
+    if (items[i].kind == DECLARED_INDEX) {
+      bytes_append_string(&json, "\"indexes\":{");
+      for (; i < end && items[i].kind == DECLARED_INDEX; i++) append_index(&items[i], &json);
+      bytes_append_string(&json, "}");
+    }
+    for (; i < end; i++) {
+      append_name(&json, items[i].kind == DECLARED_SCHEMA ? "schema" : "search");
+      bytes_append_slice(&json, slice_of_bytes(&items[i].json));
+    }
+    bytes_append_string(&json, "}");
+  }
+  bytes_append_string(&json, "}}");
+  output_append_json(slice_of_bytes(&json), 0, out);
+  bytes_append_string(out, "\n");
+  bytes_close(&json);
+}

@@ -1,0 +1,207 @@
+/* Finds the steps that lead from the cluster's declarations to the file's. It makes no request. */
+#include "base/protocol.h"
+#include "cmd/declarations/declarations.h"
+#include "cmd/documents/output.h"
+#include "endpoints/schemas.h"
+#include "endpoints/search.h"
+#include "filter/query.h"
+#include "search/declaration.h"
+#include "store/field_index.h"
+#include "json/equality.h"
+
+_Static_assert(UNIQUE_NONE < UNIQUE_EXACT && UNIQUE_EXACT < UNIQUE_CASELESS,
+               "a stricter rule compares as greater");
+
+/* ---- Comparing ---- */
+
+static bool schemas_are_equal(struct slice a, struct slice b) {
+  struct json_equality *equality = json_equality_new();
+  size_t budget = SIZE_MAX;
+  bool is_equal;
+  json_equality_begin(equality, a, b);
+  json_equality_step(equality, &budget, &is_equal);
+  json_equality_free(equality);
+  return is_equal;
+}
+
+static bool searches_are_equal(struct slice first, struct slice second) {
+  struct search_declaration a, b = {0};
+  struct bytes fault = {0};
+  const bool is_equal =
+      search_declaration_parse(&a, first, &fault) && search_declaration_parse(&b, second, &fault) &&
+      search_declarations_share_index(&a, &b) && memcmp(a.weights, b.weights, sizeof a.weights) == 0;
+  search_declaration_close(&a);
+  search_declaration_close(&b);
+  bytes_close(&fault);
+  return is_equal;
+}
+
+/* An index that is being checked already rejects writes, and will be unique unless its check fails. */
+static enum uniqueness strictest_rule(const struct declared *index) {
+  return index->checking > index->unique ? index->checking : index->unique;
+}
+
+static void compare_indexes(struct plan *plan, const struct declared *wanted,
+                            const struct declared *present) {
+  const enum uniqueness rule = strictest_rule(present);
+  const bool loses_order = present->has_caseless_order && !wanted->has_caseless_order;
+  if (wanted->unique == UNIQUE_NONE) {
+    if (rule != UNIQUE_NONE || loses_order)
+      *ARRAY_PUSH(plan->steps) = (struct step){STEP_RECREATE, PHASE_REMOVE, true, wanted, present};
+  } else {
+    /* Duplicates could be written between the removal of a unique index and its new declaration. */
+    if (loses_order)
+      *ARRAY_PUSH(plan->steps) = (struct step){
+          STEP_RECREATE, rule == UNIQUE_NONE ? PHASE_PREPARE : PHASE_NEVER, true, wanted, present};
+    if (wanted->unique != present->unique || present->checking != UNIQUE_NONE)
+      *ARRAY_PUSH(plan->steps) =
+          (struct step){STEP_SET_UNIQUE, PHASE_UNIQUE, wanted->unique < rule, wanted, present};
+  }
+  if (wanted->has_caseless_order && !present->has_caseless_order)
+    *ARRAY_PUSH(plan->steps) = (struct step){STEP_ADD_ORDER, PHASE_DECLARE, false, wanted, present};
+}
+
+static void compare(struct plan *plan, const struct declared *wanted, const struct declared *present) {
+  if (present == NULL) {
+    const enum phase phase = wanted->unique != UNIQUE_NONE ? PHASE_UNIQUE : PHASE_DECLARE;
+    *ARRAY_PUSH(plan->steps) = (struct step){STEP_ADD, phase, false, wanted, NULL};
+  } else if (wanted->kind == DECLARED_INDEX) {
+    compare_indexes(plan, wanted, present);
+  } else if (!(wanted->kind == DECLARED_SCHEMA ? schemas_are_equal : searches_are_equal)(
+                 slice_of_bytes(&wanted->json), slice_of_bytes(&present->json))) {
+    *ARRAY_PUSH(plan->steps) = (struct step){STEP_REPLACE, PHASE_DECLARE, false, wanted, present};
+  }
+}
+
+/* A cluster may have such names from an older version. So they are wrong only if a step would declare them.
+ */
+static bool check_name(const struct declarations *file, const struct step *step) {
+  if (step->wanted->kind != DECLARED_INDEX || step->phase == PHASE_NEVER) return true;
+  const bool is_new = step->action == STEP_ADD || step->action == STEP_RECREATE;
+  struct slice fields[INDEX_FIELDS_MAX];
+  for (size_t i = 0, n = index_name_fields(slice_of(step->wanted->name), fields); i < n; i++)
+    if ((is_new && query_field_has_direction(fields[i])) ||
+        (step->phase == PHASE_UNIQUE && json_path_looks_like_expression(fields[i])))
+      return declarations_complain(
+          file, step->wanted->at,
+          "An index takes names of fields without spaces, directions or functions, as in "
+          "status,created. If a field is really named \"%.*s\", put a slash before it.",
+          (int)fields[i].n, fields[i].at);
+  return true;
+}
+
+bool plan_make(struct plan *plan) {
+  const struct declarations *file = plan->file, *cluster = plan->cluster;
+  for (size_t i = 0; i < file->items.n; i++)
+    compare(plan, &file->items.at[i], declarations_find(cluster, &file->items.at[i]));
+  for (size_t i = 0; i < plan->steps.n; i++)
+    if (!check_name(file, &plan->steps.at[i])) return false;
+  for (size_t i = 0; i < cluster->items.n; i++)
+    if (declarations_find(file, &cluster->items.at[i]) == NULL)
+      *ARRAY_PUSH(plan->steps) = (struct step){STEP_REMOVE, PHASE_REMOVE, true, NULL, &cluster->items.at[i]};
+  return true;
+}
+
+/* ---- Limits ---- */
+
+/* `collection` is NULL for the whole cluster. */
+static bool counts_in(const struct declared *item, enum declared_kind kind, const char *collection) {
+  return item->kind == kind && (collection == NULL || strcmp(item->collection, collection) == 0);
+}
+
+static size_t count_at_peak(const struct plan *plan, enum declared_kind kind, const char *collection) {
+  size_t n = collection == NULL ? plan->cluster->counts[kind] : 0;
+  for (size_t i = 0; collection != NULL && i < plan->cluster->items.n; i++)
+    n += counts_in(&plan->cluster->items.at[i], kind, collection);
+  for (size_t i = 0; i < plan->steps.n; i++) {
+    const struct step *step = &plan->steps.at[i];
+    if (!counts_in(step_subject(step), kind, collection)) continue;
+    n += step->action == STEP_ADD;
+    n -= step->action == STEP_REMOVE && step->phase == PHASE_PREPARE;
+  }
+  return n;
+}
+
+/* Unique indexes and schemas protect the data, so they are never removed to make space. */
+static bool fit_limit(struct client *client, struct plan *plan, bool prunes, enum declared_kind kind,
+                      const char *collection, size_t limit) {
+  static const char *const plurals[] = {"indexes", "schemas", "searches"};
+  size_t n = count_at_peak(plan, kind, collection), removable_n = 0;
+  for (size_t i = 0; i < plan->steps.n && n > limit; i++) {
+    struct step *step = &plan->steps.at[i];
+    if (step->action != STEP_REMOVE || step->phase == PHASE_PREPARE || kind == DECLARED_SCHEMA ||
+        !counts_in(step->present, kind, collection) || strictest_rule(step->present) != UNIQUE_NONE)
+      continue;
+    removable_n++;
+    if (!prunes) continue;
+    step->phase = PHASE_PREPARE;
+    n--;
+  }
+  if (n <= limit) return true;
+  const char *advice = "Remove some first; --prune does not give up a unique index or a schema to make space";
+  if (kind == DECLARED_INDEX && plan->cluster->protocol_version < PROTOCOL_MORE_INDEXES)
+    advice = "'coracle upgrade --finish' raises the limit";
+  else if (!prunes && n - removable_n <= limit)
+    advice = "--prune makes space by removing those that the file lacks";
+  return client_fail(client, "nothing was changed: %s would have %s %s, and can have at most %s. %s",
+                     collection != NULL ? collection : "the cluster", GROUPED(n), plurals[kind],
+                     GROUPED(limit), advice);
+}
+
+bool plan_fit_limits(struct client *client, struct plan *plan, bool prunes) {
+  const bool is_old = plan->cluster->protocol_version < PROTOCOL_MORE_INDEXES;
+  const size_t of_collection = is_old ? STORE_OLD_INDEXES_OF_ONE_MAX : STORE_INDEXES_OF_ONE_MAX;
+  const size_t of_cluster[] = {is_old ? STORE_OLD_INDEXES_MAX : STORE_INDEXES_MAX, SCHEMAS_MAX, SEARCHES_MAX};
+  bool grows[DECLARED_KINDS] = {false};
+  for (size_t i = 0; i < plan->steps.n; i++) {
+    const struct declared *wanted = plan->steps.at[i].wanted;
+    if (plan->steps.at[i].action != STEP_ADD) continue;
+    grows[wanted->kind] = true;
+    if (wanted->kind == DECLARED_INDEX &&
+        !fit_limit(client, plan, prunes, DECLARED_INDEX, wanted->collection, of_collection))
+      return false;
+  }
+  for (enum declared_kind kind = 0; kind < DECLARED_KINDS; kind++)
+    if (grows[kind] && !fit_limit(client, plan, prunes, kind, NULL, of_cluster[kind])) return false;
+  return true;
+}
+
+/* ---- Showing ---- */
+
+static void append_settings(const struct declared *item, struct bytes *out) {
+  static const char *const rules[] = {
+      [UNIQUE_NONE] = "plain", [UNIQUE_EXACT] = "unique", [UNIQUE_CASELESS] = "unique, caseless"};
+  if (item->kind == DECLARED_SEARCH) {
+    output_append_json(slice_of_bytes(&item->json), -1, out);
+    return;
+  }
+  bytes_printf(out, "(%s%s%s)", strcmp(item->name, "*") == 0 ? "words" : rules[item->unique],
+               item->has_caseless_order ? ", with caseless order" : "",
+               item->checking != UNIQUE_NONE ? ", being checked for duplicates" : "");
+}
+
+void step_print(const struct step *step) {
+  static const char *const verbs[] = {[STEP_ADD] = "add",
+                                      [STEP_REPLACE] = "replace",
+                                      [STEP_SET_UNIQUE] = "change the uniqueness of",
+                                      [STEP_ADD_ORDER] = "add the caseless order to",
+                                      [STEP_RECREATE] = "recreate",
+                                      [STEP_REMOVE] = "remove"};
+  const struct declared *subject = step_subject(step);
+  struct bytes line = {0};
+  bytes_printf(&line, "  %s: %s ", subject->collection, verbs[step->action]);
+  declared_append_title(subject, &line);
+  if (subject->kind != DECLARED_SCHEMA) {
+    bytes_append_string(&line, " ");
+    if (step->present != NULL) append_settings(step->present, &line);
+    if (step->present != NULL && step->wanted != NULL) bytes_append_string(&line, " -> ");
+    if (step->wanted != NULL) append_settings(step->wanted, &line);
+  }
+  if (step->phase == PHASE_NEVER)
+    bytes_append_string(&line, "; only by hand, since duplicates could be written meanwhile");
+  else if (step->needs_prune)
+    bytes_append_string(&line, "; with --prune");
+  bytes_append_string(&line, "\n");
+  client_print(&line);
+  bytes_close(&line);
+}
