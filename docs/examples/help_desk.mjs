@@ -2,6 +2,10 @@
 //
 //     const desk = await openHelpDesk(new Coracle(['db1:8001', 'db2:8001', 'db3:8001']), sendMail);
 //
+// Each deployment must first apply its indexes and its search. Without them, two users could have the same address.
+//
+//     coracle declarations apply help_desk.json
+//
 // Call its functions from the routes of your web framework. Run it on any number of servers: they share all state
 // through Coracle. It stores users' text as it is, so escape that text where you put it into HTML or a mail header.
 
@@ -30,9 +34,6 @@ const sessionId = (session) => createHash('sha256').update(`${session}`).digest(
 export async function openHelpDesk(db, sendMail, options = {}) {
   const { sessionSeconds = 1800, remindAfterSeconds = 86400, seconds = 30, log = console.error } = options;
   const [users, sessions, tickets] = ['users', 'sessions', 'tickets'].map((name) => db.collection(name));
-  await users.index('email', { unique: true });
-  await Promise.all(['email,created', 'status,reminded,created'].map((fields) => tickets.index(fields)));
-  await tickets.declareSearch({ subject: 3, body: 1 }, { language: 'english' });
 
   async function signUp(email, password) {
     const salt = randomBytes(16).toString('hex');

@@ -1,7 +1,8 @@
 // docs/examples/help_desk.mjs as its users meet it. clients_under_faults.py runs it while nodes fail.
 
 import assert from 'node:assert/strict';
-import { cpSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { withCluster } from '../lib/cluster.js';
@@ -73,6 +74,9 @@ async function visit(nodes) {
 test('the help desk', { timeout: 120000 }, async (t) => {
   const project = newProject(t);
   cpSync(new URL('../../../docs/examples/help_desk.mjs', import.meta.url), join(project, 'help_desk.mjs'));
+  const input = readFileSync(new URL('../../../docs/examples/help_desk.json', import.meta.url));
+  const addresses = cluster.nodes.map(({ url }) => url).join();
+  execFileSync(process.env.CORACLE_BIN, ['declarations', 'apply', '-', '--node', addresses], { input });
   const nodes = JSON.stringify(cluster.nodes.map(({ url }) => url));
   assert.equal(await runNode(t, project, `await (${visit})(${nodes});`), 'done\n');
 });

@@ -20,7 +20,7 @@ from pathlib import Path
 import hosts
 import pytest
 from client import wait_until
-from process import BINARY, Process
+from process import BINARY, Process, run
 
 ROOT = Path(__file__).resolve().parents[3]
 ROUNDS = int(os.environ.get("CORACLE_TORTURE_ROUNDS", "3"))
@@ -159,6 +159,9 @@ def test_help_desk(site, measured):
     then, and at the end a server is killed in the middle of a job. The transaction that finishes a job counts it in
     its ticket."""
     began = time.monotonic()
+    nodes = ",".join(node.address for node in site.cluster.nodes)
+    run(site.folder, "declarations", "apply", ROOT / "docs/examples/help_desk.json", "--node", nodes,
+        wrapper=hosts.entering(site.network.hosts[3].namespace), status=0)
     for name in ("one", "two", "six"):
         site.start(name, "desk_server.mjs", name)
     servers = {program.name: program for program in site.programs}
