@@ -906,9 +906,29 @@ void field_cursor_documents(struct field_cursor *cursor, uint64_t rank, size_t n
   }
 }
 
-void field_cursor_key(struct field_cursor *cursor, uint64_t rank, struct field_key *key) {
+struct field_run field_cursor_leaf(struct field_cursor *cursor, uint64_t rank) {
+  move_cursor_to_rank(cursor, rank);
+  return (struct field_run){cursor->first, cursor->first + cursor->n, numbers_of(cursor->leaf)};
+}
+
+struct field_run field_cursor_run(struct field_cursor *cursor, uint64_t rank, struct field_key *key) {
   const size_t place = move_cursor_to_rank(cursor, rank);
-  struct slice rest = copy_group_key(cursor->leaf, group_of_entry(cursor->leaf, place), key);
+  struct field_leaf *leaf = cursor->leaf;
+  size_t g = (size_t)smaller_of(cursor->group, leaf->groups_n - 1U);
+  if (leaf->groups[g].entries_end <= place)
+    g = leaf->groups[g + 1].entries_end > place ? g + 1 : group_of_entry(leaf, place);
+  else if (group_begin(leaf, g).entries_end > place)
+    g = group_begin(leaf, g - 1).entries_end <= place ? g - 1 : group_of_entry(leaf, place);
+  cursor->group = g;
+  copy_group_key(leaf, g, key);
+  const size_t begin = group_begin(leaf, g).entries_end;
+  return (struct field_run){cursor->first + begin, cursor->first + leaf->groups[g].entries_end,
+                            numbers_of(leaf) + begin};
+}
+
+void field_cursor_key(struct field_cursor *cursor, uint64_t rank, struct field_key *key) {
+  field_cursor_run(cursor, rank, key);
+  struct slice rest = field_key_slice(key);
   key->is_exact = true;
   for (struct value_key part; field_key_take_part(&rest, &part);)
     key->is_exact = value_key_is_exact(value_key_slice(&part));

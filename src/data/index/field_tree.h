@@ -87,6 +87,7 @@ struct field_cursor {
   struct field_leaf *leaf;
   uint64_t first; /* rank of the leaf's first entry */
   size_t n;       /* entries in the leaf */
+  size_t group;   /* where field_cursor_run() looks first */
 };
 /* `rank` must be below the number of entries. The document stays valid as long as the store view does. */
 const struct store_record *field_cursor_document(struct field_cursor *, uint64_t rank);
@@ -94,6 +95,17 @@ const struct store_record *field_cursor_document(struct field_cursor *, uint64_t
 void field_cursor_documents(struct field_cursor *, uint64_t rank, size_t n,
                             const struct store_record *documents[]);
 void field_cursor_key(struct field_cursor *, uint64_t rank, struct field_key *);
+
+/* Adjacent entries of one leaf, with the ranks in [at, end). */
+struct field_run {
+  uint64_t at, end;
+  const uint32_t *numbers; /* of their documents; owned by the tree */
+};
+/* Returns all entries of the leaf that has the entry of that rank. */
+struct field_run field_cursor_leaf(struct field_cursor *, uint64_t rank);
+/* Returns those of them that have its key. It copies the key, but does not set key->is_exact. */
+struct field_run field_cursor_run(struct field_cursor *, uint64_t rank, struct field_key *);
+
 /* Like field_tree_prefix_end() for a prefix of the key at `rank`. It needs no search within one leaf. */
 uint64_t field_cursor_prefix_end(struct field_cursor *, uint64_t rank, struct slice prefix);
 

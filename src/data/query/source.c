@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "query/element_filter.h"
 #include "query/id_prefix.h"
+#include "query/key_filter.h"
 
 /* The filters on ids are planned in one step, so that work is limited. Further filters are checked on each
  * document. */
@@ -343,21 +344,13 @@ static uint64_t rank_of_value(struct index_search *s, const struct field_key *pr
 /* Returns the span of the keys that start with `prefix` and continue within the filter's i-th key range. */
 static struct span span_of_key_range(struct index_search *s, const struct field_key *prefix,
                                      const struct condition *c, size_t i, size_t *budget) {
-  struct key_range range;
-  const bool is_caseless = s->use->is_caseless;
-  if (!(is_caseless ? caseless_range_of_condition : range_of_condition)(c, i, &range))
-    return (struct span){0};
-  if (is_caseless) budget_spend(budget, order_caseless_units(value_key_slice(&range.from)));
+  struct key_bounds b;
+  if (!key_bounds_of_condition(c, i, s->use->is_caseless, &b)) return (struct span){0};
+  if (s->use->is_caseless) budget_spend(budget, order_caseless_units(value_key_slice(&b.keys.from)));
   budget_spend(budget, 2 * (size_t)TREE_SEARCH_UNITS);
-  const bool has_upper_bound = c->op == OPERATOR_LT || c->op == OPERATOR_LTE;
-  bool is_sure = value_key_is_exact(value_key_slice(has_upper_bound ? &range.to : &range.from));
-  /* A long starts-with operand is truncated in the key, so the range may include non-matches. */
-  if (c->op == OPERATOR_STARTS_WITH && range.from.n != 1 + c->operands[0].folded.n) is_sure = false;
-  if (c->op == OPERATOR_EQ_CASELESS || c->op == OPERATOR_EQ_CONTAINER) is_sure = false;
-  if (is_caseless && range.from.bytes[0] == KEY_STRING) is_sure = false;
-  return (struct span){.at = rank_of_value(s, prefix, &range.from, is_sure && c->op == OPERATOR_GT),
-                       .end = rank_of_value(s, prefix, &range.to, !is_sure || c->op != OPERATOR_LT),
-                       .is_sure = is_sure};
+  return (struct span){.at = rank_of_value(s, prefix, &b.keys.from, b.excludes_from),
+                       .end = rank_of_value(s, prefix, &b.keys.to, !b.excludes_to),
+                       .is_sure = b.is_sure};
 }
 
 /* Adds a span whose first `fixed` fields are constant, and records which sort keys its order satisfies. */
