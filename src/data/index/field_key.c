@@ -19,8 +19,19 @@ void field_key_append(struct field_key *key, const struct value_key *part) {
 
 size_t field_key_prefix_bytes(struct slice key, size_t parts) {
   size_t n = 0;
-  for (; parts > 0 && n < key.n; n++) parts -= key.at[n] == PART_END;
+  for (; parts > 0 && n < key.n; parts--) {
+    const char *end = memchr(key.at + n, PART_END, key.n - n);
+    n = end != NULL ? (size_t)(end - key.at) + 1 : key.n;
+  }
   return n;
+}
+
+bool field_key_is_exact(struct slice key) {
+  const char *before = memrchr(key.at, PART_END, key.n - 1);
+  if (before != NULL) key = (struct slice){before + 1, (size_t)(key.at + key.n - before - 1)};
+  if (key.at[0] == KEY_STRING && key.n <= VALUE_KEY_BYTES_MAX) return true;
+  struct value_key part;
+  return field_key_take_part(&key, &part) && value_key_is_exact(value_key_slice(&part));
 }
 
 bool field_key_take_part(struct slice *rest, struct value_key *part) {

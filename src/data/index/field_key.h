@@ -36,6 +36,8 @@ static inline struct slice field_key_slice(const struct field_key *key) {
 void field_key_append(struct field_key *, const struct value_key *);
 /* Returns the length in bytes of a key's first `parts` parts, or of the whole key if it has fewer. */
 size_t field_key_prefix_bytes(struct slice key, size_t parts);
+/* Returns true if the last part of a key, which has at least one, identifies its value exactly. */
+bool field_key_is_exact(struct slice key);
 /* Moves the first part of *rest into *part. Returns false if no part is left. */
 bool field_key_take_part(struct slice *rest, struct value_key *part);
 

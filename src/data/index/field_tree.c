@@ -928,10 +928,7 @@ struct field_run field_cursor_run(struct field_cursor *cursor, uint64_t rank, st
 
 void field_cursor_key(struct field_cursor *cursor, uint64_t rank, struct field_key *key) {
   field_cursor_run(cursor, rank, key);
-  struct slice rest = field_key_slice(key);
-  key->is_exact = true;
-  for (struct value_key part; field_key_take_part(&rest, &part);)
-    key->is_exact = value_key_is_exact(value_key_slice(&part));
+  key->is_exact = field_key_is_exact(field_key_slice(key));
 }
 
 uint64_t field_cursor_prefix_end(struct field_cursor *cursor, uint64_t rank, struct slice prefix) {

@@ -1,19 +1,25 @@
 #include "query/plan.h"
 
+#include <assert.h>
 #include <math.h>
 #include <stdlib.h>
 
 #include "base/array.h"
 #include "base/memory.h"
 #include "query/element_filter.h"
-#include "query/reader.h"
+#include "query/key_filter.h"
+#include "query/offset_search.h"
 
-/* A cost of 1 is the cost of reading one document during a full scan of the collection. */
 enum {
   INDEX_WEIGHT = 3,    /* cost of reading one through an index: 1 to 2 in a range, and 3 on a walk in order */
+  MEMBER_WEIGHT = 2,   /* the same in the order of their numbers, which is mostly that of memory */
   RANGE_WEIGHT = 4,    /* cost of starting to read a range */
   ON_ELEMENTS_MAX = 4, /* number of conditions on elements that are considered for one index */
-  ENTRIES_PER_COST = 4, /* so many entries are counted at a cost of 1, if their documents are not read */
+  ENTRIES_PER_COST = 4,    /* so many entries are counted at a cost of 1, if their documents are not read */
+  KEYS_PER_COST = 3,       /* so many keys are tested */
+  MARKS_PER_COST = 16,     /* so many entries are added to an intersection, or looked up in it */
+  NUMBERS_PER_COST = 8192, /* a bitmap for so many numbers is cleared and read */
+  SKIP_WEIGHT = 24,        /* cost of skipping to one value of a field */
 };
 
 bool source_needs_no_sorting(const struct source *source, const struct query *query) {
@@ -22,20 +28,36 @@ bool source_needs_no_sorting(const struct source *source, const struct query *qu
          (is_of_collection || (source->ranges_n <= 1 && source->ordered == source->candidates));
 }
 
-static double cost_per_candidate(const struct source *source) {
+static double lesser(double a, double b) {
+  return a < b ? a : b;
+}
+
+static double cost_per_failure(const struct source *source) {
+  return 1.0 / (source->tests_keys || source->type != SOURCE_INDEX ? KEYS_PER_COST : MARKS_PER_COST);
+}
+
+static double cost_per_document(const struct source *source) {
+  if (source->intersection != NULL) return MEMBER_WEIGHT;
   return source->type == SOURCE_INDEX || source->type == SOURCE_WORDS ? INDEX_WEIGHT : 1;
 }
 
-/* Returns the cost of counting the matches. */
-static double estimate_count_cost(const struct source *source) {
+static double cost_per_candidate(const struct source *source) {
+  return source->failed_share * cost_per_failure(source) +
+         (1 - source->failed_share) * cost_per_document(source);
+}
+
+static double expected_documents(const struct source *source) {
+  return (1 - source->failed_share) * (double)source->candidates;
+}
+
+double estimate_count_cost(const struct source *source) {
   if (source->repeatable > PLAN_REPEATABLE_MAX) return INFINITY;
   const uint64_t read = source->candidates - source->sure - source->sure_repeatable;
   return cost_per_candidate(source) * (double)read + (double)source->sure_repeatable / ENTRIES_PER_COST;
 }
 
-/* Returns the cost of reading a source's unordered candidates and the fraction `share` of the others. */
-static double estimate_source_cost(const struct source *source, const struct query *query,
-                                   const struct scan_goal *goal, double share) {
+double estimate_source_cost(const struct source *source, const struct query *query,
+                            const struct scan_goal *goal, double share) {
   const uint64_t kept = goal->first < source->candidates ? goal->first : source->candidates;
   const uint64_t passes = query->keys_n > 0 || goal->is_unordered || source_needs_no_sorting(source, query)
                               ? 1
@@ -66,7 +88,11 @@ static void add_task(struct plan *plan, struct plan_task task) {
 }
 
 static void drop_tasks_from(struct plan *plan, size_t first) {
-  while (plan->tasks_n > first) lookup_close(&plan->tasks[--plan->tasks_n].lookup);
+  while (plan->tasks_n > first) {
+    struct plan_task *task = &plan->tasks[--plan->tasks_n];
+    lookup_close(&task->lookup);
+    key_filter_free(task->keys);
+  }
 }
 
 static bool narrows_field(const struct index_use *use, const struct condition *c, size_t field) {
@@ -205,15 +231,26 @@ static void keep_found_source(struct plan *plan, const struct filter *filter) {
 }
 
 static void join_alternative(struct plan *plan, const struct filter *filter, size_t *budget) {
-  enum { RANGE_UNITS = 4 };
   struct source *joined = &plan->smallest[filter->choice->filters->number];
   struct source *own = &plan->smallest[filter->number];
-  budget_spend(budget, 1 + RANGE_UNITS * own->ranges_n);
+  budget_spend(budget, 1 + RANGE_COPY_UNITS * own->ranges_n);
   if (own != joined) source_join(joined, own);
   joined->type = SOURCE_INDEX;
   if (filter->next != NULL) return;
   plan->found = take_source(joined);
   keep_found_source(plan, filter->choice->within);
+}
+
+/* Gives plan->found a key filter, if its ranges leave conditions on the index's fields open. */
+static void add_key_filter(struct plan *plan, struct plan_task *task, size_t *budget) {
+  enum { ALTERNATIVES_MAX = 16 }; /* each would compile the whole filter again */
+  struct source *found = &plan->found;
+  const bool is_of_alternative = task->use.filter != plan->query->filter;
+  if (plan->goal.is_plain || found->sure + found->sure_repeatable == found->candidates ||
+      (is_of_alternative && plan->query->alternatives_n > ALTERNATIVES_MAX))
+    return;
+  task->keys = key_filter_new(plan->query, &task->use, found->met, budget);
+  if (task->keys != NULL) source_test_keys(found, task->keys, budget);
 }
 
 /* Returns false if the budget ran out. */
@@ -225,6 +262,7 @@ static bool run_task(struct plan *plan, struct plan_task *task, size_t *budget) 
     if (!index_search_step(plan->search, budget)) return false;
     index_search_free(plan->search);
     plan->search = NULL;
+    add_key_filter(plan, task, budget);
     plan->found.used_indexes = 1U << (task->use.index - plan->indexes);
     break;
   case TASK_SEARCH_IDS:
@@ -254,20 +292,47 @@ static uint64_t count_skippable(const struct plan *plan, const struct source *so
   return n;
 }
 
-static void choose_sources(struct plan *plan, size_t *budget) {
+static double count_documents(const struct plan *plan) {
+  return (double)store_view_count(plan->view, plan->collection);
+}
+
+/* Takes the smallest source, and assumes that sources for other conditions are independent of it. */
+static double estimate_matches(const struct plan *plan) {
+  const struct source *smallest = plan->sources, *end = plan->sources + plan->sources_n;
+  for (const struct source *source = plan->sources; source < end; source++)
+    if (expected_documents(source) < expected_documents(smallest)) smallest = source;
+  double matches = expected_documents(smallest);
+  uint64_t met = smallest->decided;
+  for (const struct source *source = plan->sources; source < end && met != 0 && !plan->goal.is_plain;
+       source++) {
+    if (source->met == 0 || (source->met & met) != 0) continue;
+    matches *= lesser(1, (double)source->candidates / count_documents(plan));
+    met |= source->met;
+  }
+  return matches;
+}
+
+static double share_of_page(const struct scan_goal *goal, double matches) {
+  return (double)goal->first < matches ? (double)goal->first / matches : 1;
+}
+
+static bool searches_offset(const struct plan *plan, const struct source *source) {
+  return !plan->goal.is_plain && offset_search_helps(source, plan->query, plan->goal.offset);
+}
+
+/* Returns the expected cost of the choice. */
+static double choose_sources(struct plan *plan, bool counts, size_t *budget) {
   const struct query *query = plan->query;
   const struct scan_goal *goal = &plan->goal;
-  uint64_t matches = UINT64_MAX; /* at most */
-  for (size_t i = 0; i < plan->sources_n; i++)
-    if (plan->sources[i].candidates < matches) matches = plan->sources[i].candidates;
-  const double share = goal->first < matches ? (double)goal->first / (double)matches : 1;
-
+  const double share = share_of_page(goal, estimate_matches(plan));
   double page_cost = 0, whole_cost = 0, count_cost = 0;
   for (size_t i = 0; i < plan->sources_n; i++) {
     const struct source *source = &plan->sources[i];
     const uint64_t skipped = count_skippable(plan, source, budget);
+    const uint64_t unread =
+        searches_offset(plan, source) ? goal->offset - offset_search_cost(source) : skipped;
     const double page = estimate_source_cost(source, query, goal, share) -
-                        cost_per_candidate(source) * (double)skipped,
+                        cost_per_candidate(source) * (double)smaller_of(unread, source->candidates),
                  whole = estimate_source_cost(source, query, goal, 1), count = estimate_count_cost(source);
     if (i == 0 || page < page_cost) {
       plan->page = source;
@@ -278,21 +343,181 @@ static void choose_sources(struct plan *plan, size_t *budget) {
       plan->fallback = source;
       whole_cost = whole;
     }
-    if (goal->counts && (i == 0 || count < count_cost)) {
+    if (counts && (i == 0 || count < count_cost)) {
       plan->count = source;
       count_cost = count;
     }
   }
-  if (goal->counts && whole_cost < count_cost + page_cost) {
-    plan->page = plan->count = plan->fallback;
-    plan->counts_with_page = true;
-    plan->skipped = 0;
+  if (counts && goal->only_counts) {
+    plan->page = plan->count;
+    plan->fallback = NULL;
+    return count_cost;
   }
-  plan->patience = (uint64_t)(whole_cost / cost_per_candidate(plan->page));
+  plan->counts_with_page = counts && whole_cost < count_cost + page_cost;
+  if (plan->counts_with_page) {
+    plan->page = plan->count = plan->fallback;
+    plan->skipped = 0;
+    page_cost = whole_cost;
+    count_cost = 0;
+  }
+  plan->searches_offset = !plan->counts_with_page && searches_offset(plan, plan->page);
+  plan->patience = (uint64_t)(whole_cost / cost_per_document(plan->page));
   /* Drop the fallback if, at the point of switching, finishing the first choice would cost no more. */
   if (plan->page == plan->fallback || goal->is_unordered || plan->skipped > 0 ||
       estimate_source_cost(plan->page, query, goal, 1) <= 2 * whole_cost)
     plan->fallback = NULL;
+  return page_cost + count_cost;
+}
+
+/* ---- Skipping over a field ---- */
+
+/* Returns true if the index has a later field that could narrow or order more than any source does. */
+static bool is_worth_skipping(const struct plan *plan, const struct index_use *use) {
+  const struct query *query = plan->query;
+  uint64_t served = 0;
+  bool narrows = false, orders = false;
+  for (size_t field = 0; field < use->index->fields_n; field++) {
+    for (const struct condition *c = query_conditions(query); c != NULL; c = c->next) {
+      if (!narrows_field(use, c, field)) continue;
+      served |= query_condition_bit(query, c);
+      narrows = narrows || field > 0;
+    }
+    if (field > 0 && query->keys_n > 0 && !query->is_caseless && !plan->goal.only_counts &&
+        json_path_equal(&use->index->fields[field], &query->paths.paths[query->keys[0].path]))
+      orders = true;
+  }
+  for (const struct source *source = plan->sources; source < plan->sources + plan->sources_n; source++) {
+    if ((served & ~source->met) == 0) narrows = false;
+    if (source->ordered > 0) orders = false;
+  }
+  return narrows || orders;
+}
+
+/* Skipping takes many searches. So it is tried only for a costly plan, and for a part of its cost. */
+static void add_skipping_tasks(struct plan *plan, double cost, size_t *budget) {
+  enum { PART_OF_COST = 4, VALUES_MIN = 2, VALUES_MAX = 4096 };
+  const size_t first = plan->tasks_n;
+  const double values = cost / (PART_OF_COST * SKIP_WEIGHT);
+  plan->has_skipping_tasks = true;
+  if (plan->goal.is_plain || values < VALUES_MIN) return;
+  for (size_t i = 0; i < plan->indexes_n; i++) {
+    const struct index_use use = {&plan->indexes[i], .filter = plan->query->filter,
+                                  .has_text_ids = plan->has_text_ids};
+    if (is_worth_skipping(plan, &use)) add_task(plan, (struct plan_task){TASK_SEARCH_INDEX, .use = use});
+    budget_spend(budget, use.index->fields_n * (1 + (use.filter != NULL ? use.filter->conditions_n : 0)));
+  }
+  for (size_t i = first; i < plan->tasks_n; i++)
+    plan->tasks[i].use.skipped_values_max =
+        (size_t)lesser(VALUES_MAX, VALUES_MIN + values / (double)(plan->tasks_n - first));
+}
+
+/* ---- Intersecting sources ---- */
+
+/* What an intersection of some sources is expected to be. */
+struct forecast {
+  const struct source *parts[INTERSECTION_PARTS_MAX];
+  size_t parts_n;
+  double members, doubtful;
+  uint64_t decided;
+  double building_cost;
+  double cost; /* of the whole list, with the building */
+};
+
+/* What all forecasts for a list assume. */
+struct assumptions {
+  double documents, matches;
+  double walk_cost; /* of passing all candidates of the best source in the list's order */
+};
+
+static bool can_be_intersected(const struct source *source) {
+  return source->decided != 0 && !source->has_other_ranges &&
+         intersection_numbers_end(source) <= INTERSECTION_NUMBERS_MAX;
+}
+
+/* Adds a source to the forecast, as if conditions were independent. */
+static struct forecast forecast_with(const struct plan *plan, const struct assumptions *a, struct forecast f,
+                                     const struct source *source) {
+  const struct scan_goal *goal = &plan->goal;
+  const double share = lesser(1, expected_documents(source) / a->documents);
+  f.doubtful = f.doubtful * share + f.members * lesser(share, (double)source->undecided / a->documents);
+  f.members *= share;
+  f.decided |= source->decided;
+  f.building_cost += cost_per_failure(source) * (double)intersection_entries_to_read(source, f.parts_n == 0) +
+                     RANGE_WEIGHT * (double)(1 + source->ranges_n) + a->documents / NUMBERS_PER_COST;
+  f.parts[f.parts_n++] = source;
+  const double unsure = f.decided == query_all_conditions(plan->query) ? f.doubtful : f.members;
+  const double whole = INDEX_WEIGHT * f.members,
+               walk = share_of_page(goal, lesser(f.members, a->matches)) * (whole + a->walk_cost);
+  f.cost = f.building_cost +
+           lesser(whole, (goal->counts ? INDEX_WEIGHT * unsure : 0) + (goal->only_counts ? 0 : walk));
+  return f;
+}
+
+/* Adds the most useful source again and again, and keeps any forecast that beats *best. */
+static void forecast_greedily(const struct plan *plan, const struct assumptions *a, bool tests_keys,
+                              struct forecast *best, size_t *budget) {
+  enum { FORECAST_UNITS = 32 };
+  for (struct forecast all = {.members = a->documents}; all.parts_n < INTERSECTION_PARTS_MAX;) {
+    struct forecast next = {.cost = INFINITY};
+    for (const struct source *source = plan->sources; source < plan->sources + plan->sources_n; source++) {
+      if ((source->decided & ~all.decided) == 0 || (source->tests_keys && !tests_keys) ||
+          !can_be_intersected(source))
+        continue;
+      const struct forecast f = forecast_with(plan, a, all, source);
+      if (f.cost < next.cost) next = f;
+      budget_spend(budget, FORECAST_UNITS);
+    }
+    if (next.parts_n == 0) return;
+    all = next;
+    if (all.cost < best->cost) *best = all;
+  }
+}
+
+/* Returns a forecast without parts if no intersection would cost clearly less than `cost`. */
+static struct forecast forecast_intersection(const struct plan *plan, double cost, size_t *budget) {
+  enum { GAIN_MIN = 64 };
+  struct forecast best = {.cost = 0.8 * cost - GAIN_MIN};
+  if (best.cost <= 0 || plan->goal.is_plain || plan->skipped > 0 || plan->searches_offset) return best;
+  struct assumptions a = {count_documents(plan), estimate_matches(plan), INFINITY};
+  for (const struct source *source = plan->sources; source < plan->sources + plan->sources_n; source++)
+    if (source->ordered > source->candidates / 2)
+      a.walk_cost = lesser(a.walk_cost, cost_per_failure(source) * (double)source->candidates);
+  /* One source that tests its keys often beats any other single one, but not two of them together. */
+  forecast_greedily(plan, &a, true, &best, budget);
+  forecast_greedily(plan, &a, false, &best, budget);
+  return best;
+}
+
+/* `forecast` beats the expected `cost`, or has no parts. But a walk may pass far more documents than
+ * expected, or far fewer. So it goes first, unless the count needs the intersection or the gain is large. */
+static void plan_intersection(struct plan *plan, struct forecast forecast, double cost, size_t *budget) {
+  enum {
+    WASTED_MIN = 128, /* documents that a walk reads in vain, before it is worth starting again */
+    LARGE_GAIN = 1024,
+  };
+  const struct source *page = plan->page, *whole = plan->fallback != NULL ? plan->fallback : page;
+  const bool is_walk = !plan->goal.only_counts && !plan->counts_with_page && !plan->goal.is_unordered &&
+                       page->ordered > 0 && page->sure + page->sure_repeatable < page->candidates;
+  const bool is_needed =
+      forecast.parts_n > 0 && (2 * forecast.cost + LARGE_GAIN < cost ||
+                               (plan->count != NULL && plan->count->sure < plan->count->candidates));
+  if (is_walk && !is_needed) {
+    forecast = forecast_intersection(plan, estimate_source_cost(whole, plan->query, &plan->goal, 1), budget);
+    plan->intersects_after = WASTED_MIN + (uint64_t)(forecast.building_cost / cost_per_document(page));
+  }
+  memcpy(plan->intersection.parts, forecast.parts, sizeof forecast.parts);
+  plan->intersection.parts_n = forecast.parts_n;
+}
+
+void plan_use_intersection(struct plan *plan, bool has_total, size_t *budget) {
+  const double members = (double)plan->intersection.members_n;
+  for (struct source *source = plan->sources; source < plan->sources + plan->sources_n; source++)
+    if (source->ordered > 0 && members < expected_documents(source))
+      source->failed_share = 1 - members / (double)source->candidates;
+  plan->goal.offset = 0;                            /* the scan may have given matches already */
+  assert(plan->sources_n < plan->sources_capacity); /* the scan points to sources */
+  source_open_intersection(append_source(plan), &plan->intersection, plan->query);
+  choose_sources(plan, plan->goal.counts && !has_total, budget);
 }
 
 /* Only the search knows its matches, so it is the source of everything. See query/search_reader.h. */
@@ -313,9 +538,14 @@ static void choose_search(struct plan *plan) {
   if (plan->goal.counts) plan->count = search;
 }
 
-bool plan_step(struct plan *plan, size_t *budget) {
+static bool run_tasks(struct plan *plan, size_t *budget) {
   for (; plan->done_n < plan->tasks_n; plan->done_n++)
     if (*budget == 0 || !run_task(plan, &plan->tasks[plan->done_n], budget)) return false;
+  return true;
+}
+
+bool plan_step(struct plan *plan, size_t *budget) {
+  if (!run_tasks(plan, budget)) return false;
   if (plan->query->has_match) {
     choose_search(plan);
     return true;
@@ -323,13 +553,23 @@ bool plan_step(struct plan *plan, size_t *budget) {
   if (plan->with_words != UINT64_MAX)
     *append_source(plan) =
         (struct source){.type = SOURCE_WORDS, .index = slice_of("*"), .candidates = plan->with_words};
-  choose_sources(plan, budget);
+  plan->with_words = UINT64_MAX;
+  ARRAY_GROW(plan->sources, plan->sources_capacity, plan->sources_n + 1); /* for the intersection */
+  const double cost = choose_sources(plan, plan->goal.counts, budget);
+  const struct forecast forecast = forecast_intersection(plan, cost, budget);
+  if (!plan->has_skipping_tasks)
+    add_skipping_tasks(plan, forecast.parts_n > 0 ? forecast.cost : cost, budget);
+  if (plan->done_n < plan->tasks_n) return plan_step(plan, budget);
+  plan_intersection(plan, forecast, cost, budget);
   return true;
 }
 
 size_t plan_memory_bytes(const struct plan *plan) {
-  size_t bytes = source_memory_bytes(&plan->found) + plan->tasks_capacity * sizeof *plan->tasks;
-  for (size_t i = 0; i < plan->tasks_n; i++) bytes += plan->tasks[i].lookup.n * sizeof(struct store_record *);
+  size_t bytes = source_memory_bytes(&plan->found) + plan->tasks_capacity * sizeof *plan->tasks +
+                 intersection_memory_bytes(&plan->intersection);
+  for (size_t i = 0; i < plan->tasks_n; i++)
+    bytes += plan->tasks[i].lookup.n * sizeof(struct store_record *) +
+             key_filter_memory_bytes(plan->tasks[i].keys);
   for (size_t i = 0; i < plan->smallest_n; i++) bytes += source_memory_bytes(&plan->smallest[i]);
   for (size_t i = 0; i < plan->sources_n; i++) bytes += source_memory_bytes(&plan->sources[i]);
   return bytes;
@@ -337,6 +577,7 @@ size_t plan_memory_bytes(const struct plan *plan) {
 
 void plan_close(struct plan *plan) {
   index_search_free(plan->search);
+  intersection_close(&plan->intersection);
   source_close(&plan->found);
   for (size_t i = 0; i < plan->smallest_n; i++) source_close(&plan->smallest[i]);
   free(plan->smallest);

@@ -9,11 +9,17 @@
  * together are a source for the filter that has the choice. That works at any depth.
  *
  * A third source may supply the total count. Its ranges that hold only matches are counted without being
- * read. */
+ * read.
+ *
+ * Keys and numbers are far cheaper than documents. So a source tests its keys for the conditions that its
+ * ranges leave open (query/key_filter.h). If many documents would still be read in vain, the plan names
+ * sources to intersect (query/intersection.h). The scan builds that intersection, and the plan then chooses
+ * again with its exact size. For a walk, the scan waits until it has wasted as much as the intersection
+ * costs. */
 #ifndef CORACLE_QUERY_PLAN_H
 #define CORACLE_QUERY_PLAN_H
 
-#include "query/source.h"
+#include "query/intersection.h"
 
 /* A list in id order, even an export, must sort a source that is in another order. To bound the memory, it
  * makes several passes over the source and keeps at most this many documents in each. */
@@ -28,14 +34,19 @@ struct scan_goal {
   uint64_t offset;    /* the caller ignores so many of them, so the scan may only count them in `given` */
   bool counts;        /* the total number of matches is needed, including those before the cursor */
   struct slice after; /* if not empty, start after this id instead of the cursor; unsorted lists only */
-  bool is_unordered;  /* the matches may come in any order; only without sort keys and a cursor */
+  bool only_counts;   /* no match is needed; only with `counts` */
+  /* The plan has only ranges and lookups: no key filter, skipping, intersection or search for the offset, and
+   * no words for `contains`. Those rest on estimates, so they may examine more documents in rare cases. */
+  bool is_plain;
+  bool is_unordered; /* the matches may come in any order; only without sort keys and a cursor */
 };
 
 /* One piece of the work of finding sources. */
 struct plan_task {
   enum { TASK_SEARCH_INDEX, TASK_SEARCH_IDS, TASK_LOOK_UP, TASK_JOIN } type;
-  struct index_use use; /* use.filter is the filter that any task serves */
-  struct lookup lookup; /* for TASK_LOOK_UP */
+  struct index_use use;    /* use.filter is the filter that any task serves */
+  struct lookup lookup;    /* for TASK_LOOK_UP */
+  struct key_filter *keys; /* for TASK_SEARCH_INDEX; owned, or NULL */
 };
 
 struct plan {
@@ -48,7 +59,10 @@ struct plan {
   const struct source *narrowing; /* for SOURCE_SEARCH: a small source for the filters, or NULL */
   const struct source *fallback;  /* replaces `page` if that is too slow; may be NULL */
   uint64_t patience;              /* switch to `fallback` after reading this many candidates of `page` */
-  uint64_t skipped; /* so many matches of `page` are passed by their ranks; at most goal.offset */
+  uint64_t skipped;     /* so many matches of `page` are passed by their ranks; at most goal.offset */
+  bool searches_offset; /* query/offset_search.h can pass most of goal.offset in `page` */
+  struct intersection intersection; /* it has no parts if none is worth building */
+  uint64_t intersects_after;        /* build it after reading this many candidates of `page` in vain */
 
   /* The work in progress. */
   const struct query *query;     /* not owned */
@@ -61,6 +75,7 @@ struct plan {
   size_t indexes_n;
   struct plan_task *tasks; /* owned; the tasks of an alternative come before its TASK_JOIN */
   size_t tasks_n, tasks_capacity, done_n;
+  bool has_skipping_tasks;
   struct index_search *search; /* the current search, which fills `found`; owned, or NULL */
   struct source found;
   /* The smallest source so far for each alternative, by its number; owned. The first alternative of a choice
@@ -76,8 +91,23 @@ void plan_open(struct plan *, const struct store_view *, const struct store *, s
                const struct query *, const struct scan_goal *, uint64_t with_words, size_t *budget);
 /* Finds the sources, and then chooses among them. Returns false if the budget ran out; then call it again. */
 bool plan_step(struct plan *, size_t *budget);
+/* Makes a source of the complete plan->intersection, and chooses again. The plan keeps its `count` if the
+ * scan has the total already. */
+void plan_use_intersection(struct plan *, bool has_total, size_t *budget);
 size_t plan_memory_bytes(const struct plan *);
 void plan_close(struct plan *);
+
+/* ---- Costs ----
+ *
+ * A cost of 1 is that of reading one document during a full scan of the collection. These functions read only
+ * a source's type, its counters, `tests_keys`, `failed_share`, and `decides_order` of its last range. So they
+ * also take a source that is made of estimates. */
+
+/* Returns the cost of counting the matches. */
+double estimate_count_cost(const struct source *);
+/* Returns the cost of reading a source's unordered candidates and the fraction `share` of the others. */
+double estimate_source_cost(const struct source *, const struct query *, const struct scan_goal *,
+                            double share);
 
 /* Returns true if the list is in id order and so are the source's candidates, so nothing is sorted. */
 bool source_needs_no_sorting(const struct source *, const struct query *);

@@ -2,6 +2,7 @@
 #include "query/reader.h"
 
 #include "base/array.h"
+#include "query/key_filter.h"
 
 #include <assert.h>
 
@@ -99,6 +100,13 @@ uint64_t reader_skip(struct range_reader *r, uint64_t n) {
   return skipped + in_group;
 }
 
+bool reader_count_left(const struct range_reader *r, uint64_t *n) {
+  *n = r->end - r->at;
+  for (const struct reader_level *level = r->levels; level < r->levels + r->depth; level++)
+    *n += level->end - level->at + level->missing_end - level->missing_at;
+  return r->at == r->end || r->is_in_order;
+}
+
 /* ---- Opening ---- */
 
 static void open_range(struct range_reader *r, const struct store_view *view, const struct range *range,
@@ -109,6 +117,8 @@ static void open_range(struct range_reader *r, const struct store_view *view, co
   r->levels_n = r->depth = r->batch_at = r->batch_n = 0;
   r->at = r->end = r->prefetched_at = r->prefetched_end = 0;
   r->decides_order = r->only_counts = false;
+  r->keys = NULL;
+  r->among = NULL;
   /* Ids and values often grow together, so this finds the best matches early and rejects the rest cheaply. */
   r->is_backwards = query->keys_n > 0 && query->keys[0].descends;
 }
@@ -204,21 +214,95 @@ void reader_open_ordered(struct range_reader *r, const struct store_view *view, 
   }
 }
 
+/* ---- Entries that fail ---- */
+
+enum { MEMBER_UNITS = 2 }; /* for a look into the intersection */
+
+void reader_pass_failures(struct range_reader *r, const struct intersection *among) {
+  if (r->range->is_sure || r->range->intersection != NULL) return;
+  r->keys = r->range->keys;
+  r->among = among;
+}
+
+static bool passes_failures(const struct range_reader *r) {
+  return r->keys != NULL || r->among != NULL;
+}
+
+/* Sets *run to the entries around that rank, within [least, most), that one test covers. Returns false if
+ * their key fails. */
+static bool test_run(struct range_reader *r, uint64_t rank, uint64_t least, uint64_t most,
+                     struct field_run *run) {
+  struct field_key key;
+  uint64_t met = r->range->met;
+  *run = r->keys != NULL ? field_cursor_run(&r->cursor, rank, &key) : field_cursor_leaf(&r->cursor, rank);
+  const uint64_t at = clamp(run->at, least, most);
+  *run = (struct field_run){at, smaller_of(run->end, most), run->numbers + (at - run->at)};
+  if (r->keys == NULL) return true;
+  r->units += key_filter_units(r->keys);
+  return key_filter_test(r->keys, field_key_slice(&key), &met);
+}
+
+static void count_tests(struct range_reader *r, size_t passed_n, size_t failed_n) {
+  r->tested_n += passed_n + failed_n;
+  r->failed_n += failed_n;
+  r->units += MEMBER_UNITS * (passed_n + failed_n);
+}
+
+/* Drops some of the deepest level's next entries if they fail, which is much faster than making a group of
+ * each. Returns false if the entry after them may fail too. */
+static bool drop_next_failures(struct range_reader *r) {
+  enum { RUNS_MAX = 16 };
+  struct reader_level *level = &r->levels[r->depth - 1];
+  const bool descends = r->descends[r->depth - 1];
+  for (size_t i = 0; i < RUNS_MAX && level->at < level->end; i++) {
+    struct field_run run;
+    const bool passes = test_run(r, descends ? level->end - 1 : level->at, level->at, level->end, &run);
+    const size_t n = (size_t)(run.end - run.at);
+    size_t failed_n = passes ? 0 : n;
+    while (r->among != NULL && failed_n < n &&
+           !intersection_has(r->among, run.numbers[descends ? n - 1 - failed_n : failed_n]))
+      failed_n++;
+    count_tests(r, 0, failed_n);
+    if (descends)
+      level->end -= failed_n;
+    else
+      level->at += failed_n;
+    if (failed_n < n) return true;
+  }
+  return level->at == level->end;
+}
+
+/* Puts the documents of those of n entries that pass into the batch, and returns their number. */
+static size_t fetch_passing_entries(struct range_reader *r, uint64_t first, size_t n) {
+  uint32_t numbers[READER_BATCH_MAX];
+  size_t passed_n = 0;
+  for (struct field_run run = {.end = first}; run.end < first + n;) {
+    if (!test_run(r, run.end, run.end, first + n, &run)) continue;
+    for (size_t i = 0; i < run.end - run.at; i++) {
+      numbers[passed_n] = run.numbers[i];
+      passed_n += r->among == NULL || intersection_has(r->among, run.numbers[i]);
+    }
+  }
+  count_tests(r, passed_n, n - passed_n);
+  number_table_get_several(r->range->tree->numbers, numbers, passed_n, r->batch);
+  return passed_n;
+}
+
+/* Keeps the members among the batch's n documents, and returns their number. */
+static size_t keep_members(struct range_reader *r, size_t n) {
+  enum { RECORD_UNITS = 12 }; /* a record's number is seldom cached */
+  size_t passed_n = 0;
+  for (size_t i = 0; i < n; i++) __builtin_prefetch(&r->batch[i]->number);
+  for (size_t i = 0; i < n; i++) {
+    r->batch[passed_n] = r->batch[i];
+    passed_n += !intersection_rules_out(r->among, r->batch[i]);
+  }
+  count_tests(r, passed_n, n - passed_n);
+  r->units += RECORD_UNITS * n;
+  return passed_n;
+}
+
 /* ---- Documents ---- */
-
-static void prefetch(const struct store_record *record) {
-  enum { LINE_BYTES = 64, LINES = 3 };
-  for (size_t i = 0; i < LINES; i++) __builtin_prefetch((const char *)record + i * LINE_BYTES);
-}
-
-/* Prefetches the rest of a long document's first KiB. It reads the length, so it must come well after
- * prefetch(). A constant number of lines saves a mispredicted branch. Unless it is inlined, GCC may drop
- * the call as having no effect. */
-__attribute__((always_inline)) static inline void prefetch_more(const struct store_record *record) {
-  enum { LINE_BYTES = 64, FIRST_LINE = 3, LINES = 16, LONG_BYTES = 400 };
-  if (record->body_bytes <= LONG_BYTES) return;
-  for (size_t i = FIRST_LINE; i < LINES; i++) __builtin_prefetch((const char *)record + i * LINE_BYTES);
-}
 
 /* A group is often a single document. So this prefetches from the groups that follow in the cursor's leaf,
  * for several at once: their lookups in the table of numbers then overlap too. */
@@ -234,15 +318,13 @@ static void prefetch_next_groups(struct range_reader *r) {
   const size_t n = (size_t)(r->prefetched_end - r->prefetched_at);
   const struct store_record *documents[PREFETCHED_MAX];
   field_cursor_documents(&r->cursor, r->prefetched_at, n, documents);
-  for (size_t i = 0; i < n; i++) prefetch(documents[i]);
+  for (size_t i = 0; i < n; i++) reader_prefetch(documents[i]);
 }
 
-/* Moves the next entries of the group into the batch. */
-static void fill_batch(struct range_reader *r) {
-  const size_t n = r->end - r->at < READER_BATCH_MAX ? (size_t)(r->end - r->at) : READER_BATCH_MAX;
-  const bool is_backwards = r->is_in_order ? r->range->ids_descend : r->is_backwards;
-  const uint64_t first = is_backwards ? r->end - n : r->at;
+/* Puts the documents of n entries into the batch, except those that fail. Returns their number. */
+static size_t fetch_entries(struct range_reader *r, uint64_t first, size_t n) {
   if (r->range->tree != NULL) {
+    if (passes_failures(r)) return fetch_passing_entries(r, first, n);
     field_cursor_documents(&r->cursor, first, n, r->batch);
   } else if (r->range->listed != NULL) {
     memcpy(r->batch, r->range->listed + first, n * sizeof *r->batch);
@@ -253,33 +335,55 @@ static void fill_batch(struct range_reader *r) {
       memcpy(r->batch + done, run, run_n * sizeof *r->batch);
     }
   }
+  return r->among != NULL ? keep_members(r, n) : n;
+}
+
+static size_t take_entries(struct range_reader *r) {
+  const size_t entries = (size_t)smaller_of(r->end - r->at, READER_BATCH_MAX);
+  const bool is_backwards = r->is_in_order ? r->range->ids_descend : r->is_backwards;
+  const size_t n = fetch_entries(r, is_backwards ? r->end - entries : r->at, entries);
   for (size_t i = 0; is_backwards && i < n / 2; i++) {
     const struct store_record *swapped = r->batch[i];
     r->batch[i] = r->batch[n - 1 - i];
     r->batch[n - 1 - i] = swapped;
   }
   if (is_backwards)
-    r->end -= n;
+    r->end -= entries;
   else
-    r->at += n;
+    r->at += entries;
+  return n;
+}
+
+static size_t take_members(struct range_reader *r) {
+  uint32_t numbers[READER_BATCH_MAX];
+  const size_t n = intersection_take_numbers(r->range, &r->at, numbers, READER_BATCH_MAX);
+  number_table_get_several(r->range->intersection->tree->numbers, numbers, n, r->batch);
+  r->searches++;
+  return n;
+}
+
+/* Moves the next entries of the group into the batch. */
+static void fill_batch(struct range_reader *r) {
+  const size_t n = r->range->intersection != NULL ? take_members(r) : take_entries(r);
   r->batch_at = 0;
   r->batch_n = n;
   if (r->only_counts) return;
-  for (size_t i = 0; i < n && i < PREFETCHED_MAX; i++) prefetch(r->batch[i]);
-  if (r->depth > 0) prefetch_next_groups(r);
+  for (size_t i = 0; i < n && i < PREFETCHED_MAX; i++) reader_prefetch(r->batch[i]);
+  if (r->depth > 0 && !passes_failures(r)) prefetch_next_groups(r);
 }
 
 const struct store_record *reader_next(struct range_reader *r) {
   if (r->batch_at == r->batch_n) {
     while (r->at == r->end) {
-      if (r->depth == 0) return NULL;
+      if (r->depth == 0 || (passes_failures(r) && !drop_next_failures(r))) return NULL;
       advance_to_value(r, 0);
     }
     fill_batch(r);
+    if (r->batch_n == 0) return NULL;
   }
   if (r->only_counts) return r->batch[r->batch_at++];
-  if (r->batch_at + PREFETCHED_MAX < r->batch_n) prefetch(r->batch[r->batch_at + PREFETCHED_MAX]);
-  if (r->batch_at + 2 < r->batch_n) prefetch_more(r->batch[r->batch_at + 2]);
+  if (r->batch_at + PREFETCHED_MAX < r->batch_n) reader_prefetch(r->batch[r->batch_at + PREFETCHED_MAX]);
+  if (r->batch_at + 2 < r->batch_n) reader_prefetch_more(r->batch[r->batch_at + 2]);
   return r->batch[r->batch_at++];
 }
 

@@ -5,11 +5,13 @@
  * index lacks some sort keys, or if values are too long for an index key. An unordered range is one group.
  *
  * A descending sort cannot simply read the tree backwards: equal values must still come in id order,
- * documents without the field must still come last, and each field has its own direction. */
+ * documents without the field must still come last, and each field has its own direction.
+ *
+ * After reader_pass_failures(), it leaves out entries that their keys or an intersection rule out. */
 #ifndef CORACLE_QUERY_READER_H
 #define CORACLE_QUERY_READER_H
 
-#include "query/source.h"
+#include "query/intersection.h"
 
 enum { READER_BATCH_MAX = 64 };
 
@@ -24,6 +26,11 @@ struct range_reader {
   const struct record_tree *documents; /* the view's tree of documents */
   struct field_cursor cursor;
   size_t searches; /* number of tree searches; the caller charges them to its budget and resets this */
+  size_t units;    /* the work of testing entries; likewise */
+  uint64_t tested_n, failed_n; /* numbers of entries; the caller resets them */
+
+  struct key_filter *keys;          /* NULL, or the test of each key */
+  const struct intersection *among; /* NULL, or all documents that may match */
 
   bool descends[INDEX_FIELDS_MAX]; /* by level */
   struct reader_level levels[INDEX_FIELDS_MAX];
@@ -49,9 +56,32 @@ void reader_open_ordered(struct range_reader *, const struct store_view *, struc
 /* Passes the first n entries of a reader that has just been opened, by their ranks, and returns their number.
  * It passes fewer if they end within a group that is not in order. */
 uint64_t reader_skip(struct range_reader *, uint64_t n);
-/* Returns the next document, or NULL at the end. */
+/* Counts the entries of a reader that has just been opened. Returns false if some may precede its cursor. */
+bool reader_count_left(const struct range_reader *, uint64_t *n);
+/* Makes a reader that has just been opened use the range's key filter, and `among` unless that is NULL. */
+void reader_pass_failures(struct range_reader *, const struct intersection *among);
+/* Returns the next document, or NULL at the end. A reader that passes failures, or reads an intersection,
+ * also returns NULL when it has found nothing for a while. */
 const struct store_record *reader_next(struct range_reader *);
+static inline bool reader_is_at_end(const struct range_reader *r) {
+  return r->batch_at == r->batch_n && r->at == r->end && r->depth == 0;
+}
 /* Stops the reader early: at once if the current group is in order, and otherwise after that group. */
 void reader_stop_early(struct range_reader *);
+
+/* Prefetches a document of up to about 300 bytes. */
+static inline void reader_prefetch(const struct store_record *record) {
+  enum { LINE_BYTES = 64, LINES = 5 };
+  for (size_t i = 0; i < LINES; i++) __builtin_prefetch((const char *)record + i * LINE_BYTES);
+}
+
+/* Prefetches the rest of a long document's first KiB. It reads the length, so it must come well after
+ * reader_prefetch(). A constant number of lines saves a mispredicted branch. Unless it is inlined, GCC may
+ * drop the call as having no effect. */
+__attribute__((always_inline)) static inline void reader_prefetch_more(const struct store_record *record) {
+  enum { LINE_BYTES = 64, FIRST_LINE = 5, LINES = 16, LONG_BYTES = 300 };
+  if (record->body_bytes <= LONG_BYTES) return;
+  for (size_t i = FIRST_LINE; i < LINES; i++) __builtin_prefetch((const char *)record + i * LINE_BYTES);
+}
 
 #endif

@@ -7,11 +7,23 @@ enum {
   RANGE_UNITS = 16, /* for opening a range */
 };
 
+/* The patience that it takes to pass an entry by its number, or in another way, and to read a document. */
+enum { NUMBER_PATIENCE = 1, KEY_PATIENCE = 5, DOCUMENT_PATIENCE = 48 };
+
+/* A match has the text of such a condition in a string: in the field's own, or in an element. */
+static bool needs_text(const struct condition *c) {
+  return condition_is(c, OPERATOR_CONTAINS) && c->operands_n == 1 && c->operands[0].type == JSON_STRING;
+}
+
 /* Opens scan->words. Returns false if the collection has no word index that can serve the query. */
 static bool open_word_reader(struct scan *scan) {
-  const struct query *query = &scan->selection->query;
   const struct word_index *index = store_view_word_index(scan->view, scan->collection);
-  return index != NULL && word_reader_open(&scan->words, index, query);
+  if (index == NULL) return false;
+  struct query query = scan->selection->query;
+  for (const struct condition *c = query_conditions(&query); c != NULL && !scan->is_plain; c = c->next)
+    if (needs_text(c) && query.words_n < QUERY_WORDS_MAX)
+      query.words[query.words_n++] = slice_of_bytes(&c->operands[0].folded);
+  return word_reader_open(&scan->words, index, &query);
 }
 
 /* ---- Passes ---- */
@@ -23,7 +35,7 @@ static void begin_pass(struct scan *scan, enum scan_stage stage, const struct so
   scan->source = source;
   scan->is_counting = counts;
   scan->streams = scan->is_unordered || source_needs_no_sorting(source, query);
-  scan->next = 0;
+  scan->next = scan->ahead_taken = scan->ahead_added = 0;
   scan->is_reading = false;
   record_map_clear(&scan->seen);
   if (source->type == SOURCE_WORDS) open_word_reader(scan);
@@ -46,6 +58,7 @@ void scan_open_view(struct scan *scan, struct store_view *view, const struct sto
                         .place = selection->after_place,
                         .first = goal->first,
                         .is_unordered = goal->is_unordered,
+                        .is_plain = goal->is_plain,
                         .judge = {.query = query},
                         .best = {.query = query}};
   if (goal->after.n > 0) scan->place.id = goal->after;
@@ -81,23 +94,63 @@ static void resume_at_short_cursor(struct scan *scan, size_t *budget) {
   bytes_close(&cursor);
 }
 
+static void begin_page(struct scan *scan) {
+  begin_pass(scan, SCAN_LOOKS, scan->plan.page, scan->plan.counts_with_page);
+  if (scan->plan.searches_offset && !scan->has_place) scan->stage = SCAN_SEEKS;
+}
+
+/* Begins the first pass that the plan's choice needs. */
+static void follow_plan(struct scan *scan) {
+  const struct plan *plan = &scan->plan;
+  scan->patience = plan->fallback != NULL ? plan->patience * DOCUMENT_PATIENCE : UINT64_MAX;
+  if (plan->count != NULL && !plan->counts_with_page && !scan->has_total) {
+    scan->total = plan->count->sure;
+    begin_pass(scan, SCAN_COUNTS, plan->count, true);
+  } else {
+    begin_page(scan);
+  }
+}
+
 bool scan_plan(struct scan *scan, size_t *budget) {
   const struct plan *plan = &scan->plan;
   if (scan->stage != SCAN_PLANS) return true;
   if (!plan_step(&scan->plan, budget)) return false;
   scan->given = plan->skipped;
-  scan->patience = plan->fallback != NULL ? plan->patience : UINT64_MAX;
-  if (plan->count != NULL && !plan->counts_with_page) {
-    scan->total = plan->count->sure;
-    begin_pass(scan, SCAN_COUNTS, plan->count, true);
-  } else {
-    begin_pass(scan, SCAN_LOOKS, plan->page, plan->counts_with_page);
-  }
+  scan->intersects_after = plan->intersection.parts_n > 0 ? plan->intersects_after : UINT64_MAX;
+  follow_plan(scan);
+  if (scan->intersects_after == 0) scan->stage = SCAN_INTERSECTS;
   return true;
+}
+
+static void intersect(struct scan *scan, size_t *budget) {
+  struct plan *plan = &scan->plan;
+  if (!intersection_step(&plan->intersection, &scan->keys_examined, budget)) return;
+  const struct source *tried = scan->examined > 0 ? scan->source : NULL;
+  scan->among = &plan->intersection;
+  scan->intersects_after = UINT64_MAX;
+  plan_use_intersection(plan, scan->has_total, budget);
+  if (tried != NULL && tried != plan->page) scan->abandoned = tried;
+  follow_plan(scan);
+}
+
+static void seek_offset(struct scan *scan, size_t *budget) {
+  const struct plan *plan = &scan->plan;
+  if (scan->offset_search == NULL)
+    scan->offset_search =
+        offset_search_new(scan->view, scan->collection, plan->page, plan->query, plan->goal.offset);
+  const struct offset_result *result = offset_search_step(scan->offset_search, budget);
+  if (result == NULL) return;
+  scan->examined += result->examined;
+  scan->given = result->passed;
+  scan->place = result->place;
+  scan->has_place = result->passed > 0;
+  begin_pass(scan, SCAN_LOOKS, plan->page, false);
 }
 
 void scan_use_group_source(struct scan *scan, const struct source *source) {
   scan->has_group_source = true;
+  scan->intersects_after = UINT64_MAX;
+  scan->plan.intersection.parts_n = 0;
   scan->plan.page = source;
   begin_pass(scan, SCAN_LOOKS, source, false);
 }
@@ -133,26 +186,56 @@ static const struct store_record *next_search_candidate(struct scan *scan, size_
   }
 }
 
-/* Returns the next candidate, or NULL if the pass has ended or the budget ran out. */
+static const struct store_record *next_word_candidate(struct scan *scan, size_t *budget) {
+  /* It takes many at once, so that their cache misses overlap. */
+  const bool has_few = scan->ahead_added - scan->ahead_taken <= SCAN_AHEAD_MAX / 4;
+  while (has_few && scan->ahead_added - scan->ahead_taken < SCAN_AHEAD_MAX) {
+    const struct store_record *record = word_reader_next(&scan->words, budget);
+    if (record == NULL) break;
+    reader_prefetch(record);
+    scan->ahead[scan->ahead_added++ % SCAN_AHEAD_MAX] = record;
+  }
+  if (scan->ahead_taken == scan->ahead_added) return NULL;
+  if (scan->ahead_taken + 2 < scan->ahead_added)
+    reader_prefetch_more(scan->ahead[(scan->ahead_taken + 2) % SCAN_AHEAD_MAX]);
+  budget_spend(budget, ENTRY_UNITS);
+  return scan->ahead[scan->ahead_taken++ % SCAN_AHEAD_MAX];
+}
+
+static bool is_within_range(const struct scan *scan) {
+  return scan->is_reading && !reader_is_at_end(&scan->reader);
+}
+
+static void spend_patience(struct scan *scan, uint64_t work) {
+  if (scan->stage == SCAN_LOOKS) scan->patience -= smaller_of(scan->patience, work);
+}
+
+static void charge_reader(struct scan *scan, size_t *budget) {
+  struct range_reader *reader = &scan->reader;
+  if (reader->searches == 0 && reader->units == 0) return;
+  budget_spend(budget, reader->searches * TREE_SEARCH_UNITS + reader->units);
+  scan->keys_examined += reader->tested_n;
+  const bool has_only_numbers = reader->keys == NULL && reader->range->tree != NULL;
+  spend_patience(scan, reader->failed_n * (has_only_numbers ? NUMBER_PATIENCE : KEY_PATIENCE));
+  reader->searches = reader->units = 0;
+  reader->tested_n = reader->failed_n = 0;
+}
+
+/* Returns the next candidate. NULL means that the pass has ended, or has only spent some of the budget. */
 static const struct store_record *next_candidate(struct scan *scan, size_t *budget) {
   const struct source *source = scan->source;
   const struct query *query = &scan->selection->query;
   struct range_reader *reader = &scan->reader;
   if (source->type == SOURCE_SEARCH) return next_search_candidate(scan, budget);
-  if (source->type == SOURCE_WORDS) {
-    const struct store_record *record = word_reader_next(&scan->words, budget);
-    if (record != NULL) budget_spend(budget, ENTRY_UNITS);
-    return record;
-  }
+  if (source->type == SOURCE_WORDS) return next_word_candidate(scan, budget);
   for (;;) {
     const struct store_record *record = scan->is_reading ? reader_next(reader) : NULL;
-    budget_spend(budget, reader->searches * TREE_SEARCH_UNITS);
-    reader->searches = 0;
+    charge_reader(scan, budget);
     if (record != NULL) {
       budget_spend(budget, source->type == SOURCE_INDEX ? ENTRY_UNITS : WALK_UNITS);
       return record;
     }
-    if (scan->next == source->ranges_n || *budget == 0) return NULL;
+    if (scan->next == source->ranges_n || *budget == 0 || is_within_range(scan)) return NULL;
     budget_spend(budget, RANGE_UNITS);
     const struct range *range = &source->ranges[scan->next++];
     scan->is_reading = scan->stage != SCAN_COUNTS || !range->is_sure || range->may_repeat;
@@ -162,6 +245,7 @@ static const struct store_record *next_candidate(struct scan *scan, size_t *budg
     else
       reader_open_ordered(reader, scan->view, scan->collection, range, query,
                           scan->has_place ? &scan->place : NULL);
+    reader_pass_failures(reader, scan->among);
     reader->only_counts = scan->stage == SCAN_COUNTS && range->is_sure;
     if (scan->plan.skipped > 0 && !scan->is_counting && !scan->has_place)
       reader_skip(reader, scan->plan.skipped);
@@ -172,12 +256,13 @@ static const struct store_record *next_candidate(struct scan *scan, size_t *budg
 static bool is_source_at_end(const struct scan *scan) {
   if (scan->source->type == SOURCE_WORDS) return word_reader_is_at_end(&scan->words);
   if (scan->source->type == SOURCE_SEARCH) return search_reader_is_at_end(&scan->search);
-  return scan->next >= scan->source->ranges_n;
+  return scan->next >= scan->source->ranges_n && !is_within_range(scan);
 }
 
 static void end_pass(struct scan *scan) {
-  if (scan->stage == SCAN_COUNTS && scan->total > 0) {
-    begin_pass(scan, SCAN_LOOKS, scan->plan.page, false);
+  if (scan->stage == SCAN_COUNTS && scan->total > 0 && !scan->plan.goal.only_counts) {
+    scan->has_total = true;
+    begin_page(scan);
     return;
   }
   scan->stage = scan->best.n > 0 ? SCAN_SORTS : SCAN_IS_OVER;
@@ -242,8 +327,18 @@ static void record_string_paths(struct scan *scan) {
   scan->has_matched = true;
 }
 
+/* Only the judge can tell to which alternative a member of an intersection belongs. */
+static bool is_known_to_match(const struct range_reader *reader, const struct store_record *record) {
+  return reader->range->is_sure || (reader->among != NULL && reader->range->alternative == NULL &&
+                                    intersection_proves_match(reader->among, record));
+}
+
 static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget) {
   if (!scan->is_judging) {
+    if (scan->stage == SCAN_LOOKS && scan->intersects_after == 0) {
+      scan->stage = SCAN_INTERSECTS;
+      return SCAN_MORE;
+    }
     if (scan->stage == SCAN_LOOKS && scan->patience == 0) {
       scan->patience = UINT64_MAX;
       scan->abandoned = scan->source;
@@ -254,10 +349,10 @@ static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget
       if (is_source_at_end(scan)) end_pass(scan);
       return SCAN_MORE;
     }
-    if (scan->stage == SCAN_LOOKS) scan->patience--;
+    spend_patience(scan, DOCUMENT_PATIENCE);
     if (scan->is_reading && scan->reader.range->may_repeat && !record_map_add(&scan->seen, scan->record))
       return SCAN_MORE;
-    bool is_sure = scan->is_reading && scan->reader.range->is_sure;
+    bool is_sure = scan->is_reading && is_known_to_match(&scan->reader, scan->record);
     if (scan->source->type == SOURCE_SEARCH) is_sure = !has_filters(&scan->selection->query);
     if (is_sure && scan->stage == SCAN_COUNTS) return handle_match(scan, budget);
     scan->examined++;
@@ -270,6 +365,7 @@ static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget
   }
   const enum judgement judgement = judge_step(&scan->judge, budget);
   scan->is_judging = judgement == JUDGEMENT_MORE;
+  if (judgement == JUDGEMENT_FAILS && scan->stage == SCAN_LOOKS) scan->intersects_after--;
   if (judgement != JUDGEMENT_HOLDS) return SCAN_MORE;
   if (!scan->has_matched) record_string_paths(scan);
   return handle_match(scan, budget);
@@ -286,6 +382,12 @@ enum scan_result scan_next(struct scan *scan, size_t *budget) {
       break;
     case SCAN_PLANS:
       scan_plan(scan, budget);
+      break;
+    case SCAN_INTERSECTS:
+      intersect(scan, budget);
+      break;
+    case SCAN_SEEKS:
+      seek_offset(scan, budget);
       break;
     case SCAN_COUNTS:
     case SCAN_LOOKS:
@@ -317,12 +419,19 @@ void scan_want_more(struct scan *scan, uint64_t n) {
   begin_pass(scan, SCAN_LOOKS, scan->source, false);
 }
 
+uint64_t scan_work_in_documents(const struct scan *scan) {
+  enum { KEYS_PER_DOCUMENT = 16 };
+  return scan->examined + scan->keys_examined / KEYS_PER_DOCUMENT;
+}
+
 size_t scan_memory_bytes(const struct scan *scan) {
   return scan->best.capacity * sizeof(struct ranked) + record_map_bytes(&scan->seen) +
-         search_reader_memory_bytes(&scan->search) + plan_memory_bytes(&scan->plan);
+         search_reader_memory_bytes(&scan->search) + plan_memory_bytes(&scan->plan) +
+         offset_search_memory_bytes(scan->offset_search);
 }
 
 struct store_view *scan_close(struct scan *scan) {
+  offset_search_free(scan->offset_search);
   plan_close(&scan->plan);
   best_close(&scan->best);
   record_map_clear(&scan->seen);

@@ -10,19 +10,23 @@
 #define CORACLE_QUERY_SCAN_H
 
 #include "index/word_index.h"
+#include "query/offset_search.h"
 #include "query/plan.h"
-#include "query/reader.h"
 #include "query/search_reader.h"
 #include "query/selection.h"
 #include "search/record_map.h"
 
+enum { SCAN_AHEAD_MAX = 16 };
+
 enum scan_stage {
-  SCAN_RESUMES, /* reading the sort values of a short cursor from its document */
-  SCAN_PLANS,   /* searching the indexes for the plan's sources */
-  SCAN_COUNTS,  /* counting: checks those candidates of plan.count that may not match */
-  SCAN_LOOKS,   /* reading `source`, and returning the matches or keeping them for sorting */
-  SCAN_SORTS,   /* sorting the kept matches */
-  SCAN_GIVES,   /* returning the sorted matches */
+  SCAN_RESUMES,    /* reading the sort values of a short cursor from its document */
+  SCAN_PLANS,      /* searching the indexes for the plan's sources */
+  SCAN_INTERSECTS, /* building plan.intersection */
+  SCAN_SEEKS,      /* searching for the offset */
+  SCAN_COUNTS,     /* counting: checks those candidates of plan.count that may not match */
+  SCAN_LOOKS,      /* reading `source`, and returning the matches or keeping them for sorting */
+  SCAN_SORTS,      /* sorting the kept matches */
+  SCAN_GIVES,      /* returning the sorted matches */
   SCAN_IS_OVER,
 };
 
@@ -39,7 +43,8 @@ struct scan {
   uint64_t total;                    /* number of all matches; valid at the end if goal->counts was set */
   uint64_t given;                    /* number of matches returned so far, or skipped for goal->offset */
   uint64_t examined;                 /* number of documents that were read, for any purpose */
-  uint64_t string_paths;          /* bit i: the first match had a string at path i of a `contains` filter */
+  uint64_t keys_examined; /* number of entries that were tested or intersected without their documents */
+  uint64_t string_paths;  /* bit i: the first match had a string at path i of a `contains` filter */
   const struct source *abandoned; /* the source that was given up for plan.fallback, or NULL */
   const char *error;              /* if not NULL, why the scan has ended without a plan or results; static */
   uint64_t counted_runs;          /* number of runs that query/group_walk.h has counted without reading */
@@ -49,22 +54,30 @@ struct scan {
   /* The part of the results that the caller has added to its statistics. The scan only clears this. */
   struct {
     bool has_plan, has_ended;
-    uint64_t examined;
+    uint64_t examined, keys_examined;
   } reported;
 
   /* The current pass over a source. */
   enum scan_stage stage;
   const struct source *source;
-  bool is_counting;  /* this pass reads all candidates and counts the matches */
-  bool streams;      /* this pass returns each match at once, without sorting */
-  size_t next;       /* position of the next item in source->ranges */
-  bool is_reading;   /* `reader` is open */
-  uint64_t first;    /* number of matches that the caller needs (goal->first) */
-  bool is_unordered; /* goal->is_unordered */
-  uint64_t patience; /* candidates left to read before switching to plan.fallback */
-  size_t units;      /* work of scan_open() that is not yet charged to the budget */
+  bool is_counting;                    /* this pass reads all candidates and counts the matches */
+  bool streams;                        /* this pass returns each match at once, without sorting */
+  size_t next;                         /* position of the next item in source->ranges */
+  bool is_reading;                     /* `reader` is open */
+  uint64_t first;                      /* number of matches that the caller needs (goal->first) */
+  bool is_unordered;                   /* goal->is_unordered */
+  bool is_plain;                       /* goal->is_plain */
+  uint64_t patience;                   /* work left before switching to plan.fallback */
+  uint64_t intersects_after;           /* documents left to read in vain before building plan.intersection */
+  bool has_total;                      /* a pass has counted the matches */
+  const struct intersection *among;    /* plan.intersection, once it is complete */
+  struct offset_search *offset_search; /* owned, or NULL */
+  size_t units;                        /* work of scan_open() that is not yet charged to the budget */
   struct range_reader reader;
   struct word_reader words;
+  /* The next candidates of `words`, whose documents are being prefetched. */
+  const struct store_record *ahead[SCAN_AHEAD_MAX];
+  size_t ahead_taken, ahead_added;
   struct search_reader search;
   struct record_map seen; /* the documents of the current alternative from ranges that may repeat them */
 
@@ -99,6 +112,8 @@ enum scan_result {
 enum scan_result scan_next(struct scan *, size_t *budget);
 /* Continues a scan that has ended after goal->first matches, with up to `n` more from the same view. */
 void scan_want_more(struct scan *, uint64_t n);
+/* Returns about how many documents could have been read with the scan's work on documents and keys. */
+uint64_t scan_work_in_documents(const struct scan *);
 /* Returns the bytes that the scan has allocated, not counting struct scan itself. */
 size_t scan_memory_bytes(const struct scan *);
 /* Ends the scan. Returns its snapshot of the store for the caller to free, since that can be slow. */

@@ -47,7 +47,8 @@ enum shortlist_result shortlist_next(struct shortlist *list, const struct store 
   }
   if (!scan_plan(list->scan, budget)) return SHORTLIST_MORE;
   const struct plan *plan = &list->scan->plan;
-  list->is_useless = plan->page->type == SOURCE_COLLECTION && plan->fallback == NULL;
+  list->is_useless =
+      plan->page->type == SOURCE_COLLECTION && plan->fallback == NULL && plan->intersection.parts_n == 0;
   enum scan_result result = SCAN_MATCH;
   while (!list->is_useless && result == SCAN_MATCH && list->ids.n < IDS_BYTES_MAX) {
     result = scan_next(list->scan, budget);

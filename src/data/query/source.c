@@ -99,12 +99,60 @@ static void spans_intersect(struct spans *spans, struct spans *other) {
 static void add_range(struct source *source, struct range range) {
   const uint64_t n = range.end - range.at;
   if (n == 0) return;
+  const uint64_t decided = range.met | (range.keys != NULL ? key_filter_conditions(range.keys) : 0);
+  const bool is_first_exact = source->candidates == source->undecided;
+  if (range.is_exact) {
+    source->met = is_first_exact ? range.met : source->met & range.met;
+    source->decided = is_first_exact ? decided : source->decided & decided;
+  } else {
+    source->undecided += n;
+  }
+  if (range.keys != NULL) source->tests_keys = true;
+  if (range.tree == NULL) source->has_other_ranges = true;
   *ARRAY_APPEND(source->ranges, source->ranges_n, source->ranges_capacity) = range;
   source->candidates += n;
   if (range.is_sure && !range.may_repeat) source->sure += n;
   if (range.is_sure && range.may_repeat) source->sure_repeatable += n;
   if (range.may_repeat) source->repeatable += n;
   if (range_is_ordered(&range)) source->ordered += n;
+}
+
+/* Tests keys that are spread evenly over the source. */
+static double estimate_failed_share(const struct source *source, size_t *budget) {
+  enum { SAMPLES_MAX = 32, CANDIDATES_PER_SAMPLE = 16 };
+  const uint64_t samples = smaller_of(SAMPLES_MAX, source->candidates / CANDIDATES_PER_SAMPLE);
+  const struct range *range = source->ranges;
+  struct field_cursor cursor = {0};
+  uint64_t before = 0, failed = 0;
+  for (uint64_t i = 0; i < samples; i++) {
+    const uint64_t at = (2 * i + 1) * source->candidates / (2 * samples);
+    for (; at - before >= range->end - range->at; range++) before += range->end - range->at;
+    if (range->keys == NULL) continue;
+    struct field_key key;
+    uint64_t met = range->met;
+    if (cursor.tree != range->tree) cursor = (struct field_cursor){.tree = range->tree};
+    field_cursor_run(&cursor, range->at + at - before, &key);
+    failed += !key_filter_test(range->keys, field_key_slice(&key), &met);
+    budget_spend(budget, TREE_SEARCH_UNITS + key_filter_units(range->keys));
+  }
+  return (double)failed / (double)(samples + 1); /* a sample cannot show that all fail */
+}
+
+void source_test_keys(struct source *source, struct key_filter *keys, size_t *budget) {
+  const struct source untested = *source;
+  *source = (struct source){.type = untested.type,
+                            .index = untested.index,
+                            .ranges = untested.ranges,
+                            .ranges_capacity = untested.ranges_capacity,
+                            .is_of_values = untested.is_of_values,
+                            .skips = untested.skips};
+  for (size_t i = 0; i < untested.ranges_n; i++) {
+    struct range range = untested.ranges[i];
+    if (!range.is_sure) range.keys = keys;
+    add_range(source, range);
+  }
+  budget_spend(budget, source->ranges_n * RANGE_COPY_UNITS);
+  source->failed_share = estimate_failed_share(source, budget);
 }
 
 void source_close(struct source *source) {
@@ -114,8 +162,12 @@ void source_close(struct source *source) {
 
 void source_join(struct source *joined, struct source *part) {
   if (joined->index.n == 0) joined->index = part->index;
+  joined->is_of_values = false;
   joined->used_indexes |= part->used_indexes;
+  const double failed =
+      joined->failed_share * (double)joined->candidates + part->failed_share * (double)part->candidates;
   for (size_t i = 0; i < part->ranges_n; i++) add_range(joined, part->ranges[i]);
+  if (failed > 0) joined->failed_share = failed / (double)joined->candidates;
   source_close(part);
 }
 
@@ -132,6 +184,16 @@ static bool covers_all_filters(const struct query *query, const struct filter *f
   for (; filter != NULL && filter->choice != NULL; filter = filter->choice->within)
     if (filter != filter->choice->filters || filter->choice->within->conditions_n > 1) return false;
   return true;
+}
+
+/* Returns the choice of the query's own filter that is met once so many of an alternative's conditions are.
+ */
+static uint64_t met_choice(const struct query *query, const struct filter *filter, size_t answered) {
+  for (; filter != NULL && filter->choice != NULL && answered == filter->conditions_n; answered = 1) {
+    if (filter->choice->within == query->filter) return query_condition_bit(query, filter->choice);
+    filter = filter->choice->within;
+  }
+  return 0;
 }
 
 static const struct filter *alternative_of(const struct filter *filter) {
@@ -295,12 +357,19 @@ void source_open_collection(struct source *source, const struct store_view *view
 
 /* ---- Indexes on fields ---- */
 
+/* The filters that have narrowed some entries. */
+struct answers {
+  size_t own_n; /* of use->filter */
+  uint64_t met; /* of the query's own filter */
+};
+
 /* The state for one field of the index: the entries that have the same values in all earlier fields. The
  * filters on this field narrow them first, and then each remaining span is passed on. */
 struct search_level {
   struct field_key prefix; /* the values of the earlier fields */
   struct span whole;
-  size_t answered;                /* number of filters that have narrowed the spans so far */
+  struct answers answered;
+  bool skips;                     /* it passes the values of a span on one by one */
   struct spans spans;             /* the parts of `whole` that pass those filters */
   const struct condition *filter; /* the current filter, or NULL after the last */
   size_t term, key;               /* number of its current term, and of that term's next key range */
@@ -317,7 +386,9 @@ struct index_search {
   size_t key_ranges;          /* how many key ranges were looked up */
   size_t element_field;       /* the field whose part of a key is an element; SIZE_MAX in the other trees */
   bool may_repeat;            /* copied into each range that is added */
-  size_t depth;               /* number of open levels */
+  size_t skipped_values;
+  uint64_t skipped_entries; /* of those values */
+  size_t depth;             /* number of open levels */
   struct search_level levels[INDEX_FIELDS_MAX];
   struct element_filter elements; /* of use->on_elements */
 };
@@ -354,15 +425,18 @@ static struct span span_of_key_range(struct index_search *s, const struct field_
 }
 
 /* Adds a span whose first `fixed` fields are constant, and records which sort keys its order satisfies. */
-static void add_span_with_order(struct index_search *s, struct span span, size_t fixed, size_t answered) {
+static void add_span_with_order(struct index_search *s, struct span span, size_t fixed,
+                                struct answers answered) {
   const struct query *query = s->query;
   struct range range = {.tree = s->cursor.tree,
                         .at = span.at,
                         .end = span.end,
-                        .is_sure = span.is_sure && covers_all_filters(query, s->use->filter, answered),
+                        .is_sure = span.is_sure && covers_all_filters(query, s->use->filter, answered.own_n),
+                        .is_exact = span.is_sure,
                         .may_repeat = s->may_repeat,
                         .alternative = alternative_of(s->use->filter),
                         .fixed = (uint8_t)fixed};
+  if (span.is_sure) range.met = answered.met | met_choice(query, s->use->filter, answered.own_n);
   for (; range.keys_n < query->keys_n && query->is_caseless == s->use->is_caseless; range.keys_n++) {
     const size_t field = index_field_of_path(s, query->keys[range.keys_n].path);
     if (field == s->index->fields_n || field > fixed + range.levels) break;
@@ -393,17 +467,41 @@ static bool find_common_key_prefix(struct index_search *s, struct span span, siz
   return last.n >= key->n && memcmp(last.bytes, key->bytes, key->n) == 0;
 }
 
+/* Returns true if the field behind the deepest level narrows or orders the entries of each of its values.
+ * Only one level skips, since the numbers of values would multiply. */
+static bool may_skip(const struct index_search *s) {
+  const struct query *query = s->query;
+  if (s->depth == s->index->fields_n) return false;
+  for (size_t i = 0; i + 1 < s->depth; i++)
+    if (s->levels[i].skips) return false;
+  for (const struct condition *c = query_conditions(query); c != NULL; c = c->next)
+    if (condition_is_on_value(c) && index_field_of_path(s, c->path) == s->depth) return true;
+  return query->keys_n > 0 && index_field_of_path(s, query->keys[0].path) == s->depth;
+}
+
+/* Returns true if the next field is the index's last, and only orders the entries. Its keys need no look. */
+static bool only_orders(const struct index_search *s) {
+  if (s->depth + 1 < s->index->fields_n || s->depth == s->element_field || s->query->keys_n == 0 ||
+      index_field_of_path(s, s->query->keys[0].path) != s->depth)
+    return false;
+  for (const struct condition *c = s->use->filter != NULL ? s->use->filter->conditions : NULL; c != NULL;
+       c = condition_next_required(c))
+    if (condition_is_on_value(c) && index_field_of_path(s, c->path) == s->depth) return false;
+  return s->query->is_caseless == s->use->is_caseless;
+}
+
 /* Continues with entries that have the values `prefix` in all open levels: at the next field, if any. */
 static void open_level(struct index_search *s, const struct field_key *prefix, struct span whole,
-                       size_t answered) {
-  if (s->depth == s->index->fields_n) {
+                       struct answers answered) {
+  if (s->depth == s->index->fields_n || only_orders(s)) {
     add_span_with_order(s, whole, s->depth, answered);
     return;
   }
   struct search_level *level = &s->levels[s->depth++];
-  level->prefix = *prefix;
+  memcpy(&level->prefix, prefix, offsetof(struct field_key, bytes) + prefix->n);
   level->whole = whole;
   level->answered = answered;
+  level->skips = false;
   level->spans = level->own = (struct spans){0};
   level->filter = s->use->filter != NULL ? s->use->filter->conditions : NULL;
   level->term = level->key = level->span = 0;
@@ -463,18 +561,49 @@ static void apply_filter(struct index_search *s, struct search_level *level, siz
       spans_intersect(&level->spans, &level->own);
       level->own = (struct spans){0};
     }
-    level->answered += !is_at_elements(s) || s->elements.is_exact;
+    if (!is_at_elements(s) || s->elements.is_exact) {
+      level->answered.own_n += level->filter->within == s->use->filter;
+      level->answered.met |= query_condition_bit(s->query, level->filter);
+    }
     level->term = 0;
   }
   budget_spend(budget, terms);
   level->filter = condition_next_required(level->filter);
 }
 
+/* The first few values tell how many more the span probably has. */
+static bool has_few_values(const struct index_search *s, struct span span) {
+  enum { SAMPLE = 8, ENTRIES_MIN = 16 /* testing so many keys is cheaper than skipping to them */ };
+  if (s->skipped_values >= s->use->skipped_values_max) return false;
+  if (s->skipped_values < SAMPLE) return true;
+  const uint64_t entries = s->skipped_entries / s->skipped_values;
+  return entries >= ENTRIES_MIN && (span.end - span.at) / entries <= 2 * s->use->skipped_values_max;
+}
+
+/* Takes the entries with the first value off the level's next span. `key` has that value. */
+static struct span take_first_value(struct index_search *s, struct search_level *level,
+                                    const struct field_key *key) {
+  struct span *rest = &level->spans.all[level->span], first = *rest;
+  first.end = smaller_of(rest->end, field_cursor_prefix_end(&s->cursor, rest->at, field_key_slice(key)));
+  rest->at = first.end;
+  if (rest->at == rest->end) level->span++;
+  level->skips = s->source->skips = true;
+  s->skipped_values++;
+  s->skipped_entries += first.end - first.at;
+  return first;
+}
+
 /* Passes the level's next span on. The next field helps only where this field has a single value. */
 static void pass_span_on(struct index_search *s, struct search_level *level) {
-  const struct span span = level->spans.all[level->span++];
+  struct span span = level->spans.all[level->span];
   struct field_key key;
-  const bool has_one_value = find_common_key_prefix(s, span, s->depth, &key);
+  bool has_one_value = find_common_key_prefix(s, span, s->depth, &key);
+  if (!has_one_value && has_few_values(s, span) && (level->skips || may_skip(s))) {
+    span = take_first_value(s, level, &key);
+    has_one_value = key.is_exact;
+  } else {
+    level->span++;
+  }
   if (s->use->on_elements != NULL && s->depth - 1 <= s->element_field)
     s->may_repeat = !has_one_value || level->spans.n > 1;
   if (has_one_value)
@@ -496,7 +625,8 @@ struct index_search *index_search_new(struct source *source, const struct index_
   s->cursor.tree = use->is_caseless ? index->caseless : index->values;
   s->element_field = SIZE_MAX;
   field_key_clear(&empty);
-  *source = (struct source){.type = SOURCE_INDEX, .index = index->name};
+  *source =
+      (struct source){.type = SOURCE_INDEX, .index = index->name, .is_of_values = use->on_elements == NULL};
   if (use->on_elements != NULL && use->on_elements->op == OPERATOR_CONTAINS) {
     /* The filter also matches a part of any string. */
     struct operand no_text = {.type = JSON_STRING, .is_text = true};
@@ -515,7 +645,8 @@ struct index_search *index_search_new(struct source *source, const struct index_
   const uint64_t unknown = field_tree_unknown_key_count(s->cursor.tree);
   add_unsure_range(s, s->cursor.tree, 0, unknown);
   open_level(s, &empty,
-             (struct span){.at = unknown, .end = field_tree_entry_count(s->cursor.tree), .is_sure = true}, 0);
+             (struct span){.at = unknown, .end = field_tree_entry_count(s->cursor.tree), .is_sure = true},
+             (struct answers){0});
   return s;
 }
 

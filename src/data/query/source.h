@@ -9,13 +9,21 @@
 #include "query/lookup.h"
 #include "store/field_index.h"
 
-enum { TREE_SEARCH_UNITS = 128 }; /* work for each search in a tree */
+enum {
+  TREE_SEARCH_UNITS = 128, /* work for each search in a tree */
+  RANGE_COPY_UNITS = 4,    /* for passing a range on to another source */
+};
 
 /* The entries of a tree whose ranks are in [at, end). */
 struct range {
   const struct field_tree *tree;            /* NULL for the tree of documents, and for `listed` */
   const struct store_record *const *listed; /* usually NULL; else the entries are those of a lookup */
+  const struct intersection *intersection;  /* usually NULL; else its members with numbers in [at, end) */
   uint64_t at, end;
+  uint64_t met;            /* the conditions that all its documents meet (query/key_filter.h) */
+  struct key_filter *keys; /* NULL, or a test of its keys for other conditions; the plan owns it */
+  bool is_exact;           /* exact keys bound it; otherwise `met` is empty */
+  bool has_only_doubtful;  /* of the intersection's members */
   bool is_sure; /* every document in the range is known to match the query, and to belong to this range */
   /* A document has an entry for each of its elements. So it may come again in this range, or in another such
    * range of the same alternative. */
@@ -61,7 +69,19 @@ struct source {
   uint64_t repeatable;      /* number of candidates in ranges that may repeat documents */
   uint64_t sure_repeatable; /* number of these that are known to match */
   uint64_t ordered;         /* number of candidates in ranges that can be read in the query's sort order */
-  uint32_t used_indexes;    /* the planner sets bit i if the source has searched plan.indexes[i] */
+
+  /* What is known without reading documents. All zero: nothing. */
+  uint64_t met;          /* the conditions that all its exact ranges meet */
+  uint64_t decided;      /* the conditions that each of those ranges meets, or decides by its keys */
+  uint64_t undecided;    /* number of candidates in the other ranges */
+  bool tests_keys;       /* a range has a key filter */
+  double failed_share;   /* estimates the part of the candidates that keys or an intersection rule out */
+  bool is_of_values;     /* its ranges ascend in one tree that has one entry for each document */
+  bool has_other_ranges; /* a range is not in the tree of an index */
+  bool skips;            /* see struct index_use */
+  const struct intersection *intersection; /* the source is this intersection, or NULL; not owned */
+
+  uint32_t used_indexes; /* the planner sets bit i if the source has searched plan.indexes[i] */
 };
 void source_close(struct source *);
 
@@ -74,6 +94,8 @@ void source_open_collection(struct source *, const struct store_view *, struct s
                             const struct query *, const struct filter *, size_t *budget);
 /* The lookup is complete, and must outlive the source. */
 void source_open_lookup(struct source *, const struct lookup *, const struct query *, const struct filter *);
+/* Gives the filter to those ranges of a complete search that are not sure. It must outlive the source. */
+void source_test_keys(struct source *, struct key_filter *, size_t *budget);
 /* Moves the ranges of `part` into `joined`, and closes `part`. */
 void source_join(struct source *joined, struct source *part);
 size_t source_memory_bytes(const struct source *);
@@ -87,6 +109,9 @@ struct index_use {
       *filter;       /* its conditions narrow the search, and so do those of the filters around it */
   bool is_caseless;  /* the caseless tree is searched */
   bool has_text_ids; /* see store_view_has_text_ids() */
+  /* The search may skip from value to value of a field, so that the next field narrows or orders each. It
+   * does so for at most this many values, and only while they have many entries each. */
+  size_t skipped_values_max;
 };
 
 /* Finds the ranges of an index that can satisfy the query's filters. That takes steps, since a filter may

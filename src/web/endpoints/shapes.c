@@ -78,6 +78,7 @@ static void count_indexes(const struct exchange *x, const struct scan *scan) {
     used |= sources[i]->used_indexes;
     uses_words |= sources[i]->type == SOURCE_WORDS;
   }
+  for (size_t i = 0; i < plan->intersection.parts_n; i++) used |= plan->intersection.parts[i]->used_indexes;
   for (size_t i = 0; i < plan->indexes_n; i++)
     if (used >> i & 1) count_use(x, scan->collection, plan->indexes[i].name);
   if (uses_words) count_use(x, scan->collection, slice_of("*"));
@@ -110,6 +111,8 @@ void shape_count_scan(const struct exchange *x, struct scan *scan) {
   const uint64_t before = scan->reported.examined;
   scan->reported.examined = scan->examined;
   usage->examined += scan->examined - before;
+  usage->keys_examined += scan->keys_examined - scan->reported.keys_examined;
+  scan->reported.keys_examined = scan->keys_examined;
 
   struct listed_shape *list = usage->list;
   if (list->selection != scan->selection) return;
@@ -117,7 +120,7 @@ void shape_count_scan(const struct exchange *x, struct scan *scan) {
   if (!list->has_all_names) return;
   /* The advice is renewed now and then, since a scan whose client gives up never ends. */
   const bool has_just_ended = scan->stage == SCAN_IS_OVER && !scan->reported.has_ended;
-  if (scan->examined < ADVISED_MIN ||
+  if (scan_work_in_documents(scan) < ADVISED_MIN ||
       (!has_just_ended && scan->examined / OWN_ROW_MIN == before / OWN_ROW_MIN))
     return;
   scan->reported.has_ended = scan->stage == SCAN_IS_OVER;

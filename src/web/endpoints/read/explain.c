@@ -47,24 +47,25 @@ static void append_index_timing_entry(struct bytes *out, const char *metric, str
   bytes_append_string(out, "\"");
 }
 
-static void write_server_timing(struct bytes *out, uint64_t examined, struct slice index,
+static void write_server_timing(struct bytes *out, uint64_t examined, uint64_t keys, struct slice index,
                                 struct slice count_index) {
   struct bytes value = {0};
   bytes_append_string(&value, "examined;desc=");
   bytes_append_u64(&value, examined);
   append_index_timing_entry(&value, "index", index);
   append_index_timing_entry(&value, "count", count_index);
+  if (keys > 0) bytes_printf(&value, ", keys;desc=%" PRIu64, keys);
   http_response_header(out, "Server-Timing", slice_of_bytes(&value));
   bytes_close(&value);
 }
 
 void explain_write_plain_timing(struct bytes *out, uint64_t examined) {
-  write_server_timing(out, examined, (struct slice){0}, (struct slice){0});
+  write_server_timing(out, examined, 0, (struct slice){0}, (struct slice){0});
 }
 
 void explain_write_scan_timing(struct bytes *out, const struct scan *scan) {
   const struct source *count = scan->plan.count;
-  write_server_timing(out, scan->examined, scan->source->index,
+  write_server_timing(out, scan->examined, scan->keys_examined, scan->source->index,
                       count != NULL ? count->index : (struct slice){0});
 }
 
@@ -72,6 +73,7 @@ void explain_write_scan_timing(struct bytes *out, const struct scan *scan) {
 
 static const char *access_method_name(const struct scan *scan, const struct source *source, bool counts) {
   if (scan->has_group_source) return "groups";
+  if (source->intersection != NULL) return "keys";
   if (counts && !scan->plan.counts_with_page && source->sure == source->candidates) return "ranks";
   switch (source->type) {
   case SOURCE_COLLECTION:
@@ -104,17 +106,32 @@ static void append_source_field(struct bytes *out, const char *name, const struc
   else
     field_null(out, "index");
   field_u64(out, "candidates", source->type == SOURCE_SEARCH ? scan->search.matches : source->candidates);
+  if (source->skips) field_bool(out, "skips", true);
   bytes_append_string(out, "}");
+}
+
+static void append_intersected_indexes(struct bytes *out, const struct plan *plan) {
+  uint32_t used = 0;
+  for (size_t i = 0; i < plan->intersection.parts_n; i++) used |= plan->intersection.parts[i]->used_indexes;
+  field_open_nested(out, "intersected", "[");
+  for (size_t i = 0; i < plan->indexes_n; i++) {
+    if ((used >> i & 1) == 0) continue;
+    if (out->data[out->n - 1] != '[') bytes_append_string(out, ",");
+    json_append_string(out, plan->indexes[i].name);
+  }
+  bytes_append_string(out, "]");
 }
 
 size_t explain_write_plan(const struct exchange *x, const struct scan *scan, size_t returned,
                           struct bytes *body) {
   struct bytes advice = {0};
   bytes_append_string(body, "{");
-  append_source_field(body, "page", scan, scan->source, false);
+  append_source_field(body, "page", scan, scan->source, scan->plan.goal.only_counts);
   append_source_field(body, "abandoned", scan, scan->abandoned, false);
   append_source_field(body, "count", scan, scan->plan.count, true);
+  if (scan->among != NULL) append_intersected_indexes(body, &scan->plan);
   field_u64(body, "examined", scan->examined);
+  if (scan->keys_examined > 0) field_u64(body, "keys_examined", scan->keys_examined);
   field_u64(body, "returned", returned);
   if (append_index_advice(x, scan, x->response.prefix, &advice))
     field_string(body, "advice", slice_of_bytes(&advice));
@@ -146,12 +163,13 @@ void explain_save_log_advice(const struct exchange *x, const struct scan *scan) 
   enum { EXAMINED_MIN = 1000 }; /* below this, a missing index is not what makes a list slow */
   static const struct attachment_type type = {.release = log_advice_release, .explain_cost = log_advice_text};
   const bool searches = scan->selection->query.has_match;
-  if (scan->examined < EXAMINED_MIN && !searches) return;
+  if (scan_work_in_documents(scan) < EXAMINED_MIN && !searches) return;
   struct log_advice *advice = memory_zalloc(sizeof *advice);
   struct bytes *line = &advice->line;
   attachment_add(x->call, &advice->attachment, &type);
-  bytes_printf(line, "it examined %" PRIu64 " documents of %.*s ", scan->examined, (int)scan->collection.n,
-               scan->collection.at);
+  bytes_printf(line, "it examined %" PRIu64 " documents ", scan->examined);
+  if (scan->keys_examined > 0) bytes_printf(line, "and %" PRIu64 " keys ", scan->keys_examined);
+  bytes_printf(line, "of %.*s ", (int)scan->collection.n, scan->collection.at);
   if (searches) {
     bytes_append_string(line, "for a search, which also waits until earlier writes are indexed");
   } else {

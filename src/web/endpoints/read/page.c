@@ -22,19 +22,31 @@ static size_t rows_bytes(const struct selection *s, size_t rows_n) {
   return (size_t)smaller_of(s->limit, (rows_n / ROWS_AT_ONCE + 1) * ROWS_AT_ONCE) * sizeof(struct ranked);
 }
 
+static void open_scan(struct page *p, struct reading *r, const struct exchange *x, struct slice collection,
+                      const struct list_parameters *listing, struct scan_goal goal) {
+  p->listing = listing;
+  p->rows = memory_alloc(rows_bytes(&listing->selection, 0));
+  goal.is_plain = r->has_plain_plans;
+  scan_open_view(&p->scan, r->view, replica_store(x->replica), collection, &listing->selection, &goal);
+  if (query_is_ranked(&listing->selection.query) && !ranked_cursor_fits(p, &r->error)) r->has_failed = true;
+}
+
 void page_open(struct page *p, struct reading *r, const struct exchange *x, struct slice collection,
                const struct list_parameters *listing) {
   const struct selection *s = &listing->selection;
   /* Sorting keeps offset + limit documents in memory, or just one if the offset is past the end. */
   const bool is_past_end = s->offset > 0 && s->offset >= store_view_count(r->view, collection);
   const uint64_t kept = is_past_end ? 1 : s->offset + s->limit;
-  p->listing = listing;
-  p->rows = memory_alloc(rows_bytes(s, 0));
   /* Ask for one match more than the page needs, to learn whether there is a next page. */
-  const struct scan_goal goal = {
-      .first = kept + 1, .offset = is_past_end ? 0 : s->offset, .counts = !s->is_uncounted};
-  scan_open_view(&p->scan, r->view, replica_store(x->replica), collection, s, &goal);
-  if (query_is_ranked(&s->query) && !ranked_cursor_fits(p, &r->error)) r->has_failed = true;
+  open_scan(p, r, x, collection, listing,
+            (struct scan_goal){
+                .first = kept + 1, .offset = is_past_end ? 0 : s->offset, .counts = !s->is_uncounted});
+}
+
+void page_open_count(struct page *p, struct reading *r, const struct exchange *x, struct slice collection,
+                     const struct list_parameters *listing) {
+  open_scan(p, r, x, collection, listing,
+            (struct scan_goal){.first = 1, .counts = true, .only_counts = true});
 }
 
 /* A sorted list keeps the matches up to the end of the page, except those that its plan skips by their ranks.
@@ -134,8 +146,9 @@ void page_close(struct page *p) {
 
 void group_page_open(struct group_page *p, struct reading *r, const struct exchange *x,
                      struct slice collection, const struct selection *s) {
-  scan_open_view(&p->scan, r->view, replica_store(x->replica), collection, s,
-                 &(struct scan_goal){.first = UINT64_MAX, .is_unordered = true});
+  scan_open_view(
+      &p->scan, r->view, replica_store(x->replica), collection, s,
+      &(struct scan_goal){.first = UINT64_MAX, .is_unordered = true, .is_plain = r->has_plain_plans});
   groups_open(&p->groups, s->grouping, x->api->secret);
   if (s->limit < UINT64_MAX - s->offset) {
     const struct measures *measures = x->view->measures;

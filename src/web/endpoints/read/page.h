@@ -34,6 +34,9 @@ struct page {
 
 void page_open(struct page *, struct reading *, const struct exchange *, struct slice collection,
                const struct list_parameters *);
+/* Opens a page that has only the count of the matches. */
+void page_open_count(struct page *, struct reading *, const struct exchange *, struct slice collection,
+                     const struct list_parameters *);
 /* Finds the rows and counts the matches. */
 bool page_find(struct page *, struct reading *, size_t *budget);
 /* Appends the rows to the reading's text, as a JSON array. */

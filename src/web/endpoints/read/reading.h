@@ -15,6 +15,7 @@ struct reading {
   struct bytes text;       /* the response's body; owned */
   size_t sent_bytes;       /* how much of `text` has been sent in chunks */
   size_t lookups;          /* number of ids that expansions have looked up */
+  bool has_plain_plans;    /* see scan_goal.is_plain */
   bool has_failed;         /* `error` says why; only reading_close() may follow */
   struct error error;
   bool has_digest; /* `digest` is under way */

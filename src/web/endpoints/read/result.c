@@ -229,7 +229,10 @@ struct read_result *read_result_new(const struct named_read *read, struct readin
     result->document.record = store_view_get(r->view, replica_store(x->replica), read->collection, read->id);
   } else if (read->listing->selection.grouping == NULL) {
     result->kind = RESULT_PAGE;
-    page_open(&result->page, r, x, read->collection, read->listing);
+    if (read->only_counts && !r->has_plain_plans)
+      page_open_count(&result->page, r, x, read->collection, read->listing);
+    else
+      page_open(&result->page, r, x, read->collection, read->listing);
     scan = &result->page.scan;
   } else {
     result->kind = RESULT_GROUPS;

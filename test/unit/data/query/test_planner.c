@@ -132,19 +132,91 @@ TEST(a_walk_that_finds_too_little_changes_over) {
   declare(p, "archived");
   declare(p, "created");
   assert_examines(p, "archived:eq=true&sort=created", PAGE);
-  assert_examines(p, "archived:eq=true&sort=-created", 2 * ORDERS_N / 10 + PAGE);
+  assert_examines(p, "id:lt=o00700&sort=-created", 2 * ORDERS_N / 10 + PAGE);
+  ask(&p->indexed, "GET", ORDERS "?id:lt=o00700&sort=-created&limit=20&count=false&explain=true", NULL, NULL);
+  assert_non_null(strstr(p->indexed.body,
+                         "{\"page\":{\"method\":\"ids\",\"index\":null,\"candidates\":700},"
+                         "\"abandoned\":{\"method\":\"walk\",\"index\":\"created\",\"candidates\":7000},"));
+  /* With an index for the filter, the walk goes on among the numbers of its documents. */
+  assert_examines(p, "archived:eq=true&sort=-created", 200);
   ask(&p->indexed, "GET", ORDERS "?archived:eq=true&sort=-created&limit=20&explain=true", NULL, NULL);
-  assert_string_equal(p->indexed.body,
-                      "{\"page\":{\"method\":\"index\",\"index\":\"archived\",\"candidates\":700},"
-                      "\"abandoned\":{\"method\":\"walk\",\"index\":\"created\",\"candidates\":7000},"
-                      "\"count\":{\"method\":\"ranks\",\"index\":\"archived\",\"candidates\":700},"
-                      "\"examined\":1401,\"returned\":20,"
-                      "\"advice\":\"PUT /v1/collections/orders/indexes/archived,created\"}");
+  assert_string_equal(
+      p->indexed.body,
+      "{\"page\":{\"method\":\"walk\",\"index\":\"created\",\"candidates\":7000},"
+      "\"abandoned\":null,"
+      "\"count\":{\"method\":\"ranks\",\"index\":\"archived\",\"candidates\":700},"
+      "\"intersected\":[\"archived\"],\"examined\":166,\"keys_examined\":7021,\"returned\":20,"
+      "\"advice\":\"PUT /v1/collections/orders/indexes/archived,created\"}");
   /* In the order of ids the scan has given matches already, and must not repeat them. */
   struct bytes early = {0};
   bytes_append_string(&early, "{\"id\":\"a\",\"created\":200000}\n");
   import(p, &early);
   assert_examines(p, "created:gte=106500", 5 * 500);
+  close_orders(p);
+}
+
+/* Checks a list, and that its plan has this text. */
+static void assert_plan(struct pair *p, const char *query, unsigned long most, const char *text) {
+  char target[512];
+  assert_examines(p, query, most);
+  snprintf(target, sizeof target, ORDERS "?limit=20&explain=true&%s", query);
+  ask(&p->indexed, "GET", target, NULL, NULL);
+  if (strstr(p->indexed.body, text) == NULL) fail_msg("%s: %s", query, p->indexed.body);
+}
+
+TEST(later_fields_are_tested_on_the_keys) {
+  struct pair *p = open_orders(ORDERS_N);
+  declare(p, "status,created,total");
+  assert_plan(p, "status:eq=open&total:gt=900&sort=-created&count=false", PAGE + 1, "\"keys_examined\":");
+  assert_plan(p, "status:eq=open&total:gt=500&sort=-created", PAGE + 1, "\"count\":{\"method\":\"keys\"");
+  assert_plan(p, "status:eq=open&total:lt:or=50&created:gt:or=106900&sort=created", 64,
+              "\"keys_examined\":1000,");
+  assert_plan(p, "status:eq=open&total:notIn=0,7,14,21,28,35,42,49,56,63&sort=created", 64,
+              "\"method\":\"keys\"");
+  close_orders(p);
+}
+
+TEST(a_first_field_with_few_values_is_skipped) {
+  struct pair *p = open_orders(ORDERS_N);
+  declare(p, "status,created");
+  assert_plan(p, "created:gt=106900&sort=created", 7 * PAGE, "\"candidates\":99,\"skips\":true");
+  assert_plan(p, "status:ne=open&created:gt=106993", 6, "\"candidates\":6,\"skips\":true");
+  assert_plan(p, "sort=-created", 7 * PAGE, "\"skips\":true");
+  close_orders(p);
+}
+
+TEST(indexes_are_intersected_without_reading_documents) {
+  static const char *const fields[] = {"status", "total", "created", "tags", "archived", "user"};
+  struct pair *p = open_orders(ORDERS_N);
+  for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) declare(p, fields[i]);
+  assert_plan(p, "status:eq=open&total:lt=500&sort=-created", PAGE, "\"intersected\":[\"status\",\"total\"]");
+  assert_plan(p, "status:eq:or=open&total:lt:or=100&sort=-created", PAGE, "\"count\":{\"method\":\"keys\"");
+  assert_plan(p, "tags:containsAny=t1,t2,t3,t4,t5,t6&status:eq=open&sort=total", 60, "\"method\":\"keys\"");
+  /* Only the 700 archived orders are taken away from the 1,000 open ones. */
+  assert_examines(p, "status:eq=open&archived:eq=false&sort=-created", PAGE);
+  ask(&p->indexed, "POST", "/v1/reads", JSON,
+      "{\"reads\":[{\"path\":\"orders\",\"filter\":{\"status\":\"open\",\"archived\":false},\"limit\":0,"
+      "\"explain\":true}]}");
+  assert_non_null(strstr(p->indexed.body, "\"examined\":0,\"keys_examined\":1700,"));
+  close_orders(p);
+}
+
+TEST(a_count_seeks_no_first_document) {
+  struct pair *p = open_orders(ORDERS_N);
+  declare(p, "created");
+  ask(&p->indexed, "POST", "/v1/reads", JSON,
+      "{\"reads\":[{\"path\":\"orders\",\"filter\":{\"created\":{\"gte\":106000}},\"limit\":0,\"explain\":"
+      "true}]}");
+  assert_non_null(strstr(p->indexed.body, "\"candidates\":1000},\"examined\":0,"));
+  close_orders(p);
+}
+
+TEST(an_offset_among_several_values_is_searched) {
+  struct pair *p = open_orders(ORDERS_N);
+  declare(p, "status,created");
+  assert_examines(p, "status:in=open,paid,void&sort=-created&offset=2500", 5 * PAGE);
+  assert_examines(p, "status:in=open,paid,void&sort=created&offset=2990", 5 * PAGE);
+  assert_examines(p, "status:in=open,paid,void&sort=created&offset=4000", 5 * PAGE);
   close_orders(p);
 }
 
@@ -491,6 +563,7 @@ TEST(the_index_of_words_serves_searches) {
   assert_examines(p, "q=u177&sort=-created", ORDERS_N / 20);
   assert_examines(p, "q=u177+open", ORDERS_N / 50);
   assert_examines(p, "q=all&count=false", PAGE);
+  assert_examines(p, "user:contains=U177", ORDERS_N / 20);
   assert_examines(p, "q=77", ORDERS_N); /* too short for the index */
   ask_both(p, ORDERS "?q=late", "Accept: " NDJSON "\r\n");
   close_orders(p);

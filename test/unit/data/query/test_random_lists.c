@@ -34,6 +34,19 @@ enum { PLAIN, INDEXED, NODES };
 /* Ways to a page that random lists seldom take, so that some lists aim at each. */
 enum way { BY_WILDCARD, BY_ANY, BY_CASELESS_TREE, BY_INDEX_RANKS, BY_ID_ORDER, BY_COLLECTION_RANKS, WAYS };
 static size_t ways_taken[WAYS];
+/* The same for the ways that use keys and numbers in place of documents. */
+enum key_way {
+  BY_KEY_TEST,
+  BY_SKIPPING,
+  BY_INTERSECTION,
+  BY_UNION,
+  BY_SUBTRACTION,
+  BY_WALK_OF_MEMBERS,
+  BY_OFFSET_SEARCH,
+  BY_PART_OF_STRING,
+  KEY_WAYS
+};
+static size_t key_ways_taken[KEY_WAYS];
 static struct churn churn;
 
 struct world {
@@ -618,6 +631,121 @@ static void compare_aimed_lists(struct world *w) {
   for (size_t i = 0; i < NAMES; i++) change_index(w, "DELETE", names[i]);
 }
 
+/* Appends a condition that many documents meet, or any other. */
+static void add_wide_filter(struct world *w, struct bytes *target, const char *field, const char *suffix) {
+  static const char *const tests[][2] = {{"ne", "1"},        {"gte", "0"},
+                                         {"lt", "p"},        {"gt", "lll"},
+                                         {"exists", "true"}, {"notIn", "0,1,2,9,10,77,1e22,oar,true,1e99999"},
+                                         {"prefix", "l"},    {"in", "0,1,2,-1,1.2,1e-400,oar,Oar,null,true"}};
+  const char *const *test = PICK(w, tests);
+  if (one_in(w, 3))
+    add_filter_with(w, target, field, suffix);
+  else
+    bytes_printf(target, "&%s:%s%s=%s", field, test[0], suffix, test[1]);
+}
+
+static void add_key_way(struct world *w, struct bytes *target, enum key_way way) {
+  static const char *const parts[] = {"oard", "CAFE",  "strass", "%D0%BE%D0%B4%D0%BA",
+                                      "ail",  "lloar", "oar",    "1e22"};
+  static const char *const merged[] = {"n,c.x", "-n,c.x", "-old,n,-c.x", "-c.x", "c.x"};
+  switch (way) {
+  case BY_KEY_TEST:
+    bytes_printf(target, "&old:eq=false&count=false&sort=%sn", one_in(w, 2) ? "-" : "");
+    for (size_t n = 1 + below(w, 2); n > 0; n--) add_wide_filter(w, target, "c.x", one_in(w, 2) ? ":or" : "");
+    if (one_in(w, 3)) bytes_printf(target, "&n:lt:or=%zu", below(w, w->ids_n));
+    return;
+  case BY_SKIPPING:
+    add_filter(w, target, one_in(w, 2) ? "l.0.x" : "l.0.y");
+    if (one_in(w, 2)) bytes_printf(target, "&sort=%sl.0.x", one_in(w, 2) ? "-" : "");
+    return;
+    break;
+  case BY_INTERSECTION:
+    add_wide_filter(w, target, "a", "");
+    add_wide_filter(w, target, one_in(w, 2) ? "b" : "tags.*", "");
+    break;
+  case BY_UNION:
+    add_wide_filter(w, target, "a", ":or");
+    add_wide_filter(w, target, one_in(w, 2) ? "b" : "tags.*", ":or");
+    break;
+  case BY_SUBTRACTION:
+    bytes_append_string(target, "&old:eq=false&ID:prefix=d");
+    if (one_in(w, 2)) add_wide_filter(w, target, "a", "");
+    break;
+  case BY_WALK_OF_MEMBERS:
+    bytes_printf(target, "&count=false&ID:gte=d%s", one_in(w, 2) ? "&sort=id" : "");
+    if (one_in(w, 2)) add_wide_filter(w, target, "a", "");
+    return;
+  case BY_OFFSET_SEARCH:
+    bytes_printf(target, "&old:in=true,false&offset=%zu&sort=%s", w->ids_n / 3 + below(w, w->ids_n / 2),
+                 PICK(w, merged));
+    return;
+  case BY_PART_OF_STRING:
+    bytes_printf(target, "&%s:contains=%s", PICK(w, fields), PICK(w, parts));
+    break;
+  case KEY_WAYS:
+    break;
+  }
+  if (one_in(w, 2)) add_order(w, target);
+}
+
+static unsigned long number_in_plan(const char *plan, const char *field) {
+  const char *found = strstr(plan, field);
+  return found != NULL ? strtoul(found + strlen(field), NULL, 10) : 0;
+}
+
+static bool has_taken_key_way(const struct world *w, const char *plan, enum key_way way) {
+  const unsigned long keys = number_in_plan(plan, "\"keys_examined\":");
+  const bool intersects = strstr(plan, "\"intersected\"") != NULL,
+             counts_keys = strstr(plan, "\"count\":{\"method\":\"keys\"") != NULL;
+  const bool has_several = intersects && strstr(strstr(plan, "\"intersected\""), "\",\"") < strchr(plan, ']');
+  const bool walks = strstr(plan, "\"page\":{\"method\":\"walk\"") != NULL;
+  const bool is_taken[KEY_WAYS] = {
+      [BY_KEY_TEST] = keys > 0 && !intersects,
+      [BY_SKIPPING] = strstr(plan, "\"skips\"") != NULL,
+      [BY_INTERSECTION] = counts_keys && has_several,
+      [BY_UNION] = counts_keys && has_several,
+      [BY_SUBTRACTION] = has_several && keys < w->ids_n * 2 / 3, /* most documents are not old */
+      [BY_WALK_OF_MEMBERS] = intersects && number_in_plan(plan, "\"examined\":") > 128,
+      [BY_OFFSET_SEARCH] = walks && number_in_plan(plan, "\"examined\":") < w->ids_n / 4,
+      [BY_PART_OF_STRING] = strstr(plan, "\"words\"") != NULL};
+  return is_taken[way];
+}
+
+/* Only POST /v1/reads can ask for a count alone. */
+static void compare_counts(struct world *w) {
+  static const char *const choices[] = {"\"a\":{\"ne\":1}", "\"old\":false",
+                                        "\"$or\":[{\"old\":true},{\"a\":{\"gt\":0},\"b\":{\"lt\":\"p\"}}]"};
+  struct bytes body = {0};
+  bytes_printf(&body, "{\"reads\":[{\"path\":\"items\",\"limit\":0,\"filter\":{%s,\"b\":{\"%s\":%s}}}]}",
+               PICK(w, choices), one_in(w, 2) ? "ne" : "gte", pick_number(w));
+  for (size_t i = 0; i < NODES; i++) ask(&w->readers[i], "POST", "/v1/reads", JSON, text_of(&body));
+  assert_same_documents(w, text_of(&body));
+  bytes_close(&body);
+}
+
+static void compare_lists_by_keys(struct world *w) {
+  static const char *const names[] = {"%2Fa",       "%2Fb",         "%2Ftags",    "ID",   "%2Fold,n,c.x",
+                                      "%2Fold,c.x", "%2Fold,l.0.x", "%2Fb,l.0.y", "%2Fid"};
+  enum { NAMES = sizeof names / sizeof *names };
+  struct bytes target = {0}, explaining = {0};
+  for (size_t i = 0; i < NAMES; i++) change_index(w, "PUT", names[i]);
+  for (size_t i = 0; i < AIMED_LISTS; i++) {
+    for (enum key_way way = 0; way < KEY_WAYS; way++) {
+      target.n = explaining.n = 0;
+      bytes_printf(&target, ITEMS "?limit=%zu", 1 + below(w, 8));
+      add_key_way(w, &target, way);
+      bytes_printf(&explaining, "%s&explain=true", text_of(&target));
+      ask(&w->readers[INDEXED], "GET", text_of(&explaining), NULL, NULL);
+      key_ways_taken[way] += has_taken_key_way(w, w->readers[INDEXED].body, way);
+      compare_linked_pages(w, &target, 2);
+    }
+    compare_counts(w);
+  }
+  for (size_t i = 0; i < NAMES; i++) change_index(w, "DELETE", names[i]);
+  bytes_close(&target);
+  bytes_close(&explaining);
+}
+
 /* Copies some documents to the collection "twins" of both nodes. On the plain node, white space makes each
  * too long for the sieve. On the other, it puts the fields far into the document for every other seed. */
 static void make_twins(struct world *w) {
@@ -684,6 +812,7 @@ static void run_seed(uint64_t seed) {
     for (size_t i = 0; i < w->ids_n / 4; i++) write_document(w);
   }
   compare_aimed_lists(w);
+  compare_lists_by_keys(w);
   for (size_t i = 0; i < LISTS; i++) {
     struct bytes target = {0};
     if (one_in(w, 30)) replace_index(w, below(w, DECLARED));
@@ -715,4 +844,7 @@ TEST(lists_are_the_same_with_indexes) {
   if (only == NULL) assert_all_churn_has_happened(&churn);
   for (size_t way = 0; only == NULL && n > 1 && way < WAYS; way++)
     if (ways_taken[way] < 2 * n) fail_msg("way %zu was taken only %zu times", way, ways_taken[way]);
+  for (size_t way = 0; only == NULL && n > 1 && way < KEY_WAYS; way++)
+    if (key_ways_taken[way] < 2 * n)
+      fail_msg("way %zu by keys was taken only %zu times", way, key_ways_taken[way]);
 }
