@@ -263,6 +263,16 @@ static enum checks_verdict reject_as_too_costly(const struct exchange *x, const 
   return CHECKS_REJECTED;
 }
 
+/* A plan that rests on estimates may be unlucky. So the checks get a second chance in the same view. */
+static enum checks_verdict start_again_with_plain_plans(struct checks *k) {
+  read_result_free(k->result);
+  k->result = NULL;
+  k->reading.has_plain_plans = true;
+  k->passed_n = 0;
+  k->examined = 0;
+  return CHECKS_EVALUATING;
+}
+
 /* Evaluates a list, or a document whose etag is a digest, as POST /v1/reads does. */
 static enum checks_verdict evaluate_read(struct checks *k, const struct check *check,
                                          const struct exchange *x, size_t *budget, struct error *error) {
@@ -280,8 +290,10 @@ static enum checks_verdict evaluate_read(struct checks *k, const struct check *c
     return CHECKS_REJECTED;
   }
   const struct scan *scan = read_result_scan(k->result);
-  if (scan != NULL && k->examined + scan->examined + scan->counted_runs > CHECKS_EXAMINED_MAX)
+  if (scan != NULL && k->examined + scan_work_in_documents(scan) + scan->counted_runs > CHECKS_EXAMINED_MAX) {
+    if (!r->has_plain_plans) return start_again_with_plain_plans(k);
     return k->lacks_index ? CHECKS_LACK_INDEX : reject_as_too_costly(x, scan, error);
+  }
   if (!is_done) return CHECKS_EVALUATING;
 
   bool holds = strcmp(r->etag, check->digest) == 0;
@@ -291,7 +303,7 @@ static enum checks_verdict evaluate_read(struct checks *k, const struct check *c
     /* The scan has ended at the first match after the page, which shows that more follows. */
     if (s->grouping == NULL && !check->read.only_counts && scan->given > s->offset + s->limit)
       footprint_end_list_at(&k->footprint, check->list, &scan->place);
-    k->examined += scan->examined + scan->counted_runs;
+    k->examined += scan_work_in_documents(scan) + scan->counted_runs;
   }
   read_result_free(k->result);
   k->result = NULL;
