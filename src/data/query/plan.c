@@ -250,7 +250,9 @@ static void add_key_filter(struct plan *plan, struct plan_task *task, size_t *bu
       (is_of_alternative && plan->query->alternatives_n > ALTERNATIVES_MAX))
     return;
   task->keys = key_filter_new(plan->query, &task->use, found->met, budget);
-  if (task->keys != NULL) source_test_keys(found, task->keys, budget);
+  /* A test of some conditions of a choice mostly repeats what the alternative's ranges say. */
+  if (task->keys != NULL && (!is_of_alternative || key_filter_conditions(task->keys) != 0))
+    source_test_keys(found, task->keys, budget);
 }
 
 /* Returns false if the budget ran out. */

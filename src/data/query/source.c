@@ -119,7 +119,7 @@ static void add_range(struct source *source, struct range range) {
 
 /* Tests keys that are spread evenly over the source. */
 static double estimate_failed_share(const struct source *source, size_t *budget) {
-  enum { SAMPLES_MAX = 32, CANDIDATES_PER_SAMPLE = 16 };
+  enum { SAMPLES_MAX = 16, CANDIDATES_PER_SAMPLE = 16 };
   const uint64_t samples = smaller_of(SAMPLES_MAX, source->candidates / CANDIDATES_PER_SAMPLE);
   const struct range *range = source->ranges;
   struct field_cursor cursor = {0};
