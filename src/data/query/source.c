@@ -651,6 +651,7 @@ struct index_search *index_search_new(struct source *source, const struct index_
 }
 
 bool index_search_step(struct index_search *s, size_t *budget) {
+  const size_t conditions_n = s->use->filter != NULL ? s->use->filter->conditions_n : 0;
   while (s->depth > 0 && *budget > 0) {
     struct search_level *level = &s->levels[s->depth - 1];
     if (level->spans.n > 0 && level->filter != NULL) {
@@ -658,7 +659,7 @@ bool index_search_step(struct index_search *s, size_t *budget) {
       budget_spend(budget, 1);
     } else if (level->span < level->spans.n) {
       pass_span_on(s, level);
-      budget_spend(budget, TREE_SEARCH_UNITS);
+      budget_spend(budget, TREE_SEARCH_UNITS + conditions_n * s->index->fields_n);
     } else {
       free(level->spans.all);
       free(level->own.all); /* a filter with several clauses may have paused when no span was left */

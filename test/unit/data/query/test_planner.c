@@ -211,6 +211,34 @@ TEST(a_count_seeks_no_first_document) {
   close_orders(p);
 }
 
+/* The walk finds its 301 matches at once. The planner expects otherwise, and adds the keys of "early". */
+TEST(checks_that_pass_without_an_intersection_are_not_too_costly) {
+  static const char read[] =
+      "\"path\":\"orders\",\"filter\":{\"early\":true},\"sort\":\"n\",\"limit\":300,\"count\":false";
+  struct pair *p = open_orders(1);
+  struct client *c = &p->indexed;
+  struct bytes text = {0};
+  char etag[33];
+  for (int i = 0; i < 8000; i++)
+    bytes_printf(&text, "{\"id\":%d,\"n\":%d,\"early\":%s}\n", i, i, i < 2000 ? "true" : "false");
+  import(p, &text);
+  declare(p, "n");
+  declare(p, "early");
+  bytes_printf(&text, "{\"reads\":[{%s,\"documents\":false},{%s,\"explain\":true}]}", read, read);
+  ask(c, "POST", "/v1/reads", JSON, bytes_text(&text));
+  assert_non_null(strstr(c->body, "\"examined\":301,\"keys_examined\":2301,"));
+  assert_int_equal(sscanf(strstr(c->body, "\"etag\""), "\"etag\":\"\\\"%32[0-9a-f]", etag), 1);
+  text.n = 0;
+  bytes_append_string(&text, "{\"operations\":[");
+  for (int i = 0; i < 300; i++)
+    bytes_printf(&text, "{\"method\":\"check\",%s,\"if_match\":\"%s\"},", read, etag);
+  bytes_append_string(&text, "{\"method\":\"delete\",\"path\":\"orders/1\"}]}");
+  ask(c, "POST", "/v1/transactions", JSON, bytes_text(&text));
+  assert_int_equal(c->status, 200);
+  bytes_close(&text);
+  close_orders(p);
+}
+
 TEST(an_offset_among_several_values_is_searched) {
   struct pair *p = open_orders(ORDERS_N);
   declare(p, "status,created");

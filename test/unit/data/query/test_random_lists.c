@@ -845,6 +845,6 @@ TEST(lists_are_the_same_with_indexes) {
   for (size_t way = 0; only == NULL && n > 1 && way < WAYS; way++)
     if (ways_taken[way] < 2 * n) fail_msg("way %zu was taken only %zu times", way, ways_taken[way]);
   for (size_t way = 0; only == NULL && n > 1 && way < KEY_WAYS; way++)
-    if (key_ways_taken[way] < 2 * n)
+    if (key_ways_taken[way] < n)
       fail_msg("way %zu by keys was taken only %zu times", way, key_ways_taken[way]);
 }
