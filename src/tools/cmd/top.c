@@ -247,8 +247,8 @@ static bool is_plain_word(const char *word) {
 
 static void append_shapes(const json_t *shapes, size_t rows_max, struct bytes *out) {
   struct table table = begin_table("WORK,TOKEN,COLLECTION,MISSING INDEX,REQUEST,CALLS,MEAN,WAITED,SLOWEST,"
-                                   "EXAMINED,RETURNED,ERRORS,CONFLICTS",
-                                   "1000011111111", out);
+                                   "EXAMINED,KEYS,RETURNED,ERRORS,CONFLICTS",
+                                   "10000111111111", out);
   const char *collection = "", *index = "", *collation = "";
   double work = 1;
   const json_t *row;
@@ -266,6 +266,7 @@ static void append_shapes(const json_t *shapes, size_t rows_max, struct bytes *o
     time_cell(&table, number_field(row, "waited_us") / divisor);
     time_cell(&table, number_field(row, "slowest_us"));
     count_cell(&table, row, "examined");
+    count_cell(&table, row, "keys_examined");
     count_cell(&table, row, "returned");
     count_cell(&table, row, "errors");
     count_cell(&table, row, "conflicts");

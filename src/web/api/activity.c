@@ -51,6 +51,7 @@ struct activity *activity_new(uint64_t seed, bool logs_requests) {
 void activity_free(struct activity *a) {
   remove_all_rows(a);
   bytes_close(&a->line);
+  hash_table_close(&a->index_ages);
   free(a);
 }
 
@@ -284,6 +285,45 @@ const char *activity_missing_index(const struct activity_row *row, const struct 
   return row->needs_caseless_order && !declared.has_caseless_order ? row->index : NULL;
 }
 
+/* ---- The ages of indexes ---- */
+
+struct index_age {
+  uint64_t hash; /* of the collection's and the index's name */
+  uint64_t since_ms;
+};
+
+static uint64_t hash_of_index(const struct store_index *index) {
+  return XXH3_64bits_withSeed(index->member.at, index->member.n,
+                              XXH3_64bits(index->collection.at, index->collection.n));
+}
+
+static uint64_t first_seen_ms(const struct activity *a, const struct store_index *index, uint64_t now_ms) {
+  const struct index_age *age =
+      hash_table_find(&a->index_ages, hash_of_index(index), HASH_LAYOUT(struct index_age));
+  return age != NULL ? age->since_ms : now_ms;
+}
+
+/* Adds the new indexes, and forgets the deleted ones. */
+static void renew_index_ages(struct activity *a, const struct store *store, uint64_t now_ms) {
+  struct hash_table ages = {0};
+  struct store_index index;
+  for (a->indexes_n = 0; store_index_at(store, a->indexes_n, &index); a->indexes_n++) {
+    struct index_age *age =
+        hash_table_find_or_add(&ages, hash_of_index(&index), HASH_LAYOUT(struct index_age));
+    age->since_ms = first_seen_ms(a, &index, now_ms);
+  }
+  hash_table_close(&a->index_ages);
+  a->index_ages = ages;
+}
+
+/* An index that has been there for most of the node's life is as old as the node can know. */
+bool activity_index_is_new(const struct activity *a, const struct store_index *index,
+                           const struct api_view *view) {
+  enum { NEW_MS = 60 * 60 * 1000 };
+  return view->now_ms - first_seen_ms(a, index, view->now_ms) <
+         smaller_of(NEW_MS, view->report.uptime_ms / 2);
+}
+
 /* ---- Periods, and the node's load ---- */
 
 bool activity_is_busy(const struct activity *a) {
@@ -345,6 +385,9 @@ const char *activity_poll(struct api *api, const struct api_view *view, const st
     a->since_ms = now_ms;
     remove_all_rows(a);
   }
+  struct store_index added;
+  if (now_ms >= a->period_end_ms || store_index_at(store, a->indexes_n, &added))
+    renew_index_ages(a, store, now_ms);
   if (now_ms < a->period_end_ms) return NULL;
 
   a->line.n = 0;

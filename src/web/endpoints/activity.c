@@ -126,7 +126,8 @@ static void append_indexes(const struct exchange *x, struct bytes *out) {
     const uint64_t uses = shape_index_uses(x->api, &index);
     /* A unique index is a constraint. No list can use an index that is not built, or has no documents. */
     const bool is_unused = uses == 0 && unique.enforced == UNIQUE_NONE && unique.checking == UNIQUE_NONE &&
-                           index.is_ready && index.documents > 0;
+                           index.is_ready && index.documents > 0 &&
+                           !activity_index_is_new(x->api->activity, &index, x->view);
     array_begin_object(out);
     field_string(out, "collection", index.collection);
     field_string(out, "name", index.member);

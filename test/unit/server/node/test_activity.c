@@ -185,6 +185,17 @@ TEST(recent_counts_age_and_a_forget_erases_all) {
   end();
 }
 
+TEST(keys_are_counted_beside_documents) {
+  begin(1, 200);
+  ask("PUT", ORDERS "/indexes/total,shop", NULL, 201);
+  world_run(w, 1000);
+  ask("GET", ORDERS "?shop:eq=3&sort=total&count=false", NULL, 200);
+  const json_t *row = shape("shop:eq sort=total");
+  assert_int_equal(number(row, "examined"), 5);
+  assert_true(number(row, "keys_examined") >= 200);
+  end();
+}
+
 static bool is_unused(const char *index) {
   look(0, "");
   const json_t *row = find(json_object_get(activity, "indexes"), "name", index);
@@ -208,7 +219,9 @@ TEST(an_index_is_unused_until_any_kind_of_request_uses_it) {
   for (size_t i = 0; i < sizeof uses / sizeof *uses; i++) {
     snprintf(target, sizeof target, ORDERS "/indexes/%s", uses[i].index);
     ask("PUT", target, NULL, 201);
-    world_run(w, 1000);
+    world_run(w, 100);
+    assert_false(is_unused(uses[i].index)); /* it is too new to tell */
+    world_run(w, (uint64_t)number(activity, "uptime_ms") + 1000);
     assert_true(is_unused(uses[i].index));
     ask(uses[i].method, uses[i].target, uses[i].body, 200);
     if (is_unused(uses[i].index)) fail_msg("%s has not counted", uses[i].target);
