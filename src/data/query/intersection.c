@@ -174,8 +174,9 @@ size_t intersection_take_numbers(const struct range *range, uint64_t *at, uint32
   for (uint64_t next = *at; next < end; next = (next / 64 + 1) * 64) {
     const size_t word = (size_t)(next / 64);
     uint64_t bits = x->members[word] & UINT64_MAX << next % 64;
-    if (range->is_sure && x->doubtful != NULL) bits &= ~x->doubtful[word];
-    if (range->has_only_doubtful) bits &= x->doubtful[word];
+    const uint64_t doubtful = x->doubtful != NULL ? x->doubtful[word] : 0;
+    if (range->is_sure) bits &= ~doubtful;
+    if (range->has_only_doubtful) bits &= doubtful;
     for (; bits != 0; bits &= bits - 1) {
       *at = 64 * (uint64_t)word + (uint64_t)__builtin_ctzll(bits);
       if (n == max) return n;

@@ -234,6 +234,7 @@ static bool test_run(struct range_reader *r, uint64_t rank, uint64_t least, uint
                      struct field_run *run) {
   struct field_key key;
   uint64_t met = r->range->met;
+  field_key_clear(&key);
   *run = r->keys != NULL ? field_cursor_run(&r->cursor, rank, &key) : field_cursor_leaf(&r->cursor, rank);
   const uint64_t at = clamp(run->at, least, most);
   *run = (struct field_run){at, smaller_of(run->end, most), run->numbers + (at - run->at)};
