@@ -28,7 +28,7 @@ bool grouping_has_indexable_totals(const struct grouping *g, const struct json_p
   *extreme = NULL;
   for (size_t i = g->fields_n + 1; i < g->columns_n; i++) {
     const struct json_path *field = grouping_plain_field(g, i);
-    if (field == NULL || (g->columns[i].kind != COLUMN_MIN && g->columns[i].kind != COLUMN_MAX)) return false;
+    if (field == NULL || !group_column_is_extreme(&g->columns[i])) return false;
     if (*extreme != NULL && !json_path_equal(*extreme, field)) return false;
     *extreme = field;
   }

@@ -10,7 +10,8 @@
 
 enum {
   GROUP_FIELDS_MAX = 4,
-  GROUP_TOTALS_MAX = 16,          /* fields of sum, min, max and avg together */
+  GROUP_TOTALS_MAX = 16, /* fields of sum, min, max and avg together */
+  GROUP_COLUMNS_MAX = GROUP_FIELDS_MAX + 1 + GROUP_TOTALS_MAX,
   GROUP_CHARACTERS_MAX = 256,     /* the N of FIELD:N */
   BUCKET_EDGES_MAX = 4000,        /* enough for ten years of days */
   BUCKET_EDGE_BYTES_MAX = 100,    /* of one edge as JSON; such an edge has an exact key in an index */
@@ -33,9 +34,13 @@ struct group_column {
   size_t characters;        /* only this many characters of a string count; 0: all */
 };
 
+static inline bool group_column_is_extreme(const struct group_column *column) {
+  return column->kind == COLUMN_MIN || column->kind == COLUMN_MAX;
+}
+
 struct grouping {
   struct json_paths paths;
-  struct group_column columns[GROUP_FIELDS_MAX + 1 + GROUP_TOTALS_MAX]; /* ordered by kind */
+  struct group_column columns[GROUP_COLUMNS_MAX]; /* ordered by kind */
   size_t columns_n;
   size_t fields_n; /* number of COLUMN_GROUP columns; the count and then the totals follow them */
   struct group_sort_key {

@@ -39,10 +39,6 @@ static const struct group_column *column_of_total(const struct grouping *groupin
   return &grouping->columns[grouping->fields_n + 1 + total];
 }
 
-static bool is_extreme(const struct group_column *column) {
-  return column->kind == COLUMN_MIN || column->kind == COLUMN_MAX;
-}
-
 static struct slice key_of(const struct groups *g, const struct group *group) {
   return (struct slice){(const char *)&group->totals[totals_n(g->grouping)], group->key_bytes};
 }
@@ -73,7 +69,7 @@ struct slice group_value(const struct groups *g, const struct group *group, size
   if (column == grouping->fields_n) return slice_of_u64(group->count, storage);
   if (column > grouping->fields_n) {
     const union group_total *total = &group->totals[column - grouping->fields_n - 1];
-    if (is_extreme(&grouping->columns[column])) return total->extreme;
+    if (group_column_is_extreme(&grouping->columns[column])) return total->extreme;
     text = total->text;
   } else {
     for (size_t i = 0; i < column; i++) text += strlen(text) + 1;
@@ -390,7 +386,7 @@ static void collect_total_value(struct groups *g, struct slice value) {
   const struct group_column *column = &g->grouping->columns[g->column];
   union group_total *total = &g->totals[g->column - g->grouping->fields_n - 1];
   const enum json_type type = json_type(value);
-  if (!is_extreme(column)) {
+  if (!group_column_is_extreme(column)) {
     if (type == JSON_NUMBER) add_number(g, &total->sum, value);
   } else if (type == JSON_NUMBER || type == JSON_STRING) {
     if (is_too_long(g, value))
@@ -458,12 +454,13 @@ static void add_to_group(struct groups *g, struct group *group, size_t *budget) 
   group->last_document = g->documents;
   for (size_t i = 0; i < totals_n(g->grouping); i++) {
     const struct group_column *column = column_of_total(g->grouping, i);
-    if (is_extreme(column))
+    if (group_column_is_extreme(column))
       keep_extreme(column, &group->totals[i].extreme, g->totals[i].extreme);
     else
       decimal_add(&group->totals[i].sum, &g->totals[i].sum);
-    budget_spend(budget, VALUE_UNITS +
-                             (is_extreme(column) ? g->totals[i].extreme.n + group->totals[i].extreme.n : 0));
+    budget_spend(budget, VALUE_UNITS + (group_column_is_extreme(column)
+                                            ? g->totals[i].extreme.n + group->totals[i].extreme.n
+                                            : 0));
   }
 }
 

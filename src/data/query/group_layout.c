@@ -1,0 +1,91 @@
+#include "query/group_layout.h"
+
+#include "index/field_entries.h"
+
+enum {
+  DOCUMENT_COST = 3,     /* of reading a document through an index */
+  KEYS_PER_COST = 4,     /* so many keys are tested, or summed, at a cost of 1 */
+  NUMBERS_PER_COST = 64, /* likewise for the numbers of documents */
+  NUMBER_SET_COST = 32,  /* of making an empty set of numbers */
+};
+
+/* Returns fields_n if the index lacks the field, or `field` is NULL. */
+static size_t find_part(const struct json_path *fields, size_t fields_n, const struct json_path *field) {
+  size_t part = 0;
+  while (part < fields_n && (field == NULL || !json_path_equal(&fields[part], field))) part++;
+  return part;
+}
+
+static bool place_grouped_fields(struct group_layout *l, const struct grouping *g,
+                                 const struct json_path *fields, size_t fields_n) {
+  for (size_t i = 0; i < g->fields_n; i++) {
+    const size_t part = l->part_of[i] = find_part(fields, fields_n, grouping_plain_field(g, i));
+    if (part == fields_n || l->grouped >> part & 1) return false;
+    l->grouped |= 1U << part;
+    if (part < l->parts_n) {
+      l->ascends = false;
+      continue;
+    }
+    l->parts_n = part + 1;
+    l->characters = g->columns[i].characters;
+    l->has_buckets = i == 0 && g->edges_n > 0;
+  }
+  for (size_t i = 0; i < g->fields_n; i++)
+    if (g->columns[i].characters > 0 && l->part_of[i] + 1 < l->parts_n) l->is_consecutive = false;
+  return true;
+}
+
+static enum group_totals place_totals(struct group_layout *l, const struct grouping *g,
+                                      const struct json_path *fields, size_t fields_n) {
+  const struct json_path *extreme;
+  if (grouping_has_indexable_totals(g, &extreme)) {
+    if (extreme == NULL) return TOTALS_NONE;
+    const size_t part = find_part(fields, fields_n, extreme);
+    if (part == fields_n || part < l->parts_n) return TOTALS_IN_DOCUMENTS;
+    l->parts_n = part;
+    return TOTALS_AT_ENDS;
+  }
+  for (size_t i = g->fields_n + 1; i < g->columns_n; i++) {
+    const size_t part = l->part_of[i] = find_part(fields, fields_n, grouping_plain_field(g, i));
+    if (part == fields_n || group_column_is_extreme(&g->columns[i])) return TOTALS_IN_DOCUMENTS;
+    if (part >= l->summed_parts_n) l->summed_parts_n = part + 1;
+  }
+  return TOTALS_IN_KEYS;
+}
+
+bool group_layout_of(struct group_layout *l, const struct grouping *g, const struct json_path *fields,
+                     size_t fields_n) {
+  *l = (struct group_layout){.is_consecutive = g->edges_n == 0, .ascends = true};
+  for (size_t i = 0; i < fields_n; i++)
+    if (field_wildcard_steps(fields[i]).n > 0) return false;
+  if (!place_grouped_fields(l, g, fields, fields_n)) return false;
+  l->totals = place_totals(l, g, fields, fields_n);
+  l->leading_n = l->parts_n;
+  while (l->leading_n > 0 && l->grouped >> (l->leading_n - 1) & 1) l->leading_n--;
+  return l->totals != TOTALS_IN_DOCUMENTS || g->fields_n > 0;
+}
+
+/* Several elements of one document may be in one bucket, or begin alike. It would count for each of them. */
+bool group_layout_of_elements(struct group_layout *l, const struct grouping *g,
+                              const struct json_path *fields, size_t fields_n) {
+  const struct group_column *column = &g->columns[0];
+  *l = (struct group_layout){.grouped = 1, .parts_n = 1, .ascends = true};
+  if (g->fields_n != 1 || g->columns_n != 2 || column->characters > 0 || g->edges_n > 0) return false;
+  struct json_path array = fields[0];
+  const struct json_path rest = json_path_split(&array);
+  return field_of_elements(fields, fields_n) == 0 && json_path_equal(&rest, &column->field.rest) &&
+         json_path_equal(&array, &g->paths.paths[column->field.path]);
+}
+
+double group_walk_cost(const struct group_layout *l, const struct group_counts *counts) {
+  const uint64_t documents = counts->documents + (l->totals == TOTALS_IN_DOCUMENTS ? counts->matches : 0);
+  const uint64_t keys = counts->tested + (l->totals == TOTALS_IN_KEYS ? counts->matches : 0);
+  const double numbers =
+      counts->numbers > 0 ? NUMBER_SET_COST + (double)counts->numbers / NUMBERS_PER_COST : 0;
+  return DOCUMENT_COST * (double)documents + group_documents_cost(documents) + (double)keys / KEYS_PER_COST +
+         numbers;
+}
+
+double group_documents_cost(uint64_t documents) {
+  return (double)documents;
+}

@@ -1,0 +1,55 @@
+/* Says how the keys of an index can serve a grouping, and what a walk over them (query/group_walk.h) costs.
+ * Both depend only on the index's fields and on counts, so they also work for an index that does not exist.
+ *
+ *     if (group_layout_of(&layout, grouping, fields, fields_n))
+ *       is_cheaper = group_walk_cost(&layout, &counts) < source_cost + group_documents_cost(matches);
+ *
+ * Costs are those of query/plan.h: 1 is the cost of reading one document during a full scan. */
+#ifndef CORACLE_QUERY_GROUP_LAYOUT_H
+#define CORACLE_QUERY_GROUP_LAYOUT_H
+
+#include "query/grouping.h"
+
+enum group_totals {
+  TOTALS_NONE,
+  TOTALS_AT_ENDS,      /* the min and max of the part that follows a run's parts */
+  TOTALS_IN_KEYS,      /* sums and averages of parts */
+  TOTALS_IN_DOCUMENTS, /* the walk only brings the documents of a group together */
+};
+
+/* The parts of an index's keys are numbered from 0. A run is a range of entries that are in the same group.
+ */
+struct group_layout {
+  size_t part_of[GROUP_COLUMNS_MAX]; /* for each grouped field, and for each total that is in the keys */
+  unsigned grouped;                  /* bit i: part i is a grouped field */
+  size_t parts_n;                    /* the entries of a run agree in so many leading parts */
+  size_t characters;                 /* if not 0, the last of these agrees only in its first characters */
+  bool has_buckets;                  /* the last of these agrees only in its bucket */
+  enum group_totals totals;
+  size_t summed_parts_n; /* for TOTALS_IN_KEYS: so many leading parts include all totals */
+  /* Number of parts up to the last of a run's parts that is not grouped. TOTALS_AT_ENDS and `is_consecutive`
+   * hold only if the filters leave each of them one value. */
+  size_t leading_n;
+  bool is_consecutive; /* no run of another group lies between two runs of a group */
+  bool ascends;        /* the index has the fields in the grouping's order */
+};
+
+/* Fills the layout for an index with these fields. Returns false if they are of no use. */
+bool group_layout_of(struct group_layout *, const struct grouping *, const struct json_path *fields,
+                     size_t fields_n);
+/* The same for the index's tree of elements, which can count the groups of an array. */
+bool group_layout_of_elements(struct group_layout *, const struct grouping *, const struct json_path *fields,
+                              size_t fields_n);
+
+struct group_counts {
+  uint64_t matches;   /* entries that are known to match without their documents */
+  uint64_t tested;    /* entries whose keys are tested against the filters */
+  uint64_t numbers;   /* entries whose documents' numbers are put into a set of matches, or looked up in it */
+  uint64_t documents; /* entries whose documents must be read, to check the filters or for an array */
+};
+
+double group_walk_cost(const struct group_layout *, const struct group_counts *);
+/* Returns the cost of adding so many documents to their groups, once a source has read them. */
+double group_documents_cost(uint64_t documents);
+
+#endif
