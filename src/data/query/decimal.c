@@ -1,11 +1,13 @@
 #include "query/decimal.h"
 
+#include <assert.h>
+
 #include "json/text.h"
 
 enum {
   LIMB_DIGITS = 9,
   LIMB_BASE = 1000000000,
-  CARRY_BITS = 30,                                /* 2^30 numbers cannot overflow a limb */
+  CARRY_BITS = 30,                                /* 2^30 numbers, and 2^32 more, cannot overflow a limb */
   SUM_DIGITS = (DECIMAL_LIMBS + 1) * LIMB_DIGITS, /* the last limb takes all carries, and has 18 digits */
   POINT = SUM_DIGITS - DECIMAL_DIGITS_MAX,        /* digits before the decimal point */
   /* A division by the count moves the first digit by up to 18 places. One more digit decides the rounding. */
@@ -36,24 +38,81 @@ bool decimal_holds_exactly(struct slice text) {
   return number.integers <= DECIMAL_DIGITS_MAX && digits_n - number.integers <= DECIMAL_DIGITS_MAX;
 }
 
+static const int64_t powers[LIMB_DIGITS] = {1, 10, 100, 1000, 10000, 100000, 1000000, 10000000, 100000000};
+
+/* Adds `factor` times a digit. Place 0 is the last one that a sum keeps, and place -1 decides the rounding.
+ */
+static void add_digit(struct decimal *d, int64_t place, int64_t digit, int64_t factor) {
+  if (place >= 0)
+    d->limbs[(size_t)place / LIMB_DIGITS] += factor * digit * powers[(size_t)place % LIMB_DIGITS];
+  else if (place == -1 && digit >= 5)
+    d->limbs[0] += factor;
+}
+
+/* Reads up to a limb's digits, and returns their number. */
+static size_t take_digits(const char **at, const char *end, int64_t *value) {
+  size_t n = 0;
+  for (; *at < end && n < LIMB_DIGITS && **at >= '0' && **at <= '9'; n++)
+    *value = 10 * *value + (*(*at)++ - '0');
+  return n;
+}
+
+/* Most numbers have no exponent, and fit the limbs on both sides of the point. Returns false for others. */
+static bool add_short_number(struct decimal *d, struct slice text) {
+  enum { UNITS_LIMB = DECIMAL_DIGITS_MAX / LIMB_DIGITS };
+  const int64_t sign = text.at[0] == '-' ? -1 : 1;
+  const char *at = text.at + (sign < 0), *end = text.at + text.n;
+  int64_t units = 0, fraction = 0;
+  take_digits(&at, end, &units);
+  if (at < end && *at == '.') {
+    at++;
+    const size_t decimals = take_digits(&at, end, &fraction);
+    fraction *= powers[LIMB_DIGITS - decimals];
+  }
+  if (at < end) return false;
+  d->limbs[UNITS_LIMB] += sign * units;
+  d->limbs[UNITS_LIMB - 1] += sign * fraction;
+  return true;
+}
+
 bool decimal_add_number(struct decimal *d, struct slice text) {
-  static const int64_t powers[LIMB_DIGITS] = {1, 10, 100, 1000, 10000, 100000, 1000000, 10000000, 100000000};
-  const struct json_number number = json_number_parts(text);
-  const struct slice digits = number.digits;
-  const int64_t sign = number.is_negative ? -1 : 1;
-  if (number.integers > DECIMAL_DIGITS_MAX) return false;
-  int64_t places_left = DECIMAL_DIGITS_MAX + number.integers;
-  for (size_t i = 0; i < digits.n && places_left >= 0; i++) {
-    if (digits.at[i] == '.') continue;
-    if (places_left-- == 0) {
-      if (digits.at[i] >= '5') d->limbs[0] += sign;
-      break;
-    }
-    const size_t place = (size_t)places_left;
-    d->limbs[place / LIMB_DIGITS] += sign * (digits.at[i] - '0') * powers[place % LIMB_DIGITS];
+  if (!add_short_number(d, text)) {
+    const struct json_number number = json_number_parts(text);
+    if (number.integers > DECIMAL_DIGITS_MAX) return false;
+    int64_t place = DECIMAL_DIGITS_MAX + number.integers - 1;
+    for (size_t i = 0; i < number.digits.n && place >= -1; i++)
+      if (number.digits.at[i] != '.')
+        add_digit(d, place--, number.digits.at[i] - '0', number.is_negative ? -1 : 1);
   }
   count_numbers(d, 1);
   return true;
+}
+
+/* A key has the sign, the power of ten, and then pairs of digits; see json_number_key(). Zero has only its
+ * sign. */
+enum { KEY_DIGITS_AT = 3, KEY_POWER_0 = 0x8000 };
+
+static int64_t integers_of_key(struct slice key) {
+  const uint8_t *bytes = (const uint8_t *)key.at;
+  if (key.n == 1) return 0;
+  return ((bytes[1] << 8 | bytes[2]) ^ (bytes[0] == 0 ? UINT16_MAX : 0)) - KEY_POWER_0;
+}
+
+bool decimal_takes_key(struct slice key) {
+  return integers_of_key(key) <= DECIMAL_DIGITS_MAX;
+}
+
+void decimal_add_key(struct decimal *d, struct slice key, uint32_t times) {
+  const bool is_negative = key.at[0] == 0;
+  const int64_t factor = is_negative ? -(int64_t)times : times;
+  int64_t place = DECIMAL_DIGITS_MAX + integers_of_key(key) - 1;
+  assert(decimal_takes_key(key));
+  for (size_t i = KEY_DIGITS_AT; i < key.n - is_negative && place >= -1; i++, place -= 2) {
+    const int pair = (uint8_t)(is_negative ? ~key.at[i] : key.at[i]) - 1;
+    add_digit(d, place, pair / 10, factor);
+    add_digit(d, place - 1, pair % 10, factor);
+  }
+  count_numbers(d, times);
 }
 
 void decimal_add(struct decimal *d, const struct decimal *other) {
@@ -100,6 +159,7 @@ void decimal_write_average(struct decimal d, char text[DECIMAL_TEXT_BYTES]) {
   const bool is_negative = spell_out(&d, digits);
   uint64_t remainder = 0;
   size_t end = 0;
+  while (end < POINT - 1 && digits[end] == 0) end++;
   for (size_t significant = 0; significant < DECIMAL_AVERAGE_DIGITS && end < QUOTIENT_DIGITS; end++) {
     remainder = 10 * remainder + digits[end];
     digits[end] = (uint8_t)(remainder / d.count);

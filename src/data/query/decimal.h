@@ -23,6 +23,11 @@ bool decimal_holds_exactly(struct slice number);
 /* Rounds each number by itself, half away from zero, so the sum does not depend on their order. Returns
  * false, and adds nothing, if the number has too many digits before the decimal point. */
 bool decimal_add_number(struct decimal *, struct slice number);
+/* The same for a number's key from json_number_key(), which must be exact. The key must be one that a sum
+ * takes. */
+void decimal_add_key(struct decimal *, struct slice key, uint32_t times);
+/* Returns false if the key's number has too many digits before the decimal point. */
+bool decimal_takes_key(struct slice key);
 void decimal_add(struct decimal *, const struct decimal *other);
 
 /* Both write a JSON number without an exponent and without zeros at the end of its fraction, and a NUL. */
