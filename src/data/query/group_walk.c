@@ -178,7 +178,7 @@ static void divide_ranges(struct group_walk *w) {
   }
   source->ranges_n = unsure_n;
   w->cursor.tree = w->best.tree;
-  scan_use_group_source(w->scan, source);
+  scan_use_group_source(w->scan, source, false);
 }
 
 /* ---- Finding runs ---- */

@@ -147,10 +147,13 @@ static void seek_offset(struct scan *scan, size_t *budget) {
   begin_pass(scan, SCAN_LOOKS, plan->page, false);
 }
 
-void scan_use_group_source(struct scan *scan, const struct source *source) {
+void scan_use_group_source(struct scan *scan, const struct source *source, bool has_intersection) {
   scan->has_group_source = true;
   scan->intersects_after = UINT64_MAX;
-  scan->plan.intersection.parts_n = 0;
+  if (has_intersection)
+    scan->among = &scan->plan.intersection;
+  else
+    scan->plan.intersection.parts_n = 0;
   scan->plan.page = source;
   begin_pass(scan, SCAN_LOOKS, source, false);
 }

@@ -102,8 +102,8 @@ void scan_open_view(struct scan *, struct store_view *, const struct store *, st
  * false if the budget ran out. */
 bool scan_plan(struct scan *, size_t *budget);
 /* Replaces the source that scan_plan() has just chosen by that of query/group_walk.h, which stays its owner.
- */
-void scan_use_group_source(struct scan *, const struct source *);
+ * With `has_intersection`, the walk has built plan.intersection from parts of its own choice. */
+void scan_use_group_source(struct scan *, const struct source *, bool has_intersection);
 enum scan_result {
   SCAN_MORE,  /* the budget ran out; call again */
   SCAN_MATCH, /* scan->record is the next match */
