@@ -67,6 +67,7 @@ static bool add_short_number(struct decimal *d, struct slice text) {
   if (at < end && *at == '.') {
     at++;
     const size_t decimals = take_digits(&at, end, &fraction);
+    assert(decimals > 0);
     fraction *= powers[LIMB_DIGITS - decimals];
   }
   if (at < end) return false;

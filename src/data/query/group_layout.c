@@ -5,7 +5,8 @@
 enum {
   DOCUMENT_COST = 3,     /* of reading a document through an index */
   KEYS_PER_COST = 4,     /* so many keys are tested, or summed, at a cost of 1 */
-  NUMBERS_PER_COST = 64, /* likewise for the numbers of documents */
+  KEYS_PER_RUN = 2,      /* finding a run and its group takes as long as so many keys */
+  NUMBERS_PER_COST = 48, /* so many numbers of documents are marked, or looked up, at a cost of 1 */
   NUMBER_SET_COST = 32,  /* of making an empty set of numbers */
 };
 
@@ -37,20 +38,21 @@ static bool place_grouped_fields(struct group_layout *l, const struct grouping *
 
 static enum group_totals place_totals(struct group_layout *l, const struct grouping *g,
                                       const struct json_path *fields, size_t fields_n) {
-  const struct json_path *extreme;
-  if (grouping_has_indexable_totals(g, &extreme)) {
-    if (extreme == NULL) return TOTALS_NONE;
-    const size_t part = find_part(fields, fields_n, extreme);
-    if (part == fields_n || part < l->parts_n) return TOTALS_IN_DOCUMENTS;
-    l->parts_n = part;
-    return TOTALS_AT_ENDS;
-  }
   for (size_t i = g->fields_n + 1; i < g->columns_n; i++) {
     const size_t part = l->part_of[i] = find_part(fields, fields_n, grouping_plain_field(g, i));
-    if (part == fields_n || group_column_is_extreme(&g->columns[i])) return TOTALS_IN_DOCUMENTS;
-    if (part >= l->summed_parts_n) l->summed_parts_n = part + 1;
+    if (part == fields_n) return TOTALS_IN_DOCUMENTS;
+    l->totalled |= 1U << part;
+    if (!group_column_is_extreme(&g->columns[i])) continue;
+    /* If all entries of a run have the same value, each of them may have the spelling that is returned. */
+    if (part + (l->characters > 0 || l->has_buckets) < l->parts_n) return TOTALS_IN_DOCUMENTS;
+    l->has_extremes = true;
   }
-  return TOTALS_IN_KEYS;
+  return l->totalled != 0 ? TOTALS_IN_KEYS : TOTALS_NONE;
+}
+
+static void count_leading_parts(struct group_layout *l) {
+  l->leading_n = l->parts_n;
+  while (l->leading_n > 0 && l->grouped >> (l->leading_n - 1) & 1) l->leading_n--;
 }
 
 bool group_layout_of(struct group_layout *l, const struct grouping *g, const struct json_path *fields,
@@ -60,16 +62,24 @@ bool group_layout_of(struct group_layout *l, const struct grouping *g, const str
     if (field_wildcard_steps(fields[i]).n > 0) return false;
   if (!place_grouped_fields(l, g, fields, fields_n)) return false;
   l->totals = place_totals(l, g, fields, fields_n);
-  l->leading_n = l->parts_n;
-  while (l->leading_n > 0 && l->grouped >> (l->leading_n - 1) & 1) l->leading_n--;
+  count_leading_parts(l);
   return l->totals != TOTALS_IN_DOCUMENTS || g->fields_n > 0;
+}
+
+bool group_layout_use_ends(struct group_layout *l, const struct grouping *g) {
+  const struct json_path *extreme;
+  if (l->totals != TOTALS_IN_KEYS || !grouping_has_indexable_totals(g, &extreme)) return false;
+  l->totals = TOTALS_AT_ENDS;
+  l->parts_n = l->part_of[g->fields_n + 1];
+  count_leading_parts(l);
+  return true;
 }
 
 /* Several elements of one document may be in one bucket, or begin alike. It would count for each of them. */
 bool group_layout_of_elements(struct group_layout *l, const struct grouping *g,
                               const struct json_path *fields, size_t fields_n) {
   const struct group_column *column = &g->columns[0];
-  *l = (struct group_layout){.grouped = 1, .parts_n = 1, .ascends = true};
+  *l = (struct group_layout){.grouped = 1, .parts_n = 1, .is_consecutive = true, .ascends = true};
   if (g->fields_n != 1 || g->columns_n != 2 || column->characters > 0 || g->edges_n > 0) return false;
   struct json_path array = fields[0];
   const struct json_path rest = json_path_split(&array);
@@ -78,8 +88,13 @@ bool group_layout_of_elements(struct group_layout *l, const struct grouping *g,
 }
 
 double group_walk_cost(const struct group_layout *l, const struct group_counts *counts) {
-  const uint64_t documents = counts->documents + (l->totals == TOTALS_IN_DOCUMENTS ? counts->matches : 0);
-  const uint64_t keys = counts->tested + (l->totals == TOTALS_IN_KEYS ? counts->matches : 0);
+  uint64_t documents = counts->documents;
+  if (l->totals == TOTALS_IN_DOCUMENTS)
+    documents += counts->matches;
+  else if (l->has_extremes)
+    documents += counts->runs;
+  const uint64_t keys =
+      counts->tested + KEYS_PER_RUN * counts->runs + (l->totals == TOTALS_IN_KEYS ? counts->matches : 0);
   const double numbers =
       counts->numbers > 0 ? NUMBER_SET_COST + (double)counts->numbers / NUMBERS_PER_COST : 0;
   return DOCUMENT_COST * (double)documents + group_documents_cost(documents) + (double)keys / KEYS_PER_COST +

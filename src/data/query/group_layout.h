@@ -1,8 +1,5 @@
 /* Says how the keys of an index can serve a grouping, and what a walk over them (query/group_walk.h) costs.
- * Both depend only on the index's fields and on counts, so they also work for an index that does not exist.
- *
- *     if (group_layout_of(&layout, grouping, fields, fields_n))
- *       is_cheaper = group_walk_cost(&layout, &counts) < source_cost + group_documents_cost(matches);
+ * Both depend only on the index's fields and on counts, and need no tree.
  *
  * Costs are those of query/plan.h: 1 is the cost of reading one document during a full scan. */
 #ifndef CORACLE_QUERY_GROUP_LAYOUT_H
@@ -13,7 +10,7 @@
 enum group_totals {
   TOTALS_NONE,
   TOTALS_AT_ENDS,      /* the min and max of the part that follows a run's parts */
-  TOTALS_IN_KEYS,      /* sums and averages of parts */
+  TOTALS_IN_KEYS,      /* any totals of parts; each different key is read */
   TOTALS_IN_DOCUMENTS, /* the walk only brings the documents of a group together */
 };
 
@@ -26,10 +23,11 @@ struct group_layout {
   size_t characters;                 /* if not 0, the last of these agrees only in its first characters */
   bool has_buckets;                  /* the last of these agrees only in its bucket */
   enum group_totals totals;
-  size_t summed_parts_n; /* for TOTALS_IN_KEYS: so many leading parts include all totals */
+  unsigned totalled; /* for TOTALS_IN_KEYS, bit i: part i is the field of a total */
   /* Number of parts up to the last of a run's parts that is not grouped. TOTALS_AT_ENDS and `is_consecutive`
    * hold only if the filters leave each of them one value. */
   size_t leading_n;
+  bool has_extremes;   /* a total is a min or max */
   bool is_consecutive; /* no run of another group lies between two runs of a group */
   bool ascends;        /* the index has the fields in the grouping's order */
 };
@@ -37,12 +35,15 @@ struct group_layout {
 /* Fills the layout for an index with these fields. Returns false if they are of no use. */
 bool group_layout_of(struct group_layout *, const struct grouping *, const struct json_path *fields,
                      size_t fields_n);
+/* Changes such a layout to TOTALS_AT_ENDS. Returns false if the totals are not of that kind. */
+bool group_layout_use_ends(struct group_layout *, const struct grouping *);
 /* The same for the index's tree of elements, which can count the groups of an array. */
 bool group_layout_of_elements(struct group_layout *, const struct grouping *, const struct json_path *fields,
                               size_t fields_n);
 
 struct group_counts {
   uint64_t matches;   /* entries that are known to match without their documents */
+  uint64_t runs;      /* that have a match */
   uint64_t tested;    /* entries whose keys are tested against the filters */
   uint64_t numbers;   /* entries whose documents' numbers are put into a set of matches, or looked up in it */
   uint64_t documents; /* entries whose documents must be read, to check the filters or for an array */

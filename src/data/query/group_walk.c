@@ -3,26 +3,17 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/memory.h"
+#include "query/group_plan.h"
 
 enum {
   RUN_UNITS = 32,      /* cost of finding a run, apart from the bytes of its key */
+  KEY_UNITS = 16,      /* cost of a key within a run, and again of each of its totals */
+  NUMBER_UNITS = 2,    /* cost of looking up the number of an entry */
   DOCUMENT_UNITS = 64, /* cost of fetching the document of an entry */
   SHORT_RUN_MAX = 4,   /* reading so many documents is cheaper than searching for their extremes */
-};
-
-/* How one index can serve the grouping. The parts of its keys are numbered from 0. */
-struct layout {
-  struct source source;
-  const struct field_tree *tree;
-  size_t part_of[GROUP_FIELDS_MAX]; /* for each grouped field */
-  unsigned grouped;                 /* bit i: part i is a grouped field */
-  size_t parts_n;                   /* the entries of a run agree in so many leading parts */
-  size_t characters;                /* if not 0, the last of these agrees only in its first characters */
-  bool has_buckets;                 /* the last of these agrees only in its bucket */
-  enum { TOTALS_NONE, TOTALS_AT_ENDS, TOTALS_IN_DOCUMENTS } totals;
-  bool is_consecutive; /* no run of another group lies between two runs of a group */
-  bool ascends;        /* the index has the fields in the grouping's order */
+  NUMBERS_MAX = 1024,  /* so many are looked up without a pause */
 };
 
 struct ranks {
@@ -33,152 +24,109 @@ struct run {
   struct ranks ranks;
   struct field_key key;                     /* the leading parts of its first entry */
   struct value_key parts[INDEX_FIELDS_MAX]; /* the same, one by one */
+  struct slice spellings[INDEX_FIELDS_MAX]; /* the same, as they are in `key` */
   bool is_known;                            /* the parts tell the group, unless it has a container */
   bool has_container;                       /* a grouped field is an array or object */
+};
+
+/* The best value so far for a min or max, in one run. */
+struct extreme {
+  struct value_key value;
+  struct ranks ranks; /* the entries that have it, and whose documents must still be read for its spelling */
 };
 
 struct group_walk {
   struct scan *scan;     /* not owned */
   struct groups *groups; /* not owned */
-  enum {
+  enum walk_stage {
+    WALK_OPENS,
     WALK_PLANS,
-    WALK_SCANS,      /* adding the scan's matches: all, or those of the index's ranges that are not sure */
-    WALK_CONTAINERS, /* an array may add to any group, so these come before the consecutive groups */
+    WALK_INTERSECTS,
+    WALK_SCANS, /* adding the scan's matches: all, or those that the index leaves in doubt */
+    /* The tree of elements takes three passes. A document that has been added leaves `members`. */
+    WALK_READS_ARRAYS,   /* those with an element that its key does not tell */
+    WALK_COUNTS_ARRAYS,  /* the others */
+    WALK_REMOVES_ARRAYS, /* from `members`, which must have them until all their elements are counted */
+    WALK_CONTAINERS,     /* an array may add to any group, so these come before the consecutive groups */
     WALK_RUNS,
     WALK_IS_OVER,
   } stage;
 
-  size_t index; /* the next one to try, in the scan's plan */
-  struct index_use use;
-  struct index_search *search; /* fills tried.source; owned, or NULL */
-  struct layout tried, best;   /* best.tree is NULL while no index serves */
+  struct group_plan plan;
+  const struct group_layout *layout; /* of plan.best */
+  struct source doubtful;            /* what is left to the scan; it owns only its ranges */
+  ARRAY_OF(struct ranks) ranges;     /* those that the walk takes of the index's values, ascending */
+  uint64_t
+      *members; /* a bit for the number of each match, in the scan's intersection; NULL: all entries match */
 
-  struct ranks *sure; /* the ranges of the best index that hold only matches, ascending; owned */
-  size_t sure_n, sure_at;
+  /* The current pass over a tree. */
+  size_t range;
   uint64_t at; /* the rank at which the last run has ended */
   struct field_cursor cursor;
-  struct ranks unread[3]; /* the entries of the last run whose documents must still be added */
+  struct run run;         /* the last one */
+  struct group *group;    /* its group, once that is needed; else NULL */
+  struct ranks unadded;   /* its entries whose keys or numbers must still be added */
+  struct ranks unread[3]; /* its entries whose documents must still be added */
   size_t unread_n;
-  bool is_adding;                        /* the budget ran out in the middle of a document */
-  struct bytes values[GROUP_FIELDS_MAX]; /* scratch space; owned */
+  struct extreme extremes[GROUP_TOTALS_MAX]; /* of its added keys */
+  unsigned extremes_found;                   /* bit i: extremes[i] is set */
+  uint64_t added_end;                        /* the rank that follows the last added entry */
+  bool is_adding;                            /* the budget ran out in the middle of a document */
+  struct bytes values[GROUP_FIELDS_MAX];     /* scratch space; owned */
 };
 
-/* ---- Choosing an index ---- */
+/* ---- The numbers of the matches ---- */
 
-/* Returns index->fields_n if the index lacks the field, or `field` is NULL. */
-static size_t find_part(const struct field_index *index, const struct json_path *field) {
-  size_t part = 0;
-  while (part < index->fields_n && (field == NULL || !json_path_equal(&index->fields[part], field))) part++;
-  return part;
+static bool is_member(const uint64_t *members, uint32_t number) {
+  return (members[number / 64] >> number % 64 & 1) != 0;
 }
 
-/* Fills the layout as far as the index's fields decide it. Returns false if they are of no use. */
-static bool match_fields(struct layout *l, const struct field_index *index, const struct grouping *g) {
-  const struct json_path *extreme;
-  *l = (struct layout){.tree = index->values, .is_consecutive = g->edges_n == 0, .ascends = true};
-  for (size_t i = 0; i < index->fields_n; i++) {
-    struct json_path field = index->fields[i];
-    if (json_path_split(&field).n > 0) return false;
-  }
-  for (size_t i = 0; i < g->fields_n; i++) {
-    const size_t part = l->part_of[i] = find_part(index, grouping_plain_field(g, i));
-    if (part == index->fields_n || l->grouped >> part & 1) return false;
-    l->grouped |= 1U << part;
-    if (part < l->parts_n) {
-      l->ascends = false;
-      continue;
-    }
-    l->parts_n = part + 1;
-    l->characters = g->columns[i].characters;
-    l->has_buckets = i == 0 && g->edges_n > 0;
-  }
-  for (size_t i = 0; i < g->fields_n; i++)
-    if (g->columns[i].characters > 0 && l->part_of[i] + 1 < l->parts_n) l->is_consecutive = false;
-
-  const bool is_indexable = grouping_has_indexable_totals(g, &extreme);
-  if (is_indexable && extreme == NULL) return true;
-  const size_t part = find_part(index, extreme);
-  if (!is_indexable || part == index->fields_n || part < l->parts_n) {
-    l->totals = TOTALS_IN_DOCUMENTS;
-    return g->fields_n > 0;
-  }
-  l->totals = TOTALS_AT_ENDS;
-  l->parts_n = part;
-  return true;
+/* Takes the first entries off `ranks`, as far as they are in one leaf. */
+static struct field_run take_numbers(struct group_walk *w, struct ranks *ranks) {
+  const struct field_run leaf = field_cursor_leaf(&w->cursor, ranks->at);
+  const struct field_run taken = {ranks->at, smaller_of(leaf.end, ranks->end),
+                                  leaf.numbers + (ranks->at - leaf.at)};
+  ranks->at = taken.end;
+  return taken;
 }
 
-/* Completes the layout from its source. Returns false if a scan would do as well. */
-static bool match_ranges(struct layout *l, const struct groups *groups, size_t *budget) {
-  size_t leading = l->parts_n; /* number of parts up to the last one that is not grouped */
-  while (leading > 0 && l->grouped >> (leading - 1) & 1) leading--;
-  if (l->source.sure == 0) return false;
-  budget_spend(budget, l->source.ranges_n + 2 * (size_t)TREE_SEARCH_UNITS);
-  struct ranks all = {UINT64_MAX, 0};
-  for (size_t i = 0; i < l->source.ranges_n; i++) {
-    const struct range *range = &l->source.ranges[i];
-    if (!range->is_sure) continue;
-    assert(range->tree == l->tree && range->at >= all.end);
-    /* Each value of another field would have its own extremes to read. */
-    if (l->totals == TOTALS_AT_ENDS && range->fixed < leading) return false;
-    all = (struct ranks){smaller_of(all.at, range->at), range->end};
+static void charge_numbers(struct group_walk *w, uint64_t n, size_t *budget) {
+  w->scan->keys_examined += n;
+  budget_spend(budget, 1 + NUMBER_UNITS * (size_t)n);
+}
+
+/* Passes the first entries that do not match, within one leaf. Returns true if ranks->at is then a match. */
+static bool pass_to_match(struct group_walk *w, struct ranks *ranks, size_t *budget) {
+  if (w->members == NULL) return true;
+  const struct field_run entries = take_numbers(w, ranks);
+  size_t n = 0;
+  while (entries.at + n < entries.end && !is_member(w->members, entries.numbers[n])) n++;
+  ranks->at = entries.at + n;
+  charge_numbers(w, n, budget);
+  return ranks->at < entries.end;
+}
+
+/* Counts the matches in `ranks`. It may move their end forward, to limit its work. */
+static uint64_t count_matches(struct group_walk *w, struct ranks *ranks, size_t *budget) {
+  const uint64_t *members = w->members;
+  uint64_t count = 0;
+  if (members == NULL) return ranks->end - ranks->at;
+  ranks->end = smaller_of(ranks->end, ranks->at + NUMBERS_MAX);
+  charge_numbers(w, ranks->end - ranks->at, budget);
+  for (struct ranks rest = *ranks; rest.at < rest.end;) {
+    const struct field_run entries = take_numbers(w, &rest);
+    for (size_t i = 0; i < entries.end - entries.at; i++) count += is_member(members, entries.numbers[i]);
   }
-  struct field_key first;
-  field_cursor_key(&(struct field_cursor){.tree = l->tree}, all.at, &first);
-  field_key_keep_parts(&first, leading);
-  if (!first.is_exact || field_tree_prefix_end(l->tree, field_key_slice(&first)) < all.end)
-    l->is_consecutive = false;
-  return l->totals != TOTALS_IN_DOCUMENTS || (l->is_consecutive && groups_keep_few(groups));
+  return count;
 }
 
-static uint64_t documents_to_read(const struct layout *l) {
-  return l->source.candidates - (l->totals == TOTALS_IN_DOCUMENTS ? 0 : l->source.sure);
-}
-
-static bool is_better(const struct layout *a, const struct layout *b) {
-  if (documents_to_read(a) != documents_to_read(b)) return documents_to_read(a) < documents_to_read(b);
-  if (a->is_consecutive != b->is_consecutive) return a->is_consecutive;
-  return a->parts_n < b->parts_n;
-}
-
-/* Searches the indexes that have the fields, and keeps the best. Returns false if the budget ran out. */
-static bool search_indexes(struct group_walk *w, size_t *budget) {
-  const struct plan *plan = &w->scan->plan;
-  for (; w->index < plan->indexes_n; w->index++) {
-    if (w->search == NULL) {
-      w->use = (struct index_use){.index = &plan->indexes[w->index], .filter = plan->query->filter};
-      if (!match_fields(&w->tried, w->use.index, w->groups->grouping)) continue;
-      w->search = index_search_new(&w->tried.source, &w->use, plan->query);
-    }
-    if (!index_search_step(w->search, budget)) return false;
-    index_search_free(w->search);
-    w->search = NULL;
-    w->tried.source.used_indexes = 1U << w->index;
-    if (match_ranges(&w->tried, w->groups, budget) &&
-        (w->best.tree == NULL || is_better(&w->tried, &w->best))) {
-      const struct layout worse = w->best;
-      w->best = w->tried;
-      w->tried = worse;
-    }
-    source_close(&w->tried.source);
-  }
-  return true;
-}
-
-/* Takes the sure ranges of the best index, and leaves the others to the scan. */
-static void divide_ranges(struct group_walk *w) {
-  struct source *source = &w->best.source;
-  size_t unsure_n = 0;
-  w->sure = memory_alloc(source->ranges_n * sizeof *w->sure);
-  for (size_t i = 0; i < source->ranges_n; i++) {
-    const struct range range = source->ranges[i];
-    if (range.is_sure)
-      w->sure[w->sure_n++] = (struct ranks){range.at, range.end};
-    else
-      source->ranges[unsure_n++] = range;
-  }
-  source->ranges_n = unsure_n;
-  w->cursor.tree = w->best.tree;
-  scan_use_group_source(w->scan, source, false);
+/* Takes the first entries off `ranks`, and their documents out of the members. */
+static void remove_members(struct group_walk *w, struct ranks *ranks, size_t *budget) {
+  const struct field_run entries = take_numbers(w, ranks);
+  uint64_t *members = w->members;
+  for (size_t i = 0; i < entries.end - entries.at; i++)
+    members[entries.numbers[i] / 64] &= ~(UINT64_C(1) << entries.numbers[i] % 64);
+  charge_numbers(w, entries.end - entries.at, budget);
 }
 
 /* ---- Finding runs ---- */
@@ -192,7 +140,7 @@ static uint64_t rank_of_value(const struct group_walk *w, const struct run *run,
   assert(key.is_exact);
   field_key_append(&key, value);
   budget_spend(budget, TREE_SEARCH_UNITS);
-  const uint64_t rank = field_tree_prefix_begin(w->best.tree, field_key_slice(&key));
+  const uint64_t rank = field_tree_prefix_begin(w->cursor.tree, field_key_slice(&key));
   return rank < run->ranks.at ? run->ranks.at : smaller_of(rank, run->ranks.end);
 }
 
@@ -214,7 +162,7 @@ static bool cut_string(struct value_key *part, size_t characters) {
 
 /* Returns the JSON of a grouped field in a known run, or a slice without text if the field is missing. */
 static struct slice value_of_field(struct group_walk *w, const struct run *run, size_t field) {
-  const struct value_key *part = &run->parts[w->best.part_of[field]];
+  const struct value_key *part = &run->parts[w->layout->part_of[field]];
   const struct slice content = {(const char *)part->bytes + 1, part->n - 1U};
   struct bytes *out = &w->values[field];
   out->n = 0;
@@ -239,16 +187,21 @@ static struct slice value_of_field(struct group_walk *w, const struct run *run, 
 
 /* Narrows run->ranks to the first run in them, and fills in the rest. */
 static void find_run(struct group_walk *w, struct run *run, size_t *budget) {
-  const struct layout *l = &w->best;
-  field_cursor_key(&w->cursor, run->ranks.at, &run->key);
+  const struct group_layout *l = w->layout;
+  const uint64_t key_end = field_cursor_run(&w->cursor, run->ranks.at, &run->key).end;
   budget_spend(budget, RUN_UNITS + run->key.n);
   struct slice rest = field_key_slice(&run->key);
   size_t n = 0;
   run->has_container = false;
-  for (; n < l->parts_n && field_key_take_part(&rest, &run->parts[n]); n++)
+  for (const char *at = rest.at; n < l->parts_n && field_key_take_part(&rest, &run->parts[n]);
+       n++, at = rest.at) {
+    run->spellings[n] = (struct slice){at, (size_t)(rest.at - at) - 1};
     if (l->grouped >> n & 1 && run->parts[n].bytes[0] == KEY_CONTAINER) run->has_container = true;
-  run->is_known = run->key.is_exact || rest.n > 0; /* only the last part of a key can be inexact */
+  }
+  /* Only the last part of a key can be inexact. */
+  run->is_known = run->key.is_exact = rest.n > 0 || value_key_is_exact(value_key_slice(&run->parts[n - 1]));
   run->key.n = (uint16_t)(run->key.n - rest.n);
+  bool is_whole_key = rest.n == 0;
 
   if (n > 0 && n == l->parts_n && !run->has_container) {
     struct value_key *last = &run->parts[n - 1];
@@ -256,7 +209,10 @@ static void find_run(struct group_walk *w, struct run *run, size_t *budget) {
       field_key_keep_parts(&run->key, n - 1);
       field_key_append(&run->key, last);
       run->key.n--; /* without the byte that ends the part, it is a prefix of longer strings too */
+      run->spellings[n - 1].n =
+          (size_t)((const char *)run->key.bytes + run->key.n - run->spellings[n - 1].at);
       run->is_known = true;
+      is_whole_key = false;
     }
     if (run->is_known && last->bytes[0] < KEY_CONTAINER) {
       /* Only the containers are wanted in that stage, so all other values of the last part are one run. */
@@ -272,14 +228,18 @@ static void find_run(struct group_walk *w, struct run *run, size_t *budget) {
       }
     }
   }
-  run->ranks.end = smaller_of(run->ranks.end,
-                              field_cursor_prefix_end(&w->cursor, run->ranks.at, field_key_slice(&run->key)));
+  const bool ends_in_leaf = is_whole_key && key_end < w->cursor.first + w->cursor.n;
+  run->ranks.end =
+      smaller_of(run->ranks.end, ends_in_leaf ? key_end
+                                              : field_cursor_prefix_end(&w->cursor, run->ranks.at,
+                                                                        field_key_slice(&run->key)));
 }
 
 /* ---- Adding runs ---- */
 
 /* Has the documents of these entries added one by one. Returns their number. */
 static uint64_t read_entries(struct group_walk *w, uint64_t at, uint64_t end) {
+  w->groups->has_counted = false;
   assert(at <= end && w->unread_n < sizeof w->unread / sizeof *w->unread);
   if (at < end) w->unread[w->unread_n++] = (struct ranks){at, end};
   return end - at;
@@ -289,7 +249,7 @@ static uint64_t read_entries(struct group_walk *w, uint64_t at, uint64_t end) {
  * read, since equal values may be spelled differently, and long ones may differ beyond their keys. */
 static uint64_t read_extremes(struct group_walk *w, const struct run *run, size_t *budget) {
   const struct grouping *g = w->groups->grouping;
-  const size_t part = w->best.parts_n;
+  const size_t part = w->layout->parts_n;
   struct field_key key;
   if (run->ranks.end - run->ranks.at <= SHORT_RUN_MAX) return read_entries(w, run->ranks.at, run->ranks.end);
   uint64_t at = rank_of_type(w, run, part, KEY_NUMBER, budget);
@@ -306,54 +266,293 @@ static uint64_t read_extremes(struct group_walk *w, const struct run *run, size_
   if (at < end && g->columns[g->columns_n - 1].kind == COLUMN_MAX) {
     field_cursor_key(&w->cursor, end - 1, &key);
     field_key_keep_parts(&key, part + 1);
-    const uint64_t ties_at = field_tree_prefix_begin(w->best.tree, field_key_slice(&key));
+    const uint64_t ties_at = field_tree_prefix_begin(w->cursor.tree, field_key_slice(&key));
     n += read_entries(w, ties_at < at ? at : ties_at, end);
   }
   return n;
 }
 
-static bool bypasses_table(const struct group_walk *w) {
-  return w->best.is_consecutive && groups_keep_few(w->groups);
+/* Counts documents for the run's group, and returns it. Returns NULL if a limit is exceeded. */
+static struct group *add_count(struct group_walk *w, uint64_t count, size_t *budget) {
+  const size_t fields_n = w->groups->grouping->fields_n;
+  struct slice values[GROUP_FIELDS_MAX] = {0};
+  if (w->group == NULL) {
+    for (size_t i = 0; i < fields_n; i++) values[i] = w->run.spellings[w->layout->part_of[i]];
+    w->group = groups_recall(w->groups, values);
+  }
+  if (w->group == NULL) {
+    for (size_t i = 0; i < fields_n; i++) values[i] = value_of_field(w, &w->run, i);
+    w->group = groups_find(w->groups, values, budget);
+  }
+  if (w->group != NULL) group_add_count(w->group, count);
+  return w->group;
 }
 
-static void add_run(struct group_walk *w, const struct run *run, struct ranks range, size_t *budget) {
-  const struct layout *l = &w->best;
+static struct slice number_of_part(const struct value_key *part) {
+  return (struct slice){(const char *)part->bytes + 1, part->n - 1U};
+}
+
+/* Reads the parts with totals of the first entry, and narrows `ranks` to entries that have the same. Returns
+ * false if their documents are needed: for an array, a rounded key, or the id in an error. */
+static bool read_totalled_parts(struct group_walk *w, struct ranks *ranks, struct value_key parts[],
+                                size_t *budget) {
+  const struct group_layout *l = w->layout;
+  struct field_key key;
+  const uint64_t end = ranks->end;
+  ranks->end = smaller_of(end, field_cursor_run(&w->cursor, ranks->at, &key).end);
+  budget_spend(budget, KEY_UNITS + key.n / 2);
+  struct slice rest = field_key_slice(&key);
+  for (size_t i = 0; l->totalled >> i != 0; i++) {
+    if (rest.n == 0) return false;
+    if ((l->totalled >> i & 1) == 0) {
+      const size_t n = (size_t)((const char *)memchr(rest.at, 0, rest.n) - rest.at) + 1;
+      rest = (struct slice){rest.at + n, rest.n - n};
+      continue;
+    }
+    field_key_take_part(&rest, &parts[i]);
+    const uint8_t type = parts[i].bytes[0];
+    if (type == KEY_CONTAINER || (rest.n == 0 && !value_key_is_exact(value_key_slice(&parts[i]))) ||
+        (type == KEY_NUMBER && !decimal_takes_key(number_of_part(&parts[i]))))
+      return false;
+  }
+  if (rest.n == 0) return true;
+  key.n = (uint16_t)(key.n - rest.n);
+  ranks->end = smaller_of(end, field_cursor_prefix_end(&w->cursor, ranks->at, field_key_slice(&key)));
+  if (ranks->end >= w->cursor.first + w->cursor.n) budget_spend(budget, TREE_SEARCH_UNITS);
+  return true;
+}
+
+static void read_spellings(struct group_walk *w, struct ranks ranks) {
+  read_entries(w, ranks.at, ranks.end);
+  w->groups->has_counted = true;
+}
+
+/* Notes the entries if their value is the best so far. Returns true if they tie with other entries that are
+ * noted, so that they must be read at once. */
+static bool note_extreme(struct group_walk *w, size_t total, bool is_max, const struct value_key *value,
+                         struct ranks ranks) {
+  struct extreme *best = &w->extremes[total];
+  if (value->bytes[0] != KEY_NUMBER && value->bytes[0] != KEY_STRING) return false;
+  if (w->extremes_found >> total & 1) {
+    const int order = slice_compare(value_key_slice(value), value_key_slice(&best->value));
+    if (order == 0 && best->ranks.end != w->added_end) return true;
+    if (order == 0) best->ranks.end = ranks.end;
+    if (order == 0 || (order > 0) != is_max) return false;
+  }
+  w->extremes_found |= 1U << total;
+  *best = (struct extreme){*value, ranks};
+  return false;
+}
+
+/* Adds the next entries of the run that agree in all their totals. */
+static void add_entries(struct group_walk *w, size_t *budget) {
+  const struct grouping *g = w->groups->grouping;
+  struct value_key parts[INDEX_FIELDS_MAX];
+  if (!pass_to_match(w, &w->unadded, budget)) return;
+  struct ranks ranks = w->unadded;
+  if (w->layout->totals == TOTALS_IN_KEYS && !read_totalled_parts(w, &ranks, parts, budget)) {
+    w->unadded.at += read_entries(w, ranks.at, ranks.end);
+    w->added_end = ranks.end;
+    return;
+  }
+  const uint64_t count = count_matches(w, &ranks, budget);
+  w->unadded.at = ranks.end;
+  w->scan->keys_examined += w->members == NULL;
+  struct group *group = add_count(w, count, budget);
+  bool ties = false;
+  for (size_t column = g->fields_n + 1, total = 0; column < g->columns_n && group != NULL;
+       column++, total++) {
+    const struct value_key *part = &parts[w->layout->part_of[column]];
+    if (group_column_is_extreme(&g->columns[column]))
+      ties |= note_extreme(w, total, g->columns[column].kind == COLUMN_MAX, part, ranks);
+    else if (part->bytes[0] == KEY_NUMBER)
+      decimal_add_key(group_sum(group, total), number_of_part(part), (uint32_t)count);
+    budget_spend(budget, KEY_UNITS + part->n);
+  }
+  w->added_end = ranks.end;
+  if (ties) read_spellings(w, ranks);
+}
+
+static bool bypasses_table(const struct group_walk *w) {
+  return w->layout->is_consecutive && groups_keep_few(w->groups);
+}
+
+static void add_run_of_values(struct group_walk *w, struct ranks range, size_t *budget) {
+  const struct group_layout *l = w->layout;
+  const struct run *run = &w->run;
   struct groups *groups = w->groups;
   if (bypasses_table(w) && run->has_container != (w->stage == WALK_CONTAINERS)) return;
   const bool is_one_group = run->is_known && !run->has_container;
   /* A group may continue in the next range. */
-  const bool is_whole = range.at < run->ranks.at && run->ranks.end < range.end;
+  const bool is_whole = w->members == NULL && range.at < run->ranks.at && run->ranks.end < range.end;
   uint64_t count = run->ranks.end - run->ranks.at;
   groups->are_consecutive = is_one_group && bypasses_table(w);
   if (groups->are_consecutive && is_whole && groups_skip(groups, count, l->ascends)) return;
 
-  if (!is_one_group || l->totals == TOTALS_IN_DOCUMENTS)
-    count -= read_entries(w, run->ranks.at, run->ranks.end);
-  else if (l->totals == TOTALS_AT_ENDS)
-    count -= read_extremes(w, run, budget);
-  if (count == 0) return;
-  struct slice values[GROUP_FIELDS_MAX];
-  for (size_t i = 0; i < groups->grouping->fields_n; i++) values[i] = value_of_field(w, run, i);
-  groups_add_count(groups, values, count, budget);
+  if (!is_one_group || l->totals == TOTALS_IN_DOCUMENTS) {
+    read_entries(w, run->ranks.at, run->ranks.end);
+  } else if (l->totals == TOTALS_IN_KEYS || w->members != NULL) {
+    w->unadded = run->ranks;
+  } else {
+    if (l->totals == TOTALS_AT_ENDS) count -= read_extremes(w, run, budget);
+    if (count > 0) add_count(w, count, budget);
+  }
+}
+
+/* A path with * leads into the arrays at its end too, which the tree of elements does not. */
+static void add_run_of_elements(struct group_walk *w) {
+  const struct run *run = &w->run;
+  if (!run->is_known || run->has_container)
+    read_entries(w, run->ranks.at, run->ranks.end);
+  else if (w->stage == WALK_COUNTS_ARRAYS)
+    w->unadded = run->ranks;
+}
+
+static bool is_at_elements(const struct group_walk *w) {
+  return w->stage >= WALK_READS_ARRAYS && w->stage <= WALK_REMOVES_ARRAYS;
+}
+
+/* Goes to the next stage that the plan needs. */
+static void begin_next_pass(struct group_walk *w) {
+  const struct group_source *source = &w->plan.best;
+  w->stage++;
+  if (is_at_elements(w) && source->method != GROUPS_BY_ELEMENTS) w->stage = WALK_CONTAINERS;
+  if (w->stage == WALK_CONTAINERS && !bypasses_table(w)) w->stage = WALK_RUNS;
+  w->cursor =
+      (struct field_cursor){.tree = is_at_elements(w) ? source->index->elements : source->index->values};
+  w->range = 0;
+  w->at = 0;
+  /* Only a scalar in the place of an array could add to the group of an element later. */
+  if (w->stage == WALK_COUNTS_ARRAYS)
+    w->groups->are_consecutive =
+        bypasses_table(w) && index_count_types(source->index, KEY_NULL, KEY_STRING) == 0;
 }
 
 static void add_next_run(struct group_walk *w, size_t *budget) {
-  if (w->sure_at == w->sure_n) {
-    w->stage = w->stage == WALK_CONTAINERS ? WALK_RUNS : WALK_IS_OVER;
-    w->sure_at = 0;
-    w->at = 0;
+  struct run *run = &w->run;
+  if (w->range == (is_at_elements(w) ? 1 : w->ranges.n)) {
+    begin_next_pass(w);
     return;
   }
-  const struct ranks range = w->sure[w->sure_at];
-  struct run run;
-  run.ranks = range;
-  if (w->at > range.at) run.ranks.at = w->at;
-  find_run(w, &run, budget);
-  assert(run.ranks.at < run.ranks.end);
-  add_run(w, &run, range, budget);
-  if (w->stage == WALK_RUNS && !run.has_container && w->unread_n == 0) w->scan->counted_runs++;
-  w->at = run.ranks.end;
-  if (w->at == range.end) w->sure_at++;
+  const struct ranks range =
+      is_at_elements(w) ? (struct ranks){0, field_tree_entry_count(w->cursor.tree)} : w->ranges.at[w->range];
+  run->ranks = (struct ranks){w->at > range.at ? w->at : range.at, range.end};
+  if (w->stage == WALK_REMOVES_ARRAYS) {
+    remove_members(w, &run->ranks, budget);
+    w->at = run->ranks.at;
+  } else if (!pass_to_match(w, &run->ranks, budget)) {
+    w->at = run->ranks.at;
+  } else {
+    find_run(w, run, budget);
+    assert(run->ranks.at < run->ranks.end);
+    w->group = NULL;
+    if (is_at_elements(w))
+      add_run_of_elements(w);
+    else
+      add_run_of_values(w, range, budget);
+    if (w->stage != WALK_CONTAINERS && !run->has_container && w->unread_n == 0) w->scan->counted_runs++;
+    w->at = run->ranks.end;
+  }
+  if (w->at == range.end) w->range++;
+}
+
+/* ---- Dividing the work with the scan ---- */
+
+/* Begins w->doubtful as a source without ranges, which `explain` shows in the place of `source`. */
+static void begin_doubtful(struct group_walk *w, const struct source *source) {
+  w->doubtful = *source;
+  w->doubtful.ranges = NULL;
+  w->doubtful.ranges_n = w->doubtful.ranges_capacity = 0;
+}
+
+static void leave_to_scan(struct group_walk *w, struct range range) {
+  *ARRAY_APPEND(w->doubtful.ranges, w->doubtful.ranges_n, w->doubtful.ranges_capacity) = range;
+}
+
+static void divide_ranges(struct group_walk *w, size_t *budget) {
+  const struct source *source = &w->plan.source;
+  const bool has_members = w->plan.best.method != GROUPS_BY_RANKS;
+  const bool walks = !has_members || group_plan_prefers_walk(&w->plan, w->scan->plan.intersection.members_n);
+  begin_doubtful(w, source);
+  for (const struct range *range = source->ranges; range < source->ranges + source->ranges_n; range++) {
+    if (range->is_sure || has_members)
+      *ARRAY_PUSH(w->ranges) = (struct ranks){range->at, range->end};
+    else
+      leave_to_scan(w, *range);
+  }
+  budget_spend(budget, source->ranges_n * RANGE_COPY_UNITS);
+  if (has_members) {
+    struct source members;
+    source_open_intersection(&members, &w->scan->plan.intersection, w->scan->plan.query);
+    for (size_t i = 0; i < members.ranges_n; i++)
+      if (!members.ranges[i].is_sure || !walks) leave_to_scan(w, members.ranges[i]);
+    source_close(&members);
+  }
+  if (!walks) w->plan.best.index = NULL;
+  scan_use_group_source(w->scan, &w->doubtful, has_members);
+}
+
+/* The scan has added the doubtful members, as far as they match. */
+static void keep_sure_members(struct group_walk *w, size_t *budget) {
+  const struct intersection *x = &w->scan->plan.intersection;
+  w->members = x->members;
+  if (x->doubtful == NULL) return;
+  for (size_t i = 0; i < x->words_n; i++) w->members[i] &= ~x->doubtful[i];
+  budget_spend(budget, x->words_n);
+}
+
+static bool wants_only_extreme_ids(const struct grouping *g) {
+  const struct json_path *field;
+  return g->fields_n == 0 && grouping_has_indexable_totals(g, &field) && field != NULL && field->n == 1 &&
+         slice_is(field->steps[0].name, "id");
+}
+
+/* If all ids are strings, the collection is in their order. So the scan needs only the ends of a sure range.
+ */
+static void leave_ends_to_scan(struct group_walk *w, size_t *budget) {
+  const struct source *source = w->scan->plan.page;
+  uint64_t between = 0;
+  begin_doubtful(w, source);
+  for (size_t i = 0; i < source->ranges_n; i++) {
+    struct range first = source->ranges[i], last = first;
+    if (first.is_sure && first.end - first.at > 2) {
+      first.end = first.at + 1;
+      last.at = last.end - 1;
+      between += last.at - first.end;
+      leave_to_scan(w, first);
+    }
+    leave_to_scan(w, last);
+  }
+  budget_spend(budget, source->ranges_n * RANGE_COPY_UNITS);
+  add_count(w, between, budget);
+  scan_use_group_source(w->scan, &w->doubtful, false);
+}
+
+/* Returns false if the budget ran out. */
+static bool prepare(struct group_walk *w, size_t *budget) {
+  struct plan *plan = &w->scan->plan;
+  const struct group_source *best = &w->plan.best;
+  if (w->stage == WALK_OPENS) {
+    if (!scan_plan(w->scan, budget)) return false;
+    group_plan_open(&w->plan, plan, w->groups->grouping, groups_keep_few(w->groups), budget);
+    w->stage = WALK_PLANS;
+  }
+  if (w->stage == WALK_PLANS) {
+    if (!group_plan_step(&w->plan, budget)) return false;
+    if (best->method != GROUPS_BY_RANKS) plan->intersection = w->plan.intersection;
+    w->stage = WALK_INTERSECTS;
+  }
+  if (best->method != GROUPS_BY_RANKS &&
+      !intersection_step(&plan->intersection, &w->scan->keys_examined, budget))
+    return false;
+  w->stage = WALK_SCANS;
+  if (best->index != NULL)
+    divide_ranges(w, budget);
+  else if (plan->has_text_ids && wants_only_extreme_ids(w->groups->grouping) &&
+           (plan->page->type == SOURCE_COLLECTION || plan->page->type == SOURCE_ID_RANGES) &&
+           plan->page->sure > 0)
+    leave_ends_to_scan(w, budget);
+  return true;
 }
 
 /* ---- The walk ---- */
@@ -366,6 +565,11 @@ static void begin_document(struct group_walk *w, const struct store_record *reco
 static void begin_unread_document(struct group_walk *w, size_t *budget) {
   enum { PREFETCH_DISTANCE = 4 };
   struct ranks *unread = &w->unread[w->unread_n - 1];
+  if (!pass_to_match(w, unread, budget)) {
+    if (unread->at == unread->end) w->unread_n--;
+    return;
+  }
+  if (w->members != NULL) remove_members(w, &(struct ranks){unread->at, unread->at + 1}, budget);
   begin_document(w, field_cursor_document(&w->cursor, unread->at));
   const uint64_t ahead = unread->at + PREFETCH_DISTANCE - w->cursor.first;
   if (ahead < w->cursor.n)
@@ -376,31 +580,42 @@ static void begin_unread_document(struct group_walk *w, size_t *budget) {
   budget_spend(budget, DOCUMENT_UNITS);
 }
 
+static void add_next_match(struct group_walk *w, size_t *budget) {
+  const enum scan_result result = scan_next(w->scan, budget);
+  if (result == SCAN_MATCH) begin_document(w, w->scan->record);
+  if (result != SCAN_END) return;
+  if (w->plan.best.index == NULL) {
+    w->stage = WALK_IS_OVER;
+    return;
+  }
+  if (w->plan.best.method != GROUPS_BY_RANKS) keep_sure_members(w, budget);
+  begin_next_pass(w);
+}
+
 struct group_walk *group_walk_new(struct scan *scan, struct groups *groups) {
   struct group_walk *w = memory_zalloc(sizeof *w);
   w->scan = scan;
   w->groups = groups;
+  w->layout = &w->plan.best.layout;
   return w;
 }
 
 bool group_walk_step(struct group_walk *w, size_t *budget) {
-  struct scan *scan = w->scan;
-  if (w->stage == WALK_PLANS) {
-    if (!search_indexes(w, budget) || !scan_plan(scan, budget)) return false;
-    if (w->best.tree != NULL && w->best.source.candidates <= scan->plan.page->candidates) divide_ranges(w);
-    w->stage = WALK_SCANS;
-  }
+  if (w->stage < WALK_SCANS && !prepare(w, budget)) return false;
   while (w->stage != WALK_IS_OVER && w->groups->error.n == 0) {
     if (*budget == 0) return false;
     if (w->is_adding) {
       w->is_adding = !groups_add_document(w->groups, budget);
-      scan->has_grouped_array = w->groups->has_array;
+      w->scan->has_grouped_array = w->groups->has_array;
     } else if (w->stage == WALK_SCANS) {
-      const enum scan_result matching = scan_next(scan, budget);
-      if (matching == SCAN_MATCH) begin_document(w, scan->record);
-      if (matching == SCAN_END) w->stage = bypasses_table(w) ? WALK_CONTAINERS : WALK_RUNS;
+      add_next_match(w, budget);
     } else if (w->unread_n > 0) {
       begin_unread_document(w, budget);
+    } else if (w->unadded.at < w->unadded.end) {
+      add_entries(w, budget);
+    } else if (w->extremes_found != 0) {
+      read_spellings(w, w->extremes[__builtin_ctz(w->extremes_found)].ranks);
+      w->extremes_found &= w->extremes_found - 1;
     } else {
       add_next_run(w, budget);
     }
@@ -409,15 +624,14 @@ bool group_walk_step(struct group_walk *w, size_t *budget) {
 }
 
 size_t group_walk_memory_bytes(const struct group_walk *w) {
-  return sizeof *w + source_memory_bytes(&w->tried.source) + source_memory_bytes(&w->best.source) +
-         w->sure_n * (sizeof *w->sure + 2 * sizeof(struct range));
+  return sizeof *w + group_plan_memory_bytes(&w->plan) + source_memory_bytes(&w->doubtful) +
+         ARRAY_BYTES(w->ranges);
 }
 
 void group_walk_free(struct group_walk *w) {
-  index_search_free(w->search);
-  source_close(&w->tried.source);
-  source_close(&w->best.source);
+  group_plan_close(&w->plan);
   for (size_t i = 0; i < GROUP_FIELDS_MAX; i++) bytes_close(&w->values[i]);
-  free(w->sure);
+  free(w->doubtful.ranges);
+  free(w->ranges.at);
   free(w);
 }

@@ -74,8 +74,8 @@ bool grouping_find_end_of_bucket(const struct grouping *, struct slice key, stru
                                  size_t *budget);
 /* Returns the field of a column, or NULL if its path has a *. */
 const struct json_path *grouping_plain_field(const struct grouping *, size_t column);
-/* Returns true if an index can supply the totals: there are none, or only the min and max of one plain field,
- * for groups of whole values. *extreme is then that field, or NULL. */
+/* Returns true if the ends of an index's runs can supply the totals: there are none, or only the min and max
+ * of one plain field, for groups of whole values. *extreme is then that field, or NULL. */
 bool grouping_has_indexable_totals(const struct grouping *, const struct json_path **extreme);
 /* Appends the name by which `sort` and CSV know a column, such as team, count or sum.price. */
 void group_column_label(const struct group_column *, struct bytes *out);

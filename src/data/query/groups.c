@@ -11,6 +11,7 @@
 
 enum {
   BLOCK_BYTES = 64 * 1024,
+  CACHE_BITS = 11,
   VALUE_UNITS = 8,     /* cost of handling one value, apart from its bytes */
   DECIMAL_UNITS = 256, /* cost of writing a struct decimal as text */
 };
@@ -85,6 +86,11 @@ static int compare_groups(const struct groups *g, const struct group *a, const s
   for (size_t i = 0; i < grouping->keys_n + grouping->fields_n && difference == 0; i++) {
     const struct group_sort_key key =
         i < grouping->keys_n ? grouping->keys[i] : (struct group_sort_key){i - grouping->keys_n, false};
+    if (key.column == grouping->fields_n) {
+      difference = ((a->count > b->count) - (a->count < b->count)) * (key.descends ? -1 : 1);
+      budget_spend(budget, VALUE_UNITS);
+      continue;
+    }
     char storage[2][U64_DIGITS_MAX];
     const struct slice x = group_value(g, a, key.column, storage[0]),
                        y = group_value(g, b, key.column, storage[1]);
@@ -122,7 +128,7 @@ static struct heap heap_of_all(const struct groups *g, size_t *budget) {
 static void end_current_group(struct groups *g, size_t *budget) {
   struct group *group = g->current, *unwanted = group;
   if (group == NULL) return;
-  g->current = NULL;
+  g->current = g->latest.group = NULL;
   finish_totals(g, group, budget);
   if (g->kept.n < g->wanted) {
     ARRAY_RESERVE(g->kept, g->kept.n + 1);
@@ -195,7 +201,10 @@ static struct group *find_or_add_group(struct groups *g, struct slice key, size_
   if (g->current != NULL && slice_equal(key_of(g, g->current), key)) return g->current;
   crypto_shorthash((uint8_t *)&hash, (const uint8_t *)key.at, key.n, g->seed);
   for (struct group *group = *chain_of(g, hash); group != NULL; group = group->next)
-    if (group->hash == (uint32_t)hash && slice_equal(key_of(g, group), key)) return group;
+    if (group->hash == (uint32_t)hash && slice_equal(key_of(g, group), key)) {
+      g->repeats++;
+      return group;
+    }
 
   const size_t bytes = group_bytes(g, key.n);
   if (!require_space(g, bytes)) return NULL;
@@ -242,6 +251,7 @@ void groups_close(struct groups *g) {
   json_values_close(&g->values);
   for (size_t i = 0; i < g->kept.n; i++) free(g->kept.at[i]);
   free(g->current);
+  free(g->cache);
   free(g->kept.at);
   free(g->chains.at);
   free(g->all.at);
@@ -251,7 +261,48 @@ size_t groups_memory_bytes(const struct groups *g) {
   const size_t pointers = g->chains.capacity + g->all.capacity + 2 * g->kept.capacity;
   size_t bytes = g->bytes + sizeof *g->block + pointers * sizeof(struct group *);
   for (size_t i = 0; i < GROUP_FIELDS_MAX; i++) bytes += g->texts[i].capacity;
-  return bytes + g->scratch.capacity;
+  return bytes + g->scratch.capacity + (g->cache != NULL ? sizeof *g->cache << CACHE_BITS : 0);
+}
+
+/* ---- The cache ----
+ *
+ * An entry has one place, so a collision only costs a lookup in the table. The hash needs no secret. */
+
+static struct group_cache_entry *place_of_latest(const struct groups *g) {
+  static const uint64_t multiplier = 0x9e3779b97f4a7c15;
+  uint64_t hash = 0;
+  for (size_t i = 0; i < sizeof g->latest.spellings / sizeof hash && g->latest.spellings[i] != 0; i++)
+    hash = (hash ^ hash >> 32 ^ g->latest.spellings[i]) * multiplier;
+  return &g->cache[(hash ^ hash >> 32) * multiplier >> (64 - CACHE_BITS)];
+}
+
+struct group *groups_recall(struct groups *g, const struct slice *spellings) {
+  struct group_cache_entry wanted = {0};
+  g->can_remember = false;
+  for (size_t i = 0, at = 0; i < g->grouping->fields_n; at += spellings[i++].n + 1) {
+    if (at + spellings[i].n > sizeof wanted.spellings) return NULL;
+    if (spellings[i].n > 0) memcpy((char *)wanted.spellings + at, spellings[i].at, spellings[i].n);
+  }
+  g->can_remember = true;
+  if (memcmp(g->latest.spellings, wanted.spellings, sizeof wanted.spellings) == 0) return g->latest.group;
+  g->latest = wanted;
+  const struct group_cache_entry *entry = g->cache != NULL ? place_of_latest(g) : &wanted;
+  if (memcmp(entry->spellings, wanted.spellings, sizeof wanted.spellings) == 0)
+    g->latest.group = entry->group;
+  return g->latest.group;
+}
+
+/* Notes the group of the spellings that groups_recall() has just missed. */
+static void remember_group(struct groups *g, struct group *group, size_t *budget) {
+  enum { REPEATS_MIN = 128, CACHE_UNITS = 4096 };
+  if (!g->can_remember) return;
+  g->latest.group = group;
+  if (group == g->current || g->repeats < REPEATS_MIN) return;
+  if (g->cache == NULL) {
+    g->cache = memory_zalloc(sizeof *g->cache << CACHE_BITS);
+    budget_spend(budget, CACHE_UNITS);
+  }
+  *place_of_latest(g) = g->latest;
 }
 
 /* ---- Collecting the values of a document ---- */
@@ -382,12 +433,12 @@ static bool is_too_long(struct groups *g, struct slice value) {
   return g->scratch.n > GROUP_VALUE_BYTES_MAX;
 }
 
-static void collect_total_value(struct groups *g, struct slice value) {
+static void collect_total_value(struct groups *g, union group_total *totals, struct slice value) {
   const struct group_column *column = &g->grouping->columns[g->column];
-  union group_total *total = &g->totals[g->column - g->grouping->fields_n - 1];
+  union group_total *total = &totals[g->column - g->grouping->fields_n - 1];
   const enum json_type type = json_type(value);
   if (!group_column_is_extreme(column)) {
-    if (type == JSON_NUMBER) add_number(g, &total->sum, value);
+    if (type == JSON_NUMBER && !g->has_counted) add_number(g, &total->sum, value);
   } else if (type == JSON_NUMBER || type == JSON_STRING) {
     if (is_too_long(g, value))
       reject_long_value(g);
@@ -413,7 +464,7 @@ static bool collect_column(struct groups *g, size_t *budget) {
     if (column->kind == COLUMN_GROUP)
       collect_field_value(g, value, budget);
     else
-      collect_total_value(g, value);
+      collect_total_value(g, g->totals, value);
     const size_t read_bytes = *value.at == '"' ? (size_t)smaller_of(value.n, GROUP_VALUE_BYTES_MAX) : value.n;
     budget_spend(budget, VALUE_UNITS + read_bytes);
   }
@@ -424,13 +475,49 @@ static bool collect_column(struct groups *g, size_t *budget) {
 
 /* ---- Adding a document to its groups ---- */
 
+static void clear_values(struct groups *g) {
+  for (size_t i = 0; i < g->grouping->fields_n; i++) g->texts[i].n = g->texts_n[i] = g->at[i] = 0;
+}
+
 void groups_begin_document(struct groups *g, struct slice id, struct slice document) {
   g->id = id;
   g->documents++;
-  g->column = 0;
-  for (size_t i = 0; i < g->grouping->fields_n; i++) g->texts[i].n = g->texts_n[i] = g->at[i] = 0;
-  memset(g->totals, 0, totals_n(g->grouping) * sizeof *g->totals);
+  g->is_collecting = false;
   json_finder_begin(&g->finder, &g->grouping->paths, document);
+}
+
+/* Returns the part of a value that decides its group. A cut string loses its closing quote. */
+static struct slice spelling_of(struct slice value, size_t characters) {
+  if (characters == 0 || value.n <= characters + 2 || value.at[0] != '"') return value;
+  for (size_t i = 1; i <= characters; i++)
+    if ((uint8_t)value.at[i] >= 0x80 || value.at[i] == '\\') return value;
+  return (struct slice){value.at, 1 + characters};
+}
+
+/* Adds a document that has at most one short value in each column, if the cache has its group. */
+static bool add_to_cached_group(struct groups *g, size_t *budget) {
+  enum { SHORT_BYTES_MAX = 128 };
+  const struct grouping *grouping = g->grouping;
+  struct slice values[GROUP_COLUMNS_MAX];
+  size_t units = 0;
+  values[grouping->fields_n] = (struct slice){0}; /* the count */
+  g->can_remember = false;
+  for (size_t i = 0; i < grouping->columns_n; i++) {
+    const struct group_column *column = &grouping->columns[i];
+    if (i == grouping->fields_n) continue;
+    values[i] = spelling_of(g->finder.found[column->field.path], column->characters);
+    if (column->field.rest.n > 0 || values[i].n > SHORT_BYTES_MAX ||
+        (values[i].n > 0 && values[i].at[0] == '['))
+      return false;
+    units += 2 * (size_t)VALUE_UNITS + values[i].n;
+  }
+  struct group *group = groups_recall(g, values);
+  if (group == NULL) return false;
+  group->count += !g->has_counted;
+  for (g->column = grouping->fields_n + 1; g->column < grouping->columns_n && g->error.n == 0; g->column++)
+    if (values[g->column].at != NULL) collect_total_value(g, group->totals, values[g->column]);
+  budget_spend(budget, units);
+  return true;
 }
 
 /* Makes the key of the next combination of values in g->scratch. Returns false if it is the last one. */
@@ -450,7 +537,7 @@ static bool take_combination(struct groups *g) {
 }
 
 static void add_to_group(struct groups *g, struct group *group, size_t *budget) {
-  group->count++;
+  group->count += !g->has_counted;
   group->last_document = g->documents;
   for (size_t i = 0; i < totals_n(g->grouping); i++) {
     const struct group_column *column = column_of_total(g->grouping, i);
@@ -466,27 +553,44 @@ static void add_to_group(struct groups *g, struct group *group, size_t *budget) 
 
 bool groups_add_document(struct groups *g, size_t *budget) {
   if (!json_finder_step(&g->finder, budget)) return false;
+  if (!g->is_collecting) {
+    if (add_to_cached_group(g, budget)) return true;
+    g->is_collecting = true;
+    g->column = 0;
+    clear_values(g);
+    memset(g->totals, 0, totals_n(g->grouping) * sizeof *g->totals);
+  }
   for (; g->column < g->grouping->columns_n && g->error.n == 0; g->column++)
     if (!collect_column(g, budget)) return false;
   while (g->error.n == 0) {
     const bool has_more = take_combination(g);
     struct group *group = find_or_add_group(g, slice_of_bytes(&g->scratch), budget);
     if (group != NULL && group->last_document != g->documents) add_to_group(g, group, budget);
+    remember_group(g, group, budget);
     if (!has_more) break;
     if (*budget == 0) return false;
   }
   return true;
 }
 
-void groups_add_count(struct groups *g, const struct slice *values, uint64_t count, size_t *budget) {
+struct group *groups_find(struct groups *g, const struct slice *values, size_t *budget) {
+  clear_values(g);
   for (g->column = 0; g->column < g->grouping->fields_n; g->column++) {
-    g->texts[g->column].n = g->texts_n[g->column] = g->at[g->column] = 0;
     if (values[g->column].at != NULL) collect_field_value(g, values[g->column], budget);
     end_field(g);
   }
   take_combination(g);
   struct group *group = find_or_add_group(g, slice_of_bytes(&g->scratch), budget);
-  if (group != NULL) group->count += count;
+  remember_group(g, group, budget);
+  return group;
+}
+
+void group_add_count(struct group *group, uint64_t count) {
+  group->count += count;
+}
+
+struct decimal *group_sum(struct group *group, size_t total) {
+  return &group->totals[total].sum;
 }
 
 bool groups_skip(struct groups *g, uint64_t count, bool is_greatest) {

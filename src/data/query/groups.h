@@ -10,6 +10,8 @@
  * The result does not depend on the order of the documents, so any index may supply them. The documents must
  * stay in memory until groups_close().
  *
+ * query/group_walk.h also adds documents that it knows only by their keys.
+ *
  * Groups are collected in a hash table. If they arrive one after another and only the first few are wanted,
  * they bypass the table: each is complete when the next one begins, and only the best are kept. */
 #ifndef CORACLE_QUERY_GROUPS_H
@@ -36,6 +38,12 @@ union group_total {
 
 struct group;
 
+/* Remembers the group of some values, as a document or a key spells them. */
+struct group_cache_entry {
+  uint64_t spellings[7]; /* each ends in NUL, and NULs fill the rest */
+  struct group *group;   /* not owned; NULL if the entry is unused */
+};
+
 struct groups {
   const struct grouping *grouping; /* not owned */
   struct bytes error; /* if not empty, a limit was exceeded, and only groups_close() may follow */
@@ -44,6 +52,9 @@ struct groups {
   /* The caller may set this while groups_keep_few(). The next documents are in one group each, and a group
    * gets no more documents once another has begun. */
   bool are_consecutive;
+  /* The caller sets this for documents that it has counted and summed already. They add only to min and max.
+   */
+  bool has_counted;
 
   uint64_t wanted;         /* only so many groups will be taken; UINT64_MAX: all */
   size_t bytes, bytes_max; /* of the groups in the table and in `kept` */
@@ -57,11 +68,18 @@ struct groups {
   size_t heap_n;             /* after groups_sort(), the groups not yet taken: a heap at the start of `all` */
   struct group_block *block; /* the newest block of memory for groups; owned, with all older ones */
 
+  /* Most values have come before. The cache saves their rewriting in one spelling, and the keyed hash. */
+  struct group_cache_entry latest; /* of the last groups_recall(); its group may be `current` */
+  bool can_remember;               /* `latest` has room for the spellings */
+  struct group_cache_entry *cache; /* of groups in the table; owned; NULL until groups have come again */
+  size_t repeats;                  /* number of times that a group of the table was found again */
+
   /* The current document. Its values and totals are collected first, and then added to each of its groups. */
   struct slice id;
   uint64_t documents; /* number of documents so far, including this one */
   struct json_finder finder;
   struct json_values values;
+  bool is_collecting;                   /* the cache lacks its group */
   size_t column;                        /* the column whose values are being collected */
   bool has_values;                      /* `values` is under way for that column */
   struct bytes texts[GROUP_FIELDS_MAX]; /* each field's values in one spelling, each ending in NUL; owned */
@@ -87,8 +105,18 @@ void groups_begin_document(struct groups *, struct slice id, struct slice docume
 bool groups_add_document(struct groups *, size_t *budget);
 bool groups_sort(struct groups *, size_t *budget);
 
-/* Adds `count` documents that change no total. `values` has a scalar for each field, or .at is NULL. */
-void groups_add_count(struct groups *, const struct slice *values, uint64_t count, size_t *budget);
+/* For documents that are known only by their keys. A spelling is any text without NUL that determines a
+ * field's value, and is no other value's JSON. Returns the group that groups_find() has given for them, or
+ * NULL. */
+struct group *groups_recall(struct groups *, const struct slice *spellings);
+/* Follows a groups_recall() that has returned NULL. `values` has a scalar for each field, or .at is NULL.
+ * Returns their group, which must then get documents, or NULL if it has set groups->error. The group is valid
+ * until another one is found. */
+struct group *groups_find(struct groups *, const struct slice *values, size_t *budget);
+/* Adds `count` documents. The caller adds their numbers to the sums. */
+void group_add_count(struct group *, uint64_t count);
+/* `total` counts from the first column after the count. */
+struct decimal *group_sum(struct group *, size_t total);
 /* Returns true if the size of the next consecutive group shows that it is not wanted; then it must not be
  * added. `is_greatest` says that its values come after those of all earlier groups. */
 bool groups_skip(struct groups *, uint64_t count, bool is_greatest);

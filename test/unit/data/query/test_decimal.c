@@ -1,5 +1,5 @@
 /* Goal: sums are exact across all limbs and for any count, and averages are rounded as the manual says. */
-#include "filter/query.h"
+#include "filter/order.h"
 #include "query/decimal.h"
 #include "unit.h"
 
@@ -39,4 +39,38 @@ TEST(decimals_are_exact) {
   }
   decimal_write_average(many, text);
   assert_string_equal(text, "-999999999.999999999");
+}
+
+TEST(keys_add_the_same_as_their_numbers) {
+  static const char *const numbers[] = {
+      "0",          "-0",
+      "-0.0",       "7",
+      "-7",         "1.0",
+      "1e2",        "-120",
+      "19.99",      "999999999.999999999",
+      "1000000000", "-0.0000000001",
+      "5e-46",      "-5e-46",
+      "4.9e-46",    "15e-46",
+      "-1.25e-44",  "1e-300",
+      "9.9e44",     "-123456789012345678901234567890.123456789012345678901234567890123456789012345678"};
+  char expected[DECIMAL_TEXT_BYTES], found[DECIMAL_TEXT_BYTES];
+  uint8_t key[VALUE_KEY_BYTES_MAX];
+  for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
+    const struct slice number = slice_of(numbers[i]);
+    struct decimal of_texts = {0}, of_keys = {0};
+    assert_true(decimal_add_number(&of_texts, number));
+    for (size_t n = 0; n < 35; n++) {
+      const struct decimal copy = of_texts;
+      decimal_add(&of_texts, &copy);
+    }
+    for (size_t n = 0; n < 16; n++)
+      decimal_add_key(&of_keys, (struct slice){(const char *)key, json_number_key(number, key, sizeof key)},
+                      UINT32_C(1) << 31);
+    decimal_write_sum(of_texts, expected);
+    decimal_write_sum(of_keys, found);
+    assert_string_equal(found, expected);
+    assert_int_equal(of_keys.count, of_texts.count);
+  }
+  assert_false(decimal_takes_key(
+      (struct slice){(const char *)key, json_number_key(slice_of("-1e45"), key, sizeof key)}));
 }

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "api_client.h"
+#include "base/protocol.h"
 #include "base/random.h"
 #include "churn.h"
 #include "unit.h"
@@ -17,37 +18,69 @@
 
 enum { SEEDS = 12, DOCUMENTS = 300, ROUNDS = 6 };
 
-/* Each kind of read, and whether its counts need no document if all values are short scalars. */
+/* The ways in which a kind of read must have been served. */
+enum {
+  WITH_LIMIT = 1 << 0, /* by an index */
+  WITHOUT_LIMIT = 1 << 1,
+  PARTLY_READ = 1 << 2, /* an index has saved reading some of the documents */
+  UNREAD = 1 << 3,      /* or all of them */
+  FILTERED = 1 << 4,
+  INTERSECTED = 1 << 5,     /* other indexes have decided the filters */
+  WITH_DOUBTS = 1 << 6,     /* and some documents were read too */
+  FEW_ARRAYS_READ = 1 << 7, /* less than half of all documents were read, although most have arrays */
+  BY_INDEX = WITH_LIMIT | WITHOUT_LIMIT | PARTLY_READ,
+  ONLY_WITH_LIMIT = WITH_LIMIT | PARTLY_READ | FILTERED,
+  AT_ENDS = BY_INDEX | FILTERED,
+  WITH_SPELLINGS = AT_ENDS | INTERSECTED | WITH_DOUBTS,
+  IN_KEYS = WITH_SPELLINGS | UNREAD,
+  BY_ELEMENTS = AT_ENDS | INTERSECTED | FEW_ARRAYS_READ,
+};
+
 static const struct {
   const char *fields;
-  bool is_in_keys;
+  unsigned ways;
 } kinds[] = {
-    {"'group':'a'", true},
-    {"'group':'b'", true},
-    {"'group':'a,b'", true},
-    {"'group':'b,a'", true},
-    {"'group':'a:2'", true},
-    {"'group':'a:126'", true},
-    {"'group':'a:1,b'", true},
-    {"'group':'a,b:1'", true},
-    {"'group':'/*'", true},
-    {"'group':'a','buckets':[-1.5,0,1.0,7,1e2,1e70]", true},
-    {"'group':'a','buckets':['','ab','b','xxx','\\u00e9']", true},
-    {"'group':'a,b','buckets':'1,10,20'", true},
-    {"'group':'b,a','buckets':'1,10,20'", true},
-    {"'min':'a'", false},
-    {"'max':'a'", false},
-    {"'min':'a','max':'a'", false},
-    {"'group':'a','min':'b','max':'b'", false},
-    {"'group':'k','max':'a'", false},
-    /* These take the index only with a limit. */
-    {"'group':'a','sum':'k','avg':'k'", false},
-    {"'group':'a:1','max':'a'", false},
-    /* These never do. */
-    {"'group':'a.*'", false},
-    {"'max':'a.*'", false},
+    {"'group':'a'", IN_KEYS},
+    {"'group':'b'", IN_KEYS},
+    {"'group':'a,b'", IN_KEYS},
+    {"'group':'b,a'", IN_KEYS},
+    {"'group':'a:2'", IN_KEYS},
+    {"'group':'a:126'", IN_KEYS},
+    {"'group':'a:1,b'", IN_KEYS},
+    {"'group':'a,b:1'", IN_KEYS},
+    {"'group':'/*'", IN_KEYS},
+    {"'group':'a','buckets':[-1.5,0,1.0,7,1e2,1e70]", IN_KEYS},
+    {"'group':'a','buckets':['','ab','b','xxx','\\u00e9']", IN_KEYS},
+    {"'group':'a,b','buckets':'1,10,20'", IN_KEYS},
+    {"'group':'b,a','buckets':'1,10,20'", IN_KEYS},
+    {"'min':'a'", AT_ENDS},
+    {"'max':'a'", AT_ENDS},
+    {"'min':'a','max':'a'", AT_ENDS},
+    {"'group':'a','min':'b','max':'b'", AT_ENDS},
+    {"'group':'k','max':'a'", AT_ENDS},
+    {"'sum':'n'", IN_KEYS},
+    {"'sum':'k,n','avg':'n'", IN_KEYS},
+    {"'group':'a','sum':'k','avg':'k'", IN_KEYS},
+    {"'group':'a','avg':'n'", IN_KEYS},
+    {"'group':'a:1','sum':'n'", IN_KEYS},
+    {"'group':'k','sum':'n'", IN_KEYS},
+    {"'group':'n','sum':'n'", IN_KEYS},
+    {"'group':'n','buckets':[-1,1,20],'sum':'n'", IN_KEYS},
+    {"'group':'k','sum':'n','min':'n','max':'n'", WITH_SPELLINGS},
+    {"'min':'a,b','max':'b'", WITH_SPELLINGS},
+    {"'max':'n'", WITH_SPELLINGS},
+    {"'group':'k','max':'a,b'", WITH_SPELLINGS},
+    {"'group':'t'", BY_ELEMENTS},
+    {"'group':'t.*'", BY_ELEMENTS},
+    {"'group':'u.*.v'", BY_ELEMENTS},
+    {"'group':'a.*'", 0},
+    {"'group':'t:1'", 0},
+    {"'group':'a:1','max':'a'", AT_ENDS},
+    {"'group':'a:1','max':'u'", ONLY_WITH_LIMIT},
+    {"'min':'id','max':'id'", BY_INDEX},
+    {"'max':'a.*'", 0},
 };
-enum { KINDS = sizeof kinds / sizeof *kinds, KINDS_INDEXED = KINDS - 2, KINDS_UNLIMITED = KINDS - 4 };
+enum { KINDS = sizeof kinds / sizeof *kinds };
 
 struct world {
   uint64_t seed;
@@ -56,10 +89,7 @@ struct world {
   struct churn churn;
   size_t churned_slice;
   size_t odd_percent; /* of the values are containers, or too long for a key */
-  struct {
-    size_t by_index[2]; /* without and with a limit */
-    size_t unread, partly_read, filtered;
-  } seen[KINDS];
+  unsigned seen_ways[KINDS];
 };
 
 static size_t below(struct world *w, size_t limit) {
@@ -73,7 +103,7 @@ static const char *as_json(struct bytes *text) {
   return bytes_text(text);
 }
 
-static void append_field(struct world *w, const char *name, struct bytes *out) {
+static const char *pick_value(struct world *w) {
   static const char *const scalars[] = {"null",
                                         "true",
                                         "false",
@@ -133,22 +163,54 @@ static void append_field(struct world *w, const char *name, struct bytes *out) {
                                     "-1e40000",
                                     "-2e40000",
                                     "1e-40000"};
-  if (below(w, 12) == 0) return;
-  bytes_printf(out, ",'%s':", name);
-  if (below(w, 100) < w->odd_percent)
-    bytes_append_string(out, PICK(w, odd));
-  else if (below(w, 3) == 0)
+  return below(w, 100) < w->odd_percent ? PICK(w, odd) : PICK(w, scalars);
+}
+
+static void append_value(struct world *w, struct bytes *out) {
+  if (below(w, 3) == 0)
     bytes_append_u64(out, below(w, 30));
   else
-    bytes_append_string(out, PICK(w, scalars));
+    bytes_append_string(out, pick_value(w));
+}
+
+static void append_field(struct world *w, const char *name, struct bytes *out) {
+  if (below(w, 12) == 0) return;
+  bytes_printf(out, ",'%s':", name);
+  append_value(w, out);
+}
+
+/* A sum refuses huge numbers. test_group_keys.c has that case. */
+static void append_summed_field(struct world *w, struct bytes *out) {
+  static const char *const numbers[] = {
+      "999999999.999999999", "-1234567890.0123456789", "5e-46", "-15e-46", "4.9e-46", "9.9e44", "-0.1"};
+  const char *value = below(w, 4) == 0 ? PICK(w, numbers) : pick_value(w);
+  if (strstr(value, "e70") == NULL && strstr(value, "e40000") == NULL) bytes_printf(out, ",'n':%s", value);
+}
+
+/* Mostly appends an array, whose elements have the text `before` and `after` around their values. */
+static void append_array(struct world *w, const char *name, const char *before, const char *after,
+                         struct bytes *out) {
+  if (below(w, 10) == 0) {
+    append_field(w, name, out);
+    return;
+  }
+  bytes_printf(out, ",'%s':[", name);
+  for (size_t n = below(w, 50) == 0 ? 40 : below(w, 4); n > 0; n--) {
+    bytes_append_string(out, before);
+    append_value(w, out);
+    bytes_printf(out, "%s%s", after, n > 1 ? "," : "");
+  }
+  bytes_append_string(out, "]");
 }
 
 static void fill_collections(struct world *w) {
-  static const char *const indexes[] = {"a,b", "k,a", "%2F*", "a.*", "a", "b,a,k", "k,a,b", "a,k"};
+  static const char *const indexes[] = {"a,b",   "k,a",   "%2F*", "a.*", "u.*.v", "t,k", "k,n",   "a",
+                                        "b,a,k", "k,a,b", "a,k",  "t",   "t.*",   "n",   "a,b,n", "n,k,a"};
+  enum { ALWAYS_DECLARED = 7 };
   struct client *c = &w->client;
   struct bytes text = {0};
   for (size_t i = 0; i < DOCUMENTS; i++) {
-    bytes_printf(&text, "{'id':%zu", i);
+    bytes_printf(&text, w->seed % 3 == 0 ? "{'id':%zu" : "{'id':'d%zu'", i);
     if (i == 0 && w->odd_percent > 5) { /* an index does not look for values behind so much text */
       bytes_append_string(&text, ",'filler':[");
       for (size_t n = 0; n < 90; n++) bytes_append_string(&text, TEN(TEN("0,")));
@@ -157,12 +219,15 @@ static void fill_collections(struct world *w) {
     append_field(w, "a", &text);
     append_field(w, "b", &text);
     append_field(w, "*", &text);
+    append_summed_field(w, &text);
+    append_array(w, "t", "", "", &text);
+    append_array(w, "u", "{'v':", "}", &text);
     bytes_printf(&text, ",'k':%zu}\n", below(w, 4));
   }
   ask(c, "POST", "/v1/collections/plain", "Content-Type: application/x-ndjson\r\n", as_json(&text));
   ask(c, "POST", ITEMS, "Content-Type: application/x-ndjson\r\n", as_json(&text));
   for (size_t i = 0; i < sizeof indexes / sizeof *indexes; i++) {
-    if (i > 3 && below(w, 2) == 0) continue;
+    if (i >= ALWAYS_DECLARED && below(w, 2) == 0) continue;
     text.n = 0;
     bytes_printf(&text, ITEMS "/indexes/%s", indexes[i]);
     ask(c, "PUT", bytes_text(&text), NULL, NULL);
@@ -207,6 +272,11 @@ static void compare_read(struct world *w, size_t kind, bool has_limit) {
                                         "'b:eq=1'",
                                         "'a:startsWith=A'",
                                         "'a:contains=5'",
+                                        "'t:contains=5'",
+                                        "'t:containsAny=1,2,3,4,5,6'",
+                                        "'k:gt=0','a:ne=ab'",
+                                        "'k:lt=3','n:gt=0'",
+                                        "'id:gt=d2'",
                                         "'a:eq:or=1','k:eq:or=1'",
                                         ("'a:lte=" X120 "xxxxxxxa'")};
   static const size_t budgets[] = {20, 1000, 0, 0};
@@ -214,9 +284,10 @@ static void compare_read(struct world *w, size_t kind, bool has_limit) {
   struct bytes fields = {0};
   const bool has_filter = below(w, 2) == 0;
   const char *orders[] = {"-count", "-count", "count", "count"};
-  if (strstr(kinds[kind].fields, "'group':'a") != NULL && kind < KINDS_INDEXED)
+  if (strstr(kinds[kind].fields, "'group':'a") != NULL && strstr(kinds[kind].fields, "a.*") == NULL)
     orders[3] = below(w, 2) ? "-a" : "-count,-a";
-  if (strstr(kinds[kind].fields, "'sum'") != NULL) orders[0] = "-sum.k";
+  if (strstr(kinds[kind].fields, "'sum':'k") != NULL) orders[0] = "-sum.k";
+  if (strstr(kinds[kind].fields, "'sum':'n") != NULL) orders[0] = "-sum.n";
   bytes_append_string(&fields, kinds[kind].fields);
   if (has_filter) bytes_printf(&fields, ",'where':[%s]", PICK(w, filters));
   if (below(w, 4) > 0) bytes_printf(&fields, ",'sort':'%s'", PICK(w, orders));
@@ -239,10 +310,14 @@ static void compare_read(struct world *w, size_t kind, bool has_limit) {
   const char *plan = read_groups(c, "items", bytes_text(&fields), ",'explain':true");
   if (strstr(plan, "\"method\":\"groups\"") != NULL) {
     const unsigned long examined = number_after(plan, "\"examined\":");
-    w->seen[kind].by_index[has_limit]++;
-    w->seen[kind].filtered += has_filter;
-    w->seen[kind].unread += examined == 0;
-    w->seen[kind].partly_read += examined > 0 && examined < number_after(plan, "\"candidates\":");
+    const bool is_intersected = strstr(plan, "\"intersected\"") != NULL && has_filter;
+    unsigned *seen = &w->seen_ways[kind];
+    *seen |= has_limit ? WITH_LIMIT : WITHOUT_LIMIT;
+    if (has_filter) *seen |= FILTERED;
+    if (examined == 0) *seen |= UNREAD;
+    if (examined > 0 && examined < number_after(plan, "\"candidates\":")) *seen |= PARTLY_READ;
+    if (is_intersected) *seen |= examined > 0 ? INTERSECTED | WITH_DOUBTS : INTERSECTED;
+    if (!has_filter && examined < DOCUMENTS / 2) *seen |= FEW_ARRAYS_READ;
   }
   free(expected);
   bytes_close(&fields);
@@ -256,17 +331,16 @@ TEST(indexes_do_not_change_groups) {
     w.random = (struct random){w.seed};
     w.odd_percent = odd_percents[w.seed % 4];
     client_open(&w.client, LEADER, API_REDIRECT);
+    replica_raise_protocol_version(w.client.replica, PROTOCOL_CASELESS_ORDER); /* it allows more indexes */
     fill_collections(&w);
     for (size_t round = 0; round < ROUNDS; round++)
       for (size_t kind = 0; kind < KINDS; kind++) compare_read(&w, kind, round % 3 > 0);
     client_close(&w.client);
   }
   assert_all_churn_has_happened(&w.churn);
-  for (size_t kind = 0; kind < KINDS_INDEXED; kind++) {
-    const bool has_filtered_index = strchr(kinds[kind].fields, '*') == NULL;
-    if (w.seen[kind].by_index[true] == 0 || (w.seen[kind].by_index[false] > 0) != (kind < KINDS_UNLIMITED) ||
-        w.seen[kind].partly_read == 0 || (kinds[kind].is_in_keys && w.seen[kind].unread == 0) ||
-        (has_filtered_index && w.seen[kind].filtered == 0))
-      fail_msg("a way to use an index was not taken: %s", kinds[kind].fields);
-  }
+  for (size_t kind = 0; kind < KINDS; kind++)
+    if ((kinds[kind].ways & ~w.seen_ways[kind]) != 0 ||
+        (kinds[kind].ways == ONLY_WITH_LIMIT && w.seen_ways[kind] & WITHOUT_LIMIT))
+      fail_msg("%s: the ways %#x were taken, not %#x", kinds[kind].fields, w.seen_ways[kind],
+               kinds[kind].ways);
 }
