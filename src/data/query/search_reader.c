@@ -31,7 +31,7 @@ const struct store_record *search_reader_next(struct search_reader *r, const str
                                               const struct plan *plan, struct score_range wanted,
                                               size_t *budget) {
   if (r->ranking == NULL && !open_ranking(r, s, budget)) return NULL;
-  ranking_limit_scores(r->ranking, wanted);
+  ranking_set_use(r->ranking, (struct ranking_use){.scores = wanted});
   while (*budget > 0) {
     if (plan->narrowing != NULL && !r->has_all_allowed &&
         r->matches >= plan->narrowing->candidates / COLLECTED_PER_CHECK) {

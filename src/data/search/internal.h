@@ -1,4 +1,4 @@
-/* Segments, which inverted_index.c writes and ranking.c reads. */
+/* Segments, which inverted_index.c writes and searches read. */
 #ifndef CORACLE_SEARCH_INTERNAL_H
 #define CORACLE_SEARCH_INTERNAL_H
 
@@ -17,11 +17,13 @@ struct segment_texts {
 
 struct segment_page {
   uint32_t references;
+  uint64_t removed[SEGMENT_PAGE_RECORDS / 64];              /* a bit for each removed document */
   const struct store_record *records[SEGMENT_PAGE_RECORDS]; /* NULL: the document was removed */
 };
 
 struct segment {
   uint32_t references;
+  uint32_t number;             /* in the index itself; it ascends in a version */
   uint32_t documents_n;        /* with the removed ones */
   uint64_t size, removed_size; /* in words, and a few more for each document; removed_size <= size */
   struct segment_texts *texts;

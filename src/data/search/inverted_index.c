@@ -77,6 +77,7 @@ static size_t add_segment(struct index_version *v) {
   struct segment *s = v->segments[number] = memory_zalloc(sizeof *s);
   s->texts = memory_zalloc(sizeof *s->texts);
   s->references = s->texts->references = 1;
+  s->number = (uint32_t)number;
   return number;
 }
 
@@ -137,6 +138,7 @@ static uint32_t replace_record(struct inverted_index *index, const struct store_
     budget_spend(budget, COPY_UNITS);
   }
   (*page)->records[location % SEGMENT_PAGE_RECORDS] = record;
+  if (record == NULL) (*page)->removed[location % SEGMENT_PAGE_RECORDS / 64] |= UINT64_C(1) << location % 64;
   return location;
 }
 
@@ -337,7 +339,8 @@ struct inverted_index *inverted_index_new(const struct search_declaration *decla
   struct inverted_index *index = memory_zalloc(sizeof *index);
   index->current.declaration = declaration;
   index->fields_n = declaration->paths.n;
-  index->field_bits = text_field_bits(declaration);
+  index->current.locations = &index->locations;
+  index->field_bits = index->writer.field_bits = text_field_bits(declaration);
   index->open = NO_SEGMENT;
   index->merge_bytes_max = UINT64_MAX;
   index->inverter.stemmer.language = declaration->language;

@@ -21,6 +21,7 @@ struct index_version {
   const struct search_declaration *declaration; /* not owned */
   struct segment **segments;                    /* references, in no order; only the index itself has gaps */
   size_t segments_n, segments_capacity;
+  const struct record_map *locations; /* the index's own, which may have changed since; not owned */
   uint64_t documents;
   uint64_t words[SEARCH_FIELDS_MAX]; /* in each field, of all documents together */
   uint64_t texts[SEARCH_FIELDS_MAX]; /* the number of documents that have a word in each field */
@@ -53,7 +54,7 @@ uint64_t inverted_index_buffered_bytes(const struct inverted_index *);
 /* From now on, no merge begins that would allocate more. A new index has no limit. */
 void inverted_index_limit_merges(struct inverted_index *, uint64_t bytes);
 
-/* The index must be flushed and idle. */
+/* The index must be flushed and idle. It must exist as long as records are located in the version. */
 struct index_version inverted_index_share(const struct inverted_index *, size_t *budget);
 /* Returns true when the version is freed. It may be all zero. */
 bool index_version_free_step(struct index_version *, size_t *budget);

@@ -5,6 +5,8 @@
 #include <assert.h>
 
 enum { RESTART_TERMS = 16, VARINT_BYTES_MAX = 5 };
+/* The low bits of a skip say how far the posting begins after a multiple of POSTINGS_SKIPPED_BYTES. */
+enum { SKIP_BYTES = 3, EXCESS_BITS = 4, DOCUMENTS_BYTES = 2 };
 
 void dictionary_close(struct dictionary *d) {
   bytes_close(&d->data);
@@ -20,11 +22,21 @@ static inline void append_varint(struct bytes *out, uint32_t value) {
   out->n = (size_t)(at - out->data);
 }
 
+static void append_fixed(struct bytes *out, uint32_t value, size_t bytes) {
+  assert(value >> 8 * bytes == 0);
+  const uint8_t all[] = {(uint8_t)value, (uint8_t)(value >> 8), (uint8_t)(value >> 16)};
+  bytes_append(out, all, bytes);
+}
+
 void dictionary_write_posting(struct dictionary_writer *w, uint32_t text, uint32_t count) {
   assert(count > 0 && (text > w->last_text || w->list.n == 0));
+  const size_t skips_n = w->list.n / POSTINGS_SKIPPED_BYTES;
+  w->documents_n += w->list.n == 0 || text >> w->field_bits != w->last_text >> w->field_bits;
   append_varint(&w->list, 2 * (text - w->last_text) + (count > 1));
   if (count > 1) append_varint(&w->list, count);
   w->last_text = text;
+  if (w->list.n / POSTINGS_SKIPPED_BYTES > skips_n)
+    append_fixed(&w->skips, text << EXCESS_BITS | (uint32_t)(w->list.n % POSTINGS_SKIPPED_BYTES), SKIP_BYTES);
 }
 
 void dictionary_write_term(struct dictionary_writer *w, struct slice term) {
@@ -43,10 +55,14 @@ void dictionary_write_term(struct dictionary_writer *w, struct slice term) {
   append_varint(data, (uint32_t)term.n - shared);
   bytes_append(data, term.at + shared, term.n - shared);
   append_varint(data, (uint32_t)w->list.n);
+  if (w->skips.n > 0) {
+    bytes_append(data, w->skips.data, w->skips.n);
+    append_fixed(data, w->documents_n, DOCUMENTS_BYTES);
+  }
   bytes_append(data, w->list.data, w->list.n);
   memcpy(last->text, term.at, term.n);
   last->n = (uint8_t)term.n;
-  w->list.n = w->last_text = 0;
+  w->list.n = w->skips.n = w->last_text = w->documents_n = 0;
 }
 
 struct dictionary dictionary_finish(struct dictionary_writer *w) {
@@ -58,11 +74,40 @@ struct dictionary dictionary_finish(struct dictionary_writer *w) {
     bytes_close(&d.data);
   }
   bytes_close(&w->list);
-  *w = (struct dictionary_writer){0};
+  bytes_close(&w->skips);
+  *w = (struct dictionary_writer){.field_bits = w->field_bits};
   return d;
 }
 
 /* ---- Reading ---- */
+
+static size_t header_bytes(size_t list_bytes) {
+  const size_t skips_n = list_bytes / POSTINGS_SKIPPED_BYTES;
+  return skips_n > 0 ? skips_n * SKIP_BYTES + DOCUMENTS_BYTES : 0;
+}
+
+uint32_t posting_list_documents(const struct posting_cursor *p) {
+  assert(posting_list_is_long(p));
+  return p->begin[-2] | (uint32_t)p->begin[-1] << 8;
+}
+
+struct posting_cursor posting_seek(struct posting_cursor p, uint32_t least, size_t *units) {
+  const size_t list_bytes = (size_t)(p.end - p.begin);
+  const uint8_t *skips = p.begin - header_bytes(list_bytes);
+  for (size_t i = (size_t)(p.at - p.begin) / POSTINGS_SKIPPED_BYTES; i < list_bytes / POSTINGS_SKIPPED_BYTES;
+       i++) {
+    const uint8_t *at = skips + i * SKIP_BYTES;
+    const uint32_t skip = at[0] | (uint32_t)at[1] << 8 | (uint32_t)at[2] << 16;
+    if (skip >> EXCESS_BITS >= least) break;
+    p.text = skip >> EXCESS_BITS;
+    p.at = p.begin + (i + 1) * POSTINGS_SKIPPED_BYTES + skip % (1U << EXCESS_BITS);
+    ++*units;
+  }
+  const uint8_t *from = p.at;
+  while (p.count > 0 && p.text < least) posting_next(&p);
+  *units += 2 * (size_t)(p.at - from);
+  return p;
+}
 
 void term_cursor_next(struct term_cursor *c) {
   const struct bytes *data = &c->dictionary->data;
@@ -75,7 +120,8 @@ void term_cursor_next(struct term_cursor *c) {
   c->term.n = (uint8_t)(shared + varint_take(&at));
   for (size_t i = shared; i < c->term.n; i++) c->term.text[i] = (char)*at++;
   const uint32_t list_bytes = varint_take(&at);
-  c->postings = (struct posting_cursor){.at = at, .end = at + list_bytes};
+  at += header_bytes(list_bytes);
+  c->postings = (struct posting_cursor){.begin = at, .at = at, .end = at + list_bytes};
   c->next = (size_t)(c->postings.end - data->data);
   posting_next(&c->postings);
 }

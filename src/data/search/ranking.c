@@ -1,7 +1,8 @@
 #include "search/ranking.h"
 
 #include "base/memory.h"
-#include "search/internal.h"
+#include "search/candidates.h"
+#include "search/phrases.h"
 
 #include <stdlib.h>
 
@@ -15,52 +16,26 @@ struct accumulator {
   float frequency; /* of the current word */
 };
 
-/* Stemming takes most of the time of a search for phrases, so its results are cached. */
-enum { CACHED_WORDS = 2048 };
-struct cached_word {
-  uint64_t matched; /* the query's words that it matches */
-  uint8_t n;
-  char text[23];
-};
-
-/* A score depends on how many documents have each word, so the segments are read twice. A cursor brings these
- * statistics with it, and its ranking starts with the second pass. */
-enum pass { PASS_COUNTING, PASS_SCORING };
-
 struct ranking {
   const struct index_version *version;
   const struct match_query *query;
-  struct stemmer stemmer;
-  struct word_terms terms[MATCH_WORDS_MAX];
-  uint64_t documents_with[MATCH_WORDS_MAX];
+  struct query_terms terms;
+  struct candidates candidates;
+  struct phrase_finder phrases;
+  bool has_statistics;
   struct ranking_statistics statistics;
-  struct score_range wanted;
+  struct ranking_use use;
 
-  size_t segment, word, term; /* the numbers of those that are being read */
-  enum pass pass;
-  bool has_cursor;
-  struct term_cursor cursor;
+  enum { STAGE_FINDING, STAGE_BETWEEN_SEGMENTS, STAGE_SCORING, STAGE_LISTING } stage;
+  size_t segment, word; /* the numbers of those that are being read */
+  struct word_cursor cursor;
 
   size_t capacity;                  /* of the three arrays, which are owned */
-  struct accumulator *accumulators; /* all zero, except for the documents in the two lists */
-  uint16_t *found;                  /* the documents that have the current word */
-  uint16_t *candidates;             /* the documents that have a score */
-  size_t found_n, candidates_n;
-
-  bool is_reading_text; /* the last candidate is being searched for phrases */
-  struct document_words text;
-  uint64_t reached;          /* the words up to which a phrase matches at this point of the text */
-  uint64_t completed;        /* the last words of the phrases that were found */
-  struct cached_word *cache; /* owned; NULL without phrases */
+  struct accumulator *accumulators; /* by document; only those of the candidates are set */
+  uint16_t *found;                  /* the candidates that have the current word */
+  uint16_t *listed; /* the segment's candidates that are still to be checked, from the last on */
+  size_t found_n, listed_n;
 };
-
-/* Tells whether a term of a document matches term `number` of one of the query's words. */
-static bool term_matches(const struct ranking *r, size_t word, size_t number, const struct term *term) {
-  const struct term *wanted = &r->terms[word].all[number];
-  const bool is_beginning = number == 0 && (r->query->beginnings >> word & 1) != 0;
-  return (term->n == wanted->n || (is_beginning && term->n > wanted->n)) &&
-         memcmp(term->text, wanted->text, wanted->n) == 0;
-}
 
 /* ---- Scores ---- */
 
@@ -85,213 +60,205 @@ static void compute_statistics(struct ranking *r) {
   const struct index_version *v = r->version;
   struct ranking_statistics *s = &r->statistics;
   for (size_t word = 0; word < r->query->words_n; word++) {
-    const double n = (double)r->documents_with[word];
+    const double n = (double)r->candidates.documents_with[word];
     s->values[s->n++] = (float)natural_logarithm(1 + ((double)v->documents - n + 0.5) / (n + 0.5));
   }
   for (size_t field = 0; field < v->declaration->paths.n; field++)
     s->values[s->n++] = v->texts[field] > 0 ? (float)v->words[field] / (float)v->texts[field] : 1;
 }
 
-/* Returns the words before `word` that a match must have. */
-static uint64_t required_before(const struct ranking *r, size_t word) {
-  if (r->query->mode == MATCH_ANY || word == 0) return 0;
-  return UINT64_MAX >> (MATCH_WORDS_MAX - word);
-}
-
-/* Reads the postings of the cursor's term. A word's frequency is that of its most frequent term, since a sum
- * would count a word and its stem twice. Returns false if the budget ran out. */
-static bool read_postings(struct ranking *r, const struct segment *segment, size_t *budget) {
-  enum { POSTING_UNITS = 3 };
+/* Reads the postings of one term. A word's frequency is that of its most frequent term, since a sum would
+ * count a word and its stem twice. Returns false if the budget ran out. */
+static bool read_postings(struct ranking *r, const struct segment *segment, struct posting_cursor *list,
+                          size_t *budget) {
+  enum { POSTING_UNITS = 6 };
   const struct search_declaration *declaration = r->version->declaration;
   const unsigned bits = text_field_bits(declaration);
   const float *averages = r->statistics.values + r->query->words_n;
-  const uint64_t required = required_before(r, r->word);
-  struct posting_cursor p = r->cursor.postings;
+  const struct bitmap *candidates = &r->candidates.segments[r->segment].documents;
+  struct posting_cursor p = *list;
   size_t units = 0;
-  for (; p.count > 0 && units < *budget; units += POSTING_UNITS) {
+  while (p.count > 0 && units < *budget) {
     const uint32_t document = p.text >> bits;
-    struct accumulator *a = &r->accumulators[document];
-    float frequency = 0;
-    if (r->pass == PASS_COUNTING) {
-      frequency = 1;
-      posting_next(&p);
-    } else if ((a->words & required) != required) {
-      posting_next(&p);
-    } else {
-      const uint32_t *lengths = segment_lengths(segment, document, declaration->paths.n);
-      for (; p.count > 0 && p.text >> bits == document; posting_next(&p), units += POSTING_UNITS) {
-        const uint32_t field = p.text - (document << bits);
-        frequency += (float)declaration->weights[field] * (float)p.count /
-                     (1 - BM25_B + BM25_B * (float)lengths[field] / averages[field]);
-      }
+    if (!bitmap_has(candidates, document)) {
+      posting_next_near(&p, candidates, bits, &units);
+      continue;
     }
+    const uint32_t *lengths = segment_lengths(segment, document, declaration->paths.n);
+    float frequency = 0;
+    for (; p.count > 0 && p.text >> bits == document; posting_next(&p), units += POSTING_UNITS) {
+      const uint32_t field = p.text - (document << bits);
+      frequency += (float)declaration->weights[field] * (float)p.count /
+                   (1 - BM25_B + BM25_B * (float)lengths[field] / averages[field]);
+    }
+    struct accumulator *a = &r->accumulators[document];
     if (frequency <= a->frequency) continue;
     if (a->frequency == 0) r->found[r->found_n++] = (uint16_t)document;
     a->frequency = frequency;
   }
   budget_spend(budget, units);
-  r->cursor.postings = p;
+  *list = p;
   return p.count == 0;
 }
 
-/* Counts or scores the segment's documents that have the current word, and goes to the next word. */
+/* Scores the segment's candidates that have the current word, and goes to the next word. */
 static void read_word(struct ranking *r, const struct segment *segment, size_t *budget) {
-  enum { SEEK_UNITS = 256, TERM_UNITS = 8, FOUND_UNITS = 2 };
-  for (const struct word_terms *terms = &r->terms[r->word]; r->term < terms->n; r->term++) {
-    if (!r->has_cursor) {
-      term_cursor_seek(&r->cursor, &segment->texts->dictionary, term_text(&terms->all[r->term]));
-      budget_spend(budget, SEEK_UNITS);
-      r->has_cursor = true;
-    }
-    for (; term_matches(r, r->word, r->term, &r->cursor.term); term_cursor_next(&r->cursor)) {
-      if (!read_postings(r, segment, budget)) return;
-      budget_spend(budget, TERM_UNITS);
-    }
-    r->has_cursor = false;
-  }
+  enum { FOUND_UNITS = 2 };
+  for (struct posting_cursor *list;
+       (list = word_cursor_list(&r->cursor, &r->terms, r->word, segment, budget)) != NULL;)
+    if (!read_postings(r, segment, list, budget)) return;
 
-  const bool is_scoring = r->pass == PASS_SCORING;
   for (const uint16_t *document = r->found; document < r->found + r->found_n; document++) {
     struct accumulator *a = &r->accumulators[*document];
     const float frequency = a->frequency;
     a->frequency = 0;
-    if (segment->removed_size > 0 && segment_record(segment, *document) == NULL) continue;
-    if (!is_scoring) {
-      r->documents_with[r->word]++;
-      continue;
-    }
-    if (a->words == 0) r->candidates[r->candidates_n++] = *document;
     a->words |= UINT64_C(1) << r->word;
     a->score += r->statistics.values[r->word] * frequency / (frequency + BM25_K1);
   }
   budget_spend(budget, FOUND_UNITS * r->found_n);
-  r->word++;
-  if (is_scoring && r->found_n == 0 && r->query->mode != MATCH_ANY) r->word = r->query->words_n;
-  r->term = r->found_n = 0;
-}
-
-/* ---- Phrases ---- */
-
-/* Returns the words of the query's phrases that a word of a document matches. */
-static uint64_t match_word(struct ranking *r, const struct word *word, size_t *budget) {
-  size_t hash = 0;
-  for (size_t i = 0; i < word->n; i++) hash = 31 * hash + (uint8_t)word->text[i];
-  struct cached_word *cached = &r->cache[hash % CACHED_WORDS];
-  budget_spend(budget, word->n);
-  if (cached->n == word->n && memcmp(cached->text, word->text, word->n) == 0) return cached->matched;
-
-  struct word_terms terms;
-  uint64_t matched = 0;
-  stemmer_find_terms(&r->stemmer, word, &terms, budget);
-  for (size_t i = 0; i < r->query->words_n; i++)
-    for (size_t wanted = 0; wanted < r->terms[i].n; wanted++)
-      for (size_t own = 0; own < terms.n; own++)
-        matched |= (uint64_t)term_matches(r, i, wanted, &terms.all[own]) << i;
-  budget_spend(budget, 2 * terms.n * r->query->words_n);
-  matched &= r->query->in_phrases;
-  if (word->n <= sizeof cached->text) {
-    *cached = (struct cached_word){.matched = matched, .n = (uint8_t)word->n};
-    memcpy(cached->text, word->text, word->n);
-  }
-  return matched;
-}
-
-static bool has_words_of_a_phrase(const struct match_query *q, uint64_t words) {
-  for (uint64_t reached = words & q->phrase_starts; reached != 0; reached = reached << 1 & words)
-    if ((reached & q->phrase_ends) != 0) return true;
-  return false;
-}
-
-enum candidate_result { CANDIDATE_MORE, CANDIDATE_MATCHES, CANDIDATE_FAILS };
-
-/* Decides by the document's words if it can. Otherwise it looks for all phrases at once, with the shift-and
- * algorithm. */
-static enum candidate_result check_candidate(struct ranking *r, const struct store_record *record,
-                                             uint64_t words, size_t *budget) {
-  const struct match_query *q = r->query;
-  if (!r->is_reading_text) {
-    const uint64_t required = required_before(r, q->words_n);
-    if ((words & required) != required) return CANDIDATE_FAILS;
-    if (q->in_phrases == 0 || (q->mode == MATCH_ANY && (words & ~q->in_phrases) != 0))
-      return CANDIDATE_MATCHES;
-    if (!has_words_of_a_phrase(q, words)) return CANDIDATE_FAILS;
-    document_words_begin(&r->text, r->version->declaration, store_record_body(record));
-    r->completed = 0;
-  }
-  for (enum token_result result; (result = document_words_next(&r->text, budget)) != TOKEN_END;) {
-    if (result == TOKEN_MORE) return CANDIDATE_MORE;
-    if (r->text.position == 1) r->reached = 0;
-    r->reached = (r->reached << 1 | q->phrase_starts) & match_word(r, &r->text.tokenizer.word, budget);
-    r->completed |= r->reached & q->phrase_ends;
-    if (r->completed == q->phrase_ends || (q->mode == MATCH_ANY && r->completed != 0))
-      return CANDIDATE_MATCHES;
-  }
-  return CANDIDATE_FAILS;
-}
-
-static void prefetch_candidate(const struct ranking *r, uint16_t document) {
-  enum { LINE_BYTES = 64, LINES = 8 };
-  if (!has_words_of_a_phrase(r->query, r->accumulators[document].words)) return;
-  const char *record = (const char *)segment_record(r->version->segments[r->segment], document);
-  for (size_t i = 0; i < LINES; i++) __builtin_prefetch(record + i * LINE_BYTES);
+  word_cursor_rewind(&r->cursor);
+  r->found_n = 0;
+  if (++r->word == r->query->words_n) r->stage = STAGE_LISTING;
 }
 
 /* ---- Reading the matches ---- */
 
-/* Returns the last candidate if it matches. It stays in the list until that is decided. */
+/* With MATCH_ANY, only the postings tell whether a candidate needs a phrase. */
+static bool needs_words(const struct match_query *query) {
+  return query->mode == MATCH_ANY && query->in_phrases != 0;
+}
+
+static bool reads_postings(const struct ranking *r) {
+  return !r->use.is_unscored || needs_words(r->query);
+}
+
+static void begin_segment(struct ranking *r, size_t *budget) {
+  enum { LISTED_UNITS = 2 };
+  struct bitmap *candidates = &r->candidates.segments[r->segment].documents;
+  if (r->candidates.allowed != NULL)
+    bitmap_intersect(candidates, document_set_bitmap(r->candidates.allowed, r->segment));
+  for (size_t i = 0; i < BITMAP_WORDS; i++)
+    for (uint64_t rest = candidates->words[i]; rest != 0; rest &= rest - 1)
+      r->listed[r->listed_n++] = (uint16_t)(64 * i + (size_t)__builtin_ctzll(rest));
+  budget_spend(budget, BITMAP_UNITS + LISTED_UNITS * r->listed_n);
+  r->stage = r->listed_n > 0 && reads_postings(r) ? STAGE_SCORING : STAGE_LISTING;
+  r->word = 0;
+  for (size_t i = 0; r->stage == STAGE_SCORING && i < r->listed_n; i++)
+    r->accumulators[r->listed[i]] = (struct accumulator){0};
+}
+
+static bool has_wanted_score(const struct ranking *r, uint16_t document) {
+  if (r->use.is_unscored) return true;
+  const float score = r->accumulators[document].score;
+  return score >= r->use.scores.least && score <= r->use.scores.most;
+}
+
+/* Begins to load a later candidate's record, and the pointer to a still later one. */
+static inline __attribute__((always_inline)) void prefetch_candidates(const struct ranking *r,
+                                                                      const struct segment *segment) {
+  enum { LINE_BYTES = 64, LINES = 6, AHEAD = 4, POINTERS_AHEAD = 12 };
+  if (r->listed_n > POINTERS_AHEAD) {
+    const uint16_t document = r->listed[r->listed_n - 1 - POINTERS_AHEAD];
+    __builtin_prefetch(
+        &segment->pages[document / SEGMENT_PAGE_RECORDS]->records[document % SEGMENT_PAGE_RECORDS]);
+  }
+  if (r->listed_n <= AHEAD || !has_wanted_score(r, r->listed[r->listed_n - 1 - AHEAD])) return;
+  const char *record = (const char *)segment_record(segment, r->listed[r->listed_n - 1 - AHEAD]);
+  for (size_t i = 0; i < LINES; i++) __builtin_prefetch(record + i * LINE_BYTES);
+}
+
+/* Returns the last listed candidate if it matches. It stays in the list until that is decided. */
 static const struct store_record *take_candidate(struct ranking *r, float *score, size_t *budget) {
   enum { CANDIDATE_UNITS = 4 };
-  const uint16_t document = r->candidates[r->candidates_n - 1];
-  const struct store_record *record = segment_record(r->version->segments[r->segment], document);
-  struct accumulator *a = &r->accumulators[document];
-  enum candidate_result result = CANDIDATE_FAILS;
-  if (a->score >= r->wanted.least && a->score <= r->wanted.most) {
-    if (r->query->in_phrases != 0 && r->candidates_n > 1)
-      prefetch_candidate(r, r->candidates[r->candidates_n - 2]);
-    result = check_candidate(r, record, a->words, budget);
+  const struct segment *segment = r->version->segments[r->segment];
+  const struct document_set *allowed = r->candidates.allowed;
+  const uint16_t document = r->listed[r->listed_n - 1];
+  const struct store_record *record = NULL;
+  if (r->use.reads_documents || r->query->in_phrases != 0) prefetch_candidates(r, segment);
+  if (has_wanted_score(r, document) &&
+      (allowed == NULL || bitmap_has(document_set_bitmap(allowed, r->segment), document))) {
+    record = segment_record(segment, document);
+    const uint64_t words = needs_words(r->query) ? r->accumulators[document].words : UINT64_MAX;
+    const enum match_verdict verdict = phrase_finder_check(&r->phrases, record, words, budget);
+    if (verdict == VERDICT_MORE) return NULL;
+    if (verdict == VERDICT_FAILS) record = NULL;
+    *score = r->use.is_unscored ? 0 : r->accumulators[document].score;
   }
+  r->phrases.is_reading = false;
+  r->listed_n--;
   budget_spend(budget, CANDIDATE_UNITS);
-  r->is_reading_text = result == CANDIDATE_MORE;
-  if (r->is_reading_text) return NULL;
-  *score = a->score;
-  *a = (struct accumulator){0};
-  r->candidates_n--;
-  return result == CANDIDATE_MATCHES ? record : NULL;
+  return record;
 }
 
 const struct store_record *ranking_next(struct ranking *r, float *score, size_t *budget) {
   const struct store_record *match = NULL;
   while (match == NULL && *budget > 0 && !ranking_is_at_end(r)) {
-    if (r->segment == r->version->segments_n) {
-      compute_statistics(r);
-      r->pass = PASS_SCORING;
-      r->segment = 0;
-    } else if (r->word < r->query->words_n) {
+    if (r->stage == STAGE_FINDING) {
+      ranking_find_candidates(r, budget);
+    } else if (r->stage == STAGE_BETWEEN_SEGMENTS) {
+      begin_segment(r, budget);
+    } else if (r->stage == STAGE_SCORING) {
       read_word(r, r->version->segments[r->segment], budget);
-    } else if (r->candidates_n > 0) {
+    } else if (r->listed_n > 0) {
       match = take_candidate(r, score, budget);
     } else {
       r->segment++;
-      r->word = 0;
+      r->stage = STAGE_BETWEEN_SEGMENTS;
     }
   }
   return match;
 }
 
-void ranking_limit_scores(struct ranking *r, struct score_range wanted) {
-  r->wanted = wanted;
-}
-
 bool ranking_is_at_end(const struct ranking *r) {
-  return r->pass == PASS_SCORING && r->segment == r->version->segments_n;
+  return r->stage != STAGE_FINDING && r->segment == r->version->segments_n;
 }
 
 void ranking_rewind(struct ranking *r) {
-  memset(r->accumulators, 0, r->capacity * sizeof *r->accumulators);
-  memset(r->documents_with, 0, sizeof r->documents_with);
-  r->segment = r->word = r->term = r->found_n = r->candidates_n = 0;
-  r->has_cursor = r->is_reading_text = false;
+  if (r->stage != STAGE_FINDING) r->stage = STAGE_BETWEEN_SEGMENTS;
+  r->segment = r->found_n = r->listed_n = 0;
+  word_cursor_rewind(&r->cursor);
+  r->phrases.is_reading = false;
 }
+
+/* ---- For the planner ---- */
+
+bool ranking_count_words(struct ranking *r, size_t *budget) {
+  return candidates_count_words(&r->candidates, budget);
+}
+
+bool ranking_find_candidates(struct ranking *r, size_t *budget) {
+  if (r->stage != STAGE_FINDING) return true;
+  if (!candidates_find(&r->candidates, budget)) return false;
+  if (!r->has_statistics) compute_statistics(r);
+  r->stage = STAGE_BETWEEN_SEGMENTS;
+  return true;
+}
+
+struct ranking_counts ranking_counts(const struct ranking *r) {
+  return (struct ranking_counts){r->candidates.unread_n, r->candidates.n, r->phrases.texts_n};
+}
+
+void ranking_allow_only(struct ranking *r, const struct document_set *allowed) {
+  r->candidates.allowed = allowed;
+}
+
+void ranking_set_use(struct ranking *r, struct ranking_use use) {
+  r->use = use;
+}
+
+enum match_verdict ranking_check(struct ranking *r, const struct store_record *record, size_t *budget) {
+  enum { LOCATE_UNITS = 64 };
+  assert(r->stage != STAGE_FINDING && !needs_words(r->query));
+  if (!r->phrases.is_reading) {
+    struct document_location at;
+    budget_spend(budget, LOCATE_UNITS);
+    if (!index_version_locate(r->version, record, &at)) return VERDICT_UNKNOWN;
+    if (!bitmap_has(&r->candidates.segments[at.segment].documents, at.document)) return VERDICT_FAILS;
+  }
+  return phrase_finder_check(&r->phrases, record, UINT64_MAX, budget);
+}
+
+/* ---- Memory ---- */
 
 struct ranking *ranking_new(const struct index_version *version, const struct match_query *query,
                             const struct ranking_statistics *earlier, size_t *budget) {
@@ -301,36 +268,36 @@ struct ranking *ranking_new(const struct index_version *version, const struct ma
   r->version = version;
   r->query = query;
   r->statistics = *earlier;
-  r->pass = earlier->n > 0 ? PASS_SCORING : PASS_COUNTING;
-  r->wanted = ALL_SCORES;
-  r->stemmer.language = version->declaration->language;
-  for (size_t i = 0; i < query->words_n; i++)
-    stemmer_find_terms(&r->stemmer, &query->words[i], &r->terms[i], budget);
+  r->has_statistics = earlier->n > 0;
+  r->use.scores = ALL_SCORES;
+  query_terms_open(&r->terms, query, version->declaration, budget);
+  candidates_open(&r->candidates, version, &r->terms);
+  r->phrases.terms = &r->terms;
+  r->phrases.declaration = version->declaration;
   r->capacity = 1;
   for (size_t i = 0; i < version->segments_n; i++)
     if (version->segments[i]->documents_n > r->capacity) r->capacity = version->segments[i]->documents_n;
-  r->accumulators = memory_zalloc(r->capacity * sizeof *r->accumulators);
+  r->accumulators = memory_alloc(r->capacity * sizeof *r->accumulators);
   r->found = memory_alloc(r->capacity * sizeof *r->found);
-  r->candidates = memory_alloc(r->capacity * sizeof *r->candidates);
-  if (query->in_phrases != 0) r->cache = memory_zalloc(CACHED_WORDS * sizeof *r->cache);
+  r->listed = memory_alloc(r->capacity * sizeof *r->listed);
   budget_spend(budget, ranking_memory_bytes(r) / CLEARED_PER_UNIT);
   return r;
 }
 
 size_t ranking_memory_bytes(const struct ranking *r) {
   if (r == NULL) return 0;
-  return sizeof *r + r->capacity * (sizeof *r->accumulators + sizeof *r->found + sizeof *r->candidates) +
-         (r->cache != NULL ? CACHED_WORDS * sizeof *r->cache : 0);
+  return sizeof *r + r->capacity * (sizeof *r->accumulators + sizeof *r->found + sizeof *r->listed) +
+         candidates_memory_bytes(&r->candidates) + phrase_finder_memory_bytes(&r->phrases);
 }
 
 void ranking_free(struct ranking *r) {
   if (r == NULL) return;
-  stemmer_close(&r->stemmer);
-  document_words_close(&r->text);
+  query_terms_close(&r->terms);
+  candidates_close(&r->candidates);
+  phrase_finder_close(&r->phrases);
   free(r->accumulators);
   free(r->found);
-  free(r->candidates);
-  free(r->cache);
+  free(r->listed);
   free(r);
 }
 

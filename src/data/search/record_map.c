@@ -54,8 +54,19 @@ bool record_map_add(struct record_map *map, const struct store_record *record) {
 }
 
 bool record_map_has(const struct record_map *map, const struct store_record *record) {
+  return record_map_get(map, record, &(uint32_t){0});
+}
+
+bool record_map_get(const struct record_map *map, const struct store_record *record, uint32_t *number) {
   const uint64_t hash = hash_of(record);
-  return hash_table_find(PART_OF(map, hash), hash, ENTRY) != NULL;
+  const struct entry *entry = hash_table_find(PART_OF(map, hash), hash, ENTRY);
+  if (entry != NULL) *number = entry->number;
+  return entry != NULL;
+}
+
+void record_map_prefetch(const struct record_map *map, const struct store_record *record) {
+  const uint64_t hash = hash_of(record);
+  hash_table_prefetch(PART_OF(map, hash), hash, ENTRY);
 }
 
 bool record_map_take(struct record_map *map, const struct store_record *record, uint32_t *number) {

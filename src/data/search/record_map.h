@@ -21,6 +21,10 @@ void record_map_set(struct record_map *, const struct store_record *, uint32_t n
  */
 bool record_map_add(struct record_map *, const struct store_record *);
 bool record_map_has(const struct record_map *, const struct store_record *);
+/* Gives the record's number. Returns false if it is not there. */
+bool record_map_get(const struct record_map *, const struct store_record *, uint32_t *number);
+/* Begins to load the memory that a search for the record reads first. */
+void record_map_prefetch(const struct record_map *, const struct store_record *);
 /* Removes the record, and gives its number. Returns false if it is not there. */
 bool record_map_take(struct record_map *, const struct store_record *, uint32_t *number);
 /* Estimates the map's memory. The result does not depend on the addresses. */

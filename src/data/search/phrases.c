@@ -1,0 +1,81 @@
+#include "search/phrases.h"
+
+#include "base/memory.h"
+
+#include <stdlib.h>
+
+/* Stemming takes most of the time of a search for phrases, so its results are cached. */
+enum { CACHED_WORDS = 2048 };
+struct cached_word {
+  uint64_t matched; /* the query's words that it matches */
+  uint8_t n;
+  char text[23];
+};
+
+/* Returns the words of the query's phrases that a word of a document matches. */
+static uint64_t match_word(struct phrase_finder *f, const struct word *word, size_t *budget) {
+  size_t hash = 0;
+  for (size_t i = 0; i < word->n; i++) hash = 31 * hash + (uint8_t)word->text[i];
+  struct cached_word *cached = &f->cache[hash % CACHED_WORDS];
+  budget_spend(budget, word->n);
+  if (cached->n == word->n && memcmp(cached->text, word->text, word->n) == 0) return cached->matched;
+
+  struct word_terms terms;
+  uint64_t matched = 0;
+  stemmer_find_terms(&f->terms->stemmer, word, &terms, budget);
+  for (size_t i = 0; i < f->terms->query->words_n; i++)
+    for (size_t wanted = 0; wanted < f->terms->words[i].n; wanted++)
+      for (size_t own = 0; own < terms.n; own++)
+        matched |= (uint64_t)query_term_matches(f->terms, i, wanted, &terms.all[own]) << i;
+  budget_spend(budget, 2 * terms.n * f->terms->query->words_n);
+  matched &= f->terms->query->in_phrases;
+  if (word->n <= sizeof cached->text) {
+    *cached = (struct cached_word){.matched = matched, .n = (uint8_t)word->n};
+    memcpy(cached->text, word->text, word->n);
+  }
+  return matched;
+}
+
+static bool has_words_of_a_phrase(const struct match_query *q, uint64_t words) {
+  for (uint64_t reached = words & q->phrase_starts; reached != 0; reached = reached << 1 & words)
+    if ((reached & q->phrase_ends) != 0) return true;
+  return false;
+}
+
+/* Decides by the document's words if it can. Otherwise it looks for all phrases at once, with the shift-and
+ * algorithm. */
+enum match_verdict phrase_finder_check(struct phrase_finder *f, const struct store_record *record,
+                                       uint64_t words, size_t *budget) {
+  enum { CLEARED_PER_UNIT = 64 };
+  const struct match_query *q = f->terms->query;
+  if (!f->is_reading) {
+    if (q->in_phrases == 0 || (q->mode == MATCH_ANY && (words & ~q->in_phrases) != 0)) return VERDICT_MATCHES;
+    if (!has_words_of_a_phrase(q, words)) return VERDICT_FAILS;
+    if (f->cache == NULL) {
+      f->cache = memory_zalloc(CACHED_WORDS * sizeof *f->cache);
+      budget_spend(budget, phrase_finder_memory_bytes(f) / CLEARED_PER_UNIT);
+    }
+    document_words_begin(&f->text, f->declaration, store_record_body(record));
+    f->completed = 0;
+    f->texts_n++;
+  }
+  enum token_result result;
+  while ((result = document_words_next(&f->text, budget)) == TOKEN_WORD) {
+    if (f->text.position == 1) f->reached = 0;
+    f->reached = (f->reached << 1 | q->phrase_starts) & match_word(f, &f->text.tokenizer.word, budget);
+    f->completed |= f->reached & q->phrase_ends;
+    if (f->completed == q->phrase_ends || (q->mode == MATCH_ANY && f->completed != 0)) break;
+  }
+  f->is_reading = result == TOKEN_MORE;
+  if (f->is_reading) return VERDICT_MORE;
+  return result == TOKEN_WORD ? VERDICT_MATCHES : VERDICT_FAILS;
+}
+
+size_t phrase_finder_memory_bytes(const struct phrase_finder *f) {
+  return f->cache != NULL ? CACHED_WORDS * sizeof *f->cache : 0;
+}
+
+void phrase_finder_close(struct phrase_finder *f) {
+  document_words_close(&f->text);
+  free(f->cache);
+}
