@@ -12,8 +12,23 @@ struct cached_word {
   char text[23];
 };
 
+/* Returns a bit for each ASCII letter or digit with which a word of a phrase can begin. Folding keeps such a
+ * first character, and so does the English stemmer. Some others remove prefixes. */
+static uint64_t find_initials(const struct phrase_finder *f) {
+  const struct match_query *q = f->terms->query;
+  const char *language = f->declaration->language;
+  uint64_t initials = language == NULL || strcmp(language, "english") == 0 ? 0 : UINT64_MAX;
+  for (size_t i = 0; i < q->words_n; i++) {
+    const uint8_t first = (uint8_t)q->words[i].text[0];
+    if ((q->in_phrases >> i & 1) != 0) initials |= first < 0x80 ? UINT64_C(1) << first % 64 : UINT64_MAX;
+  }
+  return initials;
+}
+
 /* Returns the words of the query's phrases that a word of a document matches. */
 static uint64_t match_word(struct phrase_finder *f, const struct word *word, size_t *budget) {
+  const uint8_t first = (uint8_t)word->text[0];
+  if (first < 0x80 && (f->initials >> first % 64 & 1) == 0) return 0;
   size_t hash = 0;
   for (size_t i = 0; i < word->n; i++) hash = 31 * hash + (uint8_t)word->text[i];
   struct cached_word *cached = &f->cache[hash % CACHED_WORDS];
@@ -52,6 +67,7 @@ enum match_verdict phrase_finder_check(struct phrase_finder *f, const struct sto
     if (q->in_phrases == 0 || (q->mode == MATCH_ANY && (words & ~q->in_phrases) != 0)) return VERDICT_MATCHES;
     if (!has_words_of_a_phrase(q, words)) return VERDICT_FAILS;
     if (f->cache == NULL) {
+      f->initials = find_initials(f);
       f->cache = memory_zalloc(CACHED_WORDS * sizeof *f->cache);
       budget_spend(budget, phrase_finder_memory_bytes(f) / CLEARED_PER_UNIT);
     }

@@ -15,6 +15,7 @@ struct phrase_finder {
   struct document_words text;
   uint64_t reached;          /* the words up to which a phrase matches at this point of the text */
   uint64_t completed;        /* the last words of the phrases that were found */
+  uint64_t initials;         /* rules out most words by their first byte, modulo 64 */
   struct cached_word *cache; /* owned; NULL until a text is read */
 };
 
