@@ -522,24 +522,6 @@ void plan_use_intersection(struct plan *plan, bool has_total, size_t *budget) {
   choose_sources(plan, plan->goal.counts && !has_total, budget);
 }
 
-/* Only the search knows its matches, so it is the source of everything. See query/search_reader.h. */
-static void choose_search(struct plan *plan) {
-  enum { NARROWING_MAX = 128 * 1024 }; /* bounds the memory for its documents */
-  struct source *search = append_source(plan);
-  *search = (struct source){.type = SOURCE_SEARCH};
-  uint64_t least = smaller_of(NARROWING_MAX, store_view_count(plan->view, plan->collection));
-  for (const struct source *source = plan->sources; source < search; source++) {
-    if (source->candidates >= least) continue;
-    least = source->candidates;
-    plan->narrowing = source;
-    search->index = source->index;
-    search->used_indexes = source->used_indexes;
-  }
-  plan->page = search;
-  plan->counts_with_page = plan->goal.counts;
-  if (plan->goal.counts) plan->count = search;
-}
-
 static bool run_tasks(struct plan *plan, size_t *budget) {
   for (; plan->done_n < plan->tasks_n; plan->done_n++)
     if (*budget == 0 || !run_task(plan, &plan->tasks[plan->done_n], budget)) return false;
@@ -548,8 +530,10 @@ static bool run_tasks(struct plan *plan, size_t *budget) {
 
 bool plan_step(struct plan *plan, size_t *budget) {
   if (!run_tasks(plan, budget)) return false;
-  if (plan->query->has_match) {
-    choose_search(plan);
+  if (plan->query->has_match) { /* query/search_plan.h makes the choices */
+    struct source *search = append_source(plan);
+    *search = (struct source){.type = SOURCE_SEARCH};
+    plan->page = search;
     return true;
   }
   if (plan->with_words != UINT64_MAX)

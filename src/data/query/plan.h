@@ -53,12 +53,11 @@ struct plan {
   /* The result, once plan_step() has returned true. */
   struct source *sources; /* all sources that were considered; owned */
   size_t sources_n, sources_capacity;
-  const struct source *page;      /* the source of the page's documents */
-  const struct source *count;     /* the source for counting the matches; NULL if no count is needed */
-  bool counts_with_page;          /* one full pass over `page` yields both the page and the count */
-  const struct source *narrowing; /* for SOURCE_SEARCH: a small source for the filters, or NULL */
-  const struct source *fallback;  /* replaces `page` if that is too slow; may be NULL */
-  uint64_t patience;              /* switch to `fallback` after reading this many candidates of `page` */
+  const struct source *page;     /* the source of the page's documents */
+  const struct source *count;    /* the source for counting the matches; NULL if no count is needed */
+  bool counts_with_page;         /* one full pass over `page` yields both the page and the count */
+  const struct source *fallback; /* replaces `page` if that is too slow; may be NULL */
+  uint64_t patience;             /* switch to `fallback` after reading this many candidates of `page` */
   uint64_t skipped;     /* so many matches of `page` are passed by their ranks; at most goal.offset */
   bool searches_offset; /* query/offset_search.h can pass most of goal.offset in `page` */
   struct intersection intersection; /* it has no parts if none is worth building */

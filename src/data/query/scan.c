@@ -39,7 +39,7 @@ static void begin_pass(struct scan *scan, enum scan_stage stage, const struct so
   scan->is_reading = false;
   record_map_clear(&scan->seen);
   if (source->type == SOURCE_WORDS) open_word_reader(scan);
-  if (source->type == SOURCE_SEARCH) search_reader_rewind(&scan->search);
+  if (source->type == SOURCE_SEARCH) search_reader_rewind(&scan->search, stage == SCAN_COUNTS);
   scan->best.n = 0;
   scan->best.max = (size_t)(query->keys_n > 0 || left < PLAN_PASS_MAX ? left : PLAN_PASS_MAX);
 }
@@ -66,6 +66,7 @@ void scan_open_view(struct scan *scan, struct store_view *view, const struct sto
   const struct store_record *any = store_view_after(scan->view, collection, (struct slice){0});
   if (any != NULL) scan->collection = store_record_collection(any);
   if (query->has_match) scan->search.pin = store_view_pin_search(view, store, collection);
+  scan->search.keys_examined = &scan->keys_examined;
   const uint64_t with_words =
       open_word_reader(scan) ? word_reader_estimate_candidates(&scan->words, &scan->units) : UINT64_MAX;
   size_t budget = SIZE_MAX;
@@ -114,7 +115,9 @@ static void follow_plan(struct scan *scan) {
 bool scan_plan(struct scan *scan, size_t *budget) {
   const struct plan *plan = &scan->plan;
   if (scan->stage != SCAN_PLANS) return true;
-  if (!plan_step(&scan->plan, budget)) return false;
+  if (plan->query->has_match ? !search_reader_plan(&scan->search, scan->selection, &scan->plan, budget)
+                             : !plan_step(&scan->plan, budget))
+    return false;
   scan->given = plan->skipped;
   scan->intersects_after = plan->intersection.parts_n > 0 ? plan->intersects_after : UINT64_MAX;
   follow_plan(scan);
@@ -158,10 +161,6 @@ void scan_use_group_source(struct scan *scan, const struct source *source, bool 
   begin_pass(scan, SCAN_LOOKS, source, false);
 }
 
-static bool has_filters(const struct query *query) {
-  return query_conditions(query) != NULL || query->words_n > 0;
-}
-
 /* Returns the scores with which a match can still get onto the page. */
 static struct score_range scores_of_page(const struct scan *scan) {
   struct score_range range = ALL_SCORES;
@@ -176,12 +175,11 @@ static struct score_range scores_of_page(const struct scan *scan) {
 static const struct store_record *next_search_candidate(struct scan *scan, size_t *budget) {
   const struct score_range page = scores_of_page(scan), wanted = scan->is_counting ? ALL_SCORES : page;
   for (;;) {
-    const struct store_record *record =
-        search_reader_next(&scan->search, scan->selection, &scan->plan, wanted, budget);
+    const struct store_record *record = search_reader_next(&scan->search, &scan->plan, wanted, budget);
     scan->error = scan->search.error;
     if (record == NULL) return NULL;
     const float score = scan->search.score;
-    if ((score >= page.least && score <= page.most) || has_filters(&scan->selection->query)) {
+    if (!scan->search.is_sure || (scan->stage != SCAN_COUNTS && score >= page.least && score <= page.most)) {
       budget_spend(budget, ENTRY_UNITS);
       return record;
     }
@@ -255,8 +253,21 @@ static const struct store_record *next_candidate(struct scan *scan, size_t *budg
   }
 }
 
+/* Like next_candidate(), for a search that walks another source. */
+static const struct store_record *next_walked_match(struct scan *scan, size_t *budget) {
+  if (scan->search.checked == NULL) scan->search.checked = next_candidate(scan, budget);
+  const struct store_record *record = scan->search.checked;
+  if (record == NULL) return NULL;
+  const enum match_verdict verdict = search_reader_check(&scan->search, budget);
+  if (verdict == VERDICT_UNKNOWN) scan->patience = 0;
+  if (verdict == VERDICT_FAILS) spend_patience(scan, DOCUMENT_PATIENCE);
+  scan->keys_examined += verdict == VERDICT_FAILS;
+  return verdict == VERDICT_MATCHES ? record : NULL;
+}
+
 /* Tells why next_candidate() has returned NULL. */
 static bool is_source_at_end(const struct scan *scan) {
+  if (scan->search.checked != NULL) return false;
   if (scan->source->type == SOURCE_WORDS) return word_reader_is_at_end(&scan->words);
   if (scan->source->type == SOURCE_SEARCH) return search_reader_is_at_end(&scan->search);
   return scan->next >= scan->source->ranges_n && !is_within_range(scan);
@@ -347,7 +358,8 @@ static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget
       scan->abandoned = scan->source;
       begin_pass(scan, SCAN_LOOKS, scan->plan.fallback, false);
     }
-    scan->record = next_candidate(scan, budget);
+    const bool walks = scan->search.pin != NULL && scan->source->type != SOURCE_SEARCH;
+    scan->record = walks ? next_walked_match(scan, budget) : next_candidate(scan, budget);
     if (scan->record == NULL) {
       if (is_source_at_end(scan)) end_pass(scan);
       return SCAN_MORE;
@@ -356,7 +368,7 @@ static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget
     if (scan->is_reading && scan->reader.range->may_repeat && !record_map_add(&scan->seen, scan->record))
       return SCAN_MORE;
     bool is_sure = scan->is_reading && is_known_to_match(&scan->reader, scan->record);
-    if (scan->source->type == SOURCE_SEARCH) is_sure = !has_filters(&scan->selection->query);
+    if (scan->source->type == SOURCE_SEARCH) is_sure = scan->search.is_sure;
     if (is_sure && scan->stage == SCAN_COUNTS) return handle_match(scan, budget);
     scan->examined++;
     if (!is_sure)

@@ -54,7 +54,7 @@ struct scan {
   /* The part of the results that the caller has added to its statistics. The scan only clears this. */
   struct {
     bool has_plan, has_ended;
-    uint64_t examined, keys_examined;
+    uint64_t examined, keys_examined, texts_examined;
   } reported;
 
   /* The current pass over a source. */

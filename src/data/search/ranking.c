@@ -153,6 +153,13 @@ static bool has_wanted_score(const struct ranking *r, uint16_t document) {
   return score >= r->use.scores.least && score <= r->use.scores.most;
 }
 
+static bool is_allowed(const struct ranking *r, uint16_t document) {
+  const struct document_set *allowed = r->candidates.allowed;
+  if (allowed != NULL) return bitmap_has(document_set_bitmap(allowed, r->segment), document);
+  return r->use.rules_out == NULL ||
+         !r->use.rules_out(r->use.argument, segment_record(r->version->segments[r->segment], document));
+}
+
 /* Begins to load a later candidate's record, and the pointer to a still later one. */
 static inline __attribute__((always_inline)) void prefetch_candidates(const struct ranking *r,
                                                                       const struct segment *segment) {
@@ -164,19 +171,20 @@ static inline __attribute__((always_inline)) void prefetch_candidates(const stru
   }
   if (r->listed_n <= AHEAD || !has_wanted_score(r, r->listed[r->listed_n - 1 - AHEAD])) return;
   const char *record = (const char *)segment_record(segment, r->listed[r->listed_n - 1 - AHEAD]);
-  for (size_t i = 0; i < LINES; i++) __builtin_prefetch(record + i * LINE_BYTES);
+  __builtin_prefetch(record);
+  if (!r->use.reads_documents && r->query->in_phrases == 0) return;
+  for (size_t i = 1; i < LINES; i++) __builtin_prefetch(record + i * LINE_BYTES);
 }
 
 /* Returns the last listed candidate if it matches. It stays in the list until that is decided. */
 static const struct store_record *take_candidate(struct ranking *r, float *score, size_t *budget) {
   enum { CANDIDATE_UNITS = 4 };
   const struct segment *segment = r->version->segments[r->segment];
-  const struct document_set *allowed = r->candidates.allowed;
   const uint16_t document = r->listed[r->listed_n - 1];
   const struct store_record *record = NULL;
-  if (r->use.reads_documents || r->query->in_phrases != 0) prefetch_candidates(r, segment);
-  if (has_wanted_score(r, document) &&
-      (allowed == NULL || bitmap_has(document_set_bitmap(allowed, r->segment), document))) {
+  if (r->use.reads_documents || r->use.rules_out != NULL || r->query->in_phrases != 0)
+    prefetch_candidates(r, segment);
+  if (has_wanted_score(r, document) && is_allowed(r, document)) {
     record = segment_record(segment, document);
     const uint64_t words = needs_words(r->query) ? r->accumulators[document].words : UINT64_MAX;
     const enum match_verdict verdict = phrase_finder_check(&r->phrases, record, words, budget);

@@ -57,8 +57,11 @@ void ranking_allow_only(struct ranking *, const struct document_set *);
 
 struct ranking_use {
   struct score_range scores; /* other documents are left out, before their texts are searched for phrases */
-  bool is_unscored;          /* all scores are 0; this may change only before the first match of a pass */
-  bool reads_documents;      /* the caller reads most matches, so they are prefetched */
+  /* NULL, or a quick test that leaves out more of them. It may read the start of the record. */
+  bool (*rules_out)(const void *argument, const struct store_record *);
+  const void *argument;
+  bool is_unscored;     /* all scores are 0; this may change only before the first match of a pass */
+  bool reads_documents; /* the caller reads most matches, so they are prefetched */
 };
 void ranking_set_use(struct ranking *, struct ranking_use);
 
