@@ -265,7 +265,7 @@ static void append_shapes(const json_t *shapes, size_t rows_max, struct bytes *o
     time_cell(&table, number_field(row, "time_us") / divisor);
     time_cell(&table, number_field(row, "waited_us") / divisor);
     time_cell(&table, number_field(row, "slowest_us"));
-    count_cell(&table, row, "examined");
+    table_cell(&table, "%s", GROUPED(number_field(row, "examined") + number_field(row, "texts_examined")));
     count_cell(&table, row, "keys_examined");
     count_cell(&table, row, "returned");
     count_cell(&table, row, "errors");

@@ -22,6 +22,7 @@ static void add_counts(struct activity_counts *sum, const struct activity_counts
   sum->waited_us += part->waited_us;
   sum->examined += part->examined;
   sum->keys_examined += part->keys_examined;
+  sum->texts_examined += part->texts_examined;
   sum->returned += part->returned;
   if (part->slowest_us > sum->slowest_us) sum->slowest_us = part->slowest_us;
 }
@@ -116,9 +117,11 @@ static struct activity_counts *charge(struct api_call *call) {
   counts->units += usage->units;
   counts->examined += usage->examined;
   counts->keys_examined += usage->keys_examined;
+  counts->texts_examined += usage->texts_examined;
   counts->returned += usage->returned;
   counts->waited_us += usage->waited_us;
-  usage->units = usage->examined = usage->keys_examined = usage->returned = usage->waited_us = 0;
+  usage->units = usage->examined = usage->keys_examined = usage->texts_examined = usage->returned =
+      usage->waited_us = 0;
   if (usage->list != NULL && usage->list->index[0] != '\0') {
     copy_text(row->index, slice_of(usage->list->index));
     row->needs_caseless_order = usage->list->needs_caseless_order;

@@ -26,7 +26,7 @@ struct activity_counts {
   uint64_t calls, errors, conflicts;
   uint64_t units; /* of work, as for api_step_job() */
   uint64_t took_us, waited_us, slowest_us;
-  uint64_t examined, keys_examined, returned;
+  uint64_t examined, keys_examined, texts_examined, returned;
 };
 
 struct activity_row {

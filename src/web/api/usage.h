@@ -21,6 +21,7 @@ struct usage {
   /* Anyone may add to these. They return to 0 whenever they are added to the table. */
   uint64_t examined, returned; /* numbers of documents */
   uint64_t keys_examined;      /* number of entries of indexes */
+  uint64_t texts_examined;     /* number of documents that were searched for phrases */
   uint64_t waited_us;          /* time in a queue, after api_request() */
 
   bool is_left_to_leader; /* the request was forwarded or redirected, so the leader counts it */

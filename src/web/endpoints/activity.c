@@ -68,6 +68,7 @@ static void append_shapes(const struct exchange *x, uint64_t seconds, struct byt
     field_u64(out, "slowest_us", counts.slowest_us);
     field_u64(out, "examined", counts.examined);
     field_u64(out, "keys_examined", counts.keys_examined);
+    field_u64(out, "texts_examined", counts.texts_examined);
     field_u64(out, "returned", counts.returned);
     field_u64(out, "errors", counts.errors);
     field_u64(out, "conflicts", counts.conflicts);

@@ -113,6 +113,8 @@ void shape_count_scan(const struct exchange *x, struct scan *scan) {
   usage->examined += scan->examined - before;
   usage->keys_examined += scan->keys_examined - scan->reported.keys_examined;
   scan->reported.keys_examined = scan->keys_examined;
+  usage->texts_examined += search_reader_texts(&scan->search) - scan->reported.texts_examined;
+  scan->reported.texts_examined = search_reader_texts(&scan->search);
 
   struct listed_shape *list = usage->list;
   if (list->selection != scan->selection) return;

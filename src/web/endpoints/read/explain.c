@@ -74,7 +74,9 @@ void explain_write_scan_timing(struct bytes *out, const struct scan *scan) {
 static const char *access_method_name(const struct scan *scan, const struct source *source, bool counts) {
   if (scan->has_group_source) return "groups";
   if (source->intersection != NULL) return "keys";
-  if (counts && !scan->plan.counts_with_page && source->sure == source->candidates) return "ranks";
+  if (counts && !scan->plan.counts_with_page && source->sure == source->candidates &&
+      source->type != SOURCE_SEARCH)
+    return "ranks";
   switch (source->type) {
   case SOURCE_COLLECTION:
     return "scan";
@@ -105,14 +107,15 @@ static void append_source_field(struct bytes *out, const char *name, const struc
     field_string(out, "index", source->index);
   else
     field_null(out, "index");
-  field_u64(out, "candidates", source->type == SOURCE_SEARCH ? scan->search.matches : source->candidates);
+  field_u64(out, "candidates", source->candidates);
   if (source->skips) field_bool(out, "skips", true);
   bytes_append_string(out, "}");
 }
 
-static void append_intersected_indexes(struct bytes *out, const struct plan *plan) {
+static void append_intersected_indexes(struct bytes *out, const struct plan *plan,
+                                       const struct intersection *x) {
   uint32_t used = 0;
-  for (size_t i = 0; i < plan->intersection.parts_n; i++) used |= plan->intersection.parts[i]->used_indexes;
+  for (size_t i = 0; i < x->parts_n; i++) used |= x->parts[i]->used_indexes;
   field_open_nested(out, "intersected", "[");
   for (size_t i = 0; i < plan->indexes_n; i++) {
     if ((used >> i & 1) == 0) continue;
@@ -129,9 +132,13 @@ size_t explain_write_plan(const struct exchange *x, const struct scan *scan, siz
   append_source_field(body, "page", scan, scan->source, scan->plan.goal.only_counts);
   append_source_field(body, "abandoned", scan, scan->abandoned, false);
   append_source_field(body, "count", scan, scan->plan.count, true);
-  if (scan->among != NULL) append_intersected_indexes(body, &scan->plan);
+  if (scan->among != NULL) append_intersected_indexes(body, &scan->plan, scan->among);
+  if (scan->search.plan.filtered.members != NULL)
+    append_intersected_indexes(body, &scan->plan, &scan->search.plan.filtered);
   field_u64(body, "examined", scan->examined);
   if (scan->keys_examined > 0) field_u64(body, "keys_examined", scan->keys_examined);
+  const uint64_t texts = search_reader_texts(&scan->search);
+  if (texts > 0) field_u64(body, "texts_examined", texts);
   field_u64(body, "returned", returned);
   if (append_index_advice(x, scan, x->response.prefix, &advice))
     field_string(body, "advice", slice_of_bytes(&advice));
@@ -171,7 +178,14 @@ void explain_save_log_advice(const struct exchange *x, const struct scan *scan) 
   if (scan->keys_examined > 0) bytes_printf(line, "and %" PRIu64 " keys ", scan->keys_examined);
   bytes_printf(line, "of %.*s ", (int)scan->collection.n, scan->collection.at);
   if (searches) {
+    const uint64_t texts = search_reader_texts(&scan->search);
     bytes_append_string(line, "for a search, which also waits until earlier writes are indexed");
+    if (texts > 0) bytes_printf(line, "; it searched %" PRIu64 " texts for phrases", texts);
+    if (scan->source != NULL && scan->source->index.n > 0) {
+      bytes_append_string(line, scan->source->type == SOURCE_SEARCH ? "; its filters had the index "
+                                                                    : "; it walked the index ");
+      append_encoded_index_name(line, scan->source->index);
+    }
   } else {
     bytes_append_string(line, scan->source->index.n > 0 ? "with the index " : "without an index");
     append_encoded_index_name(line, scan->source->index);

@@ -117,7 +117,7 @@ TEST_WITH(a_page_without_a_count_reads_no_text_of_an_earlier_page, set_up, tear_
   assert_list(next, "d", NULL);
   snprintf(next + strlen(next), sizeof next - strlen(next), "&explain=true");
   ask(&c, "GET", next, NULL, NULL);
-  assert_body_has("\"candidates\":2}"); /* b has the score of d */
+  assert_body_has("\"texts_examined\":2,"); /* b has the score of d */
 }
 
 static void toggle_item(struct client *client) {
