@@ -453,7 +453,7 @@ export interface CursorPage<D> {
   next: string | null;
 }
 
-type PlanStep = { method: string; index: string | null; candidates: number };
+type PlanStep = { method: string; index: string | null; candidates: number; skips?: boolean };
 
 /** docs/internals/lists.md describes the fields. */
 export interface QueryPlan {

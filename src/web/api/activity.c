@@ -8,6 +8,7 @@
 
 #include "api/exchange.h"
 #include "base/memory.h"
+#include "store/search.h"
 
 enum { SET_ROWS = 8, PERIOD_MS = 1000 * ACTIVITY_PERIOD_S };
 
@@ -295,35 +296,44 @@ struct index_age {
   uint64_t since_ms;
 };
 
-static uint64_t hash_of_index(const struct store_index *index) {
-  return XXH3_64bits_withSeed(index->member.at, index->member.n,
-                              XXH3_64bits(index->collection.at, index->collection.n));
+/* A search counts as an index without a name. */
+static uint64_t hash_of_index(struct slice collection, struct slice name) {
+  return XXH3_64bits_withSeed(name.at, name.n, XXH3_64bits(collection.at, collection.n));
 }
 
-static uint64_t first_seen_ms(const struct activity *a, const struct store_index *index, uint64_t now_ms) {
-  const struct index_age *age =
-      hash_table_find(&a->index_ages, hash_of_index(index), HASH_LAYOUT(struct index_age));
+static uint64_t first_seen_ms(const struct activity *a, uint64_t hash, uint64_t now_ms) {
+  const struct index_age *age = hash_table_find(&a->index_ages, hash, HASH_LAYOUT(struct index_age));
   return age != NULL ? age->since_ms : now_ms;
 }
 
-/* Adds the new indexes, and forgets the deleted ones. */
+static void keep_age(const struct activity *a, struct hash_table *ages, uint64_t hash, uint64_t now_ms) {
+  struct index_age *age = hash_table_find_or_add(ages, hash, HASH_LAYOUT(struct index_age));
+  age->since_ms = first_seen_ms(a, hash, now_ms);
+}
+
+/* Adds the new indexes and searches, and forgets the deleted ones. */
 static void renew_index_ages(struct activity *a, const struct store *store, uint64_t now_ms) {
   struct hash_table ages = {0};
   struct store_index index;
-  for (a->indexes_n = 0; store_index_at(store, a->indexes_n, &index); a->indexes_n++) {
-    struct index_age *age =
-        hash_table_find_or_add(&ages, hash_of_index(&index), HASH_LAYOUT(struct index_age));
-    age->since_ms = first_seen_ms(a, &index, now_ms);
-  }
+  struct search_status search;
+  for (a->indexes_n = 0; store_index_at(store, a->indexes_n, &index); a->indexes_n++)
+    keep_age(a, &ages, hash_of_index(index.collection, index.member), now_ms);
+  for (a->searches_n = 0; store_search_at(store, a->searches_n, &search); a->searches_n++)
+    keep_age(a, &ages, hash_of_index(search.collection, slice_of("")), now_ms);
   hash_table_close(&a->index_ages);
   a->index_ages = ages;
 }
 
+static bool has_added_index(const struct activity *a, const struct store *store) {
+  return store_index_at(store, a->indexes_n, &(struct store_index){0}) ||
+         store_search_at(store, a->searches_n, &(struct search_status){0});
+}
+
 /* An index that has been there for most of the node's life is as old as the node can know. */
-bool activity_index_is_new(const struct activity *a, const struct store_index *index,
+bool activity_index_is_new(const struct activity *a, struct slice collection, struct slice name,
                            const struct api_view *view) {
   enum { NEW_MS = 60 * 60 * 1000 };
-  return view->now_ms - first_seen_ms(a, index, view->now_ms) <
+  return view->now_ms - first_seen_ms(a, hash_of_index(collection, name), view->now_ms) <
          smaller_of(NEW_MS, view->report.uptime_ms / 2);
 }
 
@@ -388,9 +398,7 @@ const char *activity_poll(struct api *api, const struct api_view *view, const st
     a->since_ms = now_ms;
     remove_all_rows(a);
   }
-  struct store_index added;
-  if (now_ms >= a->period_end_ms || store_index_at(store, a->indexes_n, &added))
-    renew_index_ages(a, store, now_ms);
+  if (now_ms >= a->period_end_ms || has_added_index(a, store)) renew_index_ages(a, store, now_ms);
   if (now_ms < a->period_end_ms) return NULL;
 
   a->line.n = 0;

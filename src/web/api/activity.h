@@ -59,7 +59,7 @@ struct activity {
   uint64_t quiet_until_ms; /* until then the log does not repeat that the node is busy */
 
   struct hash_table index_ages; /* when each declared index was first seen */
-  size_t indexes_n;
+  size_t indexes_n, searches_n;
 };
 
 struct activity *activity_new(uint64_t seed, bool logs_requests);
@@ -102,8 +102,10 @@ struct activity_counts activity_sum(const struct activity *, const struct activi
 uint64_t activity_span_ms(const struct activity *, uint64_t seconds, uint64_t now_ms);
 /* Returns the index that would help the row's lists, or NULL if there is none or it is declared by now. */
 const char *activity_missing_index(const struct activity_row *, const struct store *);
-/* Returns true if the index was declared too recently to tell whether lists use it. */
-bool activity_index_is_new(const struct activity *, const struct store_index *, const struct api_view *);
+/* Returns true if the index was declared too recently to tell whether lists use it. The name of a
+ * search is empty. */
+bool activity_index_is_new(const struct activity *, struct slice collection, struct slice name,
+                           const struct api_view *);
 /* Returns the name under which the request's token is shown. */
 const char *activity_token_name(const struct api_call *);
 

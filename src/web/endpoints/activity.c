@@ -128,7 +128,7 @@ static void append_indexes(const struct exchange *x, struct bytes *out) {
     /* A unique index is a constraint. No list can use an index that is not built, or has no documents. */
     const bool is_unused = uses == 0 && unique.enforced == UNIQUE_NONE && unique.checking == UNIQUE_NONE &&
                            index.is_ready && index.documents > 0 &&
-                           !activity_index_is_new(x->api->activity, &index, x->view);
+                           !activity_index_is_new(x->api->activity, index.collection, index.member, x->view);
     array_begin_object(out);
     field_string(out, "collection", index.collection);
     field_string(out, "name", index.member);
@@ -150,7 +150,9 @@ static void append_searches(const struct exchange *x, struct bytes *out) {
     field_string(out, "collection", search.collection);
     field_u64(out, "memory_bytes", search.memory_bytes);
     field_u64(out, "uses", uses);
-    field_bool(out, "unused", uses == 0 && search.state == SEARCH_READY && search.documents > 0);
+    field_bool(out, "unused",
+               uses == 0 && search.state == SEARCH_READY && search.documents > 0 &&
+                   !activity_index_is_new(x->api->activity, search.collection, slice_of(""), x->view));
     bytes_append_string(out, "}");
     x->call->units += LISTED_INDEX_UNITS;
   }
