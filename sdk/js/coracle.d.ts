@@ -460,7 +460,10 @@ export interface QueryPlan {
   page: PlanStep;
   abandoned: PlanStep | null;
   count: PlanStep | null;
+  intersected?: string[];
   examined: number;
+  keys_examined?: number;
+  texts_examined?: number;
   returned: number;
   /** The request that declares the index that would help. */
   advice: string | null;
