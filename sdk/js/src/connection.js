@@ -140,6 +140,10 @@ export class Connection {
     if (--this.#unsettled === 0) this.#close();
   }
 
+  closeIfIdle() {
+    if (this.#unsettled === 0) this.#close();
+  }
+
   #flushAfterTick = () => {
     this.#isFlushDue = false;
     this.#flush();

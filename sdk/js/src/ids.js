@@ -14,8 +14,7 @@ const IDS = { takes: 'an array of ids', test: (ids) => typeof ids === 'object' &
  *  @param {Iterable<unknown>} given @param {(filter: object) => Promise<any>} list returns all matches */
 export async function getByIds(given, list) {
   const ids = Array.from(check('The list of getMany()', IDS, given), (id) => String(check('An id', ID, id)));
-  // get('5') finds the document whose id is the number 5. In a filter, only the number matches both forms.
-  const values = Array.from(new Set(ids), (id) => (INTEGER_ID.test(id) ? BigInt(id) : id));
+  const values = Array.from(new Set(ids), idValue);
   const found = new Map();
   for (let start = 0; start < values.length; start += IDS_PER_LIST) {
     const documents = await list({ id: { in: values.slice(start, start + IDS_PER_LIST) } });
@@ -23,3 +22,7 @@ export async function getByIds(given, list) {
   }
   return ids.map((id) => found.get(id));
 }
+
+/** get('5') finds the document whose id is the number 5. In a filter, only the number matches both forms.
+ *  @param {string} id */
+export const idValue = (id) => (INTEGER_ID.test(id) ? BigInt(id) : id);

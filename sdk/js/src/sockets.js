@@ -119,6 +119,10 @@ export class Pool {
     this.#drop(connection);
   }
 
+  closeIdle() {
+    for (const connection of this.#connections) connection.closeIfIdle();
+  }
+
   /** @param {Connection} connection */
   has(connection) {
     return this.#connections.includes(connection);
@@ -141,6 +145,11 @@ class SocketTransport {
   /** @param {() => unknown} makeContext */
   constructor(makeContext) {
     this.#makeContext = makeContext;
+  }
+
+  /** @param {string} node */
+  closeIdle(node) {
+    for (const pool of Object.values(this.#pools.get(node) ?? {})) if (pool instanceof Pool) pool.closeIdle();
   }
 
   async secureContext() {

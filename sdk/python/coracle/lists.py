@@ -21,10 +21,11 @@ class Changes(NamedTuple):
     position: str  # Pass it as `since` to continue behind them.
 
 
-async def _find_current_node(db: _Cluster, collection: str, **options: Any) -> None:
+async def _find_current_node(db: _Cluster, collection: str, **options: Any) -> int:
     """Only a node that is in contact with the leader can answer a read. Behind a balancer, each lane may have
-    another node."""
-    await db._request("GET", f"{_collection_path(collection)}?limit=1&count=false&fields=id", **options)
+    another node. Returns the revision that the node has reached."""
+    reply = await db._request("GET", f"{_collection_path(collection)}?limit=1&count=false&fields=id", **options)
+    return int(reply.headers.get("Coracle-Revision", 0))
 
 
 class _Pages:

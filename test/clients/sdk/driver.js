@@ -72,6 +72,7 @@ const COMMANDS = {
   async changes(name, filter, options) {
     for await (const batch of db.collection(name).changes(filter, options)) say(batch);
   },
+  request: async (method, path) => (await db.request(method, path)).status,
   warnings: () => warnings,
   live: (name, filter, options) =>
     db.collection(name).live(filter, (shown) => say({ shown }), { ...options, onError() {} }).done,

@@ -153,6 +153,9 @@ class Commands:
 
         return await result_of(self.db[name].update(id, as_callback(change), **options))
 
+    async def request(self, method, path):
+        return (await result_of(self.db.request(method, path))).status
+
     async def changes(self, name, conditions, **options):
         async for batch in items_of(self.db[name].changes(conditions, **options)):
             say(**batch._asdict())
