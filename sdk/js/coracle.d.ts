@@ -19,6 +19,9 @@ export class Coracle {
   lock<R>(name: string, options: LockOptions, work: (lock: Lock) => R): Promise<Awaited<R>>;
   /** Sends any request of the HTTP API, with failover and retries. Throws unless it succeeds. */
   request(method: string, path: string, options?: RequestOptions): Promise<Reply>;
+  /** Ends live lists, loops over `changes()` and workers, waits for running jobs, and closes the idle connections.
+   *  Other calls that are under way continue. A later call works, and opens a new connection. */
+  close(): Promise<void>;
 }
 
 export interface ClientOptions {

@@ -8,6 +8,7 @@ import { Nodes } from './nodes.js';
 import { Places } from './places.js';
 import { authorize, isQuickLane, prepare, shapeOf } from './request.js';
 import { socketTransportFor } from './sockets.js';
+import { stopTasks } from './task.js';
 import { backoffMs, environment, now, pause } from './time.js';
 
 /** @import * as api from '../coracle.js' */
@@ -86,6 +87,12 @@ export class Cluster {
     return this.#sendInTurn(options.shape ?? shapeOf(request), request, limits, options.raw);
   }
 
+  async close() {
+    await stopTasks(this);
+    this.#nodes.stopSearch();
+    for (const node of this.#nodes.used) this.#sockets.closeIdle(node);
+  }
+
   /** @param {string} shape @param {Prepared} request @param {Limits} limits @param {boolean} [isRaw] */
   async #sendInTurn(shape, request, limits, isRaw) {
     const places = this.#placesOfShapes.get(shape) ?? new Places();
@@ -115,9 +122,11 @@ export class Cluster {
         authorize(request, typeof this.token === 'function' ? await this.token() : this.token);
         if (this.#predecessors) request.headers.set('Coracle-Predecessor', this.#predecessors);
         limits.signal?.throwIfAborted();
-        const node = this.#nodes.current;
+        const node = this.#nodes.choose(request);
         try {
-          return this.#replyOf(await this.#send(transport, node, request, limits), node, request, isRaw);
+          const response = await this.#send(transport, node, request, limits);
+          if (response.status < 500) this.#nodes.noteResponse(transport, node, request, response);
+          return this.#replyOf(response, node, request, isRaw);
         } catch (error) {
           failures ??= new Failures();
           await this.#beforeRetry(error, failures, node, request, limits, began);

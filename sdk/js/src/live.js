@@ -1,16 +1,18 @@
 // Lists that follow the changes of a collection.
 
 import { findCurrentNode } from './cluster.js';
+import { findNoMatch } from './concerns.js';
 import { query, searchParameters } from './encode.js';
 import { encodeFilter } from './filter.js';
-import { changesOf, fetchPage } from './matches.js';
+import { changesOf } from './matches.js';
 import {
   ANY, FIELDS, FUNCTION, NO_EXPAND, POSITIVE, SEARCH, SORTING, check, checkOptions, optionsOf,
 } from './options.js';
-import { allPages, listQuery, pagesOf } from './queries.js';
+import { listQuery } from './queries.js';
 import { startTask } from './task.js';
 import { environment, pause } from './time.js';
 import { Watch } from './watch.js';
+import { readWindow } from './window.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -57,14 +59,36 @@ export function live(db, collection, filter, show, given) {
   const filters = [query(words, selection.conditions).slice(1)].filter(Boolean);
   const [documents, revisions] = [new Map(), new Map()];
   const retrySeconds = Math.min(db.retrySeconds, 2); // onError hears soon that the list may be old
+  const matchesAll = Object.keys(selection.whole).length === 0 && !words.q;
   let since = '0';
+  /** A document that was passed over may match until this position, so the list shows no earlier state. */
+  let earliest = '';
+
+  /** Returns whether the list stays as it is: it has none of the changed documents, and none of them matches.
+   *  @param {Notice} notice @param {Watch} watch @param {AbortSignal} signal */
+  async function passOver({ to = '', ids }, watch, signal) {
+    if (signal.aborted || !ids || [...ids.keys()].some((id) => documents.has(id))) return false;
+    const written = [...ids.keys()].filter((id) => ids.get(id));
+    if (written.length === 0) return true;
+    if (matchesAll || watch.isAlone) return false; // asking would save no request
+    const revision = await findNoMatch(db, { name: collection, selection, parameters: words }, written, signal);
+    if (revision !== undefined) earliest = `${to.split('-')[0]}-${revision}`;
+    return revision !== undefined;
+  }
+
+  /** Returns the next notice, unless the list can pass over it. @param {Watch} watch @param {AbortSignal} signal */
+  async function nextConcern(watch, signal) {
+    const notice = await watch.next(5000, signal);
+    if (!notice?.to || !(await passOver(notice, watch, signal))) return notice;
+    if (isEarlier(since, notice.to)) since = notice.to;
+    return undefined;
+  }
 
   /** Returns whether the documents have changed. @param {Notice} notice @param {AbortSignal} signal */
   async function catchUp({ from, to }, signal) {
     if (windowed) {
       // Only the node knows which document moves up when one leaves the window, so the window is read again.
-      const rows = await allPages(pagesOf(windowed, (page) => fetchPage(db, { ...page, retrySeconds, signal })));
-      return replaceWindow(rows.documents, documents, revisions);
+      return replaceWindow(await readWindow(db, windowed, { retrySeconds, signal }), documents, revisions);
     }
     if (to === since || isEarlier(to, since)) return false;
     // A node that is cut off reports no changes, and no error either.
@@ -76,30 +100,34 @@ export function live(db, collection, filter, show, given) {
     return applyChanges(body.changes, documents, revisions);
   }
 
-  return startTask({ onError, signal: stop }, async (signal) => {
+  return startTask(db, { onError, signal: stop }, async (signal) => {
     /** @type {Watch | undefined} */
     let watch;
     try {
       /** @type {Notice | undefined} */
       let notice = {};
-      for (let isShown = false; !signal.aborted; isShown = true) {
+      for (let isShown = false; !signal.aborted; ) {
         // Browsers have six connections to an origin for all tabs, so a hidden page gives its own up.
         while (environment.document?.hidden && !signal.aborted) {
           watch?.close();
           [watch, notice] = [undefined, {}];
           await pause(250, signal);
         }
-        if (notice && ((await catchUp(notice, signal)) || !isShown)) {
+        if (notice && (await catchUp(notice, signal))) isShown = false;
+        if (!isShown && !isEarlier(since, earliest)) {
+          isShown = true;
           const ids = windowed ? [...documents.keys()] : [...documents.keys()].sort();
           show(ids.map((id) => documents.get(id)), new Map(revisions));
         }
         watch ??= new Watch(db, collection, filters);
-        if (isEarlier(since, notice?.to)) {
-          // This node lags behind the one that has answered the poll.
-          notice = { to: notice?.to };
+        /** @type {string | undefined} */
+        const to = isShown ? notice?.to : laterOf(notice?.to, earliest);
+        if (isEarlier(since, to)) {
+          // This node lags behind one that has answered before.
+          notice = { to };
           await findCurrentNode(db, collection, { retrySeconds, signal, lane: 'slow' });
         } else {
-          notice = await watch.next(5000, signal);
+          notice = await nextConcern(watch, signal);
         }
       }
     } finally {
@@ -114,6 +142,9 @@ function isEarlier(a = '', b = '') {
   const [[cluster, revision], [otherCluster, otherRevision]] = [a.split('-'), b.split('-')];
   return cluster === otherCluster && Number(revision) < Number(otherRevision);
 }
+
+/** @param {string | undefined} a @param {string} b */
+const laterOf = (a, b) => (isEarlier(b, a) ? a : b);
 
 /** Returns whether the documents have changed.
  *  @param {any[]} rows @param {Map<string, unknown>} documents @param {Map<string, number>} revisions */

@@ -1,12 +1,17 @@
 // Knows the nodes, and which of them gets the requests.
 
 import { prepare } from './request.js';
-import { environment, forwardAbort, startTimer, stopTimer } from './time.js';
+import { environment, forwardAbort, now, startTimer, stopTimer } from './time.js';
 
-/** @import { Prepared, Transport } from './request.js' */
+/** @import { Prepared, Received, Transport } from './request.js' */
 
 const PROBE_AFTER_MS = 250;
 const PROBE_SECONDS = 0.75;
+const SEARCH_AFTER_RESPONSES = 3; // a shorter program would gain nothing from finding the leader
+const SEARCH_EVERY_MS = 5000;
+const SEARCH_SECONDS = 2;
+const DATA_PATH = /^\/v1\/(?:collections|reads|changes)\b/;
+const STALE_READ = /[?&]consistency=stale(?:&|$)/;
 
 /** No message quotes the address, which may hold a password. @param {unknown} given */
 function nodeUrl(given) {
@@ -33,19 +38,79 @@ export class Nodes {
   #turn = 0;
   /** @type {Map<string, Promise<string | undefined>>} */
   #probes = new Map();
+  /** The given URL at which the leader has answered a probe. @type {string | undefined} */
+  #leader;
+  #responses = 0;
+  /** The latest search for the leader. */
+  #search = { term: 0, nextAt: 0, controller: /** @type {AbortController | undefined} */ (undefined) };
+  /** The nodes that may have connections. @type {Set<string>} */
+  used;
 
   /** @param {string | readonly string[]} nodes */
   constructor(nodes) {
     this.#urls = Array.from(typeof nodes === 'string' ? nodes.split(',') : (nodes ?? []), nodeUrl);
     if (this.#urls.length === 0) throw new TypeError('Name at least one node, such as "127.0.0.1:8001".');
-    /** Requests go here until it fails. After a redirect this is the leader, which need not be in the list. */
+    this.used = new Set(this.#urls);
+    /** Requests that are not for the leader go here until it fails. After a redirect it need not be in the list. */
     this.current = this.#urls[0];
     /** No node has responded yet, and there is a choice. */
     this.isUntried = this.#urls.length > 1;
   }
 
+  /** A follower would ask the leader about a write or a default read. Other paths tell of the node itself.
+   *  @param {Prepared} request */
+  choose({ isWrite, path }) {
+    if (this.#leader && (isWrite || (DATA_PATH.test(path) && !STALE_READ.test(path)))) return this.#leader;
+    this.used.add(this.current);
+    return this.current;
+  }
+
+  /** Begins a search for the leader in each new term, and now and then while none is found. No call waits for it.
+   *  @param {Transport} transport @param {string} node @param {Prepared} request @param {Received} response */
+  noteResponse(transport, node, request, { headers }) {
+    if (this.#urls.length === 1 || ++this.#responses < SEARCH_AFTER_RESPONSES) return;
+    const term = Number(headers.get('Coracle-Term'));
+    if (!term || (term === this.#search.term && this.#leader)) return;
+    if (term <= this.#search.term && now() < this.#search.nextAt) return;
+    this.stopSearch();
+    const controller = new AbortController();
+    this.#search = { term, nextAt: now() + SEARCH_EVERY_MS, controller };
+    // The response to a forwarded write has the leader's role.
+    const isLeader = !request.isWrite && headers.get('Coracle-Role') === 'leader' && this.#urls.includes(node);
+    this.#leader = isLeader ? node : undefined;
+    if (!isLeader) this.#findLeader(transport, node, request, term, controller);
+  }
+
+  stopSearch() {
+    this.#search.controller?.abort();
+  }
+
+  /** A node tells its role only to a client with some right, so the probe has the request's token.
+   *  @param {Transport} transport @param {string} node @param {Prepared} request @param {number} term
+   *  @param {AbortController} controller */
+  async #findLeader(transport, node, { headers }, term, controller) {
+    const credentials = [...headers].filter(([name]) => name === 'Authorization' || name === 'Coracle-Predecessor');
+    const request = { ...prepare('GET', '/livez', { lane: 'urgent' }), headers: new Map(credentials) };
+    const probe = async (/** @type {string} */ url) => {
+      controller.signal.throwIfAborted();
+      const response = await transport.send(url, request, SEARCH_SECONDS, controller.signal);
+      const leads = response.headers.get('Coracle-Role') === 'leader';
+      if (response.status === 200 && leads && Number(response.headers.get('Coracle-Term')) >= term) return url;
+      throw new Error('The node is not the leader.');
+    };
+    const leader = await Promise.any(this.#urls.filter((url) => url === node).map(probe))
+      .catch(() => Promise.any(this.#urls.filter((url) => url !== node).map(probe)))
+      .catch(() => undefined);
+    if (!controller.signal.aborted) this.#leader = leader;
+    controller.abort();
+  }
+
   /** Of several requests that fail at one node, only the first moves on. @param {string} node */
   leave(node) {
+    if (this.#leader === node) {
+      this.#leader = undefined;
+      this.#search.nextAt = now() + SEARCH_EVERY_MS;
+    }
     for (let i = 0; i < this.#urls.length && this.current === node; i++) {
       this.current = this.#urls[++this.#turn % this.#urls.length];
     }

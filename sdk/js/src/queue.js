@@ -59,7 +59,7 @@ export class Queue {
     const { tries = 5, seconds = 30, concurrency = 1, onError = console.error, signal } = given;
     const numbers = { tries: Number(tries), seconds: Number(seconds), concurrency: Number(concurrency) };
     const worker = new QueueWorker(this.#db, this.jobs, handler, { ...numbers, onError });
-    return startTask({ onError, signal }, (stop) => worker.step(stop), () => worker.close());
+    return startTask(this.#db, { onError, signal }, (stop) => worker.step(stop), () => worker.close());
   }
 }
 

@@ -5,10 +5,24 @@ import { forwardAbort, pause } from './time.js';
 
 /** @import * as api from '../coracle.js' */
 
+/** @type {WeakMap<object, Set<() => unknown>>} */
+const stopsOfClient = new WeakMap();
+
+/** Makes the client's close() call `stop`, until the returned function is called.
+ *  @param {object} db @param {() => unknown} stop */
+export function stopAtClose(db, stop) {
+  const stops = stopsOfClient.get(db) ?? new Set();
+  stopsOfClient.set(db, stops.add(stop));
+  return () => stops.delete(stop);
+}
+
+/** A task's error stays with its own `done`. @param {object} db */
+export const stopTasks = (db) => Promise.allSettled(Array.from(stopsOfClient.get(db) ?? [], (stop) => stop()));
+
 /** Repeats `step` until it is stopped. Only a malformed request ends it, since no retry would help.
- *  @param {api.TaskOptions} options @param {(signal: AbortSignal) => Promise<unknown>} step
+ *  @param {object} db @param {api.TaskOptions} options @param {(signal: AbortSignal) => Promise<unknown>} step
  *  @param {() => Promise<void>} [close] Runs after the last step. @returns {api.Task} */
-export function startTask({ signal: given, onError = console.error }, step, close) {
+export function startTask(db, { signal: given, onError = console.error }, step, close) {
   const controller = new AbortController();
   const { signal } = controller;
   const run = async () => {
@@ -24,10 +38,11 @@ export function startTask({ signal: given, onError = console.error }, step, clos
     }
   };
   const unlink = forwardAbort(given, controller);
-  const done = run().finally(unlink).finally(close);
+  const done = run().finally(unlink).finally(close).finally(() => forget());
   const stop = () => {
     controller.abort();
     return done;
   };
+  const forget = stopAtClose(db, stop);
   return { done, stop };
 }

@@ -10,9 +10,11 @@ import { onAbort, pause, startTimer, stopTimer } from './time.js';
 /** @import { Coracle } from './client.js' */
 
 /** Something may have changed up to the position `to`, but nothing did until `from`. Without `to`, the poll has failed.
- *  @typedef {{from?: string, to?: string}} Notice */
+ *  `ids` has the changed documents if they are known and few, each with false if it is gone or cannot match.
+ *  @typedef {{from?: string, to?: string, ids?: Map<string, boolean>}} Notice */
 
 const POLL_SECONDS = 5;
+const NOTICE_IDS_MAX = 100;
 const POLL_COLLECTIONS_MAX = 48; // so that the longest names fit into a URL
 
 /** @type {WeakMap<Coracle, Poll[]>} */
@@ -36,7 +38,7 @@ export class Watch {
     this.id = id;
     const polls = pollsOfClient.get(db) ?? [];
     pollsOfClient.set(db, polls);
-    let poll = polls.find((each) => each.has(this.collection)) ?? polls.find((each) => each.hasRoom());
+    let poll = polls.find((each) => each.count(this.collection) > 0) ?? polls.find((each) => each.hasRoom());
     if (!poll) polls.push((poll = new Poll(db)));
     this.#poll = poll;
     poll.add(this);
@@ -65,9 +67,17 @@ export class Watch {
   }
 
   /** @param {Notice} notice */
-  notify({ from, to }) {
-    this.#notice = { from: this.#notice ? this.#notice.from : from, to };
+  notify({ from, to, ids }) {
+    const earlier = this.#notice;
+    const all = earlier ? earlier.ids && ids && new Map([...earlier.ids, ...ids]) : ids;
+    const isFew = all && all.size <= NOTICE_IDS_MAX;
+    this.#notice = { from: earlier ? earlier.from : from, to, ids: isFew ? all : undefined };
     this.wake?.();
+  }
+
+  /** No other reader of the client follows the collection. */
+  get isAlone() {
+    return this.#poll.count(this.collection) === 1;
   }
 
   close() {
@@ -91,8 +101,8 @@ class Poll {
   }
 
   /** @param {string} collection */
-  has(collection) {
-    return this.#watches.has(collection);
+  count(collection) {
+    return this.#watches.get(collection)?.size ?? 0;
   }
 
   hasRoom() {
@@ -155,17 +165,17 @@ class Poll {
     const options = { attemptSeconds: this.#db.attemptSeconds + POLL_SECONDS, retrySeconds: 0, signal };
     const { body } = await this.#db.request('GET', `/v1/changes${query(parameters, filters)}`, options);
     signal.throwIfAborted();
-    const notice = { from, to: body.position };
     this.#position = body.position;
-    /** @type {Map<string, Set<string | undefined>>} */
+    /** @type {Map<string, Map<any, boolean>>} */
     const changed = new Map();
-    for (const { collection, id } of body.changes) {
-      changed.set(collection, (changed.get(collection) ?? new Set()).add(id));
+    for (const { collection, id, document } of body.changes) {
+      changed.set(collection, (changed.get(collection) ?? new Map()).set(id, Boolean(document)));
     }
     const concernsAll = !from || body.changes.some((/** @type {any} */ { reset }) => reset);
     for (const watch of this.#all()) {
       const ids = changed.get(watch.collection); // a dropped collection has no id
-      if (concernsAll || (ids && (!watch.id || ids.has(watch.id) || ids.has(undefined)))) watch.notify(notice);
+      if (concernsAll || ids?.has(undefined)) watch.notify({ from, to: body.position });
+      else if (ids && (!watch.id || ids.has(watch.id))) watch.notify({ from, to: body.position, ids });
     }
     return Boolean(from) && body.changes.length === 0;
   }

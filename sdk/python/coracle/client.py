@@ -34,7 +34,8 @@ class _Client(_Cluster, Generic[_L, _Q]):
 
     @_call
     async def close(self) -> None:
-        """Closes the idle connections."""
+        """Closes the idle connections. A later call works, and opens a new connection."""
+        self._leader_search.stop()
         self._transport.close_idle()
         await self._runtime.sleep(0)  # An event loop closes its sockets in its next turn.
 

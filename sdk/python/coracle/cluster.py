@@ -19,6 +19,7 @@ from .clock import _backoff_seconds
 from .errors import (
     _NOT_RUN, Conflict, CoracleError, _is_final, _is_from_signal, _is_peer_failure, _NotSent, _unavailable,
 )
+from .leaders import _LeaderSearch
 from .messages import Reply, _header_lines, _Headers, _Lane, _Node, _Request, _Response, _tls_with_authority
 from .runtime import _Runtime
 from .values import _Encoded, _json_parser, _stringify, _TimeFormat
@@ -65,7 +66,7 @@ class _Cluster:
         if not self._nodes:
             raise ValueError('Name at least one node, such as "127.0.0.1:8001".')
         self._known = {node.url: node for node in self._nodes}  # also the leaders that redirects have named
-        self._node = self._nodes[0]  # requests go here until it fails
+        self._node = self._nodes[0]  # Requests that are not for the leader go here until it fails.
         self._turn = 0
         self._predecessors: list[str] = []  # Clusters that recoveries have replaced refuse a request that names them.
         self._moving = threading.Lock()
@@ -76,8 +77,10 @@ class _Cluster:
         self.attempt_seconds = _timeout("attempt_seconds", math.inf if attempt_seconds is None else attempt_seconds)
         self._stored_computed_fields: set[tuple[str, str]] = set()  # names.py has found these in their collections.
         self._polls: list[Any] = []  # The long polls that readers share; watch.py keeps them.
+        self._questions: dict[object, Any] = {}  # concerns.py keeps the unsent request of each event loop here.
         self._contention: WeakValueDictionary[object, Any] = WeakValueDictionary()  # turns.py keeps its lines here.
         self._set_up()
+        self._leader_search = _LeaderSearch(self._nodes, self._runtime, self._transport.exchange)
 
     def _set_up(self) -> None:
         """Makes the runtime and the transport."""
@@ -127,11 +130,13 @@ class _Cluster:
                 _authorize(request, token)
             if self._predecessors:
                 request.headers["coracle-predecessor"] = f"Coracle-Predecessor: {','.join(self._predecessors)}\r\n"
-            node = self._node
+            node = self._leader_search.node_for(request) or self._node
             try:
                 if node.is_new:
                     await self._greet(node, request)
-                return self._read(request, await self._transport.exchange(node, request))
+                response = await self._transport.exchange(node, request)
+                self._leader_search.note_response(node, request, response)
+                return self._read(request, response)
             except OSError as error:
                 if _is_from_signal(error):
                     raise
@@ -205,6 +210,7 @@ class _Cluster:
         """Moves on to the leader at `location`, or to the next node. Of several calls that fail at one node, only the
         first moves on."""
         leader = re.match("https://[^/]+" if node.tls else "https?://[^/]+", location)
+        self._leader_search.note_failure(node)
         if not is_alive:
             self._transport.close_idle(node)  # its other connections are likely to be dead too
         with self._moving:

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Container, Mapping
 from typing import Any, TypedDict
 
 from .arguments import Fields, _positive, _query, _wrong
 from .cluster import _Cluster
+from .concerns import _find_no_match
 from .errors import Document, Unavailable, _log
-from .lists import _DistinctPages, _find_current_node
+from .lists import _find_current_node
 from .matches import _fetch_changes
 from .names import _check_computed
 from .queries import Collation, _order, _Query
 from .watch import _POLL_SECONDS, _Notice, _Watch
+from .windows import _read_window
 
 
 class Window(TypedDict, total=False):
@@ -28,6 +30,20 @@ def _watch_matches(db: _Cluster, query: _Query) -> _Watch:
     words = {name: query.parameters.get(name) for name in ("q", "search")}
     filters = _query(query.selection.conditions, **words)[1:]
     return _Watch(db, query.collection, [filters] if filters else [])
+
+
+async def _pass_over(db: _Cluster, query: _Query, watch: _Watch, notice: _Notice, held: Container[str]) -> str | None:
+    """A list stays as it is if it has none of the changed documents, and none of them matches. Returns a position at
+    which that was found, or None if the list must look."""
+    if not notice.end or not notice.ids or any(id in held for id in notice.ids):
+        return None
+    written = [id for id, may_match in notice.ids.items() if may_match]
+    if not written:
+        return notice.end
+    if watch.is_alone() or not (query.selection.whole or query.parameters.get("q")):  # Asking would save no request.
+        return None
+    revision = await _find_no_match(db, query, written)
+    return None if revision is None else f"{notice.end.partition('-')[0]}-{revision}"
 
 
 def _window_query(query: _Query, window: object) -> _Query:
@@ -46,7 +62,8 @@ async def _live_window(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
     try:
         while True:
             try:
-                rows = (await _DistinctPages(db, query._replace(load=None)).all()).documents
+                await _check_computed(db, query.collection, query.unstored)
+                rows = await _read_window(db, query)
             except Unavailable as error:
                 _log.warning("%s", error)
                 await db._runtime.sleep(1)
@@ -56,7 +73,8 @@ async def _live_window(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
                 shown = versions
                 yield [query.load(row["document"]) if query.load else row["document"] for row in rows]
             watch = watch or _watch_matches(db, query)
-            while await watch.next(_POLL_SECONDS) is None:
+            held = {str(id) for id, _ in versions}
+            while not (notice := await watch.next(_POLL_SECONDS)) or await _pass_over(db, query, watch, notice, held):
                 pass
     finally:
         if watch:
@@ -65,7 +83,8 @@ async def _live_window(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
 
 async def _live(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
     documents: dict[str, Any] = {}
-    since = "0"
+    since, is_shown = "0", True
+    earliest = ""  # A document that was passed over may match until this position, so no earlier state is shown.
     notice: _Notice | None = _Notice()
     watch: _Watch | None = None
     await _check_computed(db, query.collection, query.unstored)
@@ -86,12 +105,21 @@ async def _live(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
                     continue
                 since = news["position"]
                 if _apply_changes(query, news["changes"], documents):
+                    is_shown = False
+                if not is_shown and not _is_earlier(since, earliest):
+                    is_shown = True
                     yield [documents[id] for id in sorted(documents)]
             watch = watch or _watch_matches(db, query)
             if notice and _is_earlier(since, notice.end):  # This node lags behind the one that has answered the poll.
                 await db._runtime.sleep(0.05)
-            else:
-                notice = await watch.next(_POLL_SECONDS)
+            elif not is_shown:
+                notice = _Notice(end=earliest)
+                await db._runtime.sleep(0.05)
+            elif notice := await watch.next(_POLL_SECONDS):
+                if position := await _pass_over(db, query, watch, notice, documents):
+                    if notice.end and _is_earlier(since, notice.end):
+                        since = notice.end
+                    earliest, notice = earliest if _is_earlier(position, earliest) else position, None
     finally:
         if watch:
             watch.close()

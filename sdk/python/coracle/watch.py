@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from .arguments import _query
 from .calls import _Blocking
@@ -18,15 +18,17 @@ from .lists import _find_current_node
 from .runtime import _running_loop
 
 _POLL_SECONDS = 5
+_NOTICE_IDS_MAX = 100
 _POLL_COLLECTIONS_MAX = 48  # so that the longest names fit into a URL
 
 
 class _Notice(NamedTuple):
     """Something may have changed up to the position `end`, but nothing did until `start`. Without `end`, the poll has
-    failed."""
+    failed. `ids` has the changed documents if they are known and few, each with False if it is gone or cannot match."""
 
     start: str | None = None
     end: str | None = None
+    ids: dict[Any, bool] | None = None
 
 
 class _Watch:
@@ -58,9 +60,15 @@ class _Watch:
         return notice
 
     def notify(self, notice: _Notice) -> None:
-        self._notice = _Notice((self._notice or notice).start, notice.end)
+        earlier, ids = self._notice or notice, notice.ids
+        ids = {**earlier.ids, **ids} if earlier.ids and ids else None
+        self._notice = _Notice(earlier.start, notice.end, ids if ids and len(ids) <= _NOTICE_IDS_MAX else None)
         self.is_waiting = False
         self._bell.set()
+
+    def is_alone(self) -> bool:
+        """No other reader of the poll follows the collection."""
+        return len(self._poll.watches[self.collection]) == 1
 
     def close(self) -> None:
         self._poll.remove(self)
@@ -128,13 +136,15 @@ class _Poll:
                 watch.notify(_Notice())
             return
         self._position, self._was_quiet = news["position"], wait_ms >= _POLL_SECONDS * 1000 and not news["changes"]
-        changed: dict[str | None, set[str | None]] = {}  # A reset has no collection, and a drop has no id.
+        changed: dict[str | None, dict[str | None, bool]] = {}  # A reset has no collection, and a drop has no id.
         for change in news["changes"]:
-            changed.setdefault(change.get("collection"), set()).add(change.get("id"))
+            changed.setdefault(change.get("collection"), {})[change.get("id")] = "document" in change
         for watch in self._all():
             ids = changed.get(watch.collection)
-            if not start or None in changed or (ids and (watch.id is None or watch.id in ids or None in ids)):
+            if not start or None in changed or (ids and None in ids):
                 watch.notify(_Notice(start, self._position))
+            elif ids and (watch.id is None or watch.id in ids):
+                watch.notify(_Notice(start, self._position, ids))
 
 
 def _shared_poll(db: _Cluster, collection: str) -> _Poll:

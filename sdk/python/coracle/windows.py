@@ -1,0 +1,157 @@
+"""Reads the window of a live list as of one moment.
+
+Most windows fit into one page. The pages of a longer one are of different moments, so the changes since before the
+first page are applied to them. Writes never make this begin again. The node's order stays, and the client only finds
+the place of each document that those changes have moved."""
+
+from __future__ import annotations
+
+import heapq
+import json
+import re
+import unicodedata
+from collections.abc import Callable, Sequence
+from functools import cmp_to_key
+from typing import Any
+
+from .cluster import _Cluster
+from .errors import CoracleError, Document
+from .lists import _FIELDS_MAX, _find_current_node
+from .matches import _LONG_PAGE_MAX, _fetch_changes, _fetch_page
+from .names import _listed_paths, _Steps
+from .patches import _pointer
+from .queries import _Query
+
+_SPARE_ROWS = 16  # These are for documents that leave the window while it is read.
+_find_sort_keys = re.compile(r'(-?)("(?:[^"\\]|\\.)*"|[^,]+)').findall
+
+
+async def _read_window(db: _Cluster, query: _Query) -> list[Document]:
+    """Returns rows with a `document` and its `revision`."""
+    while True:
+        page = await _fetch_page(db, query.with_parameters(limit=min(query.limit or _LONG_PAGE_MAX, _LONG_PAGE_MAX)))
+        rows: list[Document] = page["documents"]
+        if page["next"] is None or len(rows) == query.limit:
+            return rows
+        try:
+            return await _read_long_window(db, query)
+        except CoracleError as error:
+            # The last document of a page had very long sort values, and has changed.
+            if "The list cannot continue" not in str(error):
+                raise
+
+
+async def _read_long_window(db: _Cluster, query: _Query) -> list[Document]:
+    given, limit = query.parameters, query.limit or 2**53
+    sort = _find_sort_keys(given["sort"] or "")
+    keys = [(steps, bool(minus)) for minus, name in sort for steps in _listed_paths(name)]
+    order = _row_order(keys, given["collation"] == "caseless")
+    paths = list(_listed_paths(given["fields"]))
+    roots = _root_fields([*paths, *(steps for steps, _ in keys)]) if paths else None
+    words = {name: given.get(name) for name in ("q", "search")}
+    feed = query._replace(parameters={"collection": query.collection, "fields": roots, **words})
+    position = (await _fetch_changes(db, feed, None, 0, lane="slow"))["position"]
+    rows: list[Document] = []
+    changed: dict[str, Document | None] = {}  # It has the latest state of each document that has changed.
+    after, is_complete, missing = None, False, limit
+    while True:
+        enough = len(rows) + missing + _SPARE_ROWS
+        while not is_complete and len(rows) < enough:
+            size = min(enough - len(rows), _LONG_PAGE_MAX)
+            page = await _fetch_page(db, query.with_parameters(fields=roots, limit=size, after=after))
+            rows += page["documents"]
+            after, is_complete = page["next"], page["next"] is None
+        is_behind = True  # The changes may come from a node that has not reached the moment of the last page.
+        while is_behind:
+            revision = await _find_current_node(db, query.collection, lane="slow")
+            news = await _fetch_changes(db, feed, position, 0, attempt_seconds=db.attempt_seconds + 60, lane="slow")
+            position = news["position"]
+            is_behind = int(position.partition("-")[2]) < revision
+            for change in news["changes"]:
+                if "id" in change:
+                    changed[change["id"]] = change if "document" in change else None
+                else:  # After a reset or a drop, the changes have all matches.
+                    rows, changed, is_complete = [], {}, True
+        current = _merge_changed(rows, changed, order, is_complete)[:limit]
+        missing = limit - len(current)
+        if is_complete or missing == 0:
+            return [{**row, "document": _project(row["document"], paths)} for row in current] if paths else current
+
+
+def _merge_changed(
+    rows: list[Document], changed: dict[str, Document | None], order: Callable[[Document], Any], is_complete: bool
+) -> list[Document]:
+    """Unless the rows are complete, the result ends where they end, since unread documents follow there."""
+    unplaced, kept = dict(changed), []
+    for row in rows:
+        id = str(row["document"]["id"])
+        if id not in changed:
+            kept.append(row)
+        elif (latest := unplaced.get(id)) and order(latest) == order(row):
+            kept.append(latest)
+            del unplaced[id]
+    moved = [row for row in unplaced.values() if row and (is_complete or order(row) <= order(rows[-1]))]
+    return list(heapq.merge(kept, sorted(moved, key=order), key=order))
+
+
+# ---- Fields
+
+
+def _root_fields(paths: Sequence[_Steps]) -> str | None:
+    """Names whole top-level fields, since parts of an array would lose their positions."""
+    roots = {name if name.isidentifier() else json.dumps(_pointer([name])) for name, *_ in paths}
+    return ",".join(sorted(roots)) if len(roots) <= _FIELDS_MAX else None
+
+
+def _named_parts(value: Any) -> Document:
+    if isinstance(value, list):
+        return {str(index): part for index, part in enumerate(value)}
+    return value if isinstance(value, dict) else {}
+
+
+def _project(value: Any, paths: Sequence[_Steps]) -> Any:
+    """Keeps what a node returns for `fields`."""
+    is_list, kept = isinstance(value, list), {}
+    for name, part in _named_parts(value).items():
+        rests = [path[1:] for path in paths if path[0] == name or (is_list and path[0] == "*")]
+        if () in rests:
+            kept[name] = part
+        elif rests and isinstance(part, (list, dict)):
+            kept[name] = _project(part, rests)
+    return list(kept.values()) if is_list else kept
+
+
+# ---- The order of a list
+
+
+def _row_order(keys: Sequence[tuple[_Steps, bool]], is_caseless: bool) -> Callable[[Document], Any]:
+    """Takes the path of each field of `sort`, and whether it descends. Returns a key for sorted()."""
+    def compare(first: Document, second: Document) -> int:
+        for steps, descends in keys:
+            a, b = (_sort_value(row["document"], steps, is_caseless) for row in (first, second))
+            if a is None or b is None:
+                if a is not b:
+                    return 1 if a is None else -1
+            elif a != b:
+                return 1 if (a < b) == descends else -1
+        first_id, second_id = str(first["document"]["id"]), str(second["document"]["id"])
+        return (first_id > second_id) - (first_id < second_id)
+
+    return cmp_to_key(compare)
+
+
+def _sort_value(value: Any, steps: _Steps, is_caseless: bool) -> tuple[int, Any] | None:
+    """Returns the rank of a field's type, and what a node compares within that type. A missing field has neither."""
+    for step in steps:
+        if step not in (parts := _named_parts(value)):
+            return None
+        value = parts[step]
+    if value is None or isinstance(value, bool):
+        return 0, (None, False, True).index(value)
+    if not isinstance(value, str):
+        return (3, 0) if isinstance(value, (list, dict)) else (1, value)
+    data = value[:1024].encode(errors="replace")[:256 if is_caseless else 1024]
+    if is_caseless:
+        letters = unicodedata.normalize("NFD", data.decode(errors="replace"))
+        data = re.sub("[\u0300-\u036f]", "", letters).lower().encode()
+    return 2, data
