@@ -13,12 +13,22 @@ import { fetchPage } from './matches.js';
 /** @import { Matches } from './matches.js' */
 
 const DOTTED = /^([^.[\]]+)[.[\]]+([^.[\]])/;
+const FIELDS_TEXT_MAX = 300; // so there are fewer names than the 64 that a node takes
 
 /** @param {api.Operation} operation */
 const isDotted = ({ path }) => path.includes('.') || path.includes('[');
 
 /** @param {unknown} changes @param {any} patch the result of encodePatch() @returns {boolean} */
 export const hasDottedName = (changes, patch) => patch !== changes && Array.isArray(patch) && patch.some(isDotted);
+
+/** Returns the parameter `fields` with the id and all that rejectPaths() looks at, or nothing if it cannot name them.
+ *  @param {api.Operation[]} patch */
+export function fieldsForPaths(patch) {
+  const steps = patch.filter(isDotted).map(({ path }) => path.split('/')[1]);
+  const names = new Set(['id', ...steps.flatMap((step) => [step, DOTTED.exec(step)?.[1] ?? step])]);
+  const fields = Array.from(names, (name) => JSON.stringify(`/${name}`)).join();
+  return names.has('*') || names.has('') || fields.length > FIELDS_TEXT_MAX ? undefined : fields;
+}
 
 /** @param {any} document @param {api.Operation[]} patch */
 export function rejectPaths(document, patch) {

@@ -91,12 +91,17 @@ const shapeOfRead = ({ path, where = [], ...others }) =>
   [path.split('/')[0], where.map((condition) => condition.split('=')[0]), Object.keys(others)];
 
 /** Returns the results of reads, which are all of one moment.
- *  @param {Coracle} db @param {{path: string}[]} reads @param {Options} options @returns {Promise<any[]>} */
-export async function sendReads(db, reads, options) {
+ *  @param {Coracle} db @param {{path: string}[]} reads @param {Options} options */
+export const sendReads = async (db, reads, options) => (await fetchReads(db, reads, options)).results;
+
+/** Returns the results of reads, and the revision that they show.
+ *  @param {Coracle} db @param {{path: string}[]} reads @param {Options} options
+ *  @returns {Promise<{results: any[], revision: number}>} */
+export async function fetchReads(db, reads, options) {
   const lane = reads.every(({ path }) => path.includes('/')) ? 'read' : 'slow';
   const shape = lane === 'slow' ? reads.map(shapeOfRead).join() : undefined;
   try {
-    return (await db.request('POST', '/v1/reads', { ...options, body: { reads }, lane, shape })).body.results;
+    return (await db.request('POST', '/v1/reads', { ...options, body: { reads }, lane, shape })).body;
   } catch (error) {
     throw hasCode(error, 'not_found') ? tooOld('This kind of read', error) : clarifyRefusal(error);
   }

@@ -144,7 +144,7 @@ const OTHER_NAMES = {
 };
 
 /** These came after programs had options of their own, such as `math` and `bucket`. A similar name gets a warning. */
-const LATER_OPTIONS = ['match', 'buckets', 'withScore', 'window', 'ca', 'shape'];
+const LATER_OPTIONS = ['match', 'buckets', 'withScore', 'window', 'ca', 'shape', 'onlyFields'];
 
 const LISTS = /^(list|page|paginate|first|count|groups|live|changes)\(/;
 const WRITES = /^(tx\.)?(add|addAll|put|patch|update|delete|push)\(/;
@@ -152,7 +152,9 @@ const WRITES = /^(tx\.)?(add|addAll|put|patch|update|delete|push)\(/;
  *  An object may serve several calls, so these get only a warning. @type {[RegExp, RegExp, string][]} */
 const IGNORED_OPTIONS = [
   [/^(merge|mergeFields|existing)$/, /^(tx\.)?put\(/, 'It replaces the document. To merge, use patch() with create.'],
-  [/^(fields|select|projection)$/, /^(tx\.)?(get|read)\(/, 'It returns all fields. Use first({ id }, { fields }).'],
+  [/^(fields|select|projection)$/, /^(get|read)\(/, 'It returns all fields. Use first({ id }, { fields }).'],
+  [/^(fields|select|projection)$/, /^tx\.get\(/, 'It returns all fields. Use onlyFields.'],
+  [/^onlyFields$/, /^(get|read|first|list|page|paginate|count|groups)\(/, 'It is for the documents that a transaction reads.'],
   [/^(where|filter)$/, LISTS, 'Pass the conditions as the filter, before the options.'],
   [/^(where|filter)$/, /^(tx\.)?(get|read)\(/, 'For a condition, use first().'],
   [/^(where|filter)$/, WRITES, 'For a condition, use ifRevision, patchAll() or deleteAll().'],

@@ -123,7 +123,7 @@ export function prepare(givenMethod, givenPath, options) {
   return request;
 }
 
-const newKey = () => environment.crypto?.randomUUID?.() ?? newId();
+export const newKey = () => environment.crypto?.randomUUID?.() ?? newId();
 
 /** @param {Lane} lane */
 export const isQuickLane = (lane) => lane === 'read' || lane === 'write';

@@ -1,24 +1,37 @@
 // The reads of one run of a transaction's function.
 //
 // Each request asks for the etags of the earlier reads too, and fails if one has changed. So the function only ever
-// sees a state that has existed, and whatever it returns or throws rests on reads that were confirmed together.
+// sees a state that has existed, and whatever it returns or throws rests on reads that were confirmed together. After
+// many reads, a request leaves the earlier ones out if its results already were so at the last confirmation.
 
 import { copyAsJson } from './encode.js';
 import { Conflict, CoracleError } from './errors.js';
 import { stringify } from './json.js';
-import { LONG_PAGE_MAX, PAGE_MAX, readOf, sendReads } from './matches.js';
-import { nextTask } from './time.js';
+import { LONG_PAGE_MAX, PAGE_MAX, fetchReads, readOf } from './matches.js';
+import { nextTask, now } from './time.js';
 
 /** @import { Coracle } from './client.js' */
 /** @import { Matches, Page } from './matches.js' */
 
-/** @typedef {{path: string, limit?: string, count?: unknown, guard?: unknown}} Read */
+/** @typedef {{path: string, limit?: string, count?: unknown, guard?: unknown, fields?: string, etag?: string}} Read */
 
 const READS_MAX = 1000;
+const REPEATED_READS_MAX = 16; // So many earlier reads cost less than the risk of a second request.
+const OLD_FORM_MS = 60_000;
 const REFUSED_READS = [400, 413, 422]; // The node is too old for a long page, or lacks the memory.
 
 /** Groups have no field count here, and every node takes any limit for them. @param {Read} read */
 const isLongRead = (read) => 'count' in read && Number(read.limit) > PAGE_MAX;
+
+/** @param {Read} read */
+const isDocumentRead = (read) => read.path.includes('/');
+
+/** Only a whole document has its path as its key, since any write to it changes that read. @param {Read} read */
+const keyOfRead = (read) => (isDocumentRead(read) && !read.etag ? read.path : stringify(read));
+
+/** Until when each client avoids content etags, since it has met a node before version 0.5.0.
+ *  @type {WeakMap<object, number>} */
+const oldFormEnds = new WeakMap();
 
 /** A promise that notes whether the program waits for it. `await` calls then() only for a subclass.
  *  @extends {Promise<any>} */
@@ -39,7 +52,9 @@ class ReadPromise extends Promise {
 export class Snapshot {
   /** Is set when something that was read has changed. @type {Conflict | undefined} */
   conflict;
-  /** The key of that read. */
+  /** The conflict only means that the reads must be made again in their older form. */
+  needsOldForm = false;
+  /** The key of the read that has changed. */
   changed = '';
   /** The reads so far. The key of a document's read is its path, and that of a list its JSON. A missing document has
    *  no etag. @type {Map<string, {read: Read, etag: string | null}>} */
@@ -58,11 +73,15 @@ export class Snapshot {
   #isClosed = false;
   #hasOldNode = false;
   #hasOldGuard = false;
+  #hasContentEtags;
+  /** At this revision, all reads gave their results. */
+  #revision = -1;
 
   /** @param {Coracle} db @param {AbortSignal} [signal] */
   constructor(db, signal) {
     this.#db = db;
     this.#signal = signal;
+    this.#hasContentEtags = now() >= (oldFormEnds.get(db) ?? 0);
   }
 
   /** @param {Read} read @returns {Promise<any>} its result */
@@ -100,11 +119,10 @@ export class Snapshot {
   }
 
   /** Makes the commit depend on work that adds writes, even if the program does not await it, or catches its error.
-   *  @template V @param {Promise<V>} work */
+   *  @template V @param {Promise<V>} work @returns {Promise<V> & {isUsed: boolean}} */
   dependOn(work) {
-    this.#required.push(work);
-    work.catch(() => {}); // settle() throws it
-    return work;
+    this.#required.push(work); // settle() throws its error
+    return /** @type {ReadPromise} */ (this.track(work));
   }
 
   /** Waits for the reads that the function has not awaited, as in forEach(async ...), and for the writes that follow
@@ -130,12 +148,20 @@ export class Snapshot {
 
   /** Returns the operations that make a commit fail if a read has changed. */
   checks() {
-    return Array.from(this.seen.values(), ({ read, etag }) => ({
-      method: 'check',
-      ...read,
-      guard: undefined, // The same documents have passed it, and the leader may be too old for it.
-      ...(etag === null ? { if_none_match: '*' } : { if_match: etag }),
-    }));
+    return Array.from(this.seen.values(), ({ read, etag }) => {
+      const condition = etag === null ? { if_none_match: '*' } : { if_match: etag };
+      if (read.etag && etag !== null && this.#hasContentEtags) return { method: 'check', ...read, ...condition };
+      // The same revisions have passed the guard, and the leader may be too old for it.
+      return { method: 'check', ...read, guard: undefined, etag: undefined, ...condition };
+    });
+  }
+
+  /** Notes that a node cannot check the content etags of this run, and returns the conflict. */
+  useOldForm() {
+    oldFormEnds.set(this.#db, now() + OLD_FORM_MS);
+    this.needsOldForm = true;
+    const detail = 'A node before version 0.5.0 cannot check what the transaction has read. It had no effect.';
+    return (this.conflict = new Conflict({ code: 'transaction_conflict', status: 409, detail }));
   }
 
   /** Notes that a read has changed, and returns the conflict. @param {number} index @param {unknown} [cause] */
@@ -165,20 +191,16 @@ export class Snapshot {
   /** @param {Read[]} reads */
   async #confirm(reads) {
     this.#requireOpen();
-    const earlier = [...this.seen.values()];
-    const keys = reads.map((read) => (read.path.includes('/') ? read.path : stringify(read)));
+    const keys = reads.map(keyOfRead);
     // A read that is repeated keeps the limit that its etag belongs to.
-    const all = new Map(Array.from(this.seen, ([key, { read }]) => [key, read]));
-    keys.forEach((key, i) => all.set(key, all.get(key) ?? reads[i]));
-    if (all.size > READS_MAX) {
+    const wanted = new Map(keys.map((key, i) => [key, this.seen.get(key)?.read ?? reads[i]]));
+    const added = [...wanted].filter(([key]) => !this.seen.has(key));
+    if (this.seen.size + added.length > READS_MAX) {
       const advice = 'One list, such as of { id: { in: ids } }, reads many documents at a time.';
       throw new TypeError(`A transaction may make ${READS_MAX} different reads. ${advice}`);
     }
-    const results = await this.#fetch([...all], new Set(keys));
-    this.#requireOpen();
-    const changed = earlier.findIndex(({ etag }, i) => etag !== results[i].etag);
-    if (changed >= 0) throw this.outdate(changed);
-    const resultOf = new Map(Array.from(all.keys(), (key, i) => [key, results[i]]));
+    const triesAlone = this.seen.size > REPEATED_READS_MAX && reads.every(isDocumentRead);
+    const resultOf = (triesAlone && (await this.#fetchUnchanged(wanted))) || (await this.#fetchAll(wanted, added));
     const given = new Set();
     return keys.map((key, i) => {
       const result = resultOf.get(key);
@@ -192,38 +214,72 @@ export class Snapshot {
     });
   }
 
+  /** Returns the results only if the documents have not changed since the last confirmation.
+   *  @param {Map<string, Read>} wanted */
+  async #fetchUnchanged(wanted) {
+    const { results, revision } = await this.#send([...wanted], wanted);
+    this.#requireOpen();
+    // A missing document has no revision, and neither has a read with a content etag.
+    const isUnchanged = results.every((result) => (result.revision ?? revision) <= this.#revision);
+    return isUnchanged && new Map(Array.from(wanted.keys(), (key, i) => [key, results[i]]));
+  }
+
+  /** Returns the results, or throws if an earlier read has changed.
+   *  @param {Map<string, Read>} wanted @param {[string, Read][]} added those that are not among the earlier reads */
+  async #fetchAll(wanted, added) {
+    /** @type {[string, Read][]} */
+    const all = Array.from(this.seen, ([key, { read }]) => [key, read]);
+    all.push(...added);
+    const { results, revision } = await this.#fetch(all, wanted);
+    this.#requireOpen();
+    const changed = [...this.seen.values()].findIndex(({ etag }, i) => etag !== results[i].etag);
+    if (changed >= 0) throw this.outdate(changed);
+    this.#revision = revision;
+    return new Map(all.map(([key], i) => [key, results[i]]));
+  }
+
   /** Most lists fit a short page, which every node gives. A longer list is read again as a whole, since it would have
-   *  to stay unchanged between two pages. @param {[string, Read][]} all @param {Set<string>} wanted */
+   *  to stay unchanged between two pages. @param {[string, Read][]} all @param {Map<string, Read>} wanted */
   async #fetch(all, wanted) {
     const isLong = all.map(([key, read]) => !this.seen.has(key) && isLongRead(read));
     const limit = `${PAGE_MAX}`;
-    const results = await this.#send(all.map(([key, read], i) => [key, isLong[i] ? { ...read, limit } : read]), wanted);
-    const isCut = results.some((page, i) => isLong[i] && page.next && page.documents.length === PAGE_MAX);
+    const short = await this.#send(all.map(([key, read], i) => [key, isLong[i] ? { ...read, limit } : read]), wanted);
+    const isCut = short.results.some((page, i) => isLong[i] && page.next && page.documents.length === PAGE_MAX);
     try {
-      return isCut ? await this.#send(all, wanted) : results;
+      return isCut ? await this.#send(all, wanted) : short;
     } catch (error) {
-      if (error instanceof CoracleError && REFUSED_READS.includes(error.status ?? 0)) return results;
+      if (error instanceof CoracleError && REFUSED_READS.includes(error.status ?? 0)) return short;
       throw error;
     }
   }
 
   /** Asks only for the etags of the reads that are not `wanted`. Nodes of 0.3.0 cannot do that for a list, and those
-   *  of 0.4.0 take only true for a guard.
-   *  @param {[string, Read][]} all @param {Set<string>} wanted @returns {Promise<any[]>} */
+   *  of 0.4.0 take only true for a guard, and have no content etags.
+   *  @param {[string, Read][]} all @param {Map<string, Read>} wanted @returns {ReturnType<typeof fetchReads>} */
   async #send(all, wanted) {
-    const brief = all.map(([key, read]) => {
+    const brief = all.map(([key, given]) => {
+      const read = given.etag && !this.#hasContentEtags ? { ...given, etag: undefined } : given;
       if (wanted.has(key)) return read.guard && this.#hasOldGuard ? { ...read, guard: true } : read;
-      if (read.path.includes('/')) return { ...read, fields: 'id' };
+      if (isDocumentRead(read)) return read.etag ? read : { ...read, fields: 'id' };
       return { ...read, guard: undefined, documents: this.#hasOldNode ? undefined : false };
     });
     try {
-      return await sendReads(this.#db, brief, { signal: this.#signal });
+      return await fetchReads(this.#db, brief, { signal: this.#signal });
     } catch (error) {
       if (!this.#hasOldNode && String(error).includes('unknown field "documents"')) this.#hasOldNode = true;
       else if (!this.#hasOldGuard && String(error).includes('guard of a read must be')) this.#hasOldGuard = true;
+      else if (this.#hasContentEtags && String(error).includes('unknown field "etag"')) this.#leaveContentEtags();
       else throw error;
       return this.#send(all, wanted);
     }
+  }
+
+  /** One read must not have etags of both forms, so an earlier content etag ends the run. */
+  #leaveContentEtags() {
+    this.#requireOpen();
+    if ([...this.seen.values()].some(({ read }) => read.etag)) throw this.useOldForm();
+    oldFormEnds.set(this.#db, now() + OLD_FORM_MS);
+    this.#hasContentEtags = false;
   }
 
   #requireOpen() {

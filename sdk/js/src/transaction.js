@@ -1,16 +1,16 @@
 // Writes that take effect together or not at all, and only if all that the transaction has read is still so.
 
-import { MINIMAL } from './cluster.js';
-import { hasDottedName, rejectPaths, rejectPathsInDocument } from './dotted.js';
+import { sendCommit } from './commit.js';
+import { fieldsForPaths, hasDottedName, rejectPaths, rejectPathsInDocument } from './dotted.js';
 import { copyAsJson, documentOf, encodePatch, nameOf, segment, writeParameters } from './encode.js';
 import { Conflict, CoracleError, hasCode, isMismatch } from './errors.js';
 import { TX_CHANGES, matchesOf } from './filtered.js';
 import { getByIds } from './ids.js';
 import { jobLost, newJob } from './job.js';
 import { tooOld } from './matches.js';
-import { ID, NO_EXPAND, NO_MATCH, WRITE, check, checkOptions, isOn, optionsOf } from './options.js';
+import { FIELD_NAMES, ID, NO_EXPAND, NO_MATCH, WRITE, check, checkOptions, isOn, optionsOf, orNull } from './options.js';
 import { applyPatch } from './patch.js';
-import { READ_CALLS, allPages, countQuery, groupsQuery, listQuery, pagesOf } from './queries.js';
+import { allPages, countQuery, groupsQuery, listQuery, pagesOf } from './queries.js';
 import { Snapshot } from './snapshot.js';
 import { newId } from './time.js';
 import { Turn } from './turns.js';
@@ -31,13 +31,44 @@ const OPERATIONS = {
   patch: optionsOf('tx.patch()', WRITE),
   delete: optionsOf('tx.delete()', WRITE),
 };
-const TX_GET = optionsOf('tx.get()', NO_EXPAND);
+const ONLY_FIELDS = { onlyFields: orNull(FIELD_NAMES) };
+const TX_READS = {
+  get: optionsOf('tx.get()', { ...NO_EXPAND, ...ONLY_FIELDS }),
+  getMany: optionsOf('tx.getMany()', ONLY_FIELDS, 'tx.list({ id: { in: ids } }) takes more options.'),
+  first: optionsOf('tx.first()', ONLY_FIELDS),
+  list: optionsOf('tx.list()', ONLY_FIELDS),
+};
 const WRITES_MAX = 1000;
 // How a leader of version 0.2.0 refuses a check.
 const NO_CHECKS = /"patch" or "delete"\.$|create and body\.$/;
+const ONE_WRITE =
+  ' A transaction may write each document once, so add up its changes first. For a cart, sum the quantities of each ' +
+  "item's lines, and then patch the item with one increment().";
+
+/** Returns the parameters of a read with the option onlyFields. It has the id, by which put() knows the document.
+ *  @param {keyof typeof TX_READS} call @param {any} options */
+function partParameters(call, options) {
+  const { onlyFields } = checkOptions(TX_READS[call], options);
+  if (onlyFields === undefined || onlyFields === null) return undefined;
+  if (call !== 'get' && (options.fields ?? null) !== null) throw new TypeError('Pass either fields or onlyFields.');
+  return { fields: [...new Set(['id'].concat(onlyFields))].join(), etag: 'content' };
+}
+
+/** @param {string} name */
+const readAfterWrite = (name) =>
+  new TypeError(`This read would not show the transaction's writes to "${name}". Read before them.`);
 
 /** @param {Write} write */
 const documentPathOf = ({ method, path, body }) => (method === 'post' ? `${path}/${segment(body.id)}` : path);
+
+/** Tells whether a write names one of these fields. It misses paths and quoted names, which costs only time.
+ *  @param {Write} write @param {string} [fields] */
+function changesFields({ method, body }, fields) {
+  if (method !== 'patch' || fields === undefined) return true;
+  const isChanged = (/** @type {string} */ name) =>
+    Array.isArray(body) ? body.some((operation) => operation?.path === `/${name}`) : name in body;
+  return fields.split(',').some(isChanged);
+}
 
 /** Runs `build` and commits, again and again while its reads are outdated.
  *  @template R @param {Coracle} db @param {(tx: Transaction) => R} build @param {AbortSignal} [signal]
@@ -51,14 +82,15 @@ export async function runTransaction(db, build, signal, commit = (tx) => tx.comm
       try {
         const result = await build(tx);
         await snapshot.settle();
-        if (await turn.giveWay(tx.readsItMayChange())) continue;
+        if (await turn.giveWay(...tx.readsItChanges())) continue;
         await commit(tx);
-        turn.succeed((key) => snapshot.seen.get(key)?.etag);
+        turn.succeed((key) => snapshot.seen.get(key)?.etag, tx.writtenPaths());
         return result;
       } catch (error) {
         snapshot.close();
         if (!snapshot.conflict) throw error;
       }
+      if (snapshot.needsOldForm) continue;
       const { changed, seen, conflict } = snapshot;
       if (!(await turn.afterConflict(changed, [...seen.keys()], seen.get(changed)?.read.path))) throw conflict;
     }
@@ -79,6 +111,11 @@ export class Transaction {
   #errors = new Map();
   /** The patches that have names with dots. @type {{path: string, body: any}[]} */
   #dotted = [];
+  /** The calls of patchAll() and deleteAll() that are still reading.
+   *  @type {Set<{name: string, work: Promise<number>, given: {isUsed: boolean}}>} */
+  #changes = new Set();
+  /** By COLLECTION/ID without escapes, whether a document was read only with onlyFields. @type {Map<string, boolean>} */
+  #isPartial = new Map();
   #isSent = false;
 
   /** @param {Coracle} db @param {Snapshot} snapshot @param {AbortSignal} [signal] */
@@ -90,54 +127,98 @@ export class Transaction {
 
   /** @param {unknown} collection @param {api.Id} id @param {object} [options] */
   get(collection, id, options) {
-    checkOptions(TX_GET, options);
-    return this.#snapshot.track(this.#get(`${segment(nameOf(collection))}/${segment(id)}`, String(id)));
+    const [part, name] = [partParameters('get', options), nameOf(collection)];
+    return this.#snapshot.track(this.#get(name, `${segment(name)}/${segment(id)}`, String(id), part));
   }
 
-  /** @param {string} path @param {string} id */
-  async #get(path, id) {
+  /** @param {string} name @param {string} path @param {string} id @param {object} [part] @returns {Promise<any>} */
+  async #get(name, path, id, part) {
     const own = this.#written.get(path);
+    if (own && part) throw new TypeError(`onlyFields would not show the transaction's write to "${path}". Read before it.`);
     if (own && own.method !== 'patch') return own.body && { id, ...copyAsJson(own.body) };
-    const document = (await this.#snapshot.read({ path })).document ?? (own?.create ? { id } : undefined);
+    const earlier = [...this.#changes];
+    const { document: stored } = await this.#snapshot.read({ path, ...part });
+    if (earlier.length > 0 && (await this.#missedChange(earlier, [name]))) return this.#get(name, path, id, part);
+    if (stored) this.#noteRead(name, id, Boolean(part));
+    const document = stored ?? (own?.create ? { id } : undefined);
     return own && document ? applyPatch(document, copyAsJson(own.body)) : document;
   }
 
   /** @param {unknown} collection @param {Iterable<api.Id>} ids @param {object} [options] */
   getMany(collection, ids, options) {
-    checkOptions(READ_CALLS.getMany, options);
-    return this.#snapshot.track(getByIds(ids, (filter) => this.list(collection, filter)));
+    const part = partParameters('getMany', options);
+    return this.#snapshot.track(getByIds(ids, (filter) => this.#list(listQuery('list', collection, filter), part)));
   }
 
   /** @param {unknown} collection @param {unknown} filter @param {api.FirstOptions<any>} [options] */
   first(collection, filter, options) {
-    const found = this.#read(listQuery('first', collection, filter, options), 'documents');
-    return this.#snapshot.track(found.then((/** @type {any} */ documents) => documents[0]));
+    const found = this.#listWith('first', collection, filter, options);
+    return this.#snapshot.track(found.then((documents) => documents[0]));
   }
 
   /** @param {unknown} collection @param {unknown} filter @param {api.ListOptions<any>} [options] */
   list(collection, filter = {}, options = undefined) {
-    return this.#read(listQuery('list', collection, filter, options), 'documents');
+    return this.#snapshot.track(this.#listWith('list', collection, filter, options));
+  }
+
+  /** @param {'first' | 'list'} call @param {unknown} collection @param {unknown} filter @param {any} options */
+  #listWith(call, collection, filter, options) {
+    const others = options?.onlyFields === undefined ? options : { ...options, onlyFields: undefined };
+    return this.#list(listQuery(call, collection, filter, others), partParameters(call, options));
+  }
+
+  /** @param {Query} wanted @param {object} [part] */
+  #list(wanted, part) {
+    const { name, parameters } = wanted;
+    return this.#read(part ? { ...wanted, parameters: { ...parameters, ...part } } : wanted).then(({ documents }) => {
+      if (!part && parameters.fields) return documents;
+      for (const row of documents) this.#noteRead(name, (parameters.expand ? row.document : row).id, Boolean(part));
+      return documents;
+    });
+  }
+
+  /** @param {string} name @param {unknown} id @param {boolean} isPartial */
+  #noteRead(name, id, isPartial) {
+    const key = `${name}/${id}`;
+    if (!isPartial || !this.#isPartial.has(key)) this.#isPartial.set(key, isPartial);
   }
 
   /** @param {unknown} collection @param {unknown} filter @param {api.Search<any>} [options] */
   count(collection, filter = {}, options = undefined) {
-    return this.#read(countQuery(collection, filter, options), 'total');
+    return this.#snapshot.track(this.#read(countQuery(collection, filter, options)).then(({ total }) => total));
   }
 
   /** @param {unknown} collection @param {unknown} filter @param {api.GroupOptions<any>} options */
   groups(collection, filter, options) {
-    return this.#read(groupsQuery(collection, filter, options), 'documents');
+    return this.#snapshot.track(this.#read(groupsQuery(collection, filter, options)).then(({ documents }) => documents));
   }
 
-  /** @param {Query} wanted @param {'documents' | 'total'} part */
-  #read(wanted, part) {
+  /** @param {Query} wanted @param {Iterable<any>} [changes] that the read must not miss
+   *  @returns {Promise<{documents: any[], total: number}>} */
+  #read(wanted, changes = this.#changes) {
     if ('match' in wanted.parameters) throw new TypeError(`${NO_MATCH}.`);
-    const name = [wanted.name, ...(wanted.expanded ?? [])].find((each) => this.#written.has(segment(each)));
-    if (name) throw new TypeError(`This read would not show the transaction's writes to "${name}". Read before them.`);
+    const names = [wanted.name, ...(wanted.expanded ?? [])];
+    const name = names.find((each) => this.#written.has(segment(each)));
+    if (name) throw readAfterWrite(name);
     // No write can change this result.
-    if (wanted.limit === 0 && wanted.parameters.count === false) return Promise.resolve([]);
-    const pages = pagesOf(wanted, this.#snapshot.pageReader(wanted.limit));
-    return this.#snapshot.track(allPages(pages).then((all) => all[part]));
+    if (wanted.limit === 0 && wanted.parameters.count === false) return Promise.resolve({ documents: [], total: 0 });
+    const [earlier, all] = [[...changes], allPages(pagesOf(wanted, this.#snapshot.pageReader(wanted.limit)))];
+    if (earlier.length === 0) return all;
+    return all.then(async (result) => {
+      const missed = await this.#missedChange(earlier, names);
+      if (missed) throw readAfterWrite(missed);
+      return result;
+    });
+  }
+
+  /** Like other writes, a change that the program does not await comes before the reads that follow it. One that it
+   *  awaits together with a read, in Promise.all(), runs beside that read. Returns the collection that has changed.
+   *  @param {{name: string, work: Promise<number>, given: {isUsed: boolean}}[]} earlier @param {string[]} names */
+  async #missedChange(earlier, names) {
+    for (const { name, work } of earlier.filter(({ name: each, given }) => names.includes(each) && !given.isUsed)) {
+      if ((await work) > 0) return name;
+    }
+    return undefined;
   }
 
   /** @type {api.Transaction['add']} */
@@ -151,7 +232,11 @@ export class Transaction {
 
   /** @type {api.Transaction['put']} */
   put(collection, id, document, options) {
-    this.#append('put', collection, `/${segment(id)}`, copyAsJson(documentOf(document)), options);
+    const [idPath, key] = [`/${segment(id)}`, `${nameOf(collection)}/${id}`];
+    if (this.#isPartial.get(key)) {
+      throw new TypeError(`"${key}" was read with onlyFields, so put() would remove its other fields. Use patch().`);
+    }
+    this.#append('put', collection, idPath, copyAsJson(documentOf(document)), options);
   }
 
   /** @type {api.Transaction['patch']} */
@@ -168,12 +253,21 @@ export class Transaction {
 
   /** @param {unknown} collection @param {unknown} filter @param {unknown} changes @param {object} [options] */
   patchAll(collection, filter, changes, options) {
-    return this.#snapshot.dependOn(this.#changeAll('patchAll', collection, filter, changes, options));
+    return this.#beginChange(collection, this.#changeAll('patchAll', collection, filter, changes, options));
   }
 
   /** @param {unknown} collection @param {unknown} filter @param {object} [options] */
   deleteAll(collection, filter, options) {
-    return this.#snapshot.dependOn(this.#changeAll('deleteAll', collection, filter, undefined, options));
+    return this.#beginChange(collection, this.#changeAll('deleteAll', collection, filter, undefined, options));
+  }
+
+  /** @param {any} collection @param {Promise<number>} work */
+  #beginChange(collection, work) {
+    const change = { name: String(collection?.name ?? collection), work, given: this.#snapshot.dependOn(work) };
+    const end = () => this.#changes.delete(change);
+    this.#changes.add(change);
+    work.then(end, end);
+    return change.given;
   }
 
   /** @param {keyof typeof TX_CHANGES} call @param {unknown} collection @param {unknown} filter @param {unknown} changes
@@ -185,11 +279,12 @@ export class Transaction {
     const patch = call === 'patchAll' ? encodePatch(changes) : undefined;
     const [body, isDotted] = patch ? [copyAsJson(patch), hasDottedName(changes, patch)] : [];
     const guard = body ?? 'delete';
-    const parameters = { ...matches.parameters, fields: isDotted ? undefined : 'id', count: false, guard };
+    const fields = isDotted ? fieldsForPaths(body) : 'id';
+    const parameters = { ...matches.parameters, fields, count: false, guard, etag: 'content' };
     const most = limit === 'all' ? Infinity : Number(limit);
     const wanted = { ...matches, parameters, limit: Math.min(most, WRITES_MAX + 1) };
-    /** @type {any} */
-    const documents = await this.#read(wanted, 'documents').catch((error) => {
+    // Changes that begin together choose their matches from the same state.
+    const { documents } = await this.#read(wanted, []).catch((error) => {
       throw String(error).includes('unknown field "guard"') ? tooOld(`tx.${call}()`, error, '0.4.0') : error;
     });
     if (this.#operations.length + documents.length > WRITES_MAX) {
@@ -247,8 +342,20 @@ export class Transaction {
     return operation;
   }
 
-  readsItMayChange() {
-    return [...this.#snapshot.seen].filter(([, { read }]) => this.#written.has(read.path)).map(([key]) => key);
+  /** Returns the keys of the reads that its writes seem sure to change, and of those that they may change.
+   *  @returns {[string[], string[]]} */
+  readsItChanges() {
+    /** @type {[string[], string[]]} */
+    const [sure, possible] = [[], []];
+    for (const [key, { read }] of this.#snapshot.seen) {
+      const write = this.#written.get(read.path);
+      if (write) (read.path.includes('/') && changesFields(write, read.fields) ? sure : possible).push(key);
+    }
+    return [sure, possible];
+  }
+
+  writtenPaths() {
+    return this.#written.keys();
   }
 
   /** Without writes there is nothing to send, since the last read has confirmed all others. */
@@ -259,9 +366,9 @@ export class Transaction {
     for (const { path, body } of this.#dotted) await rejectPathsInDocument(db, `/v1/collections/${path}`, body, signal);
     try {
       // The checks come last, so that an error's `operation` counts the program's own writes.
-      const body = { operations: [...writes, ...this.#snapshot.checks()] };
-      await db.request('POST', '/v1/transactions', { body, headers: MINIMAL, signal });
+      if (!(await sendCommit(db, [...writes, ...this.#snapshot.checks()], signal))) throw this.#snapshot.useOldForm();
     } catch (error) {
+      if (hasCode(error, 'duplicate_operation')) error.message += ONE_WRITE;
       if (!hasCode(error, 'transaction_failed', 'invalid_transaction')) throw error;
       const { operation, problem, detail } = error.problem;
       if (operation < writes.length) throw (isMismatch(problem?.code) && this.#errors.get(operation)?.()) || error;

@@ -11,6 +11,7 @@ const PAUSE_RUNS_MAX = 64;
 const PAUSE_MS_MAX = 250;
 const URGENT_MS = 1000; // After this time of conflicts, a transaction skips most pauses.
 const SKIPPED_PAUSES_MAX = 0.8;
+const RECENT_WRITES_MAX = 4096;
 
 /** The transactions that contend for one read. */
 class Line {
@@ -29,13 +30,15 @@ class Line {
   }
 }
 
-/** @type {WeakMap<object, Map<string, Line>>} */
-const linesOfClients = new WeakMap();
+/** A client's lines by their keys, and when it has last committed a write to each document and collection.
+ *  @type {WeakMap<object, {lines: Map<string, Line>, writtenAt: Map<string, number>}>} */
+const contentionOfClients = new WeakMap();
 let lastTicket = 0;
 
 /** The state of one transaction across its runs. Call leave() at the end. */
 export class Turn {
   #all;
+  #writtenAt;
   #signal;
   #deadline;
   #ticket = ++lastTicket;
@@ -54,8 +57,9 @@ export class Turn {
 
   /** @param {{retrySeconds: number}} db @param {AbortSignal} [signal] */
   constructor(db, signal) {
-    this.#all = linesOfClients.get(db) ?? new Map();
-    linesOfClients.set(db, this.#all);
+    const contention = contentionOfClients.get(db) ?? { lines: new Map(), writtenAt: new Map() };
+    contentionOfClients.set(db, contention);
+    [this.#all, this.#writtenAt] = [contention.lines, contention.writtenAt];
     this.#signal = signal;
     this.#deadline = this.#runBegan + db.retrySeconds * 1000;
   }
@@ -66,10 +70,10 @@ export class Turn {
   }
 
   /** Comes before a commit that may change these reads. Returns true if it had to wait, so that they are outdated.
-   *  @param {string[]} keys */
-  async giveWay(keys) {
-    // A write surely changes the read of its document, so that read gets a line at once. A list's key is JSON.
-    const added = keys.filter((key) => (this.#all.has(key) || key[0] !== '{') && !this.#keys.includes(key));
+   *  @param {string[]} keys that it surely changes, which get a line at once
+   *  @param {string[]} others that it may change */
+  async giveWay(keys, others = []) {
+    const added = [...keys, ...others.filter((key) => this.#all.has(key))].filter((key) => !this.#keys.includes(key));
     if (added.length === 0 || now() >= this.#deadline) return false;
     this.#runMs = now() - this.#runBegan;
     return this.#take([...this.#keys, ...added]);
@@ -86,20 +90,24 @@ export class Turn {
     const isWider = ++this.#conflicts % 3 === 0 && path !== changed;
     this.#lineOf(changed).width = 1;
     const wanted = new Set([changed, ...keys.filter((key) => this.#all.has(key)), ...(isWider ? [path] : [])]);
+    const isOwnConflict = (this.#writtenAt.get(path) ?? -1) >= this.#runBegan;
     const hasWaited = await this.#take([...wanted]);
-    if (!hasWaited && !isWider) await this.#pause();
+    if (!hasWaited && !isWider && !isOwnConflict) await this.#pause();
     this.#signal?.throwIfAborted();
     this.#runBegan = now();
     return true;
   }
 
-  /** @param {(key: string) => unknown} [etagOf] */
-  succeed(etagOf) {
+  /** @param {(key: string) => unknown} [etagOf] @param {Iterable<string>} paths that the commit has written */
+  succeed(etagOf, paths = this.#keys) {
+    const time = now();
+    if (this.#writtenAt.size > RECENT_WRITES_MAX) this.#writtenAt.clear();
+    for (const path of paths) this.#writtenAt.set(path, time);
     for (const line of this.#lines) {
       const etag = etagOf?.(line.key);
       line.width = etag !== undefined && etag === line.etag ? line.width + 1 : 1;
       line.etag = etag;
-      line.succeededAt = now();
+      line.succeededAt = time;
     }
   }
 

@@ -175,7 +175,7 @@ class _Collection(_Named[T]):
                     continue
                 try:
                     stored = await self._put(id, document, options, _conditions(reply.revision))
-                    turn.succeed({})
+                    turn.succeed({}, [key])
                     return stored
                 except Conflict as error:
                     if error.code != "precondition_failed" or not await turn.after_conflict(key, [], key):

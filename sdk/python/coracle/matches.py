@@ -80,6 +80,12 @@ def _shape_of_read(read: Document) -> object:
 
 async def _send_reads(db: _Cluster, reads: Sequence[Document]) -> list[Document]:
     """Returns the results, which are all of one moment."""
+    results: list[Document] = (await _fetch_reads(db, reads))["results"]
+    return results
+
+
+async def _fetch_reads(db: _Cluster, reads: Sequence[Document]) -> Any:
+    """Returns the `results`, and the `revision` that they show."""
     are_documents = all("/" in read["path"] for read in reads)
     shape = "" if are_documents else str([_shape_of_read(read) for read in reads])
     try:
@@ -91,8 +97,7 @@ async def _send_reads(db: _Cluster, reads: Sequence[Document]) -> list[Document]
         if error.code == "not_found":
             raise _too_old("This kind of read") from error
         raise
-    results: list[Document] = reply.body["results"]
-    return results
+    return reply.body
 
 
 async def _fetch_page(db: _Cluster, query: _Query) -> Document:

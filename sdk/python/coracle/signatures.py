@@ -91,23 +91,23 @@ class _Paginate(Protocol[_Plain, _Expanded]):
 
 class _TransactionGet(Protocol):
     @overload
-    def __call__(self, collection: _Named[T], id: Id) -> T | None: ...
+    def __call__(self, collection: _Named[T], id: Id, *, only_fields: Fields = None) -> T | None: ...
     @overload
-    def __call__(self, collection: Id, id: Id) -> Document | None: ...
+    def __call__(self, collection: Id, id: Id, *, only_fields: Fields = None) -> Document | None: ...
 
 
 class _AsyncTransactionGet(Protocol):
     @overload
-    def __call__(self, collection: _Named[T], id: Id) -> _Later[T | None]: ...
+    def __call__(self, collection: _Named[T], id: Id, *, only_fields: Fields = None) -> _Later[T | None]: ...
     @overload
-    def __call__(self, collection: Id, id: Id) -> _Later[Document | None]: ...
+    def __call__(self, collection: Id, id: Id, *, only_fields: Fields = None) -> _Later[Document | None]: ...
 
 
 class _TransactionGetMany(Protocol):
     @overload
-    def __call__(self, collection: _Named[T], ids: Iterable[Id]) -> list[T | None]: ...
+    def __call__(self, collection: _Named[T], ids: Iterable[Id], *, only_fields: Fields = None) -> list[T | None]: ...
     @overload
-    def __call__(self, collection: Id, ids: Iterable[Id]) -> list[Document | None]: ...
+    def __call__(self, collection: Id, ids: Iterable[Id], *, only_fields: Fields = None) -> list[Document | None]: ...
 
 
 class _TransactionFirst(Protocol):
@@ -115,20 +115,27 @@ class _TransactionFirst(Protocol):
     def __call__(
         self, collection: _Named[T], filter: Filter, *, sort: Fields = None, collation: Collation = None,
         offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+        only_fields: Fields = None,
     ) -> T | None: ...
 
     @overload
     def __call__(
         self, collection: Id, filter: Filter, *, sort: Fields = None, collation: Collation = None,
         offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+        only_fields: Fields = None,
     ) -> Document | None: ...
 
 
 class _AsyncTransactionGetMany(Protocol):
     @overload
-    def __call__(self, collection: _Named[T], ids: Iterable[Id]) -> _Later[list[T | None]]: ...
+    def __call__(
+        self, collection: _Named[T], ids: Iterable[Id], *, only_fields: Fields = None
+    ) -> _Later[list[T | None]]: ...
+
     @overload
-    def __call__(self, collection: Id, ids: Iterable[Id]) -> _Later[list[Document | None]]: ...
+    def __call__(
+        self, collection: Id, ids: Iterable[Id], *, only_fields: Fields = None
+    ) -> _Later[list[Document | None]]: ...
 
 
 class _AsyncTransactionFirst(Protocol):
@@ -136,12 +143,14 @@ class _AsyncTransactionFirst(Protocol):
     def __call__(
         self, collection: _Named[T], filter: Filter, *, sort: Fields = None, collation: Collation = None,
         offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+        only_fields: Fields = None,
     ) -> _Later[T | None]: ...
 
     @overload
     def __call__(
         self, collection: Id, filter: Filter, *, sort: Fields = None, collation: Collation = None,
         offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+        only_fields: Fields = None,
     ) -> _Later[Document | None]: ...
 
 
@@ -150,21 +159,21 @@ class _TransactionList(Protocol):
     def __call__(
         self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: None = None,
-        q: str | None = None, search: Fields = None,
+        q: str | None = None, search: Fields = None, only_fields: Fields = None,
     ) -> list[T]: ...
 
     @overload
     def __call__(
         self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand,
-        q: str | None = None, search: Fields = None,
+        q: str | None = None, search: Fields = None, only_fields: Fields = None,
     ) -> list[Row[T]]: ...
 
     @overload
     def __call__(
         self, collection: Id, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
-        q: str | None = None, search: Fields = None,
+        q: str | None = None, search: Fields = None, only_fields: Fields = None,
     ) -> list[Any]: ...
 
 
@@ -173,21 +182,21 @@ class _AsyncTransactionList(Protocol):
     def __call__(
         self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: None = None,
-        q: str | None = None, search: Fields = None,
+        q: str | None = None, search: Fields = None, only_fields: Fields = None,
     ) -> _Later[list[T]]: ...
 
     @overload
     def __call__(
         self, collection: _Named[T], filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand,
-        q: str | None = None, search: Fields = None,
+        q: str | None = None, search: Fields = None, only_fields: Fields = None,
     ) -> _Later[list[Row[T]]]: ...
 
     @overload
     def __call__(
         self, collection: Id, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
-        q: str | None = None, search: Fields = None,
+        q: str | None = None, search: Fields = None, only_fields: Fields = None,
     ) -> _Later[list[Any]]: ...
 
 

@@ -1,22 +1,27 @@
 """The reads of one run of a transaction.
 
 Each request asks for the etags of the earlier reads too, and fails if one has changed. So the program only ever sees a
-state that has existed, and whatever it returns or raises rests on reads that were confirmed together."""
+state that has existed, and whatever it returns or raises rests on reads that were confirmed together. After many reads, a
+request leaves the earlier ones out if its results already were so at the last confirmation."""
 
 from __future__ import annotations
 
 import copy
+import time
 from collections import Counter
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from .calls import _Awaiting
 from .cluster import _Cluster
 from .errors import Conflict, CoracleError, Document, _is_from_signal
-from .matches import _PAGE_MAX, _send_reads
+from .matches import _PAGE_MAX, _fetch_reads
 from .queries import _Query
 from .values import _stringify
 
 _READS_MAX = 1000
+_REPEATED_READS_MAX = 16  # So many earlier reads cost less than the risk of a second request.
+_OLD_FORM_SECONDS = 60
 _REFUSED = (400, 413, 422)  # The node is too old for a long page, or lacks the memory.
 _CONTINUATION_SECONDS = 1
 _LOOP_TURNS = 3  # A new task reaches its first read within so many turns of the event loop, also through gather().
@@ -25,6 +30,20 @@ _LOOP_TURNS = 3  # A new task reaches its first read within so many turns of the
 def _is_long(read: Document) -> bool:
     """Groups have no field count here, and every node takes any limit for them."""
     return "count" in read and read["limit"] > _PAGE_MAX
+
+
+def _key_of_read(read: Document) -> str:
+    """Only a whole document has its path as its key, since any write to it changes that read."""
+    return str(read["path"]) if "/" in read["path"] and "etag" not in read else _stringify(read)
+
+
+def _without(read: Document, *names: str) -> Document:
+    return {name: value for name, value in read.items() if name not in names}
+
+
+class _Results(NamedTuple):
+    by_key: dict[str, Document]
+    revision: int
 
 
 @dataclass(eq=False)
@@ -39,10 +58,13 @@ class _Snapshot:
         self.conflict: Conflict | None = None  # It is set when something that was read has changed.
         self.is_closed = False  # Reads that end later fail, and change nothing here.
         self._db, self._mutex = db, db._runtime.new_mutex()
-        self.reads: dict[str, Document] = {}  # The key of a document's read is its path, and that of a list its JSON.
+        self.reads: dict[str, Document] = {}  # by _key_of_read()
         self.etags: dict[str, str | None] = {}
         self.changed = ""  # the key of the read that has caused the conflict
+        self.needs_old_form = False  # The conflict only means that the reads must be made again in their older form.
         self._has_old_node = self._has_old_guard = False
+        self._has_content_etags = time.monotonic() >= db._old_form_ends_at
+        self._revision = -1  # At this revision, all reads gave their results.
         self._readers: list[_Reader] = []  # They wait for their results.
         self._late: list[_Reader] | None = None  # They have had no result yet when the function returned.
 
@@ -92,7 +114,7 @@ class _Snapshot:
     async def _serve(self, readers: list[_Reader]) -> None:
         """If this is cancelled, the next of the readers sends the request again."""
         try:
-            keys = [each.read["path"] if "/" in each.read["path"] else _stringify(each.read) for each in readers]
+            keys = [_key_of_read(each.read) for each in readers]
             results = await self._confirm(dict(zip(keys, (reader.read for reader in readers))))
         except Exception as error:
             if _is_from_signal(error):
@@ -106,27 +128,42 @@ class _Snapshot:
 
     async def _confirm(self, wanted: dict[str, Document]) -> dict[str, Document]:
         self.require_open()
-        reads = {**wanted, **self.reads}  # A read that is repeated keeps the limit that its etag belongs to.
-        if len(reads) > _READS_MAX:
+        if len(self.reads) + sum(key not in self.reads for key in wanted) > _READS_MAX:
             advice = 'One list, such as of {"id": {"in": ids}}, reads many documents at a time.'
             raise TypeError(f"A transaction may make {_READS_MAX} different reads. {advice}")
-        results = await self._fetch(reads, wanted)
-        self.require_open()
-        for index, (key, etag) in enumerate(self.etags.items()):
-            if results[key]["etag"] != etag:
-                raise self.outdate(index)
+        tries_alone = len(self.reads) > _REPEATED_READS_MAX and all("/" in read["path"] for read in wanted.values())
+        results = (await self._fetch_unchanged(wanted) if tries_alone else None) or await self._fetch_all(wanted)
         for key, read in wanted.items():
             if _is_long(read):  # This limit gives the same etag, and a check examines nothing behind the page.
                 read = {**read, "limit": max(len(results[key]["documents"]), _PAGE_MAX)}
             self.reads[key], self.etags[key] = read, results[key]["etag"]
         return results
 
-    async def _fetch(self, reads: dict[str, Document], wanted: dict[str, Document]) -> dict[str, Document]:
+    async def _fetch_unchanged(self, wanted: dict[str, Document]) -> dict[str, Document] | None:
+        """Returns the results only if the documents have not changed since the last confirmation."""
+        results, revision = await self._send(wanted, wanted)
+        self.require_open()
+        # A missing document has no revision, and neither has a read with a content etag.
+        return results if all(each.get("revision", revision) <= self._revision for each in results.values()) else None
+
+    async def _fetch_all(self, wanted: dict[str, Document]) -> dict[str, Document]:
+        """Returns the results, or raises if an earlier read has changed."""
+        # A read that is repeated keeps the limit that its etag belongs to.
+        results, revision = await self._fetch({**wanted, **self.reads}, wanted)
+        self.require_open()
+        for index, (key, etag) in enumerate(self.etags.items()):
+            if results[key]["etag"] != etag:
+                raise self.outdate(index)
+        self._revision = revision
+        return results
+
+    async def _fetch(self, reads: dict[str, Document], wanted: dict[str, Document]) -> _Results:
         """Most lists fit a short page, which every node gives. A longer list is read again as a whole, since it would
         have to stay unchanged between two pages."""
         long = [key for key, read in wanted.items() if key not in self.reads and _is_long(read)]
         results = await self._send({**reads, **{key: {**reads[key], "limit": _PAGE_MAX} for key in long}}, wanted)
-        if any(results[key]["next"] is not None and len(results[key]["documents"]) == _PAGE_MAX for key in long):
+        pages = [results.by_key[key] for key in long]
+        if any(page["next"] is not None and len(page["documents"]) == _PAGE_MAX for page in pages):
             try:
                 return await self._send(reads, wanted)
             except CoracleError as error:
@@ -134,28 +171,47 @@ class _Snapshot:
                     raise
         return results
 
-    async def _send(self, reads: dict[str, Document], wanted: dict[str, Document]) -> dict[str, Document]:
+    async def _send(self, reads: dict[str, Document], wanted: dict[str, Document]) -> _Results:
         """Asks only for the etags of the reads that are not `wanted`. Nodes of 0.3.0 cannot do that for a list,
-        and those of 0.4.0 take only true for a guard."""
-        of_list: Document = {} if self._has_old_node else {"documents": False}
-        reads = {
-            key: {**read, "guard": True} if "guard" in read and (self._has_old_guard or key not in wanted) else read
-            for key, read in reads.items()
-        }
-        brief = [
-            read if key in wanted else {**read, **({"fields": "id"} if "/" in read["path"] else of_list)}
-            for key, read in reads.items()
-        ]
+        and those of 0.4.0 take only true for a guard, and have no content etags."""
+        def brief(key: str, read: Document) -> Document:
+            if "etag" in read and not self._has_content_etags:
+                read = _without(read, "etag")
+            if "guard" in read and (self._has_old_guard or key not in wanted):
+                read = {**read, "guard": True}
+            if key in wanted:
+                return read
+            if "/" in read["path"]:
+                return read if "etag" in read else {**read, "fields": "id"}
+            return read if self._has_old_node else {**read, "documents": False}
+
         try:
-            return dict(zip(reads, await _send_reads(self._db, brief)))
+            reply = await _fetch_reads(self._db, [brief(*each) for each in reads.items()])
+            return _Results(dict(zip(reads, reply["results"])), reply["revision"])
         except CoracleError as error:
             if not self._has_old_node and 'unknown field "documents"' in str(error):
                 self._has_old_node = True
             elif not self._has_old_guard and "guard of a read must be" in str(error):
                 self._has_old_guard = True
+            elif self._has_content_etags and 'unknown field "etag"' in str(error):
+                self._leave_content_etags()
             else:
                 raise
         return await self._send(reads, wanted)
+
+    def _leave_content_etags(self) -> None:
+        """One read must not have etags of both forms, so an earlier content etag ends the run."""
+        self.require_open()
+        if any("etag" in read for read in self.reads.values()):
+            raise self.use_old_form()
+        self._db._old_form_ends_at, self._has_content_etags = time.monotonic() + _OLD_FORM_SECONDS, False
+
+    def use_old_form(self) -> Conflict:
+        """Notes that a node cannot check the content etags of this run, and returns the conflict."""
+        self._db._old_form_ends_at, self.needs_old_form = time.monotonic() + _OLD_FORM_SECONDS, True
+        detail = "A node before version 0.5.0 cannot check what the transaction has read. It had no effect."
+        self.conflict = Conflict({"code": "transaction_conflict", "status": 409, "detail": detail})
+        return self.conflict
 
     def require_open(self) -> None:
         if self.is_closed:
@@ -165,12 +221,13 @@ class _Snapshot:
 
     def checks(self) -> list[Document]:
         """Returns the operations that make a commit fail if a read has changed. A missing document has no etag."""
-        # The same documents have passed the guard, and the leader may be too old for it.
-        reads = [{name: value for name, value in read.items() if name != "guard"} for read in self.reads.values()]
-        return [
-            {"method": "check", **read, **({"if_none_match": "*"} if etag is None else {"if_match": etag})}
-            for read, etag in zip(reads, self.etags.values())
-        ]
+        checks = []
+        for read, etag in zip(self.reads.values(), self.etags.values()):
+            if not ("etag" in read and etag is not None and self._has_content_etags):
+                # The same revisions have passed the guard, and the leader may be too old for it.
+                read = _without(read, "guard", "etag")
+            checks.append({"method": "check", **read, **{"if_match" if etag else "if_none_match": etag or "*"}})
+        return checks
 
     def outdate(self, index: int) -> Conflict:
         """Notes that a read has changed, and returns the conflict."""

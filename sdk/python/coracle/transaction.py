@@ -7,14 +7,16 @@ import functools
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
+from urllib.parse import unquote
 
-from .arguments import Expiry, Fields, Id, _conditions, _count, _function, _name, _segment, _write_options
+from .arguments import Expiry, Fields, Id, _conditions, _count, _fields, _function, _name, _segment, _write_options
 from .buckets import Buckets
 from .calls import _Awaiting, _Blocking, _call
 from .claim import _WRITE_ATTEMPTS_MAX, _Claim, _new_job
 from .clock import _new_id
-from .cluster import _MINIMAL, _Cluster
+from .cluster import _Cluster
 from .collection import AsyncCollection, _aliased_names, _encode_patch
+from .commit import _send_commit
 from .documents import _document
 from .errors import _MISMATCH, Conflict, CoracleError, Document, _is_from_signal
 from .filters import Filter
@@ -24,7 +26,7 @@ from .lists import _check_unstored, _Pages
 from .matches import _LONG_PAGE_MAX, _too_old
 from .models import _Storable
 from .names import _UnstoredName
-from .patches import Patch, _EncodedPatch
+from .patches import Patch, _EncodedPatch, _pointer
 from .preview import _apply_patch
 from .queries import (
     Collation, Expand, Page, _collection_name, _count_query, _document_path, _first_query, _groups_query, _list_query,
@@ -36,7 +38,7 @@ from .signatures import (
 )
 from .snapshot import _Snapshot
 from .turns import _Turn
-from .values import _Encoded, _stringify
+from .values import _stringify
 
 if TYPE_CHECKING:
     from .jobs import _Job
@@ -44,6 +46,11 @@ if TYPE_CHECKING:
 
 _NO_CHECKS = ('"patch" or "delete".', "create and body.")  # A leader of version 0.2.0 ends its refusal of a check so.
 _WRITES_MAX = 1000
+_FIELDS_TEXT_MAX = 300  # So there are fewer names than the 64 that a node takes.
+_ONE_WRITE = (
+    " A transaction may write each document once, so add up its changes first. For a cart, sum the quantities of each "
+    "item's lines, and then patch the item with one increment()."
+)
 _ChangeMethod = TypeVar("_ChangeMethod", bound=Callable[..., Any])
 
 
@@ -58,6 +65,25 @@ def _required(change: _ChangeMethod) -> _ChangeMethod:
     return cast(_ChangeMethod, begin)
 
 
+def _part_parameters(collection: _Source, only_fields: Fields, fields: Fields = None) -> Document:
+    """Returns the parameters of a read with only_fields. It has the id, by which put() knows the document."""
+    if only_fields is None:
+        return {}
+    if _model_of(collection) is not None:
+        raise TypeError("A model would show its defaults in place of the other fields. Use db[name] with only_fields.")
+    if fields is not None:
+        raise TypeError("Pass either fields or only_fields.")
+    names = _fields("only_fields", only_fields)
+    return {"fields": f"id,{names}" if names else "id", "etag": "content"}
+
+
+def _fields_for_paths(patch: _EncodedPatch) -> str | None:
+    """Returns the id and all fields that the check of dotted names looks at, or None if it cannot name them."""
+    names = ["id", *(name for each in patch.dotted for name in each.parents[:1] or (each.name, each.first_step))]
+    fields = ",".join(_stringify(_pointer([name])) for name in dict.fromkeys(names))
+    return None if "*" in names or "" in names or len(fields) > _FIELDS_TEXT_MAX else fields
+
+
 class _Transaction:
     """Here `list` is a method, so the type is spelt `builtins.list`."""
 
@@ -65,6 +91,7 @@ class _Transaction:
         self._db, self._snapshot = db, _Snapshot(db)
         self._operations: list[str] = []  # They are encoded at once, since the caller may reuse a document.
         self._targets: dict[str, dict[str, int]] = {}  # The index of each operation, by its collection and its id.
+        self._is_partial: dict[tuple[str, str], bool] = {}  # Whether a document was read only with only_fields.
         self._unfinished_changes = 0
         self._locks: dict[int, _Lock[Any]] = {}  # The operation at each index tests that lock.
         self._claims: dict[int, _Claim] = {}  # The operation at each index finishes that job.
@@ -74,45 +101,66 @@ class _Transaction:
     # ---- Reads
 
     @_call
-    async def get(self, collection: _Source, id: Id) -> Any:
-        """Returns the document as this transaction's own write leaves it, or None."""
-        return _load(collection, await self._get(_collection_name(collection), _name(id)))
+    async def get(self, collection: _Source, id: Id, *, only_fields: Fields = None) -> Any:
+        """Returns the document as this transaction's own write leaves it, or None. With only_fields, here and in the
+        other reads, it has only these fields and its id, and a change of the others is no conflict."""
+        part = _part_parameters(collection, only_fields)
+        return _load(collection, await self._get(_collection_name(collection), _name(id), part))
 
-    async def _get(self, name: str, id: str) -> Any:
+    async def _get(self, name: str, id: str, part: Document) -> Any:
         self._snapshot.require_open()
         own = self._targets.get(name, {}).get(id)
+        if part and own is not None:
+            raise TypeError(f'only_fields would not show the transaction\'s write to "{name}/{id}". Read before it.')
         write = {} if own is None else self._db._parse(self._operations[own].encode())
         if write.get("method") in ("post", "put", "delete"):
             return {"id": id, **write["body"]} if "body" in write else None
-        document = (await self._snapshot.read({"path": _document_path(name, id)}))["document"]
+        document = (await self._snapshot.read({"path": _document_path(name, id), **part}))["document"]
+        if document is not None:
+            self._note_read(name, id, bool(part))
         if not write or (document is None and not write.get("create")):
             return document
         return _apply_patch(document or {"id": id}, write["body"], self._db._parse)
 
     @_call
-    async def get_many(self, collection: _Source, ids: Iterable[Id]) -> builtins.list[Any]:
+    async def get_many(
+        self, collection: _Source, ids: Iterable[Id], *, only_fields: Fields = None
+    ) -> builtins.list[Any]:
         """Like list() and first(), it must come before writes to its collection."""
-        return await _get_by_ids(self._db, collection, ids, self._read)
+        part = _part_parameters(collection, only_fields)
+        return await _get_by_ids(self._db, collection, ids, lambda query: self._list(query, part))
 
     @_call
     async def first(
         self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
         offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+        only_fields: Fields = None,
     ) -> Any:
         query = _first_query(self._db, collection, filter, sort, collation, offset, fields, None, q, search)
-        return next(iter((await self._read(query)).documents), None)
+        return next(iter((await self._list(query, _part_parameters(collection, only_fields, fields))).documents), None)
 
     @_call
     async def list(
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
-        q: str | None = None, search: Fields = None,
+        q: str | None = None, search: Fields = None, only_fields: Fields = None,
     ) -> builtins.list[Any]:
         """Returns all matches at once. Like count() and groups(), it must come before writes to its collection."""
         query = _list_query(
             self._db, collection, filter, sort, collation, limit, offset, fields, expand, q, search, counts=False
         )
-        return (await self._read(query)).documents
+        return (await self._list(query, _part_parameters(collection, only_fields, fields))).documents
+
+    async def _list(self, query: _Query, part: Document) -> Page[Any]:
+        def note(row: Document) -> Any:
+            self._note_read(query.collection, str((row["document"] if query.expanded else row)["id"]), bool(part))
+            return query.load(row) if query.load else row
+
+        has_fields = query.parameters.get("fields") is not None
+        return await self._read(query if has_fields else query.with_parameters(**part)._replace(load=note))
+
+    def _note_read(self, name: str, id: str, is_partial: bool) -> None:
+        self._is_partial[name, id] = is_partial and self._is_partial.get((name, id), True)
 
     @_call
     async def count(
@@ -158,6 +206,8 @@ class _Transaction:
         renew: bool | None = None, if_revision: int | None = None, if_missing: bool = False,
     ) -> None:
         options, body = _write_options(expires_in, renew), _document(self._db, _model_of(collection), document, id)
+        if self._is_partial.get((_collection_name(collection), _name(id))):
+            raise TypeError(f'"{id}" was read with only_fields, so put() would remove its other fields. Use patch().')
         self._append("put", collection, id, if_revision, if_missing, body=body, **options)
 
     def patch(
@@ -185,7 +235,7 @@ class _Transaction:
         the collection. If it fails, as with transaction_too_large beyond 1,000 writes, the whole transaction fails."""
         query = _matches_to_change(self._db, collection, filter, q, search, sort, collation, changes)
         patch, options = _encode_patch(self._db, collection, changes), _write_options(expires_in, renew)
-        query = query.with_parameters(fields=None if patch.dotted else "id", guard=patch.body)
+        query = query.with_parameters(fields=_fields_for_paths(patch), guard=patch.body)
         documents = await self._list_to_change(query, limit)
         for document in documents:
             for name in patch.dotted:
@@ -213,7 +263,7 @@ class _Transaction:
         most = _WRITES_MAX + 1 if limit == "all" else min(_count("limit", limit, "all"), _WRITES_MAX + 1)
         await _check_unstored(self._db, query)
         try:
-            page = await self._read(query.with_parameters(count=False)._replace(limit=most))
+            page = await self._read(query.with_parameters(count=False, etag="content")._replace(limit=most))
         except CoracleError as error:
             if 'unknown field "guard"' in str(error):
                 raise _too_old("A change by filter in a transaction", "0.4.0") from error
@@ -252,10 +302,28 @@ class _Transaction:
 
     # ---- The commit
 
-    def _reads_it_may_change(self) -> builtins.list[str]:
+    def _written_paths(self) -> set[str]:
         paths = {_document_path(name, id) for name, ids in self._targets.items() for id in ids}
-        paths.update(map(_segment, self._targets))
-        return [key for key, read in self._snapshot.reads.items() if read["path"] in paths]
+        return paths.union(map(_segment, self._targets))
+
+    def _reads_it_changes(self, written_paths: set[str]) -> tuple[builtins.list[str], builtins.list[str]]:
+        """Returns the keys of the reads that its writes seem sure to change, and of all that they may change."""
+        reads = {key: read for key, read in self._snapshot.reads.items() if read["path"] in written_paths}
+        return [key for key, read in reads.items() if "/" in read["path"] and self._changes_fields(read)], [*reads]
+
+    def _changes_fields(self, read: Document) -> bool:
+        """Tells whether the document's write names a field of the read. It misses paths and quoted names, which costs
+        only time."""
+        if "fields" not in read:
+            return True
+        name, id = map(unquote, read["path"].split("/"))
+        write = self._db._parse(self._operations[self._targets[name][id]].encode())
+        if write["method"] != "patch":
+            return True
+        body, fields = write["body"], read["fields"].split(",")
+        if isinstance(body, dict):
+            return any(field in body for field in fields)
+        return any(isinstance(each, dict) and each.get("path") == f"/{field}" for each in body for field in fields)
 
     async def _commit(self) -> None:
         """Without writes there is nothing to send, since the last read has confirmed all others."""
@@ -284,12 +352,13 @@ class _Transaction:
             claim.is_settled = True
 
     async def _send(self) -> None:
-        # The checks come last, so that an error's `operation` counts the program's own writes.
-        operations = [*self._operations, *map(_stringify, self._snapshot.checks())]
-        body = _Encoded(f'{{"operations":[{",".join(operations)}]}}')
+        writable_path = _document_path(next(iter(self._targets)), 0)
         try:
-            await self._db._request("POST", "/v1/transactions", body, headers=_MINIMAL)
+            if not await _send_commit(self._db, self._operations, self._snapshot.checks(), writable_path):
+                raise self._snapshot.use_old_form()
         except CoracleError as error:
+            if error.code == "duplicate_operation":
+                error.problem["detail"] += _ONE_WRITE
             check = error.problem.get("operation", -1) - len(self._operations)
             # Only this refusal is final for the key. After any other, a lost copy of the request may still commit.
             if check >= 0 and error.code == "transaction_failed":
@@ -327,16 +396,19 @@ async def _run_transaction(db: _Cluster, kind: type[_Transaction], function: Cal
             try:
                 result = await db._runtime.resolve(function(tx))
                 await snapshot.settle()
-                if await turn.give_way(tx._reads_it_may_change()):
+                written = tx._written_paths()
+                if await turn.give_way(*tx._reads_it_changes(written)):
                     continue
                 await tx._commit()
-                turn.succeed(snapshot.etags)
+                turn.succeed(snapshot.etags, written)
                 return result
             except Exception as error:  # The function may have turned the conflict into an error of its own.
                 if not snapshot.conflict or _is_from_signal(error):
                     raise
             finally:
                 snapshot.is_closed = True
+            if snapshot.needs_old_form:
+                continue
             path = snapshot.reads[snapshot.changed]["path"]
             if not await turn.after_conflict(snapshot.changed, snapshot.reads, path):
                 raise snapshot.conflict

@@ -24,6 +24,7 @@ _PAUSE_RUNS_MAX = 64
 _PAUSE_SECONDS_MAX = 0.25
 _URGENT_SECONDS = 1  # After this time of conflicts, a transaction skips most pauses.
 _SKIPPED_PAUSES_MAX = 0.8
+_RECENT_WRITES_MAX = 4096
 
 _tickets = itertools.count()
 
@@ -97,7 +98,7 @@ class _Turn:
     def __init__(self, db: _Cluster) -> None:
         scope = os.getpid() if isinstance(db, _Blocking) else _running_loop()
         self._all: _Contention = db._contention.get(scope) or db._contention.setdefault(scope, _Contention(db))
-        self._runtime = db._runtime
+        self._runtime, self._written_at = db._runtime, db._written_at
         self.ticket, self.ends_at = next(_tickets), 0.0
         self.lines: list[_WaitingLine] = []  # It waits or runs in these.
         self._keys: set[str] = set()  # The keys of its last turn, even if that has expired.
@@ -118,10 +119,10 @@ class _Turn:
             with self._all.mutex:
                 self._all.move(self, [])
 
-    async def give_way(self, keys: Iterable[str]) -> bool:
-        """Comes before a commit that may change these reads. Returns True if it had to wait, so they are outdated."""
-        # A write surely changes the read of its document, so that read gets a line at once. A list's key is JSON.
-        added = {key for key in keys if key in self._all.lines or key[0] != "{"} - self._keys
+    async def give_way(self, keys: Iterable[str], others: Iterable[str] = ()) -> bool:
+        """Comes before a commit that surely changes the reads `keys`, which get a line at once, and may change the
+        `others`. Returns True if it had to wait, so they are outdated."""
+        added = {*keys, *(key for key in others if key in self._all.lines)} - self._keys
         if not added or time.monotonic() >= self._deadline:
             return False
         self._run_seconds = time.monotonic() - self._run_began
@@ -138,14 +139,18 @@ class _Turn:
         if line := self._all.lines.get(changed):
             line.width = 1
         wanted = {changed, *(key for key in keys if key in self._all.lines)}
+        is_own_conflict = self._written_at.get(path, -1) >= self._run_began
         if self._conflicts % 3 == 0 and path != changed:
             await self._take({*wanted, path})  # Lists with different filters meet in the line of their collection.
-        elif not await self._take(wanted):
+        elif not await self._take(wanted) and not is_own_conflict:
             await self._pause()
         self._run_began = time.monotonic()
         return True
 
-    def succeed(self, etags: Mapping[str, str | None]) -> None:
+    def succeed(self, etags: Mapping[str, str | None], written_paths: Iterable[str] = ()) -> None:
+        if len(self._written_at) > _RECENT_WRITES_MAX:
+            self._written_at.clear()
+        self._written_at.update(dict.fromkeys(written_paths, time.monotonic()))
         for line in self.lines:
             etag = etags.get(line.key, "")
             line.width = line.width + 1 if etag != "" and etag == line.etag else 1
