@@ -630,27 +630,28 @@ export interface View {
 type OnlyFields<F> = { onlyFields: F | readonly F[]; fields?: undefined };
 /** A path such as `address.city` keeps the type of its first name. A JSON pointer keeps all names. */
 type FirstName<F> = F extends `/${string}` ? string : F extends `${infer First}.${string}` ? First | F : F;
-export type Part<T, F> = string extends keyof T ? Stored<T> : Pick<Stored<T>, (FirstName<F> | 'id') & keyof Stored<T>>;
+type WithFields<T, F> = string extends keyof T ? Stored<T>
+  : Pick<Stored<T>, (FirstName<F> | 'id') & keyof Stored<T>>;
 
 export interface Transaction {
   get<T = Untyped, Read = T, F extends Field<T> = Field<T>>(
     from: Target<T, Read>,
     id: Id,
     options: OnlyFields<F>,
-  ): Promise<Part<Read, F> | undefined>;
+  ): Promise<WithFields<Read, F> | undefined>;
   /** Returns the document with the transaction's own write, if it has one. */
   get<T = Untyped, Read = T>(from: Target<T, Read>, id: Id): Promise<Stored<Read> | undefined>;
   getMany<T = Untyped, Read = T, F extends Field<T> = Field<T>>(
     from: Target<T, Read>,
     ids: Ids,
     options: OnlyFields<F>,
-  ): Promise<(Part<Read, F> | undefined)[]>;
+  ): Promise<(WithFields<Read, F> | undefined)[]>;
   getMany<T = Untyped, Read = T>(from: Target<T, Read>, ids: Ids): Promise<(Stored<Read> | undefined)[]>;
   first<T = Untyped, Read = T, F extends Field<T> = Field<T>>(
     from: Target<T, Read>,
     filter: Given<Filter<T>>,
     options: Unranked<FirstOptions<T>> & OnlyFields<F>,
-  ): Promise<Part<Read, F> | undefined>;
+  ): Promise<WithFields<Read, F> | undefined>;
   first<T = Untyped, Read = T>(
     from: Target<T, Read>,
     filter: Given<Filter<T>>,
@@ -660,12 +661,12 @@ export interface Transaction {
     from: Target<T, Read>,
     filter: Given<Filter<T>>,
     options: Unranked<ListOptions<T>> & Expanding<Given<T>, E> & OnlyFields<F>,
-  ): Promise<Row<Part<Read, F>, E>[]>;
+  ): Promise<Row<WithFields<Read, F>, E>[]>;
   list<T = Untyped, Read = T, F extends Field<T> = Field<T>>(
     from: Target<T, Read>,
     filter: Given<Filter<T>>,
     options: Unranked<ListOptions<T>> & OnlyFields<F>,
-  ): Promise<Part<Read, F>[]>;
+  ): Promise<WithFields<Read, F>[]>;
   /** Throws after a write to the collection, as do all other reads but `get`. */
   list<E extends Expand, T = Untyped, Read = T>(
     from: Target<T, Read>,

@@ -16,13 +16,14 @@ import { backoffMs, now, pause } from './time.js';
  *  @param {Step} write whose collection the token may change */
 function closingOperations(write) {
   const path = `${write.path.split('/')[0]}/0`;
-  return [{ method: 'check', path, if_match: '*' }, { method: 'check', path, if_none_match: '*' }, { method: 'delete', path }];
+  const checks = [{ method: 'check', path, if_match: '*' }, { method: 'check', path, if_none_match: '*' }];
+  return [...checks, { method: 'delete', path }];
 }
 
 /** Returns false if the leader is too old for a content check, and no copy of the request can ever take effect.
  *  @param {Coracle} db @param {Step[]} operations of which the first is a write @param {AbortSignal} [signal] */
 export async function sendCommit(db, operations, signal) {
-  const headers = { ...MINIMAL, 'Idempotency-Key': newKey() };
+  const headers = { 'Idempotency-Key': newKey(), ...MINIMAL };
   const send = (/** @type {Step[]} */ some) =>
     db.request('POST', '/v1/transactions', { body: { operations: some }, headers, signal });
   const isTooNew = (/** @type {unknown} */ error) =>

@@ -1,10 +1,12 @@
 // Turns names, documents and patches into the parts of a request.
 
 import { warnOnce } from './errors.js';
-import { Change, ExactNumber, parse, stringify } from './json.js';
+import { Change, ExactNumber, copyOfPlainData, parse, stringify } from './json.js';
 import { ID, check, checkOptions, describeValue, isOn, optionsOf } from './options.js';
 
 /** @import * as api from '../coracle.js' */
+
+const PLAIN_SEGMENT = /^[\w-]+$/;
 
 /** Tells whether an object's own fields are its content. That is not so for an array, a Map or a promise.
  *  @param {any} value */
@@ -20,10 +22,11 @@ function isRecord(value) {
 const jsonOf = (value) => (typeof value?.toJSON === 'function' ? value.toJSON('') : value);
 
 /** Returns a copy of the value, as a node would get it. @param {unknown} value */
-export const copyAsJson = (value, field = '') => parse(stringify({ [field]: value }))[field];
+export const copyAsJson = (value, field = '') => copyOfPlainData(value) ?? parse(stringify({ [field]: value }))[field];
 
 /** @param {any} name */
-export const segment = (name) => encodeURIComponent(check('A name or an id', ID, name));
+export const segment = (name) =>
+  typeof name === 'string' && PLAIN_SEGMENT.test(name) ? name : encodeURIComponent(check('A name or an id', ID, name));
 
 /** Returns the name of a collection that may be given by its name. @param {any} collection */
 export const nameOf = (collection) =>
@@ -185,7 +188,7 @@ function appendOperations(operations, changes, parent, merge) {
     // An instance of a class is merged in its JSON form, as it is in a patch without changes.
     const isPlain = typeof value === 'object' && !(value instanceof ExactNumber) && !hasChange(value);
     if (isPlain) value = copyAsJson(value, field);
-    if (value instanceof Change) operations.push({ ...value.operation, path, ...nested });
+    if (value instanceof Change) operations.push(Object.assign({}, value.operation, { path }, nested));
     else if (isRecord(value)) appendOperations(operations, value, path, isPlain ? merge + 1 : 0);
     else if (value !== undefined) operations.push({ op: 'add', path, value, ...nested });
     // To remove a missing field is an error, so it was added first.

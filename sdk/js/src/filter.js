@@ -35,13 +35,20 @@ const OPERATORS = ['eq', 'ne', 'any', ...TAKES_LIST, ...TAKES_BOOLEAN, ...TAKES_
 /** No mistake may drop a condition, since that would widen a delete. @param {unknown} filter @returns {Selection} */
 export function encodeFilter(filter) {
   const parts = partsOf(filter, 'top');
-  const inexact = parts.filter(({ isExact }) => !isExact);
-  const urlOf = (/** @type {Part[]} */ some) => some.flatMap(({ url = [] }) => url);
+  /** @type {[string[], string[], Part[]]} */
+  const [conditions, released, inexact] = [[], [], []];
+  for (const part of parts) {
+    if (!part.isExact) inexact.push(part);
+    for (const condition of part.url ?? []) {
+      released.push(condition);
+      if (part.isExact) conditions.push(condition);
+    }
+  }
   return {
-    conditions: urlOf(parts.filter(({ isExact }) => isExact)),
+    conditions,
     rest: inexact.length > 0 ? joinParts(inexact) : undefined,
     whole: joinParts(parts),
-    released: parts.every(({ url }) => url) ? urlOf(parts) : undefined,
+    released: parts.every(({ url }) => url) ? released : undefined,
   };
 }
 
@@ -128,7 +135,8 @@ function conditionPart(field, operator, operand, place) {
   const values = (isList ? [...operand] : [operand]).map((value) => checkedOperand(name, operator, value));
   const entry = widenedEntry(field, operator, values, isList);
   if (place === 'nested' || place === 'element' || ONLY_IN_JSON.includes(operator)) return { entry };
-  return { entry, ...conditionInUrl(name, operator, values, place === 'alternative' ? ':or' : '') };
+  const { url, isExact } = conditionInUrl(name, operator, values, place === 'alternative' ? ':or' : '');
+  return { entry, url, isExact };
 }
 
 /** @param {string | undefined} field @param {string} operator @param {unknown} operand @returns {Part['entry']} */
@@ -159,7 +167,7 @@ function conditionInUrl(field, operator, values, suffix) {
   // a node see that an empty list would make a change select everything.
   if (values.length === 0) return { url: [`id:exists${suffix}=${operator === 'notIn'}`], isExact: operator !== 'notIn' };
   const name = encodeURIComponent(field);
-  const texts = values.map((value) => encodeURIComponent(stringify(value)));
+  const texts = values.map((value) => (Number.isSafeInteger(value) ? `${value}` : encodeURIComponent(stringify(value))));
   const url = [`${name}:${encodeURIComponent(operator)}${suffix}=${texts.join(',')}`];
   // In a URL, null also matches the string "null". A second condition excludes that, where one can be added.
   const meansText = values.includes(null) && !values.includes('null');

@@ -10,11 +10,18 @@ const INTEGER_ID = /^(0|-?[1-9]\d{0,254})$/; // a filter takes no longer number
 /** @type {Kind} */
 const IDS = { takes: 'an array of ids', test: (ids) => typeof ids === 'object' && Boolean(ids?.[Symbol.iterator]) };
 
+/** get('5') finds the document whose id is the number 5. In a filter, only the number matches both forms. A number is
+ *  much faster to encode than a bigint. @param {string} id */
+export function idValue(id) {
+  if (!INTEGER_ID.test(id)) return id;
+  return Number.isSafeInteger(Number(id)) ? Number(id) : BigInt(id);
+}
+
 /** Returns the document of each id, or undefined in its place.
  *  @param {Iterable<unknown>} given @param {(filter: object) => Promise<any>} list returns all matches */
 export async function getByIds(given, list) {
-  const ids = Array.from(check('The list of getMany()', IDS, given), (id) => String(check('An id', ID, id)));
-  const values = Array.from(new Set(ids), idValue);
+  const ids = [...check('The list of getMany()', IDS, given)].map((id) => String(check('An id', ID, id)));
+  const values = [...new Set(ids)].map(idValue);
   const found = new Map();
   for (let start = 0; start < values.length; start += IDS_PER_LIST) {
     const documents = await list({ id: { in: values.slice(start, start + IDS_PER_LIST) } });
@@ -22,7 +29,3 @@ export async function getByIds(given, list) {
   }
   return ids.map((id) => found.get(id));
 }
-
-/** get('5') finds the document whose id is the number 5. In a filter, only the number matches both forms.
- *  @param {string} id */
-export const idValue = (id) => (INTEGER_ID.test(id) ? BigInt(id) : id);

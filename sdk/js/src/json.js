@@ -119,6 +119,29 @@ function isPlainData(value, depth) {
   return !value.toJSON;
 }
 
+/** Returns what parse() would make of the value's JSON, or undefined unless that is obvious.
+ *  @param {any} value @param {number} depth ends the search in a circle @returns {any} */
+export function copyOfPlainData(value, depth = 64) {
+  if (typeof value === 'string' || typeof value === 'boolean' || value === null) return value;
+  // JSON has no -0, and parse() makes a bigint of a large integer.
+  if (typeof value === 'number') return Math.abs(value) <= Number.MAX_SAFE_INTEGER ? value + 0 : undefined;
+  if (typeof value !== 'object' || depth === 0 || 'toJSON' in value) return undefined;
+  if (Array.isArray(value)) {
+    const elements = [];
+    for (let i = 0; i < value.length; i++) elements.push(copyOfPlainData(value[i], depth - 1));
+    return elements.includes(undefined) ? undefined : elements;
+  }
+  if (Object.getPrototypeOf(value) !== Object.prototype) return undefined;
+  /** @type {Record<string, unknown>} */
+  const copy = {};
+  for (const field of Object.keys(value)) {
+    const inner = value[field];
+    if (inner === undefined) continue;
+    if (field === '__proto__' || (copy[field] = copyOfPlainData(inner, depth - 1)) === undefined) return undefined;
+  }
+  return copy;
+}
+
 /** Says why JSON would lose an object's contents, if it would. @param {any} value */
 function objectLoss(value) {
   if (typeof value.then === 'function') return 'JSON has no promise. Use await.';

@@ -23,6 +23,7 @@ export const LONG_PAGE_MAX = 50_000;
 const URL_BYTES_MAX = 8192;
 const SHORT_URL_BYTES_MAX = 7000; // leaves room for the cursor in Link
 const WHERE_BYTES_MAX = 4096; // a read has 8 KiB for all but its `filter`
+const QUICK_IDS_BYTES_MAX = 256;
 // How a node of version 0.2.0 refuses these parameters, and a filter in the body.
 const OLD_REFUSAL = /^((filter|collation|expand) is not a parameter|DELETE does not accept a body)/;
 // How a node before version 0.4.0 refuses the options of that version, in a URL and in a read.
@@ -73,22 +74,33 @@ async function sendInAnyForm(path, matches, send, sendInBody) {
 
 /** Returns a read of /v1/reads, which a transaction's check takes too. @param {Matches} matches */
 export function readOf({ name, selection: { conditions, rest, whole }, parameters }) {
-  const { guard, ...others } = parameters;
-  const given = Object.entries(others).filter(([parameter, value]) => isGiven(parameter, value));
+  /** @type {{path: string} & Record<string, any>} */
+  const read = { path: segment(name) };
   // An index serves a range better as a condition than in JSON, where it has two alternatives.
   const hasWhere = conditions.length > 0 && conditions.join().length <= WHERE_BYTES_MAX;
-  return {
-    path: segment(name),
-    ...(hasWhere ? { where: conditions.map(decodeURIComponent), filter: rest } : { filter: whole }),
-    ...Object.fromEntries(given.map(([parameter, value]) => [parameter, String(value)])),
-    ...(parameters.buckets && { buckets: parse(parameters.buckets) }), // a read takes more edges in an array
-    ...(guard && { guard }),
-  };
+  if (hasWhere) read.where = conditions.map(decodeURIComponent);
+  read.filter = hasWhere ? rest : whole;
+  for (const parameter in parameters) {
+    const value = parameters[parameter];
+    if (isGiven(parameter, value)) read[parameter] = parameter === 'guard' ? value : String(value);
+  }
+  if (parameters.buckets) read.buckets = parse(parameters.buckets); // a read takes more edges in an array
+  return read;
 }
 
+/** A read of a few documents by their ids is as quick as that of one.
+ *  @param {{path: string, where?: string[], expand?: string}} read */
+const isQuickRead = ({ path, where, expand }) =>
+  path.includes('/') ||
+  (where?.length === 1 && !expand && where[0].length <= QUICK_IDS_BYTES_MAX && where[0].startsWith('id:in='));
+
 /** @param {{path: string, where?: string[]}} read */
-const shapeOfRead = ({ path, where = [], ...others }) =>
-  [path.split('/')[0], where.map((condition) => condition.split('=')[0]), Object.keys(others)];
+function shapeOfRead(read) {
+  let shape = read.path.includes('/') ? read.path.slice(0, read.path.indexOf('/')) : read.path;
+  for (const condition of read.where ?? []) shape += `,${condition.slice(0, condition.indexOf('='))}`;
+  for (const parameter in read) shape += `,${parameter}`;
+  return shape;
+}
 
 /** Returns the results of reads, which are all of one moment.
  *  @param {Coracle} db @param {{path: string}[]} reads @param {Options} options */
@@ -98,10 +110,10 @@ export const sendReads = async (db, reads, options) => (await fetchReads(db, rea
  *  @param {Coracle} db @param {{path: string}[]} reads @param {Options} options
  *  @returns {Promise<{results: any[], revision: number}>} */
 export async function fetchReads(db, reads, options) {
-  const lane = reads.every(({ path }) => path.includes('/')) ? 'read' : 'slow';
+  const lane = reads.every(isQuickRead) ? 'read' : 'slow';
   const shape = lane === 'slow' ? reads.map(shapeOfRead).join() : undefined;
   try {
-    return (await db.request('POST', '/v1/reads', { ...options, body: { reads }, lane, shape })).body;
+    return (await db.request('POST', '/v1/reads', { body: { reads }, lane, shape, ...options })).body;
   } catch (error) {
     throw hasCode(error, 'not_found') ? tooOld('This kind of read', error) : clarifyRefusal(error);
   }

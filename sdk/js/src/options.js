@@ -154,7 +154,7 @@ const IGNORED_OPTIONS = [
   [/^(merge|mergeFields|existing)$/, /^(tx\.)?put\(/, 'It replaces the document. To merge, use patch() with create.'],
   [/^(fields|select|projection)$/, /^(get|read)\(/, 'It returns all fields. Use first({ id }, { fields }).'],
   [/^(fields|select|projection)$/, /^tx\.get\(/, 'It returns all fields. Use onlyFields.'],
-  [/^onlyFields$/, /^(get|read|first|list|page|paginate|count|groups)\(/, 'It is for the documents that a transaction reads.'],
+  [/^onlyFields$/, /^(get|read|first|list|page|paginate|count|groups)\(/, 'It is for tx.get() and tx.list().'],
   [/^(where|filter)$/, LISTS, 'Pass the conditions as the filter, before the options.'],
   [/^(where|filter)$/, /^(tx\.)?(get|read)\(/, 'For a condition, use first().'],
   [/^(where|filter)$/, WRITES, 'For a condition, use ifRevision, patchAll() or deleteAll().'],

@@ -81,12 +81,13 @@ export function listQuery(call, collection, filter, given) {
   const hasScores = isOn(options.withScore);
   const count = call === 'page' ? undefined : false;
   const parameters = { sort, collation, offset, fields, expand: encodeExpand(expand), count };
+  const scores = { with: hasScores && match?.trim() ? 'score' : undefined };
   return {
     name: nameOf(collection),
     selection: encodeFilter(filter),
-    parameters: { ...parameters, ...textParameters(options), with: hasScores && match?.trim() ? 'score' : undefined },
+    parameters: Object.assign(parameters, textParameters(options), scores),
     limit: Number(limit ?? DEFAULT_LIMITS[call]),
-    expanded: Object.values(expand ?? {}).map(nameOf),
+    expanded: expand ? Object.values(expand).map(nameOf) : [],
     hasScores,
     signal,
   };
@@ -174,7 +175,8 @@ export async function* pagesOf(wanted, fetch) {
 /** @param {Query} wanted @param {number} left @param {object} [position] @returns {Matches} */
 export function pageRequest(wanted, left, position, size = PAGE_MAX) {
   const limit = wanted.isGrouped ? left : Math.min(left, size);
-  const parameters = { ...wanted.parameters, limit: limit === Infinity ? undefined : limit, ...position };
+  // In Node.js 20, a spread that is followed by a new field is several times slower than this.
+  const parameters = Object.assign({}, wanted.parameters, { limit: limit === Infinity ? undefined : limit }, position);
   return { ...wanted, parameters };
 }
 
@@ -196,5 +198,6 @@ export function finishPage({ isGrouped, periods, hasScores, parameters }, page, 
 export async function allPages(pages) {
   const all = [];
   for await (const page of pages) all.push(page);
-  return { documents: all.flatMap(({ documents }) => documents), total: all[0].count };
+  const documents = all.length === 1 ? all[0].documents : all.flatMap((page) => page.documents);
+  return { documents, total: all[0].count };
 }

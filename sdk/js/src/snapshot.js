@@ -107,14 +107,21 @@ export class Snapshot {
   /** Returns the promise that the program gets for a read.
    *  @template V @param {Promise<V>} read @returns {Promise<V>} */
   track(read) {
-    const tracked = new ReadPromise((resolve, reject) => read.then(resolve, reject));
-    const end = () => this.#pending.delete(tracked);
-    this.#pending.add(tracked);
-    // This also keeps the failure of an unused read from ending the process.
-    Promise.prototype.then.call(tracked, end, (error) => {
-      end();
-      if (tracked.isUsed) this.#lateErrors?.push(error);
+    /** @type {ReadPromise} */
+    const tracked = new ReadPromise((resolve, reject) => {
+      const succeed = (/** @type {V} */ result) => {
+        this.#pending.delete(tracked);
+        resolve(result);
+      };
+      read.then(succeed, (error) => {
+        this.#pending.delete(tracked);
+        if (tracked.isUsed) this.#lateErrors?.push(error);
+        // The failure of an unused read must not end the process.
+        Promise.prototype.then.call(tracked, undefined, () => {});
+        reject(error);
+      });
     });
+    this.#pending.add(tracked);
     return tracked;
   }
 
@@ -148,11 +155,12 @@ export class Snapshot {
 
   /** Returns the operations that make a commit fail if a read has changed. */
   checks() {
-    return Array.from(this.seen.values(), ({ read, etag }) => {
+    return [...this.seen.values()].map(({ read, etag }) => {
       const condition = etag === null ? { if_none_match: '*' } : { if_match: etag };
-      if (read.etag && etag !== null && this.#hasContentEtags) return { method: 'check', ...read, ...condition };
+      const operation = Object.assign({ method: 'check' }, read, condition);
+      const isOfContent = etag !== null && this.#hasContentEtags;
       // The same revisions have passed the guard, and the leader may be too old for it.
-      return { method: 'check', ...read, guard: undefined, etag: undefined, ...condition };
+      return read.etag && !isOfContent ? { ...operation, guard: undefined, etag: undefined } : operation;
     });
   }
 

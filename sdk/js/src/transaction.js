@@ -8,7 +8,9 @@ import { TX_CHANGES, matchesOf } from './filtered.js';
 import { getByIds } from './ids.js';
 import { jobLost, newJob } from './job.js';
 import { tooOld } from './matches.js';
-import { FIELD_NAMES, ID, NO_EXPAND, NO_MATCH, WRITE, check, checkOptions, isOn, optionsOf, orNull } from './options.js';
+import {
+  FIELD_NAMES, ID, NO_EXPAND, NO_MATCH, WRITE, check, checkOptions, isOn, optionsOf, orNull,
+} from './options.js';
 import { applyPatch } from './patch.js';
 import { allPages, countQuery, groupsQuery, listQuery, pagesOf } from './queries.js';
 import { Snapshot } from './snapshot.js';
@@ -57,6 +59,12 @@ function partParameters(call, options) {
 /** @param {string} name */
 const readAfterWrite = (name) =>
   new TypeError(`This read would not show the transaction's writes to "${name}". Read before them.`);
+
+/** @param {api.Conditions} options */
+const conditionsOfWrite = ({ ifRevision, ifMissing }) => ({
+  if_match: ifRevision === undefined ? undefined : `"${ifRevision}"`,
+  if_none_match: isOn(ifMissing) ? '*' : undefined,
+});
 
 /** @param {Write} write */
 const documentPathOf = ({ method, path, body }) => (method === 'post' ? `${path}/${segment(body.id)}` : path);
@@ -134,7 +142,7 @@ export class Transaction {
   /** @param {string} name @param {string} path @param {string} id @param {object} [part] @returns {Promise<any>} */
   async #get(name, path, id, part) {
     const own = this.#written.get(path);
-    if (own && part) throw new TypeError(`onlyFields would not show the transaction's write to "${path}". Read before it.`);
+    if (own && part) throw new TypeError(`onlyFields would not show the write to "${path}". Read before it.`);
     if (own && own.method !== 'patch') return own.body && { id, ...copyAsJson(own.body) };
     const earlier = [...this.#changes];
     const { document: stored } = await this.#snapshot.read({ path, ...part });
@@ -170,7 +178,8 @@ export class Transaction {
   /** @param {Query} wanted @param {object} [part] */
   #list(wanted, part) {
     const { name, parameters } = wanted;
-    return this.#read(part ? { ...wanted, parameters: { ...parameters, ...part } } : wanted).then(({ documents }) => {
+    const read = this.#read(part ? { ...wanted, parameters: Object.assign({}, parameters, part) } : wanted);
+    return read.then(({ documents }) => {
       if (!part && parameters.fields) return documents;
       for (const row of documents) this.#noteRead(name, (parameters.expand ? row.document : row).id, Boolean(part));
       return documents;
@@ -190,7 +199,8 @@ export class Transaction {
 
   /** @param {unknown} collection @param {unknown} filter @param {api.GroupOptions<any>} options */
   groups(collection, filter, options) {
-    return this.#snapshot.track(this.#read(groupsQuery(collection, filter, options)).then(({ documents }) => documents));
+    const read = this.#read(groupsQuery(collection, filter, options));
+    return this.#snapshot.track(read.then(({ documents }) => documents));
   }
 
   /** @param {Query} wanted @param {Iterable<any>} [changes] that the read must not miss
@@ -329,16 +339,12 @@ export class Transaction {
   #append(method, collection, idPath, body, given) {
     if (this.#isSent) throw new TypeError('The transaction was sent already. Await all work inside its function.');
     const options = checkOptions(OPERATIONS[method], given);
-    const operation = {
-      method,
-      path: segment(nameOf(collection)) + idPath,
-      body,
-      if_match: options.ifRevision === undefined ? undefined : `"${options.ifRevision}"`,
-      if_none_match: isOn(options.ifMissing) ? '*' : undefined,
-      ...writeParameters(options),
-    };
+    const name = segment(nameOf(collection));
+    /** @type {Write} */
+    const operation = { method, path: name + idPath, body };
+    if (given) Object.assign(operation, conditionsOfWrite(options), writeParameters(options));
     this.#operations.push(operation);
-    this.#written.set(documentPathOf(operation), operation).set(operation.path.split('/')[0], operation);
+    this.#written.set(documentPathOf(operation), operation).set(name, operation);
     return operation;
   }
 

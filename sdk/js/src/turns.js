@@ -59,7 +59,8 @@ export class Turn {
   constructor(db, signal) {
     const contention = contentionOfClients.get(db) ?? { lines: new Map(), writtenAt: new Map() };
     contentionOfClients.set(db, contention);
-    [this.#all, this.#writtenAt] = [contention.lines, contention.writtenAt];
+    this.#all = contention.lines;
+    this.#writtenAt = contention.writtenAt;
     this.#signal = signal;
     this.#deadline = this.#runBegan + db.retrySeconds * 1000;
   }

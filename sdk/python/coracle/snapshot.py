@@ -1,8 +1,8 @@
 """The reads of one run of a transaction.
 
 Each request asks for the etags of the earlier reads too, and fails if one has changed. So the program only ever sees a
-state that has existed, and whatever it returns or raises rests on reads that were confirmed together. After many reads, a
-request leaves the earlier ones out if its results already were so at the last confirmation."""
+state that has existed, and whatever it returns or raises rests on reads that were confirmed together. After many reads,
+a request leaves the earlier ones out if its results already were so at the last confirmation."""
 
 from __future__ import annotations
 
