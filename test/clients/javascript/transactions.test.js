@@ -4,6 +4,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Coracle } from '../../../sdk/js/coracle.js';
+import { copyAsJson } from '../../../sdk/js/src/encode.js';
+import { parse, stringify } from '../../../sdk/js/src/json.js';
 import { Turn } from '../../../sdk/js/src/turns.js';
 import { withCluster } from '../lib/cluster.js';
 
@@ -135,4 +137,44 @@ test('the oldest goes first, and a read that stays unchanged soon holds nobody b
   for (const [i, etag] of [...'xyzzzzzz'].entries()) order.push(await finish(i, etag));
   assert.deepEqual(order, [[1], [2], [3], [4, 5], [6, 7], [], [], []]);
   assert.equal(turns[0].isContended, false);
+});
+
+test("only a conflict with another client's commit causes a pause", async (t) => {
+  const random = t.mock.method(Math, 'random'); // It decides on each pause.
+  const db = { retrySeconds: 600 };
+  for (const [written, pauses] of [['c/a', false], ['c/other', true]]) {
+    const turn = new Turn(db);
+    for (let conflicts = 0; conflicts < 2; conflicts++) {
+      new Turn(db).succeed(undefined, [written]);
+      await turn.afterConflict('c/a');
+    }
+    turn.leave();
+    assert.equal(random.mock.callCount() > 0, pauses);
+  }
+});
+
+test('a read does not miss a deleteAll that was not awaited', async () => {
+  const db = connect();
+  await db.collection('unawaited').addAll(['a', 'b', 'c'].map((id) => ({ id })));
+  const afterDelete = (id, read) => db.transaction((tx) => (tx.deleteAll('unawaited', { id }), read(tx)));
+  await assert.rejects(afterDelete('a', (tx) => tx.count('unawaited')), /would not show the transaction's writes/);
+  assert.equal(await afterDelete('none', (tx) => tx.count('unawaited')), 3);
+  assert.equal(await afterDelete('a', (tx) => tx.get('unawaited', 'a')), undefined);
+
+  const together = (tx) => [tx.deleteAll('unawaited', { id: 'b' }), tx.count('unawaited', { id: 'c' })];
+  assert.deepEqual(await db.transaction((tx) => Promise.all(together(tx))), [1, 1]);
+  assert.deepEqual(await db.collection('unawaited').list().toArray(), [{ id: 'c' }]);
+});
+
+test('the quick copy of a document equals the copy through its text', () => {
+  const values = [
+    { a: [1, -0, 0.1, null, 'é', { b: undefined, c: false }] }, { large: 2 ** 60 }, { when: new Date(0) }, [10n],
+    JSON.parse('{"__proto__": {"a": 1}}'), { toJSON: () => 1 }, { bare: Object.create(null) }, null,
+  ];
+  for (const value of values) assert.deepEqual(copyAsJson(value), parse(stringify({ value })).value);
+  const circle = {};
+  circle.self = circle;
+  for (const value of [[undefined], { n: NaN }, { f() {} }, { set: new Set() }, circle]) {
+    assert.throws(() => copyAsJson(value), TypeError);
+  }
 });

@@ -171,6 +171,21 @@ def test_the_oldest_goes_first_and_an_unchanged_read_soon_holds_nobody_back():
     run(main())
 
 
+@pytest.mark.parametrize("written, pauses", [("c/a", False), ("c/other", True)])
+def test_only_a_conflict_with_another_clients_commit_causes_a_pause(monkeypatch, written, pauses):
+    async def main():
+        db = AsyncCoracle("unused:1")
+        with _Turn(db) as turn:
+            for _ in range(2):
+                _Turn(db).succeed({}, [written])
+                await turn.after_conflict("c/a", [], "c/a")
+
+    draws = []
+    monkeypatch.setattr("random.random", lambda: draws.append(1) or 0)  # It decides on each pause.
+    run(main())
+    assert bool(draws) == pauses
+
+
 @pytest.mark.parametrize("id", ["id", "/id", '"id"', '"/id"'])
 def test_a_sorted_list_has_the_id_in_any_spelling(db, name, id):
     db[name].put("a", {"n": 1, "a,id,b": 2})

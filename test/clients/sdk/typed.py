@@ -49,6 +49,8 @@ def count_replies(tx: Transaction) -> int:
     print(tx.get(tickets, 17)["subject"])  # type: ignore
     print(tx.list(tickets, expand={"user": "users"})[0].document["subjcet"])  # type: ignore
     tx.patch(tickets, 17, {"replies": len(same)})
+    print(tx.get("shops", 1, only_fields=["tax"]), tx.list("shops", only_fields="tax"))
+    tx.count("replies", only_fields="id")  # type: ignore
     return tx.count("replies")
 
 

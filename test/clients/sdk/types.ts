@@ -242,3 +242,22 @@ orders.deleteAll({ user: 'ada' }, { match: 'oar' });
 db.transaction((tx) => tx.list(orders, {}, { match: 'oar' }));
 // @ts-expect-error
 tickets.live({}, show, { window: { sort: 'craeted' } });
+
+await db.transaction(async (tx) => {
+  const part = await tx.get(tickets, 1, { onlyFields: ['subject', 'address.city'] });
+  texts.push(part?.id, part?.subject, part?.address?.city, (await tx.get('any', 1, { onlyFields: 'tax' }))?.tax);
+  texts.push((await tx.getMany(tickets, [1], { onlyFields: 'team' }))[0]?.team);
+  texts.push((await tx.first(tickets, {}, { sort: 'created', onlyFields: 'team' }))?.team);
+  const [row] = await tx.list(orders, {}, { expand: { user: users }, onlyFields: ['total'] });
+  numbers.push(row.document.total, row.expanded.user?.name.length);
+  // @ts-expect-error
+  texts.push(part?.team);
+  // @ts-expect-error
+  texts.push((await tx.list(tickets, {}, { onlyFields: ['subject'] }))[0].team);
+  // @ts-expect-error
+  tx.get(tickets, 1, { onlyFields: ['subjcet'] });
+  // @ts-expect-error
+  tx.list(tickets, {}, { fields: 'team', onlyFields: 'team' });
+});
+// @ts-expect-error
+tickets.list({}, { onlyFields: 'team' });
