@@ -1,13 +1,16 @@
 #!/usr/bin/env python3
-"""Transactions that all read and write one document: at once, beside their rate one after another.
+"""Transactions that conflict: on one document, and in the workload of TPC-C beside PostgreSQL.
 
-    python3 -B test/bench/contention.py BUILD/coracle [--transactions 3000] [--rounds 1] [--clients js,asyncio,threads]
+    python3 -B test/bench/contention.py BUILD/coracle [--part counter|tpcc] [--transactions 3000] [--rounds 1]
 
-It uses the leader of three nodes. A process with threads has up to 32 of them. Rounds are interleaved, and the medians
-are shown. It fails if a transaction throws or is lost. It needs Node.js."""
+In the part `counter`, all transactions read and write one document on the leader of three nodes: at once, beside their
+rate one after another. A process with threads has up to 32 of them. contention_tpcc.py has the other part.
+
+Rounds are interleaved, and the medians are shown. It fails if a transaction throws or is lost. It needs Node.js."""
 
 import argparse
 import json
+import os
 import subprocess
 import sys
 import time
@@ -18,6 +21,7 @@ from statistics import median
 from measure import ClusterMaker, Failure, ask, in_turns, parser_of, run_benchmark
 
 from cluster import STEADY
+from contention_tpcc import measure_tpcc
 
 HERE = Path(__file__).resolve().parent
 COUNTER = "/v1/collections/counters/popular"
@@ -43,8 +47,9 @@ def run_case(leader: object, processes: list[subprocess.Popen], count: int, call
     return rate, sum(each["runs"] for each in outcomes) / total, max(each["slowest"] for each in outcomes)
 
 
-def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
-    leader, _ = make_cluster(3, STEADY).start().wait_formed()
+def measure_counter(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
+    cluster = make_cluster(3, STEADY).start()
+    leader, _ = cluster.wait_formed()
     total, share = options.transactions, options.transactions // PROCESSES
     cases = {  # the processes, and the transactions and callers of each
         "one after another": (1, total // 3, 1),
@@ -67,7 +72,23 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
             rate, runs, slowest = map(median, zip(*rounds))
             ratio = median(ours[0] / base[0] for ours, base in zip(rounds, results["one after another"]))
             print(f"  {name:<32} {rate:8,.0f} {ratio:7.2f} {runs:11.1f} {slowest:7.2f} s", flush=True)
+    make_cluster.end(cluster)
+
+
+def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
+    if options.part != "tpcc" and not (options.only or options.kill or options.old):
+        measure_counter(make_cluster, options)
+    if options.part != "counter":
+        measure_tpcc(make_cluster, options)
 
 
 if __name__ == "__main__":
-    run_benchmark(measure, parser_of(__doc__, transactions=3000, rounds=1, clients=",".join(COMMANDS)).parse_args())
+    parser = parser_of(__doc__, transactions=3000, rounds=1, clients=",".join(COMMANDS))
+    parser.add_argument("--part", choices=["counter", "tpcc"], help="(both)")
+    tpcc = parser.add_argument_group("TPC-C")
+    tpcc.add_argument("--warehouses", type=int, default=2, help="(2)")
+    tpcc.add_argument("--scale", type=float, default=0.1, help="of the items and customers (0.1)")
+    tpcc.add_argument("--only", default="", help="a regular expression for rows, such as plain")
+    tpcc.add_argument("--kill", action="store_true", help="kill the leader of three nodes nine times in each row")
+    tpcc.add_argument("--old", type=os.path.abspath, metavar="PROGRAM", help="one of three nodes runs this program")
+    run_benchmark(measure, parser.parse_args())

@@ -15,6 +15,7 @@ import subprocess
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
+from typing import NamedTuple
 
 from measure import ClusterMaker, Failure, logs_of, parser_of, run_benchmark, wait
 
@@ -26,6 +27,11 @@ from process import Process, die_with_parent, free_port
 SETTINGS = ["shared_buffers=2GB", "work_mem=256MB", "maintenance_work_mem=512MB", "random_page_cost=1.1", "jit=off"]
 SETTINGS += ["max_wal_size=4GB", "unix_socket_directories="]
 NO_ROWS_STATUS = 3  # of a script, if --only chooses none of its rows
+
+
+class Postgres(NamedTuple):
+    connection: dict[str, object]  # the options of the npm package postgres
+    pid: int
 
 
 def major_version(program: Path) -> int:
@@ -42,8 +48,8 @@ def find_postgres() -> Path:
 
 
 @contextlib.contextmanager
-def running_postgres() -> Iterator[dict[str, object]]:
-    """Yields the options of a connection to a new, empty server."""
+def running_postgres() -> Iterator[Postgres]:
+    """Yields a new, empty server."""
     programs, port, password = find_postgres(), free_port(), os.urandom(16).hex()
     with tempfile.TemporaryDirectory(prefix="coracle-bench-postgres-") as folder:
         data, password_file = Path(folder, "data"), Path(folder, "password")
@@ -65,14 +71,16 @@ def running_postgres() -> Iterator[dict[str, object]]:
             wait("PostgreSQL has started", lambda: not server.is_running or subprocess.call(probe) == 0, every_s=0.1)
             if not server.is_running:
                 raise Failure("\n".join(["PostgreSQL has not started", *logs_of([server])]))
-            yield {"host": LOOPBACK, "port": port, "user": "postgres", "password": password, "database": "postgres"}
+            account = {"user": "postgres", "password": password, "database": "postgres"}
+            yield Postgres({"host": LOOPBACK, "port": port, **account}, server.pid)
         finally:
             server.stop(signal.SIGQUIT)
 
 
 def run_script(name: str, make_cluster: ClusterMaker, options: argparse.Namespace) -> int:
     """Runs a script with servers of its own, and returns its exit status."""
-    with contextlib.nullcontext() if options.growth else running_postgres() as connection:
+    with contextlib.nullcontext() if options.growth else running_postgres() as postgres:
+        connection = postgres and postgres.connection
         cluster = make_cluster(1, STEADY).start()
         leader, _ = cluster.wait_formed()
         settings = json.dumps(vars(options) | {"url": leader.url, "pid": leader.pid, "connection": connection})

@@ -1,4 +1,4 @@
-// What postgres.mjs and postgres_shapes.mjs share: the servers that postgres.py has started, and the choice of rows.
+// What the comparisons with PostgreSQL share: the servers that their Python part has started, and the choice of rows.
 // The settings come as JSON on standard input.
 
 import { createRequire } from 'node:module';
@@ -9,7 +9,8 @@ const NO_ROWS_STATUS = 3; // postgres.py knows it
 
 /** @type {any} */
 export const settings = await json(process.stdin);
-export const db = new Coracle(settings.url, { attemptSeconds: 120, retrySeconds: 120 });
+/** @type {Coracle} */
+export const db = settings.url && new Coracle(settings.url, { attemptSeconds: 120, retrySeconds: 120 });
 
 /** @param {object} options of the npm package postgres @returns {any} */
 export function connectToPostgres(options) {

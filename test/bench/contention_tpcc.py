@@ -1,0 +1,121 @@
+"""The part of contention.py that runs the five transactions of TPC-C, on Coracle and on PostgreSQL.
+
+There are no think times or screens, so these are no TPC-C results. Each row has new servers and new data. A client
+stands for a process of the application, but all clients share one Node.js, as PostgreSQL's connections do."""
+
+import argparse
+import contextlib
+import json
+import re
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+from statistics import median
+from typing import Any, NamedTuple
+
+from measure import ClusterMaker, Failure, in_turns
+
+from cluster import STEADY, Cluster
+from postgres import running_postgres
+from process import die_with_parent
+
+QUICK_ELECTIONS = ["--election-timeout-ms", "1000"]
+REFERENCE = "postgres-20"
+
+Outcome = dict[str, Any]  # as contention_tpcc.mjs prints it
+
+
+class Row(NamedTuple):
+    style: str
+    terminals: int
+    clients: int = 1
+    nodes: int = 1
+
+
+ROWS = {
+    "postgres-1": Row("postgres", 1),
+    "plain-1": Row("plain", 1),
+    "fields-1": Row("fields", 1),
+    REFERENCE: Row("postgres", 20),
+    "plain-20": Row("plain", 20),
+    "plain-20-apart": Row("plain", 20, clients=10),
+    "fields-20": Row("fields", 20),
+    "fields-20-apart": Row("fields", 20, clients=10),
+    "fields-20-three": Row("fields", 20, nodes=3),
+}
+FAULT_ROWS = {f"{style}-20-faults": Row(style, 20, clients=3, nodes=3) for style in ("plain", "fields")}
+
+
+@contextlib.contextmanager
+def running_nodes(make_cluster: ClusterMaker, row: Row, options: argparse.Namespace) -> Iterator[Cluster]:
+    cluster = make_cluster(row.nodes, QUICK_ELECTIONS if options.kill else STEADY)
+    if options.old:
+        cluster.nodes[0].binary = options.old
+    cluster.start().wait_formed()
+    yield cluster
+    make_cluster.end(cluster)
+
+
+def kill_leader(cluster: Cluster) -> None:
+    """The next leader is the next node, so that an older node has its turn."""
+    leader = cluster.wait_leader()
+    leader.kill()
+    cluster.wait_leader()
+    leader.start()
+    successor = cluster.nodes[(cluster.nodes.index(leader) + 1) % len(cluster.nodes)]
+    cluster.wait_formed()[0].request("POST", "/v1/cluster/leader", json.dumps({"name": successor.name}))
+
+
+def run_row(make_cluster: ClusterMaker, row: Row, options: argparse.Namespace) -> Outcome:
+    settings = row._asdict() | {
+        "transactions": options.transactions, "warmUp": options.transactions // 3, "warehouses": options.warehouses,
+        "items": round(100_000 * options.scale), "customers": 30 * round(100 * options.scale),
+    }
+    with contextlib.ExitStack() as stack:
+        if row.style == "postgres":
+            server = stack.enter_context(running_postgres())
+            settings |= {"connection": server.connection, "pids": [server.pid]}
+        else:
+            cluster = stack.enter_context(running_nodes(make_cluster, row, options))
+            leader, followers = cluster.wait_formed()
+            settings |= {"urls": [node.url for node in (leader, *followers)], "pids": [n.pid for n in cluster.nodes]}
+        command = ["node", Path(__file__).with_suffix(".mjs")]
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+        with subprocess.Popen(command, text=True, preexec_fn=die_with_parent, **pipes) as driver:
+            with driver.stdin:
+                json.dump(settings, driver.stdin)
+            while (line := driver.stdout.readline()) == "tenth\n":
+                if options.kill:
+                    kill_leader(cluster)
+    if not line:
+        raise Failure("see the messages above")
+    outcome = json.loads(line)
+    if outcome["errors"] or outcome["broken"]:
+        errors = outcome["errors"]
+        raise Failure(f"{row}: {len(errors)} transactions have thrown {errors[:3]}; broken are {outcome['broken']}")
+    return outcome
+
+
+def measure_tpcc(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
+    all_rows = FAULT_ROWS if options.kill or options.old else ROWS
+    rows = {name: row for name, row in all_rows.items() if re.search(options.only, name)}
+    if not rows:
+        raise Failure(f"--only matches none of these rows: {', '.join(all_rows)}")
+    outcomes: dict[str, list[Outcome]] = {name: [] for name in rows}
+    for name in in_turns(list(rows), options.rounds):
+        outcomes[name].append(run_row(make_cluster, rows[name], options))
+
+    print(f"{'TPC-C, for one transaction':<28}  runs  requests  client ms  server ms  a second  of {REFERENCE}")
+    for name, rounds in outcomes.items():
+        runs, requests, client, server, seconds = (
+            median(each[quantity] for each in rounds) / options.transactions
+            for quantity in ("runs", "requests", "clientMs", "serverMs", "seconds")
+        )
+        ratios = [theirs["seconds"] / ours["seconds"] for ours, theirs in zip(rounds, outcomes.get(REFERENCE, []))]
+        cells = [f"{requests:.2f}" if requests else "", f"{client:.2f}", "" if options.kill else f"{server:.2f}"]
+        ratio = f"{median(ratios):.2f}" if ratios else ""
+        print(f"  {name:<26}{runs:6.2f}{cells[0]:>10}{cells[1]:>11}{cells[2]:>11}{1 / seconds:10,.0f}{ratio:>16}")
+    digests = {each["digest"] for name, row in rows.items() if row.terminals == 1 for each in outcomes[name]}
+    if len(digests) > 1:
+        raise Failure("with one terminal, the results or the tables differ")
+    print("All consistency conditions hold.", flush=True)
