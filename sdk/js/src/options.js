@@ -152,8 +152,7 @@ const WRITES = /^(tx\.)?(add|addAll|put|patch|update|delete|push)\(/;
  *  An object may serve several calls, so these get only a warning. @type {[RegExp, RegExp, string][]} */
 const IGNORED_OPTIONS = [
   [/^(merge|mergeFields|existing)$/, /^(tx\.)?put\(/, 'It replaces the document. To merge, use patch() with create.'],
-  [/^(fields|select|projection)$/, /^(get|read)\(/, 'It returns all fields. Use first({ id }, { fields }).'],
-  [/^(fields|select|projection)$/, /^tx\.get\(/, 'It returns all fields. Use onlyFields.'],
+  [/^(fields|select|projection)$/, /^(tx\.)?(get|read)\(/, 'It returns all fields. Use first({ id }, { fields }).'],
   [/^onlyFields$/, /^(get|read|first|list|page|paginate|count|groups)\(/, 'It is for tx.get() and tx.list().'],
   [/^(where|filter)$/, LISTS, 'Pass the conditions as the filter, before the options.'],
   [/^(where|filter)$/, /^(tx\.)?(get|read)\(/, 'For a condition, use first().'],
