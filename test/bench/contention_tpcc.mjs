@@ -1,11 +1,15 @@
-// One row of contention_tpcc.py. It prints a line after each tenth of the transactions, and then the outcome as JSON.
+// One row of contention_tpcc.py. It prints the outcome as JSON. With --kill, it asks for a kill after each tenth of the
+// transactions, as soon as SIGUSR2 has told that the cluster has recovered from the last one.
 
 import { createHash } from 'node:crypto';
+import { once } from 'node:events';
 import { readFileSync, readdirSync } from 'node:fs';
 import * as coracle from './contention_tpcc_coracle.mjs';
 import * as postgres from './contention_tpcc_postgres.mjs';
 import { KEYS, UnknownItem, brokenConditions, inputs, population, range } from './contention_tpcc_workload.mjs';
 import { settings } from './postgres_servers.mjs';
+
+/** @import { Input, Tables } from './contention_tpcc_workload.mjs' */
 
 const TICK_MS = 10;
 
@@ -33,12 +37,22 @@ const errors = [];
 // With one terminal, both databases must give the same results and end with the same rows.
 const digest = createHash('sha256');
 
-/** @param {import('./contention_tpcc_workload.mjs').Input[]} some @param {() => void} [onTenth] */
+/** @type {Promise<unknown> | undefined} */
+let recovery;
+async function askForKill() {
+  await recovery;
+  recovery = once(process, 'SIGUSR2');
+  console.log('kill');
+}
+
+/** @param {Input[]} some @param {() => Promise<void>} [onTenth] which all terminals wait for */
 async function perform(some, onTenth) {
+  let gate = Promise.resolve();
   const queue = some.entries();
   const runTerminal = async (/** @type {number} */ terminal) => {
     for (const [position, input] of queue) {
-      if (position > 0 && position % Math.ceil(some.length / 10) === 0) onTenth?.();
+      if (onTenth && position > 0 && position % Math.ceil(some.length / 10) === 0) gate = gate.then(onTenth);
+      await gate;
       try {
         const result = await clients[terminal % clients.length][input.kind](input);
         if (input.kind === 'newOrder' || input.kind === 'payment') confirmed[input.kind]++;
@@ -52,17 +66,20 @@ async function perform(some, onTenth) {
   await Promise.all(range(settings.terminals).map(runTerminal));
 }
 
+setInterval(() => {}, 60_000); // Waiting for a signal does not keep Node.js running.
 await clients[0].load(population(settings));
 await perform(todo.slice(0, settings.warmUp));
 
 Object.assign(counts, { runs: 0, requests: 0 });
 const began = { serverMs: serverTime(), client: process.cpuUsage(), time: performance.now() };
-await perform(todo.slice(settings.warmUp), () => console.log('tenth'));
+await perform(todo.slice(settings.warmUp), settings.kill ? askForKill : undefined);
 const seconds = (performance.now() - began.time) / 1000;
 const { user, system } = process.cpuUsage(began.client);
 const totals = { ...counts, clientMs: (user + system) / 1000, serverMs: serverTime() - began.serverMs, seconds };
 
-/** @type {import('./contention_tpcc_workload.mjs').Tables} */
+await recovery;
+
+/** @type {Tables} */
 const tables = {};
 for (const table of Object.keys(KEYS)) {
   tables[table] = await clients[0].rows(table);

@@ -7,6 +7,7 @@ import argparse
 import contextlib
 import json
 import re
+import signal
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -69,7 +70,7 @@ def kill_leader(cluster: Cluster) -> None:
 def run_row(make_cluster: ClusterMaker, row: Row, options: argparse.Namespace) -> Outcome:
     settings = row._asdict() | {
         "transactions": options.transactions, "warmUp": options.transactions // 3, "warehouses": options.warehouses,
-        "items": round(100_000 * options.scale), "customers": 30 * round(100 * options.scale),
+        "items": round(100_000 * options.scale), "customers": 30 * round(100 * options.scale), "kill": options.kill,
     }
     with contextlib.ExitStack() as stack:
         if row.style == "postgres":
@@ -81,12 +82,13 @@ def run_row(make_cluster: ClusterMaker, row: Row, options: argparse.Namespace) -
             settings |= {"urls": [node.url for node in (leader, *followers)], "pids": [n.pid for n in cluster.nodes]}
         command = ["node", Path(__file__).with_suffix(".mjs")]
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
-        with subprocess.Popen(command, text=True, preexec_fn=die_with_parent, **pipes) as driver:
-            with driver.stdin:
-                json.dump(settings, driver.stdin)
-            while (line := driver.stdout.readline()) == "tenth\n":
-                if options.kill:
-                    kill_leader(cluster)
+        driver = stack.enter_context(subprocess.Popen(command, text=True, preexec_fn=die_with_parent, **pipes))
+        stack.callback(driver.kill)
+        with driver.stdin:
+            json.dump(settings, driver.stdin)
+        while (line := driver.stdout.readline()) == "kill\n":
+            kill_leader(cluster)
+            driver.send_signal(signal.SIGUSR2)
     if not line:
         raise Failure("see the messages above")
     outcome = json.loads(line)
