@@ -122,7 +122,7 @@ export class Transaction {
   /** The calls of patchAll() and deleteAll() that are still reading.
    *  @type {Set<{name: string, work: Promise<number>, given: {isUsed: boolean}}>} */
   #changes = new Set();
-  /** By COLLECTION/ID without escapes, whether a document was read only with onlyFields. @type {Map<string, boolean>} */
+  /** By COLLECTION/ID without escapes, whether a document was read only in part. @type {Map<string, boolean>} */
   #isPartial = new Map();
   #isSent = false;
 

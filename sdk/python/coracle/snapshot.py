@@ -37,7 +37,7 @@ def _key_of_read(read: Document) -> str:
     return str(read["path"]) if "/" in read["path"] and "etag" not in read else _stringify(read)
 
 
-def _without(read: Document, *names: str) -> Document:
+def _read_without(read: Document, *names: str) -> Document:
     return {name: value for name, value in read.items() if name not in names}
 
 
@@ -176,7 +176,7 @@ class _Snapshot:
         and those of 0.4.0 take only true for a guard, and have no content etags."""
         def brief(key: str, read: Document) -> Document:
             if "etag" in read and not self._has_content_etags:
-                read = _without(read, "etag")
+                read = _read_without(read, "etag")
             if "guard" in read and (self._has_old_guard or key not in wanted):
                 read = {**read, "guard": True}
             if key in wanted:
@@ -225,7 +225,7 @@ class _Snapshot:
         for read, etag in zip(self.reads.values(), self.etags.values()):
             if not ("etag" in read and etag is not None and self._has_content_etags):
                 # The same revisions have passed the guard, and the leader may be too old for it.
-                read = _without(read, "guard", "etag")
+                read = _read_without(read, "guard", "etag")
             checks.append({"method": "check", **read, **{"if_match" if etag else "if_none_match": etag or "*"}})
         return checks
 

@@ -111,7 +111,7 @@ class _Transaction:
         self._snapshot.require_open()
         own = self._targets.get(name, {}).get(id)
         if part and own is not None:
-            raise TypeError(f'only_fields would not show the write to "{name}/{id}". Read before it.')
+            raise TypeError(f'only_fields would miss the write to "{name}/{id}". Read before it.')
         write = {} if own is None else self._db._parse(self._operations[own].encode())
         if write.get("method") in ("post", "put", "delete"):
             return {"id": id, **write["body"]} if "body" in write else None
