@@ -51,9 +51,11 @@ void dictionary_write_term(struct dictionary_writer *w, struct slice term) {
   }
   uint32_t shared = 0;
   while (shared < last->n && last->text[shared] == term.at[shared]) shared++;
-  append_varint(data, shared);
-  append_varint(data, (uint32_t)term.n - shared);
-  bytes_append(data, term.at + shared, term.n - shared);
+  const uint32_t others = (uint32_t)term.n - shared;
+  const bool is_short = shared < 16 && others < 16;
+  const uint8_t sizes[] = {is_short ? (uint8_t)(shared << 4 | others) : 0, (uint8_t)shared, (uint8_t)others};
+  bytes_append(data, sizes, is_short ? 1 : sizeof sizes);
+  bytes_append(data, term.at + shared, others);
   append_varint(data, (uint32_t)w->list.n);
   if (w->skips.n > 0) {
     bytes_append(data, w->skips.data, w->skips.n);
@@ -116,8 +118,9 @@ void term_cursor_next(struct term_cursor *c) {
     return;
   }
   const uint8_t *at = data->data + c->next;
-  const uint32_t shared = varint_take(&at);
-  c->term.n = (uint8_t)(shared + varint_take(&at));
+  const uint8_t sizes = *at++;
+  const uint32_t shared = sizes != 0 ? sizes >> 4U : *at++;
+  c->term.n = (uint8_t)(shared + (sizes != 0 ? sizes & 15U : *at++));
   for (size_t i = shared; i < c->term.n; i++) c->term.text[i] = (char)*at++;
   const uint32_t list_bytes = varint_take(&at);
   at += header_bytes(list_bytes);

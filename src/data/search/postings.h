@@ -5,7 +5,8 @@
  *     term:     bytes shared with the term before, number of other bytes, these bytes, list's size, list
  *     posting:  2 * (distance from the text before) + (1 if a count follows), count
  *
- * All these numbers are varints. Every 16th term shares nothing, so that a binary search can begin there.
+ * The first two numbers share a byte if both are below 16, and otherwise take a byte each, after a zero byte.
+ * The others are varints. Every 16th term shares nothing, so that a binary search can begin there.
  *
  * A long list has a header after its size: a skip for every 256 bytes, and then the number of its documents.
  * A skip leads to the first posting after those bytes, and names the text before it. */
