@@ -8,8 +8,9 @@
 
 /* Half of the bytes stand for pieces that random bytes would seldom make. */
 static void read_text(struct fuzz_input *input, struct bytes *text) {
-  static const char *const pieces[] = {" ", "\"", "„",      "ing",    "ß",      "й",      "ού", "東",
-                                       "ﾃ", "ﾞ",  "\u0301", "\u00ad", "\ufdfa", "\u0640", "한", "ข้"};
+  static const char *const pieces[] = {" ",  "\"", "„",      "ing",    "ß",      "й",      "ού", "東",
+                                       "ﾃ",  "ﾞ",  "\u0301", "\u00ad", "\ufdfa", "\u0640", "한", "ข้",
+                                       "ㄱ", "-",  "’",      "İ",      "++",     "ia"};
   while (input->at < input->end) {
     const uint8_t byte = fuzz_byte(input);
     if (byte < 0x80)

@@ -67,13 +67,14 @@ static bool count_word(struct candidates *c, const struct segment *segment, stru
   const struct bitmap *wanted = is_left ? &c->removed : &c->live;
   if (!mark_list(c, &c->long_list, wanted, budget)) return false;
   bitmap_intersect(&c->marked, wanted);
+  const bool decides = !match_query_only_scores(c->terms->query, c->word);
   if (is_left) {
     c->documents_with[c->word] += posting_list_documents(&c->long_list) - bitmap_count(&c->marked);
-    c->unread_n += posting_list_documents(&c->long_list);
-    own->unread_words |= UINT64_C(1) << c->word;
+    if (decides) c->unread_n += posting_list_documents(&c->long_list);
+    if (decides) own->unread_words |= UINT64_C(1) << c->word;
   } else {
     c->documents_with[c->word] += bitmap_count(&c->marked);
-    apply_word(c, &own->documents);
+    if (decides) apply_word(c, &own->documents);
   }
   end_word(c, budget);
   return true;
@@ -91,7 +92,7 @@ bool candidates_count_words(struct candidates *c, size_t *budget) {
       c->word = 0;
       c->is_in_segment = true;
     }
-    for (; c->word < c->terms->query->words_n; c->word++)
+    for (; c->word < match_query_scored_n(c->terms->query); c->word++)
       if (*budget == 0 || !count_word(c, segment, own, budget)) return false;
   }
   return true;

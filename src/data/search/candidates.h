@@ -22,7 +22,7 @@ struct candidates {
   const struct document_set *allowed;  /* if the caller sets this, the second pass leaves out all others */
 
   uint64_t
-      documents_with[MATCH_WORDS_MAX]; /* after the first pass: in the whole version, without removed ones */
+      documents_with[MATCH_SCORED_MAX]; /* after the first pass: in the whole version, without removed ones */
   uint64_t unread_n;                   /* after the first pass: the documents of the lists that it has left */
   struct segment_candidates *segments; /* after the second pass; owned */
   uint64_t n;                          /* after the second pass */

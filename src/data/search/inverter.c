@@ -7,10 +7,10 @@
 
 /* Entries and postings are numbered from 1, and 0 is none. */
 struct entry {
-  uint32_t hash, next;  /* in the hash table */
-  uint32_t at, n;       /* in `letters` */
-  uint32_t terms[2];    /* of a word: the entries of its terms, so that it is stemmed only once */
-  uint32_t first, last; /* of a term: its postings */
+  uint32_t hash, next;            /* in the hash table */
+  uint32_t at : 24, n : 8;        /* in `letters`, which a full inverter keeps far below 16 MiB */
+  uint32_t terms[WORD_TERMS_MAX]; /* of a word: its terms' entries, so that it is stemmed only once */
+  uint32_t first, last;           /* of a term: its postings */
 };
 
 struct posting {
@@ -67,7 +67,8 @@ static uint32_t find_or_add_entry(struct inverter *v, struct slice text, size_t 
     if (entry_at(v, number)->hash == hash[0] && slice_equal(entry_text(v, number), text)) return number;
     budget_spend(budget, CHAIN_UNITS);
   }
-  const struct entry entry = {.hash = hash[0], .at = (uint32_t)v->letters.n, .n = (uint32_t)text.n};
+  const struct entry entry = {.hash = hash[0], .at = v->letters.n & 0xffffff, .n = (uint8_t)text.n};
+  assert(entry.at == v->letters.n && entry.n == text.n);
   bytes_append_slice(&v->letters, text);
   bytes_append(&v->entries, &entry, sizeof entry);
   link_entry(v, entries_n + 1);
@@ -76,10 +77,27 @@ static uint32_t find_or_add_entry(struct inverter *v, struct slice text, size_t 
 
 /* ---- The heap ---- */
 
-static inline bool sorts_before(const void *v, const void *a, const void *b, size_t *budget) {
+/* An item has the first bytes of a term above the number of its entry. They decide most comparisons. */
+enum { ITEM_TERM_BYTES = 5, ITEM_NUMBER_BITS = 24 };
+
+static uint64_t item_of(const struct inverter *v, uint32_t number) {
+  const struct slice term = entry_text(v, number);
+  uint64_t item = 0;
+  assert(number >> ITEM_NUMBER_BITS == 0);
+  for (size_t i = 0; i < ITEM_TERM_BYTES; i++) item = item << 8 | (i < term.n ? (uint8_t)term.at[i] : 0);
+  return item << ITEM_NUMBER_BITS | number;
+}
+
+static uint32_t item_number(uint64_t item) {
+  return (uint32_t)(item % (1U << ITEM_NUMBER_BITS));
+}
+
+static inline bool sorts_before(const void *v, const void *first, const void *second, size_t *budget) {
   enum { COMPARISON_UNITS = 8 };
+  const uint64_t a = *(const uint64_t *)first, b = *(const uint64_t *)second;
   budget_spend(budget, COMPARISON_UNITS);
-  return slice_compare(entry_text(v, *(const uint32_t *)a), entry_text(v, *(const uint32_t *)b)) < 0;
+  if ((a ^ b) >> ITEM_NUMBER_BITS != 0) return a < b;
+  return slice_compare(entry_text(v, item_number(a)), entry_text(v, item_number(b))) < 0;
 }
 
 static struct heap heap_of(const struct inverter *v, size_t *budget) {
@@ -101,24 +119,31 @@ static void count_term(struct inverter *v, uint32_t number, uint32_t text, size_
   } else {
     term->first = posting;
     ARRAY_RESERVE(v->heap, v->heap.n + 1);
-    heap_add(heap_of(v, budget), v->heap.n++, &number);
+    heap_add(heap_of(v, budget), v->heap.n++, &(uint64_t){item_of(v, number)});
   }
   term->last = posting;
 }
 
 void inverter_add(struct inverter *v, const struct word *word, uint32_t text, size_t *budget) {
+  struct word_terms terms;
+  if (word->kind == WORD_COMPOUND) { /* its text may be that of a word, whose entry has other terms */
+    stemmer_find_terms(&v->stemmer, word, &terms, budget);
+    count_term(v, find_or_add_entry(v, term_text(&terms.all[0]), budget), text, budget);
+    return;
+  }
   const uint32_t number = find_or_add_entry(v, (struct slice){word->text, word->n}, budget);
   if (entry_at(v, number)->terms[0] == 0) {
-    struct word_terms terms;
     stemmer_find_terms(&v->stemmer, word, &terms, budget);
     for (size_t i = 0; i < terms.n; i++) {
-      const uint32_t term = find_or_add_entry(v, term_text(&terms.all[i]), budget); /* may move the entries */
+      const struct slice letters = term_text(&terms.all[i]);
+      uint32_t term = number;
+      if (!slice_equal(letters, entry_text(v, number)))
+        term = find_or_add_entry(v, letters, budget); /* may move the entries */
       entry_at(v, number)->terms[i] = term;
     }
   }
-  const uint32_t *terms = entry_at(v, number)->terms;
-  count_term(v, terms[0], text, budget);
-  if (terms[1] != 0) count_term(v, terms[1], text, budget);
+  const uint32_t *entries = entry_at(v, number)->terms;
+  for (size_t i = 0; i < WORD_TERMS_MAX && entries[i] != 0; i++) count_term(v, entries[i], text, budget);
 }
 
 static void free_buffers(struct inverter *v) {
@@ -155,7 +180,7 @@ static bool write_spilled(struct inverter *v, uint32_t next, struct dictionary_w
 
 bool inverter_write(struct inverter *v, struct dictionary_writer *writer, size_t *budget) {
   while (v->heap.n > 0) {
-    const uint32_t least = v->heap.at[0];
+    const uint32_t least = item_number(v->heap.at[0]);
     if (!write_spilled(v, least, writer, budget)) return false;
     for (struct entry *term = entry_at(v, least); term->first != 0;) {
       if (*budget == 0) return false;

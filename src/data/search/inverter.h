@@ -14,7 +14,7 @@ struct inverter {
   struct bytes buckets;         /* of uint32_t: the first entry of each chain */
   struct bytes letters;         /* the entries' words and terms */
   struct bytes postings;        /* a linked list for each term */
-  ARRAY_OF(uint32_t) heap;      /* the entries that have postings, with the least term on top */
+  ARRAY_OF(uint64_t) heap;      /* the entries that have postings, with the least term on top */
   struct dictionary spilled;    /* see inverter_take_back() */
   struct term_cursor unwritten; /* the first term of `spilled` that is not written again */
 };

@@ -12,6 +12,10 @@ struct cached_word {
   char text[23];
 };
 
+static uint64_t initial_bit(uint8_t ascii) {
+  return UINT64_C(1) << (ascii | 0x20U) % 64; /* a word keeps its capital I */
+}
+
 /* Returns a bit for each ASCII letter or digit with which a word of a phrase can begin. Folding keeps such a
  * first character, and so does the English stemmer. Some others remove prefixes. */
 static uint64_t find_initials(const struct phrase_finder *f) {
@@ -20,7 +24,7 @@ static uint64_t find_initials(const struct phrase_finder *f) {
   uint64_t initials = language == NULL || strcmp(language, "english") == 0 ? 0 : UINT64_MAX;
   for (size_t i = 0; i < q->words_n; i++) {
     const uint8_t first = (uint8_t)q->words[i].text[0];
-    if ((q->in_phrases >> i & 1) != 0) initials |= first < 0x80 ? UINT64_C(1) << first % 64 : UINT64_MAX;
+    if ((q->in_phrases >> i & 1) != 0) initials |= first < 0x80 ? initial_bit(first) : UINT64_MAX;
   }
   return initials;
 }
@@ -28,7 +32,7 @@ static uint64_t find_initials(const struct phrase_finder *f) {
 /* Returns the words of the query's phrases that a word of a document matches. */
 static uint64_t match_word(struct phrase_finder *f, const struct word *word, size_t *budget) {
   const uint8_t first = (uint8_t)word->text[0];
-  if (first < 0x80 && (f->initials >> first % 64 & 1) == 0) return 0;
+  if (first < 0x80 && (f->initials & initial_bit(first)) == 0) return 0;
   size_t hash = 0;
   for (size_t i = 0; i < word->n; i++) hash = 31 * hash + (uint8_t)word->text[i];
   struct cached_word *cached = &f->cache[hash % CACHED_WORDS];
@@ -39,10 +43,8 @@ static uint64_t match_word(struct phrase_finder *f, const struct word *word, siz
   uint64_t matched = 0;
   stemmer_find_terms(&f->terms->stemmer, word, &terms, budget);
   for (size_t i = 0; i < f->terms->query->words_n; i++)
-    for (size_t wanted = 0; wanted < f->terms->words[i].n; wanted++)
-      for (size_t own = 0; own < terms.n; own++)
-        matched |= (uint64_t)query_term_matches(f->terms, i, wanted, &terms.all[own]) << i;
-  budget_spend(budget, 2 * terms.n * f->terms->query->words_n);
+    matched |= (uint64_t)wanted_terms_match(&f->terms->words[i], &terms) << i;
+  budget_spend(budget, 4 * terms.n * f->terms->query->words_n);
   matched &= f->terms->query->in_phrases;
   if (word->n <= sizeof cached->text) {
     *cached = (struct cached_word){.matched = matched, .n = (uint8_t)word->n};
@@ -77,6 +79,7 @@ enum match_verdict phrase_finder_check(struct phrase_finder *f, const struct sto
   }
   enum token_result result;
   while ((result = document_words_next(&f->text, budget)) == TOKEN_WORD) {
+    if (f->text.tokenizer.word.kind == WORD_COMPOUND) continue;
     if (f->text.position == 1) f->reached = 0;
     f->reached = (f->reached << 1 | q->phrase_starts) & match_word(f, &f->text.tokenizer.word, budget);
     f->completed |= f->reached & q->phrase_ends;

@@ -3,37 +3,30 @@
 #define CORACLE_SEARCH_QUERY_TERMS_H
 
 #include "search/internal.h"
-#include "search/match.h"
+#include "search/wanted_terms.h"
 
 struct query_terms {
   const struct match_query *query; /* not owned */
   struct stemmer stemmer;
-  struct word_terms words[MATCH_WORDS_MAX];
+  struct wanted_terms *words; /* with the compounds; owned */
 };
 
 /* The struct must be all zero. */
 void query_terms_open(struct query_terms *, const struct match_query *, const struct search_declaration *,
                       size_t *budget);
+size_t query_terms_memory_bytes(const struct query_terms *); /* without the struct itself */
 void query_terms_close(struct query_terms *);
-
-/* Tells whether a term of a document matches term `number` of one of the query's words. */
-static inline bool query_term_matches(const struct query_terms *t, size_t word, size_t number,
-                                      const struct term *term) {
-  const struct term *wanted = &t->words[word].all[number];
-  const bool is_beginning = number == 0 && (t->query->beginnings >> word & 1) != 0;
-  return (term->n == wanted->n || (is_beginning && term->n > wanted->n)) &&
-         memcmp(term->text, wanted->text, wanted->n) == 0;
-}
 
 /* Goes through the lists of all terms that match one word. */
 struct word_cursor {
-  size_t term; /* the number of the word's term that is being read */
+  size_t range;        /* the number of the word's range that is being read */
+  enum term_role role; /* of the list that was returned */
   bool is_open;
   struct term_cursor cursor;
 };
 
 static inline void word_cursor_rewind(struct word_cursor *c) {
-  c->term = 0;
+  c->range = 0;
   c->is_open = false;
 }
 /* Returns the first list that the caller has not read to its end, or NULL if none is left. */

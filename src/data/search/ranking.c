@@ -8,12 +8,19 @@
 
 #define BM25_K1 1.2F
 #define BM25_B 0.75F
+/* Only the typed form of a word earns this share of its score. In a question, the form matters little. */
+#define TYPED_SHARE 0.5F
+#define TYPED_SHARE_ANY 0.15F
+/* For a field that is just the search's text. A larger factor would outdo the weights of other fields. */
+#define WHOLE_FIELD_FACTOR 1.5F
 
 /* The results so far for one document of the current segment. */
 struct accumulator {
   uint64_t words; /* the query's words that it has */
   float score;
-  float frequency; /* of the current word */
+  float frequency;       /* of the current word */
+  float typed_frequency; /* of the form in which that was typed */
+  uint32_t whole_n;      /* so many first words are, as typed, in a field of the search's length */
 };
 
 struct ranking {
@@ -59,7 +66,7 @@ static double natural_logarithm(double x) {
 static void compute_statistics(struct ranking *r) {
   const struct index_version *v = r->version;
   struct ranking_statistics *s = &r->statistics;
-  for (size_t word = 0; word < r->query->words_n; word++) {
+  for (size_t word = 0; word < match_query_scored_n(r->query); word++) {
     const double n = (double)r->candidates.documents_with[word];
     s->values[s->n++] = (float)natural_logarithm(1 + ((double)v->documents - n + 0.5) / (n + 0.5));
   }
@@ -67,15 +74,17 @@ static void compute_statistics(struct ranking *r) {
     s->values[s->n++] = v->texts[field] > 0 ? (float)v->words[field] / (float)v->texts[field] : 1;
 }
 
-/* Reads the postings of one term. A word's frequency is that of its most frequent term, since a sum would
- * count a word and its stem twice. Returns false if the budget ran out. */
+/* Reads the postings of one term. The two terms with the letters of a word's stem add up. Of the others the
+ * most frequent one counts, since a sum would count a word and its stem twice. Returns false if the budget
+ * ran out. */
 static bool read_postings(struct ranking *r, const struct segment *segment, struct posting_cursor *list,
                           size_t *budget) {
   enum { POSTING_UNITS = 6 };
   const struct search_declaration *declaration = r->version->declaration;
   const unsigned bits = text_field_bits(declaration);
-  const float *averages = r->statistics.values + r->query->words_n;
+  const float *averages = r->statistics.values + match_query_scored_n(r->query);
   const struct bitmap *candidates = &r->candidates.segments[r->segment].documents;
+  const enum term_role role = r->cursor.role;
   struct posting_cursor p = *list;
   size_t units = 0;
   while (p.count > 0 && units < *budget) {
@@ -86,12 +95,17 @@ static bool read_postings(struct ranking *r, const struct segment *segment, stru
     }
     const uint32_t *lengths = segment_lengths(segment, document, declaration->paths.n);
     float frequency = 0;
+    bool is_whole = false;
     for (; p.count > 0 && p.text >> bits == document; posting_next(&p), units += POSTING_UNITS) {
       const uint32_t field = p.text - (document << bits);
+      is_whole |= lengths[field] == r->query->length;
       frequency += (float)declaration->weights[field] * (float)p.count /
                    (1 - BM25_B + BM25_B * (float)lengths[field] / averages[field]);
     }
     struct accumulator *a = &r->accumulators[document];
+    if (role == ROLE_TYPED && frequency > a->typed_frequency) a->typed_frequency = frequency;
+    if (role == ROLE_TYPED && is_whole && a->whole_n == r->word) a->whole_n++;
+    if (role == ROLE_STEM) frequency += a->frequency;
     if (frequency <= a->frequency) continue;
     if (a->frequency == 0) r->found[r->found_n++] = (uint16_t)document;
     a->frequency = frequency;
@@ -101,6 +115,10 @@ static bool read_postings(struct ranking *r, const struct segment *segment, stru
   return p.count == 0;
 }
 
+static float saturate(float frequency) {
+  return frequency / (frequency + BM25_K1);
+}
+
 /* Scores the segment's candidates that have the current word, and goes to the next word. */
 static void read_word(struct ranking *r, const struct segment *segment, size_t *budget) {
   enum { FOUND_UNITS = 2 };
@@ -108,17 +126,21 @@ static void read_word(struct ranking *r, const struct segment *segment, size_t *
        (list = word_cursor_list(&r->cursor, &r->terms, r->word, segment, budget)) != NULL;)
     if (!read_postings(r, segment, list, budget)) return;
 
+  const size_t scored_n = match_query_scored_n(r->query);
+  const float idf = r->statistics.values[r->word];
+  const float share = r->query->mode == MATCH_ANY ? TYPED_SHARE_ANY : TYPED_SHARE;
+  const uint64_t bit = r->word < r->query->words_n ? UINT64_C(1) << r->word : 0;
   for (const uint16_t *document = r->found; document < r->found + r->found_n; document++) {
     struct accumulator *a = &r->accumulators[*document];
-    const float frequency = a->frequency;
-    a->frequency = 0;
-    a->words |= UINT64_C(1) << r->word;
-    a->score += r->statistics.values[r->word] * frequency / (frequency + BM25_K1);
+    a->words |= bit;
+    a->score += idf * ((1 - share) * saturate(a->frequency) + share * saturate(a->typed_frequency));
+    if (a->whole_n == scored_n) a->score *= WHOLE_FIELD_FACTOR;
+    a->frequency = a->typed_frequency = 0;
   }
   budget_spend(budget, FOUND_UNITS * r->found_n);
   word_cursor_rewind(&r->cursor);
   r->found_n = 0;
-  if (++r->word == r->query->words_n) r->stage = STAGE_LISTING;
+  if (++r->word == scored_n) r->stage = STAGE_LISTING;
 }
 
 /* ---- Reading the matches ---- */
@@ -271,7 +293,8 @@ enum match_verdict ranking_check(struct ranking *r, const struct store_record *r
 struct ranking *ranking_new(const struct index_version *version, const struct match_query *query,
                             const struct ranking_statistics *earlier, size_t *budget) {
   enum { CLEARED_PER_UNIT = 64 };
-  if (earlier->n > 0 && earlier->n != query->words_n + version->declaration->paths.n) return NULL;
+  if (earlier->n > 0 && earlier->n != match_query_scored_n(query) + version->declaration->paths.n)
+    return NULL;
   struct ranking *r = memory_zalloc(sizeof *r);
   r->version = version;
   r->query = query;
@@ -295,7 +318,8 @@ struct ranking *ranking_new(const struct index_version *version, const struct ma
 size_t ranking_memory_bytes(const struct ranking *r) {
   if (r == NULL) return 0;
   return sizeof *r + r->capacity * (sizeof *r->accumulators + sizeof *r->found + sizeof *r->listed) +
-         candidates_memory_bytes(&r->candidates) + phrase_finder_memory_bytes(&r->phrases);
+         query_terms_memory_bytes(&r->terms) + candidates_memory_bytes(&r->candidates) +
+         phrase_finder_memory_bytes(&r->phrases);
 }
 
 void ranking_free(struct ranking *r) {

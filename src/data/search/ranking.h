@@ -11,9 +11,10 @@
 
 #include <float.h>
 
-/* All that a score takes from other documents: each word's idf, and then each field's average length. */
+/* All that a score takes from other documents: the idf of each word and compound, and then each field's
+ * average length. */
 struct ranking_statistics {
-  float values[MATCH_WORDS_MAX + SEARCH_FIELDS_MAX];
+  float values[MATCH_SCORED_MAX + SEARCH_FIELDS_MAX];
   size_t n;
 };
 

@@ -34,11 +34,15 @@ static bool is_unspaced(int32_t c) {
   return false;
 }
 
-static bool is_ascii_letter_or_digit(int32_t c) {
-  return (uint32_t)((c | 0x20) - 'a') < 26 || (uint32_t)(c - '0') < 10;
+static bool is_digit(int32_t c) {
+  return (uint32_t)(c - '0') < 10;
 }
 
-static enum character_class classify(int32_t c) {
+static bool is_ascii_letter_or_digit(int32_t c) {
+  return (uint32_t)((c | 0x20) - 'a') < 26 || is_digit(c);
+}
+
+static inline enum character_class classify(int32_t c) {
   if (is_ascii_letter_or_digit(c)) return CLASS_LETTER;
   /* Unicode counts two apostrophes as letters, and the zero-width space as formatting. */
   if (c < 0x80 || c == 0x2bb || c == 0x2bc || c == 0x200b) return CLASS_SEPARATOR;
@@ -51,7 +55,7 @@ static enum character_class classify(int32_t c) {
 }
 
 /* Takes a character off the front of a text. Returns a negative number for a byte that is not UTF-8. */
-static int32_t take_character(struct slice *text, bool has_escapes) {
+static int32_t take_any_character(struct slice *text, bool has_escapes) {
   int32_t c = (uint8_t)text->at[0];
   if (c == '\\' && has_escapes) {
     uint8_t storage[16];
@@ -68,7 +72,19 @@ static int32_t take_character(struct slice *text, bool has_escapes) {
   return c;
 }
 
+/* The same, but quick for plain ASCII. */
+static inline int32_t take_character(struct slice *text, bool has_escapes) {
+  const int32_t c = (uint8_t)text->at[0];
+  if (c >= 0x80 || c == '\\') return take_any_character(text, has_escapes);
+  *text = (struct slice){text->at + 1, text->n - 1};
+  return c;
+}
+
 /* ---- Words ---- */
+
+static char lower_except_i(char c) {
+  return (char)(c == 'I' ? c : c | 0x20); /* digits have this bit already */
+}
 
 /* Adds a character to the current word, or skips it. Returns false if the word ends before it. */
 static bool accept_character(struct tokenizer *t, int32_t c) {
@@ -91,7 +107,7 @@ static bool accept_character(struct tokenizer *t, int32_t c) {
   }
   if (word->n >= SEARCH_WORD_BYTES_MAX) return true;
   if (c < 0x80)
-    word->text[word->n++] = (char)(c | 0x20); /* digits have this bit already */
+    word->text[word->n++] = lower_except_i((char)c);
   else
     word->n += (size_t)utf8proc_encode_char(c, (uint8_t *)word->text + word->n);
   return true;
@@ -102,14 +118,89 @@ static size_t accept_ascii(struct word *word, struct slice text) {
   if (word->n == 0 || word->kind != WORD_PLAIN) return 0;
   size_t taken = 0, n = word->n;
   while (taken < text.n && n < SEARCH_WORD_BYTES_MAX && is_ascii_letter_or_digit((uint8_t)text.at[taken]))
-    word->text[n++] = (char)(text.at[taken++] | 0x20);
+    word->text[n++] = lower_except_i(text.at[taken++]);
   word->n = n;
   return taken;
 }
 
+/* ---- Compounds ---- */
+
+/* Returns the next character in its ASCII form if it has one, or a space at the end. */
+static int32_t take_punctuation(struct slice *text, bool has_escapes) {
+  const int32_t c = text->n > 0 ? take_character(text, has_escapes) : ' ';
+  if (c == 0x2019 || c == 0x2018 || c == 0x2bc || c == 0x2bb || c == 0xb4) return '\'';
+  if (c == 0x2010 || c == 0x2011) return '-';
+  return c < 0 ? ' ' : c;
+}
+
+/* These words of French, Italian and Catalan lose their vowel before an apostrophe. */
+static bool is_elided(const struct word *word) {
+  static const char *const longer[] = {"qu",   "jusqu", "lorsqu", "puisqu", "quoiqu", "un",    "all",
+                                       "coll", "dall",  "dell",   "nell",   "sull",   "quell", "quest"};
+  if (word->n == 1) return strchr("cdjlmnst", word->text[0]) != NULL;
+  for (size_t i = 0; i < sizeof longer / sizeof *longer; i++)
+    if (slice_is((struct slice){word->text, word->n}, longer[i])) return true;
+  return false;
+}
+
+/* Tells whether punctuation joins the letters or digits on its two sides. Lists and paths stay apart. */
+static bool joins(int32_t before, int32_t punctuation, int32_t after) {
+  if (punctuation == ',' || punctuation == ':') return is_digit(before) && is_digit(after);
+  if (punctuation == '/') return is_digit(before) || is_digit(after);
+  return punctuation > 0 && punctuation < 0x80 && strchr("-._@'+&~", punctuation) != NULL;
+}
+
+static void append_to_compound(struct word *compound, const char *text, size_t n) {
+  if (compound->n + n > SEARCH_WORD_BYTES_MAX) return;
+  memcpy(compound->text + compound->n, text, n);
+  compound->n += n;
+}
+
+/* Looks at up to three characters after a plain word, to begin, continue or end a compound. */
+static void look_ahead(struct tokenizer *t) {
+  struct word *word = &t->word, *compound = &t->compound;
+  struct slice rest = t->rest;
+  const int32_t last = (uint8_t)word->text[word->n - 1];
+  const int32_t first = take_punctuation(&rest, t->has_escapes);
+  const int32_t second = take_punctuation(&rest, t->has_escapes);
+  bool continues = classify(second) == CLASS_LETTER && joins(last, first, second);
+  if (continues && first == '\'') {
+    if ((second | 0x20) == 's' && classify(take_punctuation(&rest, t->has_escapes)) == CLASS_SEPARATOR) {
+      t->is_before_possessive = true;
+      continues = false;
+    } else if (is_elided(word)) {
+      word->is_clitic = true;
+      continues = second >= 'A' && second <= 'Z'; /* D'Angelo; all elisions would take too much memory */
+    }
+  }
+  const bool has_signs = !continues && (first == '+' || first == '#');
+  if (!continues && !has_signs && compound->n == 0) return;
+
+  const char punctuation = (char)first;
+  append_to_compound(compound, word->text, word->n);
+  if (has_signs || (continues && is_digit(last) && is_digit(second)))
+    append_to_compound(compound, &punctuation, 1);
+  if (has_signs && second == first) append_to_compound(compound, &punctuation, 1);
+  t->has_whole_compound = !continues && compound->n > 0;
+}
+
+void tokenizer_begin(struct tokenizer *t, struct slice text, bool has_escapes) {
+  t->rest = text;
+  t->has_escapes = has_escapes;
+  t->is_complete = t->is_before_possessive = t->has_whole_compound = false;
+  t->word.n = t->compound.n = 0;
+}
+
 enum token_result tokenizer_next(struct tokenizer *t, size_t *budget) {
-  enum { BYTE_UNITS = 2 };
+  enum { BYTE_UNITS = 2, LOOK_AHEAD_UNITS = 12 };
   struct word *word = &t->word;
+  if (t->has_whole_compound) {
+    *word = t->compound;
+    word->kind = WORD_COMPOUND;
+    t->compound.n = 0;
+    t->has_whole_compound = false;
+    return TOKEN_WORD;
+  }
   if (t->is_complete && word->kind == WORD_PAIR) {
     word->n -= t->second;
     memmove(word->text, word->text + t->second, word->n);
@@ -128,6 +219,12 @@ enum token_result tokenizer_next(struct tokenizer *t, size_t *budget) {
   }
   if (word->n == 0) return TOKEN_END;
   t->is_complete = true;
+  word->is_clitic = t->is_before_possessive;
+  t->is_before_possessive = false;
+  if (word->kind == WORD_PLAIN && (t->compound.n > 0 || (t->rest.n > 0 && t->rest.at[0] != ' '))) {
+    look_ahead(t);
+    budget_spend(budget, LOOK_AHEAD_UNITS);
+  }
   return TOKEN_WORD;
 }
 
@@ -155,7 +252,7 @@ static void find_next_string(struct document_words *w, size_t *budget) {
     w->value.n = 0;
     w->stage = WORDS_IN_FIELD;
   } else if (!is_name) {
-    w->tokenizer = (struct tokenizer){.rest = {string.at + 1, string.n - 2}, .has_escapes = true};
+    tokenizer_begin(&w->tokenizer, (struct slice){string.at + 1, string.n - 2}, true);
     w->position = 0;
     w->stage = WORDS_IN_STRING;
   }
@@ -204,39 +301,74 @@ static size_t fold_term(struct stemmer *s, struct slice text, struct term *term)
   bytes_append_slice(&s->folded, text);
   const size_t others = search_fold(&s->folded, 0);
   if (s->folded.n > 0) text = slice_of_bytes(&s->folded); /* an empty term would begin every word */
-  term->n = (uint8_t)smaller_of(text.n, sizeof term->text);
+  term->n = (uint8_t)smaller_of(text.n, SEARCH_WORD_BYTES_MAX);
   memcpy(term->text, text.at, term->n);
   return others;
 }
 
-void stemmer_find_terms(struct stemmer *s, const struct word *word, struct word_terms *terms,
-                        size_t *budget) {
-  enum { FOLD_UNITS = 12, STEM_UNITS = 96 };
-  struct slice text = {word->text, word->n};
-  const size_t others = fold_term(s, text, &terms->all[0]);
-  budget_spend(budget, FOLD_UNITS * (1 + others) + s->folded.n);
-  terms->n = 1;
-  if (s->language == NULL || word->kind != WORD_PLAIN) return;
+enum { FOLD_UNITS = 12, STEM_UNITS = 96 };
 
-  /* Stemmers want lower case with accents: without its breve, a Russian ending is not recognised. */
-  int32_t lower[SEARCH_WORD_BYTES_MAX + 1];
-  budget_spend(budget, STEM_UNITS + FOLD_UNITS * others * 2);
-  if (others > 0) {
-    const utf8proc_option_t options =
-        UTF8PROC_STABLE | UTF8PROC_COMPOSE | UTF8PROC_COMPAT | UTF8PROC_CASEFOLD | UTF8PROC_IGNORE;
-    utf8proc_ssize_t n = utf8proc_decompose((const uint8_t *)text.at, (utf8proc_ssize_t)text.n, lower,
-                                            SEARCH_WORD_BYTES_MAX, options);
-    if (n <= 0 || n > SEARCH_WORD_BYTES_MAX) return;
-    n = utf8proc_reencode(lower, n, options);
-    if (n <= 0) return;
-    text = (struct slice){(const char *)lower, (size_t)n};
-  }
+/* Adds the stem of a text in lower case, unless it is one of the terms already. */
+static void add_stem(struct stemmer *s, struct slice text, struct word_terms *terms) {
   if (s->snowball == NULL) s->snowball = sb_stemmer_new(s->language, NULL);
   if (s->snowball == NULL) memory_exhausted(); /* the language is from the library's own list */
   const sb_symbol *stem = sb_stemmer_stem(s->snowball, (const sb_symbol *)text.at, (int)text.n);
   if (stem == NULL || sb_stemmer_length(s->snowball) == 0) return;
-  fold_term(s, (struct slice){(const char *)stem, (size_t)sb_stemmer_length(s->snowball)}, &terms->all[1]);
-  if (!slice_equal(term_text(&terms->all[0]), term_text(&terms->all[1]))) terms->n = 2;
+  struct term *term = &terms->all[terms->n];
+  fold_term(s, (struct slice){(const char *)stem, (size_t)sb_stemmer_length(s->snowball)}, term);
+  for (size_t i = 0; i < terms->n; i++)
+    if (slice_equal(term_letters(&terms->all[i]), term_text(term))) return;
+  term->text[term->n++] = TERM_STEM;
+  terms->n++;
+}
+
+static int32_t lower_turkish_i(int32_t c, void *unused) {
+  (void)unused;
+  if (c == 'I') return 0x131;
+  return c == 0x130 ? 'i' : c;
+}
+
+/* Stemmers want lower case with accents: without its breve, a Russian ending is not recognised. `map` may be
+ * NULL. */
+static void lower_and_add_stem(struct stemmer *s, struct slice text, utf8proc_custom_func map,
+                               struct word_terms *terms) {
+  const utf8proc_option_t options =
+      UTF8PROC_STABLE | UTF8PROC_COMPOSE | UTF8PROC_COMPAT | UTF8PROC_CASEFOLD | UTF8PROC_IGNORE;
+  int32_t lower[SEARCH_WORD_BYTES_MAX + 1];
+  utf8proc_ssize_t n = utf8proc_decompose_custom((const uint8_t *)text.at, (utf8proc_ssize_t)text.n, lower,
+                                                 SEARCH_WORD_BYTES_MAX, options, map, NULL);
+  if (n <= 0 || n > SEARCH_WORD_BYTES_MAX) return;
+  n = utf8proc_reencode(lower, n, options);
+  if (n > 0) add_stem(s, (struct slice){(const char *)lower, (size_t)n}, terms);
+}
+
+static bool has_capital_i(struct slice text) {
+  for (size_t i = 0; i < text.n; i++)
+    if (text.at[i] == 'I' || (text.n - i >= strlen("İ") && memcmp(text.at + i, "İ", strlen("İ")) == 0))
+      return true;
+  return false;
+}
+
+void stemmer_find_terms(struct stemmer *s, const struct word *word, struct word_terms *terms,
+                        size_t *budget) {
+  const struct slice text = {word->text, word->n};
+  struct term *folded = &terms->all[0];
+  const size_t others = fold_term(s, text, folded);
+  budget_spend(budget, FOLD_UNITS * (1 + others) + s->folded.n);
+  terms->n = 1;
+  if (word->kind == WORD_COMPOUND) folded->text[folded->n++] = TERM_COMPOUND;
+  if (s->language == NULL || word->kind != WORD_PLAIN) return;
+
+  /* Such a word gets the usual stem too, since I also stands for İ on keyboards that lack it. */
+  if (strcmp(s->language, "turkish") == 0 && has_capital_i(text)) {
+    lower_and_add_stem(s, text, lower_turkish_i, terms);
+    budget_spend(budget, STEM_UNITS + FOLD_UNITS * text.n);
+  }
+  if (others > 0)
+    lower_and_add_stem(s, text, NULL, terms);
+  else
+    add_stem(s, term_text(folded), terms);
+  budget_spend(budget, STEM_UNITS + FOLD_UNITS * others * 2);
 }
 
 void stemmer_close(struct stemmer *s) {

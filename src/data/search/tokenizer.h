@@ -1,7 +1,10 @@
 /* Splits texts into words, in slices, and turns words into the terms that an index stores.
  *
  * A word is a run of letters and digits. In a script without spaces, each character begins a word of two
- * characters, and the last one stands alone. So every character is the beginning of some word. */
+ * characters, and the last one stands alone. So every character is the beginning of some word.
+ *
+ * A compound consists of words that punctuation joins, as in Wi-Fi and 1.5, or ends with signs, as C++ does.
+ * The tokenizer returns it after its last word. */
 #ifndef CORACLE_SEARCH_TOKENIZER_H
 #define CORACLE_SEARCH_TOKENIZER_H
 
@@ -14,28 +17,35 @@ enum { SEARCH_WORD_BYTES_MAX = 128 }; /* the rest of a longer word or term is ig
 
 enum word_kind {
   WORD_PLAIN,
-  WORD_PAIR,   /* two characters of a script without spaces */
-  WORD_SINGLE, /* one such character without neighbours */
-  WORD_LAST,   /* the last of several such characters */
+  WORD_PAIR,     /* two characters of a script without spaces */
+  WORD_SINGLE,   /* one such character without neighbours */
+  WORD_LAST,     /* the last of several such characters */
+  WORD_COMPOUND, /* keeps only its final signs, and the punctuation between digits: wifi, 1.5, c++ */
 };
 
 struct word {
   enum word_kind kind;
+  bool is_clitic; /* the s of "women's", or the l of "l'avion" */
   size_t n;
-  char text[SEARCH_WORD_BYTES_MAX + 3]; /* whole characters as they were written, but ASCII in lower case */
+  /* Whole characters as they were written. ASCII is in lower case, except for I, which Turkish lowers to ı.
+   */
+  char text[SEARCH_WORD_BYTES_MAX + 3];
 };
 
-/* The caller sets the first two fields, and zeroes the others. */
 struct tokenizer {
   struct slice rest; /* not owned; bytes that are not UTF-8 separate words */
   bool has_escapes;  /* the text is the inside of a valid JSON string */
   bool is_complete;  /* `word` was returned */
   size_t second;     /* the offset of a pair's second character */
+  bool is_before_possessive;
+  bool has_whole_compound; /* `compound` is returned next */
   struct word word;
+  struct word compound; /* its words so far */
 };
 
 enum token_result { TOKEN_MORE, TOKEN_WORD, TOKEN_END };
 
+void tokenizer_begin(struct tokenizer *, struct slice text, bool has_escapes);
 /* Finds the next word. Any budget but 0 makes progress. */
 enum token_result tokenizer_next(struct tokenizer *, size_t *budget);
 
@@ -43,7 +53,7 @@ enum token_result tokenizer_next(struct tokenizer *, size_t *budget);
 struct document_words {
   struct tokenizer tokenizer; /* has the latest word */
   size_t field;               /* the number of that word's field */
-  size_t position;            /* the word's position in its string, from 1 */
+  size_t position;            /* the word's number in its string, from 1 */
 
   const struct search_declaration *declaration; /* not owned */
   enum { WORDS_IN_DOCUMENT, WORDS_IN_FIELD, WORDS_IN_VALUE, WORDS_IN_STRING } stage;
@@ -58,19 +68,29 @@ void document_words_close(struct document_words *);
 
 /* ---- Terms ---- */
 
+/* The last byte of a term that is not a word as it was written. No word has these bytes, and they sort before
+ * all others, so "organ" and the stem of "organic" are different terms, but neighbours. */
+enum term_suffix { TERM_STEM = 1, TERM_COMPOUND = 2 };
+
 struct term {
   uint8_t n;
-  char text[SEARCH_WORD_BYTES_MAX];
+  char text[SEARCH_WORD_BYTES_MAX + 1];
 };
 
 static inline struct slice term_text(const struct term *term) {
   return (struct slice){term->text, term->n};
 }
 
-/* Two words match if they share a term. The stem alone would not do: "runni" is no beginning of "run", and a
- * word that is typed without its accents may get another stem. */
+/* Returns the text without its suffix. The term is not empty. */
+static inline struct slice term_letters(const struct term *term) {
+  return (struct slice){term->text, term->n - (size_t)((uint8_t)term->text[term->n - 1] <= TERM_COMPOUND)};
+}
+
+/* Two words match if they have terms with the same letters. The stem alone would not do: "runni" is no
+ * beginning of "run", and a word that is typed without its accents may get another stem. */
+enum { WORD_TERMS_MAX = 3 };
 struct word_terms {
-  struct term all[2]; /* the word, and its stem if that differs; both without case and accents */
+  struct term all[WORD_TERMS_MAX]; /* the word, and then its stems that differ; without case and accents */
   size_t n;
 };
 

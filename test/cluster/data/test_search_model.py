@@ -9,7 +9,7 @@ import math
 import os
 import random
 import re
-from collections import Counter
+from collections import Counter, namedtuple
 from urllib.parse import urlencode
 
 import pytest
@@ -33,6 +33,18 @@ FORMS = {  # of each stem
 }  # fmt: skip
 STEMS = {form: stem for stems in FORMS.values() for stem, forms in stems.items() for form in forms.split()}
 NO_ACCENTS = str.maketrans("äüй", "auи")
+Wanted = namedtuple("Wanted", "typed stem terms is_needed")  # `typed` and `terms` are patterns of terms
+
+
+def fold(word):
+    return word.casefold().translate(NO_ACCENTS)
+
+
+def wanted_of(terms):
+    if terms[0].endswith("+"):
+        return Wanted(re.escape(terms[0]), "", terms[0][:-1] + ".*", False)
+    stem = terms[-1].rstrip("~")
+    return Wanted(terms[0], stem, f"({terms[0]}|{stem})[~+]?", True)
 
 
 class Collection:
@@ -96,25 +108,32 @@ class Collection:
     # ---- Searches
 
     def words_of(self, text):
-        """Returns the set of terms of each word."""
-        words = re.findall(r"\w+", text)
+        """Returns the terms of each word and compound. The first is its form; a stem ends with ~, a compound with +."""
         if not self.has_spaces:
-            return [{word[at:at + 2]} for word in words for at in range(len(word))]
+            return [[word[at:at + 2]] for word in re.findall(r"\w+", text) for at in range(len(word))]
         stems = STEMS if self.language != "none" else {}
-        return [{term.casefold().translate(NO_ACCENTS) for term in (word, stems.get(word, word))} for word in words]
+        words = []
+        for parts in (compound.split("-") for compound in re.findall(r"\w+(?:-\w+)*", text)):
+            for part in parts:
+                stem = fold(stems.get(part, part))
+                words.append([fold(part)] if stem == fold(part) else [fold(part), f"{stem}~"])
+            if len(parts) > 1:
+                words.append([fold("".join(parts)) + "+"])
+        return words
 
     def random_search(self, kind):
-        """Returns the parameters, and for each word a pattern of the terms that it matches."""
+        """Returns the parameters, the words and compounds, and the length of the text."""
         forms = self.dice.sample([form for form in self.forms if len(form) > 1], 2)
         if kind == "phrase" and not self.has_spaces:
             forms = ["".join(forms)]
-        words = ["|".join(terms) for terms in self.words_of(" ".join(forms)) if len(min(terms)) > 1]
+        text = self.dice.choice(" -").join(forms)
+        words = [wanted_of(terms) for terms in self.words_of(text) if len(terms[0]) > 1]
         if kind == "typing":
-            forms.append(self.dice.choice(self.forms)[0])
-            words.append(forms[-1].lower() + ".*")
-        text = " ".join(forms)
+            text += " " + self.dice.choice(self.forms)[0]
+            letter = text[-1].lower()
+            words.append(Wanted(letter if self.has_spaces else f"{letter}.?", letter, f"{letter}.*", True))
         parameters = {"match": f'"{text}"'} if kind == "phrase" else {"match": text, "words": kind}
-        return parameters, [re.compile(word) for word in words]
+        return parameters, words, len(self.words_of(text))
 
     def split_documents(self):
         """Returns the words of each string of each field of each document."""
@@ -137,21 +156,37 @@ def weigh_terms(documents, weights):
 
 
 def has_phrase(fields, words):
+    strings = [[terms for terms in string if not terms[0].endswith("+")] for strings in fields for string in strings]
     return any(
-        all(any(map(word.fullmatch, terms)) for word, terms in zip(words, string[at:]))
-        for strings in fields for string in strings for at in range(len(string) - len(words) + 1)
+        all(any(re.fullmatch(word.terms, term) for term in terms) for word, terms in zip(words, string[at:]))
+        for string in strings for at in range(len(string) - len(words) + 1)
     )  # fmt: skip
 
 
-def score_matches(documents, frequencies, kind, words):
-    parts = {id: [] for id in documents}
+def is_whole_field(fields, words, length):
+    forms = [terms[0] for strings in fields if sum(map(len, strings)) == length for terms in sum(strings, [])]
+    return all(any(re.fullmatch(word.typed, form) for form in forms) for word in words)
+
+
+def score_matches(documents, frequencies, kind, words, length):
+    def highest(id, pattern):
+        return max([0] + [f for term, f in frequencies[id].items() if re.fullmatch(pattern, term)])
+
+    share = 0.15 if kind == "any" else 0.5
+    scores, met = Counter(), Counter()
     for word in words:
-        highest = {id: max([0] + [f for term, f in frequencies[id].items() if word.fullmatch(term)]) for id in parts}
-        found = {id: f for id, f in highest.items() if f > 0}
+        found = {id: f for id in documents if (f := highest(id, word.terms))}
+        idf = math.log(1 + (len(documents) - len(found) + 0.5) / (len(found) + 0.5))
         for id, f in found.items():
-            parts[id].append(math.log(1 + (len(documents) - len(found) + 0.5) / (len(found) + 0.5)) * f / (f + 1.2))
-    matches = [id for id in parts if len(parts[id]) >= (1 if kind == "any" else len(words))]
-    return {id: sum(parts[id]) for id in matches if kind != "phrase" or has_phrase(documents[id], words)}
+            f, t = max(f, frequencies[id][word.stem] + frequencies[id][f"{word.stem}~"]), highest(id, word.typed)
+            scores[id] += idf * ((1 - share) * f / (f + 1.2) + share * t / (t + 1.2))
+            met[id] += word.is_needed
+    needed = [word for word in words if word.is_needed]
+    matches = [id for id in met if met[id] >= (1 if kind == "any" else len(needed))]
+    return {
+        id: scores[id] * (1.5 if is_whole_field(documents[id], words, length) else 1)
+        for id in matches if kind != "phrase" or has_phrase(documents[id], needed)
+    }  # fmt: skip
 
 
 def read_pages(nodes, url):
@@ -170,8 +205,8 @@ def check_searches(nodes, collection):
     documents = collection.split_documents()
     frequencies = weigh_terms(documents, collection.weights)
     for kind in ("all", "any", "typing", "phrase"):
-        parameters, words = collection.random_search(kind)
-        expected = score_matches(documents, frequencies, kind, words)
+        parameters, words, length = collection.random_search(kind)
+        expected = score_matches(documents, frequencies, kind, words, length)
         assert expected or kind != "any"
         if collection.dice.random() < 0.3:
             parameters["shelf:eq"] = 1

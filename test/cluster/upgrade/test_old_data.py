@@ -128,11 +128,16 @@ def test_a_voter_and_its_standby_with_schemas(make_cluster, tmp_path):
     assert view["protocol_version"] == 11
 
 
+def comparable(found):
+    """Since 0.5.0, "boat" ranks before "boats". The other searches have the same order in all versions."""
+    return found | {"match=boat": sorted(found["match=boat"])}
+
+
 def check_searches(node, parts):
     """Checks the searches and the indexes of use_every_feature(), which has returned `parts`."""
     for noted in parts:
         articles, bins = (f"/v1/collections/{name}-{noted['part']}" for name in ("articles", "bins"))
-        assert matches(node, noted["part"]) == noted["matches"] != noted["intact"]
+        assert comparable(matches(node, noted["part"])) == comparable(noted["matches"]) != comparable(noted["intact"])
         assert node.get(f"{articles}/indexes/title").json()["collation"] == "caseless"
         assert {node.get(f"{bins}/indexes/{field}").status for field in "abcdefghn"} == {200}
         assert node.get(f"{bins}/search/current").status == 404
@@ -152,7 +157,7 @@ def undo_mistakes(node, parts):
         assert {json.loads(line)["n"] for line in export_lines(node, f"bins-{part}").splitlines()} == set(range(BINS))
         assert undo(node, "--token", f"intern-{part}", "--to", noted["before"])["written"] == 4
         assert export_lines(node, f"articles-{part}").decode().splitlines() == ARTICLES
-        assert matches(node, part) == noted["intact"]
+        assert comparable(matches(node, part)) == comparable(noted["intact"])
 
 
 def test_a_directory_with_searches_and_origins(make_cluster):

@@ -64,6 +64,20 @@ TEST(long_texts_are_indexed_in_steps_and_deleted_without_being_read) {
   bytes_close(&text);
 }
 
+TEST(an_endless_compound_is_indexed_in_steps) {
+  struct store *store = store_with_search(DECLARATION);
+  struct bytes text = {0};
+  bytes_append_string(&text, "{\"t\":\"");
+  while (text.n < MEGABYTE) bytes_append_string(&text, "a-");
+  bytes_append_string(&text, "z\"}");
+  write_document(store, 0, bytes_text(&text));
+  assert_true(count_steps(store) > 8 * MEGABYTE / STEP_OPERATIONS / OPERATION_UNITS);
+  assert_true(status_of(store).memory_bytes < 64000);
+  assert_int_equal(count_matches(store, "\"a-a-z\"", MATCH_ALL), 1);
+  store_free(store);
+  bytes_close(&text);
+}
+
 TEST(a_text_of_all_different_words_is_counted_exactly_in_bounded_memory) {
   enum { WORDS = 140000 };
   struct store *store = store_with_search("{\"fields\":{\"t\":1}}");

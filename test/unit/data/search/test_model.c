@@ -14,10 +14,17 @@ enum { FIELDS = 3, FIELD_WORDS_MAX = 6, QUERY_WORDS = 3, SEARCHES = 3 };
 static const double weights[FIELDS] = {3, 1, 2};
 
 static const struct {
-  const char *written, *stem;
-} vocabulary[] = {{"boat", "boat"},   {"Boats", "boat"}, {"row", "row"},           {"rowing", "row"},
-                  {"rowan", "rowan"}, {"café", "cafe"},  {"boathook", "boathook"}, {"CAFE", "cafe"},
-                  {"the", "the"},     {"7", "7"}};
+  const char *written, *folded, *stem;
+} vocabulary[] = {{"boat", "boat", "boat"},
+                  {"Boats", "boats", "boat"},
+                  {"row", "row", "row"},
+                  {"rowing", "rowing", "row"},
+                  {"rowan", "rowan", "rowan"},
+                  {"café", "cafe", "cafe"},
+                  {"boathook", "boathook", "boathook"},
+                  {"CAFE", "cafe", "cafe"},
+                  {"the", "the", "the"},
+                  {"7", "7", "7"}};
 enum { VOCABULARY = sizeof vocabulary / sizeof *vocabulary };
 
 struct document {
@@ -50,23 +57,28 @@ static bool have_same_stem(size_t a, size_t b) {
   return strcmp(vocabulary[a].stem, vocabulary[b].stem) == 0;
 }
 
-static double frequency_of_stem(const struct document *d, size_t word, const double *averages) {
+static bool have_same_form(size_t a, size_t b) {
+  return strcmp(vocabulary[a].folded, vocabulary[b].folded) == 0;
+}
+
+static double frequency_of_like(const struct document *d, bool (*is_like)(size_t, size_t), size_t word,
+                                const double *averages) {
   double sum = 0;
   for (size_t f = 0; f < FIELDS; f++)
     for (size_t i = 0; i < d->lengths[f]; i++)
-      if (have_same_stem(d->words[f][i], word))
+      if (is_like(d->words[f][i], word))
         sum += weights[f] / (0.25 + 0.75 * (double)d->lengths[f] / averages[f]);
   return sum;
 }
 
 static double frequency_of(const struct document *d, const struct query *q, size_t i,
                            const double *averages) {
-  const char *typed = vocabulary[q->words[i]].written;
-  double most = frequency_of_stem(d, q->words[i], averages);
+  const char *typed = vocabulary[q->words[i]].folded;
+  double most = frequency_of_like(d, have_same_stem, q->words[i], averages);
   if (q->mode != MATCH_TYPING || i + 1 < q->n || (q->has_phrase && i < 2)) return most;
   for (size_t word = 0; word < VOCABULARY; word++)
-    if (strncmp(vocabulary[word].stem, typed, strlen(typed)) == 0)
-      most = fmax(most, frequency_of_stem(d, word, averages));
+    if (strncmp(vocabulary[word].folded, typed, strlen(typed)) == 0)
+      most = fmax(most, frequency_of_like(d, have_same_form, word, averages));
   return most;
 }
 
@@ -75,6 +87,13 @@ static bool has_phrase(const struct document *d, const struct query *q) {
     for (size_t i = 1; i < d->lengths[f]; i++)
       if (have_same_stem(d->words[f][i - 1], q->words[0]) && have_same_stem(d->words[f][i], q->words[1]))
         return true;
+  return false;
+}
+
+static bool is_in_field_of_length(const struct document *d, size_t word, size_t length) {
+  for (size_t f = 0; f < FIELDS; f++)
+    for (size_t i = 0; i < d->lengths[f]; i++)
+      if (d->lengths[f] == length && have_same_form(d->words[f][i], word)) return true;
   return false;
 }
 
@@ -95,12 +114,17 @@ static void compare_with_model(const struct scene *s, const struct query *q, con
   }
   for (const struct document *d = all; d < end; d++) {
     double score = 0;
-    size_t met = 0;
+    size_t met = 0, whole = 0;
     for (size_t i = 0; i < q->n; i++) {
       const double frequency = frequency_of(d, q, i, averages);
-      score += log(1 + (documents - with[i] + 0.5) / (with[i] + 0.5)) * frequency / (frequency + 1.2);
+      const double typed = frequency_of_like(d, have_same_form, q->words[i], averages);
+      const double share = q->mode == MATCH_ANY ? 0.15 : 0.5;
+      score += log(1 + (documents - with[i] + 0.5) / (with[i] + 0.5)) *
+               ((1 - share) * frequency / (frequency + 1.2) + share * typed / (typed + 1.2));
+      whole += is_in_field_of_length(d, q->words[i], q->n);
       met += q->has_phrase && i < 2 ? has_phrase(d, q) : frequency > 0;
     }
+    if (whole == q->n) score *= 1.5;
     if (met < (q->mode == MATCH_ANY ? 1 : q->n)) score = 0;
     if (fabs(score - scores[d - all]) > 1e-5 * score)
       fail_msg("seed %d: document %td has the score %f, not %f", (int)s->seed, d - all, scores[d - all],

@@ -47,6 +47,68 @@ TEST(a_word_is_found_without_the_accent_that_its_stem_depends_on) {
   FINDS("spanish", "informacion", "información");
 }
 
+TEST(a_word_without_its_accents_finds_its_plural) {
+  FINDS("spanish", "habitaciones categorías", "habitacion categoria");
+  FINDS("spanish", "una categoría", "\"una categorias\"");
+  FINDS("portuguese", "informações possíveis", "informacao possivel");
+  FINDS("french", "activités créées", "activite creee");
+  FINDS("catalan", "habitacions", "habitacio");
+  MISSES("spanish", "matar", "materia");
+}
+
+TEST(turkish_capitals_have_both_stems) {
+  FINDS("turkish", "IŞIKLAR ŞEHİRLERİ", "ışık şehir");
+  FINDS("turkish", "ışık şehir", "IŞIKLAR ŞEHİRLERİ");
+  FINDS("turkish", "ŞEHIRLERI", "şehir");
+  FINDS("english", "INDEXING It is", "\"indexes it\"");
+  FINDS("english", "indexing it", "\"Indexes It\"");
+}
+
+TEST(a_compound_is_found_as_one_word) {
+  FINDS("none", "Wi-Fi by O'Neil, D\\u2019Angelo and AT&T", "wifi oneil dangelo att");
+  FINDS("english", "e\\u2011mail for Wi-Fi's users", "emails wifi");
+  FINDS("none", "Wi-Fi, C++ and more", "\"wi fi c and\"");
+  MISSES("none", "1.5 kg", "15");
+  MISSES("none", "wi - fi, wi/fi, wi--fi", "wifi");
+  assert_true(finds("none", "\"Wi-Fi\"", "wif", MATCH_TYPING));
+  assert_false(finds("none", "\"email\"", "e-mail", MATCH_ANY));
+}
+
+TEST(possessives_and_elisions_are_not_required) {
+  FINDS("english", "Shoes for women", "women's shoes WOMEN’S");
+  FINDS("french", "un avion", "l'avion d’avion qu'un L'Avion");
+  FINDS("italian", "acqua", "dell'acqua");
+  assert_true(finds("english", "\"women\"", "women's", MATCH_TYPING));
+  MISSES("english", "women", "women s");
+  MISSES("english", "women shoes", "\"women's shoes\"");
+  MISSES("english", "s", "l's");
+  MISSES("english", "Neil", "O'Neil");
+}
+
+TEST(an_inch_mark_opens_no_phrase) {
+  FINDS("none", "27\\\" black monitor", "27\" monitor black");
+  FINDS("none", "27 32 black monitor", "27” monitor black 32”");
+  MISSES("none", "27 32 black monitor", "27\" 32\" \"monitor black\"");
+  MISSES("none", "27 black monitor", "\"monitor 27\" black");
+  FINDS("none", "27 black monitor", "27\" \"monitor black\""); /* as in 0.4.0 */
+}
+
+TEST(korean_is_found_at_every_keystroke) {
+  static const char *const keystrokes[][12] = {
+      {"\"서울에서\"", "ㅅ", "서", "성", "서우", "서울", "서울ㅇ", "서울에", "서울엣", "서울에서"},
+      {"\"사과\"", "ㅅ", "사", "삭", "사고", "사과"},
+      {"\"달걀\"", "ㄷ", "다", "달", "닭", "달갸", "달걀"},
+      {"\"의자 값\"", "ㅇ", "으", "의", "읮", "의자", "의자 ㄱ", "의자 가", "의자 갑", "의자 값"},
+  };
+  for (size_t i = 0; i < sizeof keystrokes / sizeof *keystrokes; i++)
+    for (const char *const *typed = keystrokes[i] + 1; *typed != NULL; typed++)
+      if (!finds("none", keystrokes[i][0], *typed, MATCH_TYPING)) fail_msg("%s finds nothing", *typed);
+  static const char *const others[] = {"ㄱ", "소", "석", "서오", "서욱"};
+  for (size_t i = 0; i < sizeof others / sizeof *others; i++)
+    assert_false(finds("none", "\"서울\"", others[i], MATCH_TYPING));
+  MISSES("none", "서울", "서우");
+}
+
 TEST(japanese_and_other_scripts_without_spaces) {
   FINDS("none", "東京タワーの黒猫", "東京 タワー");
   FINDS("none", "東京タワーの黒猫", "猫 京");
@@ -93,5 +155,14 @@ TEST(a_query_may_have_64_words_of_any_length) {
   assert_true(finds("english", phrase, phrase, MATCH_ALL));
   bytes_append_string(&text, "more");
   assert_false(match_query_parse(&query, slice_of_bytes(&text), MATCH_ALL));
+  bytes_close(&text);
+}
+
+TEST(compounds_do_not_count_as_words) {
+  struct bytes text = {0};
+  bytes_append_string(&text, "\"");
+  for (int i = 0; i < MATCH_WORDS_MAX; i++) bytes_printf(&text, "w%d%0*d++ ", i, 100 + i, 0);
+  bytes_append_string(&text, "\"");
+  assert_true(finds("english", bytes_text(&text), bytes_text(&text), MATCH_ALL));
   bytes_close(&text);
 }
