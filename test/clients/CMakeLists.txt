@@ -50,6 +50,7 @@ coracle_suite(old_507965b OLD 507965b
 coracle_suite(old_fbb55ec OLD fbb55ec
   COMMAND ${pytest} ${upgrade}/old_protocol_12.py ${upgrade}/old_content_etags.py
     "${nodes}::test_upgraded_and_back[forward]")
+coracle_suite(old_matches OLD fbb55ec COMMAND ${pytest} ${upgrade}/old_matches.py)
 coracle_suite(old_full_nodes OLD fbb55ec COMMAND ${pytest} ${upgrade}/old_full_nodes.py)
 coracle_suite(old_commits OLD fbb55ec COMMAND ${pytest} sdk/old_commits.py)
 foreach(release 5e71778 507965b fbb55ec)
