@@ -75,6 +75,35 @@ static uint32_t find_or_add_entry(struct inverter *v, struct slice text, size_t 
   return entries_n + 1;
 }
 
+/* Most words of a text are short and recur soon. A cache finds their entries without the secret hash; words
+ * that are chosen to collide there only miss it. */
+static uint32_t find_or_add_word(struct inverter *v, const struct word *word, size_t *budget) {
+  enum { SLOT_BITS = 9, HIT_UNITS = 8 };
+  static const uint8_t masks[2 * sizeof(uint64_t)] = {255, 255, 255, 255, 255, 255, 255, 255};
+  struct slot {
+    uint64_t letters;
+    uint32_t number;
+  };
+  const struct slice text = {word->text, word->n};
+  uint64_t letters, mask;
+  if (text.n > sizeof letters) return find_or_add_entry(v, text, budget);
+  if (v->recent.n == 0) {
+    const size_t bytes = sizeof(struct slot) << SLOT_BITS;
+    memset(bytes_reserve(&v->recent, bytes), 0, bytes);
+    v->recent.n = bytes;
+  }
+  memcpy(&letters, word->text, sizeof letters);
+  memcpy(&mask, masks + sizeof mask - text.n, sizeof mask);
+  letters &= mask;
+  struct slot *slot =
+      (struct slot *)(void *)v->recent.data + (letters * UINT64_C(0x9e3779b97f4a7c15) >> (64 - SLOT_BITS));
+  if (slot->letters == letters)
+    budget_spend(budget, HIT_UNITS);
+  else
+    *slot = (struct slot){letters, find_or_add_entry(v, text, budget)};
+  return slot->number;
+}
+
 /* ---- The heap ---- */
 
 /* An item has the first bytes of a term above the number of its entry. They decide most comparisons. */
@@ -131,7 +160,7 @@ void inverter_add(struct inverter *v, const struct word *word, uint32_t text, si
     count_term(v, find_or_add_entry(v, term_text(&terms.all[0]), budget), text, budget);
     return;
   }
-  const uint32_t number = find_or_add_entry(v, (struct slice){word->text, word->n}, budget);
+  const uint32_t number = find_or_add_word(v, word, budget);
   if (entry_at(v, number)->terms[0] == 0) {
     stemmer_find_terms(&v->stemmer, word, &terms, budget);
     for (size_t i = 0; i < terms.n; i++) {
@@ -149,6 +178,7 @@ void inverter_add(struct inverter *v, const struct word *word, uint32_t text, si
 static void free_buffers(struct inverter *v) {
   bytes_close(&v->entries);
   bytes_close(&v->buckets);
+  bytes_close(&v->recent);
   bytes_close(&v->letters);
   bytes_close(&v->postings);
   ARRAY_CLOSE(v->heap);
@@ -198,8 +228,8 @@ bool inverter_write(struct inverter *v, struct dictionary_writer *writer, size_t
 }
 
 size_t inverter_bytes(const struct inverter *v) {
-  return v->entries.capacity + v->buckets.capacity + v->letters.capacity + v->postings.capacity +
-         ARRAY_BYTES(v->heap) + dictionary_bytes(&v->spilled);
+  return v->entries.capacity + v->buckets.capacity + v->recent.capacity + v->letters.capacity +
+         v->postings.capacity + ARRAY_BYTES(v->heap) + dictionary_bytes(&v->spilled);
 }
 
 bool inverter_is_full(const struct inverter *v) {

@@ -12,6 +12,7 @@ struct inverter {
   struct stemmer stemmer;
   struct bytes entries;         /* a hash table's entries, for words and terms */
   struct bytes buckets;         /* of uint32_t: the first entry of each chain */
+  struct bytes recent;          /* a cache of the entries of short words */
   struct bytes letters;         /* the entries' words and terms */
   struct bytes postings;        /* a linked list for each term */
   ARRAY_OF(uint64_t) heap;      /* the entries that have postings, with the least term on top */

@@ -30,7 +30,7 @@ static int set_up(void **state) {
   put_item("b", "Red boat", "of wood", "y");
   ask(&c, "PUT", ITEMS "/search/current", JSON, DECLARATION);
   assert_int_equal(c.status, 201);
-  put_item("e", "Boats", "of steel", "x");
+  put_item("e", "Boat", "of steel", "x");
   put_item("d", "Red boat", "of wood", "x");
   put_item("c", "Oar", "of wood", "y");
   c.budget = 1;
