@@ -1,13 +1,15 @@
 #!/usr/bin/env python3
 """Measures what a declared search costs: the size of its index, and the rate of writes with it.
 
-    python3 test/bench/search.py BUILD/coracle [--prose FILE] [--words 150]
+    python3 test/bench/search.py BUILD/coracle [--prose FILE] [--words 150] [--searches 300]
 
 The prose is Coracle's manual, or an English text file. It is cut into texts of so many words. The size is measured
 with each text stored once, since repeated texts would add nothing to the dictionary.
 
 Then three nodes on this machine get two equal collections, of which one has a search. Patches change a number or the
-text, in each collection in turn. Writes do not wait for the index, so a turn lasts until each node has indexed all."""
+text, in each collection in turn. Writes do not wait for the index, so a turn lasts until each node has indexed all.
+
+At the end, known_items.py measures how well the search finds Debian's packages."""
 
 import argparse
 import json
@@ -15,6 +17,7 @@ import os
 import time
 from pathlib import Path
 
+from known_items import measure_known_items
 from measure import ClusterMaker, Failure, ask, compare_rates, import_documents, parser_of, run_benchmark, wait
 
 from cluster import STEADY
@@ -95,8 +98,9 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
     print(f"{options.documents} such documents, at {CONNECTIONS} connections")
     for kind in PATCHES:
         measure_patches(leader, cluster.nodes, kind, quoted, options)
+    measure_known_items(leader, options.searches)
 
 
 if __name__ == "__main__":
-    parser = parser_of(__doc__, prose="", words=150, documents=30_000, rounds=11, seconds=0.5)
+    parser = parser_of(__doc__, prose="", words=150, documents=30_000, rounds=11, seconds=0.5, searches=300)
     run_benchmark(measure, parser.parse_args())
