@@ -63,11 +63,11 @@ static bool count_word(struct candidates *c, const struct segment *segment, stru
     c->has_read_list = true;
     if (!mark_list(c, list, &c->live, budget)) return false;
   }
+  const bool decides = !match_query_only_scores(c->terms->query, c->word);
   const bool is_left = c->long_list.begin != NULL && !c->has_read_list;
   const struct bitmap *wanted = is_left ? &c->removed : &c->live;
   if (!mark_list(c, &c->long_list, wanted, budget)) return false;
   bitmap_intersect(&c->marked, wanted);
-  const bool decides = !match_query_only_scores(c->terms->query, c->word);
   if (is_left) {
     c->documents_with[c->word] += posting_list_documents(&c->long_list) - bitmap_count(&c->marked);
     if (decides) c->unread_n += posting_list_documents(&c->long_list);
