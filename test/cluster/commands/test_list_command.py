@@ -84,7 +84,7 @@ def test_match_after_the_proposed_declaration(coracle):
     assert ids("list", "small boat") == ids("export", "small boat") == ["b", "a"]
     assert ids("list", "cheap ro") == [] and ids("list", "cheap ro", "--words", "typing") == ["b"]
     assert rows(coracle("count", "posts", "--match", "cheap sail", "--words", "any")) == [1]
-    words = ["list", "posts", "--match", "boat", "--with-score", "--fields", "title"]
+    words = ["list", "posts", "--match", "boats", "--with-score", "--fields", "title"]
     best, other = rows(coracle(*words, "--with-revision"))
     assert best["score"] > other["score"] and other["document"] == {"title": "Lamps"} and other["revision"] > 0
     assert cells(coracle(*words, "--output", "text"))[0] == ["(score)", "title"]
