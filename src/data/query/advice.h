@@ -1,13 +1,41 @@
-/* Says which index would make a list cheaper. */
+/* An advisor finds the index that would make a scan much cheaper. It tries a few indexes (query/proposals.h)
+ * on a sample of the collection (query/sample.h), in steps:
+ *
+ *     scan->advisor = advisor_new(scan, store, &options);
+ *     while (!advisor_step(scan->advisor, &budget)) ...    // next turn; scan_next() does this too
+ *     advice = advisor_result(scan->advisor, store);
+ *
+ * The advice does not depend on how far the scan has come. If several indexes help only together, it names
+ * one of them, and the next one once that is declared. */
 #ifndef CORACLE_QUERY_ADVICE_H
 #define CORACLE_QUERY_ADVICE_H
 
 #include "query/scan.h"
 
-enum advice { ADVICE_NONE, ADVICE_INDEX, ADVICE_CASELESS_INDEX /* with ?collation=caseless */ };
+struct advice {
+  char name[MEMBER_BYTES_MAX + 1]; /* of the index, such as "status,created"; empty if none would help */
+  bool is_caseless;                /* it needs ?collation=caseless */
+};
 
-/* Appends the name of an index that would have saved a finished scan much of its work, such as
- * "status,created". Returns ADVICE_NONE if there is none, or the store has it already. */
-enum advice advise_index(const struct scan *, const struct store *, struct bytes *name);
+struct advisor_options {
+  size_t sample_documents_max;
+  size_t indexes_max;  /* that the collection may have */
+  const uint8_t *seed; /* JSON_SEED_BYTES that are secret and random */
+  /* NULL, or a flag that is true while the advisor works. The flag's owner then accounts for its memory. */
+  bool *is_busy;
+};
+
+/* Returns false if the scan has so far done little more than any index would need for its result. */
+bool scan_may_need_index(const struct scan *);
+
+/* The scan's collection has documents. The advisor must be freed before the scan's view is. */
+struct advisor *advisor_new(const struct scan *, const struct store *, const struct advisor_options *);
+/* Returns true when the advice is complete. Any budget but 0 makes progress. */
+bool advisor_step(struct advisor *, size_t *budget);
+bool advisor_is_done(const struct advisor *);
+/* Returns the complete advice. It names no index that the store has by now, or has no room for. */
+struct advice advisor_result(const struct advisor *, const struct store *);
+size_t advisor_memory_bytes(const struct advisor *); /* accepts NULL */
+void advisor_free(struct advisor *);                 /* accepts NULL */
 
 #endif

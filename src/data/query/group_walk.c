@@ -606,7 +606,6 @@ bool group_walk_step(struct group_walk *w, size_t *budget) {
     if (*budget == 0) return false;
     if (w->is_adding) {
       w->is_adding = !groups_add_document(w->groups, budget);
-      w->scan->has_grouped_array = w->groups->has_array;
     } else if (w->stage == WALK_SCANS) {
       add_next_match(w, budget);
     } else if (w->unread_n > 0) {

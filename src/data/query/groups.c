@@ -453,7 +453,6 @@ static bool collect_column(struct groups *g, size_t *budget) {
   if (column->kind == COLUMN_COUNT) return true;
   if (*budget == 0) return false;
   const struct slice found = g->finder.found[column->field.path];
-  if (found.at != NULL && *found.at == '[') g->has_array = true;
   if (!g->has_values) json_values_begin(&g->values, column->field.rest, found, true);
   g->has_values = true;
   while (g->error.n == 0) {

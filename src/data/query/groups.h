@@ -48,7 +48,6 @@ struct groups {
   const struct grouping *grouping; /* not owned */
   struct bytes error; /* if not empty, a limit was exceeded, and only groups_close() may follow */
   size_t n;           /* number of groups */
-  bool has_array;     /* some document had an array in a column's field */
   /* The caller may set this while groups_keep_few(). The next documents are in one group each, and a group
    * gets no more documents once another has begun. */
   bool are_consecutive;

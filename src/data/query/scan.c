@@ -1,5 +1,7 @@
 #include "query/scan.h"
 
+#include "query/advice.h"
+
 /* Fetching a candidate costs this many units of the work budget. Evaluating its filters costs extra. */
 enum {
   WALK_UNITS = 24,  /* for a step to the next document of the collection */
@@ -331,16 +333,6 @@ static enum scan_result handle_match(struct scan *scan, size_t *budget) {
   return SCAN_MORE;
 }
 
-/* Records which `contains` filters found a string in the first match. query/advice.c uses this. */
-static void record_string_paths(struct scan *scan) {
-  const struct query *query = &scan->selection->query;
-  for (const struct condition *c = query_conditions(query); c != NULL; c = c->next)
-    if (condition_is(c, OPERATOR_CONTAINS) && condition_is_on_value(c) &&
-        json_type(scan->judge.finder.found[c->path]) == JSON_STRING)
-      scan->string_paths |= UINT64_C(1) << c->path;
-  scan->has_matched = true;
-}
-
 /* Only the judge can tell to which alternative a member of an intersection belongs. */
 static bool is_known_to_match(const struct range_reader *reader, const struct store_record *record) {
   return reader->range->is_sure || (reader->among != NULL && reader->range->alternative == NULL &&
@@ -382,7 +374,6 @@ static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget
   scan->is_judging = judgement == JUDGEMENT_MORE;
   if (judgement == JUDGEMENT_FAILS && scan->stage == SCAN_LOOKS) scan->intersects_after--;
   if (judgement != JUDGEMENT_HOLDS) return SCAN_MORE;
-  if (!scan->has_matched) record_string_paths(scan);
   return handle_match(scan, budget);
 }
 
@@ -390,6 +381,7 @@ enum scan_result scan_next(struct scan *scan, size_t *budget) {
   struct best *best = &scan->best;
   budget_spend(budget, scan->units);
   scan->units = 0;
+  if (scan->advisor != NULL && !advisor_step(scan->advisor, budget)) return SCAN_MORE;
   while (*budget > 0) {
     switch (scan->stage) {
     case SCAN_RESUMES:
@@ -442,10 +434,12 @@ uint64_t scan_work_in_documents(const struct scan *scan) {
 size_t scan_memory_bytes(const struct scan *scan) {
   return scan->best.capacity * sizeof(struct ranked) + record_map_bytes(&scan->seen) +
          search_reader_memory_bytes(&scan->search) + plan_memory_bytes(&scan->plan) +
-         offset_search_memory_bytes(scan->offset_search);
+         offset_search_memory_bytes(scan->offset_search) + advisor_memory_bytes(scan->advisor);
 }
 
 struct store_view *scan_close(struct scan *scan) {
+  advisor_free(scan->advisor);
+  scan->advisor = NULL;
   offset_search_free(scan->offset_search);
   plan_close(&scan->plan);
   best_close(&scan->best);

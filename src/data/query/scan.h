@@ -44,18 +44,19 @@ struct scan {
   uint64_t given;                    /* number of matches returned so far, or skipped for goal->offset */
   uint64_t examined;                 /* number of documents that were read, for any purpose */
   uint64_t keys_examined; /* number of entries that were tested or intersected without their documents */
-  uint64_t string_paths;  /* bit i: the first match had a string at path i of a `contains` filter */
   const struct source *abandoned; /* the source that was given up for plan.fallback, or NULL */
   const char *error;              /* if not NULL, why the scan has ended without a plan or results; static */
   uint64_t counted_runs;          /* number of runs that query/group_walk.h has counted without reading */
   bool has_group_source;          /* scan_use_group_source() was called */
-  bool has_grouped_array;         /* for the advice: the caller has found an array in a field of its groups */
 
   /* The part of the results that the caller has added to its statistics. The scan only clears this. */
   struct {
-    bool has_plan, has_ended;
+    bool has_plan;
+    uint64_t advised, shape_key; /* for the advice of its shape */
     uint64_t examined, keys_examined, texts_examined;
   } reported;
+  /* The caller may set this (query/advice.h). The scan then waits for it, and owns it. */
+  struct advisor *advisor;
 
   /* The current pass over a source. */
   enum scan_stage stage;
@@ -82,8 +83,7 @@ struct scan {
   struct record_map seen; /* the documents of the current alternative from ranges that may repeat them */
 
   struct judge judge;
-  bool has_matched; /* `judge`, which evaluates the filters, has found a match */
-  bool is_judging;  /* the budget ran out while `record` was being checked */
+  bool is_judging; /* the budget ran out while `record` was being checked */
 
   struct best best;           /* the matches that sort first; they are then sorted in place */
   size_t sorted_n, sorted_at; /* number of sorted matches, and position of the next one to return */

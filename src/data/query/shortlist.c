@@ -52,13 +52,13 @@ enum shortlist_result shortlist_next(struct shortlist *list, const struct store 
   enum scan_result result = SCAN_MATCH;
   while (!list->is_useless && result == SCAN_MATCH && list->ids.n < IDS_BYTES_MAX) {
     result = scan_next(list->scan, budget);
-    if (result == SCAN_MORE) return SHORTLIST_MORE;
-    if (result == SCAN_END) break;
+    if (result != SCAN_MATCH) break;
     bytes_append_slice(&list->ids, store_record_id(list->scan->record));
     bytes_append(&list->ids, "", 1);
   }
+  if (list->on_scan_step != NULL) list->on_scan_step(list->argument, list->scan);
+  if (result == SCAN_MORE) return SHORTLIST_MORE;
   list->is_complete = result == SCAN_END && list->scan->given < IDS_MAX;
-  if (list->on_scan_end != NULL) list->on_scan_end(list->argument, list->scan);
   *retired = end_scan(list);
   return list->is_useless                       ? SHORTLIST_USELESS
          : advance_to_id_after(list, after, id) ? SHORTLIST_NEXT

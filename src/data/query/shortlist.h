@@ -17,8 +17,8 @@ struct shortlist {
   bool is_complete;        /* the collection has no matches after those in `ids` */
   bool is_useless;         /* no index helps in this collection */
   struct scan *scan;       /* fills the list; owned, or NULL */
-  /* Optionally sees each scan just before shortlist_next() closes it. */
-  void (*on_scan_end)(void *argument, struct scan *);
+  /* Optionally sees the scan after each of its steps. */
+  void (*on_scan_step)(void *argument, struct scan *);
   void *argument;
 };
 

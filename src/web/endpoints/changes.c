@@ -271,7 +271,7 @@ static void count_scan(void *x, struct scan *scan) {
 static void skip_to_match(struct exchange *x, struct feed *f, size_t *budget) {
   struct store_view *retired;
   struct slice id;
-  f->choice->shortlist.on_scan_end = count_scan;
+  f->choice->shortlist.on_scan_step = count_scan;
   f->choice->shortlist.argument = x;
   const bool had_view = f->choice->shortlist.scan != NULL;
   const enum shortlist_result result =

@@ -1,10 +1,9 @@
 #include "endpoints/shapes.h"
 
-#include <stdio.h>
 #include <xxhash.h>
 
 #include "base/hash_table.h"
-#include "query/advice.h"
+#include "endpoints/index_advice.h"
 #include "query/shape.h"
 
 /* ---- The uses of indexes ---- */
@@ -97,8 +96,8 @@ void shape_name_list(const struct exchange *x, const struct selection *selection
   take_shape(x->call, (struct slice){0}, selection);
 }
 
-void shape_count_scan(const struct exchange *x, struct scan *scan) {
-  enum { ADVISED_MIN = 100, OWN_ROW_MIN = 1000 }; /* numbers of examined documents */
+static void count_scan(const struct exchange *x, struct scan *scan, bool waits) {
+  enum { OWN_ROW_MIN = 1000 }; /* examined documents */
   struct usage *usage = &x->call->usage;
   if (scan->selection == NULL) return; /* the list was refused */
   if (scan->source != NULL && !scan->reported.has_plan) {
@@ -119,17 +118,17 @@ void shape_count_scan(const struct exchange *x, struct scan *scan) {
   struct listed_shape *list = usage->list;
   if (list->selection != scan->selection) return;
   list->examined = scan->examined;
-  if (!list->has_all_names) return;
-  /* The advice is renewed now and then, since a scan whose client gives up never ends. */
-  const bool has_just_ended = scan->stage == SCAN_IS_OVER && !scan->reported.has_ended;
-  if (scan_work_in_documents(scan) < ADVISED_MIN ||
-      (!has_just_ended && scan->examined / OWN_ROW_MIN == before / OWN_ROW_MIN))
-    return;
-  scan->reported.has_ended = scan->stage == SCAN_IS_OVER;
-  struct bytes name = {0};
-  const enum advice advice = advise_index(scan, replica_store(x->replica), &name);
-  if (advice == ADVICE_NONE) name.n = 0;
-  list->needs_caseless_order = advice == ADVICE_CASELESS_INDEX;
-  snprintf(list->index, sizeof list->index, "%s", bytes_text(&name));
-  bytes_close(&name);
+  if (list->has_all_names) index_advice_follow(x, scan, waits);
+}
+
+void shape_count_scan(const struct exchange *x, struct scan *scan) {
+  count_scan(x, scan, false);
+}
+
+bool shape_end_scan(const struct exchange *x, struct scan *scan, size_t *budget) {
+  count_scan(x, scan, true);
+  if (scan->advisor == NULL) return true;
+  if (!advisor_step(scan->advisor, budget)) return false;
+  count_scan(x, scan, true);
+  return true;
 }

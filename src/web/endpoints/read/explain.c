@@ -5,8 +5,9 @@
 
 #include "api/call.h"
 #include "base/memory.h"
+#include "endpoints/index_advice.h"
 #include "endpoints/missing_stars.h"
-#include "query/advice.h"
+#include "endpoints/shapes.h"
 
 /* Appends an index's name, percent-encoded so that no field name can end a header value or a log line. */
 static void append_encoded_index_name(struct bytes *out, struct slice name) {
@@ -18,22 +19,20 @@ static void append_encoded_index_name(struct bytes *out, struct slice name) {
   }
 }
 
-/* Appends the PUT request that creates a helpful index. Returns false if no index would help. */
-static bool append_index_advice(const struct exchange *x, const struct scan *scan, struct slice prefix,
-                                struct bytes *out) {
-  struct bytes name = {0};
-  const enum advice advice = advise_index(scan, replica_store(x->replica), &name);
-  if (advice != ADVICE_NONE) {
-    bytes_append_string(out, "PUT ");
-    bytes_append_slice(out, prefix);
-    bytes_append_string(out, "/v1/collections/");
-    percent_encode(out, scan->collection);
-    bytes_append_string(out, "/indexes/");
-    append_encoded_index_name(out, slice_of_bytes(&name));
-    if (advice == ADVICE_CASELESS_INDEX) bytes_append_string(out, "?collation=caseless");
-  }
-  bytes_close(&name);
-  return advice != ADVICE_NONE;
+/* Appends the PUT request that declares an index. */
+static void append_declaration(struct bytes *out, struct slice prefix, struct slice collection,
+                               const char *index, bool is_caseless) {
+  bytes_append_string(out, "PUT ");
+  bytes_append_slice(out, prefix);
+  bytes_append_string(out, "/v1/collections/");
+  percent_encode(out, collection);
+  bytes_append_string(out, "/indexes/");
+  append_encoded_index_name(out, slice_of(index));
+  if (is_caseless) bytes_append_string(out, "?collation=caseless");
+}
+
+bool explain_prepare(const struct exchange *x, struct scan *scan, bool explains, size_t *budget) {
+  return shape_end_scan(x, scan, budget) && (!explains || index_advice_make(x, scan, budget));
 }
 
 /* ---- Server-Timing ---- */
@@ -127,6 +126,7 @@ static void append_intersected_indexes(struct bytes *out, const struct plan *pla
 
 size_t explain_write_plan(const struct exchange *x, const struct scan *scan, size_t returned,
                           struct bytes *body) {
+  const struct advice index = index_advice_of(x, scan);
   struct bytes advice = {0};
   bytes_append_string(body, "{");
   append_source_field(body, "page", scan, scan->source, scan->plan.goal.only_counts);
@@ -140,10 +140,12 @@ size_t explain_write_plan(const struct exchange *x, const struct scan *scan, siz
   const uint64_t texts = search_reader_texts(&scan->search);
   if (texts > 0) field_u64(body, "texts_examined", texts);
   field_u64(body, "returned", returned);
-  if (append_index_advice(x, scan, x->response.prefix, &advice))
+  if (index.name[0] != '\0') {
+    append_declaration(&advice, x->response.prefix, scan->collection, index.name, index.is_caseless);
     field_string(body, "advice", slice_of_bytes(&advice));
-  else
+  } else {
     field_null(body, "advice");
+  }
   const size_t units = warn_of_selection(x, scan->collection, scan->selection, body);
   bytes_append_string(body, "}");
   bytes_close(&advice);
@@ -190,7 +192,8 @@ void explain_save_log_advice(const struct exchange *x, const struct scan *scan) 
     bytes_append_string(line, scan->source->index.n > 0 ? "with the index " : "without an index");
     append_encoded_index_name(line, scan->source->index);
   }
-  const size_t before = line->n;
+  const struct listed_shape *list = x->call->usage.list;
+  if (list->selection != scan->selection || list->index[0] == '\0') return;
   bytes_append_string(line, "; this index would help: ");
-  if (!append_index_advice(x, scan, (struct slice){0}, line)) line->n = before;
+  append_declaration(line, (struct slice){0}, scan->collection, list->index, list->needs_caseless_order);
 }

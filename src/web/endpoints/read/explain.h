@@ -11,7 +11,9 @@
 /* Writes the Server-Timing header for a page that needed no scan. */
 void explain_write_plain_timing(struct bytes *out, uint64_t examined);
 
-/* Writes the Server-Timing header. This function and the next two need a scan that has ended. */
+/* Makes the advice for a scan that has ended. Returns false if the budget ran out; then call it again. */
+bool explain_prepare(const struct exchange *, struct scan *, bool explains, size_t *budget);
+/* Writes the Server-Timing header. This function and the next two come after explain_prepare(). */
 void explain_write_scan_timing(struct bytes *out, const struct scan *);
 /* Writes the body of the response to ?explain=true, and returns the units of work. */
 size_t explain_write_plan(const struct exchange *, const struct scan *, size_t returned, struct bytes *body);

@@ -166,7 +166,9 @@ static enum api_action page_job_step(struct exchange *x, struct job *job, size_t
   struct bytes *out = x->response.out;
   const struct list_parameters *listing = list_parameters_of(x);
   if (x->call->streams) return reading_send(r, x, budget);
-  const bool is_done = page_find(page, r, budget) && (listing->explains || page_write(page, r, x, budget));
+  const bool is_done = page_find(page, r, budget) &&
+                       explain_prepare(x, &page->scan, listing->explains, budget) &&
+                       (listing->explains || page_write(page, r, x, budget));
   shape_count_scan(x, &page->scan);
   if (r->has_failed) return respond_error(&x->response, &r->error);
   job->bytes = sizeof *p + page_memory_bytes(page) + r->text.capacity;
@@ -275,7 +277,8 @@ static enum api_action stream_groups(struct exchange *x, struct groups_job *j, s
 static enum api_action groups_job_step(struct exchange *x, struct job *job, size_t *budget) {
   struct groups_job *j = CONTAINER_OF(job, struct groups_job, job);
   if (x->call->streams) return stream_groups(x, j, budget);
-  const bool is_computed = group_page_find(&j->page, &j->reading, budget);
+  const bool is_computed = group_page_find(&j->page, &j->reading, budget) &&
+                           explain_prepare(x, &j->page.scan, list_parameters_of(x)->explains, budget);
   shape_count_scan(x, &j->page.scan);
   job->bytes = sizeof *j + group_page_memory_bytes(&j->page);
   if (j->reading.has_failed) return respond_error(&x->response, &j->reading.error);

@@ -151,6 +151,7 @@ static bool write_page(struct read_result *result, struct reading *r, const stru
   const struct list_parameters *listing = result->read->listing;
   struct page *page = &result->page;
   if (!page_find(page, r, budget) || !guard_rows(result, r, budget)) return false;
+  if (!explain_prepare(x, &page->scan, listing->explains, budget)) return false;
   if (result->read->only_counts) page->rows_n = 0;
   if (listing->explains) return write_plan(r, x, &page->scan, page->rows_n, budget);
   begin_list(result, r);
@@ -166,6 +167,7 @@ static bool write_groups(struct read_result *result, struct reading *r, const st
                          size_t *budget) {
   struct group_page *page = &result->groups;
   if (!group_page_find(page, r, budget)) return false;
+  if (!explain_prepare(x, &page->scan, result->read->listing->explains, budget)) return false;
   if (result->read->only_counts) page->first = page->end = 0;
   if (result->read->listing->explains)
     return write_plan(r, x, &page->scan, (size_t)(page->end - page->first), budget);
@@ -265,7 +267,7 @@ bool read_result_step(struct read_result *result, struct reading *r, const struc
   return reading_require_space(r);
 }
 
-const struct scan *read_result_scan(const struct read_result *result) {
+struct scan *read_result_scan(struct read_result *result) {
   if (result->kind == RESULT_DOCUMENT) return NULL;
   return result->kind == RESULT_PAGE ? &result->page.scan : &result->groups.scan;
 }

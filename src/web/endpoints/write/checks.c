@@ -6,10 +6,10 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "endpoints/body_path.h"
+#include "endpoints/index_advice.h"
 #include "endpoints/read/expansion.h"
 #include "endpoints/read/result.h"
 #include "endpoints/write/footprint.h"
-#include "query/advice.h"
 
 enum { CHECK_UNITS = 128 }; /* cost of a lookup and of the marks for one check, as bytes of JSON parsed */
 
@@ -246,20 +246,22 @@ static void begin_attempt(struct checks *k, const struct exchange *x, size_t *bu
   budget_spend(budget, k->n * CHECK_UNITS);
 }
 
-static enum checks_verdict reject_as_too_costly(const struct exchange *x, const struct scan *scan,
+static bool is_too_costly(const struct checks *k, const struct scan *scan) {
+  return scan != NULL && k->examined + scan_work_in_documents(scan) + scan->counted_runs > CHECKS_EXAMINED_MAX;
+}
+
+static enum checks_verdict reject_as_too_costly(const struct exchange *x, struct scan *scan, size_t *budget,
                                                 struct error *error) {
-  struct bytes index = {0};
-  const enum advice advice = advise_index(scan, replica_store(x->replica), &index);
-  const bool has_advice = advice != ADVICE_NONE;
+  if (!index_advice_make(x, scan, budget)) return CHECKS_EVALUATING;
+  const struct advice advice = index_advice_of(x, scan);
+  const bool has_advice = advice.name[0] != '\0';
   error_set(
       error, PROBLEM_CHECK_TOO_COSTLY,
       "The checks of a transaction can examine at most %s documents. %s%s%s%s", GROUPED(CHECKS_EXAMINED_MAX),
-      has_advice ? "Declare the index " : "Narrow the filter, or wait until its index is built",
-      has_advice ? bytes_text(&index) : "", advice == ADVICE_CASELESS_INDEX ? "?collation=caseless" : "",
-      has_advice ? ", or narrow the filter." : ".");
+      has_advice ? "Declare the index " : "Narrow the filter, or wait until its index is built", advice.name,
+      advice.is_caseless ? "?collation=caseless" : "", has_advice ? ", or narrow the filter." : ".");
   error->limit = CHECKS_EXAMINED_MAX;
-  if (has_advice) memcpy(error->index, index.data, index.n);
-  bytes_close(&index);
+  memcpy(error->index, advice.name, strlen(advice.name));
   return CHECKS_REJECTED;
 }
 
@@ -282,17 +284,17 @@ static enum checks_verdict evaluate_read(struct checks *k, const struct check *c
     r->etag[0] = '\0';
     k->result = read_result_new(&check->read, r, x, budget);
   }
-  const bool is_done = !r->has_failed && read_result_step(k->result, r, x, budget);
+  struct scan *scan = read_result_scan(k->result);
+  const bool is_done = !r->has_failed && !is_too_costly(k, scan) && read_result_step(k->result, r, x, budget);
   if (r->has_failed) {
     /* The read has passed its guard, so a field has changed that the etag does not cover. */
     if (check->read.has_content_etag && read_result_failed_guard(k->result)) return CHECKS_FAILED;
     *error = r->error;
     return CHECKS_REJECTED;
   }
-  const struct scan *scan = read_result_scan(k->result);
-  if (scan != NULL && k->examined + scan_work_in_documents(scan) + scan->counted_runs > CHECKS_EXAMINED_MAX) {
+  if (is_too_costly(k, scan)) {
     if (!r->has_plain_plans) return start_again_with_plain_plans(k);
-    return k->lacks_index ? CHECKS_LACK_INDEX : reject_as_too_costly(x, scan, error);
+    return k->lacks_index ? CHECKS_LACK_INDEX : reject_as_too_costly(x, scan, budget, error);
   }
   if (!is_done) return CHECKS_EVALUATING;
 

@@ -522,6 +522,7 @@ static enum api_action find_candidate(struct exchange *x, struct change *c, size
     update_candidate(x, c, c->scan.record->revision, budget);
     break;
   case SCAN_END:
+    if (!shape_end_scan(x, &c->scan, budget)) break;
     if (c->scan.given < c->scan.first)
       c->is_exhausted = true;
     else if (is_sorted)

@@ -350,10 +350,10 @@ TEST(advice_leads_to_groups_from_an_index) {
       {"min=n&max=n&n:gt=3", "n", 2},
       {"group=n&buckets=0,50,500&n:lt=290&open:eq=1", "open,n", 0},
       {"group=team&max=n&open:in=0,1", "open,team,n", 6},
-      {"group=team&n:gt=3", "n,team", 0},
+      {"group=team&n:gt=3", "team,n", 0},
       {"group=team&sum=n", NULL, 0},
       {"group=team&max=n&n:gt=3", NULL, 0},
-      {"group=tags", NULL, 0},
+      {"group=tags", "tags", 0},
   };
   struct client c;
   struct bytes lines = {0};

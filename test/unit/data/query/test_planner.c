@@ -454,6 +454,7 @@ static size_t slices_of_scan(struct client *c, const char *filter, const char *p
   struct bytes target = {0};
   bytes_append_string(&target, ORDERS "?");
   append_values(&target, filter, prefix, n, 1);
+  ask(c, "GET", bytes_text(&target), NULL, NULL); /* the first list of a shape also makes its advice */
   c->budget = 1000;
   ask(c, "GET", bytes_text(&target), NULL, NULL);
   assert_int_equal(c->status, 200);
@@ -536,8 +537,9 @@ TEST(explain_names_the_index_that_would_help) {
   bytes_close(&cost);
   ask_end(c);
   assert_advice(c, "total:gt=5&status:in=open,paid&sort=created", "status,total");
-  assert_advice(c, "total:gt=5&status:in=open,paid&sort=created&count=false", "status,created");
-  assert_advice(c, "user:eq=u1&tags:contains=t1", "tags,user");
+  assert_advice(c, "total:gt=5&status:in=open,paid&sort=created&count=false", "created");
+  assert_advice(c, "user:eq=u1&tags:contains=t1", "user");
+  assert_advice(c, "status:eq=open&tags:contains=all&archived:eq=true", "archived,status");
   assert_advice(c, "lines.*.sku:eq=1&sort=created", "lines.*.sku,created");
   assert_advice(c, "lines.*.n:gt=1", "lines.*.n");
   assert_advice(c, "tags.*:eq=t1", "tags");

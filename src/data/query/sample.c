@@ -1,0 +1,237 @@
+#include "query/sample.h"
+
+#include <assert.h>
+
+#include "base/random.h"
+#include "store/search.h"
+
+enum {
+  OPERATION_UNITS = 256, /* of one operation on a store */
+  /* All work is done in steps of this size, so that its count does not depend on the caller's budgets. */
+  STEP_UNITS = 4096,
+};
+
+/* ---- The store ---- */
+
+static void apply(struct sample *s, struct command command) {
+  struct store_result result;
+  command.collection = s->collection;
+  const size_t bytes = command_size(&command);
+  command_encode(&command, bytes_reserve(&s->command, bytes));
+  const int error = store_apply(s->store, store_revision(s->store) + 1, s->command.data, bytes, &result);
+  assert(error == 0);
+  (void)error;
+  store_result_close(&result);
+}
+
+void sample_open(struct sample *s, const struct scan *scan, const struct store *store, size_t documents_max,
+                 const uint8_t seed[JSON_SEED_BYTES]) {
+  _Static_assert((int)JSON_SEED_BYTES >= (int)STORE_HASH_KEY_BYTES, "the seed is the store's key");
+  const struct record_key start = {.collection = scan->collection};
+  const uint64_t average_bytes =
+      store_collection_bytes(store, scan->collection) / (store_count(store, scan->collection) + 1);
+  *s = (struct sample){.store = store_new(seed),
+                       .view = scan->view,
+                       .collection = scan->collection,
+                       .first_rank = record_tree_rank(store_view_documents(scan->view), &start),
+                       .all_n = store_view_count(scan->view, scan->collection)};
+  assert(s->all_n > 0);
+  s->parts_n = smaller_of(smaller_of(s->all_n, documents_max), 1 + SAMPLE_BYTES / (average_bytes + 1));
+  memcpy(s->seed, seed, sizeof s->seed);
+  const struct store_record *search = store_search_declaration(store, scan->collection);
+  if (scan->selection->query.has_match && search != NULL)
+    apply(s, (struct command){.type = COMMAND_DECLARE_SEARCH, .body = store_record_body(search)});
+}
+
+/* The position within a part is random, since values may repeat with the ids. */
+static void copy_next_document(struct sample *s, size_t *budget) {
+  enum { COPIED_PER_UNIT = 4 };
+  struct random random = {s->parts_done};
+  const uint64_t at = s->parts_done * s->all_n / s->parts_n, end = ++s->parts_done * s->all_n / s->parts_n;
+  struct store_record *const *records;
+  record_tree_run_at(store_view_documents(s->view), s->first_rank + at + random_below(&random, end - at),
+                     &records);
+  const struct slice body = store_record_body(records[0]);
+  budget_spend(budget, TREE_SEARCH_UNITS);
+  if (s->n > 0 && s->bytes + body.n > 2 * (uint64_t)SAMPLE_BYTES) return;
+  apply(s, (struct command){.type = COMMAND_PUT, .id = store_record_id(records[0]), .body = body});
+  s->n++;
+  s->bytes += body.n;
+  budget_spend(budget, OPERATION_UNITS + body.n / COPIED_PER_UNIT);
+}
+
+bool sample_prepare(struct sample *s, size_t *budget) {
+  enum { OPERATIONS = STEP_UNITS / OPERATION_UNITS };
+  while (*budget > 0) {
+    if (s->parts_done < s->parts_n)
+      copy_next_document(s, budget);
+    else if (store_has_index_work(s->store))
+      budget_spend(budget, 1 + OPERATION_UNITS * store_build_indexes_step(s->store, OPERATIONS));
+    else if (store_has_search_work(s->store))
+      budget_spend(budget, 1 + OPERATION_UNITS * store_search_step(s->store, OPERATIONS));
+    else
+      return true;
+  }
+  return false;
+}
+
+void sample_declare_index(struct sample *s, struct slice name, bool is_caseless) {
+  apply(s, (struct command){.type = is_caseless ? COMMAND_DECLARE_CASELESS_ORDER : COMMAND_DECLARE_INDEX,
+                            .id = name,
+                            .has_high_limits = !is_caseless});
+}
+
+void sample_remove_index(struct sample *s, struct slice name) {
+  apply(s, (struct command){.type = COMMAND_REMOVE_INDEX, .id = name});
+}
+
+/* ---- Scans ---- */
+
+static void open_scan(struct sample *s, const struct selection *selection, const struct scan_goal *goal) {
+  struct sample_scan *c = &s->current;
+  c->is_open = true;
+  scan_open(&c->scan, s->store, s->collection, selection, goal);
+  s->results[s->run] = (struct run_result){.planning_units = c->scan.units};
+  c->scan.units = 0;
+  if (selection->grouping == NULL) return;
+  groups_open(&c->groups, selection->grouping, s->seed);
+  if (selection->limit < UINT64_MAX - selection->offset)
+    groups_limit(&c->groups, selection->offset + selection->limit, 0);
+  c->walk = group_walk_new(&c->scan, &c->groups);
+}
+
+static void close_scan(struct sample_scan *c) {
+  if (!c->is_open) return;
+  if (c->walk != NULL) {
+    group_walk_free(c->walk);
+    groups_close(&c->groups);
+  }
+  store_view_free(scan_close(&c->scan));
+  c->walk = NULL;
+  c->is_open = false;
+}
+
+/* Returns true when the scan has ended. */
+static bool continue_scan(struct sample_scan *c, struct run_result *result, size_t *budget) {
+  /* Arrays can give a few documents very many groups. Such a scan is cut short, to bound its memory. */
+  enum { GROUPS_BYTES = 2 * SAMPLE_BYTES };
+  size_t left = STEP_UNITS;
+  bool has_ended = false;
+  const bool plans = c->scan.stage == SCAN_PLANS;
+  if (plans) {
+    scan_plan(&c->scan, &left);
+  } else if (c->walk != NULL) {
+    has_ended = group_walk_step(c->walk, &left) || groups_memory_bytes(&c->groups) > GROUPS_BYTES;
+  } else {
+    while (left > 0 && !has_ended) has_ended = scan_next(&c->scan, &left) == SCAN_END;
+  }
+  *(plans ? &result->planning_units : &result->units) += STEP_UNITS - left;
+  budget_spend(budget, 1 + STEP_UNITS - left);
+  return has_ended;
+}
+
+/* ---- Estimates ----
+ *
+ * Most work grows with the collection. But the work for a page in an index's order grows with the page, and a
+ * short page stands for less than one match of the sample. So one scan finds the first match, and another
+ * finds a few. Their difference is the cost of a match, and the rest grows with the collection. */
+
+enum {
+  MORE_MATCHES = 16,
+  FIRST_MATCH_SLACK = 4, /* by chance, the first match may cost as much as so many others */
+};
+
+static uint64_t scale_down(const struct sample *s, uint64_t n) {
+  return n == UINT64_MAX ? n : (uint64_t)((double)n / sample_scale(s));
+}
+
+static bool has_short_page(const struct sample *s, const struct scan_goal *goal) {
+  return s->n < s->all_n && !goal->only_counts && goal->first != UINT64_MAX &&
+         scale_down(s, goal->first - goal->offset) < MORE_MATCHES;
+}
+
+/* Turns the goal into that of the current run. Returns false if the estimate does not need that run. */
+static bool adapt_goal(const struct sample *s, struct scan_goal *goal) {
+  if ((s->run == RUN_SCALED) == has_short_page(s, goal)) return false;
+  if (s->run == RUN_WITH_COUNT && !goal->counts) return false;
+  if (s->run == RUN_MORE_MATCHES && s->results[RUN_FIRST_MATCH].matches == 0) return false;
+  goal->offset = scale_down(s, goal->offset);
+  if (s->run == RUN_SCALED) {
+    goal->first = goal->only_counts ? goal->first : scale_down(s, goal->first);
+  } else {
+    goal->first = goal->offset + (s->run == RUN_MORE_MATCHES ? MORE_MATCHES : 1);
+    goal->counts = s->run == RUN_WITH_COUNT;
+  }
+  return true;
+}
+
+static double excess(double x, double over) {
+  return x > over ? x - over : 0;
+}
+
+static struct estimate estimate_short_page(const struct sample *s, const struct scan_goal *goal) {
+  const struct run_result *more = &s->results[RUN_MORE_MATCHES];
+  const double scale = sample_scale(s), first = (double)s->results[RUN_FIRST_MATCH].units,
+               counted = (double)s->results[RUN_WITH_COUNT].units;
+  struct estimate e = {.units = scale * first, .has_few_matches = more->matches < 2};
+  if (more->matches == 1) { /* it may have come early by chance; the search for a second one has read all */
+    const uint64_t times = smaller_of(s->all_n / s->n, goal->first - goal->offset);
+    e.units += excess((double)(times * more->units), e.units);
+  } else if (more->matches > 1) {
+    const double each = excess((double)more->units, first) / (double)(more->matches - 1);
+    const uint64_t matches =
+        smaller_of(goal->first - goal->offset, (uint64_t)(scale * (double)more->matches));
+    e.units = scale * excess(first, FIRST_MATCH_SLACK * each) + each * (double)matches;
+  }
+  if (!goal->counts) return e;
+  /* A count can also save work, since it tells when all matches are found. */
+  if (counted < first && scale * counted < e.units) e.units = scale * counted;
+  e.units += scale * excess(counted, first);
+  return e;
+}
+
+bool sample_estimate(struct sample *s, const struct selection *selection, const struct scan_goal *goal,
+                     struct estimate *estimate, size_t *budget) {
+  /* A collection gets advice while it is small, although an index's constant costs then outweigh its gain. In
+   * a tiny one, only the examined documents count. */
+  enum { FREE_PLANNING_UNITS = 4096, TINY_DOCUMENTS = 32 };
+  const bool can_run =
+      !selection->query.has_match || store_search_status(s->store, s->collection).state == SEARCH_READY;
+  for (; s->run < SAMPLE_RUNS; s->run++) {
+    struct sample_scan *c = &s->current;
+    struct scan_goal adapted = *goal;
+    if (!c->is_open) s->results[s->run] = (struct run_result){0};
+    if (!can_run || !adapt_goal(s, &adapted)) continue;
+    if (!c->is_open) open_scan(s, selection, &adapted);
+    do {
+      if (*budget == 0) return false;
+    } while (!continue_scan(c, &s->results[s->run], budget));
+    struct run_result *result = &s->results[s->run];
+    result->matches = c->scan.given - smaller_of(c->scan.given, adapted.offset);
+    result->uses_index = c->scan.source != NULL && c->scan.source->used_indexes != 0;
+    if (s->all_n < TINY_DOCUMENTS) *result = (struct run_result){.units = c->scan.examined * OPERATION_UNITS};
+    close_scan(c);
+  }
+  s->run = 0;
+  const bool is_short = has_short_page(s, goal);
+  const struct run_result *main = &s->results[is_short ? RUN_FIRST_MATCH : RUN_SCALED];
+  *estimate = is_short ? estimate_short_page(s, goal)
+                       : (struct estimate){.units = sample_scale(s) * (double)main->units};
+  estimate->uses_index = main->uses_index;
+  estimate->units += excess((double)main->planning_units, FREE_PLANNING_UNITS);
+  return true;
+}
+
+size_t sample_memory_bytes(const struct sample *s) {
+  enum { BUILD_BYTES = 512 * 1024 };
+  return s->store != NULL ? BUILD_BYTES + 2 * (size_t)s->bytes + s->command.capacity : 0;
+}
+
+bool sample_close_step(struct sample *s, size_t *budget) {
+  enum { RECORD_UNITS = 64 };
+  close_scan(&s->current);
+  bytes_close(&s->command);
+  for (; s->store != NULL && *budget > 0; budget_spend(budget, STEP_UNITS))
+    if (store_free_step(s->store, STEP_UNITS / RECORD_UNITS)) s->store = NULL;
+  return s->store == NULL;
+}
