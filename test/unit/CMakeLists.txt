@@ -20,8 +20,8 @@ set(medium_groups
   base_slab connections_accounts disk_disk disk_frame disk_log_crash disk_snapshot_file endpoints_model endpoints_slices
   json_merge_patch json_patch json_patch_units json_text net_stream node_activity node_capacity node_claims node_cluster
   node_forward node_import node_indexes node_peers node_random node_reads node_ready node_silence node_size node_standby node_work
-  query_groups query_planner query_random_groups query_random_lists raft_random replica_defragment store_drop
-  store_field_index store_index_build store_keys store_record_tree tls_connection query_random_searches)
+  query_groups query_planner query_random_advice query_random_groups query_random_lists query_random_searches raft_random
+  replica_defragment store_drop store_field_index store_index_build store_keys store_record_tree tls_connection)
 
 # The tests' own code compiles in half the time this way. The preset "debug" has all that a debugger needs.
 add_compile_options("$<$<CONFIG:RelWithDebInfo>:-O1;-g1>")
@@ -105,7 +105,7 @@ coracle_unit(MODULE schema USES schema LIBRARIES coracle_schema_case)
 coracle_unit(MODULE index USES store LIBRARIES PkgConfig::libxxhash)
 coracle_unit(MODULE search USES store search LIBRARIES m)
 coracle_unit(MODULE store USES store LIBRARIES PkgConfig::libxxhash)
-coracle_unit(MODULE query SUPPORT churn.c USES query LIBRARIES api_client fake_replica)
+coracle_unit(MODULE query SUPPORT churn.c USES query LIBRARIES api_client fake_replica m)
 coracle_unit(MODULE auth USES auth LIBRARIES api_client fake_replica)
 
 # cluster/
