@@ -89,13 +89,6 @@ uint64_t replica_awaited_bytes(const struct replica *r) {
 
 /* ---- Incoming entries ---- */
 
-uint64_t replica_copies_bytes(uint64_t entries_bytes) {
-  /* One copy is in the log, and one in the store. The third is first in the stream, and then on its way to
-   * the disk. */
-  enum { COPIES = 3, SMALL_BYTES = 1024 * 1024 };
-  return COPIES * beyond(entries_bytes, SMALL_BYTES);
-}
-
 bool replica_announce_frame(struct replica *r, uint64_t frame_bytes, uint64_t buffer_bytes) {
   const uint64_t bytes = beyond(replica_copies_bytes(frame_bytes), smaller_of(buffer_bytes, frame_bytes));
   const bool fits = bytes == 0 || bytes <= replica_memory_left(r, MEMORY_FOR_ENTRIES);

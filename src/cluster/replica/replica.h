@@ -118,8 +118,12 @@ uint64_t replica_memory_left(const struct replica *, enum memory_use);
 /* To be called before a message with data is given to the core: with a chunk of an image, or else NULL. */
 void replica_announce_chunk(struct replica *, const struct coracle_raft_message *chunk);
 /* Returns the memory that a follower needs for the copies of entries of this size, beyond what its thresholds
- * always leave free. */
-uint64_t replica_copies_bytes(uint64_t entries_bytes);
+ * always leave free. One copy is in the log, and one in the store. The third is first in the stream, and then
+ * on its way to the disk. */
+static inline uint64_t replica_copies_bytes(uint64_t entries_bytes) {
+  enum { COPIES = 3, SMALL_BYTES = 1024 * 1024 };
+  return COPIES * (entries_bytes - smaller_of(entries_bytes, SMALL_BYTES));
+}
 /* To be called with the length of the leader's next frame, or 0, and the size of the buffer that it is read
  * into. Returns false if the frame must wait. */
 bool replica_announce_frame(struct replica *, uint64_t frame_bytes, uint64_t buffer_bytes);

@@ -277,6 +277,11 @@ void fake_replica_downgrade(struct replica *replica) {
   replica->protocol = PROTOCOL_FIRST;
 }
 
+bool replica_is_storing_snapshot(const struct replica *replica) {
+  (void)replica;
+  return false;
+}
+
 uint64_t replica_moved_count(const struct replica *replica) {
   (void)replica;
   return 0;
