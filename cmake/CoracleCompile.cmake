@@ -21,3 +21,9 @@ function(coracle_coverage target)
     target_link_options(${target} PRIVATE --coverage)
   endif()
 endfunction()
+
+# coracle_align(TARGET): for modules whose short loops run for each document of a scan. Otherwise their speed
+# varies by a fifth with the address that the linker happens to give them.
+function(coracle_align target)
+  target_compile_options(${target} PRIVATE -falign-functions=64 -falign-loops=32)
+endfunction()

@@ -1,2 +1,3 @@
 coracle_module(json)
 target_link_libraries(coracle_json PUBLIC Coracle::base PRIVATE PkgConfig::libsodium)
+coracle_align(coracle_json)

@@ -224,8 +224,10 @@ static void charge_reader(struct scan *scan, size_t *budget) {
   reader->tested_n = reader->failed_n = 0;
 }
 
-/* Returns the next candidate. NULL means that the pass has ended, or has only spent some of the budget. */
-static const struct store_record *next_candidate(struct scan *scan, size_t *budget) {
+/* Returns the next candidate. NULL means that the pass has ended, or has only spent some of the budget. A
+ * call for each document would take a twentieth of a plain scan. */
+__attribute__((always_inline)) static inline const struct store_record *next_candidate(struct scan *scan,
+                                                                                       size_t *budget) {
   const struct source *source = scan->source;
   const struct query *query = &scan->selection->query;
   struct range_reader *reader = &scan->reader;
