@@ -102,6 +102,9 @@ TERMINAL = """
     trap 'printf %s "$CORACLE_TOKEN" >~/token' EXIT
 """
 
+# Prints what `coracle setup` may change.
+STATE = "sha256sum /etc/coracle/*; ls /var/lib/coracle; cat /run/node || :"
+
 
 class Machine:
     """A host with stand-ins."""
@@ -207,6 +210,15 @@ class Machines(dict):
             self.pop(name).power_off()
         return self[name]
 
+    def clone(self, original, name):
+        """Starts a host from an image of another. Only its host name and address differ."""
+        files = "etc/coracle var/lib/coracle"
+        self[original].type(f"systemctl stop coracle; tar -C / -cf $MACHINES/image.tar {files}")
+        self[original].type("systemctl start coracle")
+        self.replace(name).type("apt install ./coracle_*.deb; systemctl stop coracle")
+        self[name].type(f"cd /; rm -r {files}; tar -xf $MACHINES/image.tar; systemctl start coracle")
+        return self[name]
+
     def running(self):
         return [name for name in sorted(self) if self[name].run("systemctl is-active coracle").returncode == 0]
 
@@ -217,3 +229,11 @@ class Machines(dict):
         with self.network:
             for machine in self.values():
                 machine.power_off()
+
+
+def refuses(host, command, reason, stdin="", status=1):
+    """Checks that the command fails for that reason, and changes nothing."""
+    before = host.type(STATE)
+    done = host.run(command, stdin)
+    assert (done.returncode, done.stdout) == (status, "") and reason in done.stderr, done.stderr
+    assert host.type(STATE) == before

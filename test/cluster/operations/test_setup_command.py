@@ -5,12 +5,11 @@ import re
 
 import pytest
 from client import wait_until
-from machines import Machines
+from machines import STATE, Machines, refuses
 
 pytestmark = pytest.mark.long
 
 JOIN = "coracle setup --join -"
-STATE = "sha256sum /etc/coracle/*; ls /var/lib/coracle; cat /run/node || :"
 PUT = "coracle put items oar {}"
 
 
@@ -20,13 +19,6 @@ def three(tmp_path):
         for name in ("db1", "db2", "db3"):
             machines[name].type("apt install")
         yield list(machines.values())
-
-
-def refuses(host, command, reason, stdin="", status=1):
-    before = host.type(STATE)
-    done = host.run(command, stdin)
-    assert (done.returncode, done.stdout) == (status, "") and reason in done.stderr, done.stderr
-    assert host.type(STATE) == before
 
 
 def test_a_recovered_node_keeps_its_secret_and_private_settings(three):

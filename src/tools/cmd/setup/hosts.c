@@ -107,6 +107,10 @@ static struct host_addresses look_up(const char *host) {
   return result;
 }
 
+bool host_is_local(const char *host) {
+  return look_up(host).is_local;
+}
+
 bool hosts_need_ip6(const struct setup *setup) {
   for (size_t i = 0; i < setup->hosts_n; i++) {
     const struct host_addresses addresses = look_up(setup->hosts[i]);
@@ -121,19 +125,21 @@ static bool is_same_name(const char *a, const char *b) {
   return strncasecmp(a, b, n) == 0 && (a[n] == b[n] || a[n] == '.' || b[n] == '.');
 }
 
+const char *hosts_previous(struct setup *setup, char host[SETUP_VALUE_MAX]) {
+  char *port = strrchr(setting_get(&setup->files[FILE_SETTINGS].found, "CORACLE_ELECTION", host), ':');
+  *(setup->is_repeated && port != NULL ? port : host) = '\0';
+  return host;
+}
+
 bool hosts_find_own(struct setup *setup) {
   char name[SETUP_VALUE_MAX] = "";
   if (setup->options.host != NULL) return read_host(setup->options.host, setup->host);
-  char *port = strrchr(setting_get(&setup->files[FILE_SETTINGS].found, "CORACLE_ELECTION", name), ':');
-  if (setup->is_repeated && port != NULL) {
-    *port = '\0';
-    return read_host(name, setup->host);
-  }
+  if (*hosts_previous(setup, name) != '\0') return read_host(name, setup->host);
 
   gethostname(name, HOST_TEXT_MAX);
   for (size_t i = 0; i < setup->hosts_n; i++) {
     const char *host = setup->hosts[i];
-    if (!is_same_name(host, name) && !look_up(host).is_local) continue;
+    if (!is_same_name(host, name) && !host_is_local(host)) continue;
     if (setup->host[0] != '\0')
       return setup_fail("both %s and %s seem to be this host: correct the list, or choose one with --host",
                         setup->host, host);

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <glob.h>
 #include <grp.h>
+#include <inttypes.h>
 #include <jansson.h>
 #include <sodium.h>
 #include <stdlib.h>
@@ -20,7 +21,7 @@
 
 #define OPEN_PORTS "UDP 8000 and TCP 8001 must be open between all hosts, in both directions"
 
-enum { POLL_MS = 100, PROBE_MS = 2000, FD_PATH_MAX = 32 };
+enum { POLL_MS = 100, PROBE_MS = 2000, FD_PATH_MAX = 32, ID_TEXT_BYTES = 17 };
 
 static const struct client_options own_node = {.node = "127.0.0.1" HTTP_PORT, .secret_file = SETUP_SECRET};
 
@@ -62,6 +63,57 @@ static int open_planned(const struct setup_file *file, char path[FD_PATH_MAX]) {
   return -1;
 }
 
+/* Fetches a node's own view. The caller closes it. */
+static bool ask_node(const struct client_options *options, struct cluster_view *view) {
+  const struct http_client_call call = {
+      .method = "GET", .url = "/v1/cluster", .timeout_ms = clock_stretch_ms(PROBE_MS)};
+  struct client client;
+  client_open(&client, "setup", options);
+  cluster_view_close(view);
+  const bool is_answered =
+      client_send(&client, call) && cluster_view_parse(view, slice_of_bytes(&client.reply.body)) == 0;
+  client_close(&client);
+  return is_answered;
+}
+
+/* Fetches the view of the node at that host, unless that is this host's node. The caller closes the view.
+ *
+ * Behind NAT, a foreign address may lead back to this host, and a copy has the ids of its original. So the
+ * uptime tells the two processes apart. */
+static bool ask_other_node(const struct setup *setup, const char *host, struct cluster_view *view) {
+  char node[HTTP_NODE_MAX];
+  struct cluster_view before = {0}, after = {0};
+  snprintf(node, sizeof node, "https://%s" HTTP_PORT, host);
+  /* A copy has the keys of its original, so the files of this host will do. */
+  const struct client_options other = {.node = node, .secret_file = SETUP_SECRET};
+  if (host_is_local(host) || !ask_node(&other, view)) return false;
+  if (!setup->is_running) return true;
+  const bool has_before = ask_node(&own_node, &before), is_answered = ask_node(&other, view);
+  const bool is_own = has_before && ask_node(&own_node, &after) && strcmp(before.self, view->self) == 0 &&
+                      before.uptime_ms.n <= view->uptime_ms.n && view->uptime_ms.n <= after.uptime_ms.n;
+  cluster_view_close(&before);
+  cluster_view_close(&after);
+  return is_answered && !is_own;
+}
+
+static bool runs_node_of_id(const struct setup *setup, const char *host, const char *id) {
+  struct cluster_view view = {0};
+  const bool runs = ask_other_node(setup, host, &view) && strcmp(view.self, id) == 0;
+  cluster_view_close(&view);
+  return runs;
+}
+
+/* Returns another host whose node has that id, or NULL. A copy's settings name the host of its original.
+ * Without --join only that host counts, so that a running copy does not keep the original from changing its
+ * list. */
+static const char *find_twin(struct setup *setup, const char *id, char previous[SETUP_VALUE_MAX]) {
+  if (*hosts_previous(setup, previous) != '\0' && runs_node_of_id(setup, previous, id)) return previous;
+  for (size_t i = 0; i < setup->hosts_n && setup->options.join != NULL; i++)
+    if (strcmp(setup->hosts[i], previous) != 0 && runs_node_of_id(setup, setup->hosts[i], id))
+      return setup->hosts[i];
+  return NULL;
+}
+
 /* Fetches the leader's view through one host. Otherwise it appends a line to `problems`. */
 static bool ask_host(const char *host, struct client_options options, struct cluster_view *view,
                      struct bytes *problems) {
@@ -88,13 +140,19 @@ static bool ask_host(const char *host, struct client_options options, struct clu
   return is_answered && view->leader[0] != '\0';
 }
 
-/* Checks this host's name against the members. */
-static bool check_name(struct setup *setup, const struct cluster_view *view) {
+/* Tells whether another host runs that member. After an earlier set-up, this host's own node may be it. */
+static bool runs_elsewhere(const struct setup *setup, const struct cluster_member *member) {
+  if (!setup->is_repeated) return member->contact == CLUSTER_CONTACT_UP;
+  return runs_node_of_id(setup, setup->host, member->id);
+}
+
+bool nodes_check_name(struct setup *setup) {
+  const struct cluster_view *view = &setup->cluster;
   const char *name = SETTING(&setup->files[FILE_SETTINGS].planned, "CORACLE_NAME");
   for (size_t i = 0; i < view->members_n; i++) {
     const struct cluster_member *member = &view->members[i];
     if (strcmp(member->name, name) != 0) continue;
-    if (!setup->is_repeated && member->contact == CLUSTER_CONTACT_UP)
+    if (runs_elsewhere(setup, member))
       return setup_fail("the cluster already has a running node %s: stop that node to replace it, or give "
                         "this host's own name with --host",
                         name);
@@ -117,25 +175,20 @@ bool nodes_find_cluster(struct setup *setup) {
   const int ca_fd = open_planned(&setup->files[FILE_CA], ca);
   if (ca_fd < 0) return false;
   const int secret_fd = open_planned(&setup->files[FILE_SECRET], secret);
-  struct cluster_view view = {0};
   struct bytes problems = {0};
   bool is_found = false;
   for (size_t i = 0; i < setup->hosts_n && secret_fd >= 0 && !is_found; i++)
     if (setup->is_repeated || strcmp(setup->hosts[i], setup->host) != 0)
-      is_found = ask_host(setup->hosts[i], (struct client_options){.ca = ca, .secret_file = secret}, &view,
-                          &problems);
-  if (is_found)
-    snprintf(setup->cluster, sizeof setup->cluster, "%s", view.cluster_id);
-  else if (secret_fd >= 0)
+      is_found = ask_host(setup->hosts[i], (struct client_options){.ca = ca, .secret_file = secret},
+                          &setup->cluster, &problems);
+  if (!is_found && secret_fd >= 0)
     setup_fail("found no cluster that fits the join file:%s\nThe cluster must be running on another host, "
                "and " OPEN_PORTS ".",
                bytes_text(&problems));
-  const bool may_join = is_found && check_name(setup, &view);
-  cluster_view_close(&view);
   bytes_close(&problems);
   close(ca_fd);
   if (secret_fd >= 0) close(secret_fd);
-  return may_join;
+  return is_found;
 }
 
 /* ---- This host's data ---- */
@@ -156,17 +209,42 @@ static bool summarize_data(const struct setup *setup, struct recovery *data) {
          setup_fail("cannot tell whether %s has documents: %s", setup->data_dir, fault.text);
 }
 
+/* Lets --set-aside move a data directory with which the node cannot join. Returns false without that option.
+ */
+static bool sets_aside(struct setup *setup) {
+  setup->has_unfit_data = setup->options.set_aside;
+  return setup->has_unfit_data;
+}
+
+static bool keeps_member_name(struct setup *setup, const char *id) {
+  const struct cluster_member *member = cluster_view_member(&setup->cluster, id);
+  return member != NULL &&
+         strcmp(member->name, SETTING(&setup->files[FILE_SETTINGS].planned, "CORACLE_NAME")) == 0;
+}
+
 bool nodes_check_data(struct setup *setup) {
   const bool joins = setup->options.join != NULL;
   const char *path = setup->data_dir;
   struct data_dir_owner owner = {0};
   struct recovery data = {0};
-  char cluster[CLUSTER_ID_TEXT_BYTES];
+  char cluster[CLUSTER_ID_TEXT_BYTES], id[ID_TEXT_BYTES], previous[SETUP_VALUE_MAX];
   const bool exists = access(path, F_OK) == 0;
   if (exists && data_dir_owner(path, &owner) != 0)
     return setup_fail("cannot read the data directory %s", path);
   setup->is_running = owner.in_use;
-  if (strcmp(cluster_id_to_hex(owner.cluster, cluster), setup->cluster) == 0) return true;
+  snprintf(id, sizeof id, "%016" PRIx64, owner.id);
+  const bool is_of_cluster =
+      joins && strcmp(cluster_id_to_hex(owner.cluster, cluster), setup->cluster.cluster_id) == 0;
+  const char *twin =
+      is_of_cluster || (setup->is_repeated && owner.id != 0) ? find_twin(setup, id, previous) : NULL;
+  /* The host that keeps the member's name may be the original, so its data is never moved. */
+  if (twin != NULL)
+    return (!keeps_member_name(setup, id) && sets_aside(setup)) ||
+           setup_fail("%s answers with the id of this host's node, so one of the two hosts is a copy of the "
+                      "other. On the copy, stop the node now. Then make it a new member: 'coracle setup "
+                      "--join FILE --set-aside --host NAME', with the copy's own name",
+                      twin);
+  if (is_of_cluster) return true;
 
   if (!joins && setup->is_repeated) {
     if (cluster_id_is_none(owner.cluster))
@@ -193,10 +271,11 @@ bool nodes_check_data(struct setup *setup) {
     return true;
   }
   if (joins)
-    return setup_fail(
-        "%s holds the data of another cluster (documents: %s). Check that this is the right join file. If it "
-        "is, save the data with 'coracle backup', stop the node, and move that directory away",
-        path, GROUPED(data.documents));
+    return sets_aside(setup) ||
+           setup_fail("%s holds the data of another cluster (documents: %s). Check that this is the right "
+                      "join file. If it "
+                      "is, pass --set-aside, which moves that directory away and deletes nothing",
+                      path, GROUPED(data.documents));
   if (!is_alone)
     return setup_fail("%s belongs to a cluster of %u nodes that was set up by hand, and that needs no "
                       "'coracle setup'. For a new cluster, stop the node and move that directory away",
@@ -309,7 +388,8 @@ static bool is_settled(const struct setup *setup, struct client *client) {
   size_t candidates = 0;
   for (size_t i = 0; i < view.members_n; i++) candidates += !view.members[i].standby;
   const bool has_vacancy = view.voters_n < view.size.n && candidates >= view.size.n;
-  if (self == NULL || (setup->cluster[0] != '\0' && strcmp(view.cluster_id, setup->cluster) != 0))
+  if (self == NULL ||
+      (setup->options.join != NULL && strcmp(view.cluster_id, setup->cluster.cluster_id) != 0))
     is_ready = client_fail(client, "It has not met the cluster's leader.");
   else if (has_vacancy && !self->votes && !self->standby)
     is_ready = client_fail(client, "It has no vote yet; 'sudo coracle members' says why.");

@@ -25,6 +25,8 @@ static bool check_options(const void *values, struct bytes *why) {
                              "--invite, or --join FILE");
   else if (options->standby && options->join == NULL)
     bytes_append_string(why, "--standby needs --join FILE: a standby copies a cluster that exists");
+  else if (options->set_aside && options->join == NULL)
+    bytes_append_string(why, "--set-aside needs --join FILE: the node gets its data from that cluster");
   else if (options->keep_data && options->hosts.n == 0)
     bytes_append_string(why, "--keep-data applies only to the first host of a new cluster");
   else if (options->invite && (options->host != NULL || options->dry_run))
@@ -71,6 +73,13 @@ static const struct option OPTIONS[] = {
                 "tokens.",
     },
     {
+        FLAG_OPTION("set-aside", FIELD(set_aside)),
+        .has_no_variable = true,
+        .help = "With --join, rename the data directory if the node cannot join with it, and join as a new "
+                "member. That is the case if the directory belongs to another cluster or to a removed "
+                "member, or is a copy of a running node's. Nothing is deleted.",
+    },
+    {
         FLAG_OPTION("dry-run", FIELD(dry_run)),
         .has_no_variable = true,
         .help = "Make all checks, and show which files would change, but change nothing.",
@@ -102,6 +111,10 @@ static const struct option_command COMMAND = {
 
 static bool creates_cluster(const struct setup *setup) {
   return setup->options.join == NULL && !setup->is_repeated;
+}
+
+static bool changes_host(const struct setup *setup) {
+  return setup->has_unfit_data || setup_files_differ(setup);
 }
 
 /* A replacement of the first host has its name, and so takes over the backups. */
@@ -222,8 +235,9 @@ static bool plan(struct setup *setup) {
   if (!plan_keys(setup) || !check_network(setup)) return false;
   if (options->join != NULL && !nodes_find_cluster(setup)) return false;
   if (!nodes_check_data(setup) || !nodes_check_instances(setup)) return false;
+  if (options->join != NULL && !nodes_check_name(setup)) return false;
   if (creates_cluster(setup) && !nodes_check_absent(setup)) return false;
-  if (setup->is_running && !setup->has_systemd && setup_files_differ(setup))
+  if (setup->is_running && !setup->has_systemd && changes_host(setup))
     return setup_fail("a node is using %s, and systemd does not run it: stop that node first",
                       setup->data_dir);
   return true;
@@ -255,16 +269,36 @@ static bool set_unused_cluster_aside(const struct setup *setup) {
   return is_moved;
 }
 
+/* The directory stays beside the new one, where `coracle forget` finds its documents. */
+static bool set_unfit_data_aside(const struct setup *setup) {
+  struct bytes path = {0};
+  bytes_printf(&path, "%s.old-XXXXXX", setup->data_dir);
+  const bool has_name = mkdtemp(bytes_text(&path)) != NULL;
+  const bool is_moved = has_name && rename(setup->data_dir, bytes_text(&path)) == 0;
+  if (is_moved)
+    fprintf(stderr,
+            "Moved the data directory to %s. It may have writes that the cluster lacks. Delete it once you "
+            "no longer need it.\n",
+            bytes_text(&path));
+  else
+    setup_fail("cannot move %s away (%s): move its contents yourself, and repeat this command",
+               setup->data_dir, strerror(errno));
+  if (has_name && !is_moved) rmdir(bytes_text(&path));
+  bytes_close(&path);
+  return is_moved;
+}
+
 static bool prepare_data_directory(const struct setup *setup) {
   char path[SETUP_VALUE_MAX];
   if (setup->options.join != NULL && setup->has_unused_cluster && !set_unused_cluster_aside(setup))
     return false;
+  if (setup->has_unfit_data && !set_unfit_data_aside(setup)) return false;
   memcpy(path, setup->data_dir, sizeof path);
   return make_service_directory(setup, dirname(path)) && make_service_directory(setup, setup->data_dir);
 }
 
 static bool apply(struct setup *setup) {
-  if (!setup_files_differ(setup)) return true;
+  if (!changes_host(setup)) return true;
   if (!systemd_run(setup, "stop coracle") || !prepare_data_directory(setup)) return false;
   if (!setup_files_write(setup, FILE_SECRET, FILE_BACKUP)) return false;
   if (creates_cluster(setup) && !nodes_create_cluster(setup)) return false;
@@ -304,6 +338,7 @@ static bool run(struct setup *setup) {
     return false;
   }
   if (setup->options.dry_run) {
+    if (setup->has_unfit_data) printf("Would move %s aside\n", setup->data_dir);
     setup_files_show(setup);
     return true;
   }
@@ -326,6 +361,7 @@ int setup_command(int argc, char **argv) {
   bool is_done = run(setup);
   if (fflush(stdout) != 0 || ferror(stdout)) is_done = setup_fail("cannot write to standard output");
   setup_files_close(setup);
+  cluster_view_close(&setup->cluster);
   free(setup);
   return is_done ? 0 : 1;
 }

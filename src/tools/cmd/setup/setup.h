@@ -30,7 +30,7 @@ enum { SETUP_VALUE_MAX = 4400 }; /* bytes of a variable's value or of a path, wi
 struct setup_options {
   struct option_arguments hosts;
   const char *join, *host;
-  bool invite, standby, keep_data, dry_run;
+  bool invite, standby, keep_data, set_aside, dry_run;
   uint64_t timeout_ms;
 };
 
@@ -52,10 +52,11 @@ struct setup {
   uid_t user; /* of the service */
   gid_t group;
   bool has_systemd;
-  bool is_repeated;                    /* this command has configured the host before */
-  bool is_running;                     /* a node uses the data directory */
-  bool has_unused_cluster;             /* the directory has a cluster of one node, which never got a write */
-  char cluster[CLUSTER_ID_TEXT_BYTES]; /* the id of the cluster to join; empty without --join */
+  bool is_repeated;            /* this command has configured the host before */
+  bool is_running;             /* a node uses the data directory */
+  bool has_unused_cluster;     /* the directory has a cluster of one node, which never got a write */
+  bool has_unfit_data;         /* the node cannot join with the directory, and --set-aside moves it */
+  struct cluster_view cluster; /* of the cluster to join; empty without --join */
 };
 
 /* ---- settings.c ---- */
@@ -85,8 +86,12 @@ bool hosts_add_peers(struct setup *, const char *peers);
 bool hosts_have(const struct setup *, const char *host);
 /* Appends the hosts with commas between them, each between a prefix and a port. */
 void hosts_format(const struct setup *, const char *prefix, const char *port, struct bytes *out);
+/* Returns the host that the settings named before this run, or "" if this command has not written them. */
+const char *hosts_previous(struct setup *, char host[SETUP_VALUE_MAX]);
 /* Sets setup->host. */
 bool hosts_find_own(struct setup *);
+/* Tells whether one of this host's interfaces, other than loopback, has an address of that host. */
+bool host_is_local(const char *host);
 /* Tells whether one of the hosts has no IPv4 address, but an IPv6 address. */
 bool hosts_need_ip6(const struct setup *);
 /* Appends the name that a node on that host gets. */
@@ -100,11 +105,14 @@ bool join_file_read(struct setup *);
 
 /* ---- nodes.c ---- */
 
-/* Checks that the join file fits a running cluster which has room for this host, and sets setup->cluster. */
+/* Checks that the join file fits a running cluster, and sets setup->cluster. */
 bool nodes_find_cluster(struct setup *);
+/* Checks this host's name and role against the members of that cluster. */
+bool nodes_check_name(struct setup *);
 /* Checks that no other host runs a node, as is right before a cluster is created. */
 bool nodes_check_absent(const struct setup *);
-/* Checks that the set-up would neither hide nor lose what the data directory holds. */
+/* Checks that the set-up would neither hide nor lose what the data directory holds, and that no other host
+ * runs the same node. */
 bool nodes_check_data(struct setup *);
 /* Checks that no second node on this host, such as coracle@b, would lose its secret. */
 bool nodes_check_instances(const struct setup *);

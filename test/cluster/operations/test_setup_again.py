@@ -1,0 +1,46 @@
+"""Goal: `coracle setup` never makes two nodes of one id, or two clusters, on hosts that have a past.
+Method: hosts with their own /etc and network. Each refusal is followed by the step that it names."""
+
+import pytest
+from client import wait_until
+from machines import Machines, refuses
+
+pytestmark = pytest.mark.long
+
+JOIN = "coracle setup --join -"
+
+
+@pytest.fixture
+def machines(tmp_path):
+    with Machines(tmp_path, 4) as machines:
+        yield machines
+
+
+def test_copies_of_a_host(machines):
+    """db2 is a copy of the leader, and db3 of a follower. Then db3's disk moves to db4."""
+    db1 = machines["db1"]
+    db1.type("apt install; coracle setup db1; coracle put items oar {}")
+    db2 = machines.clone("db1", "db2")
+    db1.type("coracle setup db1 db2 db3")
+    file = db1.type("coracle setup --invite")
+    for command in (JOIN, f"{JOIN} --host db2", f"{JOIN} --set-aside", "coracle setup db1 db2 db3 --host db2"):
+        refuses(db2, command, "db1 answers with the id of this host's node", file)
+    assert db1.type(f"{JOIN} --set-aside; ls /var/lib/coracle", file) == "main\n"  # The original keeps its data.
+    assert "Would move /var/lib/coracle/main" in db2.type(f"{JOIN} --set-aside --host db2 --dry-run", file)
+    for _ in range(2):  # The second run finds a member's data, and leaves it.
+        db2.type(f"{JOIN} --set-aside --host db2", file)
+        assert len(db2.type("ls -d /var/lib/coracle/main.old-*/log").split()) == 1
+
+    db3 = machines.clone("db2", "db3")
+    db3.type("systemctl stop coracle")
+    refuses(db3, JOIN, "db2 answers with the id of this host's node", file)
+    db3.type("rm -r /var/lib/coracle/main")
+    refuses(db3, JOIN, "already has a running node db2", file)
+    db3.type(f"{JOIN} --host db3", file)
+
+    db4 = machines.clone("db3", "db4")
+    db3.type("systemctl stop coracle")
+    before = db4.type("ls /var/lib/coracle")
+    db4.type(f"{JOIN} --host db4 --set-aside; coracle get items oar", file)
+    assert db4.type("ls /var/lib/coracle") == before
+    wait_until("three voters work", lambda: "3 voters; 1 may fail" in db1.type("coracle members"))
