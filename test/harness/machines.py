@@ -42,7 +42,8 @@ STAND_INS = {
         'show -p'*) echo 'EnvironmentFiles=/etc/coracle/coracle.env (ignore_errors=yes)' ;;
         'is-active coracle') runs ;;
         'enable --now coracle-backup.timer') touch /run/timer ;;
-        'is-active coracle-backup.timer') test -e /run/timer ;;
+        'disable --now coracle-backup.timer') rm -f /run/timer ;;
+        is-*' coracle-backup.timer') test -e /run/timer ;;
         'start coracle-backup')
           . /etc/coracle/backup.env
           sudo -u coracle coracle backup --tokens --keep 7 /var/lib/coracle-backup ;;
@@ -143,6 +144,9 @@ class Machine:
 
     def log(self):
         return self.run("journalctl -u coracle -u coracle-backup").stdout
+
+    def has_timer(self):
+        return self.run("systemctl is-enabled coracle-backup.timer").returncode == 0
 
     def download_upgrade(self):
         """The stand-in for apt needs no file."""

@@ -113,10 +113,11 @@ static bool wait_for_target_voter_count(struct client *client, struct membership
 typedef bool change_precheck(struct client *, const struct membership_options *, const struct cluster_view *,
                              struct bytes *text);
 
-/* Sends a request that changes the membership, and waits until promotions and demotions are done. */
+/* Sends a request that changes the membership, and waits until promotions and demotions are done. The caller
+ * closes *last, the newest view, even after an error. */
 static bool change_members(struct client *client, const struct membership_options *options,
-                           change_precheck *precheck, const char *method, const char *path,
-                           const char *json) {
+                           change_precheck *precheck, const char *method, const char *path, const char *json,
+                           struct cluster_view *last) {
   struct cluster_view view = {0};
   struct membership_change change = {.options = options};
   struct bytes text = {0};
@@ -139,7 +140,7 @@ static bool change_members(struct client *client, const struct membership_option
     client_print(&text);
   }
   bytes_close(&text);
-  cluster_view_close(&change.view);
+  *last = change.view;
   bytes_close(&change.awaited);
   return is_accepted;
 }
@@ -177,12 +178,26 @@ static bool precheck_removal(struct client *client, const struct membership_opti
   return true;
 }
 
+/* No node knows which host makes the backups. A cluster with TLS may come from `coracle setup`, and so have a
+ * timer that has not run yet. */
+static bool may_have_nightly_backups(const struct cluster_view *view) {
+  return view->backup_time[0] != '\0' || strncmp(view->leader_url, "https:", strlen("https:")) == 0;
+}
+
 static bool remove_member(struct client *client, const void *values) {
   const struct membership_options *options = values;
+  struct cluster_view view;
   struct bytes path = {0};
   bytes_append_string(&path, "/v1/cluster/members/");
   percent_encode(&path, slice_of(options->argument));
-  const bool is_done = change_members(client, options, precheck_removal, "DELETE", bytes_text(&path), NULL);
+  const bool is_done =
+      change_members(client, options, precheck_removal, "DELETE", bytes_text(&path), NULL, &view);
+  if (is_done && may_have_nightly_backups(&view))
+    fputs("If a removed host made the nightly backups, another must take over: 'sudo coracle setup HOST...' "
+          "enables them on the first host of its list. Set CORACLE_THEN again in that host's backup.env, or "
+          "the backups stay there.\n",
+          stderr);
+  cluster_view_close(&view);
   bytes_close(&path);
   return is_done;
 }
@@ -230,10 +245,14 @@ static bool precheck_resize(struct client *client, const struct membership_optio
 static bool resize(struct client *client, const void *values) {
   const struct membership_options *options = values;
   uint64_t size = 0;
+  struct cluster_view view;
   char json[40];
   (void)parse_cluster_size(options->argument, &size); /* cannot fail: the argument was validated */
   snprintf(json, sizeof json, "{\"size\":%" PRIu64 "}", size);
-  return change_members(client, options, precheck_resize, "PUT", "/v1/cluster/size", json);
+  const bool is_done =
+      change_members(client, options, precheck_resize, "PUT", "/v1/cluster/size", json, &view);
+  cluster_view_close(&view);
+  return is_done;
 }
 
 int resize_command(int argc, char **argv) {

@@ -44,3 +44,18 @@ def test_copies_of_a_host(machines):
     db4.type(f"{JOIN} --host db4 --set-aside; coracle get items oar", file)
     assert db4.type("ls /var/lib/coracle") == before
     wait_until("three voters work", lambda: "3 voters; 1 may fail" in db1.type("coracle members"))
+
+
+def test_backups_move_to_the_first_host(machines):
+    """A timer that the operator has disabled stays disabled, and `setup` disables none."""
+    db1, db2 = machines["db1"], machines["db2"]
+    db1.type("apt install; coracle setup db1")
+    db2.type(f"apt install; {JOIN}", db1.type("coracle setup --invite"))
+    assert not db2.has_timer()
+    assert "set it again here" in db2.type("coracle setup db2 db1 2>&1") and db2.has_timer()
+    db2.type("systemctl disable --now coracle-backup.timer")
+    assert "timer is disabled" in db2.type("coracle setup db2 2>&1") and not db2.has_timer()
+    db1.type("coracle setup db2 db1")
+    assert db1.has_timer()
+    db1.type("coracle resize 2; coracle lead db2")
+    assert "Set CORACLE_THEN again" in db2.type("coracle remove db1 2>&1")

@@ -122,6 +122,15 @@ static bool makes_backups(const struct setup *setup) {
   return setup->options.standby || strcmp(setup->host, setup->hosts[0]) == 0;
 }
 
+/* Tells whether an earlier run has enabled the timer. The operator may have disabled it since. */
+static bool made_backups(struct setup *setup) {
+  struct bytes *settings = &setup->files[FILE_SETTINGS].found;
+  const char *peers = SETTING(settings, "CORACLE_PEERS");
+  const struct slice first = {peers, strcspn(peers, ",")};
+  return setup->is_repeated && (*SETTING(settings, "CORACLE_STANDBY") != '\0' ||
+                                slice_equal(first, slice_of(SETTING(settings, "CORACLE_ELECTION"))));
+}
+
 static bool read_host_state(struct setup *setup) {
   char folder[SETUP_VALUE_MAX];
   if (geteuid() != 0) return setup_fail("this command needs root for " SETUP_FOLDER ": run it with sudo");
@@ -302,9 +311,16 @@ static bool apply(struct setup *setup) {
   if (!systemd_run(setup, "stop coracle") || !prepare_data_directory(setup)) return false;
   if (!setup_files_write(setup, FILE_SECRET, FILE_BACKUP)) return false;
   if (creates_cluster(setup) && !nodes_create_cluster(setup)) return false;
-  if (makes_backups(setup) && !setup->is_repeated && setup->has_systemd) {
+  if (makes_backups(setup) && !made_backups(setup) && setup->has_systemd) {
     if (!systemd_run(setup, "enable --now coracle-backup.timer")) return false;
     fputs("This host makes a backup every night, by default in /var/lib/coracle-backup.\n", stderr);
+    if (*SETTING(&setup->files[FILE_BACKUP].planned, "CORACLE_THEN") == '\0')
+      fprintf(
+          stderr, "The backups stay on this host until you set CORACLE_THEN in %s.%s\n",
+          setup->files[FILE_BACKUP].path,
+          creates_cluster(setup)
+              ? ""
+              : " If another host has copied them elsewhere so far, set it again here: it is not passed on.");
   }
   return setup_files_write(setup, FILE_SETTINGS, FILE_SETTINGS);
 }
@@ -318,6 +334,10 @@ static void print_next_steps(const struct setup *setup) {
     if (makes_backups(setup))
       fputs("For backups, let cron run as root: coracle backup --tokens --keep 7 DIRECTORY\n", stderr);
   }
+  if (setup->has_systemd && makes_backups(setup) && !systemd_has_timer())
+    fputs("This host makes no nightly backups, since their timer is disabled. Unless another host makes "
+          "them, type: sudo systemctl enable --now coracle-backup.timer\n",
+          stderr);
   if (setup->options.join != NULL) return;
   fputs("\nClients need a token, and a copy of " TRANSPORT_CA ".\n", stderr);
   if (setup->hosts_n > 1) fputs("Add each host that has not joined yet:\n", stderr);

@@ -125,6 +125,8 @@ bool nodes_await_own(const struct setup *);
 
 /* Asks systemd where the service has its settings and its data. Sets has_systemd, and data_dir. */
 void systemd_read_unit(struct setup *, char folder[SETUP_VALUE_MAX]);
+/* Tells whether the timer of the nightly backup is enabled. */
+bool systemd_has_timer(void);
 /* Runs systemctl with constant arguments. Without systemd it does nothing. */
 bool systemd_run(const struct setup *, const char *arguments);
 

@@ -29,6 +29,10 @@ void systemd_read_unit(struct setup *setup, char folder[SETUP_VALUE_MAX]) {
   bytes_close(&unit);
 }
 
+bool systemd_has_timer(void) {
+  return system("systemctl --quiet is-enabled coracle-backup.timer >&2") == 0;
+}
+
 bool systemd_run(const struct setup *setup, const char *arguments) {
   char command[100];
   snprintf(command, sizeof command, "systemctl --quiet %s >&2", arguments);
