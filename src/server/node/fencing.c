@@ -17,6 +17,11 @@
 
 #include <assert.h>
 
+/* Emptied nodes that keep their old list would find each other, and found a third cluster. */
+#define HOW_TO_JOIN                                                                                          \
+  "run 'coracle setup --join FILE --set-aside' on its host, with the new cluster's join file. Or stop the "  \
+  "node, set its --peers to the new cluster's nodes and itself, and only then move its data directory away"
+
 enum {
   EXIT_STATUS_FENCED = 3,  /* systemd does not restart the node */
   OBJECTION_TIMEOUTS = 2,  /* election timeouts for which a leader waits for an objection */
@@ -81,8 +86,7 @@ void fencing_on_call(struct node *node, const struct join_datagram *call) {
   if (!fences && !cluster_id_is_recovered_from(record->cluster, call->cluster)) return;
   raise_alarm(node,
               "The node at %s still belongs to cluster %s, from which this cluster was recovered, and copies "
-              "nothing from this one. Unless this is a drill, stop that node, move its data directory away, "
-              "and let it join again.",
+              "nothing from this one. Unless this is a drill, let that node join again: " HOW_TO_JOIN ".",
               address_format(&call->source, address), cluster_id_to_hex(call->cluster, cluster));
   if (!fences) return;
 
@@ -205,7 +209,7 @@ bool fencing_exit_if_fenced(struct node *node) {
       &node->outbox, NODE_LOG_ERROR,
       "exiting: this node is fenced, because the recovered cluster %s has replaced this cluster. Its "
       "data is kept, and may have writes that the new cluster lacks: 'coracle recover DATA --into DIR' "
-      "makes a copy that can be served. To join the new cluster, move the data directory away. To run "
+      "makes a copy that can be served. To let the node join the new cluster, " HOW_TO_JOIN ". To run "
       "the old cluster anyway, run 'coracle recover DATA --unfence' for each of its nodes",
       cluster_id_to_hex(record->fenced_by, cluster));
   outbox_push(&node->outbox, NODE_EXIT, NULL)->status = EXIT_STATUS_FENCED;
@@ -251,7 +255,7 @@ void fencing_receive(struct node *node, const struct join_datagram *datagram) {
     raise_alarm(
         node,
         "The recovered cluster %s has replaced this cluster, so this node serves no documents. To let "
-        "it join the new cluster, stop it and move its data directory away. 'coracle recover DATA "
+        "it join the new cluster, " HOW_TO_JOIN ". 'coracle recover DATA "
         "--into DIR' makes a copy of its data that can be served.",
         cluster_id_to_hex(message->successor, cluster));
   }

@@ -483,8 +483,10 @@ static void append_recovery_consequences(const struct recovery *recovery, struct
              "up-to-date log.\n"
              "  - Acknowledged writes that never reached this node are lost, and cannot be identified.\n"
              "  - Writes at the end of the log that were never acknowledged to a client may be kept.\n"
-             "  - Other nodes of the old cluster cannot join the new one as they are: empty their data\n    "
-             "directories, and start them as new nodes.\n");
+             "  - Other nodes of the old cluster cannot join the new one as they are. Their --peers must "
+             "name this\n    "
+             "node, and their data directories must be empty: 'coracle setup --join FILE --set-aside' does "
+             "both.\n");
   else
     bytes_append_string(out, "\n");
   if (recovery->until < recovery->last_index)

@@ -53,6 +53,8 @@ def test_the_old_voter_stops_keeps_its_data_and_can_be_unfenced(site, tmp_path):
 
     assert voter.start_to_fail() == 3 and voter.logged("--unfence")
     assert standby.logged(f"still belongs to cluster {old_cluster}")
+    for node in (voter, standby):  # Emptied nodes with their old list would found a third cluster.
+        assert node.logged("--set-aside") and node.logged("set its --peers to the new cluster's nodes")
     assert voter.start_to_fail() == 3 and not voter.logged("step 1")
     assert "This node is fenced" in recover(voter, "--into", tmp_path / "copy")
     assert "no longer fences" in recover(voter, "--unfence")
