@@ -46,8 +46,9 @@ def test_copies_of_a_host(machines):
     wait_until("three voters work", lambda: "3 voters; 1 may fail" in db1.type("coracle members"))
 
 
-def test_backups_move_to_the_first_host(machines):
-    """A timer that the operator has disabled stays disabled, and `setup` disables none."""
+def test_the_first_host_becomes_a_standby(machines):
+    """The backups move to the new first host. `setup` disables no timer, and enables none that the operator has
+    disabled. It deletes what a killed run has left."""
     db1, db2 = machines["db1"], machines["db2"]
     db1.type("apt install; coracle setup db1")
     db2.type(f"apt install; {JOIN}", db1.type("coracle setup --invite"))
@@ -57,5 +58,12 @@ def test_backups_move_to_the_first_host(machines):
     assert "timer is disabled" in db2.type("coracle setup db2 2>&1") and not db2.has_timer()
     db1.type("coracle setup db2 db1")
     assert db1.has_timer()
+
+    file = db2.type("coracle setup --invite")
     db1.type("coracle resize 2; coracle lead db2")
-    assert "Set CORACLE_THEN again" in db2.type("coracle remove db1 2>&1")
+    refuses(db1, f"{JOIN} --standby --set-aside --host db3", "first type 'sudo coracle remove db1'", file)
+    assert "Set CORACLE_THEN again" in db2.type("coracle remove db1 2>&1; coracle resize 1")
+    refuses(db1, f"{JOIN} --standby", "a member that the cluster has removed. Pass --set-aside", file)
+    db1.type("cp /etc/coracle/authority.key /etc/coracle/authority.key.tmp-Ab12Cd")
+    assert "as standby" in db1.type(f"{JOIN} --standby --set-aside 2>&1", file)
+    assert "tmp" not in db1.type("ls /etc/coracle")

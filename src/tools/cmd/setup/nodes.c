@@ -146,6 +146,14 @@ static bool runs_elsewhere(const struct setup *setup, const struct cluster_membe
   return runs_node_of_id(setup, setup->host, member->id);
 }
 
+static bool check_role(const struct setup *setup, const struct cluster_member *member) {
+  return member->standby == setup->options.standby ||
+         setup_fail("the cluster knows %s as a %s: %s --standby, or first type 'sudo coracle remove %s' "
+                    "on another host",
+                    member->name, cluster_text_role(member), member->standby ? "pass" : "leave out",
+                    member->name);
+}
+
 bool nodes_check_name(struct setup *setup) {
   const struct cluster_view *view = &setup->cluster;
   const char *name = SETTING(&setup->files[FILE_SETTINGS].planned, "CORACLE_NAME");
@@ -156,11 +164,7 @@ bool nodes_check_name(struct setup *setup) {
       return setup_fail("the cluster already has a running node %s: stop that node to replace it, or give "
                         "this host's own name with --host",
                         name);
-    if (member->standby != setup->options.standby)
-      return setup_fail("the cluster knows %s as a %s: %s --standby, or first type 'sudo coracle remove %s' "
-                        "on another host",
-                        name, cluster_text_role(member), member->standby ? "pass" : "leave out", name);
-    return true;
+    return check_role(setup, member);
   }
   if (setup->options.standby || setup->options.host != NULL || hosts_have(setup, setup->host) ||
       view->members_n >= view->size.n || view->members_n >= setup->hosts_n)
@@ -216,6 +220,20 @@ static bool sets_aside(struct setup *setup) {
   return setup->has_unfit_data;
 }
 
+/* Checks a data directory of the cluster that this host joins. */
+static bool check_membership(struct setup *setup, uint64_t id, const char *id_text) {
+  const struct cluster_member *member = cluster_view_member(&setup->cluster, id_text);
+  struct recovery data = {0};
+  if (member != NULL) return check_role(setup, member);
+  if (!cluster_view_is_leaders(&setup->cluster)) return true; /* a follower's list may be out of date */
+  if (!summarize_data(setup, &data)) return false;
+  /* A node that its own log does not name yet is still joining. */
+  return coracle_raft_configuration_find(&data.configuration, id) == NULL || sets_aside(setup) ||
+         setup_fail("%s belongs to a member that the cluster has removed. Pass --set-aside, which moves that "
+                    "directory away and joins as a new member",
+                    setup->data_dir);
+}
+
 static bool keeps_member_name(struct setup *setup, const char *id) {
   const struct cluster_member *member = cluster_view_member(&setup->cluster, id);
   return member != NULL &&
@@ -244,7 +262,7 @@ bool nodes_check_data(struct setup *setup) {
                       "other. On the copy, stop the node now. Then make it a new member: 'coracle setup "
                       "--join FILE --set-aside --host NAME', with the copy's own name",
                       twin);
-  if (is_of_cluster) return true;
+  if (is_of_cluster) return check_membership(setup, owner.id, id);
 
   if (!joins && setup->is_repeated) {
     if (cluster_id_is_none(owner.cluster))

@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -121,6 +122,19 @@ void setup_files_show(struct setup *setup) {
     if (kind < FILE_BACKUP) continue; /* keys are never shown */
     show_lines('-', &file->found, &file->planned);
     show_lines('+', &file->planned, &file->found);
+  }
+}
+
+void setup_files_remove_unfinished(const struct setup *setup) {
+  for (int kind = 0; kind < SETUP_FILES_N; kind++) {
+    struct bytes pattern = {0};
+    glob_t found;
+    bytes_printf(&pattern, "%s" TEMPORARY_MARK "??????", setup->files[kind].path);
+    if (glob(bytes_text(&pattern), 0, NULL, &found) == 0) {
+      for (size_t i = 0; i < found.gl_pathc; i++) unlink(found.gl_pathv[i]);
+      globfree(&found);
+    }
+    bytes_close(&pattern);
   }
 }
 

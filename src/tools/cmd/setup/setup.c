@@ -237,7 +237,8 @@ static bool plan(struct setup *setup) {
                       "is with --host NAME",
                       setup->host);
   if (options->standby && hosts_have(setup, setup->host))
-    return setup_fail("the cluster expects a voter on %s: leave out --standby, or use another host",
+    return setup_fail("the cluster expects a voter on %s: leave out --standby, or first run 'coracle setup' "
+                      "on each voter with a list that lacks this host",
                       setup->host);
 
   plan_settings(setup);
@@ -362,6 +363,7 @@ static bool run(struct setup *setup) {
     setup_files_show(setup);
     return true;
   }
+  setup_files_remove_unfinished(setup);
   if (!apply(setup) || !systemd_run(setup, "enable --now coracle")) return false;
   if (setup->has_systemd && !nodes_await_own(setup)) return false;
   print_next_steps(setup);

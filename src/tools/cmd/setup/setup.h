@@ -69,6 +69,8 @@ int setup_read_all(int fd, struct bytes *out);
 bool setup_files_read(struct setup *, const char *folder);
 bool setup_files_differ(const struct setup *);
 void setup_files_show(struct setup *);
+/* Deletes the temporary files of a run that was killed. They may hold keys. */
+void setup_files_remove_unfinished(const struct setup *);
 bool setup_files_write(struct setup *, enum setup_file_kind first, enum setup_file_kind last);
 void setup_files_close(struct setup *);
 
