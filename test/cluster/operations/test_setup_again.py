@@ -1,6 +1,8 @@
 """Goal: `coracle setup` never makes two nodes of one id, or two clusters, on hosts that have a past.
 Method: hosts with their own /etc and network. Each refusal is followed by the step that it names."""
 
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 from client import wait_until
 from machines import Machines, refuses
@@ -14,6 +16,27 @@ JOIN = "coracle setup --join -"
 def machines(tmp_path):
     with Machines(tmp_path, 4) as machines:
         yield machines
+
+
+def test_all_hosts_are_told_to_create_the_cluster(machines):
+    hosts = [machines[name] for name in ("db1", "db2", "db3")]
+    for host in hosts:
+        host.type("apt install")
+    with ThreadPoolExecutor(len(hosts)) as pool:
+        results = list(pool.map(lambda host: host.run("coracle setup db1 db2 db3"), hosts))
+    assert sorted(done.returncode for done in results) == [0, 1, 1], results
+    for done in results:
+        assert done.returncode == 0 or ("would create a second" in done.stderr and "Nothing was changed" in done.stderr)
+
+
+def test_a_host_that_waits_for_the_first_acknowledges_no_write(machines):
+    """db2 answers on its port while it asks db1, whose packets are lost."""
+    db2, db3 = machines["db2"], machines["db3"]
+    db2.place.cut([machines.places["db1"]])
+    db2.type("apt install; coracle setup db1 db2 >/dev/null 2>&1 &")
+    status = "curl -so /dev/null -w '%{http_code}' http://db2:8001"
+    wait_until("db2 answers", lambda: db3.type(f"{status}/livez") == "202")
+    assert db3.type(f"{status}/readyz; {status}/v1/collections/items/oar -X PUT --json {{}}") == "503503"
 
 
 def test_copies_of_a_host(machines):

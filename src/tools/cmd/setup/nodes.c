@@ -21,35 +21,11 @@
 
 #define OPEN_PORTS "UDP 8000 and TCP 8001 must be open between all hosts, in both directions"
 
-enum { POLL_MS = 100, PROBE_MS = 2000, FD_PATH_MAX = 32, ID_TEXT_BYTES = 17 };
+enum { FD_PATH_MAX = 32, ID_TEXT_BYTES = 17 };
 
 static const struct client_options own_node = {.node = "127.0.0.1" HTTP_PORT, .secret_file = SETUP_SECRET};
 
 /* ---- The other hosts ---- */
-
-static bool runs_node(const char *host) {
-  char node[HTTP_NODE_MAX];
-  snprintf(node, sizeof node, "%s" HTTP_PORT, host);
-  const struct client_options options = {.node = node};
-  struct client client;
-  client_open(&client, "setup", &options);
-  const bool runs = client_send(
-      &client,
-      (struct http_client_call){.method = "GET", .url = "/livez", .timeout_ms = clock_stretch_ms(PROBE_MS)});
-  client_close(&client);
-  return runs;
-}
-
-bool nodes_check_absent(const struct setup *setup) {
-  /* The node of a newly installed package listens only on loopback, so it does not count. */
-  for (size_t i = 0; i < setup->hosts_n; i++)
-    if (strcmp(setup->hosts[i], setup->host) != 0 && runs_node(setup->hosts[i]))
-      return setup_fail(
-          "%s already runs a node, and this command would create a second cluster. To join the first, run "
-          "'coracle setup --invite' there, and give its output to 'coracle setup --join' here",
-          setup->hosts[i]);
-  return true;
-}
 
 /* Gives a planned file a path without writing it to a disk. Returns its descriptor, or -1. */
 static int open_planned(const struct setup_file *file, char path[FD_PATH_MAX]) {
@@ -66,7 +42,7 @@ static int open_planned(const struct setup_file *file, char path[FD_PATH_MAX]) {
 /* Fetches a node's own view. The caller closes it. */
 static bool ask_node(const struct client_options *options, struct cluster_view *view) {
   const struct http_client_call call = {
-      .method = "GET", .url = "/v1/cluster", .timeout_ms = clock_stretch_ms(PROBE_MS)};
+      .method = "GET", .url = "/v1/cluster", .timeout_ms = clock_stretch_ms(SETUP_PROBE_MS)};
   struct client client;
   client_open(&client, "setup", options);
   cluster_view_close(view);
@@ -372,7 +348,7 @@ bool nodes_create_cluster(const struct setup *setup) {
   bool is_closed = false, has_ended = false;
   client_open(&client, "setup", &own_node);
   while (!is_closed && !has_ended && clock_now_ms() < deadline_ms) {
-    clock_pause_ms(POLL_MS);
+    clock_pause_ms(SETUP_POLL_MS);
     /* Another node may have the port. The new one locks its directory only after it has bound the port. */
     struct data_dir_owner owner;
     is_closed = data_dir_owner(setup->data_dir, &owner) == 0 && owner.in_use &&
@@ -425,7 +401,8 @@ bool nodes_await_own(const struct setup *setup) {
   struct client client;
   bool is_ready;
   client_open(&client, "setup", &own_node);
-  while (!(is_ready = is_settled(setup, &client)) && clock_now_ms() < deadline_ms) clock_pause_ms(POLL_MS);
+  while (!(is_ready = is_settled(setup, &client)) && clock_now_ms() < deadline_ms)
+    clock_pause_ms(SETUP_POLL_MS);
   if (!is_ready)
     setup_fail("the node is not ready yet: %s\n" OPEN_PORTS
                ". The node keeps trying: see 'journalctl -u coracle', or repeat this command to wait again.",

@@ -246,7 +246,7 @@ static bool plan(struct setup *setup) {
   if (options->join != NULL && !nodes_find_cluster(setup)) return false;
   if (!nodes_check_data(setup) || !nodes_check_instances(setup)) return false;
   if (options->join != NULL && !nodes_check_name(setup)) return false;
-  if (creates_cluster(setup) && !nodes_check_absent(setup)) return false;
+  if (creates_cluster(setup) && !claim_creation(setup)) return false;
   if (setup->is_running && !setup->has_systemd && changes_host(setup))
     return setup_fail("a node is using %s, and systemd does not run it: stop that node first",
                       setup->data_dir);
@@ -364,7 +364,9 @@ static bool run(struct setup *setup) {
     return true;
   }
   setup_files_remove_unfinished(setup);
-  if (!apply(setup) || !systemd_run(setup, "enable --now coracle")) return false;
+  if (!apply(setup)) return false;
+  claim_end(setup);
+  if (!systemd_run(setup, "enable --now coracle")) return false;
   if (setup->has_systemd && !nodes_await_own(setup)) return false;
   print_next_steps(setup);
   return true;
@@ -382,6 +384,7 @@ int setup_command(int argc, char **argv) {
   setup->options = options;
   bool is_done = run(setup);
   if (fflush(stdout) != 0 || ferror(stdout)) is_done = setup_fail("cannot write to standard output");
+  claim_end(setup);
   setup_files_close(setup);
   cluster_view_close(&setup->cluster);
   free(setup);

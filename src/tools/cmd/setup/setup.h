@@ -9,6 +9,7 @@
  *   settings.c   the files, and the variables in them
  *   join_file.c  the file that carries a cluster's settings and keys to another host
  *   nodes.c      this host's data directory, and the requests to nodes
+ *   claim.c      the choice of one host, when several are told to create the cluster
  *   systemd.c    the service and the timer
  *
  * A function that returns false has printed the reason, unless it only answers a question. */
@@ -25,7 +26,11 @@
 #define ELECTION_PORT ":8000"
 #define HTTP_PORT ":8001"
 
-enum { SETUP_VALUE_MAX = 4400 }; /* bytes of a variable's value or of a path, with the NUL */
+enum {
+  SETUP_VALUE_MAX = 4400, /* bytes of a variable's value or of a path, with the NUL */
+  SETUP_POLL_MS = 100,    /* between two looks at a node */
+  SETUP_PROBE_MS = 2000,  /* for the response of a host that may be down */
+};
 
 struct setup_options {
   struct option_arguments hosts;
@@ -57,6 +62,7 @@ struct setup {
   bool has_unused_cluster;     /* the directory has a cluster of one node, which never got a write */
   bool has_unfit_data;         /* the node cannot join with the directory, and --set-aside moves it */
   struct cluster_view cluster; /* of the cluster to join; empty without --join */
+  struct claim *claim;         /* owned; NULL unless this host is creating a cluster */
 };
 
 /* ---- settings.c ---- */
@@ -111,8 +117,6 @@ bool join_file_read(struct setup *);
 bool nodes_find_cluster(struct setup *);
 /* Checks this host's name and role against the members of that cluster. */
 bool nodes_check_name(struct setup *);
-/* Checks that no other host runs a node, as is right before a cluster is created. */
-bool nodes_check_absent(const struct setup *);
 /* Checks that the set-up would neither hide nor lose what the data directory holds, and that no other host
  * runs the same node. */
 bool nodes_check_data(struct setup *);
@@ -122,6 +126,13 @@ bool nodes_check_instances(const struct setup *);
 bool nodes_create_cluster(const struct setup *);
 /* Waits until this host's node answers reads, and has its vote if one is vacant. */
 bool nodes_await_own(const struct setup *);
+
+/* ---- claim.c ---- */
+
+/* Checks that no other host runs a node or creates a cluster, and keeps them from it until claim_end(). */
+bool claim_creation(struct setup *);
+/* Frees the HTTP port for the node. Without a claim it does nothing. */
+void claim_end(struct setup *);
 
 /* ---- systemd.c ---- */
 
