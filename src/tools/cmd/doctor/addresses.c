@@ -121,10 +121,11 @@ void check_names(struct examination *e) {
                    gai_strerror(place->error));
     else if (is_loopback(place) && is_own)
       /* As on Debian. A node with --peers binds all addresses, and finds its own by the way to the others. */
-      findings_add(&e->findings, VERDICT_OK, "name", NULL,
-                   "%s %s: %s is this host's own name and resolves to loopback (%s), which does not affect "
-                   "other hosts",
-                   place->option, place->text, place->host, place_ip(place, ip));
+      findings_add(
+          &e->findings, VERDICT_OK, "name", NULL,
+          "%s %s: %s is this host's own name and resolves to loopback (%s), so the node gives other hosts "
+          "the address of its network interface. That works unless this host is behind NAT",
+          place->option, place->text, place->host, place_ip(place, ip));
     else if (is_loopback(place) && is_across_hosts(e) && place != e->http)
       findings_add(
           &e->findings, VERDICT_LOOK, "name",
@@ -135,6 +136,17 @@ void check_names(struct examination *e) {
       findings_add(&e->findings, VERDICT_OK, "name", NULL, "%s %s: %s resolves to %s", place->option,
                    place->text, place->host, place_ip(place, ip));
   }
+}
+
+void check_nat(struct examination *e, const struct cluster_view *view) {
+  const struct place *own = e->advertise;
+  if (own == NULL || !is_name(own) || (own->error == 0 && !is_loopback(own)) || !is_across_hosts(e)) return;
+  const struct cluster_member *self = cluster_view_member(view, e->survey.nodes[0].view.self);
+  if (self != NULL && self->contact != CLUSTER_CONTACT_SILENT) return;
+  findings_add(&e->findings, VERDICT_LOOK, "name", NAT_REMEDY,
+               "no leader reaches this node, which gives other hosts the address of its network interface "
+               "for the name %s",
+               own->host);
 }
 
 /* 'coracle serve' compares names as written, whatever they stand for on this host. */
@@ -323,13 +335,13 @@ static bool check_address(struct examination *e, const char *check, const struct
   const int error = try_address(place);
   if (place->found == NULL) return false; /* check_names() has reported it */
   if (error == 0) return true;
-  findings_add(
-      &e->findings, VERDICT_WRONG, check,
-      error == EADDRNOTAVAIL
-          ? "Give an IP address of this host (see 'ip address'), or a name that resolves to such an address."
-      : error == EACCES ? "Use a port of 1024 or higher, or give the service CAP_NET_BIND_SERVICE."
-                        : "Give another address.",
-      "%s %s cannot be bound on this host: %s", place->option, place->text, strerror(error));
+  findings_add(&e->findings, VERDICT_WRONG, check,
+               error == EADDRNOTAVAIL
+                   ? "Give an IP address of this host (see 'ip address'), or a name that resolves to such an "
+                     "address. Behind NAT, give the host's name in --election and --peers."
+               : error == EACCES ? "Use a port of 1024 or higher, or give the service CAP_NET_BIND_SERVICE."
+                                 : "Give another address.",
+               "%s %s cannot be bound on this host: %s", place->option, place->text, strerror(error));
   return false;
 }
 

@@ -147,6 +147,7 @@ static void check_cluster(struct examination *e) {
   findings_add(&e->findings, verdicts[health.verdict], "cluster", NULL, "%s: %.*s",
                health_verdict_text(health.verdict), (int)health.summary.n, (const char *)health.summary.data);
   check_reach(e, view);
+  check_nat(e, view);
   for (size_t i = 0; i < view->members_n; i++) {
     const struct survey_node *node = survey_find(&e->survey, view->members[i].id);
     if (node == NULL || !node->view.size.known || node->view.size.n == view->size.n) continue;

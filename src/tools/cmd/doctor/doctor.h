@@ -90,6 +90,9 @@ void check_addresses(struct examination *);
 void check_election_port(struct examination *);
 /* Asks the program that has the port, and so fills the survey. */
 void check_http_port(struct examination *);
+/* Names NAT as a possible cause if the leader has no contact with this host's node. `view` is the best one of
+ * the cluster. */
+void check_nat(struct examination *, const struct cluster_view *view);
 /* Finds out who runs the node. If that is another user, and this process is root's, it becomes that user. */
 void check_user(struct examination *);
 /* Checks whether the unit lets the node use its files. */
@@ -107,6 +110,12 @@ uint64_t service_files_max(const struct examination *, uint64_t own);
 uint64_t service_memory_max(const struct examination *, uint64_t own);
 /* "coracle", or "user 997" without a name */
 void user_name(unsigned long uid, char text[USER_TEXT_MAX]);
+
+/* A node whose own name resolves to loopback, or not at all, tells the others the address of its interface.
+ */
+#define NAT_REMEDY                                                                                           \
+  "If this host is behind NAT, map its own name to its public address in its /etc/hosts, in place of "       \
+  "127.0.1.1."
 
 /* For `coracle setup`: checks the names and ports of a node that is to get these options. Appends a line to
  * `problems` for each finding that would stop the node. `peers` must be valid, and may omit the node. */

@@ -111,6 +111,11 @@ bool host_is_local(const char *host) {
   return look_up(host).is_local;
 }
 
+bool host_is_only_loopback(const char *host) {
+  const struct host_addresses addresses = look_up(host);
+  return !addresses.has_ip4 && !addresses.has_ip6;
+}
+
 bool hosts_need_ip6(const struct setup *setup) {
   for (size_t i = 0; i < setup->hosts_n; i++) {
     const struct host_addresses addresses = look_up(setup->hosts[i]);

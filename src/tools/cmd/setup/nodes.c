@@ -2,6 +2,7 @@
 #include "cmd/setup/setup.h"
 
 #include "cmd/commands.h"
+#include "cmd/doctor/doctor.h"
 #include "cmd/recover.h"
 #include "disk/disk.h"
 #include "terminal/clock.h"
@@ -404,9 +405,10 @@ bool nodes_await_own(const struct setup *setup) {
   while (!(is_ready = is_settled(setup, &client)) && clock_now_ms() < deadline_ms)
     clock_pause_ms(SETUP_POLL_MS);
   if (!is_ready)
-    setup_fail("the node is not ready yet: %s\n" OPEN_PORTS
-               ". The node keeps trying: see 'journalctl -u coracle', or repeat this command to wait again.",
-               client.error);
+    setup_fail(
+        "the node is not ready yet: %s\n" OPEN_PORTS
+        ". The node keeps trying: see 'journalctl -u coracle', or repeat this command to wait again.%s",
+        client.error, host_is_only_loopback(setup->host) ? "\n" NAT_REMEDY : "");
   client_close(&client);
   return is_ready;
 }

@@ -100,6 +100,8 @@ const char *hosts_previous(struct setup *, char host[SETUP_VALUE_MAX]);
 bool hosts_find_own(struct setup *);
 /* Tells whether one of this host's interfaces, other than loopback, has an address of that host. */
 bool host_is_local(const char *host);
+/* Tells whether the host has no address here, apart from loopback. */
+bool host_is_only_loopback(const char *host);
 /* Tells whether one of the hosts has no IPv4 address, but an IPv6 address. */
 bool hosts_need_ip6(const struct setup *);
 /* Appends the name that a node on that host gets. */
