@@ -1,5 +1,6 @@
 /* `coracle lead [NAME]` transfers leadership to another member, and waits until that member leads. */
-#include "client/client.h"
+#include "cmd/lead.h"
+
 #include "cmd/commands.h"
 #include "terminal/clock.h"
 
@@ -74,6 +75,13 @@ static bool wait_for_new_leader(struct client *client, const char *before, struc
     cluster_view_close(view);
     clock_pause_ms(POLL_INTERVAL_MS);
   }
+}
+
+bool lead_hand_over(struct client *client, const struct cluster_view *view) {
+  struct cluster_view after = {0};
+  const bool is_done = request_transfer(client, NULL) && wait_for_new_leader(client, view->leader, &after);
+  cluster_view_close(&after);
+  return is_done;
 }
 
 static void print_leader(const struct lead_options *options, const struct cluster_view *view,
