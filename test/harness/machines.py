@@ -20,7 +20,7 @@ DEBIAN = os.environ.get("CORACLE_DEBIAN")
 STAND_INS = {
     "sudo": """
         unset CORACLE_TOKEN
-        if [ "$1 $2" = "coracle remove" ]; then export CORACLE_WAIT_MS=0; fi  # no successor will come
+        if [[ $* = "coracle remove db"[56] ]]; then export CORACLE_WAIT_MS=0; fi  # no successor will come
         if [ "$1" = -u ]; then exec setpriv --reuid "$2" --regid "$2" --init-groups "${@:3}"; fi
         exec "$@" """,
     "ssh": 'exec sudo nsenter -t "$(cat "$MACHINES/${1#root@}.pid")" -m -n -u sh -c "cd; ${*:2}"',

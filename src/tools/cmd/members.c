@@ -1,9 +1,11 @@
 /* The commands for the members of a cluster: `coracle members`, `remove` and `resize`. */
 #include "client/client.h"
 #include "cmd/commands.h"
+#include "cmd/lead.h"
 #include "http/response.h"
 #include "terminal/clock.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -17,7 +19,9 @@ struct membership_options {
   struct client_options client;
   uint64_t wait_ms;
   bool yes;
-  const char *argument;
+  const char *argument;          /* the size, or the member that is being removed */
+  struct option_arguments names; /* of all members to remove */
+  bool has_more;                 /* another removal follows, so this one prints no result */
 };
 
 /* ---- coracle members ---- */
@@ -108,6 +112,18 @@ static bool wait_for_target_voter_count(struct client *client, struct membership
   return true;
 }
 
+static void print_result(const struct membership_change *change, bool is_done) {
+  struct bytes text = {0};
+  if (change->options->client.output == CLIENT_JSON)
+    client_print_json(slice_of_bytes(&change->view.body));
+  else if (is_done)
+    cluster_text_summary(&change->view, &text);
+  else if (cluster_text_is_under_way(&change->view))
+    bytes_append_string(&text, "The change continues in the background; check it with 'coracle members'.\n");
+  client_print(&text);
+  bytes_close(&text);
+}
+
 /* Checks a membership change before it is requested. Appends a warning to `text` if the change affects
  * running nodes. Returns false and sets client->error if the change is impossible. */
 typedef bool change_precheck(struct client *, const struct membership_options *, const struct cluster_view *,
@@ -127,17 +143,9 @@ static bool change_members(struct client *client, const struct membership_option
                            (text.n == 0 || options->yes || client_confirm(client, bytes_text(&text))) &&
                            client_request_cluster_view(client, method, path, json, &view);
   if (is_accepted) {
-    text.n = 0;
     print_progress(&change, &view);
     const bool is_done = wait_for_target_voter_count(client, &change);
-    if (options->client.output == CLIENT_JSON)
-      client_print_json(slice_of_bytes(&change.view.body));
-    else if (is_done)
-      cluster_text_summary(&change.view, &text);
-    else if (cluster_text_is_under_way(&change.view))
-      bytes_append_string(&text,
-                          "The change continues in the background; check it with 'coracle members'.\n");
-    client_print(&text);
+    if (!options->has_more) print_result(&change, is_done);
   }
   bytes_close(&text);
   *last = change.view;
@@ -181,25 +189,76 @@ static bool precheck_removal(struct client *client, const struct membership_opti
 /* No node knows which host makes the backups. A cluster with TLS may come from `coracle setup`, and so have a
  * timer that has not run yet. */
 static bool may_have_nightly_backups(const struct cluster_view *view) {
+  assert(view->backup_time != NULL && view->leader_url != NULL); /* the view is not empty */
   return view->backup_time[0] != '\0' || strncmp(view->leader_url, "https:", strlen("https:")) == 0;
 }
 
-static bool remove_member(struct client *client, const void *values) {
-  const struct membership_options *options = values;
-  struct cluster_view view;
-  struct bytes path = {0};
-  bytes_append_string(&path, "/v1/cluster/members/");
-  percent_encode(&path, slice_of(options->argument));
-  const bool is_done =
-      change_members(client, options, precheck_removal, "DELETE", bytes_text(&path), NULL, &view);
+/* Lists the names in the order of their removal. The leader comes last, so that it hands over to a voter that
+ * stays. */
+static bool order_removals(struct client *client, const struct option_arguments *names,
+                           const struct cluster_view *view, struct option_arguments *order) {
+  const char *leader = NULL;
+  for (size_t i = 0; i < names->n; i++) {
+    const struct cluster_member *member = client_find_member(client, view, names->at[i]);
+    if (member == NULL) return false;
+    for (size_t k = 0; k < i; k++)
+      if (client_find_member(client, view, names->at[k]) == member)
+        return client_fail(client, "%s is named twice", member->name);
+    if (member->leads)
+      leader = names->at[i];
+    else
+      order->at[order->n++] = names->at[i];
+  }
+  if (names->n == view->members_n) return client_fail(client, "a cluster needs a member: leave one out");
+  if (leader != NULL) order->at[order->n++] = leader;
+  return true;
+}
+
+/* Prepares the next of several removals. `view` is the result of the one before. */
+static bool prepare_removal(struct client *client, const char *name, const struct cluster_view *view) {
+  if (cluster_text_is_under_way(view))
+    return client_fail(client,
+                       "%s was not removed, because a learner has yet to get its vote. Wait until 'coracle "
+                       "members' shows that, and repeat this command with the remaining names",
+                       name);
+  const struct cluster_member *member = client_find_member(client, view, name);
+  return member != NULL && (!member->leads || lead_hand_over(client, view));
+}
+
+static bool remove_members(struct client *client, const void *values) {
+  struct membership_options options = *(const struct membership_options *)values;
+  struct option_arguments order = {0};
+  struct cluster_view view = {0};
+  bool is_done = true;
+  if (options.names.n == 1)
+    order = options.names;
+  else
+    is_done = client_find_leader(client, &view) && order_removals(client, &options.names, &view, &order);
+  for (size_t i = 0; i < order.n && is_done; i++) {
+    struct bytes path = {0};
+    options.argument = order.at[i];
+    options.has_more = i + 1 < order.n;
+    bytes_append_string(&path, "/v1/cluster/members/");
+    percent_encode(&path, slice_of(options.argument));
+    is_done = i == 0 || prepare_removal(client, options.argument, &view);
+    cluster_view_close(&view);
+    is_done = is_done &&
+              change_members(client, &options, precheck_removal, "DELETE", bytes_text(&path), NULL, &view);
+    bytes_close(&path);
+  }
   if (is_done && may_have_nightly_backups(&view))
     fputs("If a removed host made the nightly backups, another must take over: 'sudo coracle setup HOST...' "
           "enables them on the first host of its list. Set CORACLE_THEN again in that host's backup.env, or "
           "the backups stay there.\n",
           stderr);
   cluster_view_close(&view);
-  bytes_close(&path);
   return is_done;
+}
+
+static bool validate_names(const void *values, struct bytes *why) {
+  const struct membership_options *options = values;
+  if (options->names.n == 0) bytes_append_string(why, "name the member to remove");
+  return options->names.n > 0;
 }
 
 int remove_command(int argc, char **argv) {
@@ -207,12 +266,15 @@ int remove_command(int argc, char **argv) {
       .name = "remove",
       .summary = "Removes a member, given by name or id, from the cluster, so that it no longer counts "
                  "towards the majority. A waiting learner is then promoted to voter. Asks for confirmation "
-                 "if the member is running. Fails if the cluster would lose its majority.",
+                 "if the member is running. Fails if the cluster would lose its majority. Several members "
+                 "are removed one at a time. If the leader is among them, it hands over and is removed last.",
       OPTION_TABLE(CHANGE_OPTIONS),
-      .argument = "NAME_OR_ID",
-      .argument_offset = offsetof(struct membership_options, argument),
+      .argument = "NAME_OR_ID...",
+      .argument_offset = offsetof(struct membership_options, names),
+      .arguments_max = OPTION_ARGUMENTS_MAX,
+      .check = validate_names,
   };
-  return client_run_subcommand(&command, argc, argv, &(struct membership_options){0}, remove_member);
+  return client_run_subcommand(&command, argc, argv, &(struct membership_options){0}, remove_members);
 }
 
 static bool parse_cluster_size(const char *text, uint64_t *size) {

@@ -225,6 +225,25 @@ def test_a_leader_is_not_removed(a, tmp_path):
     check(done, 1, "", f"coracle remove: {why}\n")
 
 
+def test_several_members_are_checked_before_any_is_removed(a, tmp_path):
+    a.replies["GET", VIEW] = ok(a.view([a.member(), member("b"), member("c")], size=3))
+    for names, why in (
+        ("b x", "the cluster has no member x; its members are a, b, c"),
+        ("b b", "b is named twice"),
+        ("a b c", "a cluster needs a member: leave one out"),
+    ):
+        check(run(tmp_path, "remove", *names.split(), "--node", a.address), 1, "", f"coracle remove: {why}\n")
+
+
+def test_the_next_removal_waits_for_a_promotion(a, tmp_path):
+    after = [a.member(), member("c"), member("d", "learner")]
+    a.replies["GET", VIEW] = ok(a.view([*after, member("b")], size=3))
+    a.replies["DELETE", "/v1/cluster/members/b"] = ok(a.view(after, size=3))
+    done = run(tmp_path, "remove", "a", "b", "c", "--node", a.address, "--wait-ms=0")
+    assert done.returncode == 1 and "c was not removed, because a learner has yet to get its vote" in done.stderr
+    assert [asked for asked in a.asked if not asked.startswith("GET")] == ["DELETE /v1/cluster/members/b"]
+
+
 def test_a_member_that_is_none(a, b, tmp_path):
     """The leader knows all members, and a follower may not know the newest."""
     a.replies["GET", VIEW] = ok(a.view([a.member()], size=1))
@@ -258,7 +277,7 @@ def test_help(command, tmp_path):
         ["members", "--node", ":8001"],
         ["members", "--output", "xml"],
         ["remove"],
-        ["remove", "a", "b"],
+        ["resize", "3", "4"],
         ["resize"],
         ["resize", "0"],
         ["resize", "17"],
