@@ -145,6 +145,24 @@ class Network:
         for host in self.hosts:
             host.run("ip", "neigh", "flush", "dev", "eth0")
 
+    def put_behind_nat(self, host, router):
+        """The router takes the host's address, and translates it to a private one. `host.address` stays public."""
+        inside, gateway = "172.31.0.2", "172.31.0.1"
+        host.run("ip", "addr", "flush", "dev", "eth0")
+        host.run("ip", "link", "set", "eth0", "down")
+        router.move(host.address.rsplit(".", 1)[1])
+        router.run("ip", "link", "add", "eth1", "type", "veth", "peer", "name", "eth1", "netns", host.namespace)
+        for end, address in ((router, gateway), (host, inside)):
+            end.run("ip", "addr", "add", f"{address}/{PREFIX_BITS}", "dev", "eth1")
+            end.run("ip", "link", "set", "eth1", "up")
+        host.run("ip", "route", "add", "default", "via", gateway)
+        router.run("tee", "/proc/sys/net/ipv4/ip_forward", stdin="1")
+        router.run("nft", "-f", "-", stdin=f"""table ip nat {{
+            chain in {{ type nat hook prerouting priority -100; ip daddr {host.address} dnat to {inside}; }}
+            chain out {{ type nat hook postrouting priority 100; ip saddr {inside} snat to {host.address}; }}
+        }}\n""")
+        self.forget()
+
     def heal(self):
         for host in self.hosts:
             host.cut([])

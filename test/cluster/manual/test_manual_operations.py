@@ -1,8 +1,5 @@
 """Goal: an operator who types what docs/operations.md, security.md and backups.md say gets what they promise.
-Method: their blocks of "sh" and "console" are typed as they stand, on the hosts of harness/machines.py.
-
-The paragraph before a block says where: "On db2 and db3", or "On every host" for all that run a node. The default is
-db1. If "new" follows the names, those hosts are replaced first. test/debian/in_debian.sh types the block "sh debian".
+Method: harness/procedures.py types their blocks as they stand. test/debian/in_debian.sh types the block "sh debian".
 
 All other pages are only read: each command that they name must exist, with its options, variables and targets."""
 
@@ -18,9 +15,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from client import wait_until
 from machines import DEBIAN, Machines
-from pages import Shown, commands_of
+from procedures import follow, sections
 from process import BINARY
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -29,42 +25,6 @@ PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
 
 BY_HAND = ["Set up by hand", "Make an authority", "Add TLS to a running cluster", "Connect an application"]
 ONLY_BY_HAND = {"Set up by hand", "Add TLS to a running cluster"}
-
-
-def sections():
-    """Returns {heading: [(Shown, the paragraph before its block)]}, in the order of the pages."""
-    found = {}
-    for page in (PAGE, SECURITY, BACKUPS):
-        text = page.read_text()
-        blocks = [
-            Shown(text.count("\n", 0, match.start()) + 2, match[1])
-            for match in re.finditer(r"^```sh\n(.*?)^```$", text, re.M | re.S)
-        ]
-        for step in sorted(blocks + commands_of(page), key=lambda step: step.number):
-            before = "\n".join(text.splitlines()[: step.number]).rpartition("\n\n```")[0]
-            heading = re.findall(r"^##+ (.*)", before, re.M)[-1]
-            found.setdefault(heading, []).append((step, " ".join(before.rpartition("\n\n")[2].split())))
-    return found
-
-
-def follow(machines, heading):
-    revision, running = "", []
-    for step, paragraph in sections()[heading]:
-        paragraph += " On db1"
-        where = re.search(r"\bOn (every host|every other host|db\d(?:(?:,| and) db\d)*)(, (?:a|the) new)?", paragraph)
-        if where[1] == "every host":
-            running = machines.running()
-        groups = {"every host": running, "every other host": running[1:]}
-        for name in groups.get(where[1]) or re.findall(r"db\d", where[1]):
-            host = machines.replace(name) if where[2] else machines[name]
-            if heading == "Upgrade":
-                host.download_upgrade()
-            # The page can only have an example of a revision, and nobody is there to confirm the undo.
-            output = host.type(re.sub(r"--to \d+", f"--to {revision} --yes", step.command))
-            revision = "".join(re.findall(r"Coracle-Revision-Before: (\d+)", output))
-            if step.output:
-                step.output = [re.sub(" +", " ", line) for line in step.output]
-                wait_until(str(step), lambda: step.pattern().fullmatch(re.sub(" +", " ", host.type(step.command))))
 
 
 @contextlib.contextmanager
@@ -104,7 +64,7 @@ def check_document(host, token):
 def test_the_life_of_a_cluster(tmp_path, early):
     """One cluster goes through all sections in order. Those in `early` come right after the set-up, so that each later
     step meets them. In the end, both the standby and the backup have given back the first document and token."""
-    headings = [heading for heading in sections() if heading not in {*ONLY_BY_HAND, *early}]
+    headings = [heading for heading in sections(PAGE, SECURITY, BACKUPS) if heading not in {*ONLY_BY_HAND, *early}]
     with Machines(tmp_path, 7) as machines, client_without_token(machines):
         for heading in headings[:2]:
             follow(machines, heading)
@@ -180,5 +140,6 @@ def test_all_commands_are_listed():
 def test_variables_are_there():
     """Goal: the same of the settings in the operators' pages."""
     known = "".join(help_of(command) for command in ("serve", "status", "backup"))
-    for variable in re.findall(r"\bCORACLE_\w+", PAGE.read_text() + BACKUPS.read_text()):
+    text = PAGE.read_text() + BACKUPS.read_text() + (ROOT / "docs/hosts.md").read_text()
+    for variable in re.findall(r"\bCORACLE_\w+", text):
         assert re.search(rf"\b{variable}\b", known), variable

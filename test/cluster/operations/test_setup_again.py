@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from client import wait_until
 from machines import Machines, refuses
+from procedures import follow
 
 pytestmark = pytest.mark.long
 
@@ -50,9 +51,9 @@ def test_copies_of_a_host(machines):
         refuses(db2, command, "db1 answers with the id of this host's node", file)
     assert db1.type(f"{JOIN} --set-aside; ls /var/lib/coracle", file) == "main\n"  # The original keeps its data.
     assert "Would move /var/lib/coracle/main" in db2.type(f"{JOIN} --set-aside --host db2 --dry-run", file)
-    for _ in range(2):  # The second run finds a member's data, and leaves it.
-        db2.type(f"{JOIN} --set-aside --host db2", file)
-        assert len(db2.type("ls -d /var/lib/coracle/main.old-*/log").split()) == 1
+    follow(machines, "Hosts from an image")
+    db2.type(f"{JOIN} --set-aside", file)  # This run finds a member's data, and leaves it.
+    assert len(db2.type("ls -d /var/lib/coracle/main.old-*/log").split()) == 1
 
     db3 = machines.clone("db2", "db3")
     db3.type("systemctl stop coracle")
