@@ -386,6 +386,13 @@ struct held_message {
   struct bytes bytes;     /* plain: a frame, or a datagram's body; owned */
 };
 
+struct voter_check {
+  uint64_t id;                /* of the voter; 0: the member is not checked */
+  struct node_stream *stream; /* NULL: no check is under way */
+  uint64_t begun_ms;          /* of the last check */
+  uint64_t failures;          /* in a row */
+};
+
 struct peers {
   struct outbox *outbox; /* not owned, nor the next three */
   struct storage *storage;
@@ -426,6 +433,7 @@ struct peers {
     bool may_fail;     /* the last answer to that */
     enum reach found, told;
   } reach; /* a follower's checks of its leader's HTTP port */
+  struct voter_check voter_checks[CORACLE_RAFT_MEMBERS_MAX]; /* in the order of the configuration */
 };
 
 /* ---- peers.c ---- */
@@ -438,6 +446,11 @@ void peers_note_storage(struct peers *, struct link *, enum storage_condition);
 void reach_connected(struct peers *, struct node_stream *);
 void reach_receive(struct peers *, struct node_stream *, const uint8_t *data, size_t n);
 void reach_ended(struct peers *, struct node_stream *, bool is_late); /* `is_late`: its time was up */
+
+/* ---- voter_checks.c ---- */
+
+/* Notes the result of a check. Returns false if the stream belongs to none. The caller closes the stream. */
+bool voter_checks_end(struct peers *, struct node_stream *, bool is_connected);
 
 /* ---- link.c ---- */
 

@@ -52,6 +52,7 @@ void peers_release(struct peers *p, struct node_stream *stream) {
   struct link *link = link_of(stream);
   if (stream->kind == STREAM_REACH) {
     if (p->reach.stream == stream) p->reach.stream = NULL;
+    voter_checks_end(p, stream, false);
     outbox_stream_free(p->outbox, stream);
     return;
   }

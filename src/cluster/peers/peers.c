@@ -299,6 +299,7 @@ static void end_check(struct peers *p, struct node_stream *stream, enum reach re
 
 void reach_connected(struct peers *p, struct node_stream *stream) {
   char host[ADDRESS_TEXT_MAX];
+  if (voter_checks_end(p, stream, true)) outbox_stream_close(p->outbox, stream);
   if (stream != p->reach.stream) return;
   p->reach.connected = true;
   bytes_printf(&stream->out, "GET %s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n",

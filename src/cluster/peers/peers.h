@@ -199,6 +199,10 @@ bool peers_heard_of_tokens(const struct peers *);
 /* Checks whether this follower reaches its leader's HTTP port, and tells the leader; to be called at least
  * every heartbeat. */
 void peers_check_reach(struct peers *);
+/* Checks whether this follower can connect to the other voters; to be called as often. */
+void peers_check_voters(struct peers *);
+/* Several of those checks in a row have failed. The voter may be down. */
+bool peers_cannot_connect(const struct peers *, uint64_t voter);
 /* The follower's last check did not reach that port. */
 bool peers_misses_leader(const struct peers *);
 /* Returns whether that connected follower reaches this leader's port, as it has reported. */

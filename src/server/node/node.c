@@ -330,6 +330,7 @@ static void tick(struct node *node) {
   if (peers_watch(node->peers)) {
     fencing_watch(node);
     peers_check_reach(node->peers);
+    peers_check_voters(node->peers);
     while (peers_end_silent(node->peers, &event)) consensus_heed(node, &event);
   }
   integrity_restart_if_documents_dropped(node);

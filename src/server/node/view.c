@@ -74,6 +74,7 @@ static void fill_member(struct node *node, const struct coracle_raft_status *sta
                         member->last_contact_ms < node->options.settings.election_timeout_ms);
   member->is_indexing = self ? store_count_index_builds(replica_store(node->replica)) > 0
                              : peers_is_indexing(node->peers, peer->id);
+  member->is_unreachable = peers_cannot_connect(node->peers, peer->id);
   member->voter_state = voters_judge(node, status, peer, member->up);
   member->level = self    ? node->options.level
                   : leads ? peers_follower_level(node->peers, peer->id)

@@ -38,7 +38,8 @@ struct api_member {
   uint64_t last_contact_ms; /* time since the last message from the member */
   bool up_known;
   bool up;
-  bool is_indexing; /* it is building indexes; only the node itself and the leader know that */
+  bool is_unreachable; /* this follower cannot connect to that other voter, which may be down */
+  bool is_indexing;    /* it is building indexes; only the node itself and the leader know that */
   enum storage_condition storage;
   enum api_voter_state voter_state;
   uint64_t level; /* the protocol version used with the member (base/protocol.h); 0 if unknown */
@@ -173,6 +174,11 @@ struct api_view {
 
   struct api_diagnostics report;
 };
+
+/* The history gives way while less than a tenth of a small disk is free, so it never causes this. */
+static inline bool disk_is_nearly_full(uint64_t free_bytes, uint64_t size_bytes) {
+  return free_bytes < size_bytes / 20;
+}
 
 /* The message for a write that is rejected while `drops_log` is set. */
 #define LOG_DROP_DETAIL "Memory is short until a snapshot has replaced the log; try again."
