@@ -55,6 +55,27 @@ groups:
           summary: "Writes stop if one more voter of {{ $labels.instance }}'s cluster fails"
           description: "Restart nothing. coracle status says which voters do not count, and coracle members which nodes have no vote."
 
+      - alert: CoracleLinkBroken
+        expr: coracle_peer_unreachable == 1 and on (job, cluster, id) coracle_peer_up == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot connect to {{ $labels.peer }}"
+          description: "Writes may stop when the leader fails. Let the firewalls admit TCP and UDP between all nodes."
+
+      # Every warning of coracle status that has no rule of its own.
+      - alert: CoracleNeedsAttention
+        expr: |
+          coracle_findings{severity="warning",
+            code!~"out_of_contact|link_broken|stands_still|catching_up|standby_behind|secret_differs|backup_old|disk_(full|nearly_full|hangs)"}
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} reports {{ $labels.code }}"
+          description: "coracle status has the details, and says what to do."
+
       - alert: CoracleStandbyBehind
         expr: max by (job, cluster, peer) (coracle_standby_lag_seconds) > 60
         for: 2m

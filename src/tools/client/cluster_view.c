@@ -111,9 +111,10 @@ static void read_health(const json_t *health, struct cluster_view *view) {
   json_array_foreach(findings, i, finding) {
     const char *severity = json_string_value(json_object_get(finding, "severity"));
     if (severity == NULL || strcmp(severity, "critical") == 0) continue;
-    view->findings[view->findings_n++] =
-        (struct cluster_finding){text_of(finding, "code"), text_of(finding, "node"), text_of(finding, "text"),
-                                 strcmp(severity, "info") != 0};
+    view->findings[view->findings_n++] = (struct cluster_finding){
+        text_of(finding, "code"), text_of(finding, "node"), text_of(finding, "text"),
+        strcmp(severity, "info") != 0,
+        json_object_get(finding, "peer_id") != NULL ? text_of(finding, "peer_id") : NULL};
   }
   /* A node before 0.2.0 reports no health, but does say why a voter does not count. */
   for (i = 0; health == NULL && i < view->members_n; i++) {
@@ -126,7 +127,7 @@ static void read_health(const json_t *health, struct cluster_view *view) {
     snprintf(text, sizeof text, "Node %s has a problem (%s). Check the node and its log.", member->name,
              code);
     view->findings[view->findings_n++] = (struct cluster_finding){
-        printable_copy(code), printable_copy(member->name), printable_copy(text), true};
+        printable_copy(code), printable_copy(member->name), printable_copy(text), true, NULL};
   }
 }
 
@@ -196,6 +197,7 @@ void cluster_view_close(struct cluster_view *view) {
     free(view->findings[i].code);
     free(view->findings[i].node);
     free(view->findings[i].text);
+    free(view->findings[i].peer_id);
   }
   free(view->findings);
   free(view->options);

@@ -57,6 +57,7 @@ struct cluster_finding {
   char *node;      /* the name of the node that it is about; empty for the whole cluster */
   char *text;      /* what is wrong, and what to do */
   bool is_warning; /* the cluster needs attention */
+  char *peer_id;   /* the other end of a broken link; NULL for other findings */
 };
 
 struct cluster_view {

@@ -15,11 +15,13 @@
 #include <unistd.h>
 
 enum {
-  CONNECT_MS = 1500,      /* for the first answer; then the host is taken for dead */
-  NODE_MS = 3000,         /* for the others of one node: /readyz alone may wait 800 ms for the leader */
-  ROUND_MS = 7000,        /* for all: resolvers wait 5 s for a name server before they try the next */
-  NOTE_BYTES_MAX = 2048,  /* a longer note is truncated */
-  COLLECTIONS_MAX = 1000, /* counted; it is the largest page */
+  CONNECT_MS = 1500,       /* for the first answer; then the host is taken for dead */
+  NODE_MS = 3000,          /* for the others of one node: /readyz alone may wait 800 ms for the leader */
+  ROUND_MS = 7000,         /* for all: resolvers wait 5 s for a name server before they try the next */
+  NOTE_BYTES_MAX = 2048,   /* a longer note is truncated */
+  COLLECTIONS_MAX = 1000,  /* counted; it is the largest page */
+  JUST_STARTED_MS = 5000,  /* the other nodes may not have connected to such a node yet */
+  LINKED_MEMBERS_MAX = 16, /* more than a cluster can have */
 };
 
 /* A round asks several nodes at once, each by a thread of its own. A thread may hang for long in looking up a
@@ -388,10 +390,11 @@ __attribute__((format(printf, 3, 4))) static void note(struct health *health, bo
   if (is_warning && health->verdict == HEALTH_WELL) health->verdict = HEALTH_ATTENTION;
 }
 
-/* Notes the findings of `view`: those about the node `name`, or all if `name` is NULL. */
+/* Notes the findings of `view`: those about the node `name`, or all if `name` is NULL. Broken links are left
+ * to note_links(). */
 static void note_findings(struct health *health, const struct cluster_view *view, const char *name) {
   for (size_t i = 0; i < view->findings_n; i++)
-    if (name == NULL || strcmp(view->findings[i].node, name) == 0)
+    if (view->findings[i].peer_id == NULL && (name == NULL || strcmp(view->findings[i].node, name) == 0))
       note(health, view->findings[i].is_warning, "%s", view->findings[i].text);
 }
 
@@ -502,6 +505,72 @@ static void note_versions(const struct survey *survey, struct health *health) {
   bytes_close(&text);
 }
 
+/* ---- Health: links between the followers ---- */
+
+/* Returns the finding of `from` that it cannot connect to `to`, if that shows a broken link; or NULL. It does
+ * not if the other node is down, or has only just started. */
+static const struct cluster_finding *find_broken_link(const struct survey *survey,
+                                                      const struct cluster_member *from,
+                                                      const struct cluster_member *to) {
+  const struct survey_node *node = survey_find(survey, from->id), *other = survey_find(survey, to->id);
+  if (node == NULL || to->contact != CLUSTER_CONTACT_UP) return NULL;
+  if (other != NULL && other->view.uptime_ms.known && other->view.uptime_ms.n < JUST_STARTED_MS) return NULL;
+  for (size_t i = 0; i < node->view.findings_n; i++) {
+    const struct cluster_finding *finding = &node->view.findings[i];
+    if (finding->peer_id != NULL && strcmp(finding->peer_id, to->id) == 0) return finding;
+  }
+  return NULL;
+}
+
+/* Returns how many voters may fail, whichever they are, so that one of the others still has links to a
+ * majority. The sets have a bit for each member; `cut[i]` has those without a link to member i. */
+static uint64_t count_may_fail(const struct cluster_view *view, const uint32_t *cut) {
+  uint32_t counting = 0;
+  uint64_t may_fail = view->may_fail;
+  for (size_t i = 0; i < view->members_n; i++) counting |= (uint32_t)view->members[i].counts << i;
+  for (uint32_t failed = counting; failed != 0; failed = (failed - 1) & counting) {
+    const uint32_t left = counting & ~failed;
+    const uint64_t failed_n = (uint64_t)__builtin_popcount(failed);
+    bool has_leader = false;
+    for (size_t i = 0; i < view->members_n; i++)
+      has_leader |= (left >> i & 1) && (size_t)__builtin_popcount(left & ~cut[i]) > view->voters_n / 2;
+    if (!has_leader && failed_n <= may_fail) may_fail = failed_n - 1;
+  }
+  return may_fail;
+}
+
+/* Notes the links that are known to be broken, and sets health->may_fail. */
+static void note_links(const struct survey *survey, struct health *health) {
+  const struct cluster_view *view = health->view;
+  uint32_t cut[LINKED_MEMBERS_MAX] = {0};
+  bool is_any_broken = false;
+  health->may_fail = view->may_fail;
+  if (view->members_n > LINKED_MEMBERS_MAX) return;
+  for (size_t from = 0; from < view->members_n; from++)
+    for (size_t to = 0; to < view->members_n; to++) {
+      const struct cluster_finding *finding =
+          find_broken_link(survey, &view->members[from], &view->members[to]);
+      if (finding == NULL) continue;
+      note(health, true, "%s", finding->text);
+      /* Either node may be elected, so a link needs both directions. */
+      cut[from] |= 1U << to;
+      cut[to] |= 1U << from;
+      is_any_broken = true;
+    }
+  if (is_any_broken) health->may_fail = count_may_fail(view, cut);
+}
+
+/* Replaces the last clause of the leader's summary, which says how many voters may fail. */
+static void correct_summary(struct health *health) {
+  struct bytes *summary = &health->summary;
+  summary->n = (size_t)((uint8_t *)memrchr(summary->data, ';', summary->n) - summary->data);
+  if (health->may_fail == 0)
+    bytes_append_string(summary, "; none may fail");
+  else
+    bytes_printf(summary, "; %" PRIu64 " may fail", health->may_fail);
+  bytes_append_string(summary, ", because links between them are broken");
+}
+
 void health_merge(const struct survey *survey, struct health *health) {
   *health = (struct health){.view = survey_best_view(survey)};
   const struct cluster_view *view = health->view;
@@ -515,6 +584,7 @@ void health_merge(const struct survey *survey, struct health *health) {
   if (!takes_writes(survey, health)) health->verdict = HEALTH_NO_WRITES;
   note_findings(health, view, NULL);
   for (size_t i = 0; i < view->members_n; i++) note_member(survey, health, &view->members[i]);
+  note_links(survey, health);
   if (health->verdict != HEALTH_NO_WRITES) {
     const struct cluster_member *leader = cluster_view_member(view, view->leader);
     bytes_append_string(&health->summary, "writes are taken");
@@ -524,6 +594,9 @@ void health_merge(const struct survey *survey, struct health *health) {
     bytes_append_string(&health->summary, "; ");
     cluster_text_summary(view, &health->summary);
     health->summary.n--; /* removes the newline */
+    /* While indexes are built, the summary has no number, and must not get one. */
+    if (health->may_fail < view->may_fail && strstr(view->summary, "may fail") != NULL)
+      correct_summary(health);
     if (view->summary[0] == '\0' &&
         view->voters_n < view->size.n) /* a node before 0.2.0 has no such finding */
       note(health, true, "The cluster has too few voters. Run 'coracle members' for details.");

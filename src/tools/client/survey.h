@@ -82,6 +82,7 @@ enum health_verdict {
 struct health {
   enum health_verdict verdict;
   bool may_pass;        /* there are enough voters and no leader yet: look again in a moment */
+  uint64_t may_fail;    /* the leader's number of voters, or fewer if links between them are broken */
   struct bytes summary; /* one line, without its end */
   struct bytes notes;   /* lines with a problem or a remedy each */
   /* The view of the node that knows most, the leader if possible; it belongs to the survey. NULL: nobody

@@ -4,6 +4,7 @@
  * spares the leader. Looking for a follower by itself could lead to an address that cannot be reached from
  * here. Only when that node cannot answer now, its leader is asked, and then the other addresses of --node.
  */
+#include "api/view.h"
 #include "base/calendar.h"
 #include "client/client.h"
 #include "cmd/backup_text.h"
@@ -22,6 +23,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 /* ---- Partial backups ---- */
@@ -394,6 +396,16 @@ static bool save(struct client *client, const struct backup_options *options, st
   return true;
 }
 
+/* Backups often share their disk with a node's data. */
+static void warn_of_full_disk(const char *path) {
+  struct statvfs disk;
+  if (statvfs(path, &disk) != 0 || !disk_is_nearly_full(disk.f_bavail, disk.f_blocks)) return;
+  fprintf(stderr,
+          "coracle backup: the disk of the backup has only %" PRIu64 " of %" PRIu64
+          " MiB free; free some space, keep fewer backups, or save them on another disk\n",
+          (uint64_t)disk.f_bavail * disk.f_frsize >> 20, (uint64_t)disk.f_blocks * disk.f_frsize >> 20);
+}
+
 static bool run(struct client *client, const void *values) {
   const struct backup_options *options = values;
   const char *name = options->file == NULL || strcmp(options->file, "-") == 0 ? NULL : options->file;
@@ -410,6 +422,7 @@ static bool run(struct client *client, const void *values) {
   else if (name != NULL)
     bytes_append_string(&path, name);
   const bool is_saved = save(client, options, &path);
+  if (is_saved && name != NULL) warn_of_full_disk(name);
   bytes_close(&path);
   return is_saved;
 }

@@ -213,7 +213,7 @@ static void status_json(const struct survey *survey, const struct health *health
   json_object_set_new(object, "protocol_version", json_number(view->protocol));
   json_object_set_new(object, "size", json_number(view->size));
   json_object_set_new(object, "may_fail",
-                      leader != NULL ? json_integer((json_int_t)view->may_fail) : json_null());
+                      leader != NULL ? json_integer((json_int_t)health->may_fail) : json_null());
   const struct cluster_view *backup = view_of_last_backup(survey, view);
   json_object_set_new(
       object, "last_backup",

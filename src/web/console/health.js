@@ -3,6 +3,8 @@
 
 import { byName } from './written.js';
 
+const JUST_STARTED_MS = 5000;
+
 /** @param {any} view @returns {any[]} */
 const votersOf = ({ members }) => members.filter((/** @type {any} */ { role }) => role === 'voter');
 
@@ -23,7 +25,13 @@ function reportedFindings(view, answers) {
   const own = view.members.flatMap((/** @type {any} */ { id, name }) =>
     (answers.get(id)?.body.health?.findings ?? []).filter((/** @type {Finding} */ { node }) => node === name),
   );
-  return [...healthOf(view).findings, ...own].filter(({ severity }) => severity !== 'critical');
+  // A follower also cannot connect to a node that is down, or has only just started.
+  const isRunning = (/** @type {string} */ id) =>
+    view.members.some((/** @type {any} */ member) => member.id === id && member.up) &&
+    !(answers.get(id)?.body.uptime_ms < JUST_STARTED_MS);
+  return [...healthOf(view).findings, ...own].filter(
+    ({ severity, peer_id }) => severity !== 'critical' && (!peer_id || isRunning(peer_id)),
+  );
 }
 
 /** Why writes fail; '' if they succeed. @param {any} view @param {Map<string, Answer>} answers */
@@ -124,9 +132,11 @@ export function mergeHealth(best, answers) {
   if (isWell && view.members.length === 1)
     return { verdict: 'healthy', summary: `one node, ${view.members[0].name}, takes reads and writes`, notes };
   const leads = leader && `, the leader is ${leader.name}${answers.has(leader.id) ? '' : ' but cannot be reached from here'}`;
+  let voters = healthOf(view).summary.replace(/^size/, 'intended size');
+  if (findings.some(({ peer_id }) => peer_id)) voters = voters.replace(/;[^;]*$/, '; links between them are broken');
   return {
     verdict: isWell ? 'healthy' : 'attention',
-    summary: `accepts writes${leads ?? ''}; ${healthOf(view).summary.replace(/^size/, 'intended size')}`,
+    summary: `accepts writes${leads ?? ''}; ${voters}`,
     notes,
   };
 }

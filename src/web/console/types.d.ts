@@ -40,6 +40,8 @@ interface Finding {
   severity: string;
   /** The name of the node that it is about. */
   node?: string;
+  /** The id of the other end of a broken link. */
+  peer_id?: string;
   text: string;
 }
 

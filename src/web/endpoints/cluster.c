@@ -143,16 +143,25 @@ static uint64_t next_token_expiry_s(const struct exchange *x) {
   return next_s;
 }
 
+static uint64_t backup_time_ms(const struct exchange *x) {
+  return last_backup_time_ms(api_last_backup(x->api), x->view->cluster, x->view->wall_ms);
+}
+
+/* Returns 0 if no backup is known. */
+static uint64_t backup_age_s(const struct exchange *x) {
+  const uint64_t now_ms = x->view->wall_ms, backup_ms = backup_time_ms(x);
+  return backup_ms != 0 && now_ms > backup_ms ? (now_ms - backup_ms) / 1000 : 0;
+}
+
 static void append_last_backup(struct bytes *out, const struct exchange *x) {
-  const uint64_t now_ms = x->view->wall_ms;
-  const uint64_t backup_ms = last_backup_time_ms(api_last_backup(x->api), x->view->cluster, now_ms);
+  const uint64_t backup_ms = backup_time_ms(x);
   if (backup_ms == 0) {
     field_null(out, "last_backup");
     return;
   }
   field_open_nested(out, "last_backup", "{");
   field_time(out, "time", backup_ms);
-  field_u64(out, "age_s", now_ms > backup_ms ? (now_ms - backup_ms) / 1000 : 0);
+  field_u64(out, "age_s", backup_age_s(x));
   bytes_append_string(out, "}");
 }
 
@@ -177,10 +186,12 @@ static void append_history(struct bytes *out, const struct measures *measures) {
   bytes_append_string(out, "}");
 }
 
-static void find_indexes_without_memory(const struct exchange *x, struct health_report_inputs *facts) {
+static void find_indexes_without_memory(const struct exchange *x, bool hides,
+                                        struct health_report_inputs *facts) {
   struct store_index index;
   for (size_t i = 0; store_index_at(replica_store(x->replica), i, &index); i++) {
-    if (!(index.lacks_memory || index.skips_long_arrays) || !access_sees(x, index.collection)) continue;
+    if (!(index.lacks_memory || index.skips_long_arrays) || (hides && !access_sees(x, index.collection)))
+      continue;
     if (facts->indexes_without_memory_n++ == 0) facts->index_without_memory = index;
   }
 }
@@ -193,25 +204,32 @@ static struct slice find_search_without_memory(const struct store *store) {
   return (struct slice){0};
 }
 
-enum api_action cluster_get(struct exchange *x) {
-  const struct api_view *view = x->view;
-  struct bytes body = {0};
-  char cluster[CLUSTER_ID_TEXT_BYTES];
-  struct error error;
-  const bool leads = view->role == CORACLE_RAFT_LEADER, sees_all = x->call->grant->collections.n == 0;
+struct health_report_inputs health_gather_inputs(const struct exchange *x, bool hides, struct error *error) {
+  const bool sees_all = !hides || x->call->grant->collections.n == 0;
   const struct store *store = replica_store(x->replica);
   struct health_report_inputs facts = {
-      .writes_refused = leads ? writes_refused_reason(x, &error) : NULL,
+      .writes_refused = x->view->role == CORACLE_RAFT_LEADER ? writes_refused_reason(x, error) : NULL,
       .data_bytes = sees_all ? store_bytes(store) : 0,
       .data_bytes_max = x->api->data_bytes_max,
       .token_expiry_s = next_token_expiry_s(x),
+      .backup_age_s = backup_age_s(x),
       .anyone = x->api->grants.anyone->may,
       .is_busy = activity_is_busy(x->api->activity),
       .sees_memory = sees_all,
       .search_without_memory = sees_all ? find_search_without_memory(store) : (struct slice){0},
       .search_lacks_language = sees_all && store_count_searches_in_state(store, SEARCH_UNSUPPORTED) > 0,
       .is_reachable = !x->api->loopback};
-  find_indexes_without_memory(x, &facts);
+  find_indexes_without_memory(x, hides, &facts);
+  return facts;
+}
+
+enum api_action cluster_get(struct exchange *x) {
+  const struct api_view *view = x->view;
+  struct bytes body = {0};
+  char cluster[CLUSTER_ID_TEXT_BYTES];
+  struct error error;
+  const bool leads = view->role == CORACLE_RAFT_LEADER, sees_all = x->call->grant->collections.n == 0;
+  const struct health_report_inputs facts = health_gather_inputs(x, true, &error);
   bytes_append_string(&body, "{");
   field_text(&body, "cluster_id", view->has_cluster ? cluster_id_to_hex(view->cluster, cluster) : NULL);
   field_u64(&body, "term", view->term);

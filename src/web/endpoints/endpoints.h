@@ -130,15 +130,35 @@ struct health_report_inputs {
   uint64_t data_bytes;        /* size of all documents; 0 if the client may not see all collections */
   uint64_t data_bytes_max;    /* this node's --max-data-bytes; 0 means no limit */
   uint64_t token_expiry_s;    /* seconds until the next token expires; 0 if no token does */
+  uint64_t backup_age_s;      /* of the last whole backup; 0 if none is known */
   enum right anyone;          /* the right of requests without a token */
   bool is_reachable;          /* other hosts can reach this node's HTTP port */
   bool is_busy;               /* the event loop has had almost no rest lately */
-  bool sees_memory;           /* the client may know how much memory the node uses */
+  bool sees_memory;           /* the client may know how much memory and disk space the node uses */
   struct slice search_without_memory; /* the first such collection; empty if the client may not see all */
   bool search_lacks_language;      /* for some collection; false if the client may not see all collections */
   size_t indexes_without_memory_n; /* in the collections that the client may see */
   struct store_index index_without_memory; /* the first of them */
 };
+
+/* Gathers the inputs. With `hides`, it leaves out what the client's token may not see. They may point into
+ * `error`. */
+struct health_report_inputs health_gather_inputs(const struct exchange *, bool hides, struct error *error);
+
+struct finding_list {
+  struct node_finding {
+    const char *code, *severity;
+    const char *node;              /* the name of the node that it is about; NULL for the whole cluster */
+    const struct api_member *peer; /* the other end of a broken link; or NULL */
+    char *text;                    /* owned */
+  } * all;
+  size_t n, capacity;
+};
+
+/* The list points into the view, and is to be closed. */
+void health_list_findings(const struct api_view *, const struct health_report_inputs *,
+                          struct finding_list *);
+void health_close_findings(struct finding_list *);
 
 /* Appends the field `health` to the JSON object that is open in `out`. */
 void health_append_json_field(struct bytes *out, const struct api_view *,

@@ -2,6 +2,7 @@
  *
  * This is the only place that evaluates health. `coracle status` and the web console print the result, and
  * add what only a client can know: which nodes it cannot reach, and how the nodes differ from each other.
+ * GET /metrics counts the same findings for the alert rules.
  *
  * The leader knows the state of every member. Any other node knows only its own. A problem that both can see
  * has the same text on both, so that a client can drop the duplicate. The codes are public, and are listed in
@@ -11,6 +12,10 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
+
+#include "base/array.h"
+#include "base/memory.h"
 
 #define INFO "info"         /* severity: worth knowing, but the cluster is healthy */
 #define WARNING "warning"   /* severity: the cluster needs attention */
@@ -20,8 +25,9 @@ enum {
   TOKEN_NOTICE_DAYS = 14,   /* warn this many days before an access token expires */
   NEARLY_FULL_PERCENT = 80, /* of what a node accepts */
   SECONDS_PER_DAY = 24 * 3600,
-  STANDBY_LAG_MS = 60000,   /* a standby that is further behind, or silent for longer, needs attention */
-  FINDING_BYTES_MAX = 2048, /* a longer finding message is truncated */
+  BACKUP_AGE_MAX_S = 26 * 3600, /* a nightly backup with its retries, as in the alert CoracleBackupOld */
+  STANDBY_LAG_MS = 60000,       /* a standby that is further behind, or silent for longer, needs attention */
+  FINDING_BYTES_MAX = 2048,     /* a longer finding message is truncated */
 };
 
 /* The problems that make a voter unhealthy. `code` is what GET /v1/cluster shows in the field `why_not`. */
@@ -92,9 +98,8 @@ static void append_summary(struct bytes *out, const struct api_view *view, uint3
     bytes_printf(out, "; %" PRIu32 "%s may fail", view->report.may_fail, others);
 }
 
-/* Appends an element to the array that is open in `out`. `node` is the name of the node that the finding is
- * about, or NULL for the whole cluster. */
-__attribute__((format(printf, 5, 6))) static void add_finding(struct bytes *out, const char *code,
+/* `node` is the name of the node that the finding is about, or NULL for the whole cluster. */
+__attribute__((format(printf, 5, 6))) static void add_finding(struct finding_list *out, const char *code,
                                                               const char *severity, const char *node,
                                                               const char *format, ...) {
   char text[FINDING_BYTES_MAX];
@@ -102,16 +107,12 @@ __attribute__((format(printf, 5, 6))) static void add_finding(struct bytes *out,
   va_start(arguments, format);
   vsnprintf(text, sizeof text, format, arguments);
   va_end(arguments);
-  array_begin_object(out);
-  field_text(out, "code", code);
-  field_text(out, "severity", severity);
-  if (node != NULL) field_text(out, "node", node);
-  field_text(out, "text", text);
-  bytes_append_string(out, "}");
+  *ARRAY_APPEND(out->all, out->n, out->capacity) = (struct node_finding){
+      .code = code, .severity = severity, .node = node, .text = memory_strndup(text, strlen(text))};
 }
 
 /* No write depends on a standby, so its trouble is a warning only once the copy has grown old. */
-static void add_standby_finding(struct bytes *out, const struct api_member *member) {
+static void add_standby_finding(struct finding_list *out, const struct api_member *member) {
   const bool is_silent = member->up_known && !member->up;
   const bool is_old =
       member->lag_ms >= STANDBY_LAG_MS || (is_silent && member->last_contact_ms >= STANDBY_LAG_MS);
@@ -130,7 +131,20 @@ static void add_standby_finding(struct bytes *out, const struct api_member *memb
                   : "is more than a minute behind. Check its log, and its link to the leader.");
 }
 
-static void add_member_findings(struct bytes *out, const struct api_view *view,
+/* This follower cannot know whether the other voter runs, so clients compare the finding with the leader's.
+ */
+static void add_link_finding(struct finding_list *out, const struct api_view *view,
+                             const struct api_member *peer) {
+  char address[ADDRESS_TEXT_MAX];
+  add_finding(
+      out, "link_broken", WARNING, view->name,
+      "Node %s cannot connect to node %s at %s, so writes may stop when the leader fails. If %s is running, "
+      "let the firewalls admit TCP and UDP between the two.",
+      view->name, peer->name, address_format(&peer->address, address), peer->name);
+  out->all[out->n - 1].peer = peer;
+}
+
+static void add_member_findings(struct finding_list *out, const struct api_view *view,
                                 const struct api_member *member, bool accepts_writes) {
   const char *name = member->name;
   if (member->standby) {
@@ -149,6 +163,7 @@ static void add_member_findings(struct bytes *out, const struct api_view *view,
                 problems[state].in_finding, name);
   else if (problems[state].code != NULL)
     add_finding(out, problems[state].code, WARNING, name, "Node %s %s", name, problems[state].in_finding);
+  if (member->is_unreachable) add_link_finding(out, view, member);
   if (is_indexing_voter(member))
     add_finding(out, "indexes_building", WARNING, name,
                 "Node %s is building indexes, so its lists are slow. Wait before you stop another node.",
@@ -157,7 +172,7 @@ static void add_member_findings(struct bytes *out, const struct api_view *view,
     add_finding(out, "no_vote", INFO, name, "Node %s has no vote: %s", name, view->report.no_vote_reason);
 }
 
-static void add_size_finding(struct bytes *out, const struct api_view *view, uint32_t voters) {
+static void add_size_finding(struct finding_list *out, const struct api_view *view, uint32_t voters) {
   if (!view->has_cluster || voters == view->report.size) return;
   char advice[80] = "A learner becomes a voter when it has caught up with the leader.";
   size_t nodes = 0; /* that vote, or could */
@@ -184,13 +199,21 @@ static uint64_t percent_of(uint64_t bytes, uint64_t max_bytes) {
   return max_bytes > 0 ? smaller_of(100 * bytes / max_bytes, 100) : 0;
 }
 
-/* Adds the findings about this node's memory, and its limit on the size of the documents. */
-static void add_capacity_findings(struct bytes *out, const struct api_view *view,
+/* Adds the findings about this node's disk and memory, and its limit on the size of the documents. */
+static void add_capacity_findings(struct finding_list *out, const struct api_view *view,
                                   const struct health_report_inputs *facts) {
   const uint64_t memory_percent =
       percent_of(view->report.memory_used_bytes, view->report.memory_accepted_bytes);
   const uint64_t data_percent = percent_of(facts->data_bytes, facts->data_bytes_max);
   const struct store_index *index = &facts->index_without_memory;
+  const struct measures *measures = view->measures;
+  if (facts->sees_memory && measures != NULL && view->storage != STORAGE_FULL &&
+      disk_is_nearly_full(measures->disk_free_bytes, measures->disk_bytes))
+    add_finding(out, "disk_nearly_full", WARNING, view->name,
+                "Node %s has %" PRIu64 " of %" PRIu64
+                " MiB free on its disk, and stores no writes once that is full. "
+                "Free some disk space on that node. If backups are on that disk, move them, or keep fewer.",
+                view->name, measures->disk_free_bytes >> 20, measures->disk_bytes >> 20);
   if (facts->sees_memory && memory_percent >= NEARLY_FULL_PERCENT)
     add_finding(out, "memory_nearly_full", WARNING, view->name,
                 "Node %s uses %" PRIu64 " %% of the %" PRIu64 " MiB of memory at which it rejects new "
@@ -226,7 +249,7 @@ static void add_capacity_findings(struct bytes *out, const struct api_view *view
 }
 
 /* Adds the findings that only this node can make, because they concern its options and its counters. */
-static void add_local_findings(struct bytes *out, const struct api_view *view,
+static void add_local_findings(struct finding_list *out, const struct api_view *view,
                                const struct health_report_inputs *facts) {
   static const char *const permissions[RIGHTS_N] = {[RIGHT_WATCH] = "see the cluster's status",
                                                     [RIGHT_READ] = "read documents",
@@ -274,17 +297,26 @@ static void add_local_findings(struct bytes *out, const struct api_view *view,
                 permissions[facts->anyone]);
 }
 
-void health_append_json_field(struct bytes *out, const struct api_view *view,
-                              const struct health_report_inputs *facts) {
-  struct bytes summary = {0};
+static uint32_t count_voters(const struct api_view *view) {
   uint32_t voters = 0;
   for (size_t i = 0; i < view->members_n; i++) voters += view->members[i].voter;
-  append_summary(&summary, view, voters);
-  field_open_nested(out, "health", "{");
-  field_string(out, "summary", slice_of_bytes(&summary));
-  bytes_close(&summary);
+  return voters;
+}
 
-  field_open_nested(out, "findings", "[");
+/* A cluster that never had a backup gets no finding: it may be a trial, or a cache. */
+static void add_backup_finding(struct finding_list *out, uint64_t age_s) {
+  const uint64_t hours = age_s / 3600, days = age_s / SECONDS_PER_DAY;
+  if (age_s <= BACKUP_AGE_MAX_S) return;
+  add_finding(out, "backup_old", WARNING, NULL,
+              "The last backup is %" PRIu64
+              " %s old. Run 'coracle backup FILE' now. With the package's timer, "
+              "see 'journalctl -u coracle-backup', and check that one host has coracle-backup.timer enabled.",
+              days < 2 ? hours : days, days < 2 ? "hours" : "days");
+}
+
+void health_list_findings(const struct api_view *view, const struct health_report_inputs *facts,
+                          struct finding_list *out) {
+  *out = (struct finding_list){0};
   if (facts->writes_refused != NULL)
     add_finding(out, "writes_refused", CRITICAL, NULL, "%s", facts->writes_refused);
   else if (view->leader == NULL)
@@ -292,14 +324,44 @@ void health_append_json_field(struct bytes *out, const struct api_view *view,
                 view->no_leader_reason);
   for (size_t i = 0; i < view->members_n; i++)
     add_member_findings(out, view, &view->members[i], facts->writes_refused == NULL);
-  add_size_finding(out, view, voters);
+  add_size_finding(out, view, count_voters(view));
   if (view->report.handover_failure != NULL)
     add_finding(out, "handover_failed", INFO, view->name, "%s", view->report.handover_failure);
   add_local_findings(out, view, facts);
+  add_backup_finding(out, facts->backup_age_s);
   const uint64_t days = (facts->token_expiry_s + SECONDS_PER_DAY - 1) / SECONDS_PER_DAY;
   if (days > 0 && days <= TOKEN_NOTICE_DAYS)
     add_finding(out, "token_expires", INFO, NULL,
                 "A token expires within %" PRIu64 " day%s. Run 'coracle token list' to see which one.", days,
                 plural_suffix(days));
+}
+
+void health_close_findings(struct finding_list *findings) {
+  for (size_t i = 0; i < findings->n; i++) free(findings->all[i].text);
+  free(findings->all);
+}
+
+void health_append_json_field(struct bytes *out, const struct api_view *view,
+                              const struct health_report_inputs *facts) {
+  struct bytes summary = {0};
+  append_summary(&summary, view, count_voters(view));
+  field_open_nested(out, "health", "{");
+  field_string(out, "summary", slice_of_bytes(&summary));
+  bytes_close(&summary);
+
+  struct finding_list findings;
+  health_list_findings(view, facts, &findings);
+  field_open_nested(out, "findings", "[");
+  for (size_t i = 0; i < findings.n; i++) {
+    const struct node_finding *finding = &findings.all[i];
+    array_begin_object(out);
+    field_text(out, "code", finding->code);
+    field_text(out, "severity", finding->severity);
+    if (finding->node != NULL) field_text(out, "node", finding->node);
+    if (finding->peer != NULL) field_node_id(out, "peer_id", finding->peer->id);
+    field_text(out, "text", finding->text);
+    bytes_append_string(out, "}");
+  }
   bytes_append_string(out, "]}");
+  health_close_findings(&findings);
 }

@@ -216,7 +216,7 @@ static void append_consensus_metrics(const struct api_view *view, struct bytes *
 
 static void append_peer_metrics(const struct api_view *view, struct bytes *out) {
   static const char dropped[] = "coracle_datagrams_dropped_total";
-  enum { PEER_UP, PEER_COUNTS, PEER_LAG, PEER_CONTACT, PEER_METRICS_N };
+  enum { PEER_UP, PEER_COUNTS, PEER_LAG, PEER_CONTACT, PEER_UNREACHABLE, PEER_METRICS_N };
   static const struct {
     const char *name, *help;
   } metrics[PEER_METRICS_N] = {
@@ -227,6 +227,8 @@ static void append_peer_metrics(const struct api_view *view, struct bytes *out) 
                     "Committed log entries that the peer lacks, as seen by this leader."},
       [PEER_CONTACT] = {"coracle_peer_last_contact_seconds",
                         "Time since this node last heard from the peer."},
+      [PEER_UNREACHABLE] = {"coracle_peer_unreachable",
+                            "1 if this follower cannot connect to the other voter."},
   };
   struct bytes text = {0};
   for (size_t metric = 0; metric < PEER_METRICS_N; metric++) {
@@ -245,6 +247,7 @@ static void append_peer_metrics(const struct api_view *view, struct bytes *out) 
       if (metric == PEER_LAG && member->match_known)
         append_integer_sample(out, name, labels,
                               view->commit > member->match ? view->commit - member->match : 0);
+      if (metric == PEER_UNREACHABLE && member->is_unreachable) append_integer_sample(out, name, labels, 1);
       if (metric == PEER_CONTACT && member->contact_known)
         append_seconds_sample(out, name, labels, member->last_contact_ms * 1000);
     }
@@ -387,6 +390,36 @@ static void append_index_metrics(const struct exchange *x, struct bytes *out) {
     append_integer_sample(out, memory, slice_of(kinds[kind]), bytes[kind]);
 }
 
+/* The labels name no collection, so nothing needs to be hidden from the client's token. */
+static void append_finding_metrics(const struct exchange *x, struct bytes *out) {
+  static const char name[] = "coracle_findings";
+  struct error error;
+  const struct health_report_inputs facts = health_gather_inputs(x, false, &error);
+  struct finding_list findings;
+  struct bytes labels = {0};
+  health_list_findings(x->view, &facts, &findings);
+  append_metric_header(out, name, "gauge", "Number of findings that this node reports to 'coracle status'.");
+  for (size_t i = 0; i < findings.n; i++) {
+    const struct node_finding *finding = &findings.all[i];
+    uint64_t n = 0;
+    bool is_first = true;
+    for (size_t k = 0; k < findings.n; k++) {
+      const struct node_finding *other = &findings.all[k];
+      if (strcmp(other->code, finding->code) != 0 || strcmp(other->severity, finding->severity) != 0)
+        continue;
+      is_first = is_first && k >= i;
+      n++;
+    }
+    if (!is_first) continue;
+    labels.n = 0;
+    append_label(&labels, "code", slice_of(finding->code));
+    append_label(&labels, "severity", slice_of(finding->severity));
+    append_integer_sample(out, name, slice_of_bytes(&labels), n);
+  }
+  bytes_close(&labels);
+  health_close_findings(&findings);
+}
+
 /* The metrics named process_* use the standard names of the Prometheus client libraries. */
 static void append_process_metrics(const struct api_view *view, struct bytes *out) {
   const struct measures *measures = view->measures;
@@ -438,6 +471,7 @@ enum api_action metrics_get(struct exchange *x) {
   append_access_metrics(x, &text);
   append_document_metrics(x, &text);
   append_index_metrics(x, &text);
+  append_finding_metrics(x, &text);
   append_gauge(&text, "coracle_connections", "Number of open client connections.", view->report.connections);
   append_gauge(&text, "coracle_connections_limit",
                "Maximum number of client connections: --max-connections, or fewer if memory is low.",

@@ -106,6 +106,21 @@ test('a lone node needs attention only if it reports a warning', () => {
   assert.equal(healthWith('warning').verdict, 'attention');
 });
 
+test('a broken link counts only if the node at its other end is running', () => {
+  const healthWith = (up, uptime_ms) => {
+    const members = ['a', 'b', 'c'].map((id) => ({ id, name: id, role: 'voter', up: id !== 'c' || up }));
+    const link = { severity: 'warning', node: 'b', peer_id: 'c', text: 'b cannot connect to c.' };
+    const bodies = members.map(({ id }) => {
+      const health = { summary: 'size 3, 3 voters; 1 may fail', findings: id === 'b' ? [link] : [] };
+      return { self: id, leader: members[0], members, health, uptime_ms };
+    });
+    return mergeHealth(bodies[0], new Map(bodies.map((body) => [body.self, { body }])));
+  };
+  const summary = 'accepts writes, the leader is a; intended size 3, 3 voters; links between them are broken';
+  assert.deepEqual(healthWith(true, 60000), { verdict: 'attention', summary, notes: ['b cannot connect to c.'] });
+  assert.deepEqual([healthWith(false, 60000).notes, healthWith(true, 100).notes], [[], []]);
+});
+
 test('a follower alone cannot tell that the cluster is healthy', { timeout: LIMIT_MS }, async (t) => {
   const [reached, hidden] = cluster.followers;
   const page = await open(t, 'about:blank');

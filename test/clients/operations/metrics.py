@@ -340,6 +340,7 @@ def test_a_sick_disk(make_cluster, tmp_path):
 
 
 def test_every_alert_was_seen():
-    """Goal: a rule that is added gets a test here."""
-    waited_for = set(re.findall(r'"(Coracle\w+)"', Path(__file__).read_text()))
+    """Goal: a rule that is added gets a test here, or in findings.py."""
+    tests = Path(__file__).read_text() + Path(__file__).with_name("findings.py").read_text()
+    waited_for = set(re.findall(r'"(Coracle\w+)"', tests))
     assert {rule["alert"] for rule in yaml.safe_load(RULES.read_text())["groups"][0]["rules"]} == waited_for
