@@ -37,4 +37,20 @@ static inline size_t utf8_take(const char *text, size_t n, bool *valid) {
   return right;
 }
 
+/* Returns the code point of a valid character of n bytes. */
+static inline uint32_t utf8_code_point(const char *at, size_t n) {
+  uint32_t character = (uint8_t)at[0];
+  if (n > 1) character &= 0x7FU >> n;
+  for (size_t i = 1; i < n; i++) character = character << 6 | ((uint8_t)at[i] & 0x3F);
+  return character;
+}
+
+/* Returns true if the character could change the text around it in a terminal or a log: a control character,
+ * a line or paragraph separator, or one with Unicode's property Bidi_Control. */
+static inline bool utf8_is_control(uint32_t character) {
+  if (character < 0xA0) return character < ' ' || character >= 0x7F;
+  return character == 0x061C || character == 0x200E || character == 0x200F ||
+         (character >= 0x2028 && character <= 0x202E) || (character >= 0x2066 && character <= 0x2069);
+}
+
 #endif

@@ -6,13 +6,13 @@
  *
  * The text comes last, and is cut between two characters if there is too little room: the line stays valid,
  * and keeps its fields. The two formats for machines are UTF-8 whatever the text has in it: each byte that is
- * not becomes U+FFFD, and control characters are escaped. In text for people they become '?'. */
+ * not becomes U+FFFD, and control characters (utf8_is_control()) are escaped. In text for people those become
+ * '?'. */
 #include "base/calendar.h"
 #include "base/utf8.h"
 #include "net/internal.h"
 
 #include <assert.h>
-#include <ctype.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
@@ -47,8 +47,14 @@ static bool put_string(struct room *room, const char *s) {
 
 /* Puts a text for people, or as much of it as there is room for. */
 static void put_text(struct room *room, const char *text) {
-  for (; *text != '\0' && room->n < room->max; text++)
-    room->at[room->n++] = iscntrl((unsigned char)*text) ? '?' : *text;
+  for (bool fits = true; fits && *text != '\0';) {
+    bool is_valid;
+    const size_t n = utf8_take(text, strnlen(text, 4), &is_valid);
+    /* Bytes that are not UTF-8 stay, as in a file's name, unless Latin-1 has them as control characters. */
+    fits = utf8_is_control(is_valid ? utf8_code_point(text, n) : (uint8_t)*text) ? put_string(room, "?")
+                                                                                 : put(room, text, n);
+    text += n;
+  }
 }
 
 /* Puts the text with JSON's escapes, which readers of logfmt understand too. */
@@ -58,15 +64,16 @@ static bool put_characters(struct room *room, const char *text) {
   for (const unsigned char *at = (const unsigned char *)text; fits && *at != '\0';) {
     bool is_valid;
     const size_t n = utf8_take((const char *)at, strnlen((const char *)at, 4), &is_valid);
+    const uint32_t character = is_valid ? utf8_code_point((const char *)at, n) : 0;
     if (!is_valid) {
       fits = put_string(room, "\xef\xbf\xbd"); /* U+FFFD */
-    } else if (iscntrl(*at) || *at == '"' || *at == '\\') {
+    } else if (utf8_is_control(character) || *at == '"' || *at == '\\') {
       if (*at == '"' || *at == '\\')
         snprintf(escape, sizeof escape, "\\%c", *at);
       else if (*at == '\n' || *at == '\r' || *at == '\t')
         snprintf(escape, sizeof escape, "\\%c", *at == '\n' ? 'n' : *at == '\r' ? 'r' : 't');
       else
-        snprintf(escape, sizeof escape, "\\u%04x", *at);
+        snprintf(escape, sizeof escape, "\\u%04x", (unsigned)(uint16_t)character);
       fits = put_string(room, escape);
     } else {
       fits = put(room, (const char *)at, n);

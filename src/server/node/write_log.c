@@ -1,5 +1,6 @@
 #include "node/write_log.h"
 
+#include "api/activity.h"
 #include "node/internal.h"
 
 #include <inttypes.h>
@@ -9,24 +10,29 @@ static bool has_effect(enum store_outcome outcome) {
          outcome == STORE_DROPPED || outcome == STORE_DONE;
 }
 
+static struct slice without_token(struct slice name) {
+  return activity_contains_token(name) ? slice_of("...") : name;
+}
+
 static void append_write(const struct command *write, enum store_outcome outcome, struct bytes *line) {
   enum { ID_BYTES_MAX = 80 };
   static const char *const verbs[] = {
       [STORE_CREATED] = "created", [STORE_REPLACED] = "changed", [STORE_DELETED] = "deleted"};
+  const struct slice collection = without_token(write->collection), id = without_token(write->id);
   assert(outcome <= STORE_DELETED);
   if (collection_is_tokens(write->collection))
     bytes_printf(line, "%s the token ", verbs[outcome]);
   else
-    bytes_printf(line, "%s %.*s/", verbs[outcome], (int)write->collection.n, write->collection.at);
+    bytes_printf(line, "%s %.*s/", verbs[outcome], (int)collection.n, collection.at);
   /* An id must not control a terminal, or pass for more words of the line. */
-  for (size_t i = 0; i < write->id.n && i < ID_BYTES_MAX; i++) {
-    const uint8_t c = (uint8_t)write->id.at[i];
+  for (size_t i = 0; i < id.n && i < ID_BYTES_MAX; i++) {
+    const uint8_t c = (uint8_t)id.at[i];
     if (c > ' ' && c <= '~')
       bytes_append(line, &c, 1);
     else
       bytes_printf(line, "%%%02X", c);
   }
-  if (write->id.n > ID_BYTES_MAX) bytes_append_string(line, "...");
+  if (id.n > ID_BYTES_MAX) bytes_append_string(line, "...");
 }
 
 static void append_writes(const struct command *command, const struct store_result *result,
@@ -55,12 +61,13 @@ static void append_command(const struct command *command, const struct store_res
                                       [COMMAND_DECLARE_CASELESS_ORDER] = "declared a caseless index of",
                                       [COMMAND_DECLARE_SEARCH] = "set the search fields of",
                                       [COMMAND_REMOVE_SEARCH] = "removed the search fields of"};
+  const struct slice collection = without_token(command->collection);
   if (command->type == COMMAND_PUT || command->type == COMMAND_DELETE)
     append_write(command, result->outcome, line);
   else if (command->type == COMMAND_TRANSACTION || command->type == COMMAND_BATCH)
     append_writes(command, result, line);
   else if (command->type < sizeof deeds / sizeof *deeds && deeds[command->type] != NULL)
-    bytes_printf(line, "%s %.*s", deeds[command->type], (int)command->collection.n, command->collection.at);
+    bytes_printf(line, "%s %.*s", deeds[command->type], (int)collection.n, collection.at);
 }
 
 void write_log_on_applied(void *argument, const struct coracle_raft_entry *entry,

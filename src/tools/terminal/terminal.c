@@ -45,18 +45,9 @@ char *printable_copy(const char *text) {
 
 /* ---- Users' text ---- */
 
-/* Returns the code point of a valid UTF-8 character of n bytes. */
-static uint32_t decode(const char *at, size_t n) {
-  uint32_t character = (uint8_t)at[0];
-  if (n > 1) character &= 0x7FU >> n;
-  for (size_t i = 1; i < n; i++) character = character << 6 | ((uint8_t)at[i] & 0x3F);
-  return character;
-}
-
 /* Returns the columns that the character takes; -1: it could change the text around it. */
 static int width_of(uint32_t character) {
-  if (character < ' ' || (character >= 0x7F && character < 0xA0)) return -1;
-  if ((character >= 0x2028 && character <= 0x202E) || (character >= 0x2066 && character <= 0x2069)) return -1;
+  if (utf8_is_control(character)) return -1;
   const int width = wcwidth((wchar_t)character);
   return width < 0 ? 1 : width; /* one that the system does not know */
 }
@@ -66,7 +57,7 @@ size_t terminal_show(struct slice text, size_t columns, struct bytes *out) {
   while (text.n > 0) {
     bool is_valid;
     const size_t n = utf8_take(text.at, text.n, &is_valid);
-    const int width = is_valid ? width_of(decode(text.at, n)) : -1;
+    const int width = is_valid ? width_of(utf8_code_point(text.at, n)) : -1;
     const size_t taken = width < 0 ? 1 : (size_t)width;
     if (used + taken > columns) {
       out->n = last;
@@ -91,7 +82,7 @@ void terminal_show_json(struct slice json, struct bytes *out) {
   for (size_t at = 0, n; at < json.n; at += n) {
     bool is_valid;
     n = utf8_take(json.at + at, json.n - at, &is_valid);
-    const uint32_t character = is_valid ? decode(json.at + at, n) : 0xFFFD;
+    const uint32_t character = is_valid ? utf8_code_point(json.at + at, n) : 0xFFFD;
     if (character < ' ') /* valid JSON has these only as white space */
       bytes_append_string(out, " ");
     else if (!is_valid || width_of(character) < 0)

@@ -132,6 +132,13 @@ static struct activity_counts *charge(struct api_call *call) {
 
 /* ---- The request log ---- */
 
+bool activity_contains_token(struct slice text) {
+  const size_t n = TOKEN_TEXT_BYTES - 1;
+  for (size_t at = 0; at + n <= text.n; at++)
+    if (token_checksum_is_valid((struct slice){text.at + at, n})) return true;
+  return false;
+}
+
 /* Saves the method and the path. The query string is left out, since it has the values of filters. */
 static void save_for_log(struct usage *usage, const struct http_request *request) {
   enum { BYTES_MAX = 200 };
@@ -142,7 +149,7 @@ static void save_for_log(struct usage *usage, const struct http_request *request
     const struct slice segment = request->segments[i];
     bytes_append_string(&text, "/");
     /* A user may have put a token where its name belongs. */
-    if (token_checksum_is_valid(segment) || (i == 2 && slice_is(request->segments[1], "tokens")))
+    if (activity_contains_token(segment) || (i == 2 && slice_is(request->segments[1], "tokens")))
       bytes_append_string(&text, "...");
     else
       percent_encode(&text, segment);
@@ -179,7 +186,9 @@ static void write_log_line(struct api *api, struct api_call *call, int status, u
   if (usage->is_from_follower) bytes_append_string(line, ", through a follower");
   if (usage->is_left_to_leader)
     bytes_printf(line, ", %s to the leader", status == 307 ? "redirected" : "forwarded");
-  if (usage->list != NULL && usage->list->query[0] != '\0') bytes_printf(line, " (%s)", usage->list->query);
+  if (usage->list != NULL && usage->list->query[0] != '\0' &&
+      !activity_contains_token(slice_of(usage->list->query)))
+    bytes_printf(line, " (%s)", usage->list->query);
   call->notice = bytes_text(line);
 }
 

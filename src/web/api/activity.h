@@ -68,6 +68,9 @@ void activity_free(struct activity *);
  */
 const char *activity_poll(struct api *, const struct api_view *, const struct store *);
 
+/* Returns true if a user has put an access token into that name or id, which a log must then leave out. */
+bool activity_contains_token(struct slice);
+
 /* ---- The life of a request ---- */
 
 void activity_begin(const struct exchange *);

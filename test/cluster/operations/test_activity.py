@@ -104,6 +104,12 @@ def test_requests_and_replicated_writes_are_logged(make_cluster, patience):
     other.wait_logged("and 2 more")
     writes = ["created items/oar", "deleted items/oar, created items/0, created items/1, and 2 more"]
     assert re.findall(r"replicated revision \d+: (.*)", other.log())[1:] == writes
+    for path in (f"items/{token}", f"items/session-{token}", f"{token}/oar"):
+        assert leader.request("PUT", f"/v1/collections/{path}", "{}").status == 201
+    assert leader.get(f"/v1/collections/items?{token}:eq=1&a%E2%80%AEb:eq=1").status == 200
+    assert leader.get("/v1/collections/items?a%E2%80%AEb:eq=1").status == 200
+    leader.wait_logged(r"\(a\?b:eq\)")
+    other.wait_logged(r"created items/\.\.\.\n.*created items/\.\.\.\n.*created \.\.\./oar")
     assert not any(node.logged(f"private|{token}|/readyz: 200") for node in cluster.nodes)
     assert not leader.logged("replicated rev")
 

@@ -44,6 +44,16 @@ TEST(test_what_has_to_be_escaped) {
       strstr(text_of(LOG_JSON, "a", "\u00e9\u20ac\U0001F6F6", NULL), "\"\u00e9\u20ac\U0001F6F6\"}"));
 }
 
+/* U+202E, U+2066, U+200F, U+061C, U+2028, U+009B, and that last one as a single byte. */
+TEST(test_no_character_changes_the_text_around_it) {
+  static const char text[] = {'\xe2', '\x80', '\xae', '\xe2', '\x81', '\xa6', '\xe2', '\x80', '\x8f', '\xd8',
+                              '\x9c', '\xe2', '\x80', '\xa8', '\xc2', '\x9b', '\x9b', '\xc3', '\xa9', 0};
+  assert_non_null(strstr(text_of(LOG_TEXT, "a", text, NULL), "a: ???????\u00e9\n"));
+  for (int format = LOG_LOGFMT; format <= LOG_JSON; format++)
+    assert_non_null(strstr(text_of((enum log_format)format, "a", text, NULL),
+                           "\"\\u202e\\u2066\\u200f\\u061c\\u2028\\u009b\uFFFD\u00e9\""));
+}
+
 /* Whatever the text is made of, the line ends as it should, and no character is cut in two. */
 TEST(test_a_long_line_is_cut) {
   static const char *const pieces[] = {"x", "\"", "\x01", "\xff", "\u20ac"};
