@@ -33,6 +33,17 @@ def test_the_gate(make_cluster):
     last = ok(transact(new, DELETES[127:255])).revision
     assert undo(new, "items", "--to", first - 1, "--until", last)["written"] == 255
     assert ok(new.request("PATCH", ITEMS + "?n:gte=0&limit=all", '{"m":2}')).json()["changed"] == len(NUMBERS)
+    puts = [{"method": "put", "path": f"items/new{n}", "body": {}} for n in range(128)]
+    for n, failing in enumerate((
+        {"method": "put", "path": "items/d999", "body": {}, "if_none_match": "*"},
+        {"method": "put", "path": "items/none", "body": {}, "if_match": "*"},
+        {"method": "delete", "path": "items/d999", "if_match": '"1"'},
+    )):
+        small = transact(new, [puts[0], failing]).json()
+        for key in (None, f"key{n}", f"key{n}"):
+            large = transact(new, [*puts, failing], key).json()
+            assert (large["code"], large["operation"]) == ("transaction_failed", 128)
+            assert large["problem"]["code"] == small["problem"]["code"]
     assert new.view()["protocol_version"] == 10
 
     ok(transact(old, CHECKS + SHIFTS))

@@ -627,6 +627,23 @@ static uint64_t growth_bytes_of(const struct exchange *x, const struct operation
   return command->body.n > op->base.body.n ? command->body.n - op->base.body.n : 0;
 }
 
+/* A raise of the protocol version is for good, so a large transaction that would fail must not cause one.
+ * Returns its first write whose precondition the stored documents do not meet, with the reason; or NULL. */
+static const struct operation *find_failing_write(struct exchange *x, const struct transaction *c,
+                                                  const struct command *writes, struct error *error) {
+  if (replica_protocol_version(x->replica) >= PROTOCOL_LARGE_TRANSACTIONS) return NULL;
+  for (size_t i = 0; i < c->operations_n && c->operations_n > COMMAND_SMALL_TRANSACTION_MAX; i++) {
+    const struct operation *op = &c->operations[i];
+    const struct store_record *now = stored_document(x, op);
+    if (op->is_patch || store_condition_holds(&writes[i], now) || newest_version(x, op).is_pending) continue;
+    enum store_outcome why = writes[i].condition == COMMAND_CREATE ? STORE_EXISTS : STORE_PRECONDITION_FAILED;
+    if (op->command.type == COMMAND_DELETE) why = delete_outcome_for_client(x->call, why, now);
+    outcome_to_error(why, now, error);
+    return op;
+  }
+  return NULL;
+}
+
 /* `operations` has room for a command for each write. */
 static enum api_action propose(struct exchange *x, struct transaction *c, struct command *operations) {
   struct error error;
@@ -643,6 +660,8 @@ static enum api_action propose(struct exchange *x, struct transaction *c, struct
   if (c->is_transaction) idempotency_add_key_to_command(x, &transaction);
   if (c->is_transaction && command_size(&transaction) > CORACLE_RAFT_ENTRY_BYTES_MAX)
     return refuse_too_large(x, c);
+  const struct operation *failing = find_failing_write(x, c, operations, &error);
+  if (failing != NULL) return refuse_operation(x, c, failing->position, &error);
   /* Whether a write grows its document depends on the base. */
   if (c->pending_index != 0 && !write_has_space(x, growth_bytes)) return confirm_refusal(x, c);
   if (!write_require_space(x, growth_bytes)) return API_RESPONDED;
