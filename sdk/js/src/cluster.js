@@ -4,7 +4,7 @@ import { segment } from './encode.js';
 import { Failures, Redirect, errorOfResponse, unavailable } from './failures.js';
 import { fetchTransport, hasPlainNodeFetch } from './fetch.js';
 import { parse } from './json.js';
-import { Nodes } from './nodes.js';
+import { Nodes, warnOfPlainHttp } from './nodes.js';
 import { Places } from './places.js';
 import { authorize, isQuickLane, prepare, shapeOf } from './request.js';
 import { socketTransportFor } from './sockets.js';
@@ -64,6 +64,7 @@ export class Cluster {
     this.#nodes = new Nodes(nodes);
     const ca = ArrayBuffer.isView(options.ca) ? new TextDecoder().decode(options.ca) : options.ca;
     if (ca && typeof ca !== 'string') throw new TypeError("ca must be a file's name, or certificates in PEM.");
+    if (ca || environment.process?.env?.CORACLE_CA) warnOfPlainHttp(nodes);
     this.#transportName = checkedTransport(options.transport ?? 'auto', ca);
     this.#sockets = socketTransportFor(ca);
     /** @type {api.ClientOptions['token']} */

@@ -1,5 +1,6 @@
 // Knows the nodes, and which of them gets the requests.
 
+import { warnOnce } from './errors.js';
 import { prepare } from './request.js';
 import { environment, forwardAbort, now, startTimer, stopTimer } from './time.js';
 
@@ -32,6 +33,15 @@ function nodeUrl(given) {
 
 /** No redirect may lead from HTTPS to HTTP. @param {string} from @param {string} to */
 const keepsTls = (from, to) => to.startsWith('https:') || from.startsWith('http:');
+
+/** An authority shows that TLS was meant, but HOST:PORT means http://. @param {string | readonly string[]} nodes */
+export function warnOfPlainHttp(nodes) {
+  for (const node of typeof nodes === 'string' ? nodes.split(',') : nodes) {
+    const url = nodeUrl(node);
+    if (node.includes('://') || !/^http:\/\/(?!(localhost|127[.\d]+|\[::1\])([:/]|$))/.test(url)) continue;
+    warnOnce(`"${node.trim()}" means http://, so a token travels unencrypted. Write "https://${node.trim()}".`);
+  }
+}
 
 export class Nodes {
   #urls;

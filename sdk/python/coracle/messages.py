@@ -12,6 +12,8 @@ from contextlib import suppress
 from typing import Any, Literal, NamedTuple
 from urllib.parse import urlsplit
 
+from .errors import _warn_once
+
 # The kind of connection that a request takes in AsyncCoracle; pipelines.py has the rules.
 _Lane = Literal["read", "write", "slow", "poll", "urgent"]
 
@@ -61,6 +63,9 @@ class _Node:
         if not is_valid or not _is_path(f"/{self.authority}{self.prefix}"):
             shown = re.sub(r":(?!//).+", ":...", url)  # A comma in a password ends the address before its @.
             raise ValueError(f'"{shown}" is no address of a node. Write HOST:PORT, or a URL.')
+        is_local = re.fullmatch(r"localhost|127[.\d]+|::1", self.host)
+        if "://" not in url and not is_local and (tls or os.environ.get("CORACLE_CA")):
+            _warn_once('"%s" means http://, so a token travels unencrypted. Write "https://%s".', url, url, key=url)
         self.tls = (tls or _default_tls()) if parts.scheme == "https" else None
         self.is_new = True  # No attempt at this node has ended yet.
         self.failed_addresses: list[object] = []  # Socket addresses of `host`; the latest failure is last.
