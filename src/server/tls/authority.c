@@ -2,7 +2,10 @@
  * extensions that strict clients demand (RFC 5280, 4.2.1), such as Python from 3.13 on. */
 #include "tls/internal.h"
 
+#include <arpa/inet.h>
+#include <ifaddrs.h>
 #include <inttypes.h>
+#include <net/if.h>
 #include <stdio.h>
 
 enum {
@@ -137,38 +140,143 @@ static struct tls_identity *load_authority(const struct tls_text *text, char why
   return NULL;
 }
 
-struct tls_identity *tls_identity_issue(const struct tls_text *text, const char *host, int64_t now,
-                                        char why[TLS_WHY_BYTES]) {
-  struct tls_identity *authority = load_authority(text, why), *identity = NULL;
-  if (authority == NULL) return NULL;
-  struct bytes names = {0}, pem = {0};
-  if (host != NULL) bytes_printf(&names, "%s:%s,", host_is_address(host) ? "IP" : "DNS", host);
-  /* nginx verifies all nodes of an upstream by one name, so they share the name "coracle". */
-  bytes_append_string(&names, "DNS:coracle,DNS:localhost,IP:127.0.0.1,IP:::1");
+/* ---- A node's certificate ---- */
 
-  /* The dates depend only on the current period, so they are right again after any jump of the clock. The
-   * certificate ends with its authority at the latest, so the warnings about its expiry cover both. */
-  int64_t until = now - now % RENEWAL_S - CLOCK_SKEW_S + NODE_LIFE_S;
-  if (until > authority->until) until = authority->until;
+/* Returns X509_V_OK, or why a client that trusts the certificates in `trusted` would reject this one. The
+ * dates are left to the warnings about expiry. */
+static int verify(X509 *certificate, struct slice trusted) {
+  X509_STORE *store = openssl->X509_STORE_new();
+  BIO *bio = openssl->BIO_new_mem_buf(trusted.at, (int)trusted.n);
+  for (X509 *next; store != NULL && bio != NULL && (next = next_certificate(bio)) != NULL;
+       openssl->X509_free(next))
+    openssl->X509_STORE_add_cert(store, next);
+
+  /* The whole chain comes first, since its root may have constraints too. But the file may lack the root. */
+  static const unsigned long attempts[] = {0, X509_V_FLAG_PARTIAL_CHAIN};
+  int result = X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT;
+  for (size_t i = 0; i < 2 && result == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT; i++) {
+    X509_STORE_CTX *context = openssl->X509_STORE_CTX_new();
+    result = X509_V_ERR_OUT_OF_MEM;
+    if (context != NULL && openssl->X509_STORE_CTX_init(context, store, certificate, NULL) == 1) {
+      openssl->X509_STORE_CTX_set_flags(context, X509_V_FLAG_NO_CHECK_TIME | attempts[i]);
+      openssl->X509_STORE_CTX_set_purpose(context, X509_PURPOSE_SSL_SERVER);
+      result =
+          openssl->X509_verify_cert(context) == 1 ? X509_V_OK : openssl->X509_STORE_CTX_get_error(context);
+    }
+    openssl->X509_STORE_CTX_free(context);
+  }
+  openssl->BIO_free(bio);
+  openssl->X509_STORE_free(store);
+  openssl->ERR_clear_error();
+  return result;
+}
+
+struct issuer {
+  const struct tls_text *text;
+  const struct tls_identity *authority;
+  int64_t until; /* of the certificates that it issues now */
+};
+
+/* Issues a certificate for `names`, such as "DNS:db1,IP:::1", and verifies it. */
+static struct tls_identity *issue_for(const struct issuer *issuer, const char *names,
+                                      char why[TLS_WHY_BYTES]) {
+  static const struct tls_flaw unverified = {
+      "issues certificates that clients reject",
+      "Use an authority whose name constraints and key usages allow a server of this node's name."};
   const struct certificate_request request = {
       .title = "Coracle node",
-      .from = (time_t)(until - NODE_LIFE_S),
-      .until = (time_t)until,
+      .from = (time_t)(issuer->until - NODE_LIFE_S),
+      .until = (time_t)issuer->until,
       .extensions = {{NID_basic_constraints, "critical,CA:FALSE"},
                      {NID_key_usage, "critical,digitalSignature"},
                      {NID_ext_key_usage, "serverAuth"},
                      {NID_subject_key_identifier, "hash"},
                      {NID_authority_key_identifier, "keyid,issuer"},
-                     {NID_subject_alt_name, bytes_text(&names)}},
+                     {NID_subject_alt_name, names}},
   };
-  if (issue(&request, authority, &pem, why)) {
-    tls_copy_certificates(text->text, &pem); /* the authority may be an intermediate one */
-    const struct tls_text issued = {text->file, slice_of_bytes(&pem)};
+  struct tls_identity *identity = NULL;
+  struct bytes pem = {0};
+  if (issue(&request, issuer->authority, &pem, why)) {
+    tls_copy_certificates(issuer->text->text, &pem); /* the authority may be an intermediate one */
+    const struct tls_text issued = {issuer->text->file, slice_of_bytes(&pem)};
     identity = tls_identity_new(&issued, &issued, why);
     explicit_bzero(pem.data, pem.n);
   }
-  if (identity != NULL) memcpy(identity->texts_hash, authority->texts_hash, sizeof identity->texts_hash);
   bytes_close(&pem);
+  if (identity == NULL) return NULL;
+
+  if (verify(openssl->SSL_CTX_get0_certificate(identity->context), issuer->text->text) != X509_V_OK)
+    identity->issuer_flaw = &unverified;
+  /* Each certificate has a new key. It differs from the last one only if its authority or its names do. */
+  memcpy(identity->texts_hash[0], issuer->authority->texts_hash[0], sizeof identity->texts_hash[0]);
+  openssl->SHA256((const uint8_t *)names, strlen(names), identity->texts_hash[1]);
+  return identity;
+}
+
+/* Appends those of `names` that the authority may certify. One name that its constraints exclude would make
+ * clients reject the certificate for all. */
+static void select_permitted(const struct issuer *issuer, const char *names, struct bytes *out) {
+  char why[TLS_WHY_BYTES];
+  struct bytes copy = {0};
+  bytes_append_string(&copy, names);
+  for (char *rest = bytes_text(&copy), *name; (name = strsep(&rest, ",")) != NULL;) {
+    struct tls_identity *trial = issue_for(issuer, name, why);
+    if (trial != NULL && trial->issuer_flaw == NULL) bytes_printf(out, "%s%s", out->n > 0 ? "," : "", name);
+    tls_identity_free(trial);
+  }
+  bytes_close(&copy);
+}
+
+/* Appends ",IP:ADDRESS" for each address at which other hosts may reach this one. */
+static void append_own_addresses(struct bytes *names) {
+  enum { ADDRESSES_MAX = 16 };
+  struct ifaddrs *interfaces;
+  size_t n = 0;
+  if (getifaddrs(&interfaces) != 0) return;
+  for (const struct ifaddrs *i = interfaces; i != NULL && n < ADDRESSES_MAX; i = i->ifa_next) {
+    char text[INET6_ADDRSTRLEN];
+    if (i->ifa_addr == NULL || (i->ifa_flags & IFF_LOOPBACK) != 0) continue;
+    const struct sockaddr_in *ip4 = (const void *)i->ifa_addr;
+    const struct sockaddr_in6 *ip6 = (const void *)i->ifa_addr;
+    if (i->ifa_addr->sa_family == AF_INET)
+      inet_ntop(AF_INET, &ip4->sin_addr, text, sizeof text);
+    else if (i->ifa_addr->sa_family == AF_INET6 && !IN6_IS_ADDR_LINKLOCAL(&ip6->sin6_addr))
+      inet_ntop(AF_INET6, &ip6->sin6_addr, text, sizeof text);
+    else
+      continue;
+    bytes_printf(names, ",IP:%s", text);
+    n++;
+  }
+  freeifaddrs(interfaces);
+}
+
+struct tls_identity *tls_identity_issue(const struct tls_text *text, const char *host, int64_t now,
+                                        char why[TLS_WHY_BYTES]) {
+  static const struct tls_flaw excludes_host = {
+      "has name constraints that exclude this node's host name",
+      "Set --advertise to a name that the authority permits, or use another authority."};
+  struct tls_identity *authority = load_authority(text, why);
+  if (authority == NULL) return NULL;
+  struct bytes names = {0}, permitted = {0};
+  if (host != NULL) bytes_printf(&names, "%s:%s,", host_is_address(host) ? "IP" : "DNS", host);
+  /* nginx verifies all nodes of an upstream by one name, so they share the name "coracle". */
+  bytes_append_string(&names, "DNS:coracle,DNS:localhost,IP:127.0.0.1,IP:::1");
+  if (host != NULL) append_own_addresses(&names);
+
+  /* The dates depend only on the current period, so they are right again after any jump of the clock. The
+   * certificate ends with its authority at the latest, so the warnings about its expiry cover both. */
+  struct issuer issuer = {text, authority, now - now % RENEWAL_S - CLOCK_SKEW_S + NODE_LIFE_S};
+  if (issuer.until > authority->until) issuer.until = authority->until;
+  struct tls_identity *identity = issue_for(&issuer, bytes_text(&names), why);
+  if (identity != NULL && identity->issuer_flaw != NULL)
+    select_permitted(&issuer, bytes_text(&names), &permitted);
+  if (permitted.n > 0) {
+    tls_identity_free(identity);
+    identity = issue_for(&issuer, bytes_text(&permitted), why);
+    if (identity != NULL && host != NULL && !tls_identity_is_for(identity, host))
+      identity->issuer_flaw = &excludes_host;
+  }
+  bytes_close(&permitted);
   bytes_close(&names);
   tls_identity_free(authority);
   return identity;

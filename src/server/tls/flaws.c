@@ -43,6 +43,7 @@ static const struct tls_flaw *fatal_flaw(const struct tls_identity *identity, in
                 "node's certificate."},
       handshake = {"has a key type that fails the TLS handshake",
                    "Get a certificate with an RSA or a P-256 key, and check openssl.cnf."};
+  if (identity->issuer_flaw != NULL) return identity->issuer_flaw;
   if (openssl->X509_check_purpose(certificate_of(identity), X509_PURPOSE_SSL_SERVER, 0) != 1) return &purpose;
   if (identity->intermediate_until != 0 && identity->intermediate_until <= now) return &issuer;
   return can_shake_hands(identity) ? NULL : &handshake;

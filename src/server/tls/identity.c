@@ -95,7 +95,7 @@ static const char *find_mistake(struct slice text, bool is_key) {
                 : "the file must be in PEM format, which begins with -----BEGIN CERTIFICATE-----";
 }
 
-static X509 *next_certificate(BIO *bio) {
+X509 *next_certificate(BIO *bio) {
   bool is_locked; /* only a damaged certificate claims to have a passphrase */
   return openssl->PEM_read_bio_X509(bio, NULL, refuse_passphrase, &is_locked);
 }

@@ -89,6 +89,15 @@
   X(X509V3_set_ctx)                                                                                          \
   X(X509_EXTENSION_free)                                                                                     \
   X(X509_NAME_add_entry_by_txt)                                                                              \
+  X(X509_STORE_CTX_free)                                                                                     \
+  X(X509_STORE_CTX_get_error)                                                                                \
+  X(X509_STORE_CTX_init)                                                                                     \
+  X(X509_STORE_CTX_new)                                                                                      \
+  X(X509_STORE_CTX_set_flags)                                                                                \
+  X(X509_STORE_CTX_set_purpose)                                                                              \
+  X(X509_STORE_add_cert)                                                                                     \
+  X(X509_STORE_free)                                                                                         \
+  X(X509_STORE_new)                                                                                          \
   X(X509_VERIFY_PARAM_set1_host)                                                                             \
   X(X509_VERIFY_PARAM_set1_ip_asc)                                                                           \
   X(X509_add_ext)                                                                                            \
@@ -114,6 +123,7 @@
   X(X509_set_pubkey)                                                                                         \
   X(X509_set_version)                                                                                        \
   X(X509_sign)                                                                                               \
+  X(X509_verify_cert)                                                                                        \
   X(X509_verify_cert_error_string)
 
 struct openssl {
@@ -133,6 +143,7 @@ const char *openssl_reason(void);
 /* identity.c */
 bool text_contains(struct slice text, const char *part);
 bool host_is_address(const char *host);
+X509 *next_certificate(BIO *); /* NULL: there is no further one */
 
 /* connection.c */
 /* Fills in how connections read and write. */
@@ -142,7 +153,8 @@ struct tls_identity {
   SSL_CTX *context; /* owned */
   uint8_t texts_hash[2][SHA256_DIGEST_LENGTH];
   int64_t from, until;
-  bool has_names;             /* in subjectAltName */
+  const struct tls_flaw *issuer_flaw; /* why its authority could not issue a better one; or NULL */
+  bool has_names;                     /* in subjectAltName */
   bool has_issuer;            /* the file has the certificate that signed the node's, or that signed itself */
   int64_t intermediate_until; /* when that issuer expires; 0: the file lacks it, or it is a root */
 };

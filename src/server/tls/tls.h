@@ -70,8 +70,10 @@ void tls_authorities_free(struct tls_authorities *); /* NULL is fine */
 bool tls_authority_create(int64_t now, struct bytes *out, char why[TLS_WHY_BYTES]);
 /* Appends the certificates of a text in PEM, without its keys. */
 void tls_copy_certificates(struct slice pem, struct bytes *out);
-/* Issues a certificate with a new key, for loopback and for `host`, a valid name, an IP address or NULL. It
- * is valid for 90 days, and a new period begins every 30. Returns NULL with a sentence in `why` on failure.
+/* Issues a certificate with a new key, for loopback and for `host`, a valid name, an IP address or NULL. With
+ * a `host`, it is also for this machine's addresses. It leaves out the names that the authority may not
+ * certify; tls_identity_flaw() says if clients would still reject it. It is valid for 90 days, and a new
+ * period begins every 30. Returns NULL with a sentence in `why` on failure.
  */
 struct tls_identity *tls_identity_issue(const struct tls_text *authority, const char *host, int64_t now,
                                         char why[TLS_WHY_BYTES]);

@@ -35,6 +35,13 @@ certify(folder, ADDRESS);
 const authority = join(folder, 'authority.key');
 const cluster = withCluster(['--advertise', ADDRESS, '--cors-origin', '*', '--tls-authority', authority]);
 
+// The file has two authorities, as it does while one is replaced. The one in use comes last.
+const former = join(folder, 'former');
+mkdirSync(former);
+certify(former, ADDRESS);
+const both = [former, folder].map((each) => readFileSync(join(each, 'authority.pem')));
+writeFileSync(join(folder, 'authority.pem'), Buffer.concat(both));
+
 const [, section] = /^## With TLS\n([^]*?)^## /m.exec(docs('connecting.md'));
 
 /** What stands as code in a client's row of the table there. */
@@ -147,6 +154,23 @@ for ca, os.environ["CORACLE_CA"], _ in ${inputs}:
         print(error)`;
   for (const output of [await runNode(t, project, inJs), await runPython(t, project, inPython)])
     cases.forEach(([, , result], i) => assert.match(output.split('\n')[i], result));
+});
+
+test('both clients warn of an address without https:// if they have an authority', { timeout: LIMIT_MS }, async (t) => {
+  const project = newProject(t);
+  const nodes = 'db1:8001,https://db2:8001,http://db3:8001,127.0.0.1:8001,localhost:8001,[::1]:8001';
+  const inJs = `import { Coracle } from './coracle.mjs';
+    console.warn = console.log;
+    new Coracle('db0:8001');
+    process.env.CORACLE_CA = '${join(folder, 'authority.pem')}';
+    new Coracle('${nodes}');`;
+  const inPython = `import coracle, logging, os, sys
+logging.basicConfig(stream=sys.stdout)
+coracle.Coracle("db0:8001")
+os.environ["CORACLE_CA"] = "${join(folder, 'authority.pem')}"
+coracle.Coracle("${nodes}")`;
+  for (const output of [await runNode(t, project, inJs), await runPython(t, project, inPython)])
+    assert.match(output.trim(), /^.*"db1:8001" means http:.* unencrypted. Write "https:\/\/db1:8001".$/);
 });
 
 test('client.py goes on when the leader dies', { timeout: LIMIT_MS }, async () => {
