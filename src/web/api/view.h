@@ -177,7 +177,7 @@ struct api_view {
 
 /* The history gives way while less than a tenth of a small disk is free, so it never causes this. */
 static inline bool disk_is_nearly_full(uint64_t free_bytes, uint64_t size_bytes) {
-  return free_bytes < size_bytes / 20;
+  return free_bytes < smaller_of(size_bytes / 20, UINT64_C(10) << 30);
 }
 
 /* The message for a write that is rejected while `drops_log` is set. */
