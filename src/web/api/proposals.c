@@ -169,7 +169,7 @@ static enum origin_kind kind_of_change(const struct http_request *request, enum 
 }
 
 /* A change may span several leaders, so all nodes and versions must compute the same id. It is never 0. */
-static uint64_t hash_change_id(struct slice text) {
+uint64_t write_hash_change_id(struct slice text) {
   uint8_t digest[crypto_generichash_BYTES_MIN];
   crypto_generichash(digest, sizeof digest, (const uint8_t *)text.at, text.n, NULL, 0);
   struct reader reader = reader_of(digest, sizeof digest);
@@ -190,11 +190,11 @@ void write_note_origin(struct exchange *x) {
   origin->since = x->view->applied;
   if (given.n == 0) {
     const uint64_t unique[] = {x->view->term, ids->made_n++};
-    origin->change = hash_change_id((struct slice){(const char *)unique, sizeof unique});
+    origin->change = write_hash_change_id((struct slice){(const char *)unique, sizeof unique});
     return;
   }
   origin->kind = kind_of_change(x->request, kind);
-  origin->change = hash_change_id(given);
+  origin->change = write_hash_change_id(given);
   struct recent_change *recent = &ids->recent[origin->change % RECENT_CHANGES];
   if (recent->id != origin->change) *recent = (struct recent_change){origin->change, origin->since};
   origin->since = recent->since;

@@ -17,6 +17,8 @@ bool write_require_space(const struct exchange *, uint64_t growth_bytes);
 bool write_explain_unique_too_large(const struct exchange *, uint64_t needed_bytes, struct error *);
 /* Sets call->write_origin for a request that has reached the leader. */
 void write_note_origin(struct exchange *);
+/* Returns the change id that the log has for the header Prefer: change=TEXT. */
+uint64_t write_hash_change_id(struct slice text);
 /* Proposes the command with the request's idempotency key and origin. Rejects the request if a member is too
  * old for the command, if its unique values do not fit, or if memory runs out. */
 bool writes_propose(struct exchange *, const struct command *, uint64_t growth_bytes);
