@@ -1,17 +1,24 @@
 /* Finds the entries of a request or a token by their origins, without a replay. */
 #include "offline/internal.h"
 
+#include "base/array.h"
+
 #include <inttypes.h>
+#include <stdlib.h>
 
 struct slice past_token_of(const struct command_origin *origin) {
   if (origin->token.n > 0) return origin->token;
   return slice_of(origin->kind == ORIGIN_NONE || origin->kind == ORIGIN_EXPIRY ? "" : PAST_HOST);
 }
 
+/* Names with the same hash only cost memory. */
+static uint64_t add_to_hash(uint64_t hash, struct slice text) {
+  for (size_t i = 0; i < text.n; i++) hash = (hash ^ (uint8_t)text.at[i]) * UINT64_C(1099511628211);
+  return hash;
+}
+
 static size_t position_in(const struct past_collections *set, struct slice collection) {
-  size_t hash = 0;
-  for (size_t i = 0; i < collection.n; i++) hash = 31 * hash + (uint8_t)collection.at[i];
-  return hash % sizeof set->has;
+  return add_to_hash(0, collection) % sizeof set->has;
 }
 
 bool collections_have(const struct past_collections *set, struct slice collection) {
@@ -120,6 +127,38 @@ int past_find_request(struct past *past, uint64_t revision, struct past_request 
   visit_entries(past, 0, past->newest, match_entry, &search);
   if (search.visited < past->newest) request->may_have_more = true;
   return 0;
+}
+
+/* ---- Undos ---- */
+
+static uint64_t hash_name(struct slice collection, struct slice id) {
+  return add_to_hash(add_to_hash(0, collection), id);
+}
+
+static void note_undo(void *argument, uint64_t revision, struct entry_writes writes) {
+  struct past_undos *undos = argument;
+  if (!past_is_undo(writes.command.origin.kind)) return;
+  for (struct command write; entry_writes_next(&writes, &write);)
+    *ARRAY_APPEND(undos->writes, undos->n, undos->capacity) =
+        (struct past_undo_write){hash_name(write.collection, write.id), revision};
+}
+
+static int compare_undo_writes(const void *one, const void *other) {
+  const struct past_undo_write *a = one, *b = other;
+  if (a->hash != b->hash) return a->hash > b->hash ? 1 : -1;
+  return (a->revision > b->revision) - (a->revision < b->revision);
+}
+
+void past_find_undos(struct past *past, uint64_t since, struct past_undos *undos) {
+  *undos = (struct past_undos){0};
+  visit_entries(past, since, past->newest, note_undo, undos);
+  if (undos->n > 0) qsort(undos->writes, undos->n, sizeof *undos->writes, compare_undo_writes);
+}
+
+uint64_t past_last_undo(const struct past_undos *undos, struct slice collection, struct slice id) {
+  const uint64_t hash = hash_name(collection, id);
+  const size_t end = FIRST_WHERE(i, 0, undos->n, undos->writes[i].hash > hash);
+  return end > 0 && undos->writes[end - 1].hash == hash ? undos->writes[end - 1].revision : 0;
 }
 
 /* ---- A range ---- */

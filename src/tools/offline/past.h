@@ -156,6 +156,22 @@ static inline bool past_is_atomic(enum origin_kind kind) {
   return kind == ORIGIN_TRANSACTION || kind == ORIGIN_UNDO_TRANSACTION;
 }
 
+static inline bool past_is_undo(enum origin_kind kind) {
+  return kind == ORIGIN_UNDO || kind == ORIGIN_UNDO_TRANSACTION;
+}
+
+/* The writes that undos have made. */
+struct past_undos {
+  struct past_undo_write {
+    uint64_t hash, revision; /* the hash is of the document's name */
+  } * writes;                /* in that order; the caller frees the array */
+  size_t n, capacity;
+};
+/* Finds those after `since`. */
+void past_find_undos(struct past *, uint64_t since, struct past_undos *);
+/* Returns a revision after which no undo writes the document. */
+uint64_t past_last_undo(const struct past_undos *, struct slice collection, struct slice id);
+
 /* All entries of one request, or of the requests that share a change id. It must not be moved. */
 struct past_request {
   struct command_origin origin;

@@ -149,6 +149,48 @@ static bool merge_values(const struct slice values[VERSIONS_MAX], struct bytes *
   return false;
 }
 
+static void find_set_back(const struct slice values[VERSIONS_MAX], struct bytes *path,
+                          const struct field_visitor *visitor) {
+  const struct slice wanted = values[0], old = values[1], new = values[2];
+  if (slice_equal(wanted, old) || slice_equal(old, new)) return;
+  if (!is_object(wanted) || !is_object(old) || !is_object(new)) {
+    if (are_equal(wanted, new) && !are_equal(wanted, old))
+      visitor->field(visitor->argument, slice_of_bytes(path), old, new);
+    return;
+  }
+  struct fields fields = fields_join(values, VERSIONS_MAX);
+  for (size_t i = 0, path_bytes = path->n; i < fields.n; i++) {
+    enter_field(path, path_bytes, &fields.all[i]);
+    find_set_back(fields.all[i].values, path, visitor);
+  }
+  fields_close(&fields);
+}
+
+static struct slice trim_if_present(struct slice document) {
+  return document.at != NULL ? json_trim(document) : document;
+}
+
+void fields_find_set_back(struct slice wanted, struct slice old, struct slice new,
+                          const struct field_visitor *visitor) {
+  struct bytes path = {0};
+  const struct slice values[] = {trim_if_present(wanted), trim_if_present(old), trim_if_present(new)};
+  find_set_back(values, &path, visitor);
+  bytes_close(&path);
+}
+
+bool fields_may_accumulate(struct slice value) {
+  if (value.at == NULL) return false;
+  if (!is_object(value)) return json_type(value) == JSON_NUMBER || json_type(value) == JSON_ARRAY;
+  struct json_cursor cursor = json_open(value);
+  for (struct slice name, inner; json_next_member(&cursor, &name, &inner);)
+    if (fields_may_accumulate(inner)) return true;
+  return false;
+}
+
+bool fields_are_equal(struct slice a, struct slice b) {
+  return are_equal(json_trim(a), json_trim(b));
+}
+
 void fields_compare(struct slice from, struct slice to, const struct field_visitor *visitor) {
   struct bytes path = {0};
   compare_values(json_trim(from), json_trim(to), &path, visitor);

@@ -14,6 +14,17 @@ struct field_visitor {
   void *argument;
 };
 
+bool fields_are_equal(struct slice, struct slice);
+
+/* Returns true if the value is or contains a number or an array. A write may compute those from the old
+ * value. */
+bool fields_may_accumulate(struct slice value);
+
+/* Reports each field that has the wanted value in `new`, but not in `old`. Any of the documents may be
+ * missing. */
+void fields_find_set_back(struct slice wanted, struct slice old, struct slice new,
+                          const struct field_visitor *);
+
 /* Reports each field in which two documents differ. */
 void fields_compare(struct slice from, struct slice to, const struct field_visitor *);
 

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "cmd/undo/fields.h"
 
+#include <assert.h>
 #include <search.h>
 #include <stdlib.h>
 
@@ -23,11 +24,24 @@ struct document {
   struct store_record *base;    /* a reference to the version that holds `name`, and `wanted` unless merged */
   struct store_record *current; /* a reference, or NULL */
   struct undo_version wanted;
-  char *merged;     /* the wanted body if no version has it; owned */
-  char *conflict;   /* why a part of the mistake stays, or NULL; owned */
-  bool is_selected; /* --where matches it */
+  struct undo_timeline *timeline; /* the writes that are yet to be merged, or NULL; owned */
+  uint64_t revision;              /* of the last write */
+  char *merged;                   /* the wanted body if no version has it; owned */
+  char *conflict;                 /* why a part of the mistake stays, or NULL; owned */
+  bool is_selected;               /* --where matches it */
+  enum undo_author first_author;
+  uint8_t writes_n; /* it stops at 2 */
   bool has_later_write;
   bool is_all_in_bulk; /* only bulk changes of the range have written it, and those take no lock */
+};
+
+/* A drop that is no part of the mistake. One of the documents that it has deleted shows whether it is undone.
+ */
+struct drop {
+  uint64_t revision;
+  struct undo_name name;         /* of that document */
+  struct undo_timeline timeline; /* of that document, for which the drop is the mistake */
+  bool is_undone;                /* the plan sets it */
 };
 
 static size_t count_documents(const struct undo_range *range) {
@@ -48,8 +62,9 @@ static int compare_pointers(const void *a, const void *b) {
 
 /* Estimates the memory that a document takes beside the replay's store, with its part of the plan. */
 static uint64_t memory_of(const struct document *document) {
-  enum { DOCUMENT_BYTES = 296 };
+  enum { DOCUMENT_BYTES = 320 };
   return DOCUMENT_BYTES + document->name.id.n +
+         (document->timeline != NULL ? sizeof *document->timeline + document->timeline->bytes : 0) +
          (document->base != document->current ? document->base->body_bytes : 0) +
          (document->merged != NULL ? document->wanted.body.n : 0) +
          (document->conflict != NULL ? strlen(document->conflict) : 0);
@@ -71,6 +86,19 @@ static void want(struct document *document, struct store_record *record) {
   store_record_unref(document->base);
   document->base = record;
   document->name = undo_name_of(record);
+}
+
+static void want_text(struct document *document, struct slice body) {
+  free(document->merged);
+  document->merged = memory_strndup(body.at, body.n);
+  document->wanted.body = (struct slice){document->merged, body.n};
+}
+
+static void want_step(struct document *document, const struct undo_step *step) {
+  const struct slice body = step->version.body;
+  want(document, body.at != NULL ? step->record : NULL);
+  if (!slice_equal(document->wanted.body, body)) want_text(document, body);
+  document->wanted.expires_ms = step->version.expires_ms;
 }
 
 /* ---- Later writes ---- */
@@ -109,18 +137,18 @@ static uint64_t merge_deadlines(struct document *document, uint64_t old_ms, uint
   return new_ms;
 }
 
-/* Merges a write that is no part of the mistake into the wanted version. `record` is NULL for a deletion. */
-static void keep_write(const struct undo_range *range, struct document *document, struct store_record *record,
-                       bool is_expiry) {
-  const struct undo_version wanted = document->wanted, old = undo_version_of(document->current),
-                            new = undo_version_of(record);
+/* Merges a write that is no part of the mistake into the wanted version. */
+static void keep_write(const struct undo_range *range, struct document *document, struct undo_version old,
+                       const struct undo_step *step) {
+  const struct undo_version wanted = document->wanted, new = step->version;
+  const bool is_expiry = step->author == BY_EXPIRY;
   const bool has_wanted_deadline = undo_has_deadline(wanted.expires_ms, old.expires_ms);
   const bool is_settled = slice_equal(wanted.body, old.body) || slice_equal(wanted.body, new.body);
   struct bytes merged = {0};
   bool is_merged = false;
   document->has_later_write = true;
 
-  if (record == NULL) {
+  if (new.body.at == NULL) {
     if (is_expiry && !has_wanted_deadline) return; /* the mistake has set that deadline */
     if (!is_expiry && wanted.body.at != NULL && !(is_settled && has_wanted_deadline))
       add_document_conflict(document, "it was deleted since");
@@ -131,7 +159,7 @@ static void keep_write(const struct undo_range *range, struct document *document
     if (!is_settled)
       add_document_conflict(document, old.body.at == NULL ? "it was created again since"
                                                           : "it was written again since it was created");
-    want(document, record);
+    want_step(document, step);
     return;
   }
   const uint64_t expires_ms = merge_deadlines(document, old.expires_ms, new.expires_ms);
@@ -141,50 +169,166 @@ static void keep_write(const struct undo_range *range, struct document *document
                              &(struct field_visitor){add_field_conflict, document});
   else if (!is_settled)
     add_document_conflict(document, "it was changed since, and a version of it is not valid JSON");
-  want(document, record);
+  want_step(document, step);
   document->wanted.expires_ms = expires_ms;
-  if (is_merged) {
-    document->merged = memory_strndup(bytes_text(&merged), merged.n);
-    document->wanted.body = (struct slice){document->merged, merged.n};
-  }
+  if (is_merged) want_text(document, slice_of_bytes(&merged));
   bytes_close(&merged);
 }
 
-static void count_field(void *n, struct slice path, struct slice from, struct slice to) {
+/* Reports the fields that have their wanted values in `new`, but not in `old`. */
+static void find_set_back(const struct undo_range *range, const struct document *document, struct slice old,
+                          struct slice new, const struct field_visitor *visitor) {
+  const struct slice bodies[] = {document->wanted.body, old, new};
+  if (slice_equal(document->wanted.body, old)) return;
+  for (size_t i = 0; i < sizeof bodies / sizeof *bodies; i++)
+    if (bodies[i].at != NULL && !undo_is_json(range->rules, bodies[i])) return;
+  fields_find_set_back(document->wanted.body, old, new, visitor);
+}
+
+/* A counter may pass its old value by chance, and then still has the mistake in it. Likewise a later transfer
+ * may bring an account to its old balance. Taking back only the other half of the mistake would change the
+ * sum, so in a transaction any value counts. */
+static void add_set_back(void *argument, struct slice path, struct slice old, struct slice new) {
+  struct document *document = argument;
+  const bool is_watched = document->transaction != 0;
+  (void)old;
+  if (!is_watched && !fields_may_accumulate(new)) return;
+  if (path.n == 0)
+    add_document_conflict(document, "another write has set it back since");
+  else
+    add_conflict(document, "another write has set the field ", path, " back since");
+}
+
+static void merge_step(const struct undo_range *range, struct document *document, struct undo_version old,
+                       const struct undo_step *step) {
+  if (is_by_mistake(step->author)) return;
+  if (step->author != BY_EXPIRY && (step->author != BY_LOAD || document->transaction != 0))
+    find_set_back(range, document, old.body, step->version.body,
+                  &(struct field_visitor){add_set_back, document});
+  keep_write(range, document, old, step);
+}
+
+/* ---- Earlier undos ---- */
+
+static void note_field(void *is_found, struct slice path, struct slice from, struct slice to) {
   (void)path, (void)from, (void)to;
-  ++*(size_t *)n;
+  *(bool *)is_found = true;
 }
 
-static size_t count_differences(const struct undo_range *range, struct slice wanted,
-                                const struct store_record *record) {
-  const struct slice body = undo_version_of(record).body;
-  size_t n = 0;
-  if (slice_equal(wanted, body)) return 0;
-  if (wanted.at == NULL || body.at == NULL || !undo_is_json(range->rules, wanted) ||
-      !undo_is_json(range->rules, body))
-    return 1;
-  fields_compare(wanted, body, &(struct field_visitor){count_field, &n});
-  return n;
-}
-
-enum author { BY_MISTAKE, BY_EXPIRY, BY_UNDO, BY_OTHER };
-
-static void follow_write(struct undo_range *range, struct document *document, struct store_record *record,
-                         enum author author) {
-  range->visitor.held_bytes -= memory_of(document);
-  if (author != BY_MISTAKE && document->is_selected) {
-    /* A later transfer may bring an account to its old balance by chance. Taking back only the other half of
-     * the mistake would then change the sum. */
-    const bool is_watched = document->transaction != 0 && author == BY_OTHER;
-    const size_t owed_n = is_watched ? count_differences(range, document->wanted.body, document->current) : 0;
-    keep_write(range, document, record, author == BY_EXPIRY);
-    if (owed_n > 0 && document->conflict == NULL &&
-        count_differences(range, document->wanted.body, record) < owed_n)
-      add_document_conflict(document, "another write has set it back since");
+/* The mistake may be an undo whose old values a cancelled write has had too. If this undo wrote them, later
+ * ones would conclude that it has brought that write back. So the document stays. */
+static void keep_if_ambiguous(const struct undo_range *range, struct document *document) {
+  const struct undo_timeline *timeline = document->timeline;
+  const struct slice now = undo_version_of(document->current).body;
+  bool is_after_undo = false, is_ambiguous = false;
+  for (const struct undo_step *step = timeline->steps.at; step < timeline->steps.at + timeline->steps.n;
+       step++) {
+    if (is_after_undo && !is_by_mistake(step->author) && step->author != BY_UNDO)
+      find_set_back(range, document, now, undo_version_of(step->record).body,
+                    &(struct field_visitor){note_field, &is_ambiguous});
+    is_after_undo = is_after_undo || step->author == BY_MISTAKEN_UNDO;
   }
+  if (!is_ambiguous) return;
+  add_document_conflict(document, "another write has set it back since, and was undone too");
+  want(document, document->current);
+}
+
+static void close_timeline(struct document *document) {
+  if (document->timeline != NULL) undo_timeline_close(document->timeline);
+  free(document->timeline);
+  document->timeline = NULL;
+}
+
+static void merge_timeline(const struct undo_range *range, struct document *document) {
+  struct undo_timeline *timeline = document->timeline;
+  if (timeline == NULL) return;
+  undo_timeline_cancel(timeline, range->rules);
+  want_step(document, &timeline->steps.at[0]);
+  for (size_t i = 1; i < timeline->steps.n; i++) {
+    const struct undo_step *step = &timeline->steps.at[i];
+    const struct undo_version old = step[-1].version;
+    /* A cancelled step may still have spelled the document anew, or rounded its deadline up. */
+    if (!undo_timeline_is_cancelled(timeline, range->rules, i))
+      merge_step(range, document, old, step);
+    else if (undo_is_same_version(range->rules, document->wanted, old))
+      want_step(document, step);
+    else if (undo_has_deadline(document->wanted.expires_ms, old.expires_ms))
+      document->wanted.expires_ms = step->version.expires_ms;
+  }
+  keep_if_ambiguous(range, document);
+  close_timeline(document);
+}
+
+static bool may_be_undone(const struct undo_range *range, struct undo_name name, uint64_t revision) {
+  return !range->knows_undos || revision < past_last_undo(&range->undos, name.collection, name.id);
+}
+
+/* `record` is NULL for a deletion. */
+static void follow_write(struct undo_range *range, struct document *document, struct store_record *record,
+                         enum undo_author author, uint64_t revision) {
+  range->visitor.held_bytes -= memory_of(document);
+  /* Most documents are written once, and need no timeline. */
+  if (document->writes_n == 0) document->first_author = author;
+  if (document->writes_n == 1 && document->is_selected &&
+      may_be_undone(range, document->name, revision - 1)) {
+    document->timeline = memory_zalloc(sizeof *document->timeline);
+    undo_timeline_add(document->timeline, document->wanted.body.at != NULL ? document->base : NULL, BY_OTHER);
+    undo_timeline_add(document->timeline, document->current, document->first_author);
+  }
+  if (document->writes_n < 2) document->writes_n++;
+  if (document->timeline != NULL)
+    undo_timeline_add(document->timeline, record, author);
+  else if (document->is_selected)
+    merge_step(range, document, undo_version_of(document->current),
+               &(struct undo_step){record, author, undo_version_of(record)});
   set_current(document, record);
+  document->revision = revision;
   if (!document->is_selected) want(document, record);
+  if (document->timeline != NULL && !may_be_undone(range, document->name, revision))
+    merge_timeline(range, document);
   range->visitor.held_bytes += memory_of(document);
+}
+
+/* ---- Drops ---- */
+
+static bool is_missing_from(const struct document *document, struct slice collection) {
+  return document->current == NULL && slice_equal(document->name.collection, collection);
+}
+
+/* A later drop would also have deleted the documents that the mistake has deleted before. */
+static void follow_drops(struct undo_range *range, struct document *document) {
+  for (size_t i = 0; i < range->drops.n && document->current == NULL; i++) {
+    const struct drop *drop = queue_at(&range->drops, i);
+    if (!drop->is_undone && drop->revision > document->revision &&
+        is_missing_from(document, drop->name.collection))
+      follow_write(range, document, NULL, BY_OTHER, drop->revision);
+  }
+}
+
+static void add_drop(struct undo_range *range, const struct past_change *change) {
+  size_t i = 0;
+  while (i < count_documents(range) && (!is_missing_from(document_at(range, i), change->collection) ||
+                                        document_at(range, i)->revision == change->revision))
+    i++;
+  if (i == count_documents(range)) return;
+  assert(range->last_deleted != NULL); /* a drop first reports the deletion of each document */
+  struct drop *drop = queue_push(&range->drops);
+  *drop = (struct drop){.revision = change->revision, .name = undo_name_of(range->last_deleted)};
+  undo_timeline_add(&drop->timeline, range->last_deleted, BY_OTHER);
+  undo_timeline_add(&drop->timeline, NULL, BY_MISTAKE);
+}
+
+static void watch_drops(struct undo_range *range, const struct past_change *change) {
+  const struct undo_name name = {change->collection, change->id};
+  if (change->kind == PAST_DELETED && change->previous != NULL) {
+    store_record_unref(range->last_deleted);
+    range->last_deleted = store_record_ref(change->previous);
+  }
+  for (size_t i = 0; i < range->drops.n && may_be_undone(range, name, change->revision - 1); i++) {
+    struct drop *drop = queue_at(&range->drops, i);
+    if (undo_compare_names(&drop->name, &name) == 0)
+      undo_timeline_add(&drop->timeline, change->record, undo_author_of(change));
+  }
 }
 
 /* ---- Transactions ---- */
@@ -304,12 +448,6 @@ static bool has_chosen_origin(const struct undo_range *range, const struct comma
   return range->rules->token == NULL || slice_is(past_token_of(origin), range->rules->token);
 }
 
-static enum author author_of_other_write(const struct past_change *change) {
-  if (change->kind == PAST_EXPIRED) return BY_EXPIRY;
-  if (change->origin.kind == ORIGIN_UNDO || change->origin.kind == ORIGIN_UNDO_TRANSACTION) return BY_UNDO;
-  return BY_OTHER;
-}
-
 static void visit_write(struct undo_range *range, const struct past_change *change) {
   /* A small change by filter is known only by its place. */
   const bool is_first = change->revision == range->to + 1 && change->form != PAST_ORDINARY;
@@ -324,8 +462,11 @@ static void visit_write(struct undo_range *range, const struct past_change *chan
 
   const struct document key = {.name = {change->collection, change->id}};
   struct document *const *found = tfind(&key, &range->tree, compare_documents);
+  const enum undo_author author = undo_author_of(change);
+  watch_drops(range, change);
+  if (found != NULL && !is_by_undo(author)) follow_drops(range, *found);
   if (!is_chosen || (range->rules->only_bulk && !is_bulk)) {
-    if (found != NULL) follow_write(range, *found, change->record, author_of_other_write(change));
+    if (found != NULL) follow_write(range, *found, change->record, author, change->revision);
     return;
   }
   struct document *document = found != NULL ? *found : add_document(range, change);
@@ -334,17 +475,9 @@ static void visit_write(struct undo_range *range, const struct past_change *chan
   if (change->is_partial) document->partial_revision = change->revision;
   if (past_is_atomic(change->origin.kind) && change->operations_n > 1 && !range->rules->split_transactions)
     join_transaction(range, document, change->revision);
-  follow_write(range, document, change->record, BY_MISTAKE);
-}
-
-/* A later drop would also have deleted the documents that the mistake has deleted before. */
-static void visit_drop(struct undo_range *range, const struct past_change *change) {
-  if (is_in_range(range, change) && has_chosen_origin(range, &change->origin)) return;
-  for (size_t i = 0; i < count_documents(range); i++) {
-    struct document *document = document_at(range, i);
-    if (document->wanted.body.at != NULL && slice_equal(document->name.collection, change->collection))
-      follow_write(range, document, NULL, BY_OTHER);
-  }
+  range->takes_back_undo = range->takes_back_undo || is_by_undo(author);
+  follow_write(range, document, change->record, is_by_undo(author) ? BY_MISTAKEN_UNDO : BY_MISTAKE,
+               change->revision);
 }
 
 /* After a gap in the history, all that has happened to a document in it counts as one write. */
@@ -353,7 +486,7 @@ static void bridge_gap(struct undo_range *range, const struct past_change *chang
     struct document *document = document_at(range, i);
     struct store_record *record = store_get(change->store, document->name.collection, document->name.id);
     if (record != NULL ? record->revision >= range->missing_revision : document->current != NULL)
-      follow_write(range, document, record, BY_OTHER);
+      follow_write(range, document, record, BY_OTHER, change->revision);
   }
   range->missing_revision = 0;
 }
@@ -366,7 +499,9 @@ static void visit_change(void *argument, const struct past_change *change) {
     range->clock_ms = store_clock_ms(change->store);
   }
   if (change->kind <= PAST_EXPIRED && !collection_is_hidden(change->collection)) visit_write(range, change);
-  if (change->kind == PAST_DROPPED) visit_drop(range, change);
+  if (change->kind == PAST_DROPPED &&
+      !(is_in_range(range, change) && has_chosen_origin(range, &change->origin)))
+    add_drop(range, change);
   if (change->kind == PAST_UNKNOWN && range->missing_revision == 0)
     range->missing_revision = change->revision;
   if (change->kind == PAST_EXISTED && range->missing_revision > range->until) bridge_gap(range, change);
@@ -382,13 +517,19 @@ int undo_range_follow(struct undo_range *range, struct past *past, const struct 
     if (error != 0) return error;
     range->bulk_end = best_end(&search).revision;
   }
+  past_find_undos(past, range->to, &range->undos);
+  range->knows_undos = true;
   return past_visit_changes(past, subject, range->to, past_newest(past), undo_range_visitor(range), fault);
 }
 
 const struct past_visitor *undo_range_visitor(struct undo_range *range) {
-  range->visitor = (struct past_visitor){
-      .change = visit_change, .argument = range, .wants_versions = true, .bodies = range->collections};
+  range->visitor = (struct past_visitor){.change = visit_change,
+                                         .argument = range,
+                                         .wants_versions = true,
+                                         .bodies = range->collections,
+                                         .held_bytes = range->undos.capacity * sizeof *range->undos.writes};
   range->transactions = QUEUE_OF(struct transaction);
+  range->drops = QUEUE_OF(struct drop);
   return &range->visitor;
 }
 
@@ -455,8 +596,15 @@ void undo_range_plan(struct undo_range *range, struct undo_plan *plan, uint64_t 
   *plan = (struct undo_plan){0};
   if (range->documents.n > 0)
     qsort(range->documents.data, count_documents(range), sizeof(struct document *), compare_pointers);
+  for (size_t i = 0; i < range->drops.n; i++) {
+    struct drop *drop = queue_at(&range->drops, i);
+    undo_timeline_cancel(&drop->timeline, range->rules);
+    drop->is_undone = undo_timeline_is_cancelled(&drop->timeline, range->rules, 1);
+  }
   for (size_t i = 0; i < count_documents(range); i++) {
-    const struct document *document = document_at(range, i);
+    struct document *document = document_at(range, i);
+    follow_drops(range, document);
+    merge_timeline(range, document);
     struct transaction *root = find_root(range, document);
     if (root != NULL) add_to_group(root, document, verdict_of(range, document, clock_ms));
   }
@@ -474,6 +622,7 @@ static void free_document(void *argument) {
   store_record_unref(document->current);
   free(document->merged);
   free(document->conflict);
+  close_timeline(document);
   free(document);
 }
 
@@ -482,5 +631,10 @@ void undo_range_close(struct undo_range *range) {
   bytes_close(&range->documents);
   for (size_t i = 1; i <= range->transactions.n; i++) free(transaction_at(range, i)->obstacle);
   queue_close(&range->transactions);
+  for (size_t i = 0; i < range->drops.n; i++)
+    undo_timeline_close(&((struct drop *)queue_at(&range->drops, i))->timeline);
+  queue_close(&range->drops);
+  store_record_unref(range->last_deleted);
+  free(range->undos.writes);
   *range = (struct undo_range){0};
 }

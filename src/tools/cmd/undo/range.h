@@ -6,15 +6,15 @@
  *
  * From the mistake's first write of a document on, this keeps a wanted version beside the real one. Each
  * other write is merged into the wanted version, and wins wherever both have changed something. Comparing
- * with today's version alone would miss a field that was changed and changed back. So an earlier undo is a
- * write like any other, after which nothing is left to take back.
+ * with today's version alone would miss a field that was changed and changed back. A write and its undo
+ * cancel out (timeline.h), so the writes of a document are merged only once its last undo is known.
  *
  * A transaction is taken back whole or not at all. Each document has only one wanted version, so transactions
  * that share a document form one group. */
 #ifndef CORACLE_CMD_UNDO_RANGE_H
 #define CORACLE_CMD_UNDO_RANGE_H
 
-#include "cmd/undo/plan.h"
+#include "cmd/undo/timeline.h"
 
 /* The caller sets the first five fields. */
 struct undo_range {
@@ -29,10 +29,15 @@ struct undo_range {
                               */
   bool has_patched_fields;
   struct past_visitor visitor;
-  void *tree;                /* of the documents, for tsearch() */
-  struct bytes documents;    /* pointers to them; owned */
-  struct queue transactions; /* of the mistake, in order */
+  void *tree;                        /* of the documents, for tsearch() */
+  struct bytes documents;            /* pointers to them; owned */
+  struct queue transactions;         /* of the mistake, in order */
+  struct queue drops;                /* that have come while a document of the mistake was missing */
+  struct store_record *last_deleted; /* a reference, or NULL */
+  struct past_undos undos;
+  bool knows_undos; /* otherwise an undo may follow any write */
 
+  bool takes_back_undo;              /* an undo is among the mistake's writes */
   bool has_subject;                  /* the collection or document has existed at some time since `to` */
   uint64_t missing_revision;         /* the history lacks it, and the undo needs it; or 0 */
   uint64_t bulk_n, others_n;         /* the range's writes that are part of a bulk change, and the others */

@@ -383,6 +383,8 @@ static enum outcome confirm_and_write(struct undo *undo) {
 
   text.n = 0;
   if (writes) {
+    undo_make_change_id(keeps_other_writes(undo->options) && !undo->range.takes_back_undo,
+                        undo->target.change_id);
     outcome = undo_write_plan(&undo->client, &undo->target, &undo->plan, &undo->report);
     undo_append_report(undo, &text);
   } else {

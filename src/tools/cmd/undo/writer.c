@@ -38,7 +38,6 @@ struct writer {
   atomic_size_t finished; /* number of writes that have their result */
   atomic_bool is_stopped; /* an error has occurred, or the threads must end because the order matters */
   struct progress progress;
-  char change_id[RETRY_KEY_BYTES];
 
   pthread_mutex_t mutex; /* guards the rest, and client->error */
   struct undo_report *report;
@@ -218,7 +217,7 @@ static enum outcome request_batch(struct worker *worker, const struct batch *bat
   char key[RETRY_KEY_BYTES];
   retry_make_key(key);
   bytes_printf(&headers, "Idempotency-Key: %s\r\nPrefer: return=minimal, change=%s, change-kind=%s\r\n", key,
-               worker->writer->change_id,
+               target->change_id,
                origin_kind_name(first->group != NULL ? ORIGIN_UNDO_TRANSACTION : ORIGIN_UNDO));
   body->n = 0;
   if (batch->n > 1) {
@@ -474,7 +473,6 @@ enum outcome undo_write_plan(struct client *client, const struct undo_target *ta
     workers[i].client.http = http_client_new(client->options->ca);
     workers[i].client.reply = (struct http_client_reply){0};
   }
-  retry_make_key(writer.change_id);
   writer.is_ordered = true;
   check_large_groups(&workers[0]);
   write_range(&workers[0], 0, plan->grouped_n);

@@ -15,6 +15,7 @@ struct undo_target {
   uint64_t timeout_ms;        /* for the retries of one request */
   uint64_t clock_ms;          /* the cluster clock at `clock_read_ms`; 0 if the node is too old to tell it */
   uint64_t clock_read_ms;     /* by clock_now_ms() */
+  char change_id[RETRY_KEY_BYTES]; /* of all requests */
 };
 
 /* Returns the cluster clock. It may be behind, but never ahead, so no document expires early. */

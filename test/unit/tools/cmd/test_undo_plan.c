@@ -154,10 +154,17 @@ TEST(a_range_keeps_later_writes_and_locks) {
     const char *bodies[4];
     uint64_t lasts_ms[4];
     bool is_bulk, has_expired;
+    enum origin_kind kind; /* of the first later write */
     enum undo_action action;
   } cases[] = {
-      {4, {A, B, A, B}, .action = UNDO_UNCHANGED},
-      {4, {A, NULL, A, NULL}, .action = UNDO_UNCHANGED},
+      {4, {A, B, A, B}, .kind = ORIGIN_UNDO, .action = UNDO_UNCHANGED},
+      {4, {A, NULL, A, NULL}, .kind = ORIGIN_UNDO, .action = UNDO_UNCHANGED},
+      {3, {A, B, A}, .action = UNDO_KEEP_LATER}, /* it may be a counter */
+      {4, {A, B, A, B}, .action = UNDO_KEEP_LATER},
+      {4, {A, NULL, A, NULL}, .action = UNDO_KEEP_LATER},
+      {3, {"{\"n\":[1]}", "{\"n\":[]}", "{\"n\":[1]}"}, .action = UNDO_KEEP_LATER},
+      {4, {"{\"n\":\"a\"}", B, "{\"n\":\"a\"}", B}, .action = UNDO_UNCHANGED},
+      {3, {A, NULL, A}, .kind = ORIGIN_RESTORE, .action = UNDO_UNCHANGED},
       {3, {NULL, A, B}, .action = UNDO_KEEP_LATER},
       {3, {A, BROKEN, B}, .action = UNDO_KEEP_LATER},
       {2, {A, A}, {0, SOON_MS}, .action = UNDO_REVERT},
@@ -176,6 +183,7 @@ TEST(a_range_keeps_later_writes_and_locks) {
         .revision = 1, .collection = slice_of("items"), .id = slice_of("a"), .is_bulk = cases[i].is_bulk};
     change.record = record_of("a", cases[i].bodies[0], 1, cases[i].lasts_ms[0]);
     for (size_t k = 1; k < cases[i].n; k++) {
+      change.origin.kind = k == 2 ? cases[i].kind : ORIGIN_NONE;
       change.previous = change.record;
       change.record = record_of("a", cases[i].bodies[k], ++change.revision, cases[i].lasts_ms[k]);
       change.kind = change.record != NULL  ? PAST_REPLACED
@@ -195,7 +203,7 @@ TEST(a_range_keeps_later_writes_and_locks) {
 }
 
 TEST(a_transfer_is_taken_back_whole_or_not_at_all) {
-  static const char OLD[] = "{\"n\":5}";
+  static const char OLD[] = "{\"n\":\"5.00\"}";
   static const struct {
     const char *later; /* a version of the account a */
     enum origin_kind kind;
