@@ -70,25 +70,49 @@ static void row_close(struct listing *listing, struct row *row) {
 
 enum { BODY_BYTES_MAX = 16 * 1024 * 1024 }; /* of all versions that are shown */
 
-static bool is_minor(const struct row *row, uint64_t bulk_min) {
-  return row->kind == ROW_WRITES || (row->kind == ROW_BULK && row->documents < bulk_min);
+/* One way to sum up rows. */
+struct summing {
+  uint64_t writes_max, bulk_max; /* the most documents in a row of ordinary writes, and in a bulk change */
+  bool keeps_token, keeps_collection; /* only rows that agree in these are summed up */
+};
+
+static bool may_sum(const struct row *row, const struct summing *summing) {
+  return row->kind <= ROW_BULK &&
+         row->documents <= (row->kind == ROW_WRITES ? summing->writes_max : summing->bulk_max);
+}
+
+/* Returns the one of the first `n` rows to which a row can be added, or NULL. No write moves past a drop, a
+ * large bulk change or a setting. */
+static struct row *find_sum(struct row *rows, size_t n, const struct row *row,
+                            const struct summing *summing) {
+  enum { ROWS_APART_MAX = 64 }; /* bounds the search */
+  for (size_t i = 1; may_sum(row, summing) && i <= smaller_of(n, ROWS_APART_MAX); i++) {
+    struct row *sum = &rows[n - i];
+    if (sum->kind != ROW_WRITES && (sum->kind != ROW_BULK || sum->documents >= BULK_DOCUMENTS_MIN)) break;
+    if (may_sum(sum, summing) &&
+        (!summing->keeps_token || slice_equal(slice_of_bytes(&sum->token), slice_of_bytes(&row->token))) &&
+        (!summing->keeps_collection ||
+         slice_equal(slice_of_bytes(&sum->collection), slice_of_bytes(&row->collection))))
+      return sum;
+  }
+  return NULL;
 }
 
 static void clear_unless_equal(struct bytes *text, struct slice other) {
   if (!slice_equal(slice_of_bytes(text), other)) text->n = 0;
 }
 
-/* Sums up ordinary writes, and bulk changes of fewer than `bulk_min` documents, from the oldest on. */
-static void sum_up(struct listing *listing, uint64_t bulk_min) {
+/* Sums up rows from the oldest on, until they fit the limit. */
+static void sum_up(struct listing *listing, const struct summing *summing) {
   struct row *rows = listing->rows;
   size_t kept = 0;
   for (size_t i = 0; i < listing->n; i++) {
     const bool is_too_long = listing->n - (i - kept) > listing->limit;
-    if (!is_too_long || kept == 0 || !is_minor(&rows[kept - 1], bulk_min) || !is_minor(&rows[i], bulk_min)) {
+    struct row *sum = is_too_long ? find_sum(rows, kept, &rows[i], summing) : NULL;
+    if (sum == NULL) {
       rows[kept++] = rows[i];
       continue;
     }
-    struct row *sum = &rows[kept - 1];
     sum->kind = ROW_WRITES;
     sum->is_sum = true;
     if (rows[i].last > sum->last) sum->last = rows[i].last;
@@ -103,12 +127,20 @@ static void sum_up(struct listing *listing, uint64_t bulk_min) {
 }
 
 /* Makes the rows fit the limit. It first sums up small changes, so that they do not push drops and large
- * changes out. Only then does it remove the oldest rows. */
+ * changes out. Tokens are mixed last, so that a job's many single writes keep their own row. Only then does
+ * it remove the oldest rows. */
 static void shorten(struct listing *listing) {
-  if (listing->subject.id.n == 0) {
-    sum_up(listing, 0);
-    sum_up(listing, BULK_DOCUMENTS_MIN);
-  }
+  enum { SMALL = BULK_DOCUMENTS_MIN - 1 };
+  static const struct summing summings[] = {
+      {UINT64_MAX, 0, .keeps_token = true, .keeps_collection = true},
+      {SMALL, 0, .keeps_token = true},
+      {SMALL, 0, .keeps_token = false},
+      {UINT64_MAX, SMALL, .keeps_token = true, .keeps_collection = true},
+      {UINT64_MAX, SMALL, .keeps_token = true},
+      {UINT64_MAX, SMALL, .keeps_token = false},
+  };
+  for (size_t i = 0; listing->subject.id.n == 0 && i < sizeof summings / sizeof *summings; i++)
+    sum_up(listing, &summings[i]);
   struct row *rows = listing->rows;
   size_t removed = 0;
   while (listing->n - removed > listing->limit || listing->body_bytes > BODY_BYTES_MAX)
@@ -216,11 +248,12 @@ static void add_change(void *argument, const struct past_change *reported) {
 }
 
 /* Returns the row for which an undo is proposed: the drop or bulk change that has ended last, or else the
- * last change. Returns NULL if there is none. */
+ * last change. An undo is seldom the mistake, so it does not count. Returns NULL if there is none. */
 static const struct row *last_change(const struct listing *listing) {
   const struct row *bulk = NULL, *ordinary = NULL;
   for (const struct row *row = listing->rows; row < listing->rows + listing->n; row++) {
     if (row->kind > ROW_DROP || row->is_sum || row->counts[PAST_EXPIRED] == row->documents) continue;
+    if (past_is_undo(row->request)) continue;
     if (row->kind == ROW_WRITES || listing->subject.id.n > 0)
       ordinary = row;
     else if (bulk == NULL || row->last > bulk->last)
@@ -306,6 +339,11 @@ static void append_proposal(const struct history_options *options, const struct 
         row->first);
     return;
   }
+  const struct row *undo = listing->rows + listing->n - 1;
+  while (undo > row && !past_is_undo(undo->request)) undo--;
+  if (undo > row)
+    bytes_printf(out, "\nThe undo at revision %" PRIu64 " may have taken back the following change already.",
+                 undo->first);
   bytes_printf(out, "\nTo take back the %s",
                row->request != ORIGIN_NONE ? origin_kind_name(row->request) : "change");
   if (row->token.n > 0) bytes_append_string(out, " by ");
