@@ -33,6 +33,7 @@ static const struct {
                                 "These stay with the rest of their transaction; see --split-transactions"},
     [UNDO_WRITTEN_AGAIN] =
         {"written_again", "These are reverted, though a later write may have set the same value on purpose"},
+    [UNDO_KEPT_EXPIRING] = {"kept_expiring", "These stay, since they may be locks; see --include-expiring"},
 };
 
 static const char *const RESULTS[UNDO_RESULTS_N] = {[UNDO_WRITTEN] = "written",
@@ -230,7 +231,7 @@ void undo_append_report(const struct undo *undo, struct bytes *out) {
   for (size_t i = 0; i < report->failures_n; i++)
     append_reason(undo, report->failures[i].name, report->failures[i].reason, out);
   if (failures_n > report->failures_n)
-    bytes_printf(out, "  and %s more\n", GROUPED(failures_n - report->failures_n));
+    bytes_printf(out, "  and %s more; --diff names all\n", GROUPED(failures_n - report->failures_n));
   if (counts[UNDO_NOT_UNIQUE] > 0)
     bytes_append_string(
         out, "To free a unique value, change or delete the other document, or delete the index.\n");

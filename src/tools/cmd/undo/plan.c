@@ -2,7 +2,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
-#include "filter/query.h"
+#include "filter/overreach.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -20,7 +20,9 @@ bool undo_selects(const struct undo_rules *rules, const struct store_record *rec
   if (!undo_is_json(rules, store_record_body(record))) return false;
   judge_begin(rules->where, store_record_body(record));
   while (judgement == JUDGEMENT_MORE) judgement = judge_step(rules->where, &(size_t){SIZE_MAX});
-  return judgement == JUDGEMENT_HOLDS;
+  if (judgement != JUDGEMENT_HOLDS) return false;
+  if (rules->where->doubt != NULL && rules->doubt->n == 0) judge_explain_doubt(rules->where, rules->doubt);
+  return true;
 }
 
 struct undo_version undo_version_of(const struct store_record *record) {
@@ -69,6 +71,8 @@ void undo_plan_note(struct undo_plan *plan, enum undo_list list, struct undo_not
 void undo_plan_add(struct undo_plan *plan, struct undo_write write, enum undo_action action) {
   const uint64_t number = plan->counts[action]++;
   if (number < UNDO_EXAMPLES_MAX) plan->examples[action][number] = write.name;
+  if (action == UNDO_KEEP_EXPIRING)
+    undo_plan_note(plan, UNDO_KEPT_EXPIRING, (struct undo_note){write.name, "it has a time to live"});
   if (action > UNDO_DELETE) return;
   if (action == UNDO_DELETE) write.wanted = (struct undo_version){0};
   *ARRAY_APPEND(plan->writes, plan->writes_n, plan->writes_capacity) = write;

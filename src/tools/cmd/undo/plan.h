@@ -17,6 +17,7 @@ struct undo_rules {
   bool keep_changed, delete_new, include_expiring, only_bulk, split_transactions;
   const char *token;             /* NULL selects the writes of all tokens */
   struct judge *where;           /* NULL selects all documents */
+  struct bytes *doubt;           /* with `where`: it gets the reason if a document matches by accident */
   uint8_t seed[UNDO_SEED_BYTES]; /* random, for json_check() */
 };
 
@@ -87,6 +88,7 @@ enum undo_list {
   UNDO_LATER_WRITES,      /* those of UNDO_KEEP_LATER */
   UNDO_KEPT_TRANSACTIONS, /* those of UNDO_KEEP_TRANSACTION */
   UNDO_WRITTEN_AGAIN,     /* they are reverted, but a later write may have set the same value on purpose */
+  UNDO_KEPT_EXPIRING,     /* those of UNDO_KEEP_EXPIRING */
   UNDO_LISTS_N
 };
 

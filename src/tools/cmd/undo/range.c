@@ -243,7 +243,13 @@ static void merge_timeline(const struct undo_range *range, struct document *docu
   struct undo_timeline *timeline = document->timeline;
   if (timeline == NULL) return;
   undo_timeline_cancel(timeline, range->rules);
-  want_step(document, &timeline->steps.at[0]);
+  const struct undo_step *first = &timeline->steps.at[0];
+  /* An undo that goes back beyond an ordinary mistake includes it. If the mistake is an undo, it may instead
+   * have brought an older write back, which then conflicts like any later write. */
+  if (document->first_author == BY_MISTAKEN_UNDO &&
+      !undo_is_same_version(range->rules, document->wanted, first->version))
+    keep_write(range, document, undo_version_of(first[1].record), first);
+  want_step(document, first);
   for (size_t i = 1; i < timeline->steps.n; i++) {
     const struct undo_step *step = &timeline->steps.at[i];
     const struct undo_version old = step[-1].version;

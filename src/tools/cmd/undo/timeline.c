@@ -4,8 +4,6 @@
 #include "base/memory.h"
 #include "cmd/undo/fields.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 /* The log keeps only the hash of a change id, so the mark is a property of that hash. It is part of the
@@ -15,10 +13,9 @@ static bool has_mark(uint64_t change) {
 }
 
 void undo_make_change_id(bool is_marked, char text[RETRY_KEY_BYTES]) {
-  enum { COUNTER_BYTES = 9 }; /* with the NUL */
   retry_make_key(text);
-  for (uint32_t i = 0; has_mark(write_hash_change_id(slice_of(text))) != is_marked; i++)
-    snprintf(text + RETRY_KEY_BYTES - COUNTER_BYTES, COUNTER_BYTES, "%08" PRIx32, i);
+  for (uint64_t i = 0; has_mark(write_hash_change_id(slice_of(text))) != is_marked; i++)
+    for (size_t digit = 0; digit < 8; digit++) text[digit] = "0123456789abcdef"[i >> (4 * digit) & 15];
 }
 
 enum undo_author undo_author_of(const struct past_change *change) {

@@ -6,6 +6,7 @@
 #include "cmd/commands.h"
 #include "cmd/timeout_option.h"
 #include "filter/overreach.h"
+#include "filter/stars.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"
 
@@ -110,6 +111,7 @@ static bool read_filter(const char *text, const struct undo_rules *rules, struct
               : !query_add_condition(query, (struct slice){text, name_n}, slice_of(text + name_n + 1), why))
     return false;
   query_finish(query, rules->seed);
+  query_doubt_missing_stars(query, (struct slice){0});
   return !query_has_mistaken_value(query, why);
 }
 
@@ -331,6 +333,15 @@ static void close_plan(struct undo *undo) {
   past_documents_close(&undo->now);
 }
 
+static enum outcome fail_for_doubt(struct undo *undo) {
+  struct bytes shown = {0};
+  terminal_show(slice_of_bytes(&undo->doubt), SIZE_MAX, &shown);
+  client_fail(&undo->client, "nothing was changed, because --where selects a document in which %s",
+              bytes_text(&shown));
+  bytes_close(&shown);
+  return OUTCOME_INVALID;
+}
+
 static enum outcome make_plan(struct undo *undo) {
   const char *to = undo->options->to, *until = undo->options->until;
   const uint64_t now_ms = clock_wall_ms();
@@ -350,6 +361,7 @@ static enum outcome make_plan(struct undo *undo) {
     close_plan(undo); /* the mistake may be newer than the copy */
     outcome = count_documents(undo, UINT64_MAX);
   }
+  if (outcome == OUTCOME_DONE && undo->doubt.n > 0) return fail_for_doubt(undo);
   for (size_t i = 0; i < undo->plan.writes_n && undo->target.clock_ms == 0; i++)
     if (undo->plan.writes[i].wanted.expires_ms != 0) {
       client_fail_node_too_old(&undo->client,
@@ -423,6 +435,7 @@ static enum outcome read_rules(struct undo *undo, struct query *query, struct ju
   bytes_close(&why);
   bytes_close(&shown);
   undo->rules.where = where;
+  undo->rules.doubt = &undo->doubt;
   return is_valid ? OUTCOME_DONE : OUTCOME_INVALID;
 }
 
@@ -435,10 +448,11 @@ int undo_command(int argc, char **argv) {
   /* check_options() has accepted the arguments. */
   if (options.arguments.n > 0) (void)local_node_read_subject(&options.arguments, &undo.subject, NULL);
   undo.target = (struct undo_target){.request_bytes_max = UINT64_MAX, .timeout_ms = options.timeout_ms};
+  undo.report.failures_max = options.diff ? SIZE_MAX : UNDO_FAILURES_MAX;
   client_open(&undo.client, COMMAND.name, &options.client);
 
   struct query query = {0};
-  struct judge where = {.query = &query};
+  struct judge where = {.query = &query, .checks_doubts = true};
   enum outcome outcome = read_rules(&undo, &query, &where);
   if (outcome == OUTCOME_DONE) outcome = make_plan(&undo);
   if (outcome == OUTCOME_DONE) outcome = confirm_and_write(&undo);
@@ -446,6 +460,7 @@ int undo_command(int argc, char **argv) {
   client_print_error(&undo.client);
 
   undo_report_close(&undo.report);
+  bytes_close(&undo.doubt);
   close_plan(&undo);
   judge_close(&where);
   query_close(&query);

@@ -4,6 +4,7 @@
 #include "cmd/undo/writer.h"
 
 #include "api/response.h"
+#include "base/array.h"
 #include "base/memory.h"
 #include "http/response.h"
 #include "terminal/clock.h"
@@ -80,6 +81,7 @@ uint64_t undo_target_clock_ms(const struct undo_target *target) {
 
 void undo_report_close(struct undo_report *report) {
   for (size_t i = 0; i < report->failures_n; i++) free(report->failures[i].reason);
+  free(report->failures);
 }
 
 static bool must_stop(const struct writer *writer) {
@@ -94,8 +96,8 @@ static void finish(struct writer *writer, struct undo_write *write, enum undo_re
   writer->finished++;
   pthread_mutex_lock(&writer->mutex);
   report->counts[result]++;
-  if (reason != NULL && report->failures_n < UNDO_FAILURES_MAX)
-    report->failures[report->failures_n++] =
+  if (reason != NULL && report->failures_n < report->failures_max)
+    *ARRAY_APPEND(report->failures, report->failures_n, report->failures_capacity) =
         (struct undo_failure){write->name, memory_strndup(reason, strlen(reason))};
   pthread_mutex_unlock(&writer->mutex);
 }

@@ -32,13 +32,15 @@ enum undo_result {
 
 enum { UNDO_FAILURES_MAX = 20 };
 
+/* The caller sets the first field. */
 struct undo_report {
+  size_t failures_max;
   uint64_t counts[UNDO_RESULTS_N];
   struct undo_failure {
     struct undo_name name;
-    char *reason;                /* owned; it may contain a user's text */
-  } failures[UNDO_FAILURES_MAX]; /* the first documents that were left */
-  size_t failures_n;
+    char *reason; /* owned; it may contain a user's text */
+  } * failures;   /* the first documents that were left; owned */
+  size_t failures_n, failures_capacity;
 };
 void undo_report_close(struct undo_report *);
 
