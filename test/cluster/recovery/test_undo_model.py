@@ -42,6 +42,13 @@ def flatten(row):
     return {name: document.get(name, MISSING) for name in VALUES} | {"hours": round((row["expires_in"] or 0) / 3600)}
 
 
+def may_be_computed(value):
+    """A number may be a counter, and an array may get elements. Their old values can come back by chance."""
+    if isinstance(value, dict):
+        return any(map(may_be_computed, value.values()))
+    return isinstance(value, (int, float, list))
+
+
 class Model:
     """`owed` has what an undo must put back: for each id some fields, or None if the mistake has created it."""
 
@@ -60,22 +67,23 @@ class Model:
         if wanted is None and new is None:
             del self.owed[name]
 
-    def good_write(self, name, new):
+    def good_write(self, name, new, is_import):
         old, wanted = self.documents.get(name), self.wanted(name)
         if None in (old, new, wanted):
-            if wanted not in (old, new):
+            if wanted != old and (wanted != new or (not is_import and new and may_be_computed(nest(new)))):
                 self.listed.add(name)
             self.owed.pop(name, None)
             return
         for field in [f for f in self.owed.get(name, {}) if old[f] != new[f]]:
-            if self.owed[name].pop(field) != new[field]:
+            is_by_chance = not is_import and field != "hours" and may_be_computed(new[field])
+            if self.owed[name].pop(field) != new[field] or is_by_chance:
                 self.listed.add(name)
 
 
 class Story:
     def __init__(self, node, seed):
         self.node, self.random, self.collection = node, random.Random(seed), f"c{seed}"
-        self.model, self.revisions, self.hours = Model(), {}, 0
+        self.model, self.revisions, self.hours, self.is_import = Model(), {}, 0, False
         self.is_unique = self.random.random() < 0.5
         if self.is_unique:
             assert self.send("PUT", "/indexes/email?unique=true").status == 201
@@ -95,8 +103,11 @@ class Story:
         documents, revisions = self.read()
         for name in IDS:
             if revisions.get(name) != self.revisions.get(name):
-                (self.model.mistake if is_mistake else self.model.good_write)(name, documents.get(name))
-        self.model.documents, self.revisions = documents, revisions
+                if is_mistake:
+                    self.model.mistake(name, documents.get(name))
+                else:
+                    self.model.good_write(name, documents.get(name), self.is_import)
+        self.model.documents, self.revisions, self.is_import = documents, revisions, False
 
     def expiry(self):
         """Each time to live is another number of hours, so the model can tell them apart."""
@@ -113,6 +124,7 @@ class Story:
     def load(self, names):
         lines = "".join(json.dumps({"id": name} | nest(self.fields())) + "\n" for name in names)
         self.send("POST", f"?existing=replace&{self.expiry()}", lines, {"Content-Type": NDJSON})
+        self.is_import = True
 
     def single_write(self):
         name, kind = self.random.choice(IDS), self.random.random()
