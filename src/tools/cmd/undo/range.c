@@ -97,7 +97,7 @@ static void want_text(struct document *document, struct slice body) {
 static void want_step(struct document *document, const struct undo_step *step) {
   const struct slice body = step->version.body;
   want(document, body.at != NULL ? step->record : NULL);
-  if (!slice_equal(document->wanted.body, body)) want_text(document, body);
+  if (body.at != NULL && !slice_equal(document->wanted.body, body)) want_text(document, body);
   document->wanted.expires_ms = step->version.expires_ms;
 }
 
