@@ -223,7 +223,7 @@ static void keep_if_ambiguous(const struct undo_range *range, struct document *d
   bool is_after_undo = false, is_ambiguous = false;
   for (const struct undo_step *step = timeline->steps.at; step < timeline->steps.at + timeline->steps.n;
        step++) {
-    if (is_after_undo && !is_by_mistake(step->author) && step->author != BY_UNDO)
+    if (is_after_undo && !is_by_mistake(step->author))
       find_set_back(range, document, now, undo_version_of(step->record).body,
                     &(struct field_visitor){note_field, &is_ambiguous});
     is_after_undo = is_after_undo || step->author == BY_MISTAKEN_UNDO;
