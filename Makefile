@@ -313,6 +313,7 @@ torture-undo: everything
 	CORACLE_UNDO_DOCUMENTS=$(DOCUMENTS) $(CLUSTER_TEST) test/cluster/recovery/test_undo.py -k wrong_patch
 	CORACLE_UNDO_SEEDS=1..500 $(CLUSTER_TEST) test/cluster/recovery/test_undo_model.py
 	CORACLE_CHANGE_SEEDS=1..300 $(CLUSTER_TEST) test/cluster/recovery/test_undo_change_model.py
+	CORACLE_SERIES_SEEDS=1..500 $(CLUSTER_TEST) test/cluster/recovery/test_undo_series_model.py
 
 torture-moments: MOMENTS = 200
 torture-moments: everything
