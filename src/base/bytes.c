@@ -20,8 +20,11 @@ void bytes_close(struct bytes *b) {
 }
 
 void bytes_grow(struct bytes *b, size_t more) {
+  enum { LARGE_BYTES = 512 * 1024 };
   assert(more <= SIZE_MAX / 4 && b->n <= SIZE_MAX / 4);
   size_t capacity = b->capacity < BYTES_CAPACITY_MIN ? BYTES_CAPACITY_MIN : b->capacity * 2;
+  /* Such a limit also counts memory that is never used. Growing a mapping copies nothing. */
+  if (b->capacity >= LARGE_BYTES && memory_has_mapping_limit()) capacity = b->capacity + b->capacity / 8;
   if (capacity < b->n + more) capacity = b->n + more;
   b->data = memory_realloc(b->data, capacity);
   b->capacity = capacity;

@@ -419,6 +419,7 @@ bool peers_next(struct peers *p, struct node_stream *stream, struct peers_event 
                            : "the other node sent an unexpected frame");
       return peers_end(p, stream, event);
     }
+    if (link == p->leader) replica_charge_frame(p->replica, consumed);
     link->used += consumed;
     if (verdict == VERDICT_EVENT) return true;
   }

@@ -134,8 +134,27 @@ bool replica_loads_for_reader(const struct replica *r) {
   return r->evicted.has_reader;
 }
 
+/* A load has three copies of an entry for a moment, and the account has paid for one. If the others do not
+ * fit, the entries up to the last large one count as unreadable. */
+static void skip_large_entries(struct replica *r) {
+  struct evicted *e = &r->evicted;
+  const struct coracle_raft_entry_request *first = queue_at(&e->requests, 0);
+  if (first != NULL && e->loading_index == 0 && first->index <= e->large_index &&
+      needs_load(r, first->index) && 2 * e->large_bytes > replica_memory_left(r, MEMORY_FOR_ENTRIES))
+    e->unreadable_index = e->large_index;
+}
+
+void evicted_note_applied(struct replica *r, const struct coracle_raft_entry *entry) {
+  struct evicted *e = &r->evicted;
+  if (entry->bytes <= LARGE_ENTRY_BYTES) return;
+  if (entry->bytes > e->large_bytes || coracle_raft_term_at(r->raft, e->large_index) == 0)
+    e->large_bytes = entry->bytes;
+  e->large_index = entry->index;
+}
+
 bool evicted_answer(struct replica *r, struct coracle_raft_event *event) {
   struct evicted *e = &r->evicted;
+  skip_large_entries(r);
   for (const struct coracle_raft_entry_request *first;
        (first = queue_at(&e->requests, 0)) != NULL && !needs_load(r, first->index);) {
     const struct coracle_raft_entry_request request = *first;

@@ -160,6 +160,8 @@ struct evicted {
   uint64_t loading_index;    /* storage is asked for this entry; 0: for none */
   uint64_t moved_ms;         /* when the last load began or ended */
   uint64_t unreadable_index; /* the newest entry that storage did not give; 0: none */
+  uint64_t large_index;      /* of the last large entry that was applied */
+  uint64_t large_bytes;      /* no entry of the log up to there is larger */
   struct loaded {
     struct coracle_raft_entry **entries; /* consecutive; owned, with a reference to each */
     size_t n;
@@ -178,6 +180,7 @@ void evicted_init(struct replica *, const struct replica_options *);
 void evicted_close(struct replica *);
 /* Evicts what was applied in earlier turns, and releases loads that nobody uses. */
 void evicted_begin_turn(struct replica *);
+void evicted_note_applied(struct replica *, const struct coracle_raft_entry *);
 /* The entry, if it was loaded lately; else NULL. */
 const struct coracle_raft_entry *evicted_entry(const struct replica *, uint64_t index);
 /* Queues the requests of the core's last step. */
@@ -272,7 +275,8 @@ enum shortage {
 struct entry_memory {
   uint64_t measured_bytes;      /* replica_essential_bytes() when the account was set */
   uint64_t overdrawn_bytes;     /* entries have taken so much beyond the account */
-  uint64_t index;               /* of the entry that the next four fields describe */
+  uint64_t index;               /* of the entry that the next five fields describe */
+  uint64_t records_bytes;       /* a large entry makes its records before it frees those that they replace */
   uint64_t growth_bytes;        /* 0 if it is small enough not to be counted */
   uint64_t unique_bytes_before; /* of the tables, before the entry's first turn */
   bool is_admitted;             /* it has had that turn */

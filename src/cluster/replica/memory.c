@@ -83,8 +83,8 @@ bool replica_lacks_memory(const struct replica *r) {
   return r->memory.frame_bytes > 0 || r->memory.chunk_bytes > left_for_chunks(r);
 }
 
-uint64_t replica_awaited_bytes(const struct replica *r) {
-  return r->memory.frame_bytes + r->memory.chunk_bytes;
+uint64_t replica_next_chunk_bytes(const struct replica *r) {
+  return r->memory.chunk_bytes;
 }
 
 /* ---- Incoming entries ---- */
@@ -95,6 +95,26 @@ bool replica_announce_frame(struct replica *r, uint64_t frame_bytes, uint64_t bu
   if (!fits && r->memory.frame_bytes == 0) r->memory.yields_n = 1;
   r->memory.frame_bytes = fits ? 0 : bytes;
   return fits;
+}
+
+uint64_t replica_next_frame_bytes(const struct replica *r) {
+  return r->memory.frame_bytes;
+}
+
+/* This function and the next leave out the store's copy, which counts when the entry is applied. */
+void replica_charge_frame(struct replica *r, uint64_t frame_bytes) {
+  account_charge(&r->account, beyond(replica_copies_bytes(frame_bytes), frame_bytes));
+}
+
+/* Beside the log's copy, a leader first has one for the disk and one for each follower. Later it has one in
+ * the store, and two for the response. */
+bool replica_draw_copies(struct replica *r, uint64_t entry_bytes) {
+  enum { LATER_COPIES = 3 };
+  const uint64_t first_copies = coracle_raft_latest_configuration(r->raft)->members_n;
+  const uint64_t bytes = entry_bytes * (first_copies > LATER_COPIES ? first_copies : LATER_COPIES);
+  if (entry_bytes + bytes > replica_memory_left(r, MEMORY_FOR_ENTRIES)) return false;
+  account_charge(&r->account, bytes);
+  return true;
 }
 
 /* ---- Committed entries ---- */
@@ -116,7 +136,7 @@ static void measure_entry(struct entry_memory *m, const struct store *store,
       store_count_unique_indexes(store) > 0 ? (uint64_t)entry->bytes * UNIQUE_FACTOR_MAX : 0;
   struct command command, write;
   m->index = entry->index;
-  m->growth_bytes = 0;
+  m->growth_bytes = m->records_bytes = 0;
   if (documents_bytes_max + tables_bytes_max <= left_bytes || !decode(entry, &command)) return;
   /* A large entry is counted even if it just fits, since others may take memory between its turns. */
   if (documents_bytes_max + store_unique_growth_bytes(store, &command, UNIQUE_BOUND) <= left_bytes / 2)
@@ -127,6 +147,7 @@ static void measure_entry(struct entry_memory *m, const struct store *store,
   while (command_next(&command.encoded_operations, &write))
     m->growth_bytes += growth_of_document(store, &write);
   m->unique_bytes_before = store_unique_memory_bytes(store);
+  m->records_bytes = entry->bytes > LARGE_ENTRY_BYTES ? entry->bytes : 0;
   m->is_admitted = false;
 }
 
@@ -142,6 +163,7 @@ static uint64_t left_for_entries(const struct replica *r) {
 static uint64_t remaining_growth(const struct replica *r) {
   const struct entry_memory *m = &r->memory;
   if (m->index != r->applied + 1 || r->is_emptied) return 0;
+  if (!m->is_admitted && m->records_bytes > m->growth_bytes) return m->records_bytes;
   return beyond(m->growth_bytes, beyond(store_unique_memory_bytes(r->store), m->unique_bytes_before));
 }
 
@@ -149,7 +171,8 @@ bool entry_memory_admit(struct replica *r, const struct coracle_raft_entry *entr
   struct entry_memory *m = &r->memory;
   const uint64_t left_bytes = replica_memory_left(r, MEMORY_FOR_ENTRIES);
   if (m->index != entry->index) measure_entry(m, r->store, entry, left_bytes);
-  if (m->growth_bytes == 0 || (m->is_admitted && remaining_growth(r) <= OVERDRAFT_BYTES)) return true;
+  if (m->growth_bytes + m->records_bytes == 0 || (m->is_admitted && remaining_growth(r) <= OVERDRAFT_BYTES))
+    return true;
   if (remaining_growth(r) > left_for_entries(r)) {
     m->shortage = SHORTAGE_FREEING;
     m->yields_n = 1;
@@ -187,17 +210,13 @@ static void relieve_shortage(struct replica *r) {
   if (m->shortage == SHORTAGE_WAITING) replica_lose_waiting(r);
 }
 
-/* Lets a frame in if the new account, which counts it as used, has something left. Otherwise the frame may
- * be the next that a majority needs. So indexes give way, unless a snapshot is about to free the log. */
+/* A frame that does not fit may be the next that a majority needs. So indexes give way for it, unless a
+ * snapshot is about to free the log. */
 static void relieve_frame(struct replica *r) {
-  struct entry_memory *m = &r->memory;
-  uint64_t *left_bytes = &r->account.left[MEMORY_FOR_ENTRIES];
-  if (*left_bytes > 0) {
-    *left_bytes += smaller_of(m->frame_bytes, UINT64_MAX - *left_bytes);
-    m->frame_bytes = 0;
-  } else if (!is_freeing(r) && !replica_is_storing_snapshot(r) && !snapshots_are_due(r)) {
+  if (r->memory.frame_bytes <= replica_memory_left(r, MEMORY_FOR_ENTRIES))
+    r->memory.frame_bytes = 0;
+  else if (!is_freeing(r) && !replica_is_storing_snapshot(r) && !snapshots_are_due(r))
     give_way(r);
-  }
 }
 
 void replica_set_account(struct replica *r, struct memory_account account) {

@@ -311,6 +311,7 @@ static void apply_committed(struct replica *r) {
       else
         store_result_close(&result.store);
     }
+    evicted_note_applied(r, entry);
     r->applied++;
     r->expiry.applied_term = entry->term;
     states_note(&r->states, r->applied, r->store);

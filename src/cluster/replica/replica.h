@@ -117,24 +117,30 @@ uint64_t replica_essential_bytes(const struct replica *);
 uint64_t replica_memory_left(const struct replica *, enum memory_use);
 /* To be called before a message with data is given to the core: with a chunk of an image, or else NULL. */
 void replica_announce_chunk(struct replica *, const struct coracle_raft_message *chunk);
-/* Returns the memory that a follower needs for the copies of entries of this size, beyond what its thresholds
- * always leave free. One copy is in the log, and one in the store. The third is first in the stream, and then
- * on its way to the disk. */
-static inline uint64_t replica_copies_bytes(uint64_t entries_bytes) {
-  enum { COPIES = 3, SMALL_BYTES = 1024 * 1024 };
-  return COPIES * (entries_bytes - smaller_of(entries_bytes, SMALL_BYTES));
+/* The last threshold of free memory leaves room for the copies of a smaller entry. Batches stay below it. */
+enum { LARGE_ENTRY_BYTES = 640 * 1024 };
+/* Returns the memory that a follower needs for a large entry, or 0. One copy is in the log, and one in the
+ * store. The third is first in the stream, and then on its way to the disk. */
+static inline uint64_t replica_copies_bytes(uint64_t entry_bytes) {
+  return entry_bytes > LARGE_ENTRY_BYTES ? 3 * entry_bytes : 0;
 }
+/* Takes a leader's copies of a large entry off the account. Returns false if they do not fit. */
+MUST_CHECK bool replica_draw_copies(struct replica *, uint64_t entry_bytes);
 /* To be called with the length of the leader's next frame, or 0, and the size of the buffer that it is read
  * into. Returns false if the frame must wait. */
 bool replica_announce_frame(struct replica *, uint64_t frame_bytes, uint64_t buffer_bytes);
+/* Takes the copies of a frame off the account, since more frames may come before the next measurement. */
+void replica_charge_frame(struct replica *, uint64_t frame_bytes);
 /* Returns true if the next committed entry does not fit, or that frame, or the unique values of that chunk.
  * The replica must then not be given entries or chunks. A new account may end that. */
 bool replica_lacks_memory(const struct replica *);
 /* Returns the memory that the next entry still lacks after all indexes have given way, or 0. The requests
  * that waited for this entry or a later one have then ended with REPLICA_UNKNOWN. */
 uint64_t replica_missing_bytes(const struct replica *);
-/* Returns the memory for which that frame or chunk waits, or 0. The next account must count it as used. */
-uint64_t replica_awaited_bytes(const struct replica *);
+/* Returns the memory for which that chunk waits, or 0. The next account must count it as used. */
+uint64_t replica_next_chunk_bytes(const struct replica *);
+/* The same for that frame. It does not count against committed entries, which come first. */
+uint64_t replica_next_frame_bytes(const struct replica *);
 /* Whether the store is clearly smaller than it has been since the start, or since replica_discard_log(). */
 bool replica_has_shrunk(const struct replica *);
 /* Takes a snapshot, and keeps none of the log before it. If the last snapshot has all that is applied, this

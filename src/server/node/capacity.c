@@ -16,7 +16,7 @@ enum {
   /* Unique indexes leave so many 32nds of the limit free, so that documents can still be replaced. */
   RESERVED_PARTS = 3,
   COPIES_SHARE = 2,              /* the copies of a large write may borrow this share of those parts */
-  SMALL_LIMIT_BYTES = 256 * MIB, /* with a higher limit, that share holds the copies of any write */
+  SMALL_LIMIT_BYTES = 384 * MIB, /* with a higher limit, that share holds the copies of any write */
   ADVISED_PARTS = 7, /* a waiting node asks for so many 32nds beyond what the entry is counted to need */
   WAITING_LOG_INTERVAL_MS = 60000,
 };

@@ -170,7 +170,7 @@ static void carry_out(struct node *node, const struct coracle_raft_effects *effe
     node_status(node, &status);
     if (status.role != CORACLE_RAFT_LEADER)
       peers_close_followers(node->peers);
-    else if (replica_awaited_bytes(node->replica) > 0) /* a stream that is not read would never end */
+    else if (replica_lacks_memory(node->replica)) /* a stream that is not read would never end */
       peers_close_leader(node->peers);
     connections_leader_is(node->connections, node_view(node), status.leader);
     consensus_take_upgraded(node);

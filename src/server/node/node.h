@@ -35,8 +35,8 @@ struct node_settings {
    * nodes share one election address. */
   struct address_list peers;
   struct host_names names; /* the texts of addresses that stand for names; see NODE_RESOLVED */
-  uint64_t expect; /* voters that must have joined before the first write; 0: as many as peers, or 1 */
-  bool is_standby; /* it copies a cluster, and never founds one, votes or leads */
+  uint64_t expect;   /* voters that must have joined before the first write; 0: as many as peers, or 1 */
+  bool is_standby;   /* it copies a cluster, and never founds one, votes or leads */
   bool is_temporary; /* it is a cluster of its own, without a UDP socket, a secret file or a data directory */
   uint64_t heartbeat_ms;
   uint64_t election_timeout_ms;
@@ -48,7 +48,7 @@ struct node_settings {
   enum api_follower_writes follower_writes;
   const char *cors_origins; /* valid for api_origins_validate(); NULL: none; copied */
   bool logs_requests;       /* and, as a follower, the writes that it applies */
-  bool is_closed; /* requests without a token have no rights, unless the store gives them some */
+  bool is_closed;           /* requests without a token have no rights, unless the store gives them some */
   bool has_tls; /* it has a certificate: its HTTP port speaks TLS too, and its URLs begin with https:// */
 };
 
@@ -87,8 +87,8 @@ struct node_options {
   size_t deletions_max;
   uint64_t resident_bytes;
   size_t slice_units, job_slots_max, reservation_bytes_max; /* see struct connections_options */
-  bool durable;   /* storage is PERSIST effects and PERSISTED events; false: it is memory */
-  uint64_t level; /* at which it speaks to other nodes (base/protocol.h); 0: the newest. For tests */
+  bool durable;          /* storage is PERSIST effects and PERSISTED events; false: it is memory */
+  uint64_t level;        /* at which it speaks to other nodes (base/protocol.h); 0: the newest. For tests */
   bool founded_by_older; /* for tests: the node acts as if version 0.1.0 had founded its cluster */
   const struct measures *measures;      /* the shell's numbers and times, live; NULL: nothing */
   const struct node_restored *restored; /* durable: the state under options.id; NULL: the node is new */
@@ -130,12 +130,12 @@ struct node_event {
   const uint8_t *data; /* DATAGRAM, RECEIVED, SECRETS; borrowed */
   size_t n;
   struct coracle_raft_entry *const *entries; /* LOADED; borrowed */
-  uint64_t sequence;  /* PERSISTED */
+  uint64_t sequence;                         /* PERSISTED */
   bool image_refused; /* PERSISTED: no room for an image of this node's own; nothing of it is stored */
   enum forget_remainder forget_remainder; /* PERSISTED: what the disk has left undone of a forget */
-  bool full;          /* STORAGE */
-  bool gone;          /* FOLDER */
-  bool refused;       /* CLOSED: nobody listens at the address that it was to be connected to */
+  bool full;                              /* STORAGE */
+  bool gone;                              /* FOLDER */
+  bool refused;                   /* CLOSED: nobody listens at the address that it was to be connected to */
   uint64_t max_bytes, left_bytes; /* MEMORY */
   uint64_t data_bytes_max;        /* MEMORY: replaces that setting, unless it is 0 */
 };
@@ -183,5 +183,7 @@ uint64_t node_fresh_ms(const struct node *, uint64_t now_ms);
 
 /* The work of this turn, or of the last one when it is over: see NODE_TURN_UNITS. */
 size_t node_turn_units(const struct node *);
+/* Returns true if replication has stopped until a new measurement of the memory, which should come soon. */
+bool node_awaits_memory(const struct node *);
 
 #endif

@@ -76,11 +76,13 @@ static void set_account(struct node *node, enum storage_condition memory, uint64
                         uint64_t free_bytes) {
   const uint64_t part_bytes = max_bytes / MEMORY_PARTS;
   const enum storage_condition avoided = node->rebuilds_indexes ? STORAGE_MEMORY_FULL : STORAGE_MEMORY_SHORT;
+  const uint64_t frame_bytes = replica_next_frame_bytes(node->replica);
   const uint64_t reserved[MEMORY_USES] = {
-      [MEMORY_FOR_BUILDS] = part_bytes * memory_thresholds[avoided].ends_from,
-      [MEMORY_FOR_INDEXES] = memory >= STORAGE_MEMORY_FULL
-                                 ? free_bytes
-                                 : part_bytes * memory_thresholds[STORAGE_MEMORY_FULL].begins_below,
+      [MEMORY_FOR_BUILDS] = frame_bytes + part_bytes * memory_thresholds[avoided].ends_from,
+      [MEMORY_FOR_INDEXES] =
+          memory >= STORAGE_MEMORY_FULL
+              ? free_bytes
+              : frame_bytes + part_bytes * memory_thresholds[STORAGE_MEMORY_FULL].begins_below,
       [MEMORY_FOR_ENTRIES] = part_bytes / 2};
   struct memory_account account = {.is_rebuilding = node->rebuilds_indexes};
   for (size_t use = 0; use < MEMORY_USES; use++)
@@ -155,8 +157,10 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
    * log and a snapshot that is to replace it. */
   const bool replaces_log = replica_is_emptied(node->replica) && !replica_is_lost(node->replica);
   const uint64_t promised_bytes =
-      (replaces_log ? 0 : replica_evicted_bytes(node->replica)) + replica_awaited_bytes(node->replica);
-  const uint64_t free_bytes = left_bytes - smaller_of(left_bytes, promised_bytes);
+      (replaces_log ? 0 : replica_evicted_bytes(node->replica)) + replica_next_chunk_bytes(node->replica);
+  const uint64_t unpromised_bytes = left_bytes - smaller_of(left_bytes, promised_bytes);
+  const uint64_t free_bytes =
+      unpromised_bytes - smaller_of(unpromised_bytes, replica_next_frame_bytes(node->replica));
   /* A restart also loads the documents deleted since the last snapshot. Their size only lowers the log's
    * memory budget, so the next snapshot comes sooner. It must not block writes: users delete to free
    * memory. */
@@ -179,7 +183,7 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
   replica_save_memory(node->replica, memory != STORAGE_FINE || node->drops_log, max_bytes);
   consensus_limit_windows(node, free_bytes);
   const bool was_stopped = replica_lacks_memory(node->replica);
-  set_account(node, memory, max_bytes, free_bytes);
+  set_account(node, memory, max_bytes, unpromised_bytes);
   log_stopped_snapshot(node, max_bytes, free_bytes);
   if (memory == before && waits_for_log_drop(node) == was_waiting) return was_stopped;
   /* Near the memory limit the state changes with every snapshot, so the warning is rate-limited. */
@@ -194,6 +198,10 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
     outbox_log(&node->outbox, NODE_LOG_DEBUG, "memory %s", texts[memory]);
   }
   return true;
+}
+
+bool node_awaits_memory(const struct node *node) {
+  return replica_lacks_memory(node->replica) && replica_missing_bytes(node->replica) == 0;
 }
 
 /* Deletions do not help a follower that has run out of memory: the log leads to them through states that are

@@ -124,14 +124,15 @@ static bool require_space_for_copies(const struct exchange *x, size_t entry_byte
   enum { KIB = 1024 };
   const uint64_t needed_bytes = replica_copies_bytes(entry_bytes);
   if (needed_bytes == 0 || x->view->unique_limited_by == NULL) return true;
-  if (needed_bytes + replica_pending_bytes(x->replica) <= x->view->copies_free_bytes) return true;
+  const bool fits_followers = needed_bytes + replica_pending_bytes(x->replica) <= x->view->copies_free_bytes;
+  if (fits_followers && replica_draw_copies(x->replica, entry_bytes)) return true;
   if (replica_is_storing_snapshot(x->replica) ||
       replica_last_proposal(x->replica) > replica_applied(x->replica))
     return error_set(error, PROBLEM_BUSY, "Memory is too low for a write of this size just now; try again.");
   return error_set(error, PROBLEM_STORE_FULL,
-                   "This write has %zu KiB, and %s has too little memory for its copies. Write at most 1 MiB "
+                   "This write has %zu KiB, and %s has too little memory for its copies. Write less "
                    "at a time, delete documents, or give the process more memory.",
-                   entry_bytes / KIB, x->view->unique_limited_by);
+                   entry_bytes / KIB, fits_followers ? "the leader" : x->view->unique_limited_by);
 }
 
 /* ---- Origins ---- */

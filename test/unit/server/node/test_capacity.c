@@ -321,8 +321,31 @@ TEST(the_wait_for_a_write_ends_with_its_leader) {
   world_free(w);
 }
 
+TEST(a_committed_write_comes_before_the_next_frame) {
+  struct world *w = with_large_documents();
+  const int leader = world_leader(w), follower = (leader + 1) % 3;
+  struct replica *replica = replica_of(w, follower);
+  measure(w, follower, 4 * LIMIT, 13 * MIB + 2 * MIB); /* for one write's copies, and the last reserve */
+  assert_large_write(w, 80, "HTTP/1.1 200");
+  const uint64_t first = replica_applied(replica_of(w, leader));
+  assert_large_write(w, 79, "HTTP/1.1 200");
+  for (int i = 0; i < 5; i++) keep_measuring(w, follower, 5 * MIB);
+  assert_int_equal(replica_applied(replica), first);
+  assert_int_equal(replica_missing_bytes(replica), 0);
+  world_free(w);
+}
+
+TEST(a_leader_counts_its_own_copies) {
+  struct world *w = with_large_documents();
+  const int leader = world_leader(w);
+  measure(w, leader, 4 * LIMIT, 17 * MIB);
+  assert_large_write(w, 80, "the leader has too little memory for its copies");
+  assert_large_write(w, 40, "HTTP/1.1 200");
+  world_free(w);
+}
+
 TEST(a_majority_must_hold_the_copies) {
-  enum { SMALL = 16 * MIB };
+  enum { SMALL = 18 * MIB };
   struct world *w = with_large_documents();
   const int leader = world_leader(w), first = (leader + 1) % 3, second = (leader + 2) % 3;
   for (int i = 0; i < 3; i++) measure(w, i, 8 * LIMIT, 4 * LIMIT);

@@ -277,6 +277,11 @@ void fake_replica_downgrade(struct replica *replica) {
   replica->protocol = PROTOCOL_FIRST;
 }
 
+bool replica_draw_copies(struct replica *replica, uint64_t entry_bytes) {
+  (void)replica, (void)entry_bytes;
+  return true;
+}
+
 bool replica_is_storing_snapshot(const struct replica *replica) {
   (void)replica;
   return false;
