@@ -192,11 +192,10 @@ static void add_search_tasks(struct plan *plan, const struct store *store, const
 
 void plan_open(struct plan *plan, const struct store_view *view, const struct store *store,
                struct slice collection, const struct query *query, const struct scan_goal *goal,
-               uint64_t with_words, size_t *budget) {
-  *plan = (struct plan){
-      .query = query, .view = view, .collection = collection, .goal = *goal, .with_words = UINT64_MAX};
+               const struct word_reader *words, size_t *budget) {
+  *plan = (struct plan){.query = query, .view = view, .collection = collection, .goal = *goal};
   if (add_lookup_task(plan, store, query->filter, budget)) return;
-  plan->with_words = with_words;
+  plan->words = words;
   plan->has_text_ids = store_view_has_text_ids(view, collection);
   plan->indexes_n = store_view_field_indexes(view, collection, plan->indexes);
   if (query->alternatives_n > 0) {
@@ -280,6 +279,20 @@ static bool run_task(struct plan *plan, struct plan_task *task, size_t *budget) 
   }
   keep_found_source(plan, filter);
   return true;
+}
+
+/* The estimate takes as long as a short page. It is not worth that if an index has only matches. */
+static void add_word_source(struct plan *plan, size_t *budget) {
+  size_t units = 0;
+  for (const struct source *source = plan->sources; source < plan->sources + plan->sources_n; source++)
+    if (plan->query->words_n == 0 && source->type == SOURCE_INDEX &&
+        source->sure + source->sure_repeatable == source->candidates &&
+        source->repeatable <= PLAN_REPEATABLE_MAX)
+      return;
+  const uint64_t candidates = word_reader_estimate_candidates(plan->words, &units);
+  *append_source(plan) =
+      (struct source){.type = SOURCE_WORDS, .index = slice_of("*"), .candidates = candidates};
+  budget_spend(budget, units);
 }
 
 /* ---- Choosing among them ---- */
@@ -536,10 +549,8 @@ bool plan_step(struct plan *plan, size_t *budget) {
     plan->page = search;
     return true;
   }
-  if (plan->with_words != UINT64_MAX)
-    *append_source(plan) =
-        (struct source){.type = SOURCE_WORDS, .index = slice_of("*"), .candidates = plan->with_words};
-  plan->with_words = UINT64_MAX;
+  if (plan->words != NULL) add_word_source(plan, budget);
+  plan->words = NULL;
   ARRAY_GROW(plan->sources, plan->sources_capacity, plan->sources_n + 1); /* for the intersection */
   const double cost = choose_sources(plan, plan->goal.counts, budget);
   const struct forecast forecast = forecast_intersection(plan, cost, budget);

@@ -19,6 +19,7 @@
 #ifndef CORACLE_QUERY_PLAN_H
 #define CORACLE_QUERY_PLAN_H
 
+#include "index/word_index.h"
 #include "query/intersection.h"
 
 /* A list in id order, even an export, must sort a source that is in another order. To bound the memory, it
@@ -68,8 +69,8 @@ struct plan {
   const struct store_view *view; /* not owned */
   struct slice collection;       /* not owned */
   struct scan_goal goal;
-  uint64_t with_words;
-  bool has_text_ids; /* see store_view_has_text_ids() */
+  const struct word_reader *words; /* NULL once it has been considered; not owned */
+  bool has_text_ids;               /* see store_view_has_text_ids() */
   struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
   size_t indexes_n;
   struct plan_task *tasks; /* owned; the tasks of an alternative come before its TASK_JOIN */
@@ -84,10 +85,10 @@ struct plan {
 };
 
 /* Begins a plan, which must not move afterwards. The store is used only during this call, and `collection`
- * must stay valid. `with_words` is the word index's estimate of its candidates, or UINT64_MAX without that
- * index. */
+ * must stay valid. So must `words`, which is NULL if no word index can serve the query. */
 void plan_open(struct plan *, const struct store_view *, const struct store *, struct slice collection,
-               const struct query *, const struct scan_goal *, uint64_t with_words, size_t *budget);
+               const struct query *, const struct scan_goal *, const struct word_reader *words,
+               size_t *budget);
 /* Finds the sources, and then chooses among them. Returns false if the budget ran out; then call it again. */
 bool plan_step(struct plan *, size_t *budget);
 /* Makes a source of the complete plan->intersection, and chooses again. The plan keeps its `count` if the

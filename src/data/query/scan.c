@@ -69,10 +69,9 @@ void scan_open_view(struct scan *scan, struct store_view *view, const struct sto
   if (any != NULL) scan->collection = store_record_collection(any);
   if (query->has_match) scan->search.pin = store_view_pin_search(view, store, collection);
   scan->search.keys_examined = &scan->keys_examined;
-  const uint64_t with_words =
-      open_word_reader(scan) ? word_reader_estimate_candidates(&scan->words, &scan->units) : UINT64_MAX;
+  const struct word_reader *words = open_word_reader(scan) ? &scan->words : NULL;
   size_t budget = SIZE_MAX;
-  plan_open(&scan->plan, scan->view, store, scan->collection, query, goal, with_words, &budget);
+  plan_open(&scan->plan, scan->view, store, scan->collection, query, goal, words, &budget);
   if (scan->has_place) scan->plan.goal.offset = 0; /* ranks count from the start of the list */
   scan->units += SIZE_MAX - budget;
   scan->stage = selection->has_short_cursor ? SCAN_RESUMES : SCAN_PLANS;
