@@ -166,10 +166,43 @@ bool order_read(const struct query *q, struct slice text, struct place *place, s
 
 /* ---- The first documents ---- */
 
+/* Appends as many bytes as fit, and inverts them if `descends`. As in the key of an index, the bytes 0 and 1
+ * are escaped and a 0 ends the part, so that it sorts before any longer one. */
+static void append_to_head(struct place_head *head, struct slice part, bool descends) {
+  const uint8_t inversion = descends ? UINT8_MAX : 0;
+  size_t n = head->n;
+  for (size_t i = 0; i < part.n && n < sizeof head->bytes; i++) {
+    const uint8_t byte = (uint8_t)part.at[i];
+    head->bytes[n++] = (byte > 1 ? byte : 1) ^ inversion;
+    if (byte <= 1 && n < sizeof head->bytes) head->bytes[n++] = (uint8_t)(byte + 1) ^ inversion;
+  }
+  if (n < sizeof head->bytes) head->bytes[n++] = inversion;
+  head->n = (uint8_t)n;
+}
+
+static struct place_head head_of_place(const struct query *q, const struct place *place) {
+  struct place_head head = {0};
+  for (size_t i = 0; i < q->keys_n; i++) {
+    struct value_key key;
+    if (place->values[i].at == NULL) { /* it is last in both directions; no rank is 0 or UINT8_MAX */
+      append_to_head(&head, slice_of("\xff"), false);
+      continue;
+    }
+    value_key_in_order(&key, place->values[i], q->is_caseless);
+    if (key.bytes[0] == KEY_NUMBER && !value_key_is_exact(value_key_slice(&key))) return head;
+    append_to_head(&head, value_key_slice(&key), q->keys[i].descends);
+  }
+  append_to_head(&head, place->id, false);
+  return head;
+}
+
 static inline bool is_behind(const void *query, const void *a, const void *b, size_t *budget) {
   enum { COMPARISON_UNITS = 16 };
   const struct ranked *one = a, *other = b;
   budget_spend(budget, COMPARISON_UNITS);
+  const size_t n = (size_t)smaller_of(one->head.n, other->head.n);
+  const int difference = n > 0 ? memcmp(one->head.bytes, other->head.bytes, n) : 0;
+  if (difference != 0) return difference > 0;
   return compare_places(query, &one->place, &other->place, budget) > 0;
 }
 
@@ -188,22 +221,37 @@ static void turn_into_heap(struct best *b, size_t *budget) {
   b->is_heap = true;
 }
 
+/* A small heap is cached, and its few comparisons do not pay for a head. Scores need none. */
+static struct ranked with_head(const struct best *b, const struct ranked *ranked, size_t *budget) {
+  enum { SMALL_HEAP = 128, KEY_UNITS = 16 };
+  const struct query *q = b->query;
+  struct ranked copy = *ranked;
+  if (b->max <= SMALL_HEAP || query_is_ranked(q)) return copy;
+  copy.head = head_of_place(q, &ranked->place);
+  for (size_t i = 0; i < q->keys_n; i++)
+    budget_spend(budget, KEY_UNITS + (q->is_caseless ? order_caseless_units(ranked->place.values[i]) : 0));
+  return copy;
+}
+
 void best_add(struct best *b, const struct ranked *ranked, size_t *budget) {
   enum { CAPACITY_MIN = 32, SORTED_MAX = 1024 /* keeps turn_into_heap() short */ };
   if (b->n == 0) b->is_heap = false;
   if (b->n == b->max) {
     if (!is_behind(b->query, best_last(b), ranked, budget)) return;
     if (!b->is_heap) turn_into_heap(b, budget);
-    heap_replace(heap_of(b, budget), b->n, 0, ranked);
+    const struct ranked kept = with_head(b, ranked, budget);
+    heap_replace(heap_of(b, budget), b->n, 0, &kept);
     return;
   }
   ARRAY_GROW(b->ranked, b->capacity, b->n > 0 ? b->n + 1 : CAPACITY_MIN);
   if (!b->is_heap && b->n > 0 && (b->n == SORTED_MAX || is_behind(b->query, best_last(b), ranked, budget)))
     turn_into_heap(b, budget);
-  if (b->is_heap)
-    heap_add(heap_of(b, budget), b->n++, ranked);
-  else
+  if (!b->is_heap) {
     b->ranked[b->n++] = *ranked;
+    return;
+  }
+  const struct ranked kept = with_head(b, ranked, budget);
+  heap_add(heap_of(b, budget), b->n++, &kept);
 }
 
 struct ranked best_take_last(struct best *b, size_t *budget) {

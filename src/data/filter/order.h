@@ -40,7 +40,15 @@ bool order_read(const struct query *, struct slice text, struct place *, struct 
 
 /* ---- The first documents ---- */
 
+/* The first bytes of a text that sorts as a place does. Two such heads decide most comparisons without a look
+ * into the documents, which are seldom cached. They decide nothing if one begins with the other. */
+struct place_head {
+  uint8_t n;
+  uint8_t bytes[31];
+};
+
 struct ranked {
+  struct place_head head; /* best_add() sets it in its own copy; the caller leaves it empty */
   struct place place;
   const void *document; /* the caller's */
 };

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "endpoints/read/ranked_cursor.h"
 #include "endpoints/read/search_wait.h"
+#include "query/reader.h"
 
 /* Ends a scan of the reading's view, which the reading frees. */
 static void close_scan(struct scan *scan) {
@@ -71,7 +72,7 @@ bool page_find(struct page *p, struct reading *r, size_t *budget) {
     if (matching == SCAN_MORE) return false;
     p->has_rows = matching == SCAN_END;
     if (matching != SCAN_MATCH || p->scan.given <= s->offset || p->rows_n == s->limit) continue;
-    p->rows[p->rows_n++] = (struct ranked){p->scan.place, p->scan.record};
+    p->rows[p->rows_n++] = (struct ranked){.place = p->scan.place, .document = p->scan.record};
     if (p->rows_n % ROWS_AT_ONCE == 0) p->rows = memory_realloc(p->rows, rows_bytes(s, p->rows_n));
   }
   return p->scan.error == NULL || reading_fail(r, "%s", p->scan.error);
@@ -102,12 +103,14 @@ static bool write_row(struct page *p, const struct store_record *record, struct 
 }
 
 bool page_write(struct page *p, struct reading *r, const struct exchange *x, size_t *budget) {
+  enum { ROWS_AHEAD = 8 }; /* the documents of a long page have left the cache */
   for (; p->written_n < p->rows_n; p->written_n++) {
     const bool has_begun_row = p->row.has_begun || p->is_expanding;
     if (!has_begun_row && p->written_n == 0) p->text_from = r->text.n;
     if (!has_begun_row && r->text.n - p->text_from >= PAGE_BYTES_MAX) break;
     if (*budget == 0 || !reading_require_space(r)) return false;
     if (!has_begun_row) bytes_append_string(&r->text, p->written_n == 0 ? "[" : ",");
+    if (p->written_n + ROWS_AHEAD < p->rows_n) reader_prefetch(p->rows[p->written_n + ROWS_AHEAD].document);
     p->row.score = p->rows[p->written_n].place.score;
     if (!write_row(p, p->rows[p->written_n].document, r, x, budget)) return false;
     x->call->usage.returned++;

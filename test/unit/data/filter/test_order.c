@@ -73,9 +73,26 @@ TEST(equal_ones_are_in_order_of_ids) {
 
 static const struct query by_two = {.keys = {{0}, {.descends = true}}, .keys_n = 2};
 
+static struct query by_any = {.keys_n = 2};
+
 static int compare_ranked(const void *a, const void *b) {
   const struct ranked *x = a, *y = b;
-  return order_compare(&by_two, &x->place, &y->place);
+  return order_compare(&by_any, &x->place, &y->place);
+}
+
+/* Some strings have bytes that a head escapes, or differ only behind its end. */
+static const char *random_value(struct random *random) {
+  static const char *const strings[] = {"\"a\\u0000\"",
+                                        "\"a\\u0001\"",
+                                        "\"a\\u0002\"",
+                                        "\"A\\u0000b\"",
+                                        "\"abcdefghijklmnopqrstuvwxyz\"",
+                                        "\"abcdefghijklmnopqrstuvwxyz0123\"",
+                                        "\"abcdefghijklmnopqrstuvwxyz01234\"",
+                                        "\"abcdefghijklmnopqrstuvwxyz01235\""};
+  const size_t i = (size_t)random_below(random, RANKS_N + sizeof strings / sizeof *strings);
+  if (i >= RANKS_N) return strings[i - RANKS_N];
+  return ascending[i][ascending[i][1] != NULL ? random_below(random, 2) : 0];
 }
 
 TEST(the_first_ones_are_those_of_all) {
@@ -85,15 +102,17 @@ TEST(the_first_ones_are_those_of_all) {
   for (int run = 0; run < 90; run++) {
     static struct ranked all[ALL];
     const size_t n = 1 + (size_t)random_below(&random, ALL), max = 1 + (size_t)random_below(&random, ALL);
-    struct best best = {.query = &by_two, .max = max};
+    struct best best = {.query = &by_any, .max = max};
+    by_any.keys[0].descends = run & 1;
+    by_any.keys[1].descends = run & 2;
+    by_any.is_caseless = run & 4;
     size_t budget = SIZE_MAX;
     for (size_t i = 0; i < n; i++) {
-      const char *value = ascending[random_below(&random, RANKS_N)][0],
-                 *second = ascending[random_below(&random, 5)][0];
+      const char *value = random_value(&random), *second = random_value(&random);
       snprintf(ids[i], sizeof ids[i], "%03zu", i);
       all[i] = (struct ranked){.place = place_of(value), .document = ids[i]};
       all[i].place.id = slice_of(ids[i]);
-      all[i].place.values[1] = slice_of(second);
+      all[i].place.values[1] = place_of(second).values[0];
     }
     /* None, the first ones, or all arrive in order. */
     qsort(all,
