@@ -73,10 +73,12 @@ static uint64_t advance_to_value(struct range_reader *r, uint64_t distance) {
   if (at > level->at && entry_has_key_prefix(r, at - 1, &key)) {
     at = clamp(field_tree_prefix_begin(r->cursor.tree, field_key_slice(&key)), level->at, at);
     r->searches++;
+    r->group_searches++;
   }
   if (end < level->end && entry_has_key_prefix(r, end, &key)) {
     end = clamp(field_tree_prefix_end(r->cursor.tree, field_key_slice(&key)), end, level->end);
     r->searches++;
+    r->group_searches++;
   }
   const uint64_t passed = descends ? level->end - end : at - level->at;
   if (descends)

@@ -27,6 +27,7 @@ struct range_reader {
   struct field_cursor cursor;
   size_t searches; /* number of tree searches; the caller charges them to its budget and resets this */
   size_t units;    /* the work of testing entries; likewise */
+  uint64_t group_searches;     /* number of all searches so far for the ends of a group */
   uint64_t tested_n, failed_n; /* numbers of entries; the caller resets them */
 
   struct key_filter *keys;          /* NULL, or the test of each key */

@@ -141,6 +141,19 @@ enum {
   FIRST_MATCH_SLACK = 4, /* by chance, the first match may cost as much as so many others */
 };
 
+/* Corrects the work of a scan in two ways in which a collection differs from its sample. A value that repeats
+ * in the sample has far more entries in the collection, and they share the searches for its ends. And a
+ * document that an index names is seldom cached there, so it costs as much as three in a plain scan. That is
+ * not added for groups: they often read one document each, and are no more in the collection. */
+static uint64_t units_in_collection(const struct sample *s, const struct scan *scan, uint64_t units) {
+  enum { CACHE_MISS_UNITS = 128 };
+  const double unsampled = 1 - 1 / sample_scale(s);
+  const bool has_misses = scan->selection->grouping == NULL && scan->source != NULL &&
+                          scan->source->type != SOURCE_COLLECTION && scan->source->type != SOURCE_ID_RANGES;
+  units -= (uint64_t)(unsampled * (double)smaller_of(units, scan->reader.group_searches * TREE_SEARCH_UNITS));
+  return has_misses ? units + (uint64_t)(unsampled * (double)(scan->examined * CACHE_MISS_UNITS)) : units;
+}
+
 static uint64_t scale_down(const struct sample *s, uint64_t n) {
   return n == UINT64_MAX ? n : (uint64_t)((double)n / sample_scale(s));
 }
@@ -207,6 +220,7 @@ bool sample_estimate(struct sample *s, const struct selection *selection, const 
       if (*budget == 0) return false;
     } while (!continue_scan(c, &s->results[s->run], budget));
     struct run_result *result = &s->results[s->run];
+    result->units = units_in_collection(s, &c->scan, result->units);
     result->matches = c->scan.given - smaller_of(c->scan.given, adapted.offset);
     result->uses_index = c->scan.source != NULL && c->scan.source->used_indexes != 0;
     if (s->all_n < TINY_DOCUMENTS) *result = (struct run_result){.units = c->scan.examined * OPERATION_UNITS};

@@ -62,6 +62,10 @@ ADVICE_TEST(the_values_decide_and_not_the_form) {
   assert_advice("name:startsWith=b&name:endsWith=77", NULL);
 }
 
+ADVICE_TEST(a_walk_gets_the_field_that_spares_it_documents) {
+  assert_advice("day:lt=60&sort=to&count=false", "to,day");
+}
+
 ADVICE_TEST(alternatives_get_an_index_each) {
   static const char query[] = "open:eq=1&from:eq:or=7&to:eq:or=7&count=false";
   assert_advice(query, "from");
