@@ -192,10 +192,10 @@ static void add_search_tasks(struct plan *plan, const struct store *store, const
 
 void plan_open(struct plan *plan, const struct store_view *view, const struct store *store,
                struct slice collection, const struct query *query, const struct scan_goal *goal,
-               const struct word_reader *words, size_t *budget) {
+               size_t *budget) {
   *plan = (struct plan){.query = query, .view = view, .collection = collection, .goal = *goal};
   if (add_lookup_task(plan, store, query->filter, budget)) return;
-  plan->words = words;
+  plan->may_use_words = true;
   plan->has_text_ids = store_view_has_text_ids(view, collection);
   plan->indexes_n = store_view_field_indexes(view, collection, plan->indexes);
   if (query->alternatives_n > 0) {
@@ -281,15 +281,32 @@ static bool run_task(struct plan *plan, struct plan_task *task, size_t *budget) 
   return true;
 }
 
+/* A match has the text of such a condition in a string: in the field's own, or in an element. */
+static bool needs_text(const struct condition *c) {
+  return condition_is(c, OPERATOR_CONTAINS) && c->operands_n == 1 && c->operands[0].type == JSON_STRING;
+}
+
+bool plan_open_words(const struct plan *plan, struct word_reader *words) {
+  const struct word_index *index = store_view_word_index(plan->view, plan->collection);
+  if (index == NULL) return false;
+  struct query query = *plan->query;
+  for (const struct condition *c = query_conditions(&query); c != NULL && !plan->goal.is_plain; c = c->next)
+    if (needs_text(c) && query.words_n < QUERY_WORDS_MAX)
+      query.words[query.words_n++] = slice_of_bytes(&c->operands[0].folded);
+  return word_reader_open(words, index, &query);
+}
+
 /* The estimate takes as long as a short page. It is not worth that if an index has only matches. */
 static void add_word_source(struct plan *plan, size_t *budget) {
+  struct word_reader words;
   size_t units = 0;
   for (const struct source *source = plan->sources; source < plan->sources + plan->sources_n; source++)
     if (plan->query->words_n == 0 && source->type == SOURCE_INDEX &&
         source->sure + source->sure_repeatable == source->candidates &&
         source->repeatable <= PLAN_REPEATABLE_MAX)
       return;
-  const uint64_t candidates = word_reader_estimate_candidates(plan->words, &units);
+  if (!plan_open_words(plan, &words)) return;
+  const uint64_t candidates = word_reader_estimate_candidates(&words, &units);
   *append_source(plan) =
       (struct source){.type = SOURCE_WORDS, .index = slice_of("*"), .candidates = candidates};
   budget_spend(budget, units);
@@ -549,8 +566,8 @@ bool plan_step(struct plan *plan, size_t *budget) {
     plan->page = search;
     return true;
   }
-  if (plan->words != NULL) add_word_source(plan, budget);
-  plan->words = NULL;
+  if (plan->may_use_words) add_word_source(plan, budget);
+  plan->may_use_words = false;
   ARRAY_GROW(plan->sources, plan->sources_capacity, plan->sources_n + 1); /* for the intersection */
   const double cost = choose_sources(plan, plan->goal.counts, budget);
   const struct forecast forecast = forecast_intersection(plan, cost, budget);

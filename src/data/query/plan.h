@@ -69,8 +69,8 @@ struct plan {
   const struct store_view *view; /* not owned */
   struct slice collection;       /* not owned */
   struct scan_goal goal;
-  const struct word_reader *words; /* NULL once it has been considered; not owned */
-  bool has_text_ids;               /* see store_view_has_text_ids() */
+  bool may_use_words; /* the word index is still to be considered */
+  bool has_text_ids;  /* see store_view_has_text_ids() */
   struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
   size_t indexes_n;
   struct plan_task *tasks; /* owned; the tasks of an alternative come before its TASK_JOIN */
@@ -85,15 +85,16 @@ struct plan {
 };
 
 /* Begins a plan, which must not move afterwards. The store is used only during this call, and `collection`
- * must stay valid. So must `words`, which is NULL if no word index can serve the query. */
+ * must stay valid. */
 void plan_open(struct plan *, const struct store_view *, const struct store *, struct slice collection,
-               const struct query *, const struct scan_goal *, const struct word_reader *words,
-               size_t *budget);
+               const struct query *, const struct scan_goal *, size_t *budget);
 /* Finds the sources, and then chooses among them. Returns false if the budget ran out; then call it again. */
 bool plan_step(struct plan *, size_t *budget);
 /* Makes a source of the complete plan->intersection, and chooses again. The plan keeps its `count` if the
  * scan has the total already. */
 void plan_use_intersection(struct plan *, bool has_total, size_t *budget);
+/* Returns false if the collection has no word index that can serve the query. */
+bool plan_open_words(const struct plan *, struct word_reader *);
 size_t plan_memory_bytes(const struct plan *);
 void plan_close(struct plan *);
 

@@ -12,22 +12,6 @@ enum {
 /* The patience that it takes to pass an entry by its number, or in another way, and to read a document. */
 enum { NUMBER_PATIENCE = 1, KEY_PATIENCE = 5, DOCUMENT_PATIENCE = 48 };
 
-/* A match has the text of such a condition in a string: in the field's own, or in an element. */
-static bool needs_text(const struct condition *c) {
-  return condition_is(c, OPERATOR_CONTAINS) && c->operands_n == 1 && c->operands[0].type == JSON_STRING;
-}
-
-/* Opens scan->words. Returns false if the collection has no word index that can serve the query. */
-static bool open_word_reader(struct scan *scan) {
-  const struct word_index *index = store_view_word_index(scan->view, scan->collection);
-  if (index == NULL) return false;
-  struct query query = scan->selection->query;
-  for (const struct condition *c = query_conditions(&query); c != NULL && !scan->is_plain; c = c->next)
-    if (needs_text(c) && query.words_n < QUERY_WORDS_MAX)
-      query.words[query.words_n++] = slice_of_bytes(&c->operands[0].folded);
-  return word_reader_open(&scan->words, index, &query);
-}
-
 /* ---- Passes ---- */
 
 static void begin_pass(struct scan *scan, enum scan_stage stage, const struct source *source, bool counts) {
@@ -40,7 +24,7 @@ static void begin_pass(struct scan *scan, enum scan_stage stage, const struct so
   scan->next = scan->ahead_taken = scan->ahead_added = 0;
   scan->is_reading = false;
   record_map_clear(&scan->seen);
-  if (source->type == SOURCE_WORDS) open_word_reader(scan);
+  if (source->type == SOURCE_WORDS) plan_open_words(&scan->plan, &scan->words);
   if (source->type == SOURCE_SEARCH) search_reader_rewind(&scan->search, stage == SCAN_COUNTS);
   scan->best.n = 0;
   scan->best.max = (size_t)(query->keys_n > 0 || left < PLAN_PASS_MAX ? left : PLAN_PASS_MAX);
@@ -60,7 +44,6 @@ void scan_open_view(struct scan *scan, struct store_view *view, const struct sto
                         .place = selection->after_place,
                         .first = goal->first,
                         .is_unordered = goal->is_unordered,
-                        .is_plain = goal->is_plain,
                         .judge = {.query = query},
                         .best = {.query = query}};
   if (goal->after.n > 0) scan->place.id = goal->after;
@@ -69,9 +52,8 @@ void scan_open_view(struct scan *scan, struct store_view *view, const struct sto
   if (any != NULL) scan->collection = store_record_collection(any);
   if (query->has_match) scan->search.pin = store_view_pin_search(view, store, collection);
   scan->search.keys_examined = &scan->keys_examined;
-  const struct word_reader *words = open_word_reader(scan) ? &scan->words : NULL;
   size_t budget = SIZE_MAX;
-  plan_open(&scan->plan, scan->view, store, scan->collection, query, goal, words, &budget);
+  plan_open(&scan->plan, scan->view, store, scan->collection, query, goal, &budget);
   if (scan->has_place) scan->plan.goal.offset = 0; /* ranks count from the start of the list */
   scan->units += SIZE_MAX - budget;
   scan->stage = selection->has_short_cursor ? SCAN_RESUMES : SCAN_PLANS;

@@ -67,7 +67,6 @@ struct scan {
   bool is_reading;                     /* `reader` is open */
   uint64_t first;                      /* number of matches that the caller needs (goal->first) */
   bool is_unordered;                   /* goal->is_unordered */
-  bool is_plain;                       /* goal->is_plain */
   uint64_t patience;                   /* work left before switching to plan.fallback */
   uint64_t intersects_after;           /* documents left to read in vain before building plan.intersection */
   bool has_total;                      /* a pass has counted the matches */
