@@ -10,9 +10,9 @@ _Static_assert((int)API_CURSOR_KEY_BYTES == (int)SEARCH_CURSOR_KEY_BYTES, "they 
 
 bool ranked_cursor_read(const struct exchange *x, struct list_parameters *listing) {
   const struct slice text = parameter_text(x, "match"), after = parameter_text(x, "after");
-  const bool is_typing = listing->selection.match->mode == MATCH_TYPING; /* all and any give equal scores */
-  listing->search_hash = XXH3_64bits_withSeed(
-      text.at, text.n, XXH3_64bits_withSeed(x->collection.at, x->collection.n, is_typing));
+  const enum match_mode mode = listing->selection.match->mode; /* each gives other scores */
+  listing->search_hash =
+      XXH3_64bits_withSeed(text.at, text.n, XXH3_64bits_withSeed(x->collection.at, x->collection.n, mode));
   if (after.n == 0) return true;
 
   struct search_cursor cursor;

@@ -80,7 +80,8 @@ TEST_WITH(a_cursor_needs_its_words_and_collection, set_up, tear_down) {
   assert_false(continues("/v1/collections/others" FIRST_PAGE));
   assert_false(continues(ITEMS "?match=oar"));
   assert_false(continues(ITEMS FIRST_PAGE "&words=typing"));
-  assert_true(continues(ITEMS "?match=boat&words=any&limit=5&body:eq=oar"));
+  assert_false(continues(ITEMS FIRST_PAGE "&words=any"));
+  assert_true(continues(ITEMS "?match=boat&words=all&limit=5&body:eq=oar"));
 }
 
 TEST_WITH(a_cursor_works_while_the_secret_is_replaced, set_up, tear_down) {
