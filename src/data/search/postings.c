@@ -4,7 +4,7 @@
 
 #include <assert.h>
 
-enum { RESTART_TERMS = 16, VARINT_BYTES_MAX = 5 };
+enum { RESTART_TERMS = 16, SUFFIX_BITS = 2, VARINT_BYTES_MAX = 5 };
 /* The low bits of a skip say how far the posting begins after a multiple of POSTINGS_SKIPPED_BYTES. */
 enum { SKIP_BYTES = 3, EXCESS_BITS = 4, DOCUMENTS_BYTES = 2 };
 
@@ -49,14 +49,17 @@ void dictionary_write_term(struct dictionary_writer *w, struct slice term) {
     bytes_append(&w->dictionary.restarts, &offset, sizeof offset);
     last->n = 0;
   }
+  const uint8_t final = (uint8_t)term.at[term.n - 1], suffix = final <= TERM_COMPOUND ? final : 0;
+  const uint32_t letters_n = (uint32_t)term.n - (suffix != 0);
+  assert(letters_n > 0); /* two sizes of 0 would read as the zero byte */
   uint32_t shared = 0;
-  while (shared < last->n && last->text[shared] == term.at[shared]) shared++;
-  const uint32_t others = (uint32_t)term.n - shared;
+  while (shared < last->n && shared < letters_n && last->text[shared] == term.at[shared]) shared++;
+  const uint32_t others = letters_n - shared;
   const bool is_short = shared < 16 && others < 16;
   const uint8_t sizes[] = {is_short ? (uint8_t)(shared << 4 | others) : 0, (uint8_t)shared, (uint8_t)others};
   bytes_append(data, sizes, is_short ? 1 : sizeof sizes);
   bytes_append(data, term.at + shared, others);
-  append_varint(data, (uint32_t)w->list.n);
+  append_varint(data, (uint32_t)w->list.n << SUFFIX_BITS | suffix);
   if (w->skips.n > 0) {
     bytes_append(data, w->skips.data, w->skips.n);
     append_fixed(data, w->documents_n, DOCUMENTS_BYTES);
@@ -122,7 +125,10 @@ void term_cursor_next(struct term_cursor *c) {
   const uint32_t shared = sizes != 0 ? sizes >> 4U : *at++;
   c->term.n = (uint8_t)(shared + (sizes != 0 ? sizes & 15U : *at++));
   for (size_t i = shared; i < c->term.n; i++) c->term.text[i] = (char)*at++;
-  const uint32_t list_bytes = varint_take(&at);
+  const uint32_t head = varint_take(&at), list_bytes = head >> SUFFIX_BITS;
+  const char suffix = (char)(head % (1U << SUFFIX_BITS));
+  c->term.text[c->term.n] = suffix;
+  if (suffix != 0) c->term.n++;
   at += header_bytes(list_bytes);
   c->postings = (struct posting_cursor){.begin = at, .at = at, .end = at + list_bytes};
   c->next = (size_t)(c->postings.end - data->data);

@@ -2,13 +2,14 @@
  *
  * A posting says how often a term is in one text. A text is one field of one document, and has a number.
  *
- *     term:     bytes shared with the term before, number of other bytes, these bytes, list's size, list
+ *     term:     bytes shared with the term before, number of other bytes, these bytes, head, list
+ *     head:     4 * (list's size) + (the term's suffix, which those bytes leave out, or 0)
  *     posting:  2 * (distance from the text before) + (1 if a count follows), count
  *
  * The first two numbers share a byte if both are below 16, and otherwise take a byte each, after a zero byte.
  * The others are varints. Every 16th term shares nothing, so that a binary search can begin there.
  *
- * A long list has a header after its size: a skip for every 256 bytes, and then the number of its documents.
+ * A long list has a header before it: a skip for every 256 bytes, and then the number of its documents.
  * A skip leads to the first posting after those bytes, and names the text before it. */
 #ifndef CORACLE_SEARCH_POSTINGS_H
 #define CORACLE_SEARCH_POSTINGS_H

@@ -51,3 +51,21 @@ TEST(a_list_knows_its_documents_and_seeks_any_text) {
   }
   assert_true(long_n > LISTS / 3 && long_n < LISTS);
 }
+
+TEST(a_suffix_takes_no_byte) {
+  static const char *const terms[] = {"a\1", "ab", "ab\1", "ab\2", "abc\2", "b"};
+  enum { TERMS = sizeof terms / sizeof *terms, LETTERS = 4, BYTES_PER_TERM = 3 };
+  struct dictionary_writer writer = {0};
+  for (uint32_t i = 0; i < TERMS; i++) {
+    dictionary_write_posting(&writer, i, 1);
+    dictionary_write_term(&writer, slice_of(terms[i]));
+  }
+  struct dictionary dictionary = dictionary_finish(&writer);
+  assert_int_equal(dictionary.data.n, LETTERS + BYTES_PER_TERM * TERMS);
+  for (uint32_t i = 0; i < TERMS; i++) {
+    struct term_cursor cursor;
+    term_cursor_seek(&cursor, &dictionary, slice_of(terms[i]));
+    assert_true(slice_is(term_text(&cursor.term), terms[i]) && cursor.postings.text == i);
+  }
+  dictionary_close(&dictionary);
+}
