@@ -153,11 +153,44 @@ static void count_term(struct inverter *v, uint32_t number, uint32_t text, size_
   term->last = posting;
 }
 
+/* Its text may be that of a word, whose entry has other terms. So it gets no such entry. */
+static void add_compound(struct inverter *v, const struct word *compound, uint32_t text, size_t *budget) {
+  struct word_terms terms;
+  stemmer_find_terms(&v->stemmer, compound, &terms, budget);
+  count_term(v, find_or_add_entry(v, term_text(&terms.all[0]), budget), text, budget);
+}
+
+/* In a language that elides, "dune" must not find every "d'une". English stems "levis" to "levi" anyway. */
+static bool is_joined_to_next(const struct stemmer *s, const struct word *word) {
+  if (!word->is_before_apostrophe) return false;
+  if (!word->is_clitic) return !stemmer_has_language(s, "english");
+  return !stemmer_has_language(s, "french") && !stemmer_has_language(s, "italian") &&
+         !stemmer_has_language(s, "catalan");
+}
+
+/* Adds "D'Angelo" and "Levi's" as compounds, so that they are found without the apostrophe. */
+static void join_across_apostrophe(struct inverter *v, const struct word *word, uint32_t text,
+                                   size_t *budget) {
+  struct word *joined = &v->before_apostrophe;
+  if (joined->n > 0 && word->kind == WORD_COMPOUND) { /* the apostrophe ended it, as in "Wi-Fi's" */
+    *joined = *word;
+    return;
+  }
+  if (joined->n > 0 && joined->n + word->n <= SEARCH_WORD_BYTES_MAX) {
+    memcpy(joined->text + joined->n, word->text, word->n);
+    joined->n += word->n;
+    joined->kind = WORD_COMPOUND;
+    add_compound(v, joined, text, budget);
+  }
+  joined->n = 0;
+  if (is_joined_to_next(&v->stemmer, word)) *joined = *word;
+}
+
 void inverter_add(struct inverter *v, const struct word *word, uint32_t text, size_t *budget) {
   struct word_terms terms;
-  if (word->kind == WORD_COMPOUND) { /* its text may be that of a word, whose entry has other terms */
-    stemmer_find_terms(&v->stemmer, word, &terms, budget);
-    count_term(v, find_or_add_entry(v, term_text(&terms.all[0]), budget), text, budget);
+  if (word->is_before_apostrophe || v->before_apostrophe.n > 0) join_across_apostrophe(v, word, text, budget);
+  if (word->kind == WORD_COMPOUND) {
+    add_compound(v, word, text, budget);
     return;
   }
   const uint32_t number = find_or_add_word(v, word, budget);

@@ -10,14 +10,15 @@
 struct inverter {
   uint8_t seed[JSON_SEED_BYTES]; /* secret, since clients choose the words */
   struct stemmer stemmer;
-  struct bytes entries;         /* a hash table's entries, for words and terms */
-  struct bytes buckets;         /* of uint32_t: the first entry of each chain */
-  struct bytes recent;          /* a cache of the entries of short words */
-  struct bytes letters;         /* the entries' words and terms */
-  struct bytes postings;        /* a linked list for each term */
-  ARRAY_OF(uint64_t) heap;      /* the entries that have postings, with the least term on top */
-  struct dictionary spilled;    /* see inverter_take_back() */
-  struct term_cursor unwritten; /* the first term of `spilled` that is not written again */
+  struct word before_apostrophe; /* waits for the word after it, or is empty */
+  struct bytes entries;          /* a hash table's entries, for words and terms */
+  struct bytes buckets;          /* of uint32_t: the first entry of each chain */
+  struct bytes recent;           /* a cache of the entries of short words */
+  struct bytes letters;          /* the entries' words and terms */
+  struct bytes postings;         /* a linked list for each term */
+  ARRAY_OF(uint64_t) heap;       /* the entries that have postings, with the least term on top */
+  struct dictionary spilled;     /* see inverter_take_back() */
+  struct term_cursor unwritten;  /* the first term of `spilled` that is not written again */
 };
 
 /* `text` is at least that of the last call. */

@@ -5,6 +5,7 @@
 
 #include <assert.h>
 #include <libstemmer.h>
+#include <strings.h>
 #include <utf8proc.h>
 
 /* ---- Characters ---- */
@@ -139,7 +140,7 @@ static bool is_elided(const struct word *word) {
                                        "coll", "dall",  "dell",   "nell",   "sull",   "quell", "quest"};
   if (word->n == 1) return strchr("cdjlmnst", word->text[0]) != NULL;
   for (size_t i = 0; i < sizeof longer / sizeof *longer; i++)
-    if (slice_is((struct slice){word->text, word->n}, longer[i])) return true;
+    if (strlen(longer[i]) == word->n && strncasecmp(word->text, longer[i], word->n) == 0) return true;
   return false;
 }
 
@@ -166,12 +167,11 @@ static void look_ahead(struct tokenizer *t) {
   bool continues = classify(second) == CLASS_LETTER && joins(last, first, second);
   if (continues && first == '\'') {
     if ((second | 0x20) == 's' && classify(take_punctuation(&rest, t->has_escapes)) == CLASS_SEPARATOR) {
-      t->is_before_possessive = true;
-      continues = false;
+      word->is_before_apostrophe = t->is_before_possessive = true;
     } else if (is_elided(word)) {
-      word->is_clitic = true;
-      continues = second >= 'A' && second <= 'Z'; /* D'Angelo; all elisions would take too much memory */
+      word->is_before_apostrophe = word->is_clitic = true;
     }
+    continues = !word->is_before_apostrophe;
   }
   const bool has_signs = !continues && (first == '+' || first == '#');
   if (!continues && !has_signs && compound->n == 0) return;
@@ -197,6 +197,7 @@ enum token_result tokenizer_next(struct tokenizer *t, size_t *budget) {
   if (t->has_whole_compound) {
     *word = t->compound;
     word->kind = WORD_COMPOUND;
+    word->is_clitic = word->is_before_apostrophe = false;
     t->compound.n = 0;
     t->has_whole_compound = false;
     return TOKEN_WORD;
@@ -220,7 +221,7 @@ enum token_result tokenizer_next(struct tokenizer *t, size_t *budget) {
   if (word->n == 0) return TOKEN_END;
   t->is_complete = true;
   word->is_clitic = t->is_before_possessive;
-  t->is_before_possessive = false;
+  word->is_before_apostrophe = t->is_before_possessive = false;
   if (word->kind == WORD_PLAIN && (t->compound.n > 0 || (t->rest.n > 0 && t->rest.at[0] != ' '))) {
     look_ahead(t);
     budget_spend(budget, LOOK_AHEAD_UNITS);
@@ -360,7 +361,7 @@ void stemmer_find_terms(struct stemmer *s, const struct word *word, struct word_
   if (s->language == NULL || word->kind != WORD_PLAIN) return;
 
   /* Such a word gets the usual stem too, since I also stands for İ on keyboards that lack it. */
-  if (strcmp(s->language, "turkish") == 0 && has_capital_i(text)) {
+  if (stemmer_has_language(s, "turkish") && has_capital_i(text)) {
     lower_and_add_stem(s, text, lower_turkish_i, terms);
     budget_spend(budget, STEM_UNITS + FOLD_UNITS * text.n);
   }

@@ -25,7 +25,8 @@ enum word_kind {
 
 struct word {
   enum word_kind kind;
-  bool is_clitic; /* the s of "women's", or the l of "l'avion" */
+  bool is_clitic;            /* the s of "women's", or the l of "l'avion" */
+  bool is_before_apostrophe; /* the first word of either */
   size_t n;
   /* Whole characters as they were written. ASCII is in lower case, except for I, which Turkish lowers to ı.
    */
@@ -100,6 +101,10 @@ struct stemmer {
   struct sb_stemmer *snowball; /* owned */
   struct bytes folded;         /* owned */
 };
+
+static inline bool stemmer_has_language(const struct stemmer *s, const char *language) {
+  return s->language != NULL && strcmp(s->language, language) == 0;
+}
 
 void stemmer_find_terms(struct stemmer *, const struct word *, struct word_terms *, size_t *budget);
 void stemmer_close(struct stemmer *);

@@ -19,6 +19,20 @@ static void add_whole(struct wanted_terms *w, struct slice letters) {
   last->text[last->n++] = TERM_COMPOUND;
 }
 
+/* Compounds have no stems in the index, to save memory. So "tshirt" wants the compound "tshirts" itself. */
+static void add_english_plural_compound(struct wanted_terms *w) {
+  enum { SINGULAR_BYTES_MIN = 3 }; /* "u" is not the singular of "U.S." */
+  if (w->typed.n < SINGULAR_BYTES_MIN || w->typed.n + strlen("es") > SEARCH_WORD_BYTES_MAX) return;
+  struct term_range *range = add_beginning(w, term_text(&w->typed));
+  struct term *plural = &range->first;
+  const char *end = plural->text + plural->n;
+  if (end[-1] == 's' || end[-1] == 'x' || (end[-1] == 'h' && (end[-2] == 'c' || end[-2] == 's')))
+    plural->text[plural->n++] = 'e';
+  plural->text[plural->n++] = 's';
+  plural->text[plural->n++] = TERM_COMPOUND;
+  range->last = *plural;
+}
+
 /* ---- Endings that stemmers know only with their accents ---- */
 
 /* "habitacion" does not get the stem of "habitaciones", so that word itself is wanted, and the reverse. A
@@ -126,7 +140,10 @@ void wanted_terms_find(struct wanted_terms *w, const struct match_query *q, size
   else
     add_whole(w, term_text(&w->typed));
   if (is_compound) return;
-  if (w->kind == WORD_PLAIN && s->language != NULL) add_other_number(w, s->language);
+  if (w->kind == WORD_PLAIN && stemmer_has_language(s, "english"))
+    add_english_plural_compound(w);
+  else if (w->kind == WORD_PLAIN && s->language != NULL)
+    add_other_number(w, s->language);
   if (w->kind != WORD_PLAIN && (q->unfinished >> number & 1) != 0) add_korean_completions(w);
 }
 

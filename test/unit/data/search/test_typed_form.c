@@ -2,6 +2,8 @@
  * all of which must match. */
 #include "search_case.h"
 
+#include <math.h>
+
 static void check_first(enum match_mode mode, const char *text, const char *const *texts) {
   struct store *store = store_with_search("{\"fields\":{\"t\":1,\"more\":1},\"language\":\"english\"}");
   size_t n = 0;
@@ -61,4 +63,34 @@ TEST(before_what_is_found_in_its_place) {
 
 TEST(a_whole_field_comes_before_more_mentions) {
   FIRST("git", "git\",\"more\":\"version control", "git-doc\",\"more\":\"git manual");
+}
+
+/* Returns the score of the first of two documents. */
+static float score_of(const char *text, const char *first, const char *second) {
+  struct store *store = store_with_search("{\"fields\":{\"t\":1}}");
+  write_document(store, 0, first);
+  write_document(store, 1, second);
+  struct running_search search;
+  start_search(&search, store, text, MATCH_ALL);
+  while (!continue_search(&search, 1)) continue;
+  store_free(store);
+  return search.scores[0];
+}
+
+#define TEXT(string) "{\"t\":\"" string "\"}"
+
+TEST(case_and_accents_change_no_score) {
+  const float score = score_of("d'ete", TEXT("d'ete"), TEXT("D'Ete"));
+  assert_true(score > 0);
+  assert_true(score_of("D'Ete", TEXT("d'ete"), TEXT("D'Ete")) == score);
+  assert_true(score_of("d'ete", TEXT("D'Ete"), TEXT("D'Été")) == score);
+}
+
+/* All fields have three words and compounds, so f is 1. */
+TEST(compounds_score_as_the_manual_says) {
+  const double rare = log(2) / 2.2, common = log(1.2) / 2.2;
+  const char *stored = TEXT("wi-fi");
+  assert_true(fabs(score_of("wi-fi", stored, TEXT("a b c")) - 1.5 * 3 * rare) < 1e-5);
+  assert_true(fabs(score_of("wi-fi", stored, TEXT("wifiless b c")) - 1.5 * (2 * rare + common)) < 1e-5);
+  assert_true(fabs(score_of("wifi", stored, TEXT("a b c")) - 0.5 * rare) < 1e-5);
 }

@@ -74,9 +74,33 @@ TEST(a_compound_is_found_as_one_word) {
   assert_false(finds("none", "\"email\"", "e-mail", MATCH_ANY));
 }
 
+TEST(an_english_word_finds_the_plural_of_a_compound) {
+  FINDS("english", "T-shirts, e-mails, check-boxes, wrist-watches", "tshirt email checkbox wristwatch");
+  FINDS("english", "T-shirt", "tshirts");
+  MISSES("english", "T-shirtsize", "tshirt");
+  MISSES("none", "T-shirts", "tshirt");
+}
+
+TEST(a_name_is_found_without_its_apostrophe) {
+  FINDS("none", "d'angelo, L'Été, l’OREAL", "dangelo lete loréal");
+  FINDS("english", "d'angelo's", "DAngelo");
+  FINDS("none", "McDonald's, LEVI’S, Wi-Fi's", "mcdonalds levis wifis");
+  FINDS("english", "McDonald's", "mcdonalds");
+  MISSES("french", "d'une D'Une", "dune");
+  MISSES("none", "d' angelo", "dangelo");
+}
+
+TEST(a_code_is_not_found_by_a_part_of_its_words) {
+  MISSES("none", "v2.4.1", "2.4.1");
+  MISSES("none", "2024-03-05T10:00:00Z", "2024-03-05");
+  assert_true(finds("none", "\"2024-03-05T10:00:00Z\"", "2024-03-05", MATCH_TYPING));
+  MISSES("none", "KT-10-20", "KT1020");
+}
+
 TEST(possessives_and_elisions_are_not_required) {
   FINDS("english", "Shoes for women", "women's shoes WOMEN’S");
   FINDS("french", "un avion", "l'avion d’avion qu'un L'Avion");
+  FINDS("french", "il", "puisqu'il PUISQU'IL");
   FINDS("italian", "acqua", "dell'acqua");
   assert_true(finds("english", "\"women\"", "women's", MATCH_TYPING));
   MISSES("english", "women", "women s");
