@@ -32,9 +32,12 @@ def test_weights_change_and_cursors_move_between_nodes(trio):
     index(leader, "add", "posts", "title:3,body", "--ranked", "--language", "english")
     first = f"{POSTS}?match=boat+wood&words=any&limit=700&fields=id"
     (link,) = {next_page(node.get(first)) for node in trio.nodes}
+    for words in ("all", "typing"):
+        assert leader.get(link.replace("words=any", f"words={words}")).code == "invalid_parameter"
 
     said = index(followers[0], "add", "posts", "body:9,title", "--ranked")
     assert said == "Replaced the index (ranked search, english). It is ready.\n"
+    assert index(leader, "add", "posts", "body:9,title:1", "--ranked").startswith("The index exists (")
     for node in trio.nodes:
         search = node.get(f"{POSTS}/search/current").json()
         assert (list(search["fields"].items()), search["state"]) == ([("body", 9), ("title", 1)], "ready")
@@ -96,7 +99,11 @@ def test_commands_and_metrics_show_a_search(make_cluster):
     assert "no such index" in index(node, "remove", "posts", "--ranked", status=MISSING)
     assert "ranked" not in index(node, "list", "posts")
     assert with_search != indexes_in_top(node)
+    for fields, has_hint in (("title:3,body", True), ("og:body,title", False)):
+        said = run(node.folder, "index", "add", "empty", fields, *options(node), status=0).stderr
+        assert ("weights need --ranked" in said) == has_hint
     for words, fault in (
+        ("add posts title:3,body,title:2 --ranked", "named twice"),
         ("add posts --ranked", "FIELD is missing"),
         ("add posts title --ranked --unique", "cannot be combined"),
         ("add posts title --language english", "applies only to"),

@@ -330,13 +330,19 @@ static void append_declaration(const char *fields, struct slice language, struct
   bytes_append_string(out, "}");
 }
 
+static bool is_same_search(struct slice a, struct slice b) {
+  return slice_equal(field_of(a, "fields"), field_of(b, "fields")) &&
+         slice_equal(field_of(a, "language"), field_of(b, "language"));
+}
+
 /* Without --language, a search keeps its language. A new weight would otherwise end the stemming. */
 static enum outcome add_search(struct client *client, const struct document_options *options,
                                const char *path) {
   enum outcome outcome = get_path(client, options, path);
   const bool is_new = reply_has_error_code(&client->reply, "search_not_found");
   if (outcome != OUTCOME_DONE && !is_new) return outcome;
-  struct bytes language = {0}, declaration = {0};
+  struct bytes before = {0}, language = {0}, declaration = {0};
+  bytes_append_slice(&before, response_of(client, JSON_OBJECT));
   append_declaration(options->arguments.at[1],
                      options->language != NULL
                          ? slice_of(options->language)
@@ -345,17 +351,20 @@ static enum outcome add_search(struct client *client, const struct document_opti
   const struct http_client_call call = {
       .method = "PUT", .url = path, .json = bytes_text(&declaration), .timeout_ms = RETRY_ATTEMPT_MS};
   outcome = retry_request(client, call, options->timeout_ms);
+  const struct slice body = response_of(client, JSON_OBJECT);
+  const char *change =
+      is_same_search(slice_of_bytes(&before), body) ? "The index exists" : "Replaced the index";
+  bytes_close(&before);
   bytes_close(&language);
   bytes_close(&declaration);
   if (outcome != OUTCOME_DONE) return outcome;
-  const struct slice body = response_of(client, JSON_OBJECT);
   if (!is_search(body)) return fail_on_response(client);
 
   if (options->client.output == CLIENT_JSON) {
     output_json(body, true);
     return OUTCOME_DONE;
   }
-  print_change(is_new ? "Added the index" : "Replaced the index", body);
+  print_change(is_new ? "Added the index" : change, body);
   if (!slice_is(field_of(body, "state"), "\"ready\""))
     printf("--match works once 'coracle index' shows it as ready.\n");
   return OUTCOME_DONE;
@@ -391,7 +400,20 @@ bool print_index_warning(const struct client *client) {
   return has_warning;
 }
 
+static bool has_weights(const char *fields) {
+  for (struct slice list = slice_of(fields), field; query_next_item(&list, &field);) {
+    const size_t whole_n = field.n;
+    if (take_weight(&field) > 0 && field.n < whole_n) return true;
+  }
+  return false;
+}
+
 static void hint_about_index(struct client *client, const struct document_options *options) {
+  /* This is no error, since a field may have such a name. */
+  if (!options->ranked && !options->words && has_weights(options->arguments.at[1]) && fflush(stdout) == 0)
+    fputs("hint: weights need --ranked; this index takes the colon and the number as part of the field's "
+          "name\n",
+          stderr);
   if (print_index_warning(client) || hint_about_collection(client, options) || options->words) return;
   if (options->ranked) {
     for (struct slice list = slice_of(options->arguments.at[1]), field; query_next_item(&list, &field);) {
@@ -430,6 +452,17 @@ bool is_list_of_fields(const char *name) {
   return name[0] == '/' || strchr(name, ',') == NULL || index_name_fields(slice_of(name), fields) > 1;
 }
 
+static bool repeats_field(const char *fields) {
+  for (struct slice list = slice_of(fields), field; query_next_item(&list, &field);) {
+    take_weight(&field);
+    for (struct slice rest = list, later; query_next_item(&rest, &later);) {
+      take_weight(&later);
+      if (slice_equal(field, later)) return true;
+    }
+  }
+  return false;
+}
+
 static const char *find_fault_of_search(const struct document_options *options) {
   if (options->action == LIST) return "'index list' takes only a collection, and also lists ranked searches";
   if (options->unique || options->caseless || options->caseless_order || options->words)
@@ -439,6 +472,8 @@ static const char *find_fault_of_search(const struct document_options *options) 
     return "a collection has only one ranked search, so 'index remove --ranked' takes no fields";
   if (options->action == ADD && options->arguments.n == 1)
     return "FIELD is missing: give the fields to search with their weights, such as title:3,body";
+  if (options->action == ADD && repeats_field(options->arguments.at[1]))
+    return "a field is named twice; give each field once, with one weight";
   return NULL;
 }
 
