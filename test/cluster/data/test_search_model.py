@@ -198,9 +198,10 @@ def read_pages(nodes, url):
     return page + (read_pages(nodes[1:] + nodes[:1], link[1:link.index(">")]) if link else [])
 
 
-def check_searches(nodes, collection):
+def check_searches(nodes, collection, other_clusters=()):
+    """Nodes of other clusters have other secrets, so they get no cursors."""
     count = str(len(collection.documents))
-    for node in nodes:
+    for node in (*nodes, *other_clusters):
         wait_until("all have expired", lambda: node.get(f"{collection.path}?limit=1").header("x-total-count") == count)
     documents = collection.split_documents()
     frequencies = weigh_terms(documents, collection.weights)
@@ -215,7 +216,7 @@ def check_searches(nodes, collection):
         found = read_pages(nodes, f"{url}&limit={len(expected) // 3 + 1}&count={collection.dice.choice(COUNTS)}")
         assert dict(found) == pytest.approx(expected, rel=1e-5), parameters
         assert found == sorted(dict(found).items(), key=lambda match: (-match[1], match[0])), parameters
-        for node in nodes:
+        for node in (*nodes, *other_clusters):
             assert read_pages([node], f"{url}&limit=1000") == found, (node, parameters)
 
 
@@ -282,4 +283,4 @@ def test_a_restore_and_a_recovery_bring_back_the_same_matches(make_cluster):
     run(node.folder, "recover", node.data_dir, "--until", str(revision), "--yes", status=0)
     node.start().wait_ready()
     for collection in collections:
-        check_searches([node, other], collection)
+        check_searches([node], collection, other_clusters=[other])

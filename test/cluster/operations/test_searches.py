@@ -84,7 +84,8 @@ def test_commands_and_metrics_show_a_search(make_cluster):
     assert metric(node, 'coracle_indexes{kind="search",state="ready"}') == 2
     assert metric(node, 'coracle_indexes{kind="list",state="ready"}') == 1
     assert metric(node, 'coracle_index_memory_bytes{kind="search"}') > 0
-    assert re.findall(r"(?m)^\(ranked search\) +(\w+) ", top(node)) == ["posts"]
+    unused = wait_until("it is no longer new", lambda: re.findall(r"(?m)^\(ranked search\) +(\w+) ", top(node)))
+    assert unused == ["posts"]
     assert node.get(f"{POSTS}?match=boats").status == 200
     assert "(ranked search)" not in top(node)
     assert [search["uses"] for search in json.loads(top(node, "--output", "json"))["searches"]] == [0, 1]
