@@ -717,14 +717,18 @@ static enum json_values_result next_searched_value(struct judge *j, size_t *budg
 /* Is the current word of the query in a string of the document, or of the searched fields? */
 static enum judgement judge_word(struct judge *j, size_t *budget) {
   const struct slice word = j->query->words[j->word];
-  if (!j->is_likely) {
+  if (!j->is_likely && j->query->searched_n > 0) { /* the fields are found already, and mostly shorter */
+    j->is_likely = true;
+    j->rest = (struct slice){0};
+    j->searched = 0;
+  } else if (!j->is_likely) {
     /* Escapes are in strings only, so the whole document can be searched as if it were one string. Most
      * documents do not have the word, and need no closer look. */
     if (!j->is_within) search_begin(&j->search, SEARCH_ANYWHERE, word, j->document);
     const enum searched searched = search_step(&j->search, budget);
     j->is_within = searched == SEARCHED_MORE;
     j->is_likely = searched == SEARCHED_FOUND;
-    j->rest = j->query->searched_n == 0 ? j->document : (struct slice){0};
+    j->rest = j->document;
     j->searched = 0;
     if (!j->is_likely) return j->is_within ? JUDGEMENT_MORE : JUDGEMENT_FAILS;
   }
