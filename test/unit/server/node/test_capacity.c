@@ -338,7 +338,7 @@ TEST(a_committed_write_comes_before_the_next_frame) {
 TEST(a_leader_counts_its_own_copies) {
   struct world *w = with_large_documents();
   const int leader = world_leader(w);
-  measure(w, leader, 4 * LIMIT, 17 * MIB);
+  measure(w, leader, 2 * LIMIT, 15 * MIB);
   assert_large_write(w, 80, "the leader has too little memory for its copies");
   assert_large_write(w, 40, "HTTP/1.1 200");
   world_free(w);
