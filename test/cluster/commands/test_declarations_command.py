@@ -3,6 +3,7 @@ cluster shows the order of the changes, and loses responses."""
 
 import json
 import re
+import socket
 from pathlib import Path
 
 import pytest
@@ -219,7 +220,7 @@ def test_files_without_collections(site):
 
 def test_every_change_of_an_index(site):
     """Goal: without --prune an index only gets stronger. With it, the index becomes as the file says, unless a unique
-    index would be gone for a moment."""
+    index would be gone for a moment. A run without --prune never makes that impossible."""
     rules = [{}, UNIQUE, CASELESS]
     kinds = [(rule, order) for rule in range(3) for order in (False, True)]
     pairs = {f"c{n}": pair for n, pair in enumerate((old, new) for old in kinds for new in kinds)}
@@ -235,7 +236,9 @@ def test_every_change_of_an_index(site):
     assert differing == {name for name, (old, new) in pairs.items() if old != new} and site.relay.changes == []
     assert "Left as it is:" in site.apply(wanted, status=DIFFERS).stdout
     assert not [change for change in site.relay.changes if change.startswith("DELETE")]
-    assert site.declared() == file(lambda old, new: tuple(map(max, old, new)))
+    assert site.declared() == file(lambda old, new: old if old == (0, True) and not new[1] else map(max, old, new))
+    site.apply(wanted, "--prune", status=DIFFERS)
+    in_two_runs = site.declared()
 
     site.apply({name: {} for name in pairs}, "--prune")
     site.apply(file(lambda old, new: old))
@@ -243,6 +246,7 @@ def test_every_change_of_an_index(site):
     stay_unique = [name for name, (old, new) in pairs.items() if old[0] and new[0]]
     assert not [name for name in stay_unique if f"DELETE {name}/indexes/a" in site.relay.changes]
     assert site.declared() == file(lambda old, new: (new[0], new[1] or bool(old[1] and old[0] and new[0])))
+    assert site.declared() == in_two_runs
 
 
 def test_only_prune_removes(site):
@@ -315,6 +319,29 @@ def test_an_index_replaces_another_at_the_limit(site):
     site.apply(wanted, "--prune")
     assert site.relay.changes == [
         "DELETE items/indexes/b", "PUT items/indexes/new", "DELETE items/indexes/a", "DELETE items/indexes/c"]
+
+
+def test_a_failure_names_what_was_changed(site):
+    kept = {f"f{n}": {} for n in range(15)}
+    site.apply(indexes(**kept, old={}))
+    for name in ("ada", "eve"):
+        assert site.node.put(name, '{"email": "a@example.org"}').status == 201
+    done = site.apply(indexes(**kept, email=UNIQUE), "--prune", status=DIFFERS)
+    assert "cannot be unique" in done.stderr and "nothing was changed" not in done.stderr
+    assert done.stdout.endswith("Done so far:\n  items: remove the index old (plain); with --prune\n")
+    assert site.declared() == indexes(**kept)
+
+
+@pytest.mark.parametrize("position", [0, 1])
+def test_a_named_node_that_does_not_answer(site, position):
+    site.apply(indexes(old={}))
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        down, addresses = f"127.0.0.1:{closed.getsockname()[1]}", [site.address]
+        addresses.insert(position, down)
+        site.address = ",".join(addresses)
+        [warning] = site.apply(indexes(a={}, b={}), "--prune").stderr.splitlines()
+        assert "warning: " in warning and down in warning and site.declared() == indexes(a={}, b={})
 
 
 def test_a_token_for_some_collections(site):

@@ -11,8 +11,9 @@ struct applier {
   struct client *client;
   const struct document_options *options;
   const struct plan *plan;
-  struct bytes path, title; /* of the declaration at hand; owned */
-  size_t done_n;            /* steps */
+  struct bytes path, title;              /* of the declaration at hand; owned */
+  size_t done_n;                         /* steps */
+  bool is_skipped[CLIENT_NODES_MAX + 1]; /* for each address: a warning has named it */
 };
 
 static bool is_allowed(const struct applier *a, const struct step *step) {
@@ -65,6 +66,10 @@ static enum outcome put_index(struct applier *a, enum uniqueness unique, bool ha
   for (uint64_t left_before = UINT64_MAX;;) {
     const enum outcome outcome = index_declare(a->client, &options, bytes_text(&a->path));
     if (outcome == OUTCOME_DONE) print_index_warning(a->client);
+    /* The message of index_declare() says that nothing was changed, which ignores the earlier steps. */
+    if (json_type(field_of(response_of(a->client, JSON_OBJECT), "documents")) == JSON_ARRAY)
+      client_fail(a->client, "the index cannot be unique. Change or delete these documents, and repeat the "
+                             "command; there may be more");
     const struct slice check = field_of(response_of(a->client, JSON_OBJECT), "check");
     const uint64_t left = number_of(check, "documents_left");
     if (outcome != OUTCOME_UNAVAILABLE || json_type(check) != JSON_OBJECT || left >= left_before)
@@ -155,16 +160,22 @@ static enum outcome await_builds(struct applier *a, bool must_be_ready) {
       if (file->items.at[i].kind == DECLARED_SCHEMA) continue;
       turn_to(a, &file->items.at[i]);
       outcome = await_build(a, must_be_ready);
+      if (outcome != OUTCOME_DONE || a->client->node_at == node || a->is_skipped[node]) continue;
+      a->is_skipped[node] = true;
+      fflush(stdout);
+      fprintf(stderr,
+              "coracle declarations: warning: %s is not available, so its indexes may not be built yet\n",
+              a->client->nodes[node]);
     }
   }
   return outcome;
 }
 
-/* Prints the steps in their order, and returns their number. */
-static size_t print_steps(const struct applier *a, bool allowed, const char *heading) {
+/* Prints up to `max` steps in their order, and returns their number. */
+static size_t print_steps(const struct applier *a, bool allowed, size_t max, const char *heading) {
   size_t n = 0;
   for (enum phase phase = 0; phase <= PHASE_NEVER; phase++)
-    for (size_t i = 0; i < a->plan->steps.n; i++) {
+    for (size_t i = 0; i < a->plan->steps.n && n < max; i++) {
       const struct step *step = &a->plan->steps.at[i];
       if (step->phase != phase || is_allowed(a, step) != allowed) continue;
       if (n++ == 0) puts(heading);
@@ -176,7 +187,7 @@ static size_t print_steps(const struct applier *a, bool allowed, const char *hea
 enum outcome plan_apply(struct client *client, const struct document_options *options, struct plan *plan) {
   if (!plan_fit_limits(client, plan, options->prune)) return OUTCOME_CONFLICT;
   struct applier a = {.client = client, .options = options, .plan = plan};
-  const size_t planned_n = print_steps(&a, true, "Plan:");
+  const size_t planned_n = print_steps(&a, true, SIZE_MAX, "Plan:");
   enum outcome outcome = try_schemas(&a);
   for (enum phase phase = 0; phase < PHASE_NEVER && outcome == OUTCOME_DONE; phase++) {
     /* An index that lacks memory may get it from the removals. */
@@ -186,12 +197,13 @@ enum outcome plan_apply(struct client *client, const struct document_options *op
   if (outcome == OUTCOME_DONE) outcome = await_builds(&a, true);
 
   if (outcome != OUTCOME_DONE) {
+    print_steps(&a, true, a.done_n, "Done so far:");
     fflush(stdout);
     fprintf(stderr, "coracle declarations: stopped at %s, after %zu of %zu changes\n", bytes_text(&a.title),
             a.done_n, planned_n);
   } else {
     if (planned_n > 0) printf("Made %zu change%s.\n", planned_n, planned_n == 1 ? "" : "s");
-    if (print_steps(&a, false, "Left as it is:") > 0) {
+    if (print_steps(&a, false, SIZE_MAX, "Left as it is:") > 0) {
       client_fail(client, "the cluster still differs from the file");
       outcome = OUTCOME_CONFLICT;
     }

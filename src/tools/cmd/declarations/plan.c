@@ -53,9 +53,10 @@ static void compare_indexes(struct plan *plan, const struct declared *wanted,
     if (loses_order)
       *ARRAY_PUSH(plan->steps) = (struct step){
           STEP_RECREATE, rule == UNIQUE_NONE ? PHASE_PREPARE : PHASE_NEVER, true, wanted, present};
+    /* Uniqueness waits for the recreation, which it would otherwise rule out for good. */
+    const bool needs_prune = wanted->unique < rule || (loses_order && rule == UNIQUE_NONE);
     if (wanted->unique != present->unique || present->checking != UNIQUE_NONE)
-      *ARRAY_PUSH(plan->steps) =
-          (struct step){STEP_SET_UNIQUE, PHASE_UNIQUE, wanted->unique < rule, wanted, present};
+      *ARRAY_PUSH(plan->steps) = (struct step){STEP_SET_UNIQUE, PHASE_UNIQUE, needs_prune, wanted, present};
   }
   if (wanted->has_caseless_order && !present->has_caseless_order)
     *ARRAY_PUSH(plan->steps) = (struct step){STEP_ADD_ORDER, PHASE_DECLARE, false, wanted, present};
