@@ -12,7 +12,7 @@ import { listQuery } from './queries.js';
 import { startTask } from './task.js';
 import { environment, pause } from './time.js';
 import { Watch } from './watch.js';
-import { readWindow } from './window.js';
+import { readWindow, sortIds } from './window.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -116,7 +116,7 @@ export function live(db, collection, filter, show, given) {
         if (notice && (await catchUp(notice, signal))) isShown = false;
         if (!isShown && !isEarlier(since, earliest)) {
           isShown = true;
-          const ids = windowed ? [...documents.keys()] : [...documents.keys()].sort();
+          const ids = windowed ? [...documents.keys()] : sortIds([...documents.keys()]);
           show(ids.map((id) => documents.get(id)), new Map(revisions));
         }
         watch ??= new Watch(db, collection, filters);

@@ -250,3 +250,11 @@ def test_calls_go_to_the_leader_and_come_back(connect, make_cluster, name):
         body = json.dumps({"name": followers[1].name})
         assert leader.request("POST", "/v1/cluster/leader", body, admin).status == 200
         wait_until("writes go to the new leader", lambda: is_sent_to(other, client, name, "put", "a", {}))
+
+
+def test_a_live_list_has_the_order_of_a_list(connect, cluster, name):
+    """UTF-16 would put the emojis before the two characters that precede them here."""
+    ids = ["1", "10", "9", "a", "ab", "é", "\ue000", "！", "😀", "😀a", "😁"]
+    fill(cluster.leader, name, [{"id": id} for id in reversed(ids)])
+    shown = connect([cluster.leader]).begin("live", name, {}).event()["shown"]
+    assert shown == read(cluster.leader, name) == [{"id": id} for id in ids]
