@@ -348,16 +348,21 @@ export class Transaction {
     return operation;
   }
 
-  /** Returns the keys of the reads that its writes seem sure to change, and of those that they may change.
-   *  @returns {[string[], string[]]} */
+  /** Returns the keys of the reads that its writes seem sure to change, of those that they may change, and of the
+   *  others that the commit checks. @returns {[string[], string[], string[]]} */
   readsItChanges() {
-    /** @type {[string[], string[]]} */
-    const [sure, possible] = [[], []];
+    /** @type {[string[], string[], string[]]} */
+    const [sure, possible, checked] = [[], [], []];
     for (const [key, { read }] of this.#snapshot.seen) {
       const write = this.#written.get(read.path);
       if (write) (read.path.includes('/') && changesFields(write, read.fields) ? sure : possible).push(key);
+      else if (this.#operations.length > 0) checked.push(key);
     }
-    return [sure, possible];
+    // Lists with different filters meet in the lines of the documents that they have read and change.
+    for (const [key, isPartial] of this.#isPartial) {
+      if (!isPartial && this.#written.has(key) && !this.#snapshot.seen.has(key)) sure.push(key);
+    }
+    return [sure, possible, checked];
   }
 
   writtenPaths() {

@@ -23,6 +23,8 @@ class Line {
   /** The etag that the last successful transaction has read. @type {unknown} */
   etag;
   succeededAt = 0;
+  /** The running transaction whose commit is changing the result. @type {Turn | undefined} */
+  changer;
 
   /** @param {string} key */
   constructor(key) {
@@ -72,12 +74,21 @@ export class Turn {
 
   /** Comes before a commit that may change these reads. Returns true if it had to wait, so that they are outdated.
    *  @param {string[]} keys that it surely changes, which get a line at once
-   *  @param {string[]} others that it may change */
-  async giveWay(keys, others = []) {
-    const added = [...keys, ...others.filter((key) => this.#all.has(key))].filter((key) => !this.#keys.includes(key));
-    if (added.length === 0 || now() >= this.#deadline) return false;
-    this.#runMs = now() - this.#runBegan;
-    return this.#take([...this.#keys, ...added]);
+   *  @param {string[]} others that it may change
+   *  @param {string[]} checked that it only checks, which fails behind a commit that is changing them */
+  async giveWay(keys, others = [], checked = []) {
+    this.#endChange();
+    const contended = others.filter((key) => this.#all.has(key));
+    const changing = [...keys, ...contended, ...checked].filter((key) => this.#all.get(key)?.changer);
+    const wanted = new Set([...this.#keys, ...keys, ...contended, ...changing]);
+    if ((wanted.size > this.#keys.length || changing.length > 0) && now() < this.#deadline) {
+      this.#runMs = now() - this.#runBegan;
+      for (const key of changing) this.#lineOf(key).width = 1;
+      if (await this.#take([...wanted])) return true;
+    }
+    const changed = new Set(keys);
+    for (const line of this.#lines) if (changed.has(line.key)) line.changer = this;
+    return false;
   }
 
   /** Waits until the next run may begin. Returns false if the time is up.
@@ -85,6 +96,7 @@ export class Turn {
    *  @param {string} path the document or collection of `changed` */
   async afterConflict(changed, keys = [], path = changed) {
     if (now() >= this.#deadline) return false;
+    this.#endChange();
     this.#runMs = now() - this.#runBegan;
     this.#lostMs += this.#runMs;
     // Lists with different filters can conflict too. They meet in the line of their collection.
@@ -144,6 +156,10 @@ export class Turn {
     return true;
   }
 
+  #endChange() {
+    for (const line of this.#lines) if (line.changer === this) line.changer = undefined;
+  }
+
   /** @param {string} key @returns {Line} */
   #lineOf(key) {
     if (!this.#all.has(key)) this.#all.set(key, new Line(key));
@@ -153,6 +169,7 @@ export class Turn {
   /** Leaves its lines, enters these, and starts every transaction whose turn has come. @param {Line[]} lines */
   #moveTo(lines) {
     stopTimer(this.#timer);
+    this.#endChange();
     for (const line of this.#lines) {
       if (this.#isRunning) line.running--;
       else line.waiting.splice(line.waiting.indexOf(this), 1);
