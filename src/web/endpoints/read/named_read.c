@@ -50,6 +50,7 @@ struct parameters {
   struct http_field all[PARAMETERS_MAX];
   size_t n;
   struct bytes text; /* the decoded values; it is reserved in advance, since `all` points into it */
+  size_t text_bytes_max;
 };
 
 /* Sorts the object's values into `path` and `values`. *unknown is the name of a field that fits neither. */
@@ -62,17 +63,22 @@ static void find_fields(struct slice object, struct slice *path, struct slice va
   struct slice name, value;
   for (struct json_cursor cursor = json_open(object); json_next_member(&cursor, &name, &value);) {
     size_t i = 0;
-    decoded.n = 0;
-    if (name.n <= NAME_BYTES_MAX) json_decode(name, &decoded);
-    while (i < FIELDS_N && !slice_is(slice_of_bytes(&decoded), fields[i].name)) i++;
-    if (i < FIELDS_N) {
-      values[i] = value;
-    } else if (slice_is(slice_of_bytes(&decoded), "path")) {
+    struct slice text = {name.at + 1, name.n - 2};
+    if (name.n <= NAME_BYTES_MAX && memchr(text.at, '\\', text.n) != NULL) {
+      decoded.n = 0;
+      json_decode(name, &decoded);
+      text = slice_of_bytes(&decoded);
+    }
+    if (slice_is(text, "path")) {
       *path = value;
-    } else {
+      continue;
+    }
+    while (i < FIELDS_N && !slice_is(text, fields[i].name)) i++;
+    if (i == FIELDS_N) {
       *unknown = name;
       break;
     }
+    values[i] = value;
   }
   bytes_close(&decoded);
 }
@@ -97,7 +103,7 @@ static bool add_scalar(struct parameters *p, const char *name, struct slice valu
         "The fields of a read, apart from filter, can have %d values and %d bytes together. Put long "
         "conditions into filter.",
         PARAMETERS_MAX, READ_FIELDS_BYTES_MAX);
-  bytes_reserve(&p->text, before == 0 ? 2 * READ_FIELDS_BYTES_MAX : 0);
+  bytes_reserve(&p->text, before == 0 ? p->text_bytes_max : 0);
   if (is_joined)
     bytes_append_string(&p->text, ",");
   else
@@ -270,7 +276,8 @@ bool named_read_parse(struct named_read *read, const struct exchange *x, struct 
       !access_check(x, NEED_READ, read->collection, error))
     return false;
 
-  struct parameters p = {.n = 0};
+  /* No value grows when it is decoded, and a list has no more commas than in JSON. */
+  struct parameters p = {.text_bytes_max = smaller_of(object.n, 2 * READ_FIELDS_BYTES_MAX)};
   bool is_valid = true;
   for (size_t i = 0; i < FIELDS_N && is_valid; i++) {
     /* Typed clients send null for a field that is not set. A null filter may be a bug, and would select all.
