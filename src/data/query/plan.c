@@ -70,7 +70,7 @@ double estimate_source_cost(const struct source *source, const struct query *que
   if (source->repeatable > PLAN_REPEATABLE_MAX &&
       (double)(source->candidates - source->ordered) + expected > PLAN_REPEATABLE_MAX)
     return INFINITY;
-  /* Entries that tie are all read, unless they are in order too. Their number is unknown. */
+  /* Entries that tie are all read, unless they are in order too. `share` may lack a few of them. */
   const bool reads_ties =
       share < 1 && source->ordered > 0 && !source->ranges[source->ranges_n - 1].decides_order;
   return (double)passes * each_pass + (reads_ties ? RANGE_WEIGHT : 0) +
@@ -348,6 +348,26 @@ static double share_of_page(const struct scan_goal *goal, double matches) {
   return (double)goal->first < matches ? (double)goal->first / matches : 1;
 }
 
+/* The largest range stands for all. */
+double estimate_walked_share(const struct plan *plan, const struct source *source, double share,
+                             size_t *budget) {
+  const struct range *largest = NULL;
+  if ((share >= 1 && plan->after == NULL) || source->ordered == 0 || plan->goal.is_plain) return share;
+  for (const struct range *range = source->ranges; range < source->ranges + source->ranges_n; range++)
+    if (range_is_ordered(range) && (largest == NULL || range->end - range->at > largest->end - largest->at))
+      largest = range;
+  if (largest == NULL || largest->levels == 0) return share;
+  const double entries = (double)(largest->end - largest->at);
+  const uint64_t needed = 1 + (uint64_t)(share * entries);
+  struct range_reader reader = {0};
+  reader_open_ordered(&reader, plan->view, plan->collection, largest, plan->query, plan->after);
+  const uint64_t read = reader_count_with_ties(&reader, needed);
+  budget_spend(budget, (1 + reader.searches) * TREE_SEARCH_UNITS + source->ranges_n);
+  if (read < needed && largest->end - largest->at == source->ordered)
+    return lesser(share, (double)read / entries);
+  return read > needed ? lesser(1, share + (double)(read - needed) / entries) : share;
+}
+
 static bool searches_offset(const struct plan *plan, const struct source *source) {
   return !plan->goal.is_plain && offset_search_helps(source, plan->query, plan->goal.offset);
 }
@@ -363,7 +383,8 @@ static double choose_sources(struct plan *plan, bool counts, size_t *budget) {
     const uint64_t skipped = count_skippable(plan, source, budget);
     const uint64_t unread =
         searches_offset(plan, source) ? goal->offset - offset_search_cost(source) : skipped;
-    const double page = estimate_source_cost(source, query, goal, share) -
+    const double walked = estimate_walked_share(plan, source, share, budget);
+    const double page = estimate_source_cost(source, query, goal, walked) -
                         cost_per_candidate(source) * (double)smaller_of(unread, source->candidates),
                  whole = estimate_source_cost(source, query, goal, 1), count = estimate_count_cost(source);
     if (i == 0 || page < page_cost) {

@@ -59,6 +59,7 @@ struct plan {
   bool counts_with_page;         /* one full pass over `page` yields both the page and the count */
   const struct source *fallback; /* replaces `page` if that is too slow; may be NULL */
   uint64_t patience;             /* switch to `fallback` after reading this many candidates of `page` */
+  uint64_t patience_per_match;   /* each match that fills a place of the page adds this */
   uint64_t skipped;     /* so many matches of `page` are passed by their ranks; at most goal.offset */
   bool searches_offset; /* query/offset_search.h can pass most of goal.offset in `page` */
   struct intersection intersection; /* it has no parts if none is worth building */
@@ -68,6 +69,7 @@ struct plan {
   const struct query *query;     /* not owned */
   const struct store_view *view; /* not owned */
   struct slice collection;       /* not owned */
+  const struct place *after;     /* NULL, or where the page begins; the scan sets and owns it */
   struct scan_goal goal;
   bool may_use_words; /* the word index is still to be considered */
   bool has_text_ids;  /* see store_view_has_text_ids() */
@@ -109,6 +111,11 @@ double estimate_count_cost(const struct source *);
 /* Returns the cost of reading a source's unordered candidates and the fraction `share` of the others. */
 double estimate_source_cost(const struct source *, const struct query *, const struct scan_goal *,
                             double share);
+
+/* A walk that needs the fraction `share` of a source's ordered candidates also reads all that tie with the
+ * last of them, unless those are in order too. But it reads no more than follows the cursor. Returns the
+ * fraction that it reads, and searches the source for that. */
+double estimate_walked_share(const struct plan *, const struct source *, double share, size_t *budget);
 
 /* Returns true if the list is in id order and so are the source's candidates, so nothing is sorted. */
 bool source_needs_no_sorting(const struct source *, const struct query *);

@@ -102,6 +102,19 @@ uint64_t reader_skip(struct range_reader *r, uint64_t n) {
   return skipped + in_group;
 }
 
+uint64_t reader_count_with_ties(struct range_reader *r, uint64_t n) {
+  enum { LARGE_GROUP_PAGES = 8 };
+  const uint64_t of_cursor = r->end - r->at;
+  assert(n > 0);
+  /* The cursor's place within its group is unknown. Most pages end in the same group if that is large. */
+  if (!r->is_in_order && of_cursor >= LARGE_GROUP_PAGES * n) return of_cursor;
+  const uint64_t known = r->is_in_order ? of_cursor : 0;
+  if (known >= n) return n;
+  r->at = r->end;
+  const uint64_t before = of_cursor + reader_skip(r, n - 1 - known);
+  return before + (r->is_in_order ? 1 : r->end - r->at);
+}
+
 bool reader_count_left(const struct range_reader *r, uint64_t *n) {
   *n = r->end - r->at;
   for (const struct reader_level *level = r->levels; level < r->levels + r->depth; level++)

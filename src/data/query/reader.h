@@ -57,6 +57,9 @@ void reader_open_ordered(struct range_reader *, const struct store_view *, struc
 /* Passes the first n entries of a reader that has just been opened, by their ranks, and returns their number.
  * It passes fewer if they end within a group that is not in order. */
 uint64_t reader_skip(struct range_reader *, uint64_t n);
+/* Returns how many entries a reader that has just been opened gives, until its first n are known. That
+ * includes the rest of a group that is not in order. The reader is of no further use. */
+uint64_t reader_count_with_ties(struct range_reader *, uint64_t n);
 /* Counts the entries of a reader that has just been opened. Returns false if some may precede its cursor. */
 bool reader_count_left(const struct range_reader *, uint64_t *n);
 /* Makes a reader that has just been opened use the range's key filter, and `among` unless that is NULL. */

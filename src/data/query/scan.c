@@ -98,6 +98,7 @@ static void follow_plan(struct scan *scan) {
 bool scan_plan(struct scan *scan, size_t *budget) {
   const struct plan *plan = &scan->plan;
   if (scan->stage != SCAN_PLANS) return true;
+  scan->plan.after = scan->has_place ? &scan->place : NULL;
   if (plan->query->has_match ? !search_reader_plan(&scan->search, scan->selection, &scan->plan, budget)
                              : !plan_step(&scan->plan, budget))
     return false;
@@ -243,7 +244,11 @@ static const struct store_record *next_walked_match(struct scan *scan, size_t *b
   if (scan->search.checked == NULL) scan->search.checked = next_candidate(scan, budget);
   const struct store_record *record = scan->search.checked;
   if (record == NULL) return NULL;
+  const uint64_t texts = search_reader_texts(&scan->search);
   const enum match_verdict verdict = search_reader_check(&scan->search, budget);
+  const double reads = search_plan_cost_in_entries(&scan->search.plan, verdict == VERDICT_MATCHES,
+                                                   search_reader_texts(&scan->search) - texts);
+  spend_patience(scan, (uint64_t)(reads * DOCUMENT_PATIENCE));
   if (verdict == VERDICT_UNKNOWN) scan->patience = 0;
   if (verdict == VERDICT_FAILS) spend_patience(scan, DOCUMENT_PATIENCE);
   scan->keys_examined += verdict == VERDICT_FAILS;
@@ -305,6 +310,8 @@ static enum scan_result handle_match(struct scan *scan, size_t *budget) {
       scan->stage = SCAN_IS_OVER;
     return return_match(scan, &match);
   }
+  if (best->n < best->max && scan->abandoned == NULL)
+    scan->patience += scan->plan.patience_per_match * DOCUMENT_PATIENCE;
   best_add(best, &match, budget);
   if (found_all_matches(scan, scan->given + best->n) && best->n < best->max) {
     end_pass(scan);

@@ -107,19 +107,23 @@ bool search_plan_should_narrow(const struct search_plan *p, uint64_t documents, 
 
 /* ---- The order ---- */
 
+double search_plan_cost_in_entries(const struct search_plan *p, uint64_t documents, uint64_t texts) {
+  return ((double)documents * DOCUMENT_COST + (double)texts * p->text_cost) / WALK_COST;
+}
+
 /* Returns the cheapest source to walk, if it costs less than `limit`. It assumes that the matches are spread
  * evenly. */
 static const struct source *choose_walk(const struct search_plan *p, const struct plan *plan, double matches,
-                                        double limit) {
+                                        double limit, size_t *budget) {
   const struct source *best = NULL;
   for (const struct source *source = plan->sources; source < p->search; source++) {
     if (source->ordered == 0 || source->repeatable > PLAN_REPEATABLE_MAX) continue;
     /* Each range is read up to a match that sorts after the page. */
     const double needed = (double)plan->goal.first + (double)source->ranges_n;
     if (needed >= matches) continue;
-    const double entries =
-        (double)(source->candidates - source->ordered) + (double)source->ordered * needed / matches;
-    const double cost = entries * WALK_COST + needed * (DOCUMENT_COST + p->text_cost);
+    const double share = estimate_walked_share(plan, source, needed / matches, budget);
+    const double entries = (double)(source->candidates - source->ordered) + (double)source->ordered * share;
+    const double cost = entries * WALK_COST + share * matches * (DOCUMENT_COST + p->text_cost);
     if (cost >= limit) continue;
     best = source;
     limit = cost;
@@ -172,12 +176,13 @@ void search_plan_finish(struct search_plan *p, struct plan *plan, const struct s
 
   const bool may_walk = p->reads_matches && p->is_unscored && !goal->is_unordered &&
                         !(has_phrases && s->match->mode == MATCH_ANY);
-  const struct source *walked = may_walk ? choose_walk(p, plan, matches, whole - count) : NULL;
+  const struct source *walked = may_walk ? choose_walk(p, plan, matches, (whole - count) / 2, budget) : NULL;
   if (walked != NULL) {
     plan->page = walked;
     plan->counts_with_page = false;
     plan->fallback = p->search;
-    plan->patience = (uint64_t)(whole / WALK_COST);
+    plan->patience = 1 + (uint64_t)(whole / 4 / WALK_COST);
+    plan->patience_per_match = 2 * plan->patience / goal->first;
   }
   const bool only_counts_matches = p->is_decided && !has_phrases && (!p->reads_matches || walked != NULL);
   if (!p->waits_to_narrow && (only_counts_matches ? p->narrowing_cost : narrowed) > unnarrowed)

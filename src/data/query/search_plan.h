@@ -6,7 +6,8 @@
  * intersected (query/intersection.h), and each candidate is looked up by its number.
  *
  * A sorted list of a common word walks a source that has the order, and looks up each document among the
- * candidates. The search itself is then the plan's fallback. */
+ * candidates. The search itself is then the plan's fallback. Nothing may be known about the filters, so a
+ * walk gets only a part of the fallback's cost at first, and more with each match. */
 #ifndef CORACLE_QUERY_SEARCH_PLAN_H
 #define CORACLE_QUERY_SEARCH_PLAN_H
 
@@ -37,5 +38,7 @@ void search_plan_finish(struct search_plan *, struct plan *, const struct select
 /* Tells whether it is time to apply the filters' sources, after so many documents were read for the filters
  * and for phrases. */
 bool search_plan_should_narrow(const struct search_plan *, uint64_t documents, uint64_t texts);
+/* Returns how many entries a walk could pass for the cost of reading so many documents and texts. */
+double search_plan_cost_in_entries(const struct search_plan *, uint64_t documents, uint64_t texts);
 
 #endif
