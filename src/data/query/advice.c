@@ -9,6 +9,8 @@
 
 enum {
   GAIN_MIN = 2,                 /* an index must divide the work by this */
+  STEPS_MAX = 3,                /* a list should need no more indexes than this */
+  LATE_GAIN_MIN = 8,            /* for more, they must divide the work by this */
   REQUEST_UNITS = 8192,         /* the work of any request beside its scan */
   UNITS_MAX = 32 * 1024 * 1024, /* after so much work, no further proposal is tried */
 };
@@ -132,9 +134,11 @@ static double score_of(const struct advisor *a, const struct proposal *proposal,
 }
 
 /* A small collection will grow, so its requests' constant work counts less. */
-static bool is_much_cheaper(const struct advisor *a, struct estimate estimate) {
+static bool is_much_cheaper(const struct advisor *a, const struct proposal *proposal,
+                            struct estimate estimate) {
   const double constant = (double)smaller_of(REQUEST_UNITS, a->sample.all_n);
-  return GAIN_MIN * (estimate.units + constant) < a->present.units + constant;
+  const double gain = a->present.indexes_n + proposal->n > STEPS_MAX ? LATE_GAIN_MIN : GAIN_MIN;
+  return gain * (estimate.units + constant) < a->present.units + constant;
 }
 
 static bool can_be_declared(const struct advisor *a, const struct proposal *proposal) {
@@ -149,7 +153,7 @@ static void try_proposal(struct advisor *a, const struct proposal *proposal, siz
   struct estimate estimate;
   if (!a->is_declared) {
     /* With the indexes that the list has by now, the advice would take more than three steps. */
-    const bool is_too_late = proposal->needs_many_steps && a->present.uses_index;
+    const bool is_too_late = proposal->needs_many_steps && a->present.indexes_n > 0;
     a->is_declared = a->units < UNITS_MAX && !is_too_late && can_be_declared(a, proposal);
     if (!a->is_declared) a->next++;
     for (const struct advice *index = proposal->indexes; a->is_declared && index < end; index++)
@@ -158,7 +162,7 @@ static void try_proposal(struct advisor *a, const struct proposal *proposal, siz
   }
   if (!sample_estimate(&a->sample, &a->selection, &a->goal, &estimate, budget)) return;
   const double score = score_of(a, proposal, estimate);
-  if (is_much_cheaper(a, estimate) && (a->best.name[0] == '\0' || score < a->best_score)) {
+  if (is_much_cheaper(a, proposal, estimate) && (a->best.name[0] == '\0' || score < a->best_score)) {
     a->best = proposal->indexes[0];
     a->best_score = score;
   }

@@ -331,6 +331,7 @@ void proposals_make(struct proposals *p, uint64_t sample_documents, bool counts)
     if (c->op != OPERATOR_OR) continue;
     for (const char *const *at = of_choice; *at != NULL; at++) propose_pattern(p, c, *at, NULL);
     propose_pattern(p, NULL, p->selection->grouping != NULL ? "EGAT" : "ESA", NULL);
+    propose_pattern(p, NULL, "ERA", NULL);
     if (further != NULL) propose_pattern(p, c, "ER", further);
   }
   for (struct proposal *one = p->all; one < p->all + p->n; one++) {

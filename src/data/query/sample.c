@@ -222,7 +222,7 @@ bool sample_estimate(struct sample *s, const struct selection *selection, const 
     struct run_result *result = &s->results[s->run];
     result->units = units_in_collection(s, &c->scan, result->units);
     result->matches = c->scan.given - smaller_of(c->scan.given, adapted.offset);
-    result->uses_index = c->scan.source != NULL && c->scan.source->used_indexes != 0;
+    if (c->scan.source != NULL) result->indexes_n = (size_t)__builtin_popcount(c->scan.source->used_indexes);
     if (s->all_n < TINY_DOCUMENTS) *result = (struct run_result){.units = c->scan.examined * OPERATION_UNITS};
     close_scan(c);
   }
@@ -231,7 +231,7 @@ bool sample_estimate(struct sample *s, const struct selection *selection, const 
   const struct run_result *main = &s->results[is_short ? RUN_FIRST_MATCH : RUN_SCALED];
   *estimate = is_short ? estimate_short_page(s, goal)
                        : (struct estimate){.units = sample_scale(s) * (double)main->units};
-  estimate->uses_index = main->uses_index;
+  estimate->indexes_n = main->indexes_n;
   estimate->units += excess((double)main->planning_units, FREE_PLANNING_UNITS);
   return true;
 }

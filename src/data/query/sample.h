@@ -38,7 +38,7 @@ struct sample {
   struct run_result {
     uint64_t planning_units, units;
     uint64_t matches; /* behind the offset */
-    bool uses_index;
+    size_t indexes_n;
   } results[SAMPLE_RUNS];
 };
 
@@ -59,7 +59,7 @@ static inline double sample_scale(const struct sample *s) {
 struct estimate {
   double units;         /* the work of a scan of the whole collection */
   bool has_few_matches; /* the sample has too few to tell what a page of them costs */
-  bool uses_index;      /* on fields, for the first match or for all */
+  size_t indexes_n;     /* that the scan uses, on fields, for the first match or for all */
 };
 /* Estimates a scan with the indexes of a prepared sample. The selection has no cursor. Returns false if the
  * budget ran out; then call it again. */

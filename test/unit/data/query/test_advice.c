@@ -75,6 +75,13 @@ ADVICE_TEST(alternatives_get_an_index_each) {
   assert_advice(query, NULL);
 }
 
+ADVICE_TEST(a_selective_field_beside_three_alternatives_needs_one_index) {
+  static const char query[] = "day:gte=570&from:lt:or=9&to:eq:or=7&sold:lt:or=99&sort=name";
+  assert_advice(query, "day,sold,to,from");
+  index_request("PUT", "day,sold,to,from");
+  assert_advice(query, NULL);
+}
+
 ADVICE_TEST(wide_alternatives_are_counted_from_keys) {
   static const char query[] = "day:gte:or=300&from:lt:or=200&sort=-sold";
   assert_advice(query, "day");

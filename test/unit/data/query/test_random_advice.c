@@ -1,6 +1,7 @@
 /* Goal: following the advice ends within three steps, makes no query twice as slow, and is about as good as
  * the indexes that a person would declare. Method: random queries on skewed and correlated documents, of
- * which the sample has a small part. Their work is counted in units. CORACLE_TEST_SEEDS=500 asks so many. */
+ * which the sample has a small part. Their work is counted in units. CORACLE_TEST_SEEDS=500 asks so many.
+ * The same queries show that no estimate of the planner makes one much more costly than its plain plan. */
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -72,6 +73,8 @@ struct question {
   struct grouping grouping;
   struct scan_goal goal;
   struct bytes text;
+  uint64_t documents; /* the work of the latest answer, with keys at their weight */
+  struct place last;  /* of its last match */
 };
 
 static void append_condition(struct random *r, struct bytes *out) {
@@ -101,12 +104,16 @@ static void append_condition(struct random *r, struct bytes *out) {
 
 static void append_filter(struct random *r, struct bytes *out) {
   bytes_append_string(out, "{\"$and\":[");
-  if (random_below(r, 4) == 0) {
+  const uint64_t form = random_below(r, 8);
+  if (form < 3) {
     bytes_append_string(out, "{\"$or\":[");
     append_condition(r, out);
-    bytes_append_string(out, ",");
-    append_condition(r, out);
+    for (int more = form == 2 ? 2 : 1; more > 0; more--) {
+      bytes_append_string(out, ",");
+      append_condition(r, out);
+    }
     bytes_append_string(out, "]}");
+    if (form == 2) bytes_printf(out, ",{\"total\":{\"gt\":%d}}", 200 + (int)random_below(r, 400));
   } else {
     append_condition(r, out);
   }
@@ -119,7 +126,7 @@ static void append_filter(struct random *r, struct bytes *out) {
 
 static void draw_question(struct random *r, struct question *q) {
   static const char *const fields[] = {"region", "state", "owner"};
-  static const char *const orders[] = {"-day", "day", "-total", "name", "state,-day"};
+  static const char *const orders[] = {"-day", "day", "-total", "name", "state,-day", "-region,day"};
   struct query *query = &q->selection.query;
   struct bytes fault = {0};
   append_filter(r, &q->text);
@@ -134,7 +141,7 @@ static void draw_question(struct random *r, struct question *q) {
     q->goal = (struct scan_goal){.first = UINT64_MAX, .is_unordered = true};
     bytes_printf(&q->text, " group=%s %s", lists[COLUMN_GROUP].at, column_kind_names[total]);
   } else {
-    const char *order = random_below(r, 4) > 0 ? orders[random_below(r, 5)] : "";
+    const char *order = random_below(r, 4) > 0 ? orders[random_below(r, 6)] : "";
     assert_true(order[0] == '\0' || query_set_order(query, slice_of(order), &fault));
     q->goal.first = random_below(r, 4) == 0 ? 201 : 11;
     q->goal.counts = random_below(r, 2) == 0;
@@ -143,8 +150,15 @@ static void draw_question(struct random *r, struct question *q) {
   query_finish(query, secret);
 }
 
+static void close_question(struct question *q) {
+  query_close(&q->selection.query);
+  bytes_close(&q->selection.after);
+  grouping_close(&q->grouping);
+  bytes_close(&q->text);
+}
+
 /* Returns the work of the query. `advice` may be NULL. */
-static double ask(const struct store *store, const struct question *q, struct advice *advice) {
+static double ask(const struct store *store, struct question *q, struct advice *advice) {
   static const struct advisor_options options = {SAMPLED, STORE_INDEXES_OF_ONE_MAX, secret, NULL};
   static struct scan scan;
   struct groups groups;
@@ -158,6 +172,8 @@ static double ask(const struct store *store, const struct question *q, struct ad
   }
   while (walk == NULL && scan_next(&scan, &budget) != SCAN_END) continue;
   const size_t units = SIZE_MAX - budget;
+  q->documents = scan_work_in_documents(&scan);
+  q->last = scan.place;
   if (advice != NULL) *advice = (struct advice){0};
   if (advice != NULL && scan_may_need_index(&scan)) {
     scan.advisor = advisor_new(&scan, store, &options);
@@ -196,9 +212,13 @@ static double follow_advice(struct store *store, struct question *q) {
   return units;
 }
 
-TEST(following_the_advice_ends_soon_and_pays) {
+static uint64_t count_seeds(void) {
   const char *many = getenv("CORACLE_TEST_SEEDS");
-  const uint64_t seeds = many != NULL ? strtoull(many, NULL, 10) : SEEDS_TO_RUN(SEEDS);
+  return many != NULL ? strtoull(many, NULL, 10) : SEEDS_TO_RUN(SEEDS);
+}
+
+TEST(following_the_advice_ends_soon_and_pays) {
+  const uint64_t seeds = count_seeds();
   struct store *bare = new_store(), *usual = new_store();
   for (size_t i = 0; i < sizeof usual_indexes / sizeof *usual_indexes; i++)
     apply(usual, COMMAND_DECLARE_INDEX, usual_indexes[i], (struct slice){0});
@@ -212,9 +232,7 @@ TEST(following_the_advice_ends_soon_and_pays) {
     much_slower += ratio > 3;
     if (ratio > 3) print_message("%.1f times the usual indexes' work: %s\n", ratio, bytes_text(&q.text));
     if (seed % 4 == 0) follow_advice(usual, &q);
-    query_close(&q.selection.query);
-    grouping_close(&q.grouping);
-    bytes_close(&q.text);
+    close_question(&q);
   }
   const double mean = exp(logarithms / (double)seeds);
   print_message("the advised indexes take %.2f of the usual ones' work\n", mean);
@@ -222,4 +240,49 @@ TEST(following_the_advice_ends_soon_and_pays) {
   assert_true(much_slower <= seeds / 25);
   store_free(bare);
   store_free(usual);
+}
+
+/* Groups are measured in units, since the numbers that they pass cost far less than the keys of a list. */
+static double measure(const struct store *store, struct question *q, bool is_plain) {
+  enum { REQUEST_DOCUMENTS = 64 };
+  q->goal.is_plain = is_plain;
+  const double units = ask(store, q, NULL);
+  return q->selection.grouping != NULL ? units : (double)(REQUEST_DOCUMENTS + q->documents);
+}
+
+/* Returns how many of the first two pages take much more work than with a plain plan. */
+static size_t count_costly_pages(const struct store *store, struct question *q) {
+  enum { FACTOR = 3 };
+  size_t n = 0;
+  for (int page = 1; page <= 2; page++) {
+    const double plain = measure(store, q, true), work = measure(store, q, false);
+    if (work > FACTOR * plain) {
+      print_message("%.0f against %.0f on page %d: %s\n", work, plain, page, bytes_text(&q->text));
+      n++;
+    }
+    if (q->selection.grouping != NULL || q->last.id.n == 0) break;
+    q->selection.after_place = q->last;
+    bytes_append_slice(&q->selection.after, q->last.id);
+  }
+  return n;
+}
+
+TEST(no_list_takes_much_more_work_than_its_plain_plan) {
+  static const char *const indexes[] = {"state,day", "state,total", "region,day", "region,owner,total",
+                                        "day",       "total",       "user,day",   "owner,name",
+                                        "tags",      "name",        "claim",      "lines.*.sku"};
+  const uint64_t seeds = count_seeds();
+  struct store *store = new_store();
+  size_t costly_n = 0;
+  for (size_t i = 0; i < sizeof indexes / sizeof *indexes; i++) {
+    apply(store, COMMAND_DECLARE_INDEX, indexes[i], (struct slice){0});
+    for (uint64_t seed = 0; i % 2 == 1 && seed < seeds; seed++) {
+      struct question q = {0};
+      draw_question(&(struct random){seed * 16 + i}, &q);
+      costly_n += count_costly_pages(store, &q);
+      close_question(&q);
+    }
+  }
+  assert_int_equal(costly_n, 0);
+  store_free(store);
 }
