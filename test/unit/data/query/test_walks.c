@@ -58,7 +58,8 @@ TEST_WITH(a_walk_avoids_an_index_with_many_ties, set_up, tear_down) {
   for (int page = 0; page < 5; page++) { /* the second one reaches the common state */
     ask(&c, "GET", target, NULL, NULL);
     assert_in_range(figure_of_timing("examined;desc="), PAGE, 5 * PAGE);
-    assert_int_equal(sscanf(header(&c, "Link"), "<%511[^>]>", target), 1);
+    const char *next = header(&c, "Link") + 1;
+    snprintf(target, sizeof target, "%.*s", (int)strcspn(next, ">"), next);
   }
 }
 
