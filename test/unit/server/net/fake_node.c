@@ -494,6 +494,11 @@ void node_summary(struct node *node, struct bytes *out) {
   bytes_append_string(out, "a fake");
 }
 
+bool node_awaits_memory(const struct node *node) {
+  (void)node;
+  return false;
+}
+
 size_t node_turn_units(const struct node *node) {
   return node->is_busy ? NODE_TURN_UNITS : 0;
 }

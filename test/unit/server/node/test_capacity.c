@@ -335,12 +335,14 @@ TEST(a_committed_write_comes_before_the_next_frame) {
   world_free(w);
 }
 
-TEST(a_leader_counts_its_own_copies) {
+TEST(a_leader_counts_its_copies_until_the_next_measurement) {
   struct world *w = with_large_documents();
   const int leader = world_leader(w);
-  measure(w, leader, 2 * LIMIT, 15 * MIB);
-  assert_large_write(w, 80, "the leader has too little memory for its copies");
-  assert_large_write(w, 40, "HTTP/1.1 200");
+  measure(w, leader, 2 * LIMIT, 26 * MIB);
+  assert_large_write(w, 80, "HTTP/1.1 200");
+  assert_large_write(w, 79, "has too little memory for its copies");
+  measure(w, leader, 2 * LIMIT, 26 * MIB);
+  assert_large_write(w, 79, "HTTP/1.1 200");
   world_free(w);
 }
 
