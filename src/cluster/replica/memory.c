@@ -187,6 +187,10 @@ static bool is_freeing(const struct replica *r) {
   return replica_is_releasing(r) || store_has_index_work(r->store) || store_has_search_work(r->store);
 }
 
+static bool frees_log(const struct replica *r) {
+  return replica_is_storing_snapshot(r) || snapshots_are_due(r);
+}
+
 /* Gives up more indexes and searches than the last call, since measurements may be half a second apart, and a
  * node may have a thousand small indexes. Returns false if none was left. */
 static bool give_way(struct replica *r) {
@@ -205,7 +209,8 @@ static void relieve_shortage(struct replica *r) {
     m->shortage = SHORTAGE_NONE;
     return;
   }
-  if (m->shortage == SHORTAGE_FREEING && is_freeing(r)) return;
+  const bool only_replaces = m->records_bytes > m->growth_bytes;
+  if (m->shortage == SHORTAGE_FREEING && (is_freeing(r) || (only_replaces && frees_log(r)))) return;
   if (!give_way(r)) m->shortage = SHORTAGE_WAITING;
   if (m->shortage == SHORTAGE_WAITING) replica_lose_waiting(r);
 }
@@ -215,7 +220,7 @@ static void relieve_shortage(struct replica *r) {
 static void relieve_frame(struct replica *r) {
   if (r->memory.frame_bytes <= replica_memory_left(r, MEMORY_FOR_ENTRIES))
     r->memory.frame_bytes = 0;
-  else if (!is_freeing(r) && !replica_is_storing_snapshot(r) && !snapshots_are_due(r))
+  else if (!is_freeing(r) && !frees_log(r))
     give_way(r);
 }
 
