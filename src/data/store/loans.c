@@ -3,6 +3,8 @@
  * Documents are counted as they are replaced, since their sizes differ too much for samples. A view has a
  * version if it is at least as new as that version, so a busy document counts only once. The nodes of trees
  * do not know their age, but have similar sizes. So samples show which share of them the store no longer has.
+ *
+ * Defragmentation replaces nodes too, but bounds its copies itself. So they end no view of unchanged data.
  */
 #include "store/loans.h"
 
@@ -68,9 +70,13 @@ bool store_has_copies(const struct store *store) {
 
 /* ---- Trees ---- */
 
+static bool has_same_data(const struct store_view *view, const struct store *store) {
+  return state_hash_equal(view->numbers.state_hash, store->state_hash);
+}
+
 static uint64_t estimate_document_tree_bytes(const struct store_view *view, const struct store *store) {
   const uint64_t n = record_tree_records(&view->index);
-  if (n == 0 || store_view_is_current(view, store)) return 0;
+  if (n == 0 || has_same_data(view, store)) return 0;
   uint64_t outdated_n = 0;
   for (uint64_t i = 0; i < SAMPLES; i++) {
     struct store_record *const *old, *const *current = NULL;
@@ -95,17 +101,18 @@ static bool shares_leaf(const struct field_tree *old_tree, uint64_t old_rank, co
 
 /* Takes a sample of an index's trees for every `sample_bytes`. *position is the offset of the next one. */
 static uint64_t estimate_index_bytes(const struct declared_index *old, const struct store *store,
-                                     uint64_t sample_bytes, uint64_t *position) {
+                                     bool is_unchanged, uint64_t sample_bytes, uint64_t *position) {
   const struct declared_index *index = declared_indexes_find(
       &store->indexes, declaration_collection(old->declaration), declaration_member(old->declaration));
   const struct word_index *words = &old->contents.words;
   uint64_t bytes = words->bytes;
   if (index != NULL && index->is_ready)
-    bytes = smaller_of(bytes, index->contents.words.copied_bytes - words->copied_bytes);
+    bytes = is_unchanged ? 0 : smaller_of(bytes, index->contents.words.copied_bytes - words->copied_bytes);
   for (size_t t = 0; t < INDEX_TREES; t++) {
     const struct field_tree *tree = &old->contents.entries.trees[t];
     if (tree->entries == 0) continue;
     const bool is_gone = index == NULL || !(complete_trees(index) >> t & 1);
+    if (is_unchanged && !is_gone && tree->entries == index->contents.entries.trees[t].entries) continue;
     for (; *position < tree->bytes; *position += sample_bytes) {
       const uint64_t rank = tree->entries * (*position * SAMPLES / tree->bytes) / SAMPLES;
       if (is_gone || !shares_leaf(tree, rank, &index->contents.entries.trees[t])) bytes += sample_bytes;
@@ -127,7 +134,7 @@ static uint64_t estimate_tree_bytes(const struct store_view *view, const struct 
   const uint64_t sample_bytes = all_bytes / SAMPLES + 1;
   uint64_t position = sample_bytes / 2;
   for (size_t i = 0; i < old->n; i++)
-    bytes += estimate_index_bytes(&old->all[i], store, sample_bytes, &position);
+    bytes += estimate_index_bytes(&old->all[i], store, has_same_data(view, store), sample_bytes, &position);
   return bytes;
 }
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "store/account.h"
+#include "store/defragment.h"
 #include "store/field_index.h"
 #include "store/loans.h"
 #include "store_images.h"
@@ -142,6 +143,27 @@ TEST(the_leaves_of_an_index_count_for_the_views_that_have_it) {
     store_view_free(export);
     store_free(store);
   }
+}
+
+TEST(defragmentation_ends_no_view_of_unchanged_data) {
+  begin();
+  put_arrays(0, 4000);
+  for (int i = 0; i < 30000; i++) {
+    char id[16];
+    snprintf(id, sizeof id, "%d", i);
+    execute(put_command("small", id, "{}"));
+  }
+  execute((struct command){.type = COMMAND_DECLARE_INDEX, .collection = slice_of("c"), .id = slice_of("a")});
+  while (!store_index_work_is_done(store)) store_build_indexes_step(store, 1000);
+  struct store_view *backup = lend(store_view_take_records(store));
+  struct store_view *list = lend(store_view_take_documents(store));
+  assert_true(
+      store_defragment_step(store, &(struct slab_mover){.moves_all = true}, INT32_MAX, INT32_MAX).ends_pass);
+  store_set_account(store, memory_account_of(0, 0, 0));
+  assert_null(store_find_costly_loan(store, &loans).borrower);
+  store_view_free(list);
+  store_view_free(backup);
+  store_free(store);
 }
 
 TEST(no_index_is_given_up_for_the_memory_of_a_view) {
