@@ -8,11 +8,12 @@
 #include "query/sample.h"
 
 enum {
-  GAIN_MIN = 2,                 /* an index must divide the work by this */
-  STEPS_MAX = 3,                /* a list should need no more indexes than this */
-  LATE_GAIN_MIN = 8,            /* for more, they must divide the work by this */
-  REQUEST_UNITS = 8192,         /* the work of any request beside its scan */
-  UNITS_MAX = 32 * 1024 * 1024, /* after so much work, no further proposal is tried */
+  GAIN_MIN = 2,                     /* an index must divide the work by this */
+  STEPS_MAX = 3,                    /* a list should need no more indexes than this */
+  LATE_GAIN_MIN = 8,                /* for more, they must divide the work by this */
+  REQUEST_UNITS = 8192,             /* the work of any request beside its scan */
+  UNITS_MAX = 32 * 1024 * 1024,     /* after so much work, no further proposal is tried */
+  LAST_TRIAL_UNITS = UNITS_MAX / 4, /* after so much more, the work under way is broken off */
 };
 
 struct advisor {
@@ -57,7 +58,7 @@ struct advisor *advisor_new(const struct scan *scan, const struct store *store,
   const struct selection *s = scan->selection;
   struct advisor *a = memory_zalloc(sizeof *a);
   a->options = *options;
-  if (options->is_busy != NULL) *options->is_busy = true;
+  if (options->working_n != NULL) ++*options->working_n;
   a->selection = *s;
   a->selection.after = a->selection.after_id = (struct bytes){0};
   a->selection.after_place = (struct place){0};
@@ -181,9 +182,41 @@ static void end_stage(struct advisor *a) {
   a->next = 0;
 }
 
+static void end_trials(struct advisor *a) {
+  end_search(a);
+  a->stage = ADVISOR_FREES;
+}
+
+void advisor_give_up(struct advisor *a) {
+  if (a->stage >= ADVISOR_FREES) return;
+  a->best = (struct advice){0};
+  end_trials(a);
+}
+
+/* Indexes on arrays can be far larger than their documents. The costs of different samples cannot be
+ * compared, so the trials begin again. */
+static void shrink_sample(struct advisor *a, size_t *budget) {
+  if (!sample_shrink_step(&a->sample, budget)) return;
+  if (a->stage > ADVISOR_COPIES_INDEXES) a->stage = ADVISOR_COPIES_INDEXES;
+  a->next = 0;
+  a->is_declared = false;
+  a->best = (struct advice){0};
+}
+
 static void work(struct advisor *a, size_t *budget) {
   struct proposals *p = &a->proposals;
-  if (a->stage != ADVISOR_FREES && !sample_prepare(&a->sample, budget)) return;
+  if (a->stage != ADVISOR_FREES) {
+    if (a->units > UNITS_MAX + LAST_TRIAL_UNITS) {
+      end_trials(a);
+    } else if (sample_is_too_large(&a->sample)) {
+      shrink_sample(a, budget);
+      return;
+    } else if (!sample_prepare(&a->sample, budget)) {
+      return;
+    } else if (a->sample.n == 0) { /* no document fits */
+      end_trials(a);
+    }
+  }
   switch (a->stage) {
   case ADVISOR_COUNTS_ENTRIES:
     if (a->next < p->tested_n) {
@@ -216,7 +249,7 @@ static void work(struct advisor *a, size_t *budget) {
     break;
   case ADVISOR_FREES:
     if (!sample_close_step(&a->sample, budget)) break;
-    if (a->options.is_busy != NULL) *a->options.is_busy = false;
+    if (a->options.working_n != NULL) --*a->options.working_n;
     end_stage(a);
     break;
   case ADVISOR_IS_DONE:
@@ -255,13 +288,13 @@ struct advice advisor_result(const struct advisor *a, const struct store *store)
 }
 
 size_t advisor_memory_bytes(const struct advisor *a) {
-  return a != NULL && a->options.is_busy == NULL ? sizeof *a + sample_memory_bytes(&a->sample) : 0;
+  return a != NULL ? sizeof *a + sample_memory_bytes(&a->sample) : 0;
 }
 
 void advisor_free(struct advisor *a) {
   size_t budget = SIZE_MAX;
   if (a == NULL) return;
-  if (a->options.is_busy != NULL && !advisor_is_done(a)) *a->options.is_busy = false;
+  if (a->options.working_n != NULL && !advisor_is_done(a)) --*a->options.working_n;
   end_search(a);
   const bool is_closed = sample_close_step(&a->sample, &budget);
   assert(is_closed);

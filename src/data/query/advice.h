@@ -21,8 +21,7 @@ struct advisor_options {
   size_t sample_documents_max;
   size_t indexes_max;  /* that the collection may have */
   const uint8_t *seed; /* JSON_SEED_BYTES that are secret and random */
-  /* NULL, or a flag that is true while the advisor works. The flag's owner then accounts for its memory. */
-  bool *is_busy;
+  size_t *working_n;   /* NULL, or a count that includes the advisor until it is done or freed */
 };
 
 /* Returns false if the scan has so far done little more than any index would need for its result. */
@@ -32,6 +31,8 @@ bool scan_may_need_index(const struct scan *);
 struct advisor *advisor_new(const struct scan *, const struct store *, const struct advisor_options *);
 /* Returns true when the advice is complete. Any budget but 0 makes progress. */
 bool advisor_step(struct advisor *, size_t *budget);
+/* Ends the trials. The next steps free the sample, and the advice is empty. */
+void advisor_give_up(struct advisor *);
 bool advisor_is_done(const struct advisor *);
 /* Returns the complete advice. It names no index that the store has by now, or has no room for. */
 struct advice advisor_result(const struct advisor *, const struct store *);

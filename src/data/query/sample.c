@@ -24,23 +24,70 @@ static void apply(struct sample *s, struct command command) {
   store_result_close(&result);
 }
 
+static void open_store(struct sample *s) {
+  s->store = store_new(s->seed);
+  s->parts_done = s->n = s->bytes = s->store_bytes = 0;
+  if (s->search.n > 0)
+    apply(s, (struct command){.type = COMMAND_DECLARE_SEARCH, .body = slice_of_bytes(&s->search)});
+}
+
+static bool free_store_step(struct sample *s, size_t *budget) {
+  enum { RECORD_UNITS = 64 };
+  for (; s->store != NULL && *budget > 0; budget_spend(budget, STEP_UNITS))
+    if (store_free_step(s->store, STEP_UNITS / RECORD_UNITS)) s->store = NULL;
+  return s->store == NULL;
+}
+
+static uint64_t measure_store(const struct sample *s) {
+  enum { RECORD_BYTES = 128 }; /* beside its body */
+  struct store_index index;
+  uint64_t bytes = s->bytes + s->n * RECORD_BYTES + store_search_status(s->store, s->collection).memory_bytes;
+  for (size_t i = 0; store_index_at(s->store, i, &index); i++) bytes += index.memory_bytes;
+  return bytes;
+}
+
+/* Indexing takes time for each element of an array. Returns how many documents have a bearable number of
+ * them. It counts the commas at the beginnings of a few documents. */
+static uint64_t most_documents_for_arrays(const struct sample *s) {
+  enum { PROBES = 8, PROBED_BYTES = 16 * 1024, ORDINARY_VALUES = 64, ELEMENTS_MAX = 32 * 1024 };
+  uint64_t elements = 0;
+  for (uint64_t i = 0; i < PROBES; i++) {
+    struct store_record *const *records;
+    record_tree_run_at(store_view_documents(s->view), s->first_rank + s->all_n * i / PROBES, &records);
+    const struct slice body = store_record_body(records[0]);
+    uint64_t commas = 0;
+    for (size_t at = 0; at < body.n && at < PROBED_BYTES; at++) commas += body.at[at] == ',';
+    elements += commas - smaller_of(commas, ORDINARY_VALUES);
+  }
+  return ELEMENTS_MAX / (elements / PROBES + 1);
+}
+
 void sample_open(struct sample *s, const struct scan *scan, const struct store *store, size_t documents_max,
                  const uint8_t seed[JSON_SEED_BYTES]) {
   _Static_assert((int)JSON_SEED_BYTES >= (int)STORE_HASH_KEY_BYTES, "the seed is the store's key");
   const struct record_key start = {.collection = scan->collection};
   const uint64_t average_bytes =
       store_collection_bytes(store, scan->collection) / (store_count(store, scan->collection) + 1);
-  *s = (struct sample){.store = store_new(seed),
-                       .view = scan->view,
+  *s = (struct sample){.view = scan->view,
                        .collection = scan->collection,
                        .first_rank = record_tree_rank(store_view_documents(scan->view), &start),
                        .all_n = store_view_count(scan->view, scan->collection)};
   assert(s->all_n > 0);
   s->parts_n = smaller_of(smaller_of(s->all_n, documents_max), 1 + SAMPLE_BYTES / (average_bytes + 1));
+  s->parts_n = smaller_of(s->parts_n, most_documents_for_arrays(s));
   memcpy(s->seed, seed, sizeof s->seed);
   const struct store_record *search = store_search_declaration(store, scan->collection);
   if (scan->selection->query.has_match && search != NULL)
-    apply(s, (struct command){.type = COMMAND_DECLARE_SEARCH, .body = store_record_body(search)});
+    bytes_append_slice(&s->search, store_record_body(search));
+  open_store(s);
+}
+
+bool sample_shrink_step(struct sample *s, size_t *budget) {
+  assert(!s->current.is_open);
+  if (!free_store_step(s, budget)) return false;
+  s->parts_n /= 4;
+  open_store(s);
+  return true;
 }
 
 /* The position within a part is random, since values may repeat with the ids. */
@@ -53,8 +100,9 @@ static void copy_next_document(struct sample *s, size_t *budget) {
                      &records);
   const struct slice body = store_record_body(records[0]);
   budget_spend(budget, TREE_SEARCH_UNITS);
-  if (s->n > 0 && s->bytes + body.n > 2 * (uint64_t)SAMPLE_BYTES) return;
+  if (s->bytes + body.n > 2 * (uint64_t)SAMPLE_BYTES) return;
   apply(s, (struct command){.type = COMMAND_PUT, .id = store_record_id(records[0]), .body = body});
+  if (body.n > SAMPLE_BYTES / 16) bytes_close(&s->command);
   s->n++;
   s->bytes += body.n;
   budget_spend(budget, OPERATION_UNITS + body.n / COPIED_PER_UNIT);
@@ -71,6 +119,8 @@ bool sample_prepare(struct sample *s, size_t *budget) {
       budget_spend(budget, 1 + OPERATION_UNITS * store_search_step(s->store, OPERATIONS));
     else
       return true;
+    s->store_bytes = measure_store(s);
+    if (sample_is_too_large(s)) break;
   }
   return false;
 }
@@ -114,14 +164,13 @@ static void close_scan(struct sample_scan *c) {
 /* Returns true when the scan has ended. */
 static bool continue_scan(struct sample_scan *c, struct run_result *result, size_t *budget) {
   /* Arrays can give a few documents very many groups. Such a scan is cut short, to bound its memory. */
-  enum { GROUPS_BYTES = 2 * SAMPLE_BYTES };
   size_t left = STEP_UNITS;
   bool has_ended = false;
   const bool plans = c->scan.stage == SCAN_PLANS;
   if (plans) {
     scan_plan(&c->scan, &left);
   } else if (c->walk != NULL) {
-    has_ended = group_walk_step(c->walk, &left) || groups_memory_bytes(&c->groups) > GROUPS_BYTES;
+    has_ended = group_walk_step(c->walk, &left) || groups_memory_bytes(&c->groups) > SAMPLE_GROUPS_BYTES_MAX;
   } else {
     while (left > 0 && !has_ended) has_ended = scan_next(&c->scan, &left) == SCAN_END;
   }
@@ -237,15 +286,15 @@ bool sample_estimate(struct sample *s, const struct selection *selection, const 
 }
 
 size_t sample_memory_bytes(const struct sample *s) {
-  enum { BUILD_BYTES = 512 * 1024 };
-  return s->store != NULL ? BUILD_BYTES + 2 * (size_t)s->bytes + s->command.capacity : 0;
+  const struct sample_scan *c = &s->current;
+  if (s->store == NULL) return 0;
+  return SAMPLE_STEP_BYTES / 2 + (size_t)s->store_bytes + (c->is_open ? scan_memory_bytes(&c->scan) : 0) +
+         (c->walk != NULL ? groups_memory_bytes(&c->groups) : 0);
 }
 
 bool sample_close_step(struct sample *s, size_t *budget) {
-  enum { RECORD_UNITS = 64 };
   close_scan(&s->current);
   bytes_close(&s->command);
-  for (; s->store != NULL && *budget > 0; budget_spend(budget, STEP_UNITS))
-    if (store_free_step(s->store, STEP_UNITS / RECORD_UNITS)) s->store = NULL;
-  return s->store == NULL;
+  bytes_close(&s->search);
+  return free_store_step(s, budget);
 }

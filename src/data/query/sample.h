@@ -9,7 +9,11 @@
 
 enum {
   SAMPLE_DOCUMENTS_MAX = 2048,
-  SAMPLE_BYTES = 1024 * 1024, /* larger documents make the sample smaller */
+  SAMPLE_BYTES = 1024 * 1024,                /* larger documents make the sample smaller */
+  SAMPLE_STORE_BYTES_MAX = 3 * SAMPLE_BYTES, /* with its indexes; a sample that exceeds this must shrink */
+  SAMPLE_GROUPS_BYTES_MAX = SAMPLE_BYTES,
+  SAMPLE_STEP_BYTES = SAMPLE_BYTES, /* for buffers, and for the step that exceeds one of these limits */
+  SAMPLE_MEMORY_BYTES_MAX = SAMPLE_STORE_BYTES_MAX + SAMPLE_GROUPS_BYTES_MAX + SAMPLE_STEP_BYTES,
 };
 
 /* One scan of the sample. */
@@ -30,6 +34,8 @@ struct sample {
   uint64_t first_rank, all_n;    /* of the collection in the view */
   uint64_t parts_n, parts_done;  /* the collection is cut into equal parts, and each gives one document */
   uint64_t n, bytes;             /* of the documents that were copied */
+  uint64_t store_bytes;          /* the memory of `store`, after the last step of sample_prepare() */
+  struct bytes search;           /* the declaration of the search, if the scans need one; owned */
   struct bytes command;          /* scratch space; owned */
   uint8_t seed[JSON_SEED_BYTES];
 
@@ -46,8 +52,15 @@ struct sample {
  * `seed` is secret and random. */
 void sample_open(struct sample *, const struct scan *, const struct store *, size_t documents_max,
                  const uint8_t seed[JSON_SEED_BYTES]);
-/* Copies the documents, and builds what was declared. Returns false if the budget ran out. */
+/* Copies the documents, and builds what was declared. Returns false if the budget ran out, or if the
+ * sample is too large. */
 bool sample_prepare(struct sample *, size_t *budget);
+static inline bool sample_is_too_large(const struct sample *s) {
+  return s->store_bytes > SAMPLE_STORE_BYTES_MAX;
+}
+/* Begins again with a quarter of the documents, and without indexes. Returns false if the budget ran out;
+ * then call it again. */
+MUST_CHECK bool sample_shrink_step(struct sample *, size_t *budget);
 void sample_declare_index(struct sample *, struct slice name, bool is_caseless);
 void sample_remove_index(struct sample *, struct slice name);
 

@@ -43,6 +43,7 @@ MUST_CHECK static inline bool account_draw(struct memory_account *account, enum 
 
 /* A new store has no limit. */
 void store_set_account(struct store *, struct memory_account);
+uint64_t store_account_left_bytes(const struct store *, enum memory_use);
 /* Gives up the next of the indexes and searches, in the order of memory.c. While the last one is not freed
  * yet, it frees a part of that instead. Returns false if nothing is left to give up or to free. */
 bool store_give_way(struct store *);

@@ -23,6 +23,10 @@ static uint64_t left_for_builds(const struct store *store) {
 
 /* ---- Drawing on the account ---- */
 
+uint64_t store_account_left_bytes(const struct store *store, enum memory_use use) {
+  return store->indexes.account.left[use];
+}
+
 bool memory_resize(struct store *store, enum memory_use use, uint64_t before_bytes, uint64_t bytes) {
   struct store_memory *memory = &store->memory;
   struct memory_account *account = &store->indexes.account;

@@ -252,6 +252,8 @@ void api_postpone_job(struct api *, const struct api_view *, struct replica *, s
                       void *waiter, struct bytes *out);
 /* Estimates the memory that a request holds, apart from the call struct and the response. */
 size_t api_call_bytes(const struct api_call *);
+/* Returns what the next step of a read may add to that in large pieces. */
+size_t api_call_growth_bytes(const struct api_call *);
 /* Responds with 503 to a request that is ended to free memory for others, and closes the connection. */
 void api_reject_busy(struct api *, const struct api_view *, const struct http_request *head,
                      const char *detail, struct bytes *out);

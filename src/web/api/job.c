@@ -149,14 +149,22 @@ bool api_job_has_no_effect(const struct api_call *call) {
   return call->job != NULL && !call->job->has_proposed && call->route->responder != BY_LEADER;
 }
 
+uint64_t job_bytes_max(const struct exchange *x) {
+  const struct measures *measures = x->view->measures;
+  if (measures == NULL || measures->memory_max_bytes == 0) return UINT64_MAX;
+  const uint64_t part = measures->memory_max_bytes / API_CLIENTS_MEMORY_PART,
+                 least = api_clients_bytes_min(x->api->document_bytes_max);
+  return part > least ? part : least;
+}
+
+size_t api_call_growth_bytes(const struct api_call *call) {
+  return call->job != NULL ? call->job->growth_bytes : 0;
+}
+
 /* Rejects a job that alone needs more memory than the node ever gives to clients. A 503 would invite useless
  * retries. */
 static bool require_job_fits(struct exchange *x) {
-  const struct measures *measures = x->view->measures;
-  if (measures == NULL || measures->memory_max_bytes == 0) return true;
-  const uint64_t part = measures->memory_max_bytes / API_CLIENTS_MEMORY_PART,
-                 least = api_clients_bytes_min(x->api->document_bytes_max),
-                 most = part > least ? part : least;
+  const uint64_t most = job_bytes_max(x);
   if (api_call_bytes(x->call) <= most || x->response.out->n > 0 || x->call->streams) return true;
   if (!api_job_has_no_effect(x->call)) return true;
   enum problem problem = PROBLEM_INVALID_PARAMETER;

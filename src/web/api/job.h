@@ -40,6 +40,7 @@ struct job_type {
 
 struct job {
   size_t bytes; /* the job sets this to its buffer size, which counts against the client memory limit */
+  size_t growth_bytes; /* that the next step of a read may allocate in large pieces */
   const struct job_type *type;
   void (*postpone)(struct exchange *, struct job *); /* frees a write's view before it waits; optional */
   struct replica *replica; /* valid only in release(); NULL if the node is shutting down */
@@ -88,6 +89,8 @@ struct reservation {
  * its next step comes when it is. A job must not wait for anything else while it has a reservation. */
 bool job_reserve(const struct exchange *, struct reservation *, size_t bytes, size_t *budget);
 void job_unreserve(struct reservation *);
+/* Returns the most memory that one request may have. */
+uint64_t job_bytes_max(const struct exchange *);
 
 /* job_deliver_replica_result() delivers a result from the replica to the request's job. job_close() frees the
  * job. */

@@ -3,8 +3,10 @@
 #include <xxhash.h>
 
 #include "api/call.h"
+#include "api/job.h"
 #include "base/hash_table.h"
 #include "query/sample.h"
+#include "store/account.h"
 
 /* All but the last are numbers of examined documents, as scan_work_in_documents() counts them. */
 enum {
@@ -31,7 +33,7 @@ struct advised_shape {
 struct advised_shapes {
   struct hash_table all;
   uint64_t debt;
-  bool is_busy; /* the memory of these advisors is not that of a request, so only one works at a time */
+  size_t working_n; /* all advisors that are not done, also those for a single list */
 };
 
 static void close_shapes(void *shapes) {
@@ -40,25 +42,44 @@ static void close_shapes(void *shapes) {
 
 static const struct endpoint_state_type shapes_type = {sizeof(struct advised_shapes), NULL, close_shapes};
 
-static void begin_advisor(const struct exchange *x, struct scan *scan, bool *is_busy) {
+/* Advice takes only memory that the build of an index could take. Without that, none would be advised. */
+static uint64_t free_bytes(const struct exchange *x) {
+  return store_account_left_bytes(replica_store(x->replica), MEMORY_FOR_BUILDS);
+}
+
+static void give_up_without_memory(const struct exchange *x, const struct scan *scan) {
+  if (free_bytes(x) == 0) advisor_give_up(scan->advisor);
+}
+
+/* Returns false if the node or the request has no room for an advisor. */
+static bool begin_advisor(const struct exchange *x, struct scan *scan) {
+  struct advised_shapes *shapes = api_endpoint_state(x->api, &shapes_type);
+  /* The request's bytes are those of its last step. The scan may have grown since. */
+  const uint64_t request_bytes = api_call_bytes(x->call) + scan_memory_bytes(scan);
+  if ((shapes->working_n + 1) * (uint64_t)SAMPLE_MEMORY_BYTES_MAX > free_bytes(x) ||
+      request_bytes + SAMPLE_MEMORY_BYTES_MAX > job_bytes_max(x))
+    return false;
   const bool has_high_limits = replica_protocol_version(x->replica) >= PROTOCOL_MORE_INDEXES;
   const struct advisor_options options = {.sample_documents_max = SAMPLE_DOCUMENTS_MAX,
                                           .indexes_max = has_high_limits ? STORE_INDEXES_OF_ONE_MAX
                                                                          : STORE_OLD_INDEXES_OF_ONE_MAX,
                                           .seed = x->api->secret,
-                                          .is_busy = is_busy};
+                                          .working_n = &shapes->working_n};
   scan->advisor = advisor_new(scan, replica_store(x->replica), &options);
+  return true;
 }
 
 bool index_advice_make(const struct exchange *x, struct scan *scan, size_t *budget) {
   if (!scan_may_need_index(scan)) return true;
-  if (scan->advisor == NULL) begin_advisor(x, scan, NULL);
+  if (scan->advisor == NULL && !begin_advisor(x, scan)) return true;
+  give_up_without_memory(x, scan);
   return advisor_step(scan->advisor, budget);
 }
 
 struct advice index_advice_of(const struct exchange *x, const struct scan *scan) {
-  return scan_may_need_index(scan) ? advisor_result(scan->advisor, replica_store(x->replica))
-                                   : (struct advice){0};
+  return scan->advisor != NULL && advisor_is_done(scan->advisor) && scan_may_need_index(scan)
+             ? advisor_result(scan->advisor, replica_store(x->replica))
+             : (struct advice){0};
 }
 
 /* ---- The advice for shapes ---- */
@@ -107,6 +128,7 @@ static void keep_result(const struct exchange *x, struct scan *scan) {
 
 void index_advice_follow(const struct exchange *x, struct scan *scan, bool waits) {
   if (scan->advisor != NULL) {
+    give_up_without_memory(x, scan);
     if (scan->reported.shape_key != 0 && advisor_is_done(scan->advisor)) keep_result(x, scan);
     return;
   }
@@ -124,8 +146,8 @@ void index_advice_follow(const struct exchange *x, struct scan *scan, bool waits
 
   const uint64_t due = shape->renewal != 0 ? shape->renewal : smaller_of(documents, FIRST_ADVICE);
   if (shape->examined < due && all < SLOW_LIST) return;
-  if ((has_ended && !waits) || shapes->is_busy || shapes->debt > DEBT_MAX) return;
+  if ((has_ended && !waits) || shapes->working_n > 0 || shapes->debt > DEBT_MAX) return;
+  if (!begin_advisor(x, scan)) return;
   shapes->debt += DEBT_PER_SAMPLED * smaller_of(documents, SAMPLE_DOCUMENTS_MAX);
   scan->reported.shape_key = key;
-  begin_advisor(x, scan, &shapes->is_busy);
 }

@@ -4,7 +4,10 @@
  * ?explain=true and a check that is too costly always get their own. The log and the table of request shapes
  * get the last advice for the list's shape. That is renewed whenever the shape has examined enough documents,
  * by the list that reaches this number. So if a shape has both narrow and wide ranges, the advice is mostly
- * for the lists that cause its work. */
+ * for the lists that cause its work.
+ *
+ * An advisor counts as memory of its request. A list gets none if the node or the request lacks room for it.
+ */
 #ifndef CORACLE_ENDPOINTS_INDEX_ADVICE_H
 #define CORACLE_ENDPOINTS_INDEX_ADVICE_H
 
